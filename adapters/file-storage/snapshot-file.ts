@@ -9,6 +9,7 @@
  * whole file unusable: a snapshot is never used partially.
  */
 import { crc32 } from "node:zlib";
+import { freeMemory } from "../../core/bytes/free-memory.ts";
 import { assert } from "../../core/invariant.ts";
 import { errDataLoss, isQuorateError } from "../../core/errors.ts";
 import type { Index, SnapshotMeta } from "../../core/raft/types.ts";
@@ -73,7 +74,7 @@ export class SnapshotFileWriter {
     return writer;
   }
 
-  /** Appends a chunk. Await each call before the next one. */
+  /** Appends a chunk, which is of no use to the caller afterwards. Await each call before the next one. */
   async write(chunk: Uint8Array): Promise<void> {
     assert(chunk.length <= CHUNK_BYTES_MAX, () => `snapshot chunk of ${chunk.length} bytes`);
     if (chunk.length === 0) return;
@@ -86,6 +87,8 @@ export class SnapshotFileWriter {
     this.#crcs = crc32(framed.subarray(4, CHUNK_HEADER_BYTES), this.#crcs);
     this.#chunks++;
     this.#bytes += chunk.length;
+    // The next chunk then gets the same memory. New memory takes the system longer than all else that is done with a chunk.
+    if (chunk.length === chunk.buffer.byteLength) freeMemory(chunk.buffer);
     await this.#write(framed);
   }
 

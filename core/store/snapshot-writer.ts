@@ -6,9 +6,10 @@ import { utf8Encode } from "../bytes/utf8.ts";
 import { assert, verify } from "../invariant.ts";
 import type { KeyValue } from "./command.ts";
 import type { Lease } from "./lease/lease-table.ts";
-import { type CopiedVersion, LINKS_AT, LINKS_END, OTHER_KEY, SAME_KEY, writesCopies } from "./mvcc/copied-versions.ts";
+import { writesCopies } from "./mvcc/copied-versions.ts";
 import type { FrozenRecord, SnapshotVersions } from "./mvcc/frozen-versions.ts";
 import { sortInSlices } from "./mvcc/sliced-sort.ts";
+import type { VersionCopier } from "./mvcc/version-copier.ts";
 import type { VersionStream } from "./mvcc/version-stream.ts";
 import { writeNote } from "./note-codec.ts";
 import { numberOf } from "./numbered-names.ts";
@@ -113,9 +114,8 @@ function* frames(source: SnapshotContent, isForMembers: boolean, counts: Counts)
   yield endFrame(ALARMS, alarms, counts);
   const { versions: all } = source;
   if ("packed" in all) yield* packedFrames(all.packed, counts);
-  else if (isForMembers && source.rules >= ROW_RULES && writesCopies && all.copiesFrom !== undefined)
-    yield* versionFrames({ tag: ROWS, from: (...place) => all.copiesFrom!(...place), write: writeCopy }, counts);
-  else yield* versionFrames({ tag: VERSIONS, from: (...place) => all.versionsFrom(...place), write: writeVersion }, counts);
+  else if (isForMembers && source.rules >= ROW_RULES && writesCopies && all.copier !== undefined) yield* copyFrames(all.copier(), counts);
+  else yield* versionFrames(all, counts);
   yield* revisionFrames(source.versions, counts);
   yield* sessionFrames(source.sessions, counts);
   if (source.auth !== null) {
@@ -153,6 +153,13 @@ function startFrame(): MsgpackWriter {
 }
 
 const endFrame = (tag: number, writer: MsgpackWriter, counts: Counts): Uint8Array => sealed(tag, writer.finish(), counts);
+
+/** The same for a writer that goes on with the next frame. The result has memory of its own, which its reader can free at once. */
+function takeFrame(tag: number, writer: MsgpackWriter, counts: Counts): Uint8Array {
+  const frame = writer.taken();
+  writer.cut(FRAME_HEAD_BYTES);
+  return sealed(tag, frame, counts);
+}
 
 /** Completes the head of a frame. */
 function sealed(tag: number, frame: Uint8Array, counts: Counts): Uint8Array {
@@ -211,53 +218,46 @@ function* sessionFrames(sessions: readonly SessionRow[], counts: Counts): Genera
   }
 }
 
-/** One of the two forms in which a snapshot can have versions. */
-interface VersionForm<V> {
-  readonly tag: number;
-  /** See `SnapshotVersions.versionsFrom`. */
-  readonly from: (key: Bytes, after: number) => Iterable<V>;
-  /** @param again whether the previous version has the same key */
-  readonly write: (frame: MsgpackWriter, version: V, again: boolean) => void;
-}
-
-type Written = Pick<KeyValue, "key" | "modRevision">;
-
-function* versionFrames<V extends Written>({ tag, from, write }: VersionForm<V>, counts: Counts): Generator<Uint8Array, void, void> {
+function* versionFrames(versions: SnapshotVersions, counts: Counts): Generator<Uint8Array, void, void> {
   let next = EMPTY;
   let after = -1;
   for (let more = true; more;) {
     const frame = startFrame();
-    let last: V | null = null;
+    let last: KeyValue | null = null;
     more = false;
     // The store may change at each `yield`, which ends the validity of the iteration. Every frame therefore starts a new one.
-    for (const kv of from(next, after)) {
+    for (const kv of versions.versionsFrom(next, after)) {
       if (frame.length >= FRAME_BYTES) {
         more = true;
         break;
       }
       const again = last !== null ? last.key === kv.key : after >= 0 && kv.key === next;
-      const previous: Written = last ?? { key: next, modRevision: after };
+      const previous: Pick<KeyValue, "key" | "modRevision"> = last ?? { key: next, modRevision: after };
       const isNext = again ? kv.modRevision > previous.modRevision : kv.key > previous.key;
       assert(isNext, () => `version ${kv.modRevision} of a key follows version ${previous.modRevision} in a snapshot`);
-      write(frame, kv, again);
+      writeVersion(frame, kv, again);
       last = kv;
       counts.versions++;
     }
     if (last !== null) {
       next = last.key;
       after = last.modRevision;
-      yield endFrame(tag, frame, counts);
+      yield endFrame(VERSIONS, frame, counts);
       yield PAUSE;
     }
   }
 }
 
-function writeCopy(frame: MsgpackWriter, { bytes }: CopiedVersion, again: boolean): void {
-  frame.raw(bytes.subarray(0, LINKS_AT));
-  frame.raw(again ? SAME_KEY : OTHER_KEY);
-  frame.raw(bytes.subarray(LINKS_END));
+function* copyFrames(copier: VersionCopier, counts: Counts): Generator<Uint8Array, void, void> {
+  const frame = startFrame();
+  while (!copier.isDone) {
+    counts.versions += copier.step(frame, FRAME_BYTES);
+    const isComplete = frame.length >= FRAME_BYTES || (copier.isDone && frame.length > FRAME_HEAD_BYTES);
+    yield isComplete ? takeFrame(ROWS, frame, counts) : PAUSE;
+  }
 }
 
+/** @param again whether the previous version has the same key */
 function writeVersion(frame: MsgpackWriter, kv: KeyValue, again: boolean): void {
   if (again) frame.nil();
   else frame.bytes(kv.key);
@@ -270,20 +270,34 @@ function writeVersion(frame: MsgpackWriter, kv: KeyValue, again: boolean): void 
 }
 
 function* packedFrames(versions: Iterable<PackedVersion>, counts: Counts): Generator<Uint8Array, void, void> {
-  // One memory for all, because it can get larger than a frame, and a copy of each, which its reader can free at once.
   const frame = startFrame();
   for (const version of versions) {
     if (frame.length >= FRAME_BYTES) {
-      yield sealed(VERSIONS, frame.taken(), counts);
+      yield takeFrame(VERSIONS, frame, counts);
       yield PAUSE;
-      frame.cut(FRAME_HEAD_BYTES);
     }
     writePacked(frame, version);
     counts.versions++;
   }
   if (frame.length === FRAME_HEAD_BYTES) return;
-  yield sealed(VERSIONS, frame.taken(), counts);
+  yield takeFrame(VERSIONS, frame, counts);
   yield PAUSE;
+}
+
+const ONE_KEY: readonly number[] = [0];
+
+/** What `orderOf` returns, for the usual revisions: those with one key, and those with a few that were written in order. */
+function orderIfSorted(record: FrozenRecord): readonly number[] | undefined {
+  if (record.length === 1) return ONE_KEY;
+  if (record.length > STEP_KEYS) return undefined;
+  const order: number[] = [];
+  for (let at = 0, last = EMPTY; at < record.length; at++) {
+    const key = record.key(at);
+    if (key <= last) return undefined;
+    last = key;
+    order.push(at);
+  }
+  return order;
 }
 
 /** The positions of the changed keys in the order of their names. */
@@ -304,8 +318,8 @@ function* revisionFrames(versions: SnapshotVersions | VersionStream, counts: Cou
   let time = 0;
   let author = EMPTY;
   let keys = 0;
+  const frame = startFrame();
   for (let revision = versions.firstRecord; revision <= versions.revision;) {
-    const frame = startFrame();
     for (let left = FRAME_REVISIONS; left > 0 && revision <= versions.revision && frame.length < FRAME_BYTES; left--) {
       const record = versions.record(revision);
       verify(() => {
@@ -320,7 +334,7 @@ function* revisionFrames(versions: SnapshotVersions | VersionStream, counts: Cou
       frame.number(record.time - time);
       time = record.time;
       if (plain) continue;
-      const order = "order" in record ? record.order : yield* orderOf(record);
+      const order = "order" in record ? record.order : (orderIfSorted(record) ?? (yield* orderOf(record)));
       keys += order.length;
       if (keys >= STEP_KEYS) {
         keys = 0;
@@ -331,6 +345,6 @@ function* revisionFrames(versions: SnapshotVersions | VersionStream, counts: Cou
       if (record.note === null) frame.nil();
       else writeNote(frame, record.note);
     }
-    yield endFrame(REVISIONS, frame, counts);
+    yield takeFrame(REVISIONS, frame, counts);
   }
 }

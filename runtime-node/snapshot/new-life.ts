@@ -10,7 +10,6 @@
  */
 import { FileLogStorage } from "../../adapters/file-storage/file-log-storage.ts";
 import type { FileSystem } from "../../adapters/file-storage/file-system.ts";
-import { freeMemory } from "../../core/bytes/free-memory.ts";
 import { QuorateError } from "../../core/errors.ts";
 import { must } from "../../core/invariant.ts";
 import { decodeConfig, foundingLog } from "../../core/raft/config-change.ts";
@@ -87,9 +86,7 @@ export async function writeNewMember({ directory, identity, members, snapshot, f
     for (const chunk of snapshot({ clusterId: identity.clusterId, ...PLACE })) {
       if (chunk.length === 0) continue;
       await written;
-      written = writer.write(chunk).then(() => {
-        if (chunk.length === chunk.buffer.byteLength) freeMemory(chunk.buffer);
-      });
+      written = writer.write(chunk);
       written.catch(() => undefined); // whoever awaits it gets the error
     }
     await written;

@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { likelyCommand } from "../../../test/helpers/likely-command.ts";
 import { framesOf, sealFrames } from "../../../test/helpers/snapshot-frames.ts";
 import type { Bytes } from "../../bytes/bytes.ts";
+import { withoutVerify } from "../../invariant.ts";
 import type { Command, CommandBody } from "../command.ts";
 import { ROW_RULES } from "../rules.ts";
 import { readSnapshotInto } from "../snapshot-reader.ts";
@@ -49,6 +50,32 @@ async function read(data: Uint8Array, isOwn: boolean, size?: number): Promise<St
 }
 
 describe("a snapshot with copies of versions", () => {
+  test("is the same whatever is written meanwhile, also with more keys and versions than one step visits", async () => {
+    const remove = (key: string): CommandBody => ({ kind: "delete", key: key as Bytes, end: "" as Bytes, prevKv: false });
+    const times = (count: number, body: (n: number) => CommandBody): CommandBody[] => Array.from({ length: count }, (_, n) => body(n));
+    const state = withoutVerify(() =>
+      run([
+        ...times(3_000, (n) => put(`key/${n}`, "first")),
+        ...times(1_500, (n) => remove(`key/${2 * n}`)),
+        { kind: "compact", revision: 4_000 },
+        ...times(25_000, (n) => put("key/1500", `${n}`)),
+      ]),
+    );
+    const [quiet, plain] = [written(state, writeForMembers), written(state)];
+    const frozen = state.freeze({ clusterId: "1", index: state.appliedIndex, term: 2 });
+    const chunks: Uint8Array[] = [];
+    for (const chunk of frozen.chunks(writeForMembers)) {
+      const n = chunks.push(chunk) * 100;
+      const later = [put(`key/${n + 1}`, "later"), put(`key/${n}/new`, "later"), remove(`key/${n + 3}`), put("key/1500", "later")];
+      for (const body of later) state.apply({ ...body, time: 1e6 } as Command, { index: state.appliedIndex + 1, term: 2 });
+    }
+    frozen.release();
+    // Going back through the long history copies nothing, and lets others work all the same.
+    expect(chunks.filter(({ length }) => length === 0).length).toBeGreaterThan(1);
+    expect(Buffer.concat(chunks).equals(quiet)).toBe(true);
+    expect(Buffer.from(written(await read(quiet, false, 100_000))).equals(plain)).toBe(true);
+  });
+
   test("restores the same state as one without", async () => {
     await fc.assert(
       fc.asyncProperty(

@@ -4,7 +4,7 @@
  *
  * Places mean nothing elsewhere. Instead of its links, a copy has one byte that says whether it has the key of the version before.
  */
-import { type Bytes, bytesFrom } from "../../bytes/bytes.ts";
+import { bytesFrom } from "../../bytes/bytes.ts";
 import {
   Block,
   HEAD_BYTES,
@@ -23,25 +23,12 @@ import {
 import { VersionRow } from "./version-row.ts";
 import type { VersionSink } from "./version-loader.ts";
 
-/** Where the links of a version begin and end, in bytes. */
+/** Where the two links of a version begin, in bytes. */
 export const LINKS_AT = 24;
-export const LINKS_END = 32;
 export const SAME_KEY_WORD = LINKS_AT / 4;
-
-/** What a copy has instead of its links. */
-export const SAME_KEY = Uint8Array.of(1, 0, 0, 0, 0, 0, 0, 0);
-export const OTHER_KEY = new Uint8Array(LINKS_END - LINKS_AT);
 
 /** Few machines have the highest byte of a word first. They write no copies. */
 export const writesCopies = new Uint8Array(Uint32Array.of(1).buffer)[0] === 1;
-
-/** A version in the memory of a store, for the writer of a snapshot. */
-export interface CopiedVersion {
-  readonly key: Bytes;
-  readonly modRevision: number;
-  /** All of it, with links. Only valid until the store changes. */
-  readonly bytes: Uint8Array;
-}
 
 /** Changes the order of the bytes in each of some words. */
 export function reverseWords(words: Uint32Array): void {

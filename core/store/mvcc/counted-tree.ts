@@ -500,6 +500,14 @@ export class CountedTree<E> {
     return found;
   }
 
+  /** The entries from a key on, in order, without reading their keys. @param count it ends with the leaf in which this many are reached */
+  entriesFrom(key: Bytes, count: number): E[] {
+    const first = this.#leafFor(key);
+    const found = first.entries.slice(lowerBound(first.keys, key));
+    for (let leaf = first.next; leaf !== null && found.length < count; leaf = leaf.next) found.push(...leaf.entries);
+    return found;
+  }
+
   /** The leaf that contains a key, if it exists. */
   #leafFor(key: Bytes): Leaf<E> {
     let node = this.#root;

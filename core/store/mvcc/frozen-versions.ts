@@ -3,11 +3,11 @@ import { type Bytes, EMPTY, successor } from "../../bytes/bytes.ts";
 import { assert } from "../../invariant.ts";
 import type { KeyValue } from "../command.ts";
 import type { V2Note } from "../v2-tree/v2-command.ts";
-import type { CopiedVersion } from "./copied-versions.ts";
 import { noteOf, placesOf } from "./logged-revision.ts";
 import { sortInSlices } from "./sliced-sort.ts";
 import type { StoreParts } from "./store-parts.ts";
 import { NOWHERE, type Place } from "./version-block.ts";
+import { type HistoryBounds, VersionCopier } from "./version-copier.ts";
 import { type HistoryVersion, VersionInBlock } from "./version-in-block.ts";
 
 /** Number of keys that are visited in one slice. */
@@ -22,8 +22,8 @@ export interface SnapshotVersions {
    * ends the validity of the iteration. To continue, call this again with the last version returned.
    */
   versionsFrom(key: Bytes, after: number): Iterable<KeyValue>;
-  /** The same versions as they are in memory, if they are there. */
-  copiesFrom?(key: Bytes, after: number): Iterable<CopiedVersion>;
+  /** Copies the same versions as they are in memory, if they are there. */
+  copier?(): VersionCopier;
   /** The first revision that `record` accepts; `revision` + 1 if there is none. */
   readonly firstRecord: number;
   record(revision: number): FrozenRecord;
@@ -58,12 +58,6 @@ export interface OrderedRecord extends Omit<FrozenRecord, "key"> {
   readonly order: readonly number[];
 }
 
-/** The part of the history that a view has. */
-export interface HistoryBounds {
-  readonly revision: number;
-  readonly compactedRevision: number;
-}
-
 /** Makes a view of a store in memory. @param release see `FrozenVersions`. Nothing must be freed before it is called */
 export function freezeParts(parts: StoreParts, bounds: HistoryBounds, release: () => void): FrozenVersions {
   const { revision, compactedRevision } = bounds;
@@ -77,15 +71,7 @@ export function freezeParts(parts: StoreParts, bounds: HistoryBounds, release: (
     revision,
     compactedRevision,
     versionsFrom: (key, after) => versionsFrom(held(), { key, after }, bounds),
-    copiesFrom: (key, after) => {
-      const { blocks } = parts;
-      const copyOf = (place: Place, of: Bytes): CopiedVersion => ({
-        key: of,
-        modRevision: blocks.modRevision(place),
-        bytes: blocks.whole(place),
-      });
-      return eachFrom(held(), { key, after }, bounds, copyOf);
-    },
+    copier: () => new VersionCopier(held, bounds),
     history: () => historyOf(held(), bounds),
     record: (at) => recordOf(held(), at, compactedRevision),
     firstRecord: Math.max(compactedRevision, parts.log.first),
@@ -100,28 +86,18 @@ export function freezeParts(parts: StoreParts, bounds: HistoryBounds, release: (
  * Iterates over the versions from a key on, in order of key and revision, that are visible at the compacted revision or were written later.
  * @param start for the first key, only versions after this revision are included
  */
-export function versionsFrom(parts: StoreParts, start: Start, bounds: HistoryBounds): Generator<KeyValue, void, void> {
-  return eachFrom(parts, start, bounds, (place, key) => parts.blocks.read(place, key));
-}
-
-interface Start {
-  readonly key: Bytes;
-  readonly after: number;
-}
-
-function* eachFrom<V>(
+export function* versionsFrom(
   { blocks, tree, histories }: StoreParts,
-  start: Start,
+  start: { readonly key: Bytes; readonly after: number },
   { revision, compactedRevision: compacted }: HistoryBounds,
-  read: (place: Place, key: Bytes) => V,
-): Generator<V, void, void> {
+): Generator<KeyValue, void, void> {
   const cursor = tree.seek(start.key);
   for (let newest = cursor.step(false); newest !== undefined; newest = cursor.step(false)) {
     const from = cursor.key === start.key ? start.after : -1;
     let place = histories.after(cursor.key, newest, Math.max(from, compacted));
     const base = place === NOWHERE ? newest : blocks.previous(place);
-    if (from < compacted && base !== NOWHERE && blocks.modRevision(base) > from && blocks.isLive(base)) yield read(base, cursor.key);
-    for (; place !== NOWHERE && blocks.modRevision(place) <= revision; place = blocks.next(place)) yield read(place, cursor.key);
+    if (from < compacted && base !== NOWHERE && blocks.modRevision(base) > from && blocks.isLive(base)) yield blocks.read(base, cursor.key);
+    for (; place !== NOWHERE && blocks.modRevision(place) <= revision; place = blocks.next(place)) yield blocks.read(place, cursor.key);
   }
 }
 

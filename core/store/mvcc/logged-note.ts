@@ -40,14 +40,14 @@ export class PlainNote implements LoggedNote {
   }
 }
 
-const known = new Map<string, PlainNote>();
+/** By action: without a node before, and with one. */
+const known = new Map<V2Action, readonly [PlainNote, PlainNote]>();
 
 /** Returns the note of this kind, of which there is one, because a store can have millions. */
 export function plainNote(action: V2Action, hasPrev: boolean): PlainNote {
-  const kind = `${action} ${hasPrev}`;
-  const note = known.get(kind) ?? new PlainNote(action, hasPrev);
-  known.set(kind, note);
-  return note;
+  let notes = known.get(action);
+  if (notes === undefined) known.set(action, (notes = [new PlainNote(action, false), new PlainNote(action, true)]));
+  return notes[hasPrev ? 1 : 0];
 }
 
 function nodeAt(place: Place, blocks: VersionBlocks): V2Node {

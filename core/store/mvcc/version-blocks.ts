@@ -160,15 +160,6 @@ export class VersionBlocks {
     if (previous !== NOWHERE) this.#follow(previous, place);
   }
 
-  /** All of a version, as it is in its block. */
-  whole(place: Place): Uint8Array {
-    const block = this.#blockOf(place);
-    const at = (place & POSITION_MASK) << UNIT_BITS;
-    const bytes = block.bytes.subarray(at, at + sizeAt(block, at >>> 2));
-    // What `addTombstone` has copied behind the key belongs to a value that was deleted.
-    return this.isLive(place) ? bytes : new Uint8Array(bytes).fill(0, HEAD_BYTES + this.#keyLength(place));
-  }
-
   /** Compares the keys of two versions. @returns a number below, above or equal to 0 */
   compareKeys(place: Place, other: Place): number {
     const [bytes, otherBytes] = [this.#blockOf(place).bytes, this.#blockOf(other).bytes];

@@ -1,7 +1,8 @@
 /** Versions that can be read only once, such as those of a file that is larger than the memory, in the form in which a snapshot takes them. */
 import { assert, must } from "../../invariant.ts";
 import type { PackedVersion } from "../packed-version.ts";
-import type { FrozenRecord, HistoryBounds, OrderedRecord } from "./frozen-versions.ts";
+import type { FrozenRecord, OrderedRecord } from "./frozen-versions.ts";
+import type { HistoryBounds } from "./version-copier.ts";
 
 export interface VersionStreamOptions extends HistoryBounds {
   /** See `SnapshotVersions`. */

@@ -1,0 +1,105 @@
+/**
+ * Writes the versions of a store in memory into a snapshot as they are (copied-versions.ts). A member does this again and again with all of its
+ * history, between the requests that it serves, so nothing is made for a version: no object, no string of its key, no view of its bytes.
+ */
+import { type Bytes, EMPTY, successor } from "../../bytes/bytes.ts";
+import type { MsgpackWriter } from "../../bytes/msgpack.ts";
+import { assert } from "../../invariant.ts";
+import { LINKS_AT } from "./copied-versions.ts";
+import type { StoreParts } from "./store-parts.ts";
+import { HEAD_BYTES, KEY_LENGTH_MASK, NOWHERE, POSITION_MASK, type Place, sizeAt } from "./version-block.ts";
+
+/** Number of keys that are taken from the index at once. */
+const LISTED_KEYS = 1_000;
+/** Number of versions that one step visits at most, whether it copies them or not. */
+const STEP_VERSIONS = 10_000;
+
+/** The part of the history that a view has. */
+export interface HistoryBounds {
+  readonly revision: number;
+  readonly compactedRevision: number;
+}
+
+/**
+ * Copies in the order of keys and revisions what is visible at the compacted revision or was written later. Between two steps the store may be
+ * written, but nothing must be freed, so that places stay valid.
+ */
+export class VersionCopier {
+  readonly #parts: () => StoreParts;
+  readonly #bounds: HistoryBounds;
+  /** A version of each of the next keys, the last key first. */
+  #listed: Place[] = [];
+  /** Where the keys after those begin. */
+  #unlisted: Bytes = EMPTY;
+  /** The next version of the present key; `NOWHERE` between two keys. */
+  #place = NOWHERE;
+  /** Whether the first version of the present key is still being looked for. */
+  #isGoingBack = false;
+  /** The revision of the last copy; -1 if that had another key. */
+  #copied = -1;
+  #isDone = false;
+
+  /** @param parts called for each step */
+  constructor(parts: () => StoreParts, bounds: HistoryBounds) {
+    this.#parts = parts;
+    this.#bounds = bounds;
+  }
+
+  get isDone(): boolean {
+    return this.#isDone;
+  }
+
+  /** Adds versions to a frame until it has this length, or others should get their turn. @returns their number, which may be 0 */
+  step(frame: MsgpackWriter, length: number): number {
+    const parts = this.#parts();
+    const { blocks } = parts;
+    const { revision, compactedRevision } = this.#bounds;
+    let count = 0;
+    for (let left = STEP_VERSIONS; left > 0 && frame.length < length; left--) {
+      if (this.#place === NOWHERE && !this.#nextKey(parts)) break;
+      const place = this.#place;
+      const modRevision = blocks.modRevision(place);
+      const isHistory = modRevision > compactedRevision;
+      this.#isGoingBack &&= isHistory && blocks.previous(place) !== NOWHERE;
+      if (this.#isGoingBack) this.#place = blocks.previous(place);
+      else if (modRevision > revision) this.#place = NOWHERE;
+      else {
+        this.#place = blocks.next(place);
+        if (!isHistory && !blocks.isLive(place)) continue;
+        this.#copy(parts, place, frame);
+        count++;
+      }
+    }
+    return count;
+  }
+
+  /** @returns whether there is one */
+  #nextKey({ blocks, tree }: StoreParts): boolean {
+    if (this.#listed.length === 0) {
+      this.#listed = tree.entriesFrom(this.#unlisted, LISTED_KEYS).reverse();
+      this.#isDone = this.#listed.length === 0;
+      if (this.#isDone) return false;
+      this.#unlisted = successor(blocks.key(this.#listed[0]!));
+    }
+    this.#place = this.#listed.pop()!;
+    this.#isGoingBack = true;
+    this.#copied = -1;
+    return true;
+  }
+
+  #copy({ blocks }: StoreParts, place: Place, frame: MsgpackWriter): void {
+    const modRevision = blocks.modRevision(place);
+    assert(modRevision > this.#copied, () => `version ${modRevision} of a key follows version ${this.#copied} in a snapshot`);
+    const block = blocks.blockAt(place);
+    const word = (place & POSITION_MASK) << 1;
+    const at = frame.length;
+    frame.copy(block.view, word << 2, (word << 2) + sizeAt(block, word));
+    const { view } = frame;
+    view.setUint32(at + LINKS_AT, this.#copied < 0 ? 0 : 1, true);
+    view.setUint32(at + LINKS_AT + 4, 0);
+    this.#copied = modRevision;
+    if (blocks.isLive(place)) return;
+    // What `addTombstone` has copied behind the key belongs to a value that was deleted.
+    for (let byte = at + HEAD_BYTES + (block.words[word + 8]! & KEY_LENGTH_MASK); byte < frame.length; byte++) view.setUint8(byte, 0);
+  }
+}
