@@ -36,7 +36,10 @@ const SETTINGS = {
     "data-dir": path("DIR").default("quorate.data").describe("Directory for the log and the snapshots, created if it does not exist."),
     "snapshot-count": whole(1, BYTES_MAX)
       .default(100_000)
-      .describe("Number of writes after which a snapshot replaces older parts of the log."),
+      .describe(
+        "Number of writes after which a snapshot replaces older parts of the log. Up to four times as many while a large store is so busy " +
+          "that snapshots would take more than a fifth of the time.",
+      ),
     "quota-backend-bytes": whole(-BYTES_MAX, BYTES_MAX, "BYTES")
       .default(0)
       .describe(

@@ -29,6 +29,12 @@ export const LEASE_LOOKS_AT_ONCE = 5_000;
 export const LEASE_CHECKPOINT_BATCH = 1_000;
 /** Take a snapshot after this many bytes of log, whatever the number of entries. Hosts with little memory choose less. */
 export const SNAPSHOT_LOG_BYTES = 512 * 1024 * 1024;
+/**
+ * A snapshot writes the whole state, so a large store under load would write one after the other, and never free what was compacted. After a
+ * snapshot that took at least `MS_MIN`, the next one waits `TIMES` as long, unless there are `ENTRIES_TIMES` the usual entries. A start has to
+ * apply those again.
+ */
+export const SNAPSHOT_REST = { MS_MIN: 250, TIMES: 4, ENTRIES_TIMES: 4 } as const;
 /** Number of keys and revisions that compaction processes before it yields to other work. Takes a few milliseconds at most. */
 export const COMPACTION_SLICE = 2_000;
 /** How long a follower tries to forward a request to the leader: etcd's request timeout of 5 s, plus two election timeouts. */

@@ -8,6 +8,7 @@ import type { StateWriter } from "../store/snapshot.ts";
 import { type FrozenState, type StateMachine, writeForMembers } from "../store/state-machine.ts";
 import type { Clock } from "./clock-port.ts";
 import type { Consensus } from "./consensus-port.ts";
+import { SNAPSHOT_REST } from "./limits.ts";
 
 export interface SnapshotTakerOptions {
   readonly consensus: Consensus;
@@ -15,7 +16,7 @@ export interface SnapshotTakerOptions {
   readonly clock: Clock;
   /** Yields to the event loop. Called between slices. */
   readonly pause: () => Promise<void>;
-  /** Take a snapshot after this many entries. */
+  /** Take a snapshot after this many entries; see also `SNAPSHOT_REST`. */
   readonly entriesMax: number;
   /** Take a snapshot after this many bytes of log. */
   readonly bytesMax: number;
@@ -31,6 +32,8 @@ export class SnapshotTaker {
   readonly #options: SnapshotTakerOptions;
   #entries = 0;
   #bytes = 0;
+  /** On the monotonic clock. */
+  #restsUntil = -Infinity;
   #running: Promise<void> | null = null;
 
   constructor(options: SnapshotTakerOptions) {
@@ -51,7 +54,9 @@ export class SnapshotTaker {
 
   /** Whether enough entries or bytes were applied since the last snapshot. */
   get isDue(): boolean {
-    return this.#entries >= this.#options.entriesMax || this.#bytes >= this.#options.bytesMax;
+    const { entriesMax, bytesMax, clock } = this.#options;
+    if (this.#bytes >= bytesMax || this.#entries >= entriesMax * SNAPSHOT_REST.ENTRIES_TIMES) return true;
+    return this.#entries >= entriesMax && clock.monotonicMs() >= this.#restsUntil;
   }
 
   /** Stores a snapshot of the current state, and drops the log before it. If a snapshot is already being taken, this joins it. */
@@ -79,7 +84,9 @@ export class SnapshotTaker {
     const frozen = store.freeze(position());
     try {
       const meta = await consensus.snapshot({ index, term, id: `${term}-${index}` }, this.#chunksOf(frozen, writeForMembers));
-      onTaken({ index, bytes: meta.size, millis: Math.round(clock.monotonicMs() - began) });
+      const millis = Math.round(clock.monotonicMs() - began);
+      if (millis >= SNAPSHOT_REST.MS_MIN) this.#restsUntil = began + millis * (1 + SNAPSHOT_REST.TIMES);
+      onTaken({ index, bytes: meta.size, millis });
     } catch (error) {
       this.#entries += entries;
       this.#bytes += bytes;

@@ -1,0 +1,57 @@
+import { describe, expect, test } from "vitest";
+import { StateMachine } from "../store/state-machine.ts";
+import type { Consensus } from "./consensus-port.ts";
+import { SnapshotTaker } from "./snapshot-taker.ts";
+
+const ENTRIES_MAX = 100;
+const BYTES_MAX = 10_000;
+
+/** A taker whose last snapshot has just ended. @param tookMs how long that took */
+async function afterSnapshot(tookMs: number) {
+  let now = 0;
+  const snapshot = async () => {
+    now += tookMs;
+    return { size: 0 };
+  };
+  const taker = new SnapshotTaker({
+    consensus: { snapshot } as unknown as Consensus,
+    store: new StateMachine({ quotaBytes: 1e6 }),
+    clock: { monotonicMs: () => now, wallMs: () => now },
+    pause: () => Promise.resolve(),
+    entriesMax: ENTRIES_MAX,
+    bytesMax: BYTES_MAX,
+    position: () => ({ clusterId: "1", index: 1, term: 1 }),
+    goOn: () => {},
+    onTaken: () => {},
+  });
+  await taker.take();
+  return {
+    isDueAfter: ({ entries = 0, bytes = 1, ms = 0 }): boolean => {
+      for (let n = 0; n < entries; n++) taker.count({ index: 1, term: 1, kind: "data", data: new Uint8Array(bytes) });
+      now += ms;
+      return taker.isDue;
+    },
+  };
+}
+
+describe("the next snapshot", () => {
+  test("is due after the number of entries if the last one was quick", async () => {
+    const { isDueAfter } = await afterSnapshot(200);
+    expect([isDueAfter({ entries: ENTRIES_MAX - 1 }), isDueAfter({ entries: 1 })]).toEqual([false, true]);
+  });
+
+  test("waits four times as long as a slow one took", async () => {
+    const { isDueAfter } = await afterSnapshot(1_000);
+    expect([isDueAfter({ entries: ENTRIES_MAX, ms: 3_999 }), isDueAfter({ ms: 1 })]).toEqual([false, true]);
+  });
+
+  test("waits for four times the entries at most", async () => {
+    const { isDueAfter } = await afterSnapshot(1_000);
+    expect([isDueAfter({ entries: 4 * ENTRIES_MAX - 1 }), isDueAfter({ entries: 1 })]).toEqual([false, true]);
+  });
+
+  test("does not wait if the log has used up its memory", async () => {
+    const { isDueAfter } = await afterSnapshot(1_000);
+    expect(isDueAfter({ entries: 1, bytes: BYTES_MAX })).toBe(true);
+  });
+});
