@@ -50,6 +50,7 @@ import type { RecoveredLog } from "./recovery.ts";
 import { SEGMENT_HEADER_BYTES, SPARE_NAME, createSegment, isFull, segmentNumber } from "./segment.ts";
 import { type Schedule, SegmentPool } from "./segment-pool.ts";
 import { SNAPSHOTS_KEPT, SnapshotStore } from "./snapshot-store.ts";
+import { AHEAD_AT_START, touchMemory } from "./touched-memory.ts";
 
 export interface FileLogStorageOptions {
   readonly directory: string;
@@ -270,13 +271,15 @@ export class FileLogStorage implements LogStorage {
 
   async #recover(identity: Identity, batchesMin: number, restore: Restore | undefined): Promise<Recovered> {
     let found: Awaited<ReturnType<SnapshotStore["recover"]>> = { repairs: [], fault: null };
+    const { index, bytes } = await this.#snapshots.newestFile();
+    const endTouching = touchMemory(this.#fileSystem, restore === undefined ? 0 : bytes, AHEAD_AT_START);
     const log = await recoverLog(this.#fileSystem, this.#logDirectory, batchesMin, this.#segmentBytes, {
-      index: await this.#snapshots.newestIndex(),
+      index,
       suffices: async (marks, needed) => {
         found = await this.#snapshots.recover(marks, restore && ((meta, chunks) => restore(identity, meta, chunks)));
         return needed <= (this.#snapshots.newest?.index ?? 0) + 1;
       },
-    });
+    }).finally(endTouching);
     const { repairs, fault } = found;
     const snapshot = this.#snapshots.newest;
     const after = snapshot?.index ?? 0;

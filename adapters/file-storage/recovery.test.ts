@@ -51,7 +51,7 @@ function expectRefused(outcome: Outcome, offset: number): void {
   if (outcome.kind === "refused") expect(outcome.error.details).toEqual({ file: SEGMENT, offset });
 }
 
-test("the read buffers are released: entries have their own memory, and segments keep none", async () => {
+test("the read buffers are released: entries keep little more memory than their data, and segments none", async () => {
   const disk = new SimulatedDisk();
   const segmentBytes = 4 * Buffer.poolSize; // small entries share one of Node's buffer pools, which must not be mistaken for a segment
   const batches = Array.from({ length: 18 }, (_, n) => [entry(2 * n + 1, segmentBytes / 8), entry(2 * n + 2, 10)]);
@@ -67,7 +67,9 @@ test("the read buffers are released: entries have their own memory, and segments
   expect(plain(entries)).toEqual(plain(batches.flat()));
   expect(segments.length).toBeGreaterThanOrEqual(2);
   for (const segment of segments) expect(Object.keys(segment).toSorted()).toEqual(["maxIndex", "number", "path", "size"]);
-  for (const { data } of entries) expect(data.buffer.byteLength).toBeLessThanOrEqual(Math.max(data.length, Buffer.poolSize));
+  const kept = [...new Set(entries.map(({ data }) => data.buffer))].reduce((sum, { byteLength }) => sum + byteLength, 0);
+  const needed = entries.reduce((sum, { data }) => sum + data.length, 0);
+  expect(kept).toBeLessThanOrEqual((needed * 4) / 3);
 });
 
 test("a batch larger than a segment, written after a torn batch at the start of that segment, leaves no empty segment behind", async () => {

@@ -27,9 +27,9 @@
 import { InvariantError } from "../../core/invariant.ts";
 import { QuorateError, errDataLoss } from "../../core/errors.ts";
 import type { Entry, HardState, Index, SnapshotMeta } from "../../core/raft/types.ts";
-import { freeMemory } from "../../core/bytes/free-memory.ts";
 import { FORMAT_VERSION, HEADER_BYTES, SECTOR_BYTES, hasStamp, readHeader, unsealBatch } from "./batch-frame.ts";
 import type { BatchHeader } from "./batch-frame.ts";
+import { freeSparse } from "./entry-memory.ts";
 import type { FileSystem, OpenFile } from "./file-system.ts";
 import { NOT_NEEDED, readRecords } from "./records.ts";
 import type { RecordVisitor, SnapshotMark } from "./records.ts";
@@ -157,9 +157,7 @@ class Recovery {
     await this.#checkEnd(current, end);
     const base = this.#replay.base ?? 1;
     const remains = await this.#findRemains(current, end);
-    // The state in a snapshot needs much memory, so that of the segments is free before it is read.
-    const entries = withOwnData(this.#replay.entries);
-    this.#free();
+    const entries = this.#takeEntries();
     const needed = entries[0]?.data === NOT_NEEDED ? this.#replay.needed : base;
     if (covered !== undefined && !(await covered.suffices(this.#replay.marks, needed)) && (start > 0 || needed > base)) return undefined;
     for (const segment of this.#segments.slice(0, start)) segment.maxIndex = base - 1;
@@ -181,10 +179,13 @@ class Recovery {
     };
   }
 
-  #free(): void {
+  /** The state in a snapshot needs much memory, so that of the segments is freed before it is read, unless entries fill most of it. */
+  #takeEntries(): Entry[] {
+    const entries = this.#replay.entries;
     this.#replay.entries = [];
     this.#loaded.clear();
-    this.#memory.forEach(freeMemory);
+    freeSparse(this.#memory, entries);
+    return entries;
   }
 
   /**
@@ -510,22 +511,6 @@ function nonZero(buffer: Buffer, from: number): { from: number; to: number } | u
     last = end;
   }
   return first < 0 ? undefined : { from: first, to: last };
-}
-
-/** Memory for the data of small entries. It is free when none of them is needed any more. */
-const SHARED_BYTES = 1 << 16;
-
-/** Copies the data of entries out of the segments, into buffers, from which strings are read fastest. */
-function withOwnData(entries: readonly Entry[]): Entry[] {
-  let memory = Buffer.alloc(0);
-  let at = 0;
-  return entries.map((entry) => {
-    const { term, index, kind, data } = entry;
-    if (data === NOT_NEEDED) return entry;
-    if (at + data.length > memory.length) [memory, at] = [Buffer.allocUnsafeSlow(Math.max(SHARED_BYTES, data.length)), 0];
-    memory.set(data, at);
-    return { term, index, kind, data: memory.subarray(at, (at += data.length)) };
-  });
 }
 
 /** The state that results from all records. */

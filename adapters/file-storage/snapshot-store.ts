@@ -70,9 +70,16 @@ export class SnapshotStore {
     return this.#kept.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
-  /** The index of the newest file, which may be damaged, or one to which the log does not refer. */
-  async newestIndex(): Promise<Index> {
-    return Math.max(0, ...(await this.#fileSystem.list(this.#directory)).map((name) => indexInName(name) ?? 0));
+  /** The newest file, which may be damaged, or one to which the log does not refer. Index and size are 0 if there is none. */
+  async newestFile(): Promise<{ readonly index: Index; readonly bytes: number }> {
+    const names = await this.#fileSystem.list(this.#directory);
+    const name = names
+      .filter((one) => indexInName(one) !== undefined)
+      .toSorted()
+      .at(-1);
+    if (name === undefined) return { index: 0, bytes: 0 };
+    const bytes = await this.#sizeOf(`${this.#directory}/${name}`);
+    return { index: indexInName(name)!, bytes: typeof bytes === "number" ? bytes : 0 };
   }
 
   /**
@@ -87,7 +94,7 @@ export class SnapshotStore {
     this.#kept = [];
     for (const meta of marks.toSorted((a, b) => b.index - a.index)) {
       if (this.#kept.length === SNAPSHOTS_KEPT) break;
-      const found = this.#kept.length === 0 ? await this.#check(meta, load) : await this.#sizeOf(meta);
+      const found = this.#kept.length === 0 ? await this.#check(meta, load) : await this.#sizeOf(this.#path(meta));
       if (typeof found === "number") {
         this.#kept.unshift({ meta, bytes: found });
       } else if (this.#kept.length === 0 && (fault === null || found.details["missing"] !== true)) {
@@ -122,7 +129,7 @@ export class SnapshotStore {
   /** Finds out whether a snapshot is intact. @returns its size, or what is wrong with its file */
   async #check(meta: SnapshotMeta, load: Load | undefined): Promise<number | QuorateError> {
     if (load === undefined) return this.#readAll(meta);
-    if (this.#loaded?.id === meta.id) return this.#sizeOf(meta);
+    if (this.#loaded?.id === meta.id) return this.#sizeOf(this.#path(meta));
     try {
       await load(meta, this.#chunks(meta, true));
     } catch (error) {
@@ -132,13 +139,13 @@ export class SnapshotStore {
       return found;
     }
     this.#loaded = meta;
-    return this.#sizeOf(meta);
+    return this.#sizeOf(this.#path(meta));
   }
 
   async #readAll(meta: SnapshotMeta): Promise<number | QuorateError> {
     try {
       for await (const chunk of readSnapshotFile(this.#fileSystem, this.#path(meta), meta, { reuses: true })) void chunk;
-      return (await this.#sizeOf(meta)) as number;
+      return (await this.#sizeOf(this.#path(meta))) as number;
     } catch (error) {
       const known = readErrorOf(this.#path(meta), error);
       if (isQuorateError(known) && known.reason === "damaged") return known;
@@ -146,8 +153,7 @@ export class SnapshotStore {
     }
   }
 
-  async #sizeOf(meta: SnapshotMeta): Promise<number | QuorateError> {
-    const path = this.#path(meta);
+  async #sizeOf(path: string): Promise<number | QuorateError> {
     try {
       const file = await this.#fileSystem.open(path, "read");
       try {
@@ -190,7 +196,12 @@ export class SnapshotStore {
     this.#host.check();
     const found = this.#kept.find(({ meta }) => meta.id === id);
     if (!found) throw new QuorateError("notFound", "notFound", `no snapshot "${id}"`, { id });
-    yield* this.#chunks(found.meta, isForRestore);
+    const endTouching = isForRestore ? touchMemory(this.#fileSystem, found.meta.size) : undefined;
+    try {
+      yield* this.#chunks(found.meta, isForRestore);
+    } finally {
+      await endTouching?.();
+    }
   }
 
   /** Removes all snapshots except the two newest. */
@@ -209,13 +220,10 @@ export class SnapshotStore {
 
   async *#chunks(meta: SnapshotMeta, isForRestore: boolean): AsyncGenerator<Buffer, void, undefined> {
     const path = this.#path(meta);
-    const endTouching = isForRestore ? touchMemory(this.#fileSystem, meta.size) : undefined;
     try {
       yield* readSnapshotFile(this.#fileSystem, path, meta, { reuses: isForRestore, isChecked: isForRestore });
     } catch (error) {
       throw readErrorOf(path, error);
-    } finally {
-      await endTouching?.();
     }
   }
 

@@ -11,9 +11,11 @@ import type { FileSystem } from "./file-system.ts";
 const ZEROS = "/dev/zero";
 /** Number of blocks that are ready before they are needed. More would be in vain if the state is in many small namespaces, which do not need them. */
 const AHEAD = 4;
+/** The same at a start, where no older state takes memory, and the main thread first reads the log. */
+export const AHEAD_AT_START = 12;
 
 /** @param bytes size of the snapshot. The state needs a little more @returns what ends this, and frees what nobody has taken */
-export function touchMemory(fileSystem: FileSystem, bytes: number): () => Promise<void> {
+export function touchMemory(fileSystem: FileSystem, bytes: number, ahead = AHEAD): () => Promise<void> {
   // The first blocks of a store are smaller, and together as large as one of these.
   const count = Math.floor(bytes / BLOCK_BYTES_MAX) - 1;
   if (count < 1) return () => Promise.resolve();
@@ -21,7 +23,7 @@ export function touchMemory(fileSystem: FileSystem, bytes: number): () => Promis
   const untouched = Array.from({ length: count }, () => new ArrayBuffer(BLOCK_BYTES_MAX));
   const touched: ArrayBuffer[] = [];
   let goOn = (): void => {};
-  const untilNeeded = (): Promise<void> => (touched.length < AHEAD ? Promise.resolve() : new Promise((resolve) => void (goOn = resolve)));
+  const untilNeeded = (): Promise<void> => (touched.length < ahead ? Promise.resolve() : new Promise((resolve) => void (goOn = resolve)));
   useReadyMemory((size) => {
     if (size !== BLOCK_BYTES_MAX) return undefined;
     goOn();

@@ -359,6 +359,9 @@ function writeV2(writer: MsgpackWriter, command: V2Command): void {
 
 // ---- decoding
 
+/** A new object that gets more fields. A start and a follower decode every command, and copies of each would take a third of that time. */
+type Filled<T> = { -readonly [Field in keyof T]: T[Field] };
+
 /** Decodes a command. @throws QuorateError `unknownCommand` for a version or kind of a newer release, `malformed` for anything else */
 export function decodeCommand(data: Uint8Array): Command {
   const reader = new MsgpackReader(data);
@@ -366,7 +369,9 @@ export function decodeCommand(data: Uint8Array): Command {
   if (version !== AUTHOR_VERSION) return readWhole(reader, version);
   const author = reader.bytes();
   if (author.length > AUTHOR_BYTES_MAX) throw errMalformed(`the author of a command has ${author.length} bytes`);
-  return { ...readWhole(reader, reader.byte()), author };
+  const command: Filled<Command> = readWhole(reader, reader.byte());
+  command.author = author;
+  return command;
 }
 
 /** Reads a command for this store, or for that of a namespace. */
@@ -385,31 +390,48 @@ function readCommand(reader: MsgpackReader, version: number): OwnCommand {
   const time = reader.number();
   const client = extra === 0 || reader.isNil() ? null : (reader.bytes() as string);
   const sequence = extra === 0 ? 0 : reader.number();
-  const session = client === null ? {} : { session: { client, sequence } };
-  const auth = version >= AUTH_VERSION ? readAuth(reader) : {};
+  const auth = version >= AUTH_VERSION ? readAuth(reader) : undefined;
   const typed = version === TYPED_VERSION;
   const body = readBody(reader, kind, typed);
   if (fields !== 2 + extra + fieldCount(body, typed)) throw errMalformed(`the command ${kind} has ${fields} fields`);
   if (!reader.atEnd) throw errMalformed(`unexpected data after the command, at byte ${reader.position}`);
-  return extra === 0 ? { ...body, time } : { ...body, time, ...session, ...auth };
+  const command = body as Filled<OwnCommand>;
+  command.time = time;
+  if (client !== null) command.session = { client, sequence };
+  if (auth !== undefined) command.auth = auth;
+  return command;
 }
 
-function readAuth(reader: MsgpackReader): Pick<Command, "auth"> {
+function readAuth(reader: MsgpackReader): Command["auth"] {
   const user = reader.isNil() ? null : utf8Decode(reader.bytes());
   const revision = reader.number();
-  return user === null ? {} : { auth: { user, revision } };
+  return user === null ? undefined : { user, revision };
+}
+
+/** Says which kind of command a new request is. */
+function ofKind<K extends StoreCommand["kind"], R extends object>(kind: K, request: R): R & { readonly kind: K } {
+  const named = request as R & { kind: K };
+  named.kind = kind;
+  return named;
+}
+
+/** The same for an operation of a transaction. */
+function ofOp<O extends Operation["op"], R extends object>(op: O, request: R): R & { readonly op: O } {
+  const named = request as R & { op: O };
+  named.op = op;
+  return named;
 }
 
 function readBody(reader: MsgpackReader, kind: StoreCommand["kind"], typed: boolean): StoreCommand {
   switch (kind) {
     case "put":
-      return { kind, ...readPut(reader, typed) };
+      return ofKind(kind, readPut(reader, typed));
     case "append":
-      return { kind, ...readAppend(reader, typed) };
+      return ofKind(kind, readAppend(reader, typed));
     case "delete":
-      return { kind, ...readDelete(reader) };
+      return ofKind(kind, readDelete(reader));
     case "txn":
-      return { kind, ...readTxn(reader, 0, typed) };
+      return ofKind(kind, readTxn(reader, 0, typed));
     case "compact":
       return { kind, revision: reader.number() };
     case "leaseGrant":
@@ -424,7 +446,7 @@ function readBody(reader: MsgpackReader, kind: StoreCommand["kind"], typed: bool
     case "alarm":
       return { kind, action: reader.boolean() ? "activate" : "deactivate", alarm: readAlarm(reader) };
     case "v2":
-      return { kind, ...readV2(reader) };
+      return ofKind(kind, readV2(reader));
     case "auth":
       return { kind, change: readChange(utf8Decode(reader.bytes())) };
     case "hashMark":
@@ -540,15 +562,15 @@ function readOperation(reader: MsgpackReader, depth: number, typed: boolean): Op
   if (fields !== 1 + operationFields(op, typed)) throw errMalformed(`the operation ${op} has ${fields} fields`);
   switch (op) {
     case "range":
-      return { op, ...readRange(reader) };
+      return ofOp(op, readRange(reader));
     case "put":
-      return { op, ...readPut(reader, typed) };
+      return ofOp(op, readPut(reader, typed));
     case "append":
-      return { op, ...readAppend(reader, typed) };
+      return ofOp(op, readAppend(reader, typed));
     case "delete":
-      return { op, ...readDelete(reader) };
+      return ofOp(op, readDelete(reader));
     case "txn":
-      return { op, ...readTxn(reader, depth + 1, typed) };
+      return ofOp(op, readTxn(reader, depth + 1, typed));
   }
 }
 
