@@ -49,6 +49,9 @@ const PATH_BYTES_MAX = IN_TREE_BYTES_MAX - 32;
 /** Actions whose replies `noValueOnSuccess` shortens. */
 const SHORTENED: ReadonlySet<string> = new Set(["set", "create", "update", "compareAndSwap"]);
 
+/** Every reply has the id in hexadecimal, and every request a handler of its own. */
+let lastCluster = { id: "", hex: "" };
+
 export class KeysHandler {
   readonly #member: Member;
   readonly #isRestricted: boolean;
@@ -56,8 +59,6 @@ export class KeysHandler {
   readonly #counters: StoreCounters;
   readonly #maxRequestBytes: number;
   readonly #host: SlicingHost;
-  #clusterIdOf = "";
-  #clusterIdHex = "";
 
   constructor(deps: KeysDeps) {
     this.#member = deps.member;
@@ -71,8 +72,8 @@ export class KeysHandler {
   /** In hexadecimal. */
   get #clusterId(): string {
     const id = this.#member.clusterId;
-    if (id !== this.#clusterIdOf) [this.#clusterIdOf, this.#clusterIdHex] = [id, hexId(id)];
-    return this.#clusterIdHex;
+    if (id !== lastCluster.id) lastCluster = { id, hex: hexId(id) };
+    return lastCluster.hex;
   }
 
   /** @param rest the decoded and cleaned path after `/v2/keys` */
