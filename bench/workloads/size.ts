@@ -30,6 +30,7 @@ const STREAMS = 100;
 const FILL = 100;
 const LOAD_CONNECTIONS = 64;
 const LOAD_SECONDS = 5;
+const WARM_UP_SECONDS = 1;
 /** Time for a server to release buffers and to give back the memory of garbage. */
 const SETTLE_MS = 12_000;
 const READY_MS_MAX = 120_000;
@@ -40,6 +41,8 @@ interface Figures {
   readonly historyReadyMs: number;
   readonly largeMB: number;
   readonly largeReadyMs: number;
+  /** With the writes of the load in the log, and mostly in the middle of a snapshot. */
+  readonly busyReadyMs: number;
   readonly writesASecond: number;
   readonly writeP99Ms: number;
   /** etcd does not report it. */
@@ -63,16 +66,17 @@ export async function size({ progress }: { readonly progress: Progress }): Promi
   const count = (n: number): string => n.toLocaleString("en-US");
   const history = `${count(USUAL_KEYS)} keys of 256 B, ${count(OVERWRITES * USUAL_KEYS)} overwrites of ${OVERWRITE_BYTES} B`;
   const store = `${count(KEYS)} keys of 256 B, ${count(LEASES)} leases`;
-  const busy = `the same, ${count(WATCHES)} watches, ${count(CONNECTIONS)} connections`;
+  const loaded = `the same, ${count(WATCHES)} watches, ${count(CONNECTIONS)} connections`;
   return [
     row("empty member", "memory MB", "emptyMB", { of: "ours", atMost: 80 }),
     row(history, "memory MB", "historyMB", { of: "ratio", atMost: 1.5 }),
     row(history, "kill -9 to ready ms", "historyReadyMs", { of: "ratio", atMost: 1 }),
     row(store, "memory MB", "largeMB", { of: "ratio", atMost: 1 }),
     row(store, "kill -9 to ready ms", "largeReadyMs", { of: "ratio", atMost: 0.5 }),
-    row(`${busy}: put`, "requests/s", "writesASecond"),
-    row(`${busy}: put`, "p99 ms", "writeP99Ms", { of: "ratio", atMost: 1 }),
-    row(`${busy}: put`, "longest pause ms", "pauseMs", { of: "ours", atMost: 100 }),
+    row(`${loaded}: put`, "requests/s", "writesASecond"),
+    row(`${loaded}: put`, "p99 ms", "writeP99Ms", { of: "ratio", atMost: 1 }),
+    row(`${loaded}: put`, "longest pause ms", "pauseMs", { of: "ours", atMost: 100 }),
+    row(`${loaded}: put`, "kill -9 to ready ms", "busyReadyMs", { of: "ratio", atMost: 1 }),
   ];
 }
 
@@ -91,19 +95,16 @@ async function usual(contender: Contender): Promise<Pick<Figures, "emptyMB" | "h
       );
     }
     await sleep(SETTLE_MS);
-    return { emptyMB, historyMB: residentMegabytes(server.pid), historyReadyMs: await readyAgain(contender, server) };
+    const historyMB = residentMegabytes(server.pid);
+    return await afterKill(contender, server, async (historyReadyMs) => ({ emptyMB, historyMB, historyReadyMs }));
   } finally {
     await server.stop();
   }
 }
 
 /** A server with ten times as much of everything. */
-async function large(
-  contender: Contender,
-): Promise<Pick<Figures, "largeMB" | "largeReadyMs" | "writesASecond" | "writeP99Ms" | "pauseMs">> {
+async function large(contender: Contender): Promise<Omit<Figures, "emptyMB" | "historyMB" | "historyReadyMs">> {
   const server = await contender.start();
-  const watchers = Array.from({ length: STREAMS }, () => new GrpcClient(server.url));
-  let idle: readonly Socket[] = [];
   try {
     await fill(server, KEYS);
     await send(
@@ -117,19 +118,42 @@ async function large(
     );
     await sleep(SETTLE_MS);
     const largeMB = residentMegabytes(server.pid);
+    return await afterKill(contender, server, async (largeReadyMs, again) => ({
+      largeMB,
+      largeReadyMs,
+      ...(await busy(contender, again)),
+    }));
+  } finally {
+    await server.stop();
+  }
+}
+
+/** Writes while many clients watch or are connected, and kills the server right after the last write. */
+async function busy(
+  contender: Contender,
+  server: ServerProcess,
+): Promise<Pick<Figures, "writesASecond" | "writeP99Ms" | "pauseMs" | "busyReadyMs">> {
+  const watchers = Array.from({ length: STREAMS }, () => new GrpcClient(server.url));
+  let idle: readonly Socket[] = [];
+  try {
+    const order = { port: server.port, connections: LOAD_CONNECTIONS, requests: requestsOf("put"), seconds: LOAD_SECONDS };
+    const generator = hasWrk() ? "wrk" : "node";
+    await runLoad({ ...order, seconds: WARM_UP_SECONDS }, generator);
     await Promise.all(watchers.map((client, n) => watch(client, n)));
     idle = await Promise.all(Array.from({ length: CONNECTIONS }, () => open(server.port)));
     const isOurs = contender.name === "quorate";
     if (isOurs) await readMetrics(server.url); // reading them starts the histogram of pauses anew
-    const order = { port: server.port, connections: LOAD_CONNECTIONS, requests: requestsOf("put"), seconds: LOAD_SECONDS };
-    const { replies, seconds, p99 } = await runLoad(order, hasWrk() ? "wrk" : "node");
+    const { replies, seconds, p99 } = await runLoad(order, generator);
     const pauseMs = isOurs ? metric(await readMetrics(server.url), 'quorate_event_loop_delay_seconds{quantile="1"}') * 1_000 : undefined;
-    const load = { writesASecond: replies / seconds, writeP99Ms: p99, pauseMs };
-    return { largeMB, ...load, largeReadyMs: await readyAgain(contender, server) };
+    return await afterKill(contender, server, async (busyReadyMs) => ({
+      writesASecond: replies / seconds,
+      writeP99Ms: p99,
+      pauseMs,
+      busyReadyMs,
+    }));
   } finally {
     for (const socket of idle) socket.destroy();
     for (const client of watchers) client.close();
-    await server.stop();
   }
 }
 
@@ -147,14 +171,18 @@ async function send({ port }: ServerProcess, requests: readonly PlainRequest[]):
   await runLoad({ port, connections: LOAD_CONNECTIONS, requests, once: true }, "node");
 }
 
-/** Kills the server and starts it again. @returns the time until it answers a linearizable read */
-async function readyAgain(contender: Contender, server: ServerProcess): Promise<number> {
+/** Kills the server and starts it again. @param work gets the time until it answers a linearizable read */
+async function afterKill<T>(
+  contender: Contender,
+  server: ServerProcess,
+  work: (readyMs: number, again: ServerProcess) => Promise<T>,
+): Promise<T> {
   await server.kill("SIGKILL");
   const begun = performance.now();
   const again = await contender.start(server, { waitReady: false });
   try {
     await again.untilReady(READY_MS_MAX);
-    return performance.now() - begun;
+    return await work(performance.now() - begun, again);
   } finally {
     await again.stop();
   }
