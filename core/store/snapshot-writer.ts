@@ -47,6 +47,8 @@ const FRAME_BYTES = 128 * 1024;
 const FRAME_REVISIONS = 10_000;
 /** Number of changed keys in the history that are read in one step. */
 const STEP_KEYS = 5_000;
+/** The same for revisions. A frame has thousands, and until this code is optimized, each takes several microseconds. */
+const STEP_REVISIONS = 500;
 /** Stands for a pause: the next part takes long. */
 const PAUSE = new Uint8Array(0);
 
@@ -321,6 +323,7 @@ function* revisionFrames(versions: SnapshotVersions | VersionStream, counts: Cou
   const frame = startFrame();
   for (let revision = versions.firstRecord; revision <= versions.revision;) {
     for (let left = FRAME_REVISIONS; left > 0 && revision <= versions.revision && frame.length < FRAME_BYTES; left--) {
+      if (counts.revisions % STEP_REVISIONS === STEP_REVISIONS - 1) yield PAUSE;
       const record = versions.record(revision);
       verify(() => {
         const isKept = record.length > 0 || revision <= versions.compactedRevision;

@@ -70,8 +70,8 @@ describe("a snapshot with copies of versions", () => {
       for (const body of later) state.apply({ ...body, time: 1e6 } as Command, { index: state.appliedIndex + 1, term: 2 });
     }
     frozen.release();
-    // Going back through the long history copies nothing, and lets others work all the same.
-    expect(chunks.filter(({ length }) => length === 0).length).toBeGreaterThan(1);
+    // Others can work although nothing is written yet: twice on the way back through the long history, and after each 500 revisions.
+    expect(chunks.filter(({ length }) => length === 0).length).toBeGreaterThanOrEqual(2 + 25_500 / 500);
     expect(Buffer.concat(chunks).equals(quiet)).toBe(true);
     expect(Buffer.from(written(await read(quiet, false, 100_000))).equals(plain)).toBe(true);
   });
