@@ -2,6 +2,7 @@
 import { crc32 } from "node:zlib";
 import { type BytesCopier, PORTABLE_COPIER, useCopier } from "../core/bytes/bytes.ts";
 import { useCrc32 } from "../core/bytes/crc32.ts";
+import { freeMemory } from "../core/bytes/free-memory.ts";
 
 /** What `toString("latin1", from, to)` calls. It is not documented, but calling it directly takes half the time. */
 type Slice = (this: Buffer, from: number, to: number) => string;
@@ -30,4 +31,6 @@ export const BUFFER_COPIER: BytesCopier = {
 export function useFastBytes(): void {
   useCopier(BUFFER_COPIER);
   useCrc32(crc32);
+  // The first time that memory is freed, V8 throws away all optimized code that uses any. Now there is none; later, requests would wait.
+  freeMemory(new ArrayBuffer(1));
 }

@@ -16,6 +16,7 @@
  * sends heartbeats, so it is told. It then collects in small steps within ten seconds.
  */
 import { readdirSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 import { BEAT_MS, onBeat } from "./beat.ts";
@@ -36,8 +37,11 @@ const IDLE_PART = 0.025;
  * need seven thousand requests until all that they run is optimized.
  */
 const CALLS = { maglev: 100, turbofan: 1_000 };
+const IS_RECENT = Number.parseInt(process.versions.v8, 10) >= 13;
 /** Maglev is off by default before V8 13, and stays so. */
-const COMPILERS = Number.parseInt(process.versions.v8, 10) >= 13 ? ["maglev", "opt"] : ["opt"];
+const COMPILERS = IS_RECENT ? ["maglev", "opt"] : ["opt"];
+/** With no more than these, each compiler gets one thread. */
+const FEW_PROCESSORS = 4;
 
 /** Part of one processor below which a load is over. */
 const RESTING_PART = 0.05;
@@ -165,4 +169,16 @@ function setOptimizing(on: boolean): void {
 export function expectLoad(): void {
   setFlagsFromString(`--heap-growing-percent=${OLD_GROWTH_PERCENT}`);
   allowance = newAllowance(SPARE_MS);
+  leaveProcessors();
+}
+
+/**
+ * Keeps V8's other threads from holding up requests on a small machine. Little survives a collection of the young generation, so help saves no
+ * time, but the main thread waits for a helper that has lost its processor. And the compilers would take up to six at once.
+ */
+function leaveProcessors(): void {
+  if (!IS_RECENT) return;
+  setFlagsFromString("--no-parallel-scavenge");
+  if (availableParallelism() > FEW_PROCESSORS) return;
+  for (const compiler of ["maglev", "turbofan"]) setFlagsFromString(`--concurrent-${compiler}-max-threads=1`);
 }
