@@ -12,6 +12,7 @@ import type { ApiReply, ApiRequest, ReplySink } from "../core/api/exchange.ts";
 import { stoppingReply } from "../core/api/pages.ts";
 import type { RouteTable } from "../core/api/route-table.ts";
 import { casedAs } from "./header-case.ts";
+import { Arrivals } from "./arrivals.ts";
 import { hostOf, sharesPorts } from "./host.ts";
 import { HttpExchange, type ResponseSink, headerOf, pageRequestOf } from "./http-exchange.ts";
 import {
@@ -48,7 +49,7 @@ export interface HttpListenerOptions {
   /** Called with errors that handlers throw. */
   readonly onError: (error: unknown, request: Pick<ApiRequest, "method" | "path" | "source">) => void;
   /** Handles HTTP/2 connections. Default: HTTP/2 is not supported. */
-  readonly onHttp2?: (socket: Socket) => void;
+  readonly onHttp2?: (socket: Socket, arrivals: Arrivals) => void;
   /** Handles TLS connections to a plain port; see {@link HttpListener.take}. Default: they are refused. */
   readonly onTls?: (socket: Socket) => void;
   /** Handles requests for WebSockets. Default: WebSockets are not supported. */
@@ -139,7 +140,9 @@ export class HttpListener implements DirectPath {
     this.bodyBytesMax = options.bodyBytesMax;
     this.onError = options.onError;
     const { table, access, tls } = options;
+    const arrivals = new Arrivals(() => performance.now());
     this.#regular = new RegularServer({
+      arrivals,
       table,
       access,
       isTls: tls !== undefined,
@@ -160,7 +163,7 @@ export class HttpListener implements DirectPath {
     if (sharesPorts(hostOf(process.versions))) {
       this.#closeUnknown = splitProtocols(server, options.tls !== undefined, {
         onHttp1: (socket, toServer) => this.#regular.serve(socket, toServer),
-        ...(options.onHttp2 === undefined ? {} : { onHttp2: options.onHttp2 }),
+        ...(options.onHttp2 === undefined ? {} : { onHttp2: (socket) => options.onHttp2!(socket, arrivals) }),
         ...(options.onTls === undefined ? {} : { onTls: options.onTls }),
         firstBytesTimeoutMs: this.#times.idle,
         onSilent: () => void this.counts.clientErrors++,
@@ -175,6 +178,7 @@ export class HttpListener implements DirectPath {
       });
     }
     server.prependListener("connection", (socket: Socket) => {
+      arrivals.arrived();
       this.#incoming.add(socket);
       socket.once("close", () => this.#incoming.delete(socket));
     });

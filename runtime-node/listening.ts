@@ -1,5 +1,4 @@
 /** Opens the addresses of a member, each with the listeners that its protocols need. */
-import type { Socket } from "node:net";
 import type { MetricsSources } from "../adapters/prometheus/prometheus-metrics.ts";
 import type { App, createApp } from "../core/api/create-app.ts";
 import { type ClientUrl, addressesOf } from "./client-url.ts";
@@ -20,7 +19,7 @@ interface ListenOptions {
   /** New listeners are added to it. */
   readonly listeners: HttpListener[];
   readonly tls?: ListenerTls;
-  readonly onHttp2?: (socket: Socket) => void;
+  readonly onHttp2?: HttpListenerOptions["onHttp2"];
   readonly webSockets?: WebSockets;
   readonly namespaces?: ServedNamespaces | undefined;
   readonly onRefused: (refusal: Refusal) => void;

@@ -22,6 +22,7 @@ import { type TableRoute, countReply } from "../core/api/route-table.ts";
 import { type Bytes, EMPTY } from "../core/bytes/bytes.ts";
 import { freeMemory } from "../core/bytes/free-memory.ts";
 import { isQuorateError } from "../core/errors.ts";
+import type { Arrivals } from "./arrivals.ts";
 import { KEEP_ALIVE } from "./limits.ts";
 import { STATUS_CODES } from "./node-http.ts";
 import { type RegularRequest, readRegular, withLineEnds } from "./regular-request.ts";
@@ -46,6 +47,7 @@ export interface RegularHost {
   headersOf(reply: ApiReply, path: string): string;
   certificateNameOf(socket: Socket): string | undefined;
   onError(error: unknown, request: Pick<ApiRequest, "method" | "path" | "source">): void;
+  readonly arrivals: Arrivals;
   /** Longer bodies are left to Node. */
   readonly bodyBytesMax: number;
   /** Whether the connection has to end after the next reply. */
@@ -76,6 +78,7 @@ export class RegularConnection {
     if (chunk.length > SMALL_BYTES && chunk.length === chunk.buffer.byteLength) freeMemory(chunk.buffer);
     this.hasMoved = true;
     if (this.#isBusy || this.#isBlocked) this.socket.pause();
+    else if (this.#host.arrivals.areComing) this.#holdBack();
     else this.#next();
   };
   readonly #end = (): void => {
@@ -109,6 +112,15 @@ export class RegularConnection {
 
   get isBusy(): boolean {
     return this.#isBusy;
+  }
+
+  /** Counts as busy meanwhile, so that the connection is not closed before its request is answered. */
+  #holdBack(): void {
+    this.#isBusy = true;
+    this.#host.arrivals.holdBack(() => {
+      this.#done(false);
+      this.#next();
+    });
   }
 
   /** Handles the requests that have arrived completely. */

@@ -8,7 +8,7 @@ import type { ServedNamespaces } from "./namespaces.ts";
 import { RegularConnection, type RegularHost } from "./regular-connection.ts";
 import type { RegularRequest } from "./regular-request.ts";
 
-export interface RegularServerOptions extends Pick<RegularHost, "certificateNameOf" | "onError" | "streams"> {
+export interface RegularServerOptions extends Pick<RegularHost, "arrivals" | "certificateNameOf" | "onError" | "streams"> {
   readonly table: RouteTable;
   readonly access: Access;
   readonly isTls: boolean;
@@ -33,6 +33,7 @@ export class RegularServer implements RegularHost {
   isClosing = false;
   readonly bodyBytesMax: number;
   readonly onError: RegularHost["onError"];
+  readonly arrivals: RegularHost["arrivals"];
   readonly #options: RegularServerOptions;
   readonly #connections = new Set<RegularConnection>();
   /** Lines of headers that do not change, which many replies share. */
@@ -44,6 +45,7 @@ export class RegularServer implements RegularHost {
   constructor(options: RegularServerOptions) {
     this.#options = options;
     this.onError = options.onError;
+    this.arrivals = options.arrivals;
     this.bodyBytesMax = Math.min(BODY_BYTES_MAX, options.bodyBytesMax);
     const added = (path: string): string =>
       this.#lines(options.access.headersFor({ status: 200, headers: {}, body: "" as never }, undefined, path), path);

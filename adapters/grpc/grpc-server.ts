@@ -21,7 +21,7 @@ import { CODE } from "../http2/frames.ts";
 import { headerBlock } from "../http2/header-encoder.ts";
 import type { RequestHead } from "../http2/header-field.ts";
 import { HeldBytes } from "../http2/held-bytes.ts";
-import { type ConnectionHost, Http2Connection } from "../http2/http2-connection.ts";
+import { type ConnectionHost, Http2Connection, type NewConnections } from "../http2/http2-connection.ts";
 import type { Http2Stream, StreamHandler } from "../http2/http2-stream.ts";
 import { CallList } from "./call-list.ts";
 import { type CallHost, GrpcCall, type MessageCounts, type Traffic } from "./grpc-call.ts";
@@ -215,12 +215,13 @@ export class GrpcServer {
   }
 
   /** Serves a connection that uses HTTP/2 from the start. */
-  readonly accept = (socket: Socket): void => {
+  readonly accept = (socket: Socket, arrivals?: NewConnections): void => {
     if (socket.destroyed) return;
     const connection = new Connection(socket, this.#options, {
       allHeldBytes: this.#heldBytes,
       allUnsentBytes: this.#unsentBytes,
       traffic: this.traffic,
+      arrivals,
       onEnded: () => void this.#calls--,
       onRequest: (stream) => this.#request(stream, connection),
       onClosed: () => void this.#connections.delete(connection),
@@ -427,6 +428,7 @@ export class GrpcServer {
 }
 
 interface CallOwner {
+  readonly arrivals: NewConnections | undefined;
   /** Limits for all connections together. */
   readonly allHeldBytes: HeldBytes;
   readonly allUnsentBytes: HeldBytes;
@@ -470,7 +472,13 @@ class Connection implements CallHost, ConnectionHost {
     this.#owner = owner;
     this.#pings = new PingPolicy(options.keepAlive.minTimeMs);
     const { unsentBytes, heldBytes } = this;
-    this.http2 = new Http2Connection(socket, this, { streamsMax: options.streamsMax, greetingMs: GREETING_MS, unsentBytes, heldBytes });
+    this.http2 = new Http2Connection(socket, this, {
+      streamsMax: options.streamsMax,
+      greetingMs: GREETING_MS,
+      arrivals: owner.arrivals,
+      unsentBytes,
+      heldBytes,
+    });
     this.#pinging = setInterval(() => this.#ping(), options.keepAlive.intervalMs).unref();
   }
 

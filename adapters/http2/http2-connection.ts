@@ -54,6 +54,15 @@ export interface ConnectionLimits {
   readonly heldBytes: HeldBytes;
   /** Time for the client's first settings. */
   readonly greetingMs: number;
+  /** Default: what arrives is read at once. */
+  readonly arrivals?: NewConnections | undefined;
+}
+
+/** Says when requests wait for new connections. See runtime-node/arrivals.ts. */
+export interface NewConnections {
+  readonly areComing: boolean;
+  /** Does work later, in the order of the calls, and before `areComing` is false for anybody else. */
+  holdBack(work: () => void): void;
 }
 
 /** Maximum size of a request's headers, with 32 bytes for each field. */
@@ -150,7 +159,8 @@ export class Http2Connection implements StreamOwner {
       ]),
     );
     this.#allow(CONNECTION_WINDOW - FIRST_WINDOW);
-    socket.on("data", (chunk: Buffer) => this.#read(chunk));
+    const { arrivals } = limits;
+    socket.on("data", (chunk: Buffer) => (arrivals?.areComing ? arrivals.holdBack(() => this.#read(chunk)) : this.#read(chunk)));
     socket.on("drain", () => {
       this.#isBlocked = false;
       this.#sendWaiting();
