@@ -185,6 +185,17 @@ describe("a reply in pieces", () => {
 });
 
 describe("requests", () => {
+  test.each([
+    ["a regular one", ""],
+    ["one for Node's server", UNUSUAL],
+  ])("%s is answered if its client closes its side at once, while others connect", async (_, header) => {
+    await fixture.start();
+    const all = Array.from({ length: 50 }, (_none, n) => open().send(`GET /echo?${n} HTTP/1.1\r\n${HEAD}${header}\r\n`));
+    for (const { socket } of all) socket.end();
+    for (const client of all) await client.untilEnded();
+    expect(all.map(({ received }) => received.split("\r\n\r\n")[1])).toEqual(all.map((_none, n) => `GET ${n} `));
+  });
+
   test("a body arrives complete in one piece, in several, and in chunks", async () => {
     await fixture.start();
     const one = open().send(`POST /echo?a=1 HTTP/1.1\r\n${HEAD}Content-Length: 5\r\n\r\nhe\xfflo`);

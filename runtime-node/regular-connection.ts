@@ -78,7 +78,6 @@ export class RegularConnection {
     if (chunk.length > SMALL_BYTES && chunk.length === chunk.buffer.byteLength) freeMemory(chunk.buffer);
     this.hasMoved = true;
     if (this.#isBusy || this.#isBlocked) this.socket.pause();
-    else if (this.#host.arrivals.areComing) this.#holdBack();
     else this.#next();
   };
   readonly #end = (): void => {
@@ -114,15 +113,6 @@ export class RegularConnection {
     return this.#isBusy;
   }
 
-  /** Counts as busy meanwhile, so that the connection is not closed before its request is answered. */
-  #holdBack(): void {
-    this.#isBusy = true;
-    this.#host.arrivals.holdBack(() => {
-      this.#done(false);
-      this.#next();
-    });
-  }
-
   /** Handles the requests that have arrived completely. */
   #next(): void {
     while (!this.#isBusy && !this.#isBlocked && this.#text !== "" && !this.socket.destroyed) {
@@ -147,7 +137,10 @@ export class RegularConnection {
       if (route === undefined) return this.leave();
       this.#text = text.slice(to);
       const query = mark < 0 ? "" : request.target.slice(mark + 1);
-      this.#handle(new RegularExchange(request, path, query, text.slice(from, to) as Bytes, this), route);
+      const exchange = new RegularExchange(request, path, query, text.slice(from, to) as Bytes, this);
+      // Not with another request behind it, which may be one for Node's server: that takes no connection whose client has closed its side.
+      if (this.#host.arrivals.areComing && this.#text === "") this.#holdBack(exchange, route);
+      else this.#handle(exchange, route);
     }
     this.#flush();
     if (this.#hasEnded && !this.#isBusy && !this.#isBlocked) this.socket.end();
@@ -167,6 +160,14 @@ export class RegularConnection {
     this.#text = "";
     this.#toServer(socket);
     socket.resume();
+  }
+
+  #holdBack(exchange: RegularExchange, route: TableRoute): void {
+    this.#isBusy = true;
+    this.#host.arrivals.holdBack(() => {
+      this.#handle(exchange, route);
+      this.#next();
+    });
   }
 
   #handle(exchange: RegularExchange, route: TableRoute): void {

@@ -166,7 +166,7 @@ export class Http2Connection implements StreamOwner {
       this.#sendWaiting();
     });
     // A client that has closed its side can neither open windows nor acknowledge, so its connection is over, as in Go's servers.
-    socket.once("end", () => socket.destroy());
+    socket.once("end", () => (arrivals?.areComing ? arrivals.holdBack(() => socket.destroy()) : socket.destroy()));
     socket.on("error", () => {}); // `close` follows
     socket.once("close", () => this.#closed());
   }
