@@ -78,7 +78,8 @@ export class SnapshotStore {
       .toSorted()
       .at(-1);
     if (name === undefined) return { index: 0, bytes: 0 };
-    const bytes = await this.#sizeOf(`${this.#directory}/${name}`);
+    // Whoever reads the file tells what is wrong with it.
+    const bytes = await this.#sizeOf(`${this.#directory}/${name}`).catch(() => 0);
     return { index: indexInName(name)!, bytes: typeof bytes === "number" ? bytes : 0 };
   }
 

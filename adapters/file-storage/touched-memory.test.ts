@@ -38,3 +38,16 @@ test("little memory is touched before it is needed", async () => {
   await end();
   expect(touched).toBe(5);
 });
+
+test("what is ready is freed when the state turns out to be in many small stores", async () => {
+  const touched: Uint8Array[] = [];
+  const zeros = { read: (memory: Uint8Array) => Promise.resolve(touched.push(memory)), close: () => Promise.resolve() };
+  const end = touchMemory({ open: () => Promise.resolve(zeros) } as unknown as FileSystem, 100 * BLOCK_BYTES_MAX, 6);
+  await new Promise((resolve) => setImmediate(resolve));
+  const kept = (): number => touched.filter(({ length }) => length > 0).length;
+  for (let store = 0; store < 8; store++) newMemory(BLOCK_BYTES_MAX / 4);
+  expect(kept()).toBe(6);
+  newMemory(BLOCK_BYTES_MAX / 4);
+  expect(kept()).toBe(0);
+  await end();
+});

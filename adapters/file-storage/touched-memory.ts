@@ -9,10 +9,12 @@ import type { FileSystem } from "./file-system.ts";
 
 /** On systems without this file, the main thread does all of the work. */
 const ZEROS = "/dev/zero";
-/** Number of blocks that are ready before they are needed. More would be in vain if the state is in many small namespaces, which do not need them. */
+/** Number of blocks that are ready before they are needed. */
 const AHEAD = 4;
 /** The same at a start, where no older state takes memory, and the main thread first reads the log. */
 export const AHEAD_AT_START = 12;
+/** One store takes half of this in smaller blocks. More is for several namespaces, which may never need a large one. */
+const SMALLER_BYTES_MAX = 2 * BLOCK_BYTES_MAX;
 
 /** @param bytes size of the snapshot. The state needs a little more @returns what ends this, and frees what nobody has taken */
 export function touchMemory(fileSystem: FileSystem, bytes: number, ahead = AHEAD): () => Promise<void> {
@@ -24,8 +26,12 @@ export function touchMemory(fileSystem: FileSystem, bytes: number, ahead = AHEAD
   const touched: ArrayBuffer[] = [];
   let goOn = (): void => {};
   const untilNeeded = (): Promise<void> => (touched.length < ahead ? Promise.resolve() : new Promise((resolve) => void (goOn = resolve)));
+  let smallerBytes = 0;
   useReadyMemory((size) => {
-    if (size !== BLOCK_BYTES_MAX) return undefined;
+    if (size !== BLOCK_BYTES_MAX) {
+      if ((smallerBytes += size) > SMALLER_BYTES_MAX) [...untouched.splice(0), ...touched.splice(0)].forEach(freeMemory);
+      return undefined;
+    }
     goOn();
     return touched.shift() ?? untouched.pop();
   });
