@@ -20,6 +20,7 @@ import { isQuorateError } from "../../core/errors.ts";
 import { type ReadVersion, makeTombstone } from "../../core/store/mvcc/version.ts";
 import { CommandError, EXIT } from "../commands/exit-codes.ts";
 import { BoltFile } from "./bolt-file.ts";
+import { hashInThread } from "./hash-thread.ts";
 import { type InputFile, PASSING_BYTES_MAX } from "./input-file.ts";
 import { VersionReader, revisionIn } from "./version-reader.ts";
 
@@ -32,6 +33,7 @@ export type HashCheck = "required" | "ifThere" | "skipped";
 const HASH_BYTES = 32;
 /** The size of a database is a multiple of the sector size. Any remainder is the hash. */
 const SECTOR_BYTES = 512;
+const THREAD_BYTES_MIN = 64 << 20;
 
 export class EtcdFile {
   readonly #file: InputFile;
@@ -41,10 +43,11 @@ export class EtcdFile {
   /** The last revision at which a compaction was begun; -1 if there was none. */
   readonly compactedRevision: number;
 
-  /** Opens a database. @throws CommandError if the file is damaged or belongs to another program */
-  constructor(file: InputFile, check: HashCheck = "ifThere") {
+  /** Opens a database. @param check `elsewhere`: the caller verifies the hash @throws CommandError if the file is damaged or belongs to another program */
+  constructor(file: InputFile, check: HashCheck | "elsewhere" = "ifThere") {
     this.#file = file;
-    this.hash = check === "skipped" ? undefined : verifiedHash(file);
+    this.hash = check === "skipped" ? undefined : statedHash(file);
+    if (check !== "elsewhere" && this.hash?.equals(hashOf(file, file.size - HASH_BYTES)) === false) throw errWrongHash(file);
     if (check === "required" && this.hash === undefined) throw errWithoutHash(file);
     this.#bolt = new BoltFile(file);
     if (!this.#bolt.has("key")) throw file.damage('it has no bucket "key", so it is not an etcd database');
@@ -127,15 +130,36 @@ function errWithoutHash({ name }: InputFile): CommandError {
   );
 }
 
-/** Verifies the hash at the end of the file. @returns undefined if there is none @throws CommandError if it does not match */
-function verifiedHash(file: InputFile): Buffer | undefined {
+const errWrongHash = (file: InputFile): Error => file.damage("the SHA-256 at its end does not match its content");
+
+/** The hash at the end of the file. @returns undefined if there is none @throws CommandError for a size that no database has */
+function statedHash(file: InputFile): Buffer | undefined {
   const rest = file.size % SECTOR_BYTES;
   if (rest === 0) return undefined;
   if (rest !== HASH_BYTES) throw file.damage(`it has ${file.size} bytes, which is not a valid size of a snapshot; it may be truncated`);
+  return file.bytes(file.size - HASH_BYTES, HASH_BYTES);
+}
+
+/**
+ * Opens a database and reads it. The hash of a large one is verified meanwhile, so `read` must not change anything.
+ * @param bytesMin from this size on, a thread is worth its start
+ * @throws CommandError for a wrong hash, whatever `read` has made of the damage; otherwise what `read` throws
+ */
+export async function readVerified<T>(
+  file: InputFile,
+  check: HashCheck | undefined,
+  read: (database: EtcdFile) => Promise<T>,
+  bytesMin = THREAD_BYTES_MIN,
+): Promise<T> {
+  const stated = check === "skipped" || file.size < bytesMin ? undefined : statedHash(file);
+  if (stated === undefined || file.descriptor === undefined) return read(new EtcdFile(file, check));
   const end = file.size - HASH_BYTES;
-  const hash = hashOf(file, end);
-  if (hash.equals(file.bytes(end, HASH_BYTES))) return hash;
-  throw file.damage("the SHA-256 at its end does not match its content");
+  const open = async (): Promise<T> => read(new EtcdFile(file, "elsewhere"));
+  const hashing = hashInThread(file.descriptor, end);
+  const reading = open();
+  await Promise.allSettled([reading]);
+  if (!stated.equals((await hashing) ?? hashOf(file, end))) throw errWrongHash(file);
+  return reading;
 }
 
 /** The SHA-256 of the beginning of a file. */

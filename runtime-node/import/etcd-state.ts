@@ -21,7 +21,7 @@ import { type ForeignState, StateMachine } from "../../core/store/state-machine.
 import { CommandError, EXIT } from "../commands/exit-codes.ts";
 import { type SavedFile, type SavedState, savedState } from "../snapshot/saved-state.ts";
 import { savedInMemory } from "../snapshot/state-in-memory.ts";
-import { EtcdFile, type HashCheck, hashOf } from "./etcd-file.ts";
+import { EtcdFile, type HashCheck, hashOf, readVerified } from "./etcd-file.ts";
 import { readEtcdLog } from "./etcd-log.ts";
 import { EtcdVersions } from "./etcd-versions.ts";
 import { InputFile } from "./input-file.ts";
@@ -66,7 +66,7 @@ export async function readEtcdDirectory(directory: string, database: InputFile):
  * @throws CommandError for damage
  */
 export function readEtcdSnapshot(database: InputFile, check?: HashCheck, hasRows = true): Promise<SavedState> {
-  return savedEtcd(new EtcdFile(database, check), database, hasRows);
+  return readVerified(database, check, (file) => savedEtcd(file, database, hasRows));
 }
 
 /** The hash of the file does not suffice, because a member's log can have writes that its database lacks. */

@@ -24,7 +24,8 @@ export class InputFile {
   readonly name: string;
   readonly size: number;
   readonly #whole: Buffer | undefined;
-  readonly #descriptor: number | undefined;
+  /** Undefined if the content is in memory. */
+  readonly descriptor: number | undefined;
   /** What was read ahead for `passingBytes`, and where that begins. */
   #window: Buffer = Buffer.alloc(0);
   #windowAt = 0;
@@ -41,7 +42,7 @@ export class InputFile {
     this.name = name;
     this.#scratch = scratch;
     if (Buffer.isBuffer(from)) [this.#whole, this.size] = [from, from.length];
-    else [this.#descriptor, this.size] = [from.descriptor, from.size];
+    else [this.descriptor, this.size] = [from.descriptor, from.size];
   }
 
   /**
@@ -87,7 +88,7 @@ export class InputFile {
 
   close(): void {
     this.#overflow?.close();
-    if (this.#descriptor !== undefined) closeSync(this.#descriptor);
+    if (this.descriptor !== undefined) closeSync(this.descriptor);
   }
 
   /** An error for damaged content. @param what is wrong, and where */
@@ -135,7 +136,7 @@ export class InputFile {
   #read(from: number, bytes: Buffer): Buffer {
     let done = 0;
     while (done < bytes.length) {
-      const read = readSync(this.#descriptor!, bytes, done, Math.min(bytes.length - done, 2 ** 30), from + done);
+      const read = readSync(this.descriptor!, bytes, done, Math.min(bytes.length - done, 2 ** 30), from + done);
       if (read === 0) break;
       done += read;
     }
