@@ -20,6 +20,8 @@ export interface PackedVersion {
   readonly from: number;
   readonly restAt: number;
   readonly to: number;
+  /** Its `versionHash`, if that is known already. */
+  readonly hash?: number | undefined;
 }
 
 /** Adds a version to those that precede it. */
@@ -66,7 +68,8 @@ export function* newestOf(versions: Iterable<PackedVersion>): Generator<PackedVe
   const held = new MsgpackWriter(1024);
   let restAt = 0;
   let isLive = false;
-  const last = (): PackedVersion => ({ hasSameKey: false, isLive, view: held.view, from: 0, restAt, to: held.length });
+  let hash: number | undefined;
+  const last = (): PackedVersion => ({ hasSameKey: false, isLive, view: held.view, from: 0, restAt, to: held.length, hash });
   for (const version of versions) {
     if (!version.hasSameKey) {
       if (isLive) yield last();
@@ -77,6 +80,7 @@ export function* newestOf(versions: Iterable<PackedVersion>): Generator<PackedVe
     held.cut(restAt);
     held.copy(version.view, version.restAt, version.to);
     isLive = version.isLive;
+    hash = version.hash;
   }
   if (isLive) yield last();
 }

@@ -14,6 +14,11 @@ export function readVersion(reader: MsgpackReader, row: VersionRow): void {
   const keyLength = row.hasSameKey ? 0 : reader.skipBytes();
   row.keyEnd = reader.position;
   row.keyAt = row.keyEnd - keyLength;
+  readAfterKey(reader, row);
+}
+
+/** The same for what follows the key. */
+export function readAfterKey(reader: MsgpackReader, row: VersionRow): void {
   row.modRevision = reader.number();
   row.version = reader.number();
   row.lease = NO_LEASE;

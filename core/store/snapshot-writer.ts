@@ -13,8 +13,9 @@ import type { VersionCopier } from "./mvcc/version-copier.ts";
 import type { VersionStream } from "./mvcc/version-stream.ts";
 import { writeNote } from "./note-codec.ts";
 import { numberOf } from "./numbered-names.ts";
+import { PackedCopies } from "./packed-copies.ts";
 import { type PackedVersion, writeLease, writeNumbers, writePacked } from "./packed-version.ts";
-import { FIRST_RULES, ROW_RULES } from "./rules.ts";
+import { FIRST_RULES } from "./rules.ts";
 import type { SessionRow } from "./sessions.ts";
 import {
   ALARMS,
@@ -54,15 +55,15 @@ const PAUSE = new Uint8Array(0);
 
 /**
  * Encodes a snapshot lazily.
- * @param isForMembers whether it may be larger if it is loaded faster
+ * @param withCopies whether versions are written as they are in memory: larger, but loaded faster, and only by releases with `ROW_RULES`
  * @returns chunks of up to 256 KiB. An empty one only allows others to work
  */
-export function* writeSnapshot(source: SnapshotContent, isForMembers = false): Generator<Uint8Array, void, void> {
+export function* writeSnapshot(source: SnapshotContent, withCopies = false): Generator<Uint8Array, void, void> {
   const counts = noCounts();
   // Combine small frames: each chunk costs its transport a record or a message.
   let gathered: Uint8Array[] = [];
   let bytes = 0;
-  for (const frame of frames(source, isForMembers, counts)) {
+  for (const frame of frames(source, withCopies, counts)) {
     if (frame === PAUSE) {
       yield PAUSE;
       continue;
@@ -92,7 +93,7 @@ function joined(parts: readonly Uint8Array[], bytes: number): Uint8Array {
   return out;
 }
 
-function* frames(source: SnapshotContent, isForMembers: boolean, counts: Counts): Generator<Uint8Array, void, void> {
+function* frames(source: SnapshotContent, withCopies: boolean, counts: Counts): Generator<Uint8Array, void, void> {
   const header = startFrame();
   header.bytes(MAGIC);
   header.number(formatFor(source));
@@ -115,8 +116,9 @@ function* frames(source: SnapshotContent, isForMembers: boolean, counts: Counts)
   }
   yield endFrame(ALARMS, alarms, counts);
   const { versions: all } = source;
-  if ("packed" in all) yield* packedFrames(all.packed, counts);
-  else if (isForMembers && source.rules >= ROW_RULES && writesCopies && all.copier !== undefined) yield* copyFrames(all.copier(), counts);
+  const copies = withCopies && writesCopies;
+  if ("packed" in all) yield* (copies ? packedCopyFrames : packedFrames)(all.packed, counts);
+  else if (copies && all.copier !== undefined) yield* copyFrames(all.copier(), counts);
   else yield* versionFrames(all, counts);
   yield* revisionFrames(source.versions, counts);
   yield* sessionFrames(source.sessions, counts);
@@ -126,7 +128,11 @@ function* frames(source: SnapshotContent, isForMembers: boolean, counts: Counts)
     yield endFrame(AUTH, auth, counts);
   }
   for (const [name, state] of source.namespaces) {
-    for (const chunk of writeSnapshot(state, isForMembers)) {
+    for (const chunk of writeSnapshot(state, withCopies)) {
+      if (chunk === PAUSE) {
+        yield PAUSE;
+        continue;
+      }
       const piece = startFrame();
       piece.bytes(ascii(name));
       piece.bytes(fromUint8Array(chunk));
@@ -284,6 +290,21 @@ function* packedFrames(versions: Iterable<PackedVersion>, counts: Counts): Gener
   if (frame.length === FRAME_HEAD_BYTES) return;
   yield takeFrame(VERSIONS, frame, counts);
   yield PAUSE;
+}
+
+function* packedCopyFrames(versions: Iterable<PackedVersion>, counts: Counts): Generator<Uint8Array, void, void> {
+  const frame = startFrame();
+  const copies = new PackedCopies(FRAME_BYTES);
+  const take = (): Uint8Array => {
+    copies.moveTo(frame);
+    return takeFrame(ROWS, frame, counts);
+  };
+  for (const version of versions) {
+    copies.add(version);
+    counts.versions++;
+    if (FRAME_HEAD_BYTES + copies.length >= FRAME_BYTES) yield take();
+  }
+  if (copies.length > 0) yield take();
 }
 
 const ONE_KEY: readonly number[] = [0];

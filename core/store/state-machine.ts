@@ -49,7 +49,7 @@ import {
   openTxn,
 } from "./mvcc/transaction.ts";
 import { checkEffort } from "./mvcc/txn-effort.ts";
-import { AUTHOR_RULES, FIRST_RULES, NAMESPACE_RULES, RELIEF_RULES } from "./rules.ts";
+import { AUTHOR_RULES, FIRST_RULES, NAMESPACE_RULES, RELIEF_RULES, ROW_RULES } from "./rules.ts";
 import { readSnapshot, readable } from "./snapshot-reader.ts";
 import { writeSnapshot } from "./snapshot-writer.ts";
 import type { SnapshotHeader, SnapshotPlace, SnapshotSource, SnapshotState, StateWriter } from "./snapshot.ts";
@@ -115,7 +115,7 @@ export type NamespaceListener = (name: string, store: StateMachine) => void;
 const writeReadable: StateWriter = (source) => readable(writeSnapshot(source));
 
 /** Writes a snapshot for the disk of a member. */
-export const writeForMembers: StateWriter = (source) => readable(writeSnapshot(source, true));
+export const writeForMembers: StateWriter = (source) => readable(writeSnapshot(source, source.rules >= ROW_RULES));
 
 const DONE: Done = { op: "done" };
 const NO_HASH: HashResult = { op: "hash", index: 0, hash: 0 };

@@ -136,7 +136,15 @@ export class VersionOrder {
   *chosen(): Generator<PackedVersion, void, void> {
     const readers = this.#readers();
     const assembled = new MsgpackWriter(1024);
-    const version = { hasSameKey: false, isLive: false, view: assembled.view, from: 0, restAt: 0, to: 0 };
+    const version = {
+      hasSameKey: false,
+      isLive: false,
+      view: assembled.view,
+      from: 0,
+      restAt: 0,
+      to: 0,
+      hash: undefined as number | undefined,
+    };
     const notes = this.#notes;
     for (let next = 0; next < notes.count; next++) {
       const note = notes.at(next);
@@ -152,6 +160,8 @@ export class VersionOrder {
       const restAt = view.getUint32(at + 12, true);
       // An older version keeps the name of a lease that is gone. The newest one would never be deleted, so it gets none.
       const hasNoLease = fate === FATE.newest && (flags & ORPHAN) !== 0;
+      // The hash was computed without such a lease.
+      version.hash = hasNoLease || (flags & ORPHAN) === 0 ? view.getInt32(at + 4, true) : undefined;
       if (hasNoLease || (flags & AWAY) !== 0) {
         this.#assemble(assembled, reader, hasNoLease);
         version.view = assembled.view;

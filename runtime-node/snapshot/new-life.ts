@@ -15,7 +15,7 @@ import { must } from "../../core/invariant.ts";
 import { decodeConfig, foundingLog } from "../../core/raft/config-change.ts";
 import { type MemberMeta, formatMemberMeta } from "../../core/replica/consensus-port.ts";
 import type { Identity } from "../../core/replica/log-storage-port.ts";
-import type { SnapshotPlace } from "../../core/store/snapshot.ts";
+import type { SnapshotPlace, StateWriter } from "../../core/store/snapshot.ts";
 import type { StateMachine } from "../../core/store/state-machine.ts";
 
 /** Position of the state in the new log. */
@@ -50,10 +50,10 @@ export function beginNewLife(state: StateMachine, bump: number): RevisionChange 
 }
 
 /** The snapshot of a state in memory. */
-export function* snapshotOf(state: StateMachine, place: SnapshotPlace): Generator<Uint8Array, void, void> {
+export function* snapshotOf(state: StateMachine, place: SnapshotPlace, write?: StateWriter): Generator<Uint8Array, void, void> {
   const frozen = state.freeze(place);
   try {
-    yield* frozen.chunks();
+    yield* frozen.chunks(write);
   } finally {
     frozen.release();
   }

@@ -9,6 +9,7 @@ import { writeEtcdSnapshot } from "../../core/api/etcd-file/etcd-snapshot.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { CommandBody, StoreCommand } from "../../core/store/command.ts";
 import { HASH_BYTES, Seal } from "../../core/store/snapshot-seal.ts";
+import { writeSnapshot } from "../../core/store/snapshot-writer.ts";
 import type { StateWriter } from "../../core/store/snapshot.ts";
 import { NAMESPACE_RULES } from "../../core/store/rules.ts";
 import { MemoryLeaseTable } from "../../core/store/lease/lease-table.ts";
@@ -61,7 +62,7 @@ async function expectSame(saved: SavedState, whole: () => Promise<StateMachine>,
     const state = await whole();
     expect([saved.header.hash, saved.header.revision, saved.keyCount], what).toEqual([state.hash(), state.revision, state.keyCount()]);
     beginNewLife(state, bump);
-    const expected = Buffer.concat([...snapshotOf(state, PLACE)]);
+    const expected = Buffer.concat([...snapshotOf(state, PLACE, (source) => writeSnapshot(source, true))]);
     const renewed = Buffer.concat([...saved.renewed(PLACE, bump)]);
     expect(renewed.equals(expected), `${what}, raised by ${bump}`).toBe(true);
     await new StateMachine({ quotaBytes: 1e9 }).restore(Readable.from([renewed]));

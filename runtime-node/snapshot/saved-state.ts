@@ -25,7 +25,8 @@ export interface SavedState extends SavedFile {
   /** The newest version of each key that exists, in byte order. Each is only valid until the next one. The file must still be open. */
   newest(): Iterable<ReadVersion>;
   /**
-   * The first snapshot of a new cluster with this state. Call it once; the file must still be open.
+   * The first snapshot of a new cluster with this state. It has copies of the versions whatever its rules are, because a new cluster takes
+   * the newest ones at once. Call it once; the file must still be open.
    * @param bump see `renewedSnapshot`
    */
   renewed(place: SnapshotPlace, bump: number): Iterable<Uint8Array>;
@@ -42,6 +43,6 @@ export function savedState(file: SavedFile, totals: SavedTotals, rows: () => Sav
     auth,
     leases: totals.leases,
     newest: () => unpacked(newestOf(rows().versions())),
-    renewed: (place, bump) => writeSnapshot(renewedSnapshot(totals, rows(), place, bump)),
+    renewed: (place, bump) => writeSnapshot(renewedSnapshot(totals, rows(), place, bump), true),
   };
 }

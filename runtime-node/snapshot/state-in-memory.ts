@@ -1,6 +1,7 @@
 /** A saved state that had to be completed, by the log of its member, and so is in memory. */
 import { ZERO } from "../../core/bytes/bytes.ts";
 import { readOf } from "../../core/recipes/requests.ts";
+import { writeSnapshot } from "../../core/store/snapshot-writer.ts";
 import type { StateMachine } from "../../core/store/state-machine.ts";
 import { beginNewLife, snapshotOf } from "./new-life.ts";
 import type { SavedFile, SavedState } from "./saved-state.ts";
@@ -16,7 +17,7 @@ export function savedInMemory(file: SavedFile, state: StateMachine): SavedState 
     newest: () => state.range(readOf({ key: ZERO, end: ZERO })).kvs,
     renewed(place, bump) {
       beginNewLife(state, bump);
-      return snapshotOf(state, place);
+      return snapshotOf(state, place, (source) => writeSnapshot(source, true));
     },
   };
 }

@@ -10,11 +10,12 @@
  *
  * Snapshots of members contain versions in this form too (copied-versions.ts), so it cannot change without a new one there.
  */
-import { type Bytes, EMPTY, bytesFrom, viewOf } from "../../bytes/bytes.ts";
+import { type Bytes, EMPTY, bytesFrom, viewOf, writeBytes } from "../../bytes/bytes.ts";
 import { freeMemory } from "../../bytes/free-memory.ts";
 import { newMemory } from "../../bytes/large-memory.ts";
+import { assert } from "../../invariant.ts";
 import { type KeyValue, type LeaseId, NO_LEASE } from "../command.ts";
-import { HASH_SEED, finishHash, hashNumber, hashPart, makeTombstone, makeVersion } from "./version.ts";
+import { HASH_SEED, type VersionNumbers, finishHash, hashNumber, hashPart, makeTombstone, makeVersion } from "./version.ts";
 
 /** The place of a version: the number of its block, and its position there in units of eight bytes. Never 0. */
 export type Place = number;
@@ -73,6 +74,46 @@ export class Block {
     if (this.isKept) return;
     freeMemory(this.words.buffer);
   }
+}
+
+/** All of a version but its key and its value. */
+export interface VersionFacts extends VersionNumbers {
+  readonly lease: LeaseId;
+  readonly contentType?: Bytes | undefined;
+}
+
+/** The bytes that a version needs in a block, before they are rounded up. */
+export function sizeOf({ lease, contentType }: VersionFacts, keyLength: number, valueLength: number): number {
+  const typeLength = contentType === undefined ? 0 : TYPE_LENGTH_BYTES + contentType.length;
+  return HEAD_BYTES + keyLength + valueLength + (lease === NO_LEASE ? 0 : lease.length) + typeLength;
+}
+
+/** The bits of a number above the lowest 32, mostly without a division. */
+const highWord = (value: number): number => (value < WORD ? 0 : Math.floor(value / WORD));
+
+/** Writes a version from this word on, except for its key, its value, its hash and its links. */
+export function writeVersionHead({ words, bytes }: Block, word: number, kv: VersionFacts, keyLength: number, valueLength: number): void {
+  const { modRevision, createRevision, version, lease, contentType } = kv;
+  const leaseLength = lease === NO_LEASE ? 0 : lease.length;
+  assert(leaseLength <= LEASE_LENGTH_MAX, () => `the id of a lease has ${leaseLength} characters`);
+  assert(
+    version <= VERSION_MAX && createRevision <= modRevision,
+    () => `version ${version} was written at ${modRevision}, before ${createRevision}`,
+  );
+  // An element of the array takes the low 32 bits of a number.
+  words[word] = modRevision;
+  words[word + 1] = createRevision;
+  words[word + 2] = version;
+  words[word + 3] = highWord(modRevision) | (leaseLength << HIGH_BITS);
+  words[word + 4] = highWord(createRevision) | (highWord(version) << HIGH_BITS);
+  words[word + 8] = keyLength | (contentType === undefined ? 0 : TYPED);
+  words[word + 9] = valueLength;
+  let at = ((word + HEAD_WORDS) << 2) + keyLength + valueLength;
+  if (leaseLength > 0) writeBytes(lease as string as Bytes, bytes, at);
+  if (contentType === undefined) return;
+  at += leaseLength;
+  for (let byte = 0; byte < TYPE_LENGTH_BYTES; byte++) bytes[at + byte] = contentType.length >>> (8 * byte);
+  writeBytes(contentType, bytes, at + TYPE_LENGTH_BYTES);
 }
 
 /** Reads the version that begins at this word. @param known its key, if the caller has it */

@@ -28,27 +28,25 @@ import {
   HIGH_BITS,
   HIGH_MASK,
   KEY_LENGTH_MASK,
-  LEASE_LENGTH_MAX,
   NOWHERE,
   PLACE_BITS,
   POSITIONS,
   POSITION_MASK,
   type Place,
   REMOVED,
-  TYPED,
-  TYPE_LENGTH_BYTES,
   UNIT_BITS,
   UNIT_BYTES,
-  VERSION_MAX,
   WORD,
   hashAfter,
   hashAt,
   leaseAt,
   sizeAt,
+  sizeOf,
   typeLengthAt,
   usedIn,
   versionAt,
   versionsIn,
+  writeVersionHead,
 } from "./version-block.ts";
 
 /** A small store has small blocks: each new one is as large as all before it together, within these limits. */
@@ -194,35 +192,9 @@ export class VersionBlocks {
 
   /** Writes all of a version but its key and its value. */
   #begin(kv: VersionRow | ReadVersion, keyLength: number, valueLength: number, previous: Place): Place {
-    const { lease, contentType } = kv;
-    const leaseLength = lease === NO_LEASE ? 0 : lease.length;
-    assert(leaseLength <= LEASE_LENGTH_MAX, () => `the id of a lease has ${leaseLength} characters`);
-    const typeLength = contentType === undefined ? 0 : TYPE_LENGTH_BYTES + contentType.length;
-    const place = this.#reserve(HEAD_BYTES + keyLength + valueLength + leaseLength + typeLength);
-    const { words, bytes } = this.#blockOf(place);
-    const word = (place & POSITION_MASK) << 1;
-    const { modRevision, createRevision, version } = kv;
-    assert(
-      version <= VERSION_MAX && createRevision <= modRevision,
-      () => `version ${version} was written at ${modRevision}, before ${createRevision}`,
-    );
-    // An element of the array takes the low 32 bits of a number.
-    words[word] = modRevision;
-    words[word + 1] = createRevision;
-    words[word + 2] = version;
-    words[word + 3] = highWord(modRevision) | (leaseLength << HIGH_BITS);
-    words[word + 4] = highWord(createRevision) | (highWord(version) << HIGH_BITS);
-    words[word + 6] = previous;
-    words[word + 7] = NOWHERE;
-    words[word + 8] = keyLength | (contentType === undefined ? 0 : TYPED);
-    words[word + 9] = valueLength;
-    let at = ((word + HEAD_WORDS) << 2) + keyLength + valueLength;
-    if (leaseLength > 0) writeBytes(lease as string as Bytes, bytes, at);
-    if (contentType !== undefined) {
-      at += leaseLength;
-      for (let byte = 0; byte < TYPE_LENGTH_BYTES; byte++) bytes[at + byte] = contentType.length >>> (8 * byte);
-      writeBytes(contentType, bytes, at + TYPE_LENGTH_BYTES);
-    }
+    const place = this.#reserve(sizeOf(kv, keyLength, valueLength));
+    writeVersionHead(this.#blockOf(place), (place & POSITION_MASK) << 1, kv, keyLength, valueLength);
+    this.#setPrevious(place, previous);
     if (previous !== NOWHERE) this.#follow(previous, place);
     return place;
   }
@@ -537,9 +509,6 @@ export class VersionBlocks {
     assert(!isLinked, () => `version ${this.modRevision(place)} of ${JSON.stringify(this.key(place))} is removed, but others refer to it`);
   }
 }
-
-/** The bits of a number above the lowest 32, mostly without a division. */
-const highWord = (value: number): number => (value < WORD ? 0 : Math.floor(value / WORD));
 
 /** What is written after the end of an array is lost without an error. */
 function assertRoom({ bytes, end }: Block): void {
