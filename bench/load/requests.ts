@@ -26,9 +26,9 @@ export function base64(text: string): string {
   return Buffer.from(text, "utf8").toString("base64");
 }
 
-/** 256 printable bytes that differ for each key, so that compression or deduplication cannot distort the result. */
-export function valueOf(n: number): string {
-  return `${n.toString(36)}-`.repeat(VALUE_BYTES).slice(0, VALUE_BYTES);
+/** Printable bytes that differ for each key, so that compression or deduplication cannot distort the result. */
+export function valueOf(n: number, bytes = VALUE_BYTES): string {
+  return "".padEnd(bytes, `${n.toString(36)}-`);
 }
 
 export function keyOf(n: number): string {
@@ -40,9 +40,9 @@ export function putRequest(key: string, value: string): PlainRequest {
 }
 
 /** Many puts in one transaction, to fill a store quickly. */
-export function fillRequest(first: number, count: number): PlainRequest {
+export function fillRequest(first: number, count: number, bytes = VALUE_BYTES): PlainRequest {
   const success = Array.from({ length: count }, (_, n) => ({
-    request_put: { key: base64(keyOf(first + n)), value: base64(valueOf(first + n)) },
+    request_put: { key: base64(keyOf(first + n)), value: base64(valueOf(first + n, bytes)) },
   }));
   return json("/v3/kv/txn", { success });
 }

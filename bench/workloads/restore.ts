@@ -6,93 +6,116 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePort } from "../../test/helpers/free-port.ts";
-import { ETCD_OF_GO, etcdProgram } from "../../test/helpers/go-program.ts";
-import { builtCommand, contenders } from "../contender.ts";
+import { etcdProgram } from "../../test/helpers/go-program.ts";
+import type { ServerProcess } from "../../test/helpers/start-server.ts";
+import { builtCommand, contenders, withServers } from "../contender.ts";
 import { median } from "../load/load-result.ts";
 import { fillRequest } from "../load/requests.ts";
 import { runLoad } from "../load/run-load.ts";
-import { cpuSeconds } from "../metrics-page.ts";
 import { type ProgramCost, costOf } from "../program-cost.ts";
 import type { Row } from "../row.ts";
 import type { ThroughputOptions } from "./throughput.ts";
 
-const KEYS = 300_000;
+/** One with small keys, which cost most for each byte, and one of a gigabyte. */
+const STORES = [
+  { keys: 300_000, bytes: 256 },
+  { keys: 1_000_000, bytes: 1_000 },
+] as const;
 /** Number of puts in a transaction that fills the store. */
 const FILL = 100;
+/** Number of keys whose requests are in memory at once. */
+const PORTION = 100_000;
 const CONNECTIONS = 16;
 const START_MS_MAX = 120_000;
 
-interface Restored extends ProgramCost {
-  /** Time from the begin of the restore until the member on the new directory answers. */
-  readonly answerMs: number;
+type Store = (typeof STORES)[number];
+type Programs = Readonly<Record<"etcd" | "etcdctl" | "etcdutl", string>>;
+
+/** The times of the three steps, and the most memory that the restore had. */
+interface Moved extends ProgramCost {
+  readonly restoreMs: number;
+  /** Until the member on the new directory answers. */
+  readonly startMs: number;
+  readonly saveMs: number;
 }
 
-export async function restore({ rounds, progress }: Pick<ThroughputOptions, "rounds" | "progress">): Promise<Row[]> {
-  let etcd: string, etcdctl: string, etcdutl: string;
+export async function restore(options: Pick<ThroughputOptions, "rounds" | "progress">): Promise<Row[]> {
+  let programs: Programs;
   try {
-    [etcd, etcdctl, etcdutl] = [await etcdProgram("etcd"), await etcdProgram("etcdctl"), await etcdProgram("etcdutl")];
+    programs = { etcd: await etcdProgram("etcd"), etcdctl: await etcdProgram("etcdctl"), etcdutl: await etcdProgram("etcdutl") };
   } catch (error) {
-    progress(`moving a store is skipped: ${(error as Error).message}`);
+    options.progress(`moving a store is skipped: ${(error as Error).message}`);
     return [];
   }
-  const folder = mkdtempSync(join(tmpdir(), "quorate-restore-"));
-  const store = `${KEYS.toLocaleString("en-US")} keys of 256 B`;
-  try {
-    const file = join(folder, "snapshot.db");
-    const saved: number[] = [];
-    const both = contenders(etcd);
-    for (const contender of both) {
-      let server = await contender.start();
+  const rows: Row[] = [];
+  for (const store of STORES) {
+    const folder = mkdtempSync(join(tmpdir(), "quorate-restore-"));
+    try {
+      const results = await moveBoth(store, programs, folder, options);
+      const workload = `${store.keys.toLocaleString("en-US")} keys of ${store.bytes.toLocaleString("en-US")} B`;
+      const row = (measure: string, of: (moved: Moved) => number, target?: Row["target"]): Row => {
+        const [ours, etcd] = results.map((some) => median(some.map(of)));
+        return { workload, measure, ours: ours!, etcd, ...(target && { target }) };
+      };
+      rows.push(
+        row("save ms", ({ saveMs }) => saveMs),
+        row("restore ms", ({ restoreMs }) => restoreMs),
+        row("start ms", ({ startMs }) => startMs),
+        row("all three ms", ({ saveMs, restoreMs, startMs }) => saveMs + restoreMs + startMs, { of: "ratio", atMost: 1 }),
+        row("restore MB", ({ megabytes }) => megabytes, { of: "ours", atMost: 200 }),
+      );
+    } finally {
+      rmSync(folder, { recursive: true, force: true });
+    }
+  }
+  return rows;
+}
+
+/** Each restores what the other one has saved, starts on it, and saves it again. @returns the results of each contender */
+async function moveBoth(
+  store: Store,
+  { etcd, etcdctl, etcdutl }: Programs,
+  folder: string,
+  { rounds, progress }: Pick<ThroughputOptions, "rounds" | "progress">,
+): Promise<Moved[][]> {
+  const [file, dataDir] = [join(folder, "snapshot.db"), join(folder, "restored")];
+  const save = ({ url }: ServerProcess): Promise<ProgramCost> =>
+    costOf(etcdctl, ["--endpoints", url, "--command-timeout", "10m", "snapshot", "save", file]);
+  const both = contenders(etcd);
+  await withServers([both[0]], [], async ([server]) => {
+    await fill(server!, store);
+    await save(server!);
+  });
+  const args = ["snapshot", "restore", file, "--data-dir", dataDir];
+  const commands = [() => costOf(process.execPath, [builtCommand(), ...args]), () => costOf(etcdutl, args)];
+  const results = both.map((): Moved[] => []);
+  for (let round = 0; round < rounds; round++) {
+    for (const [at, contender] of [...both.entries()].toReversed()) {
+      const place = { port: await freePort(), dataDir };
+      const begun = performance.now();
+      const { megabytes } = await commands[at]!();
+      const restored = performance.now();
+      const server = await contender.start(place, { waitReady: false });
       try {
-        if (saved.length === 0) {
-          const requests = Array.from({ length: KEYS / FILL }, (_, n) => fillRequest(n * FILL, FILL));
-          await runLoad({ port: server.port, connections: CONNECTIONS, requests, once: true }, "node");
-        } else {
-          // The same store, in much less time than etcd takes to write it.
-          await server.stop();
-          rmSync(server.dataDir, { recursive: true });
-          await costOf(etcdutl, ["snapshot", "restore", file, "--data-dir", server.dataDir]);
-          server = await contender.start(server);
-        }
-        const before = await cpuSeconds(server);
-        await costOf(etcdctl, ["--endpoints", server.url, "--command-timeout", "10m", "snapshot", "save", file]);
-        saved.push((await cpuSeconds(server)) - before);
+        await server.untilReady(START_MS_MAX);
+        const startMs = performance.now() - restored;
+        rmSync(file);
+        const saving = performance.now();
+        await save(server);
+        results[at]!.push({ megabytes, restoreMs: restored - begun, startMs, saveMs: performance.now() - saving });
       } finally {
         await server.stop();
       }
-      progress(`snapshot of ${contender.name}: ${saved.at(-1)!.toFixed(2)} s of the processor`);
+      rmSync(dataDir, { recursive: true });
+      progress(`moving ${contender.name}: ${JSON.stringify(results[at]!.at(-1))}`);
     }
-    const directory = join(folder, "restored");
-    const args = ["snapshot", "restore", file, "--data-dir", directory];
-    const commands = [() => costOf(process.execPath, [builtCommand(), ...args]), () => costOf(etcdutl, args)];
-    const costs = both.map((): Restored[] => []);
-    for (let round = 0; round < rounds; round++) {
-      for (const [at, contender] of both.entries()) {
-        const place = { port: await freePort(), dataDir: directory };
-        const begun = performance.now();
-        const cost = await commands[at]!();
-        const server = await contender.start(place, { waitReady: false });
-        try {
-          await server.untilReady(START_MS_MAX);
-          costs[at]!.push({ ...cost, answerMs: performance.now() - begun });
-        } finally {
-          await server.stop();
-        }
-        rmSync(directory, { recursive: true });
-        progress(`restore ${contender.name}: ${JSON.stringify(costs[at]!.at(-1))}`);
-      }
-    }
-    const row = (measure: string, of: keyof Restored): Row => {
-      const [ours, theirs] = costs.map((some) => median(some.map((cost) => cost[of])));
-      return { workload: `${store}, restored from a snapshot of etcd ${ETCD_OF_GO}`, measure, ours: ours!, etcd: theirs };
-    };
-    return [
-      row("processor s", "processorSeconds"),
-      row("memory MB", "megabytes"),
-      row("ms from the file to the first answer", "answerMs"),
-      { workload: `${store}, saved by etcdctl`, measure: "processor s", ours: saved[0]!, etcd: saved[1] },
-    ];
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
+  }
+  return results;
+}
+
+async function fill({ port }: ServerProcess, { keys, bytes }: Store): Promise<void> {
+  for (let from = 0; from < keys; from += PORTION) {
+    const requests = Array.from({ length: PORTION / FILL }, (_, n) => fillRequest(from + n * FILL, FILL, bytes));
+    await runLoad({ port, connections: CONNECTIONS, requests, once: true }, "node");
   }
 }
