@@ -68,6 +68,8 @@ export interface FileLogStorageOptions {
   readonly fileSystem?: FileSystem;
   /** Count a copy of the directory as complete, even if the member had not stopped in order before. Default: false. */
   readonly trustsCopies?: boolean;
+  /** How much of a snapshot is written between two syncs. Default: so little that writes of the log hardly wait for one. */
+  readonly snapshotSyncBytes?: number;
 }
 
 const SEGMENT_BYTES = 16 << 20;
@@ -155,6 +157,7 @@ export class FileLogStorage implements LogStorage {
       onFailure: (path, action, cause) => void this.#fail(path, action, cause),
     });
     this.#snapshots = new SnapshotStore(this.#fileSystem, `${options.directory}/snapshots`, {
+      syncBytes: options.snapshotSyncBytes,
       check: () => this.#check(),
       mark: (meta) => this.#mark(meta),
       fail: (path, action, cause) => this.#fail(path, action, cause),

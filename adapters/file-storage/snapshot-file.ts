@@ -42,6 +42,7 @@ export function snapshotName(meta: { readonly index: Index; readonly id: string 
 
 export class SnapshotFileWriter {
   readonly #file: OpenFile;
+  readonly #syncBytes: number;
   /** A chunk with its header, because a second write costs more than a copy. */
   #framed = Buffer.alloc(0);
   #at = 0;
@@ -52,13 +53,14 @@ export class SnapshotFileWriter {
   #bytes = 0;
   #crcs = 0;
 
-  private constructor(file: OpenFile) {
+  private constructor(file: OpenFile, syncBytes: number) {
     this.#file = file;
+    this.#syncBytes = syncBytes;
   }
 
-  /** @throws the runtime's error */
-  static async create(fileSystem: FileSystem, path: string, meta: SnapshotMeta): Promise<SnapshotFileWriter> {
-    const writer = new SnapshotFileWriter(await fileSystem.open(path, "create"));
+  /** @param syncBytes amount of data written between syncs @throws the runtime's error */
+  static async create(fileSystem: FileSystem, path: string, meta: SnapshotMeta, syncBytes = SYNC_EVERY_BYTES): Promise<SnapshotFileWriter> {
+    const writer = new SnapshotFileWriter(await fileSystem.open(path, "create"), syncBytes);
     const text = Buffer.from(JSON.stringify({ ...meta, size: 0 }));
     const header = Buffer.alloc(HEADER_BYTES);
     header.writeUInt32LE(MAGIC, 0);
@@ -116,7 +118,7 @@ export class SnapshotFileWriter {
     await writeWhole(this.#file, data, this.#at);
     this.#at += data.length;
     this.#unsynced += data.length;
-    if (this.#unsynced < SYNC_EVERY_BYTES) return;
+    if (this.#unsynced < this.#syncBytes) return;
     this.#unsynced = 0;
     await this.#syncing;
     this.#syncing = this.#file.sync();

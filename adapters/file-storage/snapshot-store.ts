@@ -20,6 +20,8 @@ export const SNAPSHOTS_KEPT = 2;
 export const SNAPSHOT_SUFFIX = ".snap";
 
 export interface SnapshotStoreHost {
+  /** See `FileLogStorageOptions.snapshotSyncBytes`. */
+  readonly syncBytes: number | undefined;
   /** Throws if the storage has failed or is closed. */
   check(): void;
   /** Marks the snapshot in the log. The mark is durable when the promise resolves. */
@@ -273,7 +275,7 @@ class SnapshotInProgress implements SnapshotWriter {
 
   begin(): Promise<void> {
     return this.#step("create", async () => {
-      this.#file = await SnapshotFileWriter.create(this.#fileSystem, this.#temporary, this.#meta);
+      this.#file = await SnapshotFileWriter.create(this.#fileSystem, this.#temporary, this.#meta, this.#host.syncBytes);
     });
   }
 

@@ -59,6 +59,9 @@ export function* snapshotOf(state: StateMachine, place: SnapshotPlace, write?: S
   }
 }
 
+/** No member waits for this log yet, and the syncs of a running one would take a sixth of the time. */
+const SYNC_BYTES = 32 << 20;
+
 export interface NewMember {
   /** Must not exist. Its content is durable afterwards; the caller makes its name durable by renaming it. */
   readonly directory: string;
@@ -74,7 +77,7 @@ export interface NewMember {
 export async function writeNewMember({ directory, identity, members, snapshot, fileSystem }: NewMember): Promise<void> {
   const { hard, entries } = foundingLog(members.map(({ id, meta }) => ({ id, meta: formatMemberMeta(meta) })));
   const config = must(decodeConfig(entries[0]!.data), () => "a new configuration is invalid");
-  const storage = new FileLogStorage({ directory, fileSystem });
+  const storage = new FileLogStorage({ directory, fileSystem, snapshotSyncBytes: SYNC_BYTES });
   await storage.open();
   try {
     await storage.initialise(identity);
