@@ -82,7 +82,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   {
     says: "a read finds something else",
-    file: BLOCKS,
+    file: "mvcc/version-block.ts",
     find: "words[word + 9] = valueLength;",
     replace: "words[word + 9] = valueLength >>> 1;",
   },
