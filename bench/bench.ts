@@ -8,6 +8,7 @@ import { cpus } from "node:os";
 import { scriptArguments } from "../runtime-node/script-arguments.ts";
 import { chromiumProgram } from "../test/helpers/chromium.ts";
 import { etcdVersion } from "../test/helpers/start-etcd.ts";
+import { contenders } from "./contender.ts";
 import { UNARY_WORKLOADS } from "./load/requests.ts";
 import { hasH2load } from "./load/h2load.ts";
 import { hasWrk } from "./load/run-load.ts";
@@ -107,7 +108,7 @@ console.log(
   `Node ${process.version}, etcd ${etcdVersion() ?? "not installed"}, load by ${hasWrk() ? "wrk" : "our own generator"}, ${machine}`,
 );
 console.log(`medians of ${rounds} rounds of ${seconds} s; ${Math.round((performance.now() - begun) / 1_000)} s in total\n`);
-console.log(table(rows));
+console.log(table(rows, contenders()[1]?.name));
 if (values.json !== undefined) writeFileSync(values.json, `${JSON.stringify(rows, null, 2)}\n`);
 
 function positive(name: string, text: string): number {

@@ -9,7 +9,9 @@ import type { ServerProcess } from "../test/helpers/start-server.ts";
 export type ServerPlace = Pick<ServerProcess, "port" | "dataDir">;
 
 export interface Contender {
-  readonly name: "quorate" | "etcd";
+  readonly name: "quorate" | "etcd" | "earlier";
+  /** Whose API it has. */
+  readonly api: "quorate" | "etcd";
   /** @param at a stopped server of this contender, whose port and data the new one gets */
   start(at?: ServerPlace, options?: { readonly flags?: readonly string[]; readonly waitReady?: boolean }): Promise<ServerProcess>;
 }
@@ -17,6 +19,7 @@ export interface Contender {
 /** What is measured is what people install, which needs less memory and starts faster than the sources. */
 const quorate: Contender = {
   name: "quorate",
+  api: "quorate",
   start: (at, options) => startQuorate({ ...placeOf(at), ...options, script: builtCommand() }),
 };
 
@@ -31,6 +34,7 @@ export function builtCommand(): string {
 /** @param program default: the installed one */
 const etcd = (program?: string): Contender => ({
   name: "etcd",
+  api: "etcd",
   start: (at, options) => startEtcd({ ...placeOf(at), ...options, ...(program !== undefined && { program }) }),
 });
 
@@ -38,9 +42,10 @@ function placeOf(at: ServerPlace | undefined): { port?: number; dataDir?: string
   return at === undefined ? {} : { port: at.port, dataDir: at.dataDir };
 }
 
-/** Another release, from a clone in which `npm ci` was run. It takes the place of etcd. */
+/** Another release, from a clone in which `npm ci` was run. It takes the place of etcd, but gets the same requests as this one. */
 const earlier = (clone: string): Contender => ({
-  name: "etcd",
+  name: "earlier",
+  api: "quorate",
   start: (at, options) => startQuorate({ ...placeOf(at), ...options, script: join(clone, "runtime-node", "quorate.js") }),
 });
 

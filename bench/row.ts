@@ -43,9 +43,10 @@ export function verdict(row: Row): { ratio: string; target: string; reached: str
   return { ratio: ratioText, target, reached: reached ? "reached" : "MISSED" };
 }
 
-/** The rows as a Markdown table. @param withTargets whether it says what is wanted, and whether that was reached */
-export function table(rows: readonly Row[], withTargets = true): string {
-  const lines = [["workload", "measure", "quorate", "etcd", "ratio", ...(withTargets ? ["target", ""] : [])]];
+/** The rows as a Markdown table. @param other what was measured beside Quorate. The targets apply only beside etcd */
+export function table(rows: readonly Row[], other = "etcd"): string {
+  const withTargets = other === "etcd";
+  const lines = [["workload", "measure", "quorate", other, "ratio", ...(withTargets ? ["target", ""] : [])]];
   for (const row of rows) {
     const { ratio, target, reached } = verdict(row);
     const figures = [figure(row.ours), row.etcd === undefined ? "-" : figure(row.etcd), ratio];

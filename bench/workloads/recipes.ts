@@ -23,7 +23,8 @@ export async function recipes({ rounds, seconds, progress }: ThroughputOptions):
       const sides = [
         { title: "v1", port: ours!.port, cycle: v1 },
         { title: "v3 JSON", port: ours!.port, cycle: v3 },
-        ...(etcd === undefined ? [] : [{ title: "etcd", port: etcd.port, cycle: v3 }]),
+        ...(etcd === undefined ? [] : [{ title: list[1]!.name, port: etcd.port, cycle: v3 }]),
+        ...(list[1]?.api === "quorate" ? [{ title: `${list[1].name}, v1`, port: etcd!.port, cycle: v1 }] : []),
       ];
       const results = sides.map((): LoadResult[] => []);
       for (let round = 0; round <= rounds; round++) {
@@ -39,8 +40,9 @@ export async function recipes({ rounds, seconds, progress }: ThroughputOptions):
       const p99 = (at: number): number => median((results[at] ?? []).map((result) => result.p99));
       for (const [at, title] of ["v1", "v3 JSON"].entries()) {
         const workload = `${kind} over ${title}, ${CONNECTIONS} connections`;
-        rows.push({ workload, measure: ACTS[kind], ours: rate(at), etcd: etcd === undefined ? undefined : rate(2) });
-        rows.push({ workload, measure: "p99 ms", ours: p99(at), etcd: etcd === undefined ? undefined : p99(2) });
+        const other = at === 0 ? sides.length - 1 : 2;
+        rows.push({ workload, measure: ACTS[kind], ours: rate(at), etcd: etcd === undefined ? undefined : rate(other) });
+        rows.push({ workload, measure: "p99 ms", ours: p99(at), etcd: etcd === undefined ? undefined : p99(other) });
       }
     }
     return rows;

@@ -70,8 +70,8 @@ export async function oneConnection(options: ThroughputOptions): Promise<Row[]> 
 async function seed(list: readonly Contender[], servers: readonly ServerProcess[]): Promise<void> {
   for (const server of servers) {
     for (const workload of ["put", "v2-put", "v1-put"] as const) {
-      const name = list[servers.indexOf(server)]!.name;
-      await runLoad({ port: server.port, connections: 16, requests: requestsOf(workload, name), once: true }, "node");
+      const { api } = list[servers.indexOf(server)]!;
+      await runLoad({ port: server.port, connections: 16, requests: requestsOf(workload, api), once: true }, "node");
     }
   }
 }
@@ -87,8 +87,8 @@ async function alternate(
   for (let round = 0; round <= options.rounds; round++) {
     const order = list.map((_, n) => (round % 2 === 0 ? n : list.length - 1 - n));
     for (const n of order) {
-      const { name } = list[n] as Contender;
-      const requests = requestsOf(workload, name);
+      const { name, api } = list[n] as Contender;
+      const requests = requestsOf(workload, api);
       const { port } = servers[n] as ServerProcess;
       const seconds = round === 0 ? WARM_UP_SECONDS : options.seconds;
       const result = await runLoad({ port, connections, requests, seconds }, hasWrk() ? "wrk" : "node");

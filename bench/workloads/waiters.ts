@@ -24,7 +24,7 @@ interface Side {
 export async function waiters({ progress }: { readonly progress: Progress }): Promise<Row[]> {
   const figures: { kilobytes: number; handover: number }[] = [];
   for (const contender of contenders()) {
-    const found = await withServers([contender], [], ([server]) => measure(server!, contender.name === "quorate" ? v1 : gateway));
+    const found = await withServers([contender], [], ([server]) => measure(server!, contender.api === "quorate" ? v1 : gateway));
     progress(`${contender.name}: ${JSON.stringify(found)}`);
     figures.push(found);
   }
