@@ -97,3 +97,21 @@ console.log("given back");
 test("memory is given back soon after a load, although timers go on", async () => {
   expect(await run(REST)).toBe("given back");
 });
+
+/** Makes hundreds of functions busy at once, as a first load does, and prints the most memory that V8 had outside its heap, in MiB. */
+const COMPILE = `
+import { getHeapStatistics } from "node:v8";
+const { beThrifty, expectData, expectLoad } = await import(process.argv[1]);
+beThrifty();
+expectLoad();
+expectData(Infinity);
+const step = (n) => "sum += Math.max(one.a, " + n + ") + one.text.charCodeAt(sum & 3);";
+const all = Array.from({ length: 600 }, (_, n) => new Function("one", "let sum = 0;" + step(n).repeat(30) + "return sum;"));
+const OPTIMIZED = 1 << 4; // in V8's OptimizationStatus
+while (all.some((one) => (%GetOptimizationStatus(one) & OPTIMIZED) === 0)) for (const one of all) one({ a: 1, text: "text" });
+console.log(getHeapStatistics().peak_malloced_memory / 2 ** 20);
+`;
+
+test("the compiler frees the memory of each job, although many others wait", async () => {
+  expect(Number(await run(COMPILE))).toBeLessThan(100); // about 20, and 200 if V8 is left alone
+});

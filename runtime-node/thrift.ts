@@ -84,6 +84,8 @@ export function beThrifty(startMs = START_MS): void {
   isSmall = true;
   letGrow(false);
   setOptimizing(false);
+  // Maglev's thread frees the memory of finished jobs only when none is waiting. A first load brings hundreds: 100 MB, which the C library keeps.
+  if (IS_RECENT) setFlagsFromString("--no-maglev-destroy-on-background");
   onBeat(BEAT_MS, () => {
     if (isSmall && isUsedUp(allowance, IDLE_PART)) endSaving();
     const { space_size: size = SIZE_BYTES } = getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space") ?? {};
