@@ -1,6 +1,6 @@
 /**
  * Encodes the replies of watch streams in one format. Watchers share events and lists of events, so their encoded text is cached by
- * identity during one round of sending.
+ * identity until all streams that wait for them were served.
  */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import type { Member } from "../../replica/member.ts";
@@ -10,8 +10,10 @@ import { protobufSize } from "./message-size.ts";
 import { type ResponseHeader, WATCH_RESPONSE, type WatchResponseMessage } from "./messages.ts";
 import { type WatchFormat, eventMessage } from "./watch-format.ts";
 
-/** Maximum number of cached texts in a round, for events and for lists each. */
+/** Maximum number of cached texts, for events and for lists each. */
 const REMEMBERED_MAX = 8192;
+/** Maximum size of the cached texts that a round leaves to the next one. */
+const KEPT_BYTES_MAX = 1024 * 1024;
 
 /** Maximum size in protobuf of an event, or of a message around events, without keys and values: twelve numbers, lengths and tags. */
 const OVERHEAD_BYTES_MAX = 160;
@@ -60,9 +62,10 @@ export class WatchEncoder {
   readonly #member: Member;
   readonly #format: WatchFormat;
   readonly #fragmentBytesMax: number;
-  readonly #events = new Map<WatchEvent, Bytes>();
-  readonly #lists = new Map<readonly WatchEvent[], Bytes>();
+  #events = new Map<WatchEvent, Bytes>();
+  #lists = new Map<readonly WatchEvent[], Bytes>();
   readonly #long = new Map<readonly WatchEvent[], LongText>();
+  #cachedBytes = 0;
   /** Term of the current round, during which it cannot change; null between rounds. */
   #term: number | null = null;
 
@@ -78,10 +81,14 @@ export class WatchEncoder {
     this.#term = this.#member.term;
   }
 
-  endRound(): void {
-    this.#events.clear();
-    this.#lists.clear();
+  /** @param isLast false if streams were left for the next round, which mostly need the same texts */
+  endRound(isLast: boolean): void {
     this.#term = null;
+    if (this.#cachedBytes === 0 || (!isLast && this.#cachedBytes <= KEPT_BYTES_MAX)) return;
+    // Not `clear`: see "What a request needs, ends with it" in docs/decisions.md.
+    this.#events = new Map();
+    this.#lists = new Map();
+    this.#cachedBytes = 0;
   }
 
   /** Encodes a reply without events. @param revision 0 leaves it out */
@@ -149,11 +156,14 @@ export class WatchEncoder {
   #listText(events: readonly WatchEvent[]): Bytes {
     let text = this.#lists.get(events);
     if (text !== undefined) return text;
-    const { separator } = this.#format;
-    text = this.#eventText(events[0]!);
-    for (let at = 1; at < events.length; at++) text = (text + separator + this.#eventText(events[at]!)) as Bytes;
-    if (this.#lists.size >= REMEMBERED_MAX) this.#lists.clear();
+    // `join` copies them once. With `+`, each stream would collect the pieces again.
+    text =
+      events.length === 1
+        ? this.#eventText(events[0]!)
+        : (events.map((event) => this.#eventText(event)).join(this.#format.separator) as Bytes);
+    if (this.#lists.size >= REMEMBERED_MAX) this.#lists = new Map();
     this.#lists.set(events, text);
+    this.#cachedBytes += text.length;
     return text;
   }
 
@@ -161,7 +171,7 @@ export class WatchEncoder {
     let text = this.#events.get(event);
     if (text !== undefined) return text;
     text = this.#format.event(event);
-    if (this.#events.size >= REMEMBERED_MAX) this.#events.clear();
+    if (this.#events.size >= REMEMBERED_MAX) this.#events = new Map();
     this.#events.set(event, text);
     return text;
   }

@@ -144,7 +144,7 @@ export class WatchService {
         stream.fail(error);
       }
     }
-    for (const encoder of this.#encoders.values()) encoder.endRound();
+    for (const encoder of this.#encoders.values()) encoder.endRound(at === due.length);
     if (at < due.length) this.#due = [...due.slice(at), ...this.#due];
     this.#underWay = this.#due.length > 0;
     if (this.#underWay) this.#roundLater();
