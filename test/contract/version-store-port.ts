@@ -364,6 +364,24 @@ function requests(setup: () => VersionStore): void {
     expect(sorted("version")).toEqual(["c d a … / 4", "a b c … / 4"]);
   });
 
+  test("range() finds both ends of a waiting line, from which some have gone", () => {
+    const store = setup();
+    for (const text of ["x=1", "e=1", "d=1 b=1", "c=1", "a=1 f=1", "b=2", "g=1", "!e !g", "z=1"]) write(store, text);
+    const end = (sortTarget: RangeRequest["sortTarget"], sortOrder: RangeRequest["sortOrder"], more: Partial<RangeRequest> = {}) =>
+      ask(store, { end: b("x"), sortTarget, sortOrder, limit: 1, ...more });
+    // Of those with the same revision, the first key.
+    expect([end("create", "ascend"), end("create", "descend")]).toEqual(["b … / 5", "a … / 5"]);
+    expect([end("mod", "ascend"), end("mod", "descend")]).toEqual(["d … / 5", "b … / 5"]);
+    expect(end("create", "descend", { maxCreateRevision: 5 })).toBe("c … / 5");
+    expect(end("mod", "ascend", { minModRevision: 7 })).toBe("b / 5");
+    expect(end("create", "descend", { maxCreateRevision: 3 })).toBe(" / 5");
+    expect(end("create", "ascend", { revision: 8 })).toBe("e … / 7");
+    expect(end("create", "ascend", { key: b("y") })).toBe(" / 0");
+    const budget = new ReadBudget(2);
+    store.range(rangeOf("a", "x", { sortTarget: "create", sortOrder: "ascend", limit: 1, maxCreateRevision: 4 }), budget);
+    expect(budget.isSpent).toBe(false);
+  });
+
   test("range() with a sort target but no order first takes one key more than the limit, and then sorts in ascending order", () => {
     const store = filled();
     expect(ask(store, { sortTarget: "value" })).toBe("d c a b / 4");

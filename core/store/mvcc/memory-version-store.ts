@@ -35,6 +35,7 @@ import { type FrozenVersions, freezeParts, versionsFrom } from "./frozen-version
 import { KeyHistories } from "./key-histories.ts";
 import { type KeyBounds, boundsOf } from "./key-range.ts";
 import { PastCounts, type PendingPlaces } from "./past-counts.ts";
+import { lineEnd, wantsLineEnd } from "./line-end.ts";
 import { type RangeSource, answerRange, answerSingle, restOf } from "./range-request.ts";
 import { LoggedRevision, entryOf, noteOf, placesOf } from "./logged-revision.ts";
 import { RevisionLog } from "./revision-log.ts";
@@ -233,6 +234,7 @@ export class MemoryVersionStore implements StateVersions {
       count: () => this.#count(request, past, budget),
       first: (max) => this.#collect(bounds, past, max, budget),
       scan: (reverse) => this.#scan(bounds, past, { reverse }, budget),
+      found: past === null && wantsLineEnd(request) ? () => lineEnd(this.#parts, bounds, request, budget) : undefined,
     };
     const result = answerRange(request, source, budget);
     const rest = past === null || budget?.isTooLong === true ? null : restOf(request, result.kvs.at(-1), result.more);

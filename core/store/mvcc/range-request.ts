@@ -19,6 +19,8 @@ export interface RangeSource {
   /** Returns the first `max` existing keys in a new array, as far as the budget suffices. */
   first(max: number, budget: ReadBudget | undefined): KeyValue[];
   scan(reverse: boolean): Iterable<KeyValue>;
+  /** If the store has a faster way for this request: the keys of the answer in their order, and one more if there are others. */
+  readonly found?: (() => KeyValue[]) | undefined;
 }
 
 export type Order = (a: KeyValue, b: KeyValue) => number;
@@ -48,12 +50,15 @@ export const isFiltered = (request: RangeRequest): boolean =>
   request.minModRevision !== 0 || request.maxModRevision !== 0 || request.minCreateRevision !== 0 || request.maxCreateRevision !== 0;
 
 /** Whether a key passes the filters of a request. */
-export function passes(kv: KeyValue, request: RangeRequest): boolean {
+export const passes = (kv: KeyValue, request: RangeRequest): boolean => passesAt(kv.createRevision, kv.modRevision, request);
+
+/** The same for a key of which only the revisions are known. */
+export function passesAt(createRevision: number, modRevision: number, request: RangeRequest): boolean {
   return (
-    (request.maxModRevision === 0 || kv.modRevision <= request.maxModRevision) &&
-    (request.minModRevision === 0 || kv.modRevision >= request.minModRevision) &&
-    (request.maxCreateRevision === 0 || kv.createRevision <= request.maxCreateRevision) &&
-    (request.minCreateRevision === 0 || kv.createRevision >= request.minCreateRevision)
+    (request.maxModRevision === 0 || modRevision <= request.maxModRevision) &&
+    (request.minModRevision === 0 || modRevision >= request.minModRevision) &&
+    (request.maxCreateRevision === 0 || createRevision <= request.maxCreateRevision) &&
+    (request.minCreateRevision === 0 || createRevision >= request.minCreateRevision)
   );
 }
 
@@ -96,8 +101,8 @@ export function answerRange(request: RangeRequest, source: RangeSource, budget?:
   const hasFilter = isFiltered(request);
   const plan = planOf(request);
   const { reverse, wanted, order } = plan;
-  const kvs = hasFilter || reverse ? filtered(request, source, plan, budget) : source.first(wanted, budget);
-  if (order !== null) kvs.sort(order);
+  const kvs = source.found?.() ?? (hasFilter || reverse ? filtered(request, source, plan, budget) : source.first(wanted, budget));
+  if (order !== null && source.found === undefined) kvs.sort(order);
   const isCut = budget?.isSpent === true;
   const more = kvs.length > limit || isCut;
   if (kvs.length > limit) kvs.length = limit;

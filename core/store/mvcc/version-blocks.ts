@@ -335,6 +335,10 @@ export class VersionBlocks {
     return keyLength + block.words[word + 9]! + typeLengthAt(block, word) + VERSION_OVERHEAD_BYTES;
   }
 
+  valueBytes(place: Place): number {
+    return this.#blockOf(place).words[((place & POSITION_MASK) << 1) + 9]!;
+  }
+
   key(place: Place): Bytes {
     const { words, bytes } = this.#blockOf(place);
     const word = (place & POSITION_MASK) << 1;
