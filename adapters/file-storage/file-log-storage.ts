@@ -49,6 +49,7 @@ import { recoverLog } from "./recovery.ts";
 import type { RecoveredLog } from "./recovery.ts";
 import { SEGMENT_HEADER_BYTES, SPARE_NAME, createSegment, isFull, segmentNumber } from "./segment.ts";
 import { type Schedule, SegmentPool } from "./segment-pool.ts";
+import type { SnapshotPace } from "./snapshot-file.ts";
 import { SNAPSHOTS_KEPT, SnapshotStore } from "./snapshot-store.ts";
 import { AHEAD_AT_START, touchMemory } from "./touched-memory.ts";
 
@@ -68,8 +69,8 @@ export interface FileLogStorageOptions {
   readonly fileSystem?: FileSystem;
   /** Count a copy of the directory as complete, even if the member had not stopped in order before. Default: false. */
   readonly trustsCopies?: boolean;
-  /** How much of a snapshot is written between two syncs. Default: so little that writes of the log hardly wait for one. */
-  readonly snapshotSyncBytes?: number;
+  /** Default: so little at once that writes of the log hardly wait for a snapshot. */
+  readonly snapshotPace?: SnapshotPace;
 }
 
 const SEGMENT_BYTES = 16 << 20;
@@ -157,7 +158,7 @@ export class FileLogStorage implements LogStorage {
       onFailure: (path, action, cause) => void this.#fail(path, action, cause),
     });
     this.#snapshots = new SnapshotStore(this.#fileSystem, `${options.directory}/snapshots`, {
-      syncBytes: options.snapshotSyncBytes,
+      pace: options.snapshotPace,
       check: () => this.#check(),
       mark: (meta) => this.#mark(meta),
       fail: (path, action, cause) => this.#fail(path, action, cause),

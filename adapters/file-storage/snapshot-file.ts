@@ -27,8 +27,17 @@ const TRAILER_MARK = 0xffff_ffff;
 const META_BYTES_MAX = 16 << 20;
 /** Amount of data that is read at once. */
 const PIECE_BYTES = 1 << 20;
-/** Amount of data written between syncs. At most twice as much is not synced yet, which limits how long a sync of the log may have to wait. */
-const SYNC_EVERY_BYTES = 2 << 20;
+
+/** In which steps a snapshot goes to the disk. */
+export interface SnapshotPace {
+  /** Amount of data that is gathered, and then written while the next is gathered. 0: each chunk is written before the next one is taken. */
+  readonly writeBytes: number;
+  /** Amount of data written between syncs. At most twice as much is not synced yet. */
+  readonly syncBytes: number;
+}
+
+/** Limits how long a sync of the log may have to wait. */
+const BESIDE_LOG: SnapshotPace = { writeBytes: 0, syncBytes: 2 << 20 };
 
 /** The index in the name of a snapshot; undefined if the file is none. */
 export function indexInName(name: string): Index | undefined {
@@ -42,9 +51,13 @@ export function snapshotName(meta: { readonly index: Index; readonly id: string 
 
 export class SnapshotFileWriter {
   readonly #file: OpenFile;
-  readonly #syncBytes: number;
-  /** A chunk with its header, because a second write costs more than a copy. */
+  readonly #pace: SnapshotPace;
+  /** Chunks with their headers, because a second write costs more than a copy. */
   #framed = Buffer.alloc(0);
+  #gathered = 0;
+  /** The memory that is being written meanwhile, and that write. */
+  #other = Buffer.alloc(0);
+  #writing: Promise<void> = Promise.resolve();
   #at = 0;
   #unsynced = 0;
   /** The last sync. More is written in the meantime. */
@@ -53,14 +66,14 @@ export class SnapshotFileWriter {
   #bytes = 0;
   #crcs = 0;
 
-  private constructor(file: OpenFile, syncBytes: number) {
+  private constructor(file: OpenFile, pace: SnapshotPace) {
     this.#file = file;
-    this.#syncBytes = syncBytes;
+    this.#pace = pace;
   }
 
-  /** @param syncBytes amount of data written between syncs @throws the runtime's error */
-  static async create(fileSystem: FileSystem, path: string, meta: SnapshotMeta, syncBytes = SYNC_EVERY_BYTES): Promise<SnapshotFileWriter> {
-    const writer = new SnapshotFileWriter(await fileSystem.open(path, "create"), syncBytes);
+  /** @throws the runtime's error */
+  static async create(fileSystem: FileSystem, path: string, meta: SnapshotMeta, pace = BESIDE_LOG): Promise<SnapshotFileWriter> {
+    const writer = new SnapshotFileWriter(await fileSystem.open(path, "create"), pace);
     const text = Buffer.from(JSON.stringify({ ...meta, size: 0 }));
     const header = Buffer.alloc(HEADER_BYTES);
     header.writeUInt32LE(MAGIC, 0);
@@ -81,8 +94,7 @@ export class SnapshotFileWriter {
     assert(chunk.length <= CHUNK_BYTES_MAX, () => `snapshot chunk of ${chunk.length} bytes`);
     if (chunk.length === 0) return;
     const size = CHUNK_HEADER_BYTES + chunk.length;
-    if (this.#framed.length < size) this.#framed = Buffer.allocUnsafeSlow(size);
-    const framed = this.#framed.subarray(0, size);
+    const framed = this.#room(size);
     framed.writeUInt32LE(chunk.length, 0);
     framed.writeUInt32LE(crc32(chunk), 4);
     framed.set(chunk, CHUNK_HEADER_BYTES);
@@ -91,7 +103,28 @@ export class SnapshotFileWriter {
     this.#bytes += chunk.length;
     // The next chunk then gets the same memory. New memory takes the system longer than all else that is done with a chunk.
     if (chunk.length === chunk.buffer.byteLength) freeMemory(chunk.buffer);
-    await this.#write(framed);
+    if (this.#gathered >= this.#pace.writeBytes) await this.#writeGathered();
+  }
+
+  /** Adds memory to what was gathered. */
+  #room(bytes: number): Buffer {
+    const [from, old] = [this.#gathered, this.#framed];
+    this.#gathered += bytes;
+    if (old.length < this.#gathered) {
+      this.#framed = Buffer.allocUnsafeSlow(this.#pace.writeBytes + bytes);
+      old.copy(this.#framed, 0, 0, from);
+    }
+    return this.#framed.subarray(from, this.#gathered);
+  }
+
+  async #writeGathered(): Promise<void> {
+    const gathered = this.#framed.subarray(0, this.#gathered);
+    this.#gathered = 0;
+    if (this.#pace.writeBytes === 0) return this.#write(gathered);
+    await this.#writing;
+    [this.#framed, this.#other] = [this.#other, this.#framed];
+    this.#writing = this.#write(gathered);
+    this.#writing.catch(() => undefined); // the next call that needs it gets the error
   }
 
   /** Writes the trailer and syncs the file. @returns size of all chunks and of the file, in bytes */
@@ -102,7 +135,9 @@ export class SnapshotFileWriter {
     writeU64(trailer, this.#bytes, 12);
     trailer.writeUInt32LE(this.#crcs, 20);
     trailer.writeUInt32LE(crc32(trailer.subarray(0, 24)), 24);
-    await this.#write(trailer);
+    this.#room(TRAILER_BYTES).set(trailer);
+    await this.#writeGathered();
+    await this.#writing;
     await this.#syncing;
     await this.#file.sync();
     await this.#file.close();
@@ -110,6 +145,7 @@ export class SnapshotFileWriter {
   }
 
   async close(): Promise<void> {
+    await this.#writing.catch(() => undefined);
     await this.#syncing.catch(() => undefined);
     await this.#file.close();
   }
@@ -118,7 +154,7 @@ export class SnapshotFileWriter {
     await writeWhole(this.#file, data, this.#at);
     this.#at += data.length;
     this.#unsynced += data.length;
-    if (this.#unsynced < this.#syncBytes) return;
+    if (this.#unsynced < this.#pace.syncBytes) return;
     this.#unsynced = 0;
     await this.#syncing;
     this.#syncing = this.#file.sync();

@@ -13,15 +13,15 @@ import type { FileSystem } from "./file-system.ts";
 import { isFull } from "./segment.ts";
 import { TEMPORARY_SUFFIX } from "./replaced-file.ts";
 import { touchMemory } from "./touched-memory.ts";
-import { SnapshotFileWriter, indexInName, readSnapshotFile, readSnapshotMeta, snapshotName } from "./snapshot-file.ts";
+import { SnapshotFileWriter, type SnapshotPace, indexInName, readSnapshotFile, readSnapshotMeta, snapshotName } from "./snapshot-file.ts";
 
 /** Number of snapshots kept: the newest one and a fallback. */
 export const SNAPSHOTS_KEPT = 2;
 export const SNAPSHOT_SUFFIX = ".snap";
 
 export interface SnapshotStoreHost {
-  /** See `FileLogStorageOptions.snapshotSyncBytes`. */
-  readonly syncBytes: number | undefined;
+  /** See `FileLogStorageOptions.snapshotPace`. */
+  readonly pace: SnapshotPace | undefined;
   /** Throws if the storage has failed or is closed. */
   check(): void;
   /** Marks the snapshot in the log. The mark is durable when the promise resolves. */
@@ -275,7 +275,7 @@ class SnapshotInProgress implements SnapshotWriter {
 
   begin(): Promise<void> {
     return this.#step("create", async () => {
-      this.#file = await SnapshotFileWriter.create(this.#fileSystem, this.#temporary, this.#meta, this.#host.syncBytes);
+      this.#file = await SnapshotFileWriter.create(this.#fileSystem, this.#temporary, this.#meta, this.#host.pace);
     });
   }
 

@@ -59,8 +59,8 @@ export function* snapshotOf(state: StateMachine, place: SnapshotPlace, write?: S
   }
 }
 
-/** No member waits for this log yet, and the syncs of a running one would take a sixth of the time. */
-const SYNC_BYTES = 32 << 20;
+/** No member waits for this log yet, and the small steps of a running one would take a third of the time. */
+const PACE = { writeBytes: 1 << 20, syncBytes: 32 << 20 } as const;
 
 export interface NewMember {
   /** Must not exist. Its content is durable afterwards; the caller makes its name durable by renaming it. */
@@ -77,22 +77,14 @@ export interface NewMember {
 export async function writeNewMember({ directory, identity, members, snapshot, fileSystem }: NewMember): Promise<void> {
   const { hard, entries } = foundingLog(members.map(({ id, meta }) => ({ id, meta: formatMemberMeta(meta) })));
   const config = must(decodeConfig(entries[0]!.data), () => "a new configuration is invalid");
-  const storage = new FileLogStorage({ directory, fileSystem, snapshotSyncBytes: SYNC_BYTES });
+  const storage = new FileLogStorage({ directory, fileSystem, snapshotPace: PACE });
   await storage.open();
   try {
     await storage.initialise(identity);
     // This has the format of a replica's snapshot IDs: members that were restored from one file have the same bytes under the same ID.
     const id = `${PLACE.term}-${PLACE.index}`;
     const writer = await storage.createSnapshot({ ...PLACE, config, configIndex: PLACE.index, size: 0, id });
-    // The next chunk is made while the last one is written.
-    let written = Promise.resolve();
-    for (const chunk of snapshot({ clusterId: identity.clusterId, ...PLACE })) {
-      if (chunk.length === 0) continue;
-      await written;
-      written = writer.write(chunk);
-      written.catch(() => undefined); // whoever awaits it gets the error
-    }
-    await written;
+    for (const chunk of snapshot({ clusterId: identity.clusterId, ...PLACE })) if (chunk.length > 0) await writer.write(chunk);
     await writer.commit();
     await storage.append({ hard, entries: [] }, true);
   } finally {
