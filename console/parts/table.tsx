@@ -19,6 +19,12 @@ interface TableProps {
 export function Table({ label, columns, children, hasBodies = false }: TableProps) {
   const table = useRef<HTMLTableElement>(null);
   useLayoutEffect(() => labelCells(table.current!, columns.map(titleOf)));
+  // Browsers take the focus from a row that is moved, and some tables are sorted by what changes.
+  const focused = document.activeElement;
+  useLayoutEffect(() => {
+    if (document.activeElement === document.body && table.current!.contains(focused))
+      (focused as HTMLElement).focus({ preventScroll: true });
+  });
   return (
     <div class={hasBodies ? "table grouped" : "table"} role="region" aria-label={label} tabIndex={0}>
       <table ref={table}>

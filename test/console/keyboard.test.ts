@@ -128,6 +128,33 @@ describe.skipIf(chromiumProgram === undefined)("with a keyboard", () => {
     }
   });
 
+  test("a row keeps the focus when it moves, as those of leases do with each renewal", async () => {
+    const { page } = lab;
+    const ids: string[] = [];
+    let direction = 1;
+    // Each has little of its time left, so the page asks again soon.
+    await page.route("**/v3/lease/timetolive", (route) => {
+      const { ID } = route.request().postDataJSON() as { readonly ID: string };
+      if (!ids.includes(ID)) ids.push(ID);
+      return route.fulfill({ json: { ID, TTL: String(5_000 + direction * 10 * ids.indexOf(ID)), grantedTTL: "60000" } });
+    });
+    try {
+      await lab.open("leases");
+      await page.reload();
+      const rows = page.locator("tr[data-lease]");
+      // One row can stay where it is while all others move.
+      for (const at of [0, 2]) {
+        const [first, chosen] = [await rows.first().getAttribute("data-lease"), await rows.nth(at).getAttribute("data-lease")];
+        await rows.nth(at).getByRole("button").focus();
+        direction = -direction;
+        await page.locator(`tr[data-lease="${first}"]:last-child`).waitFor();
+        expect(await page.evaluate(() => document.activeElement?.closest("tr")?.dataset["lease"])).toBe(chosen);
+      }
+    } finally {
+      await page.unrouteAll();
+    }
+  });
+
   test("a form that takes the place of its button gets the focus, and the keys of the page work", async () => {
     const { page } = lab;
     await lab.open("config/web");
