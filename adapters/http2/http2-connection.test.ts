@@ -17,7 +17,7 @@ import {
 import { untilTrue } from "../../test/helpers/until-ready.ts";
 import { headerBlock as replyHeaders } from "./header-encoder.ts";
 import { HeldBytes } from "./held-bytes.ts";
-import { Http2Connection } from "./http2-connection.ts";
+import { Http2Connection, type NewConnections } from "./http2-connection.ts";
 import type { Http2Stream, StreamHandler } from "./http2-stream.ts";
 
 let server: Server;
@@ -25,6 +25,7 @@ let connection: Http2Connection;
 let writes: number;
 let streamsMax: number;
 let heldBytes: HeldBytes;
+let arrivals: NewConnections | undefined;
 /** Handles requests. Tests replace it. */
 let handle: (stream: Http2Stream) => void;
 
@@ -70,6 +71,10 @@ class Client {
     return this.frames.find(check)!;
   }
 
+  end(): void {
+    this.#socket.end();
+  }
+
   close(): void {
     this.#socket.destroy();
   }
@@ -93,14 +98,15 @@ beforeEach(async () => {
   streamsMax = 100;
   writes = 0;
   handle = echo;
+  arrivals = undefined;
   heldBytes = new HeldBytes(Infinity);
-  server = createServer((socket) => {
+  server = createServer({ allowHalfOpen: true }, (socket) => {
     const write = socket.write.bind(socket);
     socket.write = ((...given: Parameters<typeof write>) => {
       writes++;
       return write(...given);
     }) as typeof socket.write;
-    const limits = { streamsMax, greetingMs: 60_000, unsentBytes: new HeldBytes(Infinity), heldBytes };
+    const limits = { streamsMax, greetingMs: 60_000, unsentBytes: new HeldBytes(Infinity), heldBytes, arrivals };
     connection = new Http2Connection(
       socket,
       { request: (stream) => handle(stream), pinged: () => {}, sent: () => {}, closed: () => {} },
@@ -243,6 +249,30 @@ describe("the end of a connection", () => {
     answer();
     await client.until(isEndOf(1), "the reply that had begun");
     expect(client.frames.some(({ stream }) => stream === 5)).toBe(false);
+  });
+
+  test("follows headers on a stream that the client has reset, even if the server had reset it too", async () => {
+    handle = (stream) => stream.respond(replyHeaders("200", []), true);
+    const client = open();
+    client.send(request(1, "/early", FLAG.endHeaders));
+    await client.until(isResetOf(1, 0), "the end of the early reply");
+    client.send(frame(FRAME.rstStream, 0, 1, Buffer.from([0, 0, 0, 8])), request(1, "/again"));
+    const { payload } = await client.until(({ type }) => type === FRAME.goaway, "the reason");
+    expect(payload.readUInt32BE(4)).toBe(5);
+  });
+
+  test("waits for requests that were held back for new connections", async () => {
+    const held: (() => void)[] = [];
+    arrivals = { areComing: true, holdBack: (work) => void held.push(work) };
+    const paths: string[] = [];
+    handle = (stream) => void paths.push(stream.head.path);
+    const client = open();
+    client.send(request(1, "/last"));
+    client.end();
+    await untilTrue(() => connection?.socket.readableEnded === true && held.length > 0, { what: () => "the end of the requests" });
+    await new Promise((resolve) => setImmediate(resolve));
+    for (const work of held) work();
+    expect(paths).toEqual(["/last"]);
   });
 
   test("tells the client its error before the connection is closed", async () => {

@@ -503,6 +503,7 @@ export class Http2Connection implements StreamOwner {
     if (length !== 4) return CODE.frameSize;
     if (id === 0 || id > this.#lastId) return CODE.protocol;
     this.#streams.get(id)?.abandon();
+    this.#resetStreams.delete(id); // what follows was not sent before the client knew of the end
     return this.#mayIdle();
   }
 
