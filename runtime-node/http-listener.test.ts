@@ -1,5 +1,8 @@
+import { once } from "node:events";
 import { type Socket, connect } from "node:net";
+import { text as textOf } from "node:stream/consumers";
 import { setImmediate as turnOfLoop } from "node:timers/promises";
+import { connect as connectTls } from "node:tls";
 import { afterEach, describe, expect, test } from "vitest";
 import { Access } from "../core/api/access.ts";
 import { tempDir } from "../test/helpers/temp-dir.ts";
@@ -422,6 +425,17 @@ describe("bounds", () => {
     const refusal = { remote: "127.0.0.1", reason: expect.stringContaining("TLS: ") };
     await expect.poll(() => refusals).toEqual([refusal, refusal]);
     expect(clients.map(({ received }) => received).join("")).not.toContain("HTTP");
+  });
+
+  test.each(["", UNUSUAL])("over TLS, a client that half-closes the connection after a request gets the reply (%j)", async (more) => {
+    await startTls({});
+    const socket = connectTls({ port: fixture.port, host: "127.0.0.1", rejectUnauthorized: false });
+    socket.end(`GET /later?half HTTP/1.1\r\n${HEAD}${more}\r\n`);
+    const received = textOf(socket);
+    await Promise.all([once(socket, "finish"), expect.poll(() => fixture.release.length).toBe(1)]);
+    await turnOfLoop();
+    fixture.release[0]!();
+    expect(await received).toContain("later half");
   });
 
   test("over TLS, handshakes count as connections, and close() does not wait for them", async () => {

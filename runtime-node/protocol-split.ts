@@ -48,6 +48,8 @@ export function splitProtocols(server: Server, isTls: boolean, options: SplitOpt
   const toHttp1 = (socket: Socket): void => options.onHttp1(socket, toServer);
   server.on(event, (socket: Socket) => {
     if (isTls) {
+      // As plain ones are. Not before the handshake, where a client that leaves would keep its connection until the timeout.
+      socket.allowHalfOpen = true;
       if ((socket as TLSSocket).alpnProtocol === "h2" && options.onHttp2 !== undefined) options.onHttp2(socket);
       else toHttp1(socket);
     } else sniff(socket, toHttp1, options, unknown);
