@@ -32,7 +32,7 @@ const TITLES: Record<UnaryWorkload, string> = {
   "v1-put": "v1 put (etcd: v3 JSON)",
   "v1-get": "v1 get (etcd: v3 JSON)",
 };
-const RATE_TARGETS: Partial<Record<UnaryWorkload, number>> = { put: 2.5, range: 2.5, txn: 2.5, "v2-put": 1, "v2-get": 0.8 };
+const RATE_TARGETS: Partial<Record<UnaryWorkload, number>> = { put: 3, range: 3, txn: 3, "v2-put": 1, "v2-get": 1 };
 const NO_WORSE: Target = { of: "ratio", atMost: 1 };
 
 export async function throughput(workloads: readonly UnaryWorkload[], options: ThroughputOptions): Promise<Row[]> {
