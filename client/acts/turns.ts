@@ -46,6 +46,9 @@ interface HoldMessage {
 
 type Answer = Waited & (HoldMessage | Ticket);
 
+/** For each second of its TTL: the age from which a turn would be over before its first renewal is safe. */
+const LATE_MS = 400;
+
 /**
  * Waits for a turn.
  * @throws QuorateError `held` if the time is over, and the place is given up; `sessionLost`, `badField`; the signal's reason
@@ -112,7 +115,8 @@ export async function resumeTurn<Held extends Hold, Waiting extends Ticket>(
   options: WaitOptions,
 ): Promise<Held | Waiting> {
   checkLease(lease);
-  return untilTurn(context, store, turn, options, (waitMs) => waitCall(turn, lease, waitMs)) as Promise<Held | Waiting>;
+  const next = (waitMs: number): Call<Answer> => waitCall(turn, lease, waitMs);
+  return inTime(context, options, (given) => untilTurn(context, store, turn, given, next)) as Promise<Held | Waiting>;
 }
 
 /** Changes how something is held. @param act appended to the path of the lease @throws QuorateError `sessionLost`, `conflict` */
@@ -130,6 +134,7 @@ export async function changeTurn<Held extends Hold>(
 /**
  * Sends one request after another until it is the client's turn, or the time is over.
  * @param next returns the next request @param shared the session, if the hold does not get one of its own
+ * @throws QuorateError `sessionLost` if the turn is over by the time that the client knows of it
  */
 async function untilTurn<Held extends Hold>(
   context: RecipeContext,
@@ -140,14 +145,22 @@ async function untilTurn<Held extends Hold>(
   shared?: Session,
 ): Promise<Held | Ticket> {
   let ticket: Ticket | undefined;
-  const granted = await poll(context, wait, async (waitMs, isLast, sentMs) => {
-    const answer = await store.call(next(waitMs, isLast), signal);
+  const granted = await poll(context, wait, async (waitMs, isLast, firstMs) => {
+    let sentMs = firstMs;
+    let answer = await store.call(next(waitMs, isLast), signal);
+    const nowMs = context.host.monotonicMs();
+    // The answer is late, or that of a repetition. Asking again renews the lease.
+    if (!shared && "fence" in answer && nowMs - sentMs - answer.waitedMs > answer.ttl * LATE_MS) {
+      sentMs = nowMs;
+      answer = await store.call(next(0, isLast), signal);
+    }
     if ("position" in answer) {
       ticket = answer;
       return undefined;
     }
     const { lease, key, fence, guard, ttl, waitedMs } = answer;
     const session = shared ?? Session.renewedAt(context, { lease, ttlSeconds: ttl }, sentMs + waitedMs);
+    session.check();
     return held(
       context,
       {

@@ -218,6 +218,7 @@ export async function leadAgain(
     }
     leadership.session.beforeRenewal = undefined; // it is released after the work, however long that takes
     try {
+      leadership.session.check();
       await work(leadership);
       if (!leadership.signal.aborted) return;
     } catch (error) {

@@ -212,6 +212,7 @@ export function endIfForgotten({ host }: RecipeContext, session: Session): () =>
 export async function whileHeld<T>(hold: Hold, work: (hold: Hold) => Promise<T>): Promise<T> {
   hold.session.beforeRenewal = undefined; // it is released after the work, however long that takes
   try {
+    hold.session.check();
     const result = await work(hold);
     hold.session.check();
     return result;

@@ -10,7 +10,9 @@ import {
   putSchedule,
   queueForLock,
   releaseLock,
+  resumeLock,
   setLimit,
+  withLock,
 } from "../../client/all.ts";
 
 /** Made while the store works, for the calls that need something. */
@@ -111,6 +113,7 @@ describe("while the store does not answer", () => {
     ["a lock", "held", (q) => q.lock("a", { wait: "1s" })],
     ["two locks", "held", (q) => q.locks(["a", "b"], { wait: "1s" })],
     ["a place in a line", "held", (q) => queueForLock(q, "a", { wait: "1s" })],
+    ["a lock that was asked for before", "held", (q) => resumeLock(q, "a", "7", { wait: "1s" })],
     ["a lock for reading", "held", (q) => q.rwlock("a").read({ wait: "1s" })],
     ["a permit", "held", (q) => q.semaphore("a", 2).acquire(1, { wait: "1s" })],
     ["the leadership", "held", (q) => q.election("a").campaign("me", { wait: "1s" })],
@@ -137,6 +140,30 @@ describe("while the store does not answer", () => {
     expect(store.time.now - from).toBeLessThanOrEqual(1_000);
     network.heal();
     await store[Symbol.asyncDispose]();
+  });
+});
+
+describe("a turn whose answer is late", () => {
+  test.each<[string, (q: FullClient) => Promise<unknown>]>([
+    ["a lock", (q) => q.lock("a", { ttl: "2s" })],
+    ["work with a lock", (q) => withLock(q, "a", () => Promise.reject(new Error("it has begun")), { ttl: "2s" })],
+    ["a lock for writing", (q) => q.rwlock("a").write({ ttl: "2s" })],
+    ["a permit", (q) => q.semaphore("a", 1).acquire(1, { ttl: "2s" })],
+    ["the leadership", (q) => q.election("a").campaign("me", { ttl: "2s" })],
+  ])("is refused if it is over by then: %s", async (_, call) => {
+    const { error, tookMs } = await failing(call, (network) => (network.latencyMs = ({ number }) => (number < 10 ? 4_000 : 0)));
+    expect(error).toMatchObject({ reason: "sessionLost" });
+    expect(tookMs).toBeLessThanOrEqual(16_000);
+  });
+
+  test("is renewed, and lasts, if it was the request that took long", async () => {
+    await using store = await TestStore.start();
+    const { q, network } = store.client();
+    network.fault = ({ number }) => (number === 1 ? "loseRequest" : "none");
+    network.latencyMs = ({ number }) => (number === 1 ? 4_000 : 0);
+    const hold = await store.run(q.lock("a", { ttl: "2s" }));
+    await store.advance(10_000);
+    expect(hold.signal.aborted).toBe(false);
   });
 });
 

@@ -31,14 +31,14 @@ const using = (names: string): string => `export { ${names} } from "./client.ts"
 
 /** What each adds to the core: at most so many bytes, and the functions. */
 const RECIPES: Readonly<Record<string, readonly [number, string]>> = {
-  lock: [3_400, "acquireLock, tryLock, withLock"],
-  locks: [4_010, "acquireLocks"],
-  "read-write lock": [3_655, "acquireRead, acquireWrite"],
-  semaphore: [3_405, "acquirePermits, tryPermits"],
+  lock: [3_460, "acquireLock, tryLock, withLock"],
+  locks: [4_070, "acquireLocks"],
+  "read-write lock": [3_710, "acquireRead, acquireWrite"],
+  semaphore: [3_460, "acquirePermits, tryPermits"],
   barrier: [2_275, "closeBarrier, openBarrier, waitAtBarrier"],
   rendezvous: [2_265, "enterRendezvous"],
   fence: [425, "checkFence"],
-  election: [4_040, "campaign, observeElection, runAsLeader"],
+  election: [4_100, "campaign, observeElection, runAsLeader"],
   session: [1_160, "Session"],
   "typed topic": [1_460, "Topic"],
   counter: [1_040, "addToCounter, readCounter, Sequence"],
