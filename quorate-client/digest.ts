@@ -1,17 +1,20 @@
 /** Digests of texts that come from requests, so that their content and length do not matter. */
 import { hexOf } from "../core/bytes/digest.ts";
 import { utf8Encode } from "../core/bytes/utf8.ts";
+import { errBadField } from "../core/errors.ts";
 
 /** Longest name that the store accepts, in bytes. */
 const NAME_BYTES_MAX = 256;
 
 /** As hexadecimal digits. */
-export async function digest(texts: readonly string[], rest = new ArrayBuffer()): Promise<string> {
+export async function digest(texts: readonly string[], rest = new Uint8Array()): Promise<string> {
   const all = await new Blob([JSON.stringify(texts), rest]).arrayBuffer();
   return hexOf(new Uint8Array(await crypto.subtle.digest("SHA-256", all)));
 }
 
-/** Returns a name that the store accepts: the text itself, or the digest of one that is empty or too long. */
+/** Returns a name that the store accepts: the text itself, or the digest of one that is empty or too long. @throws QuorateError `badField` */
 export async function nameFrom(text: string): Promise<string> {
+  // In JavaScript, a header that is missing is undefined.
+  if (typeof text !== "string") throw errBadField("key", `key must be text; it is ${String(text)}`);
   return text === "" || utf8Encode(text).length > NAME_BYTES_MAX ? `sha256-${await digest([text])}` : text;
 }

@@ -17,8 +17,8 @@ export interface ConfigOptions extends ReachOptions {
 /**
  * Creates middleware that sets `c.var.config`: the values of a configuration namespace, and the defaults for those that are not set.
  *
- * Values are JSON; one that is not, such as a word without quotes, is a text. It reads from time to time instead of watching, because many
- * hosts of functions stop everything between two requests.
+ * Values are JSON; one that is not, such as a word without quotes, is a text, as is any whose default is one. It reads from time to time
+ * instead of watching, because many hosts of functions stop everything between two requests.
  * @param client of the same store for all requests, because they share what one of them has read
  */
 export function config<T extends object>(
@@ -31,15 +31,19 @@ export function config<T extends object>(
   const maxAgeMs = milliseconds(maxAge, "maxAge");
   let known: T | undefined;
   let askedMs = -Infinity;
+  /** Until then, each request asks: none gets the defaults only because another one is faster. */
+  let hasTried = false;
   return async (c, next) => {
     const q = clientFor(client, c);
     const now = q.host.monotonicMs();
-    if (known === undefined || now - askedMs >= maxAgeMs) {
+    if (!hasTried || now - askedMs >= maxAgeMs) {
       askedMs = now;
       const read = (signal: AbortSignal) => new Config(q, namespace, text).read({ signal });
       const found = await reach(q, { ...options, onError: known === undefined ? onError : "allow" }, read);
+      hasTried = true;
       if (found !== undefined) {
-        known = { ...defaults, ...Object.fromEntries([...found.entries].map(([name, { value }]) => [name, valueOf(value)])) };
+        const values = [...found.entries].map(([name, { value }]) => [name, valueOf(value, defaults[name as keyof T])] as const);
+        known = { ...defaults, ...Object.fromEntries(values) };
       }
     }
     c.set("config", known ?? defaults);
@@ -47,9 +51,10 @@ export function config<T extends object>(
   };
 }
 
-function valueOf(written: string): unknown {
+function valueOf(written: string, byDefault: unknown): unknown {
   try {
-    return JSON.parse(written);
+    const value: unknown = JSON.parse(written);
+    return typeof byDefault === "string" && typeof value !== "string" ? written : value;
   } catch {
     return written;
   }

@@ -1,9 +1,9 @@
 /** Lets one request at a time through, across all instances of a program. */
 import type { Context, MiddlewareHandler } from "hono";
-import { type Duration, type Hold, acquireLock, isQuorateError } from "../../client/client.ts";
+import { type Client, type Duration, type Hold, queueForLock, releaseLock, resumeLock } from "../../client/client.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
 import { nameFrom } from "../digest.ts";
-import { type ClientOf, type ReachOptions, clientFor, reach, refusal } from "./reach.ts";
+import { type ClientOf, type ReachOptions, WHOLE_BODY_MS, atMost, clientFor, patienceMs, reach, refusal } from "./reach.ts";
 
 export interface ExclusiveOptions extends ReachOptions {
   /** How long a request waits for its turn, before it is answered with the status 423. Default 10 s. */
@@ -13,8 +13,9 @@ export interface ExclusiveOptions extends ReachOptions {
 }
 
 /**
- * Creates middleware that runs the rest of a request while it holds a lock. The lock is renewed as long as the work lasts. If it is lost
- * nevertheless, the request is answered with the status 500 at once, and the signal of `c.var.hold` tells the work to stop.
+ * Creates middleware that runs the rest of a request while it holds a lock. The lock is renewed as long as the work lasts, which
+ * includes writing a stream. If it is lost nevertheless, the request is answered with the status 500 at once, and the signal of
+ * `c.var.hold` tells the work to stop.
  * @param name of the lock, or a function that returns the one for a request. A text that is empty or too long for a name gets its digest
  */
 export function exclusive(
@@ -22,25 +23,69 @@ export function exclusive(
   name: string | ((c: Context) => string),
   options: ExclusiveOptions = {},
 ): MiddlewareHandler<{ Variables: { hold?: Hold } }> {
-  const { wait = "10s", ttl } = options;
-  const waitMs = milliseconds(wait, "wait");
+  const waitMs = milliseconds(options.wait ?? "10s", "wait");
   return async (c, next) => {
     const q = clientFor(client, c);
-    const lock = typeof name === "string" ? name : await nameFrom(name(c));
-    const acquire = (signal: AbortSignal): Promise<Hold> => acquireLock(q, lock, { wait, ttl, signal });
-    const hold = await reach(q, options, acquire, { signal: c.req.raw.signal, waitMs }).catch((error: unknown) => {
-      throw isQuorateError(error) && error.reason === "held" ? refusal(423, "another request is in progress") : error;
-    });
+    const hold = await acquire(q, typeof name === "string" ? name : await nameFrom(name(c)), waitMs, options, c.req.raw.signal);
     if (hold === undefined) return next();
     c.set("hold", hold);
+    let streaming: Streaming | undefined;
     try {
       await unlessLost(hold, next());
+      streaming = await streamOf(c, q, hold);
     } finally {
-      const release = hold.release();
-      if (q.host.carriesOn) q.host.background(release.catch(() => {})); // if it cannot be released now, it ends with its TTL
-      else await release;
+      // If it cannot be released, it ends with its TTL.
+      const release = (streaming?.ended ?? Promise.resolve()).then(() => hold.release());
+      if (streaming !== undefined || q.host.carriesOn) q.host.background(release.catch(() => {}));
+      else await atMost(q, patienceMs(options), release);
     }
   };
+}
+
+/**
+ * Waits for the lock. A store that hangs looks like one that waits, so the first request waits only briefly, and a second one for the rest.
+ * @returns as `reach` @throws HTTPException with status 423 if the time is over
+ */
+async function acquire(q: Client, lock: string, waitMs: number, options: ExclusiveOptions, signal: AbortSignal): Promise<Hold | undefined> {
+  const wait = Math.min(waitMs, Math.floor(patienceMs(options) / 2));
+  const first = await reach(q, options, (over) => queueForLock(q, lock, { wait, ttl: options.ttl, signal: over }), { signal });
+  if (first === undefined || "fence" in first) return first;
+  const rest = waitMs - wait;
+  const resume = (over: AbortSignal) => resumeLock(q, lock, first.lease, { wait: rest, signal: over });
+  let found: Hold | typeof first | undefined = first;
+  try {
+    if (rest > 0) found = await reach(q, options, resume, { signal, waitMs: rest });
+    if (found === undefined || "fence" in found) return found;
+    throw refusal(423, "another request is in progress");
+  } finally {
+    if (found === undefined || !("fence" in found)) q.host.background(releaseLock(q, lock, first.lease).catch(() => {}));
+  }
+}
+
+interface Streaming {
+  /** Resolves when the stream is complete, has failed, or has no reader any more. */
+  readonly ended: Promise<void>;
+}
+
+/** Number of pieces that are read before the client asks for them, to see whether they are all. */
+const PIECES_AHEAD = 16;
+
+/** Finds out whether the body of the response is still being written. Such a one is broken off if the hold is lost. */
+async function streamOf(c: Context, q: Client, { signal }: Hold): Promise<Streaming | undefined> {
+  const { res } = c;
+  if (res.body === null || c.req.method === "HEAD") return undefined;
+  const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>({}, {}, { highWaterMark: PIECES_AHEAD });
+  let isWhole = false;
+  const ended = res.body.pipeTo(writable, { signal }).then(
+    () => void (isWhole = true),
+    () => {}, // whoever reads gets the error
+  );
+  await atMost(q, WHOLE_BODY_MS, ended);
+  const streaming = isWhole ? undefined : { ended };
+  // A whole body keeps its length. Without the first assignment, Hono would make a stream of it again.
+  c.res = undefined;
+  c.res = new Response(streaming ? readable : await new Response(readable).arrayBuffer(), res);
+  return streaming;
 }
 
 /** Waits for the work of a holder. @throws HTTPException as soon as the hold is lost, since another request may have begun */

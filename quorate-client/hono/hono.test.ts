@@ -1,5 +1,6 @@
 /** The middleware in real Hono apps, with a store in memory whose requests and connections the tests control. */
 import { Hono } from "hono";
+import { stream } from "hono/streaming";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { Config, text } from "../../client/client.ts";
 import { type TestClient, TestStore } from "../../testing/test-store.ts";
@@ -135,6 +136,54 @@ describe("idempotent", () => {
     expect(runs).toHaveLength(2);
   });
 
+  test("takes an empty key as none", async () => {
+    expect((await store.run(pay(appWith({ required: true }), ""))).status).toBe(400);
+    for (const body of ["1", "2"]) await store.run(pay(appWith(), "", body));
+    expect(runs).toEqual(["1", "2"]);
+  });
+
+  test("leaves the body to a handler that reads the raw request, and takes it from middleware that has read it", async () => {
+    const raw = new Hono().post("/pay", idempotent(client.q), async (c) => c.text(await c.req.raw.text()));
+    expect(await (await store.run(pay(raw, "a"))).text()).toBe("10");
+    const read = new Hono().use((c, next) => c.req.text().then(next)).route("/", appWith());
+    expect([(await store.run(pay(read, "b"))).status, (await store.run(pay(read, "b", "20"))).status]).toEqual([201, 422]);
+  });
+
+  test("knows a form again, although it has a new boundary each time", async () => {
+    const send = async (amount: string): Promise<number> => {
+      const body = new FormData();
+      body.set("amount", amount);
+      body.set("bill", new Blob([Uint8Array.of(0, 200)]), "bill.pdf");
+      return (await appWith().request("/pay", { method: "POST", body, headers: { "idempotency-key": "a" } })).status;
+    };
+    expect([await store.run(send("1")), await store.run(send("1")), await store.run(send("2"))]).toEqual([201, 201, 422]);
+    expect(runs).toHaveLength(1);
+  });
+
+  test("passes a stream on while it is written, and keeps it when it has ended", async () => {
+    const { opened, open } = gate();
+    const app = new Hono().post("/pay", idempotent(client.q), (c) =>
+      stream(c, async (out) => {
+        await out.write("begun, ");
+        await opened;
+        await out.write("done");
+      }),
+    );
+    const first = await store.run(pay(app, "a"));
+    expect(store.time.now).toBeLessThan(100);
+    expect((await store.run(pay(app, "a"))).status).toBe(409);
+    open();
+    expect(await first.text()).toBe("begun, done");
+    await store.advance(100);
+    expect(await (await store.run(pay(app, "a"))).text()).toBe("begun, done");
+  });
+
+  test("holds a response back for no longer than its patience if the store hangs after the work", async () => {
+    const app = appWith({ patience: "1s" }, async () => client.network.partition());
+    expect((await store.run(pay(app, "a"))).status).toBe(201);
+    expect(store.time.now).toBeLessThan(1_100);
+  });
+
   test("lets a request run later whose claim arrived, but whose answers were all lost", async () => {
     const app = appWith();
     client.network.fault = () => "loseReply";
@@ -226,6 +275,75 @@ describe("exclusive", () => {
     expect(await (await ask("allow")).text()).toBe("no lock");
     expect((await ask("deny", "5s")).status).toBe(503);
     expect(await (await ask("allow", "5s")).text()).toBe("no lock");
+    expect(store.time.now).toBeLessThanOrEqual(4 * 2_000);
+  });
+
+  test("keeps the order of those that wait for longer than its patience, and leaves no place of one that gives up", async () => {
+    const order: string[] = [];
+    const app = new Hono().get("/:n", exclusive(client.q, "one", { wait: "11s" }), async (c) => {
+      order.push(c.req.param("n"));
+      await client.q.host.sleep(4_000);
+      return c.body(null, 204);
+    });
+    const asked: Promise<Response>[] = [];
+    for (const n of [1, 2, 3, 4]) {
+      asked.push((async () => app.request(`/${n}`))());
+      await store.advance(10);
+    }
+    expect((await store.run(Promise.all(asked))).map(({ status }) => status)).toEqual([204, 204, 204, 423]);
+    expect([order, store.keys("/quorate/locks/")]).toEqual([["1", "2", "3"], {}]);
+  });
+
+  test("does not begin the work with a lock that was over when its answer arrived", async () => {
+    let runs = 0;
+    const app = new Hono().get("/", exclusive(client.q, "one", { ttl: "2s", patience: "1m" }), (c) => c.text(`${++runs}`));
+    client.network.latencyMs = () => 2_200;
+    expect([(await store.run((async () => app.request("/"))())).status, runs]).toEqual([503, 0]);
+  });
+
+  test("holds a response back for no longer than its patience if the store hangs after the work", async () => {
+    const app = new Hono().get("/", exclusive(client.q, "one", { patience: "1s" }), (c) => (client.network.partition(), c.text("done")));
+    expect(await (await store.run((async () => app.request("/"))())).text()).toBe("done");
+    expect(store.time.now).toBeLessThan(1_100);
+  });
+
+  describe("with a response that is a stream", () => {
+    let finish: () => void;
+    let ask: (method?: string) => Promise<Response>;
+    beforeEach(() => {
+      const { opened, open } = gate();
+      finish = open;
+      const app = new Hono().get("/", exclusive(client.q, "one", { wait: "1s", ttl: "5s" }), (c) =>
+        stream(c, async (out) => {
+          await out.write("begun, ");
+          await opened;
+          await out.write("done");
+        }),
+      );
+      ask = (method = "GET") => store.run((async () => app.request("/", { method }))());
+    });
+    const locks = async (): Promise<number> => (await store.advance(100), Object.keys(store.keys("/quorate/locks/")).length);
+
+    test("holds the lock until it has ended", async () => {
+      const first = await ask();
+      await store.advance(60_000);
+      expect((await ask()).status).toBe(423);
+      finish();
+      expect([await first.text(), await locks()]).toEqual(["begun, done", 0]);
+    });
+
+    test("releases the lock if nobody reads it", async () => {
+      await (await ask()).body!.cancel();
+      expect(await locks()).toBe(0);
+      await ask("HEAD");
+      expect(await locks()).toBe(0);
+    });
+
+    test("breaks it off when the lock is lost", async () => {
+      const read = (await ask()).text().catch((error: unknown) => error);
+      client.network.partition();
+      expect(await store.run(read)).toMatchObject({ reason: "sessionLost" });
+    });
   });
 });
 
@@ -254,6 +372,19 @@ describe("config", () => {
     await store.run(new Config(store.client().q, "web", text).set("theme", "dark blue"));
     const reply = await store.run((async () => app.request("/"))());
     expect(await reply.json()).toEqual({ theme: "dark blue", items: 20 });
+  });
+
+  test("leaves a value a text if its default is one", async () => {
+    const app = new Hono().get("/", config(client.q, "web", defaults), (c) => c.json(c.var.config));
+    for (const name of ["theme", "items"]) await store.run(new Config(store.client().q, "web", text).set(name, "1.10"));
+    expect(await (await store.run((async () => app.request("/"))())).json()).toEqual({ theme: "1.10", items: 1.1 });
+  });
+
+  test("lets only some requests wait for a store that has never responded", async () => {
+    client.network.partition();
+    const app = new Hono().get("/", config(client.q, "web", defaults), (c) => c.json(c.var.config));
+    for (let n = 0; n < 3; n++) await store.run((async () => app.request("/"))());
+    expect(store.time.now).toBe(2_000);
   });
 
   test("does what the user chose until the store has responded for the first time", async () => {

@@ -12,7 +12,7 @@ import { milliseconds } from "../../core/recipes/durations.ts";
 import { repeat } from "../../core/recipes/repeat.ts";
 import { type SharedLease, sharedLeaseFor, withSharedLease } from "../../core/recipes/shared-lease.ts";
 import { digest } from "../digest.ts";
-import { type ClientOf, type ReachOptions, clientFor, reach, refusal } from "./reach.ts";
+import { type ClientOf, type ReachOptions, WHOLE_BODY_MS, atMost, clientFor, patienceMs, reach, refusal } from "./reach.ts";
 
 export interface IdempotentOptions extends ReachOptions {
   /** How long responses are kept at least. Default 1 day. */
@@ -58,13 +58,13 @@ export function idempotent(client: ClientOf, options: IdempotentOptions = {}): M
   const lease = sharedLeaseFor(milliseconds(keep, "keep"));
   return async (c, next) => {
     const idempotencyKey = c.req.header("idempotency-key");
-    if (idempotencyKey === undefined) {
+    if (!idempotencyKey) {
       if (required) throw refusal(400, "this request needs the header Idempotency-Key");
       return next();
     }
     const q = clientFor(client, c);
     const { pathname, search } = new URL(c.req.url);
-    const request = await digest([c.req.method, pathname + search], await c.req.arrayBuffer());
+    const request = await digest([c.req.method, pathname + search], await bodyOf(c));
     const record = new KeptRecord(q, prefix + (await digest([owner(c), idempotencyKey])), lease, request);
     let first: Kept | undefined;
     try {
@@ -76,9 +76,22 @@ export function idempotent(client: ClientOf, options: IdempotentOptions = {}): M
     if (first === undefined) return next();
     if (!record.isOwn(first)) return replay(first, request);
     await next();
-    if (keeps(c.res)) await record.keep(c.res.clone());
-    else await record.withdraw();
+    if (!keeps(c.res)) return void (await atMost(q, patienceMs(options), record.withdraw()));
+    const response = c.res.clone();
+    const body = response.arrayBuffer();
+    // The work is done, and its response must arrive, whatever becomes of this.
+    const kept = body.then((whole) => record.keep(response, new Uint8Array(whole))).catch(() => {});
+    if (await atMost(q, WHOLE_BODY_MS, body)) await atMost(q, patienceMs(options), kept);
+    else q.host.background(kept);
   };
+}
+
+/** The body of a request, which the handler can still read. A form lacks its boundary, because clients choose a new one each time. */
+async function bodyOf({ req }: Context): Promise<Uint8Array<ArrayBuffer>> {
+  const body = new Uint8Array(await (req.raw.bodyUsed ? req : req.raw.clone()).arrayBuffer());
+  if (!/^multipart\//i.test(req.header("content-type") ?? "")) return body;
+  const text = fromUint8Array(body);
+  return toUint8Array(text.replaceAll(/^--[^\r]+/.exec(text)?.[0] ?? "", "") as Bytes);
 }
 
 /** What is stored for a request, from its first claim on. */
@@ -109,13 +122,11 @@ class KeptRecord {
   }
 
   /** Keeps the response in place of the claim. If that fails, the claim stays, and a repetition is told that the outcome is unknown. */
-  async keep(response: Response): Promise<void> {
-    const body = new Uint8Array(await response.arrayBuffer());
-    const { status, headers } = response;
+  async keep({ status, headers }: Response, body: Uint8Array): Promise<void> {
     const text = body.length > BODY_BYTES_MAX ? null : encodeBase64(fromUint8Array(body));
     const value = JSON.stringify({ ...this.#claim, response: { status, headers: [...headers], body: text } } satisfies Kept);
     const put = (txn: Txn, lease: string): Txn => this.#ifClaimed(txn).put(this.#key, value, { lease });
-    await this.#commit(put).catch(() => {}); // the work is done, and its response must arrive
+    await this.#commit(put);
   }
 
   /** Lets the next request with the key run. @param until when to give up, on the monotonic clock */

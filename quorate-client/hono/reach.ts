@@ -2,9 +2,10 @@
 import type { Context } from "hono";
 import { HTTPException } from "hono/http-exception";
 import { type Client, type Duration, fromEnv, isQuorateError } from "../../client/client.ts";
+import { isReason } from "../../core/errors.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
 import { isPassing } from "../../core/recipes/repeat.ts";
-import { openScope } from "../../core/recipes/scope.ts";
+import { openScope, unlessAborted, within } from "../../core/recipes/scope.ts";
 
 /** A client, or a function that returns the one for a request, such as `fromContext`. */
 export type ClientOf = Client | ((c: Context) => Client);
@@ -46,25 +47,48 @@ export function clientFor(client: ClientOf, c: Context): Client {
  */
 export async function reach<T>(
   { host }: Client,
-  { onError = "deny", patience = "2s" }: ReachOptions,
+  options: ReachOptions,
   ask: (signal: AbortSignal) => Promise<T>,
   { signal, waitMs = 0 }: { readonly signal?: AbortSignal; readonly waitMs?: number } = {},
 ): Promise<T | undefined> {
-  const scope = openScope(host, [signal], milliseconds(patience, "patience") + waitMs);
+  const scope = openScope(host, [signal], patienceMs(options) + waitMs);
   try {
     return await ask(scope.signal);
   } catch (error) {
-    if (!scope.timedOut() && !isPassing(error) && !isUnanswered(error)) throw error;
-    if (onError === "allow") return undefined;
+    const isAway = scope.timedOut() || isPassing(error) || isUnanswered(error);
+    if (isAway && options.onError === "allow") return undefined;
+    // A turn that was over when its answer came is known to be somebody else's.
+    if (!isAway && !isReason(error, "sessionLost")) throw error;
     throw refusal(503, "the store does not respond; try again later", { cause: error });
   } finally {
     scope.close();
   }
 }
 
-/** Whether a wait for a turn is over because the store has not answered, and not because another client has what was asked for. */
+/** How long to try to reach the store. */
+export function patienceMs({ patience = "2s" }: ReachOptions): number {
+  return milliseconds(patience, "patience");
+}
+
+/** Whether the store has not answered a wait for a turn, or cannot check who asks. */
 function isUnanswered(error: unknown): boolean {
-  return isQuorateError(error) && error.details["answered"] === false;
+  return isQuorateError(error) && (error.details["answered"] === false || error.reason === "issuerAway");
+}
+
+/** A body that has not ended after this time is a stream, for which its response must not wait. */
+export const WHOLE_BODY_MS = 10;
+
+/** Waits for work, which then goes on in the background. Its error is ignored. @returns whether it has ended in time */
+export function atMost({ host }: Client, ms: number, work: Promise<unknown>): Promise<boolean> {
+  const ended = work.catch(() => {}).then(() => true);
+  host.background(ended);
+  return within(
+    host,
+    [],
+    ms,
+    (signal) => unlessAborted(ended, signal),
+    () => false,
+  );
 }
 
 /** An error that Hono answers with this status and text, unless the program's `onError` does something else. */

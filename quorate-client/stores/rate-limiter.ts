@@ -26,7 +26,7 @@ export interface RateLimitStore {
 
 /**
  * Creates a store for hono-rate-limiter: `rateLimiter({ limit: 100, windowMs: 60_000, keyGenerator, store: rateLimitStore(q, "api") })`.
- * Each decision takes one request. The limit refills evenly instead of all at once, so nobody gets twice the limit around the end of a window.
+ * Each decision takes one request. The whole limit can be used at once, and refills evenly during a window instead of at its end.
  * @param name of the limit in the store
  */
 export function rateLimitStore(client: Client, name: string, options: RateLimitStoreOptions = {}): RateLimitStore {
