@@ -2,7 +2,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, test } from "vitest";
 import { isQuorateError, type QuorateError } from "../../core/errors.ts";
-import { sampleState, writeBackup } from "../../test/helpers/sample-backup.ts";
+import { StateMachine } from "../../core/store/state-machine.ts";
+import { putOf, sampleState, writeBackup } from "../../test/helpers/sample-backup.ts";
 import { removeTempDir, tempDir } from "../../test/helpers/temp-dir.ts";
 import { InputFile } from "../import/input-file.ts";
 import { readBackup as readBackupFile } from "./backup-file.ts";
@@ -38,6 +39,20 @@ test("a backup contains the written data", async () => {
   const backup = await readBackup(path);
   expect(backup.header.hash).toBe(sampleState().hash());
   expect([backup.bytes, backup.contentHash.length, backup.header.index]).toEqual([bytes.length, 64, 7]);
+});
+
+test.each([
+  [2, 1_400_000],
+  [300, 16_000],
+  [20_000, 256],
+])("a backup of %i different values of %i bytes is intact, although its reader uses the same memory for all", async (keys, bytes) => {
+  const state = new StateMachine({ quotaBytes: 1e9 });
+  for (let n = 0; n < keys; n++) state.apply({ ...putOf(`key ${n}`, "".padEnd(bytes, `${n} `)), time: 2_000 }, { index: 1 + n, term: 2 });
+  writeBackup(path, state);
+  expect(await withSavedState(path, { hashCheck: "required" }, ({ keyCount, header }) => [keyCount, header.hash])).toEqual([
+    keys,
+    state.hash(),
+  ]);
 });
 
 test("every flipped bit, truncation and addition is reported with file and byte", async () => {

@@ -44,7 +44,9 @@ export class VersionRow {
     const { modRevision, memory, valueAt, valueEnd } = this;
     if (this.version === 0) return makeTombstone(key, modRevision);
     const length = valueEnd - valueAt;
-    const value = length === 0 ? EMPTY : length < LONG ? bytesFrom(memory, valueAt, valueEnd) : memory.slice(valueAt, valueEnd);
+    // Not `slice`, which copies nothing if the memory is a Buffer.
+    const value =
+      length === 0 ? EMPTY : length < LONG ? bytesFrom(memory, valueAt, valueEnd) : new Uint8Array(memory.subarray(valueAt, valueEnd));
     return readVersionOf(key, value, this.createRevision, modRevision, this.version, this.lease, this.contentType);
   }
 }
