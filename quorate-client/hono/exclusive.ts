@@ -3,7 +3,8 @@ import type { Context, MiddlewareHandler } from "hono";
 import { type Client, type Duration, type Hold, queueForLock, releaseLock, resumeLock } from "../../client/client.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
 import { nameFrom } from "../digest.ts";
-import { type ClientOf, type ReachOptions, WHOLE_BODY_MS, atMost, clientFor, patienceMs, reach, refusal } from "./reach.ts";
+import { type Streaming, streamOf } from "./held-stream.ts";
+import { type ClientOf, type ReachOptions, atMost, clientFor, patienceMs, reach, refusal } from "./reach.ts";
 
 export interface ExclusiveOptions extends ReachOptions {
   /** How long a request waits for its turn, before it is answered with the status 423. Default 10 s. */
@@ -60,32 +61,6 @@ async function acquire(q: Client, lock: string, waitMs: number, options: Exclusi
   } finally {
     if (found === undefined || !("fence" in found)) q.host.background(releaseLock(q, lock, first.lease).catch(() => {}));
   }
-}
-
-interface Streaming {
-  /** Resolves when the stream is complete, has failed, or has no reader any more. */
-  readonly ended: Promise<void>;
-}
-
-/** Number of pieces that are read before the client asks for them, to see whether they are all. */
-const PIECES_AHEAD = 16;
-
-/** Finds out whether the body of the response is still being written. Such a one is broken off if the hold is lost. */
-async function streamOf(c: Context, q: Client, { signal }: Hold): Promise<Streaming | undefined> {
-  const { res } = c;
-  if (res.body === null || c.req.method === "HEAD") return undefined;
-  const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>({}, {}, { highWaterMark: PIECES_AHEAD });
-  let isWhole = false;
-  const ended = res.body.pipeTo(writable, { signal }).then(
-    () => void (isWhole = true),
-    () => {}, // whoever reads gets the error
-  );
-  await atMost(q, WHOLE_BODY_MS, ended);
-  const streaming = isWhole ? undefined : { ended };
-  // A whole body keeps its length. Without the first assignment, Hono would make a stream of it again.
-  c.res = undefined;
-  c.res = new Response(streaming ? readable : await new Response(readable).arrayBuffer(), res);
-  return streaming;
 }
 
 /** Waits for the work of a holder. @throws HTTPException as soon as the hold is lost, since another request may have begun */

@@ -178,6 +178,32 @@ describe("idempotent", () => {
     expect(await (await store.run(pay(app, "a"))).text()).toBe("begun, done");
   });
 
+  test("knows a form again that earlier middleware has read", async () => {
+    const app = new Hono().use((c, next) => c.req.formData().then(next)).route("/", appWith());
+    const send = async (body: string) =>
+      (await store.run(pay(app, "a", body, { "content-type": "application/x-www-form-urlencoded" }))).status;
+    expect([await send("n=1"), await send("n=1"), await send("n=2")]).toEqual([201, 201, 422]);
+  });
+
+  test.each([
+    ["after half a minute", ".", 409],
+    ["when it is too large to be kept", ".".repeat(200_000), 410],
+  ])("ends an endless stream whose client has left %s", async (_, piece, status) => {
+    let isOver = false;
+    const app = new Hono().post("/pay", idempotent(client.q), (c) =>
+      stream(c, async (out) => {
+        while (!out.aborted) await Promise.all([out.write(piece), client.q.host.sleep(1_000)]);
+        isOver = true;
+      }),
+    );
+    const left = new AbortController();
+    const init = { method: "POST", body: "10", headers: { "idempotency-key": "a" }, signal: left.signal };
+    void (await store.run((async () => app.request("/pay?to=ada", init))())).body!.cancel();
+    left.abort();
+    await store.advance(35_000);
+    expect([isOver, (await store.run(pay(app, "a"))).status]).toEqual([true, status]);
+  });
+
   test("holds a response back for no longer than its patience if the store hangs after the work", async () => {
     const app = appWith({ patience: "1s" }, async () => client.network.partition());
     expect((await store.run(pay(app, "a"))).status).toBe(201);
@@ -337,6 +363,20 @@ describe("exclusive", () => {
       expect(await locks()).toBe(0);
       await ask("HEAD");
       expect(await locks()).toBe(0);
+    });
+
+    test("breaks it off when its client reads nothing for the TTL, but not for one that is only slow", async () => {
+      const app = new Hono().get("/", exclusive(client.q, "one", { ttl: "5s" }), (c) =>
+        stream(c, async (out) => {
+          while (!out.aborted) await out.write(".");
+        }),
+      );
+      const reader = (await store.run((async () => app.request("/"))())).body!.getReader();
+      for (let n = 0; n < 3; n++) await store.advance(4_000).then(() => reader.read());
+      expect(await locks()).toBe(1);
+      await store.advance(5_000);
+      expect(await locks()).toBe(0);
+      await expect(reader.read()).rejects.toThrow("reads nothing");
     });
 
     test("breaks it off when the lock is lost", async () => {

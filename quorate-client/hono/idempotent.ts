@@ -7,10 +7,12 @@
 import type { Context, MiddlewareHandler } from "hono";
 import type { Client, Duration, Txn, TxnDone } from "../../client/client.ts";
 import { encodeBase64 } from "../../core/bytes/base64.ts";
-import { type Bytes, fromUint8Array, toUint8Array } from "../../core/bytes/bytes.ts";
+import { type Bytes, EMPTY, fromUint8Array, toUint8Array } from "../../core/bytes/bytes.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
 import { repeat } from "../../core/recipes/repeat.ts";
+import { unlessAborted } from "../../core/recipes/scope.ts";
 import { type SharedLease, sharedLeaseFor, withSharedLease } from "../../core/recipes/shared-lease.ts";
+import { whenAborted } from "../../core/recipes/when-aborted.ts";
 import { digest } from "../digest.ts";
 import { type ClientOf, type ReachOptions, WHOLE_BODY_MS, atMost, clientFor, patienceMs, reach, refusal } from "./reach.ts";
 
@@ -49,6 +51,8 @@ interface Kept {
 
 /** With the third that base64 adds, this fits into a request to the store. */
 const BODY_BYTES_MAX = 1_000_000;
+/** How long a stream may go on after its client has left. Workers give as much. */
+const WITHOUT_CLIENT_MS = 30_000;
 /** How long to try to withdraw a claim that the request did not use. */
 const WITHDRAW_MS = 60_000;
 
@@ -78,18 +82,43 @@ export function idempotent(client: ClientOf, options: IdempotentOptions = {}): M
     await next();
     if (!keeps(c.res)) return void (await atMost(q, patienceMs(options), record.withdraw()));
     const response = c.res.clone();
-    const body = response.arrayBuffer();
+    const body = keptOf(q, response, c.req.raw.signal);
     // The work is done, and its response must arrive, whatever becomes of this.
-    const kept = body.then((whole) => record.keep(response, new Uint8Array(whole))).catch(() => {});
+    const kept = body.then((whole) => record.keep(response, whole)).catch(() => {});
     if (await atMost(q, WHOLE_BODY_MS, body)) await atMost(q, patienceMs(options), kept);
     else q.host.background(kept);
   };
 }
 
+/**
+ * Reads the copy of a response, so that a client that has left can get it with a repetition. Its handler learns of the leaving only after that.
+ * @returns null if it is too large @throws if it fails, or goes on for long without its client
+ */
+async function keptOf({ host }: Client, { body }: Response, left: AbortSignal): Promise<Bytes | null> {
+  if (body === null) return EMPTY;
+  const reader = body.getReader();
+  const over = new AbortController();
+  const giveUp = (): void => over.abort();
+  const unlink = whenAborted(left, () => void host.sleep(WITHOUT_CLIENT_MS, over.signal).then(giveUp, () => {}));
+  try {
+    for (let text = ""; text.length <= BODY_BYTES_MAX;) {
+      const { done, value } = await unlessAborted(reader.read(), over.signal);
+      if (done) return text as Bytes;
+      text += fromUint8Array(value.subarray(0, BODY_BYTES_MAX + 1));
+    }
+    return null;
+  } finally {
+    unlink();
+    giveUp();
+    reader.cancel().catch(() => {}); // settles only when the client's copy has ended too
+  }
+}
+
 /** The body of a request, which the handler can still read. A form lacks its boundary, because clients choose a new one each time. */
 async function bodyOf({ req }: Context): Promise<Uint8Array<ArrayBuffer>> {
   const body = new Uint8Array(await (req.raw.bodyUsed ? req : req.raw.clone()).arrayBuffer());
-  if (!/^multipart\//i.test(req.header("content-type") ?? "")) return body;
+  // Of any form that it has read, Hono makes one with a boundary.
+  if (!/^multipart\//i.test(req.header("content-type") ?? "") && req.bodyCache.formData === undefined) return body;
   const text = fromUint8Array(body);
   return toUint8Array(text.replaceAll(/^--[^\r]+/.exec(text)?.[0] ?? "", "") as Bytes);
 }
@@ -122,8 +151,8 @@ class KeptRecord {
   }
 
   /** Keeps the response in place of the claim. If that fails, the claim stays, and a repetition is told that the outcome is unknown. */
-  async keep({ status, headers }: Response, body: Uint8Array): Promise<void> {
-    const text = body.length > BODY_BYTES_MAX ? null : encodeBase64(fromUint8Array(body));
+  async keep({ status, headers }: Response, body: Bytes | null): Promise<void> {
+    const text = body === null ? null : encodeBase64(body);
     const value = JSON.stringify({ ...this.#claim, response: { status, headers: [...headers], body: text } } satisfies Kept);
     const put = (txn: Txn, lease: string): Txn => this.#ifClaimed(txn).put(this.#key, value, { lease });
     await this.#commit(put);
