@@ -62,6 +62,8 @@ type Answer = { readonly kept: Kept } | { readonly status: number; readonly head
  */
 const POLL_MS = 20_000;
 const WAIT_MS_MAX = 55_000;
+/** How long others wait for a request that should have been answered. It may never be. */
+const BEHIND_MS_MAX = 1_000;
 /** Headers that apply to a single connection and are not forwarded. */
 const HOP_BY_HOP = ["connection", "keep-alive", "transfer-encoding", "content-encoding", "content-length", "host", "upgrade"];
 const CACHE_STATUS = "cache-status";
@@ -107,7 +109,7 @@ class EdgeReplica {
     const wait = url.searchParams.get("wait");
     const known = request.headers.get("if-none-match");
     // Only the store can tell what such a request waits for, such as the opening of a barrier.
-    if (wait !== null && known === null) return this.#pass(request, url, body);
+    if (wait !== null && (known === null || !isDuration(wait))) return this.#pass(request, url, body);
     url.searchParams.delete("wait");
     const isSerializable = url.searchParams.has("serializable");
     url.searchParams.delete("serializable");
@@ -155,7 +157,9 @@ class EdgeReplica {
       return now;
     };
     if (running === undefined) return begin();
-    return (running.next = running.now.then(begin, begin));
+    running.next = within(BEHIND_MS_MAX, undefined, running.now).then(begin, begin);
+    keepAlive(context, running.next);
+    return running.next;
   }
 
   async #read(key: string, { method, at, headers, body }: Read): Promise<Answer> {
@@ -238,7 +242,8 @@ class EdgeReplica {
       headers.set("if-none-match", known);
       headers.delete("quorate-min-revision");
       const path = `${at}${at.includes("?") ? "&" : "?"}wait=${POLL_MS}`;
-      return this.#take(key, await this.#fetch(this.#url + path, { headers, redirect: "manual" }), undefined);
+      const asked = this.#fetch(this.#url + path, { headers, redirect: "manual" }).then((reply) => this.#take(key, reply, undefined));
+      return (await within(POLL_MS + BEHIND_MS_MAX, undefined, asked)) ?? { status: 304, headers, body: new Uint8Array() };
     })().finally(() => this.#polls.delete(name));
     this.#polls.set(name, poll);
     keepAlive(context, poll);
@@ -283,6 +288,14 @@ function isRead({ method, headers }: Request, url: URL): boolean {
   return !searchParams.has("token"); // a presigned link
 }
 
+function isDuration(text: string): boolean {
+  try {
+    return milliseconds(text, "wait") >= 0;
+  } catch {
+    return false; // the store says what is wrong with it
+  }
+}
+
 function forwarded(headers: Headers): Headers {
   const out = new Headers(headers);
   for (const name of HOP_BY_HOP) out.delete(name);
@@ -312,16 +325,16 @@ function keepAlive(context: EdgeContext | undefined, work: Promise<unknown>): vo
 }
 
 /** @returns null on timeout @throws the signal's reason */
-function within<T>(ms: number, signal: AbortSignal, work: Promise<T>): Promise<T | null> {
+function within<T>(ms: number, signal: AbortSignal | undefined, work: Promise<T>): Promise<T | null> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => done(() => resolve(null)), Math.max(0, ms));
-    const stop = (): void => done(() => reject(signal.reason as Error));
+    const stop = (): void => done(() => reject(signal!.reason as Error));
     const done = (tell: () => void): void => {
       clearTimeout(timer);
-      signal.removeEventListener("abort", stop);
+      signal?.removeEventListener("abort", stop);
       tell();
     };
-    signal.addEventListener("abort", stop);
+    signal?.addEventListener("abort", stop);
     work.then(
       (value) => done(() => resolve(value)),
       (error: Error) => done(() => reject(error)),

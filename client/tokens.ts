@@ -33,7 +33,10 @@ export async function presign(url: string, { token, method = "GET", ttl = "5m" }
   const link = new URL(url);
   const place = placeOf(link.pathname);
   const exp = Math.floor((timeAt(link.origin + place) + milliseconds(ttl, "ttl")) / 1_000);
-  const narrow = await attenuate(token, { act: { method, path: link.pathname.slice(place.length) + link.search }, exp });
+  const narrow = await attenuate(token, {
+    act: { method: method.toUpperCase(), path: link.pathname.slice(place.length) + link.search },
+    exp,
+  });
   return `${link.origin}${link.pathname}${link.search === "" ? "?" : `${link.search}&`}token=${narrow}`;
 }
 

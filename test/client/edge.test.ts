@@ -136,6 +136,18 @@ describe("a read replica", () => {
     expect(asked.length).toBeLessThanOrEqual(2);
   });
 
+  test("goes on after a request that the store never answers", async () => {
+    await put("swallowed", "one");
+    let requests = 0;
+    edge = edgeReplica({ url: server.url, fetch: (url, init) => (++requests === 1 ? new Promise(() => {}) : fetch(url, init)) });
+    void get("/v1/kv/swallowed");
+    for (let n = 0; n < 2; n++) expect((await read("/v1/kv/swallowed")).slice(0, 2)).toEqual([200, "one"]);
+  });
+
+  test("lets the store refuse a time to wait that is none", async () => {
+    expect((await get("/v1/kv/a?wait=abc", { "if-none-match": '"1"' })).status).toBe(400);
+  });
+
   test("does not share cached values between tokens or namespaces", async () => {
     await put("secret", "one");
     await read("/v1/kv/secret?serializable", { authorization: "Bearer a" });

@@ -32,6 +32,7 @@ test("a signed link gives access to a single request", async () => {
   expect((await fetch(link, { method: "PUT", body: "2" })).status).toBe(400);
   expect((await fetch(link.replace("serializable&", ""))).status).toBe(401);
   expect((await fetch(link.replace("/a?", "/b?"))).status).toBe(401);
+  expect((await fetch(await presign(`${server.url}/v1/kv/app/a`, { token, method: "get" as "GET" }))).status).toBe(200);
 });
 
 test.skipIf(workerd === undefined)("a link and the revocation of its token reach the namespace in the URL", async () => {
