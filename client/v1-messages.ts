@@ -57,7 +57,8 @@ export interface EventMessage {
 
 export function bytesMessage(bytes: Bytes): BytesMessage {
   const text = utf8Decode(bytes);
-  return utf8Encode(text) === bytes ? text : { base64: encodeBase64(bytes) };
+  // JSON takes six bytes for a control character, which is too much for a long value that is full of them.
+  return utf8Encode(text) === bytes && JSON.stringify(text).length < 2 * bytes.length + 9_999 ? text : { base64: encodeBase64(bytes) };
 }
 
 export function bytesOf(message: BytesMessage): Bytes {

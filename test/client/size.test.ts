@@ -5,7 +5,7 @@ import { build } from "esbuild";
 import { describe, expect, test } from "vitest";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 
-const CORE_BYTES_MAX = 10_220;
+const CORE_BYTES_MAX = 10_240;
 
 async function bundle(code: string): Promise<string> {
   const { outputFiles } = await build({
@@ -36,9 +36,9 @@ const RECIPES: Readonly<Record<string, readonly [number, string]>> = {
   "read-write lock": [3_710, "acquireRead, acquireWrite"],
   semaphore: [3_460, "acquirePermits, tryPermits"],
   barrier: [2_275, "closeBarrier, openBarrier, waitAtBarrier"],
-  rendezvous: [2_265, "enterRendezvous"],
+  rendezvous: [2_275, "enterRendezvous"],
   fence: [425, "checkFence"],
-  election: [4_100, "campaign, observeElection, runAsLeader"],
+  election: [4_110, "campaign, observeElection, runAsLeader"],
   session: [1_160, "Session"],
   "typed topic": [1_460, "Topic"],
   counter: [1_040, "addToCounter, readCounter, Sequence"],
@@ -51,7 +51,7 @@ const RECIPES: Readonly<Record<string, readonly [number, string]>> = {
   pools: [2_885, "Pool, watchPool, Picker"],
   "a node of a pool": [2_910, "PoolMember"],
   config: [2_790, "publishConfig, readConfig, subscribeConfig, rollBackConfig, NearConfig, acknowledgeConfig, whenRolledOut"],
-  "typed config": [2_755, "Config"],
+  "typed config": [2_765, "Config"],
   services: [4_580, "registerService, listServices, watchServices"],
   groups: [4_560, "Membership, watchGroup, whenSize, assign"],
 };

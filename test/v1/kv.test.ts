@@ -292,6 +292,12 @@ describe("what every request of v1 is answered", () => {
     expect(await ask("PUT", "/v1/kv/large", { body: "x".repeat(1000) })).toMatchObject({ status: 201 });
   });
 
+  test("a transaction counts the bytes of its values, and not those of their JSON", async () => {
+    const put = (value: unknown) => ask("POST", "/v1/txn", { body: JSON.stringify({ success: [{ op: "put", key: "large", value }] }) });
+    for (const value of ["\0".repeat(900), { base64: btoa("x".repeat(900)) }]) expect((await put(value)).status).toBe(200);
+    for (const value of ["é".repeat(500), { base64: btoa("x".repeat(1000)) }]) expect((await put(value)).status).toBe(413);
+  });
+
   test("a revision that is not reached yet is said to be so", async () => {
     const behind = await ask("GET", "/v1/kv/a", { headers: { "quorate-min-revision": "99999" } });
     expect(behind).toMatchObject({ status: 503, json: { code: "behind", minRevision: 99999, retryAfterMs: 1000 } });

@@ -102,13 +102,13 @@ export class Dispatcher {
     if (found.length === 0) throw errNothingThere(request.path);
     if (entry === undefined) return methodNotAllowed(request, found);
     const { operation } = entry;
-    if (request.body.length > this.#services.maxRequestBytes) throw errRequestTooLarge();
+    if (request.body.length > this.#services.maxRequestBytes && operation.limit === undefined) throw errRequestTooLarge();
     const allowed = await memberFor(this.#services, request);
     const member = entry.readsLocally ? readAsAsked(allowed, request) : allowed;
     const params = check(operation.params, paramsOf(entry, segments), "path");
     const query = checkedQuery(entry, request);
     const headers = check(operation.headers, headersOf(operation, request), "header");
-    const body = bodyOf(operation, request);
+    const body = bodyOf(operation, request, this.#services);
     await this.#catchUp(request);
     const store = this.#storeFor(operation, request, member);
     const once = await onceOf(request, this.#services);
@@ -309,13 +309,15 @@ function headersOf({ headers }: Operation, request: ApiRequest): Record<string, 
   return found;
 }
 
-function bodyOf({ body }: Operation, request: ApiRequest): unknown {
+function bodyOf({ body, limit }: Operation, request: ApiRequest, services: V1Services): unknown {
   if (body === BYTES) return request.body;
   if (body === undefined) {
     if (request.body !== EMPTY) throw errBadField("body", "body: must be empty for this request");
     return undefined;
   }
-  const result = body.safeParse(parseJson(request.body, "body"), FIELD_MESSAGES);
+  const json = parseJson(request.body, "body");
+  limit?.(json, request.body.length, services);
+  const result = body.safeParse(json, FIELD_MESSAGES);
   if (!result.success) throw badField(result.error, "body");
   return result.data;
 }

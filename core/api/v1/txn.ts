@@ -7,12 +7,15 @@ import type { TxnRequest, TxnResult } from "../../store/command.ts";
 import { isReadOnly } from "../../store/mvcc/transaction.ts";
 import { type Conditions, conditionHeaders, conditionsOf, idempotencyKey } from "./conditions.ts";
 import { flagParam } from "./fields.ts";
+import { limitTxns } from "./long-txns.ts";
 import { type Call, type Operation, operation } from "./operation.ts";
 import { problemOf, problemSchema } from "./problem.ts";
 import { json } from "./reply.ts";
 import { txnIn, txnOut, txnToJson } from "./wire.ts";
 
 const BATCH_MAX = 128;
+/** Size of a batch from which its transactions begin in groups, between which other requests have their turn. */
+const GROUP_BYTES = 64 * 1024;
 
 const txn = operation({
   method: "POST",
@@ -29,6 +32,7 @@ const txn = operation({
   }),
   headers: conditionHeaders.omit({ "if-match": true, "if-none-match": true }),
   body: txnIn,
+  limit: limitTxns,
   replies: { 200: { description: "The results.", schema: txnOut } },
   handle: async (call) => {
     const { serializable } = call.query;
@@ -48,6 +52,7 @@ const batch = operation({
   summary: "Runs several transactions in one request. Each succeeds or fails by itself.",
   headers: z.object({ "idempotency-key": idempotencyKey }),
   body: z.strictObject({ txns: z.array(txnIn).min(1).max(BATCH_MAX) }),
+  limit: limitTxns,
   replies: {
     200: {
       description: "The result of each transaction, in the order of the request, with `problem` for those that failed.",
@@ -58,8 +63,16 @@ const batch = operation({
     const { once, body } = call;
     // Each transaction has its own session, so a repeated request only runs those that have not run yet.
     const session = (at: number): Call["once"] => once && { ...once, client: `${once.client}.${at}` };
-    const results = await Promise.all(body.txns.map((one, at) => run(call, one, { session: session(at) }).catch(asProblem)));
-    return json(200, { results });
+    const groups = Math.ceil(call.request.body.length / GROUP_BYTES);
+    const perGroup = Math.ceil(body.txns.length / groups);
+    const results: Promise<object>[] = [];
+    for (const [at, one] of body.txns.entries()) {
+      if (groups > 1 && at % perGroup === 0) await call.services.pause();
+      const result = run(call, one, { session: session(at) }).catch(asProblem);
+      result.catch(() => {}); // awaited below
+      results.push(result);
+    }
+    return json(200, { results: await Promise.all(results) });
   },
 });
 
