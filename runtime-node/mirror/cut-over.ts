@@ -6,7 +6,7 @@
 import { createHash } from "node:crypto";
 import { toUint8Array } from "../../core/bytes/bytes.ts";
 import { type KeyRange, type KeyValue, type LeaseId, NO_LEASE, type Operation } from "../../core/store/command.ts";
-import { type Mirror, refused } from "./mirror.ts";
+import { BYTES_MAX, type Mirror, refused, sizeOf } from "./mirror.ts";
 import { type LeaseToMove, RECORDS, type Side } from "./side.ts";
 
 export interface CutOver {
@@ -101,13 +101,16 @@ async function moveLeases(mirror: Mirror, revision: number, allLeases: boolean, 
   };
   if (allLeases) for (const id of await source.leases()) await granted(id);
   let attaching: Operation[] = [];
+  let bytes = 0;
   const attach = async (): Promise<void> => {
     if (attaching.length > 0) await progress.write(attaching, { ...progress.last!, revision }, signal);
-    attaching = [];
+    [attaching, bytes] = [[], 0];
   };
   for await (const { kvs } of source.pages(mirror.sourceRange, revision, signal)) {
     for (const kv of kvs) {
       if (kv.lease === NO_LEASE || kv.key.startsWith(RECORDS) || !(await granted(kv.lease))) continue;
+      if (bytes + sizeOf(kv) > BYTES_MAX) await attach();
+      bytes += sizeOf(kv);
       const { value, contentType } = kv;
       const put = {
         op: "put",

@@ -29,7 +29,7 @@ export interface MirrorOptions {
 /** Operations of a transaction, in addition to the progress record. etcd's limit is 128. */
 const OPERATIONS_MAX = 127;
 /** Size of a transaction with several revisions. Below etcd's limit of 1.5 MiB even after base64, which adds a third. */
-const BYTES_MAX = 512 * 1024;
+export const BYTES_MAX = 512 * 1024;
 /** Maximum number of received changes that are not written yet. */
 const WAITING_MAX = 10_000;
 
@@ -200,7 +200,8 @@ function putting(key: Bytes, { value, contentType }: KeyValue): Operation {
   return contentType === undefined ? put : ({ ...put, contentType } as Operation);
 }
 
-const sizeOf = ({ key, value }: KeyValue): number => key.length + value.length;
+/** What a key adds to a transaction. */
+export const sizeOf = ({ key, value }: KeyValue): number => key.length + value.length;
 
 /** Groups events by revision. */
 function stepsOf(events: readonly WatchEvent[], keyOf: (kv: KeyValue) => Bytes): Step[] {

@@ -9,6 +9,7 @@ import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../core/bytes/utf8.ts";
 import { foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../../core/recipes/requests.ts";
 import type { Operation } from "../../core/store/command.ts";
+import { isReason } from "../../core/errors.ts";
 import { CommandError, EXIT } from "../commands/exit-codes.ts";
 import { RECORDS, type Side } from "./side.ts";
 
@@ -64,7 +65,11 @@ export class ProgressRecord {
     const value = utf8Encode(JSON.stringify(written));
     const look = rangeOp(oneKey(this.#key));
     const request = txnOf([modifiedAt(this.#key, this.#seen)], [...operations, putOp(this.#key, value)], [look]);
-    const result = await this.#side.untilAnswered(() => store.txn(request, { signal }), signal);
+    const result = await this.#side
+      .untilAnswered(() => store.txn(request, { signal }), signal)
+      .catch((error: unknown) => {
+        throw isReason(error, "requestTooLarge") ? errTooLarge(operations) : error;
+      });
     const [there] = foundAt(result, 0);
     // An earlier attempt may have succeeded without a response.
     const isDone = result.succeeded || there?.value === value;
@@ -74,6 +79,12 @@ export class ProgressRecord {
     this.#last = written;
     return result.revision;
   }
+}
+
+function errTooLarge(operations: readonly Operation[]): CommandError {
+  const [largest] = operations.filter((one) => one.op === "put").toSorted((a, b) => b.value.length - a.value.length);
+  const which = largest === undefined ? "" : `, which has ${largest.value.length} bytes for ${JSON.stringify(utf8Decode(largest.key))}`;
+  return new CommandError(`a write is too large for the destination${which}: raise its --max-request-bytes`, EXIT.failed);
 }
 
 /** Reads the records of all mirrors in a store. */

@@ -3,7 +3,7 @@
  * has acknowledged is at the destination, and nothing else.
  */
 import { afterAll, describe, expect, test } from "vitest";
-import { connect, isUnknown } from "../../client/client.ts";
+import { type Client, bytes, connect, isUnknown } from "../../client/client.ts";
 import { etcdWire } from "../../client/etcd.ts";
 import type { ClientStore } from "../../client/http-store.ts";
 import { utf8Decode, utf8Encode } from "../../core/bytes/utf8.ts";
@@ -228,6 +228,28 @@ describe("a mirror", () => {
     ]) {
       expect((await fetch(`${from}/${path}`, { method: method! })).ok, `${method} ${path}`).toBe(false);
     }
+  });
+
+  test("moves values as large as a put may be, whatever their bytes, and many large ones with a lease", async () => {
+    const [source, dest] = [await running(node), await running(node)];
+    const [from, to] = [source, dest].map(({ urls }) => connect(urls[0]!)) as [Client, Client];
+    const values = [new Uint8Array(1_500_000), new Uint8Array(1_500_000).fill(200), new Uint8Array(1_500_000).fill(0x22)];
+    for (const [at, value] of values.entries()) await from.keys("large/", bytes).put(`${at}`, value);
+    await from.store.grant("7", 600);
+    for (let n = 0; n < 100; n++) await from.kv.put(`leased/${n}`, "x".repeat(20_000), { lease: "7" });
+    const cut = await quorate(...mirrorArgs(source, dest, "--cut-over", "--allow-lower-revision"));
+    expect([cut.code, cut.stdout]).toEqual([0, expect.stringMatching(/^copied 103 keys and 1 lease/)]);
+    expect((await to.kv.get("leased/99"))?.lease).toBe("7");
+    await expect(to.keys("", bytes).put("more", new Uint8Array(1_600_000))).rejects.toMatchObject({ reason: "requestTooLarge" });
+  });
+
+  test("names a key that is too large for the destination", async () => {
+    const source = await running(node);
+    const small = await startQuorate({ flags: ["--max-request-bytes", "10000"] });
+    const dest = await running(async () => ({ urls: [small.url], stop: () => small.stop() }));
+    await connect(source.urls[0]!).kv.put("big", "x".repeat(20_000));
+    const { code, stderr } = await quorate(...mirrorArgs(source, dest));
+    expect([code, stderr]).toEqual([1, expect.stringContaining('20000 bytes for "big": raise its --max-request-bytes')]);
   });
 
   test("refuses to go round, and a destination that is the source", async () => {
