@@ -51,7 +51,7 @@ interface Kept {
 
 /** With the third that base64 adds, this fits into a request to the store. */
 const BODY_BYTES_MAX = 1_000_000;
-/** How long a stream may go on after its client has left. Workers give as much. */
+/** How long a stream may go on after its client has left. */
 const WITHOUT_CLIENT_MS = 30_000;
 /** How long to try to withdraw a claim that the request did not use. */
 const WITHDRAW_MS = 60_000;

@@ -19,7 +19,7 @@ export type TimeBudget = () => <T>(task: () => T) => T;
 export interface V1Deps extends MemberStoreOptions {
   readonly member: Member;
   readonly authenticator: Authenticator;
-  /** Maximum size of a request body. */
+  /** Maximum size of a request body; for transactions, of what it says. */
   readonly maxRequestBytes: number;
   /** Milliseconds since 1970. */
   readonly wallMs: () => number;
