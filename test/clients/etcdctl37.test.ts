@@ -86,7 +86,7 @@ describe("etcdctl 3.7", () => {
       await shell.run(`etcdctl lease revoke ${id}`);
       await shell.run("etcdctl lease list");
       const watching = shell.start("etcdctl watch held --rev=1 --prev-kv");
-      await watching.until(/DELETE\nheld\n1\nheld\n/);
+      await watching.until(/DELETE\nheld\n1\nheld\n\n/);
       shell.note("etcdctl watch", { ...(await watching.kill()), code: 0 });
       await shell.run("etcdctl lock door echo inside | sed -E 's/[0-9a-f]+$//'");
     });
@@ -168,6 +168,10 @@ describe("etcdctl 3.7", () => {
     const shown = await same(async (shell) => {
       const file = `${tempDir("etcdutl")}/saved`;
       await shell.quietly("etcdctl put a 1; etcdctl put a 2; etcdctl put b x; etcdctl del b");
+      // etcd notes the version of its storage some time after it starts to serve, and names it with a snapshot only then.
+      await untilTrue(async () => (await shell.quietly("etcdctl endpoint status -w json")).stdout.includes('"storageVersion":"3.7'), {
+        what: () => "the server names no version of its storage",
+      });
       const saved = await shell.quietly(`etcdctl snapshot save ${file}`);
       shell.note("etcdctl snapshot save", { ...saved, stdout: saved.stdout.replace(file, "FILE"), stderr: "" });
       const { stdout } = await shell.quietly(`etcdutl snapshot status ${file} -w json`);
