@@ -12,6 +12,7 @@ import { ascii } from "../../core/bytes/bytes.ts";
 import { GrpcClient } from "../../test/helpers/grpc-client.ts";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
 import { contenders, withServers } from "../contender.ts";
+import { startLoneWriter } from "../load/lone-writer.ts";
 import { base64, fillRequest } from "../load/requests.ts";
 import { runLoad } from "../load/run-load.ts";
 import { metric, readMetrics } from "../metrics-page.ts";
@@ -22,8 +23,6 @@ const KEYS = 200_000;
 const FILL = 100;
 const LEASES = 100_000;
 const LEASE_SECONDS = 30;
-/** Time between two writes of the bystander. */
-const WRITE_EVERY_MS = 2;
 /** How long the bystander goes on writing after the other client has its answer, because some work is done later. */
 const AFTER_MS = 500;
 const WAIT_MS_MAX = 100;
@@ -100,24 +99,15 @@ async function fill(server: ServerProcess): Promise<void> {
 async function longestWait(server: ServerProcess, work: Work): Promise<number> {
   await sleep(AFTER_MS);
   await longestPause(server).catch(() => 0); // starts a new measurement
-  let [longest, working] = [0, true];
-  const body = JSON.stringify({ key: base64("bystander"), value: base64("v") });
-  const agent = new http.Agent({ keepAlive: true });
-  const writing = (async () => {
-    while (working) {
-      const began = performance.now();
-      await ask(server, "/v3/kv/put", body, agent);
-      longest = Math.max(longest, performance.now() - began);
-      await sleep(WRITE_EVERY_MS);
-    }
-  })();
-  await sleep(100);
-  await work.do(server);
-  await sleep(AFTER_MS);
-  working = false;
-  await writing;
-  agent.destroy();
-  return longest;
+  const stop = await startLoneWriter(server.port);
+  try {
+    await work.do(server);
+    await sleep(AFTER_MS);
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+  return stop();
 }
 
 async function longestPause(server: ServerProcess): Promise<number> {
@@ -125,10 +115,10 @@ async function longestPause(server: ServerProcess): Promise<number> {
 }
 
 /** Sends a request and drops the reply as it arrives. @throws Error unless it succeeds */
-function ask({ port }: ServerProcess, path: string, body?: string, agent?: http.Agent): Promise<void> {
+function ask({ port }: ServerProcess, path: string, body?: string): Promise<void> {
   return new Promise((resolve, reject) => {
     const method = body === undefined ? "GET" : "POST";
-    const request = http.request({ host: "127.0.0.1", port, path, method, ...(agent === undefined ? {} : { agent }) }, (reply) => {
+    const request = http.request({ host: "127.0.0.1", port, path, method }, (reply) => {
       if (reply.statusCode !== 200) reject(new Error(`${path}: ${reply.statusCode}`));
       reply.on("error", reject).on("end", resolve).resume();
     });

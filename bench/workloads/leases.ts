@@ -29,7 +29,10 @@ const GRANTS_AT_ONCE = 64;
 /** Interval between batches of renewals. */
 const PORTION_MS = 50;
 const PORTION = (RENEWED * PORTION_MS) / RENEW_EVERY_MS;
-const LOOK_MS = 500;
+/** The time in which the leases end is measured too long by up to twice this. */
+const LOOK_MS = 100;
+/** Time for the answers to the last renewals. */
+const ANSWER_MS = 500;
 /** etcd expires a thousand leases per second, so waiting for all would take long without adding information. */
 const WATCHED_MS = 40_000;
 const STALL_MS_MAX = 50;
@@ -131,7 +134,7 @@ class Renewing {
   async stop(): Promise<{ rate: number; p99: number }> {
     clearInterval(this.#timer);
     const seconds = (performance.now() - this.#begun) / 1_000;
-    await sleep(LOOK_MS);
+    await sleep(ANSWER_MS);
     const answers = this.#streams.reduce((sum, stream) => sum + stream.answers, 0);
     return { rate: answers / seconds, p99: latencies(Float32Array.from(this.#streams.flatMap(({ times }) => times))).p99 };
   }
