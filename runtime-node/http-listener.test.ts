@@ -6,12 +6,14 @@ import { connect as connectTls } from "node:tls";
 import { afterEach, describe, expect, test } from "vitest";
 import { Access } from "../core/api/access.ts";
 import { tempDir } from "../test/helpers/temp-dir.ts";
+import { TurnCounter } from "../test/helpers/turn-counter.ts";
 import { untilTrue } from "../test/helpers/until-ready.ts";
 import type { Refusal } from "./refusal-notices.ts";
 import { ListenerTls } from "./tls/listener-tls.ts";
 import { selfSigned } from "./tls/self-signed.ts";
 import { TlsSource } from "./tls/tls-source.ts";
 import type { ApiRequest, ReplySink, Route } from "../core/api/exchange.ts";
+import { SHARE_MESSAGES } from "../core/api/fair-share.ts";
 import { RouteTable } from "../core/api/route-table.ts";
 import { type Bytes, ascii } from "../core/bytes/bytes.ts";
 import { HttpListener, type HttpListenerOptions } from "./http-listener.ts";
@@ -27,6 +29,7 @@ const TEXT = Object.freeze({ "content-type": "text/plain" });
 /** State that the handlers of the tests share. */
 class Fixture {
   readonly seen: ApiRequest[] = [];
+  readonly turns = new TurnCounter();
   readonly errors: unknown[] = [];
   readonly sinks: ReplySink[] = [];
   closed = 0;
@@ -41,6 +44,7 @@ class Fixture {
     const table = new RouteTable([
       route("/echo", (request) => {
         this.seen.push(request);
+        this.turns.count();
         return { status: 200, headers: TEXT, body: `${request.method} ${request.query} ${request.body}` as Bytes };
       }),
       route("/v3/kv/throws", () => {
@@ -515,6 +519,15 @@ describe("bounds", () => {
     await client.until(() => fixture.release.length === 2, "the third request");
     expect(client.received).toMatch(/later 1[^]*POST 2 ab$/);
     expect(client.socket.writableNeedDrain).toBe(true);
+  });
+
+  test("others have their turn between thousands of pipelined requests, which are answered in order", async () => {
+    await fixture.start();
+    const numbers = Array.from({ length: 5_000 }, (_, n) => n);
+    const client = open().send(numbers.map((n) => `GET /echo?${n} HTTP/1.1\r\n${HEAD}\r\n`).join(""));
+    await client.receive("GET 4999 ");
+    expect(client.received.match(/(?<=GET )\d+/g)?.map(Number)).toEqual(numbers);
+    expect(fixture.turns.most).toBeLessThanOrEqual(3 * SHARE_MESSAGES);
   });
 
   test("all requests are answered that were sent before the client closed its side", async () => {

@@ -17,6 +17,7 @@ import {
   addressOf,
   traceIdOf,
 } from "../core/api/exchange.ts";
+import { SHARE_MESSAGES } from "../core/api/fair-share.ts";
 import { internalErrorReply } from "../core/api/pages.ts";
 import { type TableRoute, countReply } from "../core/api/route-table.ts";
 import { type Bytes, EMPTY } from "../core/bytes/bytes.ts";
@@ -71,6 +72,8 @@ export class RegularConnection {
   #isBlocked = false;
   /** The client has closed its side. */
   #hasEnded = false;
+  /** Number of requests that had others behind them. After some of these, other connections have their turn. */
+  #pipelined = 0;
   #from: string | undefined;
   readonly #data = (chunk: Buffer): void => {
     this.#text += chunk.toString("latin1");
@@ -139,7 +142,8 @@ export class RegularConnection {
       const query = mark < 0 ? "" : request.target.slice(mark + 1);
       const exchange = new RegularExchange(request, path, query, text.slice(from, to) as Bytes, this);
       // Not with another request behind it, which may be one for Node's server: that takes no connection whose client has closed its side.
-      if (this.#host.arrivals.areComing && this.#text === "") this.#holdBack(exchange, route);
+      if (this.#host.arrivals.areComing && this.#text === "") this.#later(exchange, route, (work) => this.#host.arrivals.holdBack(work));
+      else if (this.#text !== "" && ++this.#pipelined % SHARE_MESSAGES === 0) this.#later(exchange, route, setImmediate);
       else this.#handle(exchange, route);
     }
     this.#flush();
@@ -162,9 +166,9 @@ export class RegularConnection {
     socket.resume();
   }
 
-  #holdBack(exchange: RegularExchange, route: TableRoute): void {
+  #later(exchange: RegularExchange, route: TableRoute, defer: (work: () => void) => void): void {
     this.#isBusy = true;
-    this.#host.arrivals.holdBack(() => {
+    defer(() => {
       this.#handle(exchange, route);
       this.#next();
     });

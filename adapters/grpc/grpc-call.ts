@@ -7,6 +7,7 @@ import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
 import type { OnInternalError } from "../../core/api/error-table.ts";
 import { asQuorateError } from "../../core/api/error-table.ts";
 import { type Credentials, REQUEST_ID, type ReplySink, type RequestSource, traceIdOf } from "../../core/api/exchange.ts";
+import type { FairShare } from "../../core/api/fair-share.ts";
 import { grpcMessage, grpcPrefix, wholeLengthAt } from "../../core/api/v3/grpc-message.ts";
 import { SinkWriter } from "../../core/api/sink-writer.ts";
 import { errTooManyRequests, isQuorateError } from "../../core/errors.ts";
@@ -43,6 +44,8 @@ export interface CallHost {
   readonly unsentBytes: HeldBytes;
   readonly onInternalError: OnInternalError;
   readonly longReplies: Turns;
+  /** For the messages of all its streams. */
+  readonly share: FairShare;
   readonly traffic: Traffic;
   /** Called once for each call, when its status is known. */
   ended(call: GrpcCall): void;
@@ -135,17 +138,19 @@ export class GrpcCall implements Credentials, ReplySink, StreamHandler {
       this.#reader ??= new MessageReader(this.#host.messageBytesMax, this.header("grpc-encoding") ?? "", this.#host.heldBytes);
       const messages = this.#reader.read(chunk);
       if (this.#messages !== null) this.#messages.received += messages.length;
-      if (messages.length === 1) {
+      if (messages.length === 1 && (this.#messages === null || this.#host.share.take())) {
         const wait = this.#handler!.message(messages[0]!);
         if (wait !== undefined) this.#pause(wait);
-      } else if (messages.length > 1) this.#pause(this.#deliver(messages));
+      } else if (messages.length > 0) this.#pause(this.#deliver(messages));
     } catch (error) {
       this.fail(error);
     }
   }
 
   async #deliver(messages: readonly Bytes[]): Promise<void> {
+    const { share } = this.#host;
     for (const message of messages) {
+      if (!share.take()) await share.wait();
       if (this.#over) return;
       const wait = this.#handler!.message(message);
       if (wait !== undefined) await wait;

@@ -6,6 +6,7 @@ import { setImmediate as turnOfLoop } from "node:timers/promises";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { grpcMessage } from "../../core/api/v3/grpc-message.ts";
+import { SHARE_MESSAGES } from "../../core/api/fair-share.ts";
 import * as m from "../../core/api/v3/messages.ts";
 import { protobufDecoder, protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
 import { type Bytes, EMPTY, ascii } from "../../core/bytes/bytes.ts";
@@ -27,6 +28,7 @@ import { GrpcClient } from "../../test/helpers/grpc-client.ts";
 import { localAuthenticator } from "../../test/helpers/local-authenticator.ts";
 import { LocalMember } from "../../test/helpers/local-member.ts";
 import { type LocalV3, MAX_REQUEST_BYTES, localV3 } from "../../test/helpers/local-v3.ts";
+import { TurnCounter } from "../../test/helpers/turn-counter.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
 import { headerBlock as replyHeaders } from "../http2/header-encoder.ts";
 import { GrpcServer, type GrpcServerOptions } from "./grpc-server.ts";
@@ -288,6 +290,20 @@ describe("deadlines and cancellation", () => {
     await client.unary(KV_RANGE, rangeOf("a")); // everything sent before has arrived
     renewed(60);
     expect(await call.outcome).toMatchObject({ status: 0, messages: { length: 2 } });
+  });
+
+  test.each([1, 20])("others have their turn between thousands of requests that come at once on %i streams", async (streams) => {
+    const turns = new TurnCounter();
+    member.keepAlive = () => Promise.resolve(turns.count());
+    const client = open();
+    const ask = grpcMessage(protobufEncoder(m.LEASE_KEEP_ALIVE_REQUEST)({ id: "5" }));
+    const calls = Array.from({ length: streams }, () => client.call("/etcdserverpb.Lease/LeaseKeepAlive"));
+    for (const call of calls) {
+      call.send(ask.repeat(4_000 / streams) as Bytes);
+      call.end();
+    }
+    for (const call of calls) expect(await call.outcome).toMatchObject({ status: 0, messages: { length: 4_000 / streams } });
+    expect(turns.most).toBeLessThanOrEqual(2 * SHARE_MESSAGES);
   });
 
   test("a result that arrives after the end of its call is ignored", async () => {

@@ -12,6 +12,7 @@ import { performance } from "node:perf_hooks";
 import type { Method, Service } from "../../core/api/v3/services.ts";
 import { type QuorateError, errNoLeader, errTooManyRequests, isQuorateError } from "../../core/errors.ts";
 import { type ApiReply, addressOf } from "../../core/api/exchange.ts";
+import { FairShare } from "../../core/api/fair-share.ts";
 import type { PageRequest } from "../../core/api/page-guard.ts";
 import { Histogram, REQUEST_SECONDS } from "../../core/api/histogram.ts";
 import type { OnInternalError } from "../../core/api/error-table.ts";
@@ -450,6 +451,7 @@ class Connection implements CallHost, ConnectionHost {
   readonly from: string | undefined;
   readonly calls = new CallList();
   readonly longReplies = new Turns(LONG_REPLIES_AT_ONCE);
+  readonly share = new FairShare(() => new Promise((resolve) => setImmediate(resolve)));
   /** Number of incomplete requests other than gRPC. */
   bodies = 0;
   /** Calls that wait until the client has read earlier replies. */

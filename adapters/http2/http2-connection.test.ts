@@ -14,10 +14,11 @@ import {
   readFrames,
   settings,
 } from "../../test/fuzz/http2-frames.ts";
+import { TurnCounter } from "../../test/helpers/turn-counter.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
 import { headerBlock as replyHeaders } from "./header-encoder.ts";
 import { HeldBytes } from "./held-bytes.ts";
-import { Http2Connection, type NewConnections } from "./http2-connection.ts";
+import { FRAMES_AT_ONCE, Http2Connection, type NewConnections } from "./http2-connection.ts";
 import type { Http2Stream, StreamHandler } from "./http2-stream.ts";
 
 let server: Server;
@@ -129,6 +130,22 @@ test("replies of one turn of the event loop leave in one write", async () => {
   client.send(...[3, 5, 7, 9, 11].map((stream) => request(stream, "/b")));
   await client.until(isEndOf(11), "the last reply");
   expect(writes).toBe(before + 1);
+});
+
+test("others have their turn between thousands of requests that come at once, which keep their order", async () => {
+  const turns = new TurnCounter();
+  const seen: number[] = [];
+  handle = (stream) => {
+    turns.count();
+    seen.push(stream.id);
+    echo(stream);
+  };
+  const ids = Array.from({ length: 5_000 }, (_, n) => 2 * n + 1);
+  const client = open();
+  client.send(...ids.map((id) => request(id, "/")));
+  await client.until(isEndOf(ids.at(-1)!), "the last reply");
+  expect(seen).toEqual(ids);
+  expect(turns.most).toBeLessThanOrEqual(3 * FRAMES_AT_ONCE);
 });
 
 describe("header tables", () => {

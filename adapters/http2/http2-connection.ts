@@ -80,6 +80,8 @@ const FIRST_TABLE_BYTES = 4096;
 const SENT_FRAME_BYTES_MAX = 64 * 1024;
 /** More is handed to the socket at once, to learn whether the client reads it. */
 const OUT_BYTES_MAX = 64 * 1024;
+/** Number of frames that are read without a break. */
+export const FRAMES_AT_ONCE = 512;
 /** Answers to pings and settings, which no window limits, for a client that does not read. */
 const UNREAD_BYTES_MAX = 4 * 1024 * 1024;
 /** Resets and other frames that make work and carry nothing: at once, and a second. Clients that cancel many calls stay far below. */
@@ -330,7 +332,8 @@ export class Http2Connection implements StreamOwner {
       this.#hasPreface = begin.length === PREFACE.length;
       at = this.#hasPreface ? PREFACE.length : 0;
     }
-    while (this.#hasPreface && bytes.length - at >= FRAME_HEAD_BYTES) {
+    for (let frames = 0; this.#hasPreface && bytes.length - at >= FRAME_HEAD_BYTES; frames++) {
+      if (frames === FRAMES_AT_ONCE) return this.#readLater(bytes.subarray(at));
       const length = bytes.readUIntBE(at, 3);
       if (length > FRAME_BYTES_MAX) return this.fail(CODE.frameSize);
       const from = at + FRAME_HEAD_BYTES;
@@ -342,6 +345,19 @@ export class Http2Connection implements StreamOwner {
       at = to;
     }
     this.#rest = at === bytes.length ? null : Buffer.from(bytes.subarray(at)); // a copy, because the chunk may be large
+  }
+
+  /** Lets other connections have their turn. Node would read up to 32 chunks of this one first, each with thousands of requests. */
+  #readLater(rest: Buffer): void {
+    this.#rest = rest;
+    if (this.socket.isPaused()) return; // a chunk that was held back
+    this.socket.pause();
+    setImmediate(() => {
+      const kept = this.#rest;
+      this.#rest = null;
+      this.socket.resume(); // takes effect only after this function
+      if (kept !== null) this.#read(kept);
+    });
   }
 
   /** @returns the error that ends the connection, if there is one */

@@ -1,14 +1,14 @@
 /**
  * How long a small write waits, at most, while another client does the worst that it may: it reads, counts, sorts, watches, writes and deletes
- * 200,000 keys at once, and lets 100,000 leases expire in the same second.
+ * 200,000 keys at once, sends 100,000 renewals and new watches at once, and lets 100,000 leases expire in the same second.
  */
 import http from "node:http";
 import { connect } from "node:http2";
 import { setTimeout as sleep } from "node:timers/promises";
-import { grpcMessage } from "../../core/api/v3/grpc-message.ts";
-import { LEASE_GRANT_REQUEST, LEASE_GRANT_RESPONSE, RANGE_REQUEST } from "../../core/api/v3/messages.ts";
+import { GRPC_PREFIX_BYTES, grpcMessage } from "../../core/api/v3/grpc-message.ts";
+import * as m from "../../core/api/v3/messages.ts";
 import { protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
-import { ascii } from "../../core/bytes/bytes.ts";
+import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
 import { GrpcClient } from "../../test/helpers/grpc-client.ts";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
 import { contenders, withServers } from "../contender.ts";
@@ -23,10 +23,16 @@ const KEYS = 200_000;
 const FILL = 100;
 const LEASES = 100_000;
 const LEASE_SECONDS = 30;
+/** Messages that are sent without waiting for replies, as after a reconnect, and the number of their streams. */
+const BURST = 100_000;
+const BURST_STREAMS = 100;
+const RENEWALS = "/etcdserverpb.Lease/LeaseKeepAlive";
+const WATCHES = "/etcdserverpb.Watch/Watch";
 /** How long the bystander goes on writing after the other client has its answer, because some work is done later. */
 const AFTER_MS = 500;
 const WAIT_MS_MAX = 100;
 
+const GRPC_HEADERS = { ":method": "POST", "content-type": "application/grpc", te: "trailers" };
 const ALL = { key: base64("/bench/"), range_end: base64("/bench0") };
 const range = (more: object = {}): string => JSON.stringify({ ...ALL, ...more });
 
@@ -58,6 +64,8 @@ const WORKS: readonly Work[] = [
   { name: "writing all keys again", do: fill },
   { name: "compaction", do: compactAll },
   { name: "delete of all keys", do: (server) => ask(server, "/v3/kv/deleterange", range()) },
+  { name: `${BURST.toLocaleString("en-US")} renewals at once`, do: (server) => sendBurst(server, RENEWALS, renewal) },
+  { name: `${BURST.toLocaleString("en-US")} new watches at once`, do: (server) => sendBurst(server, WATCHES, newWatch) },
   { name: `${LEASES.toLocaleString("en-US")} leases that expire at once`, do: expireLeases },
 ];
 
@@ -129,10 +137,9 @@ function ask({ port }: ServerProcess, path: string, body?: string): Promise<void
 /** Drops the reply as it arrives, which `GrpcClient` would collect. */
 async function rangeOverGrpc({ url }: ServerProcess): Promise<void> {
   const session = connect(url, { settings: { initialWindowSize: 1024 * 1024 } });
-  const request = { ...RANGE_REQUEST.defaults, key: ascii("/bench/"), rangeEnd: ascii("/bench0") };
-  const headers = { ":method": "POST", ":path": "/etcdserverpb.KV/Range", "content-type": "application/grpc", te: "trailers" };
-  const stream = session.request(headers);
-  stream.end(grpcMessage(protobufEncoder(RANGE_REQUEST)(request)), "latin1");
+  const request = { ...m.RANGE_REQUEST.defaults, key: ascii("/bench/"), rangeEnd: ascii("/bench0") };
+  const stream = session.request({ ":path": "/etcdserverpb.KV/Range", ...GRPC_HEADERS });
+  stream.end(grpcMessage(protobufEncoder(m.RANGE_REQUEST)(request)), "latin1");
   const status = await new Promise((resolve, reject) => {
     stream.on("trailers", (trailers) => resolve(trailers["grpc-status"]));
     stream.on("error", reject).resume();
@@ -165,10 +172,36 @@ async function compactAll(server: ServerProcess): Promise<void> {
   await ask(server, "/v3/kv/compaction", JSON.stringify({ revision: header.revision, physical: true }));
 }
 
+const encodeRenewal = protobufEncoder(m.LEASE_KEEP_ALIVE_REQUEST);
+const renewal = (n: number): Bytes => encodeRenewal({ id: String(n + 1) });
+const encodeWatch = protobufEncoder(m.WATCH_REQUEST);
+const newWatch = (n: number): Bytes =>
+  encodeWatch({ ...m.WATCH_REQUEST.defaults, createRequest: { ...m.WATCH_CREATE_REQUEST.defaults, key: ascii(`/watched/${n}`) } });
+
+/** Sends all messages at once, and waits until each has a reply. */
+async function sendBurst({ url }: ServerProcess, path: string, message: (n: number) => Bytes): Promise<void> {
+  const session = connect(url);
+  const count = BURST / BURST_STREAMS;
+  const send = (first: number): Promise<void> =>
+    new Promise((resolve, reject) => {
+      const stream = session.request({ ":path": path, ...GRPC_HEADERS });
+      let [replies, rest]: [number, Buffer] = [0, Buffer.alloc(0)];
+      stream.on("error", reject).on("end", () => reject(new Error(`${path} has ended after ${replies} replies`)));
+      stream.on("data", (chunk: Buffer) => {
+        rest = Buffer.concat([rest, chunk]);
+        for (; rest.length >= GRPC_PREFIX_BYTES && rest.length >= GRPC_PREFIX_BYTES + rest.readUInt32BE(1); replies++)
+          rest = rest.subarray(GRPC_PREFIX_BYTES + rest.readUInt32BE(1));
+        if (replies === count) resolve();
+      });
+      stream.write(Array.from({ length: count }, (_, n) => grpcMessage(message(first + n))).join(""), "latin1");
+    });
+  await Promise.all(Array.from({ length: BURST_STREAMS }, (_, n) => send(n * count))).finally(() => session.destroy());
+}
+
 async function expireLeases(server: ServerProcess): Promise<void> {
   const began = performance.now();
   const client = new GrpcClient(server.url);
-  const tables = { request: LEASE_GRANT_REQUEST, reply: LEASE_GRANT_RESPONSE };
+  const tables = { request: m.LEASE_GRANT_REQUEST, reply: m.LEASE_GRANT_RESPONSE };
   let next = 1;
   const grant = async (): Promise<void> => {
     while (next <= LEASES) {

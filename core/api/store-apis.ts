@@ -57,7 +57,7 @@ export function storeApis({ v1, every, sha256, quotaBytes, onNotice, release, ..
   });
   const v2Counters = new StoreCounters();
   const routes = [
-    ...v3Routes({ services, watch, every, authenticator, maxRequestBytes, onInternalError, release }),
+    ...v3Routes({ services, watch, every, pause, authenticator, maxRequestBytes, onInternalError, release }),
     ...v1Routes(v1),
     ...(hasV2 ? v2Routes({ member, authenticator, now: v1.wallMs, maxRequestBytes, pause, every, counters: v2Counters }) : []),
   ];

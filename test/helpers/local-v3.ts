@@ -44,12 +44,13 @@ export function localV3(member: LocalMember, options: LocalV3Options = {}): Loca
   };
   const watch = new WatchService(deps);
   const services = v3Services(deps);
-  const { authenticator, maxRequestBytes, every } = deps;
+  const { authenticator, maxRequestBytes, every, pause } = deps;
   const { release } = options;
   const routes = v3Routes({
     services,
     watch,
     every,
+    pause,
     authenticator,
     maxRequestBytes,
     release,

@@ -14,7 +14,11 @@ import type { JsonOptions } from "./unary.ts";
 /** Requests contain a single number, so this leaves plenty of room for spaces and unknown fields. */
 const MESSAGE_BYTES_MAX = 64 * 1024;
 
-export function inTurnHandler<Request, Reply>(method: InTurnMethod<Request, Reply>, options: JsonOptions): Handler {
+export function inTurnHandler<Request, Reply>(
+  method: InTurnMethod<Request, Reply>,
+  options: JsonOptions,
+  pause: () => Promise<void>,
+): Handler {
   const { onInternalError, authenticator } = options;
   const decode = jsonDecoder(method.request);
   const encode = jsonEncoder(method.reply);
@@ -22,7 +26,7 @@ export function inTurnHandler<Request, Reply>(method: InTurnMethod<Request, Repl
 
   const sendRest = async (body: StreamBody<Request>, call: Call, writer: SinkWriter): Promise<void> => {
     try {
-      for await (const message of body.rest()) {
+      for await (const message of body.rest(pause)) {
         if (writer.isClosed) return;
         await writer.write(await answer(message, call));
       }

@@ -4,6 +4,7 @@
  */
 import { isQuorateError } from "../../errors.ts";
 import type { ApiRequest } from "../exchange.ts";
+import { FairShare } from "../fair-share.ts";
 import type { JsonDecoder } from "./json-codec.ts";
 import { jsonMessages } from "./json-stream.ts";
 
@@ -26,11 +27,16 @@ export class StreamBody<T> {
 
   /**
    * The messages after the first one as they arrive, up to the end of the request or the first invalid message.
+   * @param pause lets others work when many have come
    * @throws errors of the connection
    */
-  async *rest(): AsyncGenerator<T, void, void> {
+  async *rest(pause: () => Promise<void>): AsyncGenerator<T, void, void> {
+    const share = new FairShare(pause);
     try {
-      for await (const message of this.#rest) yield message;
+      for await (const message of this.#rest) {
+        if (!share.take()) await share.wait();
+        yield message;
+      }
     } catch (error) {
       if (!isQuorateError(error)) throw error;
     }

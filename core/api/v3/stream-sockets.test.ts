@@ -30,7 +30,11 @@ async function open(
   const member = new LocalMember();
   const { watch } = localV3(member);
   const errors: unknown[] = [];
-  const handle = watchHandler(watch, (error) => errors.push(error));
+  const handle = watchHandler(
+    watch,
+    (error) => errors.push(error),
+    () => Promise.resolve(),
+  );
   const table = new RouteTable([{ method: "POST", path: "/v3/watch", kind: "stream", handle, ...route }]);
   const sockets = new StreamSockets(table, (error) => errors.push(error));
   expect([sockets.isAt("/v3/watch"), sockets.isAt("/v3/kv/put"), sockets.isAt("/v1/watch")]).toEqual([true, false, false]);

@@ -21,7 +21,7 @@ const HEADERS = Object.freeze({
 
 const decode = jsonDecoder(WATCH_REQUEST);
 
-export function watchHandler(service: WatchService, onInternalError: OnInternalError): Handler {
+export function watchHandler(service: WatchService, onInternalError: OnInternalError, pause: () => Promise<void>): Handler {
   const open = (request: ApiRequest, body: StreamBody<WatchRequestMessage>, sink: ReplySink): void => {
     if (body.first === undefined) return sink.end(); // no request, and none can follow
     const fail = (error: unknown): void => {
@@ -29,7 +29,7 @@ export function watchHandler(service: WatchService, onInternalError: OnInternalE
       sink.end();
     };
     const stream = service.open({ credentials: request, format: JSON_WATCH, sink, fail });
-    read(body.first, body, stream).catch((error: unknown) => stream.fail(error));
+    read(body.first, body.rest(pause), stream).catch((error: unknown) => stream.fail(error));
   };
   return async (request: ApiRequest): Promise<ApiReply> => {
     let body: StreamBody<WatchRequestMessage>;
@@ -47,9 +47,9 @@ export function watchHandler(service: WatchService, onInternalError: OnInternalE
   };
 }
 
-async function read(first: WatchRequestMessage, body: StreamBody<WatchRequestMessage>, stream: WatchStream): Promise<void> {
+async function read(first: WatchRequestMessage, rest: AsyncIterable<WatchRequestMessage>, stream: WatchStream): Promise<void> {
   await stream.request(first);
-  for await (const message of body.rest()) {
+  for await (const message of rest) {
     if (stream.isClosed) return;
     await stream.request(message);
   }
