@@ -3,12 +3,13 @@
  * before, and into the trailers otherwise. A call ends once; later writes are dropped.
  */
 import type { Buffer } from "node:buffer";
-import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
+import { type Bytes, EMPTY, fromUint8Array } from "../../core/bytes/bytes.ts";
 import type { OnInternalError } from "../../core/api/error-table.ts";
 import { asQuorateError } from "../../core/api/error-table.ts";
 import { type Credentials, REQUEST_ID, type ReplySink, type RequestSource, traceIdOf } from "../../core/api/exchange.ts";
 import type { FairShare } from "../../core/api/fair-share.ts";
 import { grpcMessage, grpcPrefix, wholeLengthAt } from "../../core/api/v3/grpc-message.ts";
+import type { MemoryReply } from "../../core/api/v3/memory-reply.ts";
 import { SinkWriter } from "../../core/api/sink-writer.ts";
 import { errTooManyRequests, isQuorateError } from "../../core/errors.ts";
 import { headerBlock } from "../http2/header-encoder.ts";
@@ -183,6 +184,18 @@ export class GrpcCall implements Credentials, ReplySink, StreamHandler {
     this.#host.traffic.sent += chunk.length;
     if (this.#messages !== null) this.#count(chunk, this.#messages);
     return this.#stream.write(chunk);
+  }
+
+  /** Sends a message. @returns false if the client is slow: nothing may be written before `onDrain` */
+  writeMemory(reply: MemoryReply): boolean {
+    const { memory } = reply;
+    const head = reply.protobufHead();
+    if (this.#packs) return this.write(packedMessage((head + fromUint8Array(memory)) as Bytes));
+    if (this.#over) return false;
+    this.write((grpcPrefix(head.length + memory.length) + head) as Bytes);
+    this.#unsent = 0;
+    this.#host.traffic.sent += memory.length;
+    return this.#stream.writeMemory(memory);
   }
 
   /** A chunk has one message, several, or a part of one that is longer than its prefix. */

@@ -6,6 +6,7 @@ import type { Authenticator } from "../../core/api/auth/authenticator.ts";
 import type { OnInternalError } from "../../core/api/error-table.ts";
 import { Cancellation } from "../../core/api/v3/cancellation.ts";
 import { LongReply } from "../../core/api/v3/long-reply.ts";
+import { MemoryReply } from "../../core/api/v3/memory-reply.ts";
 import { checkRequestSize } from "../../core/api/v3/message-size.ts";
 import { protobufDecoder, protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
 import {
@@ -100,7 +101,8 @@ function serverStream<Request, Reply>(method: ServerStreamMethod<Request, Reply>
     writer.onClose(() => cancellation.cancel());
     for await (const reply of replies) {
       if (writer.isClosed) return;
-      await writer.write(call.framed(encode(reply)));
+      if (!(reply instanceof MemoryReply)) await writer.write(call.framed(encode(reply)));
+      else if (!call.writeMemory(reply)) await writer.drained();
     }
     writer.end();
   };

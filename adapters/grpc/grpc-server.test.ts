@@ -1,11 +1,13 @@
 /** Tests the server over real sockets, with a client that can misbehave. Tests control the clock where time matters. */
 import { type Server, type Socket, connect, createServer } from "node:net";
 import type { AddressInfo } from "node:net";
+import { createHash, randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { setImmediate as turnOfLoop } from "node:timers/promises";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { grpcMessage } from "../../core/api/v3/grpc-message.ts";
+import { SNAPSHOT_RESPONSE } from "../../core/api/v3/cluster-messages.ts";
 import { SHARE_MESSAGES } from "../../core/api/fair-share.ts";
 import * as m from "../../core/api/v3/messages.ts";
 import { protobufDecoder, protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
@@ -228,6 +230,22 @@ describe("a unary call", () => {
     const { text } = await client.unary("/nö%pe/x", EMPTY);
     expect(text).toBe("unknown service nö%pe");
   });
+});
+
+test.each(["identity", "gzip"])("a snapshot arrives whole and is counted, with encoding %s", async (encoding) => {
+  const client = open();
+  for (let n = 0; n < 12; n++) await client.unary(KV_PUT, putOf(`k${n}`, randomBytes(100_000).toString("latin1")));
+  const { status, messages } = await client.unary("/etcdserverpb.Maintenance/Snapshot", EMPTY, { "grpc-encoding": encoding });
+  const parts = messages.map((message) => {
+    const bytes = Buffer.from(message, "latin1");
+    return protobufDecoder(SNAPSHOT_RESPONSE)(message.startsWith("\x1f\x8b") ? (gunzipSync(bytes).toString("latin1") as Bytes) : message);
+  });
+  const file = Buffer.from(parts.map(({ blob }) => blob).join(""), "latin1");
+  expect(status).toBe(0);
+  expect(file.length).toBeGreaterThan(1_200_000);
+  expect(file.subarray(-32)).toEqual(createHash("sha256").update(file.subarray(0, -32)).digest());
+  expect(parts.map(({ remainingBytes }) => remainingBytes)).toEqual([...parts.slice(1).map(({ blob }) => blob.length), 0]);
+  expect(called().at(-1)).toMatchObject({ messages: { sent: parts.length } });
 });
 
 describe("compression", () => {

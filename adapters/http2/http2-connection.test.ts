@@ -226,6 +226,39 @@ describe("windows", () => {
     expect(taken).toEqual([]);
   });
 
+  test("hold for bytes that are not copied, which come after text and before the end", async () => {
+    const memory = Buffer.from(Array.from({ length: 50_000 }, (_, n) => n % 251));
+    handle = (stream) => {
+      stream.respond(replyHeaders("200", []), false);
+      stream.write("before" as Bytes);
+      stream.writeMemory(memory);
+      stream.end("" as Bytes);
+    };
+    const client = open([[INITIAL_WINDOW, 10]]);
+    const received = (): Buffer => Buffer.concat(client.frames.filter(({ type }) => type === FRAME.data).map(({ payload }) => payload));
+    client.send(request(1, "/"));
+    await untilTrue(() => received().length >= 10, { what: () => "the first bytes" });
+    expect([received().length, connection.unsent]).toEqual([10, 49_996]);
+    client.send(settings([[INITIAL_WINDOW, 60_000]]));
+    await client.until(isEndOf(1), "the end");
+    expect(received().equals(Buffer.concat([Buffer.from("before"), memory]))).toBe(true);
+    expect(connection.unsent).toBe(0);
+  });
+
+  test("keep nothing of such bytes for a stream that was reset", async () => {
+    handle = (stream) => {
+      stream.respond(replyHeaders("200", []), false);
+      stream.writeMemory(new Uint8Array(1_000));
+    };
+    const client = open([[INITIAL_WINDOW, 10]]);
+    client.send(request(1, "/"));
+    await client.until(({ type }) => type === FRAME.data, "the first bytes");
+    handle = (stream) => stream.respond(replyHeaders("200", []), true);
+    client.send(frame(FRAME.rstStream, 0, 1, Buffer.from([0, 0, 0, 8])), request(3, "/"));
+    await client.until(isEndOf(3), "another reply");
+    expect(connection.unsent).toBe(0);
+  });
+
   test("that the client makes smaller or larger hold for replies that have begun", async () => {
     handle = (stream) => {
       stream.respond(replyHeaders("200", []), false);

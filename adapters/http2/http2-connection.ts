@@ -80,6 +80,8 @@ const FIRST_TABLE_BYTES = 4096;
 const SENT_FRAME_BYTES_MAX = 64 * 1024;
 /** More is handed to the socket at once, to learn whether the client reads it. */
 const OUT_BYTES_MAX = 64 * 1024;
+/** The same for data that is not copied, of which a write can take more at little cost. */
+const PART_BYTES_MAX = 256 * 1024;
 /** Number of frames that are read without a break. */
 export const FRAMES_AT_ONCE = 512;
 /** Answers to pings and settings, which no window limits, for a client that does not read. */
@@ -137,6 +139,9 @@ export class Http2Connection implements StreamOwner {
   #heldBytes = 0;
   /** Frames to write at the end of this turn. */
   #out = "";
+  /** What precedes them if there is data that is not copied, and the size of that data. */
+  #parts: (string | Uint8Array)[] = [];
+  #partBytes = 0;
   #willFlush = false;
   /** The socket has more than the client has read. */
   #isBlocked = false;
@@ -248,10 +253,17 @@ export class Http2Connection implements StreamOwner {
     this.put(headerFrames(whole, stream, endsStream, this.frameBytesMax));
   }
 
-  putData(stream: number, data: Bytes): void {
+  putData(stream: number, data: Bytes | Uint8Array): void {
     this.moved++;
     this.window -= data.length;
-    this.put(frameHead(data.length, FRAME.data, 0, stream) + data);
+    const head = frameHead(data.length, FRAME.data, 0, stream);
+    if (typeof data === "string") return this.put(head + data);
+    if (this.#isOver) return;
+    this.#parts.push(this.#out + head, data);
+    this.#out = "";
+    this.#partBytes += data.length;
+    if (this.#partBytes >= PART_BYTES_MAX) this.#flush();
+    else this.put("");
   }
 
   putReset(stream: number, code: Code, isLate = false): void {
@@ -295,12 +307,24 @@ export class Http2Connection implements StreamOwner {
 
   #flush(): void {
     const { socket } = this;
-    if (this.#out === "" || socket.destroyed) return;
+    if ((this.#out === "" && this.#partBytes === 0) || socket.destroyed) return;
     const out = this.#out;
     this.#out = "";
-    if (socket.write(out, "latin1")) return;
+    if (this.#partBytes === 0 ? socket.write(out, "latin1") : this.#writeParts(out)) return;
     this.#isBlocked = true;
     if (socket.writableLength > UNREAD_BYTES_MAX) socket.destroy();
+  }
+
+  /** Writes all in one call of the system. @returns false if `drain` has to be waited for */
+  #writeParts(last: string): boolean {
+    const { socket } = this;
+    const parts = this.#parts;
+    [this.#parts, this.#partBytes] = [[], 0];
+    socket.cork();
+    for (const part of parts) socket.write(part, "latin1");
+    const hasRoom = socket.write(last, "latin1");
+    socket.uncork();
+    return hasRoom;
   }
 
   countUnsent(bytes: number): void {

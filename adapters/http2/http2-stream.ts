@@ -4,6 +4,7 @@
  */
 import { Buffer } from "node:buffer";
 import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
+import { assert } from "../../core/invariant.ts";
 import { CODE, type Code, FLAG, FRAME, INT31_MAX, frame, uint32 } from "./frames.ts";
 import type { RequestHead } from "./header-field.ts";
 
@@ -29,7 +30,7 @@ export interface StreamOwner {
   put(frames: string): void;
   putHeaders(block: Bytes, stream: number, endsStream: boolean): void;
   /** Sends a frame of data. */
-  putData(stream: number, data: Bytes): void;
+  putData(stream: number, data: Bytes | Uint8Array): void;
   /** Resets a stream. What the client has sent on it in the meantime will be ignored. */
   putReset(stream: number, code: Code, isLate?: boolean): void;
   /** Calls `sendFrame` when data can be sent. */
@@ -61,6 +62,8 @@ export class Http2Stream {
   /** What the client accepts. Negative if it has made its windows smaller. */
   #window: number;
   #unsent: Bytes = EMPTY;
+  /** Follows that. */
+  #unsentMemory: Uint8Array | null = null;
   /** The last headers, while data before them is waiting; null if the reply is not complete. */
   #ending: Bytes | null = null;
   #onDrain: (() => void) | null = null;
@@ -111,6 +114,7 @@ export class Http2Stream {
     if (this.#isOver || this.#ending !== null) return false;
     const { length } = data;
     const owner = this.#owner;
+    assert(this.#unsentMemory === null, () => "a stream was written to before it had sent its memory");
     if (this.#unsent === EMPTY && length <= this.#window && length <= owner.window && length <= owner.frameBytesMax && owner.isClear) {
       if (length === 0) return true;
       this.#window -= length;
@@ -123,6 +127,33 @@ export class Http2Stream {
     return (this.#unsent as string) === EMPTY;
   }
 
+  /**
+   * Writes bytes without copying them. Nobody may change them afterwards.
+   * @returns false if the client is slow: nothing may be written before `onDrain`
+   */
+  writeMemory(memory: Uint8Array): boolean {
+    if (this.#isOver || this.#ending !== null) return false;
+    if (memory.length > 0) this.#unsentMemory = memory;
+    this.#owner.countUnsent(memory.length);
+    this.#queue();
+    return !this.#hasUnsent;
+  }
+
+  get #hasUnsent(): boolean {
+    return this.#unsent !== EMPTY || this.#unsentMemory !== null;
+  }
+
+  /** Takes the next bytes to be sent, at most so many. */
+  #takeUnsent(bytes: number): Bytes | Uint8Array {
+    const [text, memory] = [this.#unsent, this.#unsentMemory];
+    if (text !== EMPTY || memory === null) {
+      this.#unsent = text.slice(bytes) as Bytes;
+      return text.slice(0, bytes) as Bytes;
+    }
+    this.#unsentMemory = bytes < memory.length ? memory.subarray(bytes) : null;
+    return memory.subarray(0, bytes);
+  }
+
   /** Sets the only listener for the next time that everything written was sent. */
   onDrain(resume: () => void): void {
     this.#onDrain = resume;
@@ -132,7 +163,7 @@ export class Http2Stream {
   end(trailers: Bytes): void {
     if (this.#isOver || this.#ending !== null) return;
     this.#ending = trailers;
-    if (this.#unsent === EMPTY) this.#sendEnd();
+    if (!this.#hasUnsent) this.#sendEnd();
   }
 
   #sendEnd(): void {
@@ -148,7 +179,7 @@ export class Http2Stream {
   }
 
   #queue(): void {
-    if (this.#isQueued || this.#unsent === EMPTY || this.#window <= 0) return;
+    if (this.#isQueued || !this.#hasUnsent || this.#window <= 0) return;
     this.#isQueued = true;
     this.#owner.queue(this);
   }
@@ -156,14 +187,13 @@ export class Http2Stream {
   /** Called by the connection when it can send data. @returns whether there is more that the client accepts */
   sendFrame(): boolean {
     const { window, frameBytesMax } = this.#owner;
-    const part = this.#unsent.slice(0, Math.min(this.#window, window, frameBytesMax)) as Bytes;
+    const part = this.#takeUnsent(Math.max(0, Math.min(this.#window, window, frameBytesMax)));
     this.#isQueued = false;
     if (part.length === 0) return false; // the stream was reset, or its window was made smaller
-    this.#unsent = this.#unsent.slice(part.length) as Bytes;
     this.#window -= part.length;
     this.#owner.countUnsent(-part.length);
     this.#owner.putData(this.id, part);
-    if (this.#unsent !== EMPTY) return (this.#isQueued = this.#window > 0);
+    if (this.#hasUnsent) return (this.#isQueued = this.#window > 0);
     if (this.#ending !== null) this.#sendEnd();
     else {
       const resume = this.#onDrain;
@@ -266,8 +296,9 @@ export class Http2Stream {
   abandon(): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#owner.countUnsent(-this.#unsent.length);
+    this.#owner.countUnsent(-this.#unsent.length - (this.#unsentMemory?.length ?? 0));
     this.#unsent = EMPTY;
+    this.#unsentMemory = null;
     for (const chunk of this.#held ?? []) this.#owner.countHeld(-chunk.length);
     this.#held = null;
     this.#owner.removed(this);

@@ -29,7 +29,11 @@ export class SinkWriter {
 
   /** Resolves when the client is ready for more or has disconnected. Wait for it before the next call. */
   async write(text: Bytes): Promise<void> {
-    if (this.#closed || this.#sink.write(text)) return;
+    if (!this.#closed && !this.#sink.write(text)) await this.drained();
+  }
+
+  /** Resolves when the client has read what the sink had no room for, or has disconnected. */
+  async drained(): Promise<void> {
     await new Promise<void>((resolve) => {
       this.#wake = resolve;
       if (this.#closed) resolve();

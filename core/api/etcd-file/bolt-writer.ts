@@ -26,7 +26,7 @@ const LEAF_BYTES = 8 * PAGE_BYTES;
 /** Number of children of a branch. With keys of up to 24 bytes, it has one page. */
 const CHILDREN_MAX = 100;
 /** Size of a piece of the file. A single large value can exceed it. */
-const PIECE_BYTES = 64 * 1024;
+const PIECE_BYTES = 256 * 1024;
 /** Stands for "no free list": it is built when the database is opened. */
 const NO_FREE_LIST = 0xffff_ffff_ffff_ffffn;
 

@@ -1,33 +1,53 @@
 /**
- * Splits a snapshot into messages. The total size is not known in advance, so `remaining_bytes` only shows whether more follows: it is the
- * size of the next blob, and zero in the last message.
+ * Makes a message of each chunk of a snapshot. The total size is not known in advance, so `remaining_bytes` only shows whether more follows: it
+ * is the size of the next blob, and zero in the last message.
  */
 import { type Bytes, EMPTY, fromUint8Array } from "../../bytes/bytes.ts";
-import type { SnapshotResponseMessage } from "./cluster-messages.ts";
+import { SNAPSHOT_RESPONSE, type SnapshotResponseMessage } from "./cluster-messages.ts";
+import { MemoryReply } from "./memory-reply.ts";
+import { fieldHead, protobufEncoder } from "./protobuf-codec.ts";
 
-/** Minimum size of a blob, except for the last one. */
-const BLOB_BYTES = 64 * 1024;
+/** Number of the field. It is sent last: protobuf allows any order. */
+const BLOB = 3;
 
-/** @param chunks chunks of the snapshot file @param version release of etcd for which it is; empty for our own format */
+const encode = protobufEncoder(SNAPSHOT_RESPONSE);
+
+class SnapshotPart extends MemoryReply implements SnapshotResponseMessage {
+  readonly header = null;
+  readonly memory: Uint8Array;
+  readonly remainingBytes: number;
+  readonly version: string;
+
+  constructor(memory: Uint8Array, remainingBytes: number, version: string) {
+    super();
+    this.memory = memory;
+    this.remainingBytes = remainingBytes;
+    this.version = version;
+  }
+
+  get blob(): Bytes {
+    return fromUint8Array(this.memory);
+  }
+
+  protobufHead(): Bytes {
+    const { header, remainingBytes, version, memory } = this;
+    return (encode({ header, remainingBytes, blob: EMPTY, version }) + fieldHead(BLOB, memory.length)) as Bytes;
+  }
+}
+
+/**
+ * @param chunks of the snapshot file. Their memory must not be used again
+ * @param version release of etcd for which it is; empty for our own format
+ */
 export async function* snapshotMessages(
   chunks: AsyncIterable<Uint8Array>,
   version: string,
 ): AsyncGenerator<SnapshotResponseMessage, void, void> {
-  let held = EMPTY;
-  for await (const next of blobs(chunks)) {
-    if (held !== EMPTY) yield { header: null, remainingBytes: next.length, blob: held, version };
+  let held: Uint8Array = new Uint8Array(0);
+  for await (const next of chunks) {
+    if (next.length === 0) continue;
+    if (held.length > 0) yield new SnapshotPart(held, next.length, version);
     held = next;
   }
-  yield { header: null, remainingBytes: 0, blob: held, version };
-}
-
-async function* blobs(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Bytes, void, void> {
-  let gathered = "";
-  for await (const chunk of chunks) {
-    gathered += fromUint8Array(chunk);
-    if (gathered.length < BLOB_BYTES) continue;
-    yield gathered as Bytes;
-    gathered = "";
-  }
-  if (gathered !== "") yield gathered as Bytes;
+  yield new SnapshotPart(held, 0, version);
 }
