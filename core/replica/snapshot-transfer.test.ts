@@ -25,7 +25,7 @@ function transferOf(sent: readonly Uint8Array[]): SnapshotTransfer {
     restore: async () => void done.push("restored"),
     onInstalled: (_, ok) => void done.push(ok ? "installed" : "given up"),
     onFailed: (error) => void done.push(String(error)),
-    onNotice: () => {},
+    onNotice: (level) => void done.push(level),
   });
 }
 
@@ -34,12 +34,12 @@ test("a snapshot that is offered again while it arrives is installed once", asyn
   transfer.install({ meta, from: "2" });
   transfer.install({ meta, from: "2" });
   await transfer.idle();
-  expect(done).toEqual(["fetched", "stored", "restored", "installed"]);
+  expect(done).toEqual(["info", "fetched", "stored", "restored", "installed"]);
 });
 
 test("a snapshot of which a part is missing is not installed", async () => {
   const transfer = transferOf([new Uint8Array(3)]);
   transfer.install({ meta, from: "2" });
   await transfer.idle();
-  expect(done).toEqual(["fetched", "dropped", "given up"]);
+  expect(done).toEqual(["info", "fetched", "dropped", "warn", "given up"]);
 });

@@ -61,6 +61,7 @@ export class SnapshotTransfer {
     this.#wanted = meta.id;
     this.#enqueue(async () => {
       const { isOver, onNotice } = this.#options;
+      onNotice("info", "fetching a snapshot to catch up", { from: hexId(from), index: meta.index, bytes: meta.size });
       try {
         await this.#write(meta, this.#chunksFrom(from, meta));
       } catch (error) {
