@@ -1,13 +1,16 @@
 /**
- * WebSockets on the streaming routes of the gateway, as etcd's gateway has them: each message of the client is a request, and each message of
- * the server is one line of the reply. So browsers can send further requests, to create and cancel several watches.
+ * WebSockets on the routes of the gateway, as etcd's gateway has them: each message of the client is a request, and each message of
+ * the server is one line of the reply. So browsers can send further requests, to create and cancel several watches. A method
+ * that takes one request gets the first message.
  * Source: https://github.com/tmc/grpc-websocket-proxy, which etcd uses.
  */
-import { type Bytes, toUint8Array } from "../../bytes/bytes.ts";
+import { type Bytes, fromUint8Array, toUint8Array } from "../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
 import type { ApiRequest, ReplySink } from "../exchange.ts";
 import type { RouteTable, TableRoute } from "../route-table.ts";
+import { SinkWriter } from "../sink-writer.ts";
 import type { TextSocket } from "../v1/watch-socket.ts";
+import { Cancellation } from "./cancellation.ts";
 
 /** Close codes of RFC 6455 section 7.4.1. */
 const NORMAL = 1000;
@@ -35,7 +38,7 @@ export class StreamSockets {
 
   #routeAt(path: string): TableRoute | undefined {
     const route = /^\/v3(?:beta)?\//.test(path) ? this.#table.find("POST", path) : undefined;
-    return route?.kind === "stream" ? route : undefined;
+    return route?.path === path ? route : undefined; // not the one that refuses all other paths
   }
 
   /** The client is only refused after the socket is open, with a reply like any other. */
@@ -56,11 +59,31 @@ async function serve(route: TableRoute, request: ApiRequest, socket: TextSocket)
     return token ?? request.header(name);
   };
   const sink = new LineSink(socket);
-  const chunks = messagesOf(socket, () => sink.closed());
-  const { body } = await route.handle({ ...request, header, method: "POST", chunks });
+  const gone = new Cancellation();
+  const chunks = messagesOf(socket, () => {
+    sink.closed();
+    gone.cancel();
+  });
+  const given = route.kind === "stream" ? { chunks } : await firstOf(chunks);
+  if (given === undefined) return;
+  const onHangUp = (listener: () => void): void => void gone.onCancel(listener);
+  const { body } = await route.handle({ ...request, header, method: "POST", onHangUp, isGone: () => gone.isCanceled, ...given });
   if (typeof body === "function") return body(sink);
-  if (typeof body === "string") sink.write(body);
-  sink.end();
+  const writer = new SinkWriter(sink);
+  for await (const piece of typeof body === "string" ? [body] : body) {
+    if (writer.isClosed) return;
+    await writer.write(piece);
+  }
+  writer.end();
+}
+
+/** Waits for the first message, and drops all later ones. @returns undefined if the client has left before */
+async function firstOf(messages: AsyncGenerator<Uint8Array, void, void>): Promise<Pick<ApiRequest, "body"> | undefined> {
+  const { done, value } = await messages.next();
+  void (async () => {
+    for await (const _ of messages); // unread ones would keep the socket from noticing that the client leaves
+  })();
+  return done ? undefined : { body: fromUint8Array(value) };
 }
 
 /** Each message is one request, whether or not it ends with a line break. */
