@@ -122,7 +122,13 @@ describe("readSettings()", () => {
   test.each(["true", "T", "1"])("%s is true", (text) => expect(read({ "enable-v2": text })["enable-v2"]).toBe(true));
   test.each(["false", "F", "0"])("%s is false", (text) => expect(read({ "enable-v2": text })["enable-v2"]).toBe(false));
 
+  test("values that stand for the default in etcd do so here, whatever a variable says", () => {
+    const empty = { "cert-file": "", "peer-trusted-ca-file": "", "listen-metrics-urls": "", "peer-cert-allowed-cn": "" };
+    expect(read({ ...empty, "snapshot-count": "0", "auth-token-ttl": "0" }, { ETCD_CERT_FILE: "a.pem" })).toEqual(read());
+  });
+
   test.each([
+    [{ "initial-cluster": "" }, '--initial-cluster is ""'],
     [{ "max-txn-ops": "many" }, '--max-txn-ops is "many"; expected a whole number from 1 to 1000000'],
     [{ "max-txn-ops": "0" }, "--max-txn-ops is"],
     [{ "max-txn-ops": "1.5" }, "--max-txn-ops is"],

@@ -43,7 +43,7 @@ export function readSettings(
   file = NO_FILE,
 ): Settings {
   const given: Record<string, unknown> = {};
-  const source = new Map<string, string>();
+  const source = new Map<SettingName, string>();
   for (const name of SETTING_NAMES) {
     const variable = variableIn(environment, name);
     const set = withoutQuotes(environment[variable] ?? "");
@@ -61,6 +61,7 @@ export function readSettings(
   }
   for (const [name, place] of source) {
     const value = given[name];
+    if (standsForDefault(name, value)) delete given[name];
     if (typeof value === "string" && hasTypographicQuotes(value.trim()))
       throw new ConfigError(`${place} is ${value}, with typographic quotes, which would be a part of it: type " instead`);
     if (typeof value === "string" && /(?![\t\n\r])\p{Cc}/u.test(value))
@@ -79,6 +80,16 @@ export function readSettings(
   initialCluster(parsed.data, source.get("initial-cluster"));
   checkTiming(parsed.data, source.get("election-timeout"));
   return parsed.data;
+}
+
+/** Settings that etcd leaves out if they are empty, as `--cert-file=$CERT` is in a unit without TLS. */
+const MAY_BE_EMPTY = /-file$|-allowed-(?:cn|hostname)$|^(?:listen-metrics-urls|listen-client-http-urls|cipher-suites|tls-max-version)$/;
+const MAY_BE_ZERO = /^(?:snapshot-count|auth-token-ttl)$/;
+
+/** Whether etcd takes this value for no value at all. */
+function standsForDefault(name: SettingName, value: unknown): boolean {
+  if (metaOf(name).ours === true) return false;
+  return (value === "" && MAY_BE_EMPTY.test(name)) || (value === "0" && MAY_BE_ZERO.test(name));
 }
 
 /** The variable that has a setting: ours, or else etcd's. */
