@@ -6,6 +6,7 @@ import { type Command, Option } from "commander";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { isEtcdDirectory, openEtcdDatabase, readEtcdDirectory } from "../import/etcd-state.ts";
 import { InputFile } from "../import/input-file.ts";
+import { adviceOnNumbers, numberIn } from "../import/numbered-keys.ts";
 import { putEntries } from "../import/put-entries.ts";
 import { type Users, putUsers } from "../import/put-users.ts";
 import { FORMAT_NAMES, type Format, SEPARATOR, readSource } from "../import/read-source.ts";
@@ -52,19 +53,24 @@ export function command(): Command {
     const file = directory !== undefined ? openEtcdDatabase(directory) : path !== undefined ? InputFile.open(path) : undefined;
     try {
       const source = directory === undefined ? await sourceIn(file, flags) : await readEtcdMember(directory, file!);
-      const count = tell(source, flags);
+      const { count, highestNumber } = tell(source, flags);
       if (flags.dryRun === true) {
         if (source.isNamed === true) for (const pair of pairsOf(source, flags)) print.write(utf8Encode(lineOf(pair)));
         return print.write(`${count} keys would be written\n`);
       }
       const progress = new Progress(`of ${count} keys written`);
+      let revision = 0;
       try {
-        await putEntries(cluster, pairsOf(source, flags), (put) => progress.add(put));
+        await putEntries(cluster, pairsOf(source, flags), (put, at) => {
+          progress.add(put);
+          revision = Math.max(revision, at);
+        });
       } catch (error) {
         console.error(`${progress.end()} of ${count} keys were written before the error. Run the same command again to retry.`);
         throw error;
       }
       print.write(`${progress.end()} keys written\n`);
+      if (highestNumber > revision) console.error(adviceOnNumbers(highestNumber, revision));
       const { users } = source;
       if (users !== undefined && isWhole(flags) && countOf(users) > 0) {
         const isDone = await putUsers(cluster, users);
@@ -92,16 +98,17 @@ async function readEtcdMember(directory: string, database: InputFile): Promise<S
 
 /**
  * Reads the whole source and reports on standard error what will differ from it.
- * @returns the number of keys
+ * @returns the number of keys, and the highest `numberIn` them
  * @throws CommandError for a damaged file
  */
-function tell(source: Source, flags: ImportFlags): number {
-  let [keys, onLeases] = [0, 0];
+function tell(source: Source, flags: ImportFlags): { readonly count: number; readonly highestNumber: number } {
+  let [keys, onLeases, highestNumber] = [0, 0, 0];
   const leftOut = new Map<string, number>();
   for (const entry of wanted(source, flags)) {
     if ("leftOut" in entry) leftOut.set(entry.leftOut, (leftOut.get(entry.leftOut) ?? 0) + 1);
     else {
       keys++;
+      highestNumber = Math.max(highestNumber, numberIn(entry.key));
       if (entry.lease !== undefined) onLeases++;
     }
   }
@@ -114,7 +121,7 @@ function tell(source: Source, flags: ImportFlags): number {
       if (names.length > 0) leftOut.set(what, names.length);
   }
   if (leftOut.size > 0) console.error(`skipped: ${[...leftOut].map(([what, many]) => `${what} (${many})`).join(", ")}`);
-  return keys;
+  return { count: keys, highestNumber };
 }
 
 /** Whether everything is imported as it is. Users and roles belong to that. */

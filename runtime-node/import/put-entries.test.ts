@@ -5,6 +5,8 @@ import type { Cluster } from "../commands/cluster.ts";
 import { putEntries } from "./put-entries.ts";
 import type { Pair } from "./source.ts";
 
+const WRITTEN = { header: { revision: "2" } };
+
 afterEach(() => vi.restoreAllMocks());
 
 /** Records the requests to a store. Time advances with each write. */
@@ -12,7 +14,7 @@ async function askedFor(pairs: Iterable<Pair>, writeMs = 0): Promise<string[]> {
   const asked: string[] = [];
   let nowMs = 0;
   vi.spyOn(performance, "now").mockImplementation(() => nowMs);
-  const note = (text: string) => (): Promise<void> => Promise.resolve(void asked.push(text));
+  const note = (text: string) => (): Promise<object> => (asked.push(text), Promise.resolve(WRITTEN));
   const cluster = {
     store: {
       grant: (id: string, ttl: number) => note(`grant ${id} ${ttl}`)(),
@@ -51,7 +53,7 @@ test("putEntries() grants each lease once, before its keys, and renews it during
 
 test("putEntries() runs several transactions concurrently, and counts those that succeeded if one fails", async () => {
   const answers: { readonly ok: () => void; readonly fail: (error: Error) => void }[] = [];
-  const cluster = { call: () => new Promise<void>((ok, fail) => answers.push({ ok, fail })) };
+  const cluster = { call: () => new Promise((done, fail) => answers.push({ ok: () => done(WRITTEN), fail })) };
   const counts: number[] = [];
   // The last one has a key that was written before, so it waits.
   const done = putEntries(cluster as unknown as Cluster, [...pairs(250), ...pairs(1)], (count) => counts.push(count));
@@ -76,7 +78,7 @@ test("putEntries() continues if a lease is revoked during the import", async () 
   vi.spyOn(performance, "now").mockImplementation(() => (nowMs += 10_000));
   const puts: string[] = [];
   const store = { grant: () => Promise.resolve(), keepAlive: () => Promise.reject(errLeaseNotFound()) };
-  const cluster = { store, call: (path: string) => Promise.resolve(void puts.push(path)) };
+  const cluster = { store, call: (path: string) => (puts.push(path), Promise.resolve(WRITTEN)) };
   await putEntries(cluster as unknown as Cluster, [...pairs(2, { lease: { id: "7", ttlSeconds: 6 } }), ...pairs(2)], () => {});
   expect(puts).toEqual(["kv/txn", "kv/txn"]);
 });

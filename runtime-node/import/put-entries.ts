@@ -5,7 +5,7 @@
 import { isQuorateError } from "../../core/errors.ts";
 import { CommandError } from "../commands/exit-codes.ts";
 import { forEachAtOnce } from "../commands/at-once.ts";
-import type { Cluster } from "../commands/cluster.ts";
+import type { Cluster, Header } from "../commands/cluster.ts";
 import { goQuote } from "../commands/go-quote.ts";
 import { bytesOf } from "../commands/printer.ts";
 import type { Lease, Pair } from "./source.ts";
@@ -20,22 +20,31 @@ const TRANSACTIONS_AT_ONCE = 8;
 /** How often to check for leases that need to be renewed. */
 const LOOK_EVERY_MS = 500;
 
-/** Writes all pairs. Safe to repeat. @param onPut called with the number of keys after each transaction @throws QuorateError */
-export async function putEntries(cluster: Cluster, pairs: Iterable<Pair>, onPut: (count: number) => void): Promise<void> {
+/**
+ * Writes all pairs. Safe to repeat.
+ * @param onPut called with the number of keys after each transaction, and its revision
+ * @throws QuorateError
+ */
+export async function putEntries(cluster: Cluster, pairs: Iterable<Pair>, onPut: (count: number, revision: number) => void): Promise<void> {
   const leases = new GrantedLeases(cluster);
   for (const round of roundsOf(pairs)) {
     await leases.hold(round.flat().flatMap(({ lease }) => lease ?? []));
-    const puts = round.map((batch) => put(cluster, batch).then(() => onPut(batch.length)));
+    const puts = round.map((batch) => put(cluster, batch).then(({ header }) => onPut(batch.length, Number(header.revision))));
     await Promise.allSettled(puts); // if one fails, the others are still counted
     await Promise.all(puts);
   }
 }
 
-async function put(cluster: Cluster, batch: readonly Pair[]): Promise<void> {
+interface Written {
+  readonly header: Header;
+}
+
+function put(cluster: Cluster, batch: readonly Pair[]): Promise<Written> {
   const puts = batch.map(({ lease, ...pair }) => (lease === undefined ? pair : { ...pair, lease: lease.id }));
   // A single pair is sent without a transaction, whose overhead could exceed the size limit.
-  if (puts.length === 1) await cluster.call("kv/put", puts[0]!, { repeatable: true }).catch((error: unknown) => refuse(batch[0]!, error));
-  else await cluster.call("kv/txn", { success: puts.map((put) => ({ request_put: put })) }, { repeatable: true });
+  if (puts.length === 1)
+    return cluster.call<Written>("kv/put", puts[0]!, { repeatable: true }).catch((error: unknown) => refuse(batch[0]!, error));
+  return cluster.call<Written>("kv/txn", { success: puts.map((put) => ({ request_put: put })) }, { repeatable: true });
 }
 
 /** @throws CommandError with the key if its value is too large, otherwise the given error */

@@ -20,7 +20,7 @@ export interface SavedFile {
 export interface SavedState extends SavedFile {
   readonly header: SnapshotHeader;
   readonly keyCount: number;
-  readonly auth: Pick<AuthView, "user" | "userNames" | "role" | "roleNames">;
+  readonly auth: Pick<AuthView, "enabled" | "user" | "userNames" | "role" | "roleNames">;
   readonly leases: Pick<LeaseTable, "get">;
   /** The newest version of each key that exists, in byte order. Each is only valid until the next one. The file must still be open. */
   newest(): Iterable<ReadVersion>;

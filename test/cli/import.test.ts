@@ -92,3 +92,24 @@ describe.skipIf(etcdVersion() === undefined)("import of an etcd's", () => {
     expect(directory.stderr).toContain(`data directory of an etcd member at revision ${header.revision}`);
   });
 });
+
+test("numbered keys above the revision come with advice, after which new ones follow them", async () => {
+  const [dump, backup, dataDir] = ["v2.json", "numbered.snap", "numbered"].map((name) => join(folder, name)) as [string, string, string];
+  writeFileSync(dump, JSON.stringify({ action: "get", node: { key: "/q", dir: true, nodes: [{ key: "/q/00000000000000000777" }] } }));
+  const first = await startQuorate();
+  try {
+    expect((await quorate(first, "import", dump)).stderr).toContain("quorate snapshot restore FILE --bump-revision 777");
+    expect(await quorate(first, "snapshot", "save", backup)).toMatchObject({ code: 0 });
+  } finally {
+    await first.stop();
+  }
+  await runCommand(process.execPath, [QUORATE_SCRIPT, "snapshot", "restore", backup, "--data-dir", dataDir, "--bump-revision", "777"]);
+  const second = await startQuorate({ dataDir });
+  try {
+    const { node } = (await (await fetch(`${second.url}/v2/keys/q`, { method: "POST" })).json()) as { node: { key: string } };
+    expect(node.key).toBe("/q/00000000000000000780");
+    expect(await quorate(second, "import", dump)).toMatchObject({ code: 0, stderr: "" });
+  } finally {
+    await second.stop();
+  }
+});
