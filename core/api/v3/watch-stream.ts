@@ -47,6 +47,8 @@ interface Watch {
   readonly progressNotify: boolean;
   /** Whether the watch is in the queue of those that may have events. */
   inRow: boolean;
+  /** Whether it keeps its turn, so that the events of a long revision are made for one watch at a time. */
+  isUnfinished: boolean;
   /** Whether no event has been sent since the last progress interval began. */
   quiet: boolean;
 }
@@ -148,6 +150,7 @@ export class WatchStream {
       fragment: request.fragment,
       progressNotify: request.progressNotify,
       inRow: false,
+      isUnfinished: false,
       quiet: true,
     };
     this.#watches.set(watch.id, watch);
@@ -288,7 +291,9 @@ export class WatchStream {
           this.#row = [...row.slice(at), ...this.#row]; // those that were skipped come first
           break;
         }
-        const added = this.#turn(row[at]!);
+        const watch = row[at]!;
+        const added = this.#turn(watch);
+        if (watch.isUnfinished) at--;
         this.#spent += TURN_BYTES + added.length;
         text = (text + added) as Bytes;
       }
@@ -311,6 +316,7 @@ export class WatchStream {
   #turn(watch: Watch): Bytes {
     const { encoder, fragmentTurnBytes } = this.#deps;
     const taken = watch.watcher.take(watch.fragment ? fragmentTurnBytes : TURN_BYTES_MAX);
+    watch.isUnfinished = taken?.kind === "events" && taken.isUnfinished === true;
     if (taken === undefined) {
       watch.inRow = false;
       return EMPTY;
@@ -320,7 +326,7 @@ export class WatchStream {
       this.#compacted(watch, taken.compactRevision);
       return this.#takeNotices();
     }
-    this.#row.push(watch);
+    if (!watch.isUnfinished) this.#row.push(watch);
     if (taken.events.length === 0) {
       this.#spent += EMPTY_TURN_BYTES;
       return EMPTY;

@@ -1,12 +1,12 @@
 /**
- * A revision with so many keys that reading them at once would make everybody wait, such as the deletion of all keys. Its events are made in
- * steps, when a watcher takes them, and the watcher gets all of them together.
+ * A revision with so many keys that reading them at once would make everybody wait, such as the deletion of all keys, or one that
+ * thousands of different ranges see. Its events are made in steps, when a watcher takes them, and the watcher gets all of them together.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { assert, verify } from "../../invariant.ts";
 import type { KeyRange } from "../command.ts";
 import { boundsOf, isInRange } from "../mvcc/key-range.ts";
-import type { HeldRevision, RecordParts } from "../version-store-port.ts";
+import type { HeldRevision, RevisionRecord } from "../version-store-port.ts";
 import { type RecordEvents, eventBytes } from "./record-events.ts";
 import type { WatchEvent } from "./watcher.ts";
 
@@ -14,6 +14,29 @@ import type { WatchEvent } from "./watcher.ts";
 export interface Watched extends KeyRange {
   /** See record-events.ts. */
   readonly flags: number;
+}
+
+/** The keys of a revision in byte order. */
+export interface SortedKeys {
+  readonly length: number;
+  key(at: number): Bytes;
+  /** The part of the revision, in the order of writing, that has these keys. Left out if both orders are the same. */
+  partOf?(first: number, end: number): [from: number, end: number];
+}
+
+/** The positions of more keys are not looked at: whoever gets so many may as well go through the whole revision. */
+const NARROW_KEYS_MAX = 16;
+
+export function sortedKeysOf({ kvs }: RevisionRecord): SortedKeys {
+  const order = [...kvs.keys()].sort((a, b) => (kvs[a]!.key < kvs[b]!.key ? -1 : 1));
+  const sorted = { length: order.length, key: (at: number) => kvs[order[at]!]!.key };
+  if (order.every((place, at) => place === at)) return sorted;
+  const partOf = (first: number, end: number): [number, number] => {
+    if (end - first > NARROW_KEYS_MAX) return [0, order.length];
+    const places = order.slice(first, end);
+    return [Math.min(...places), Math.max(...places) + 1];
+  };
+  return { ...sorted, partOf };
 }
 
 /** The events of a long revision for one group of watchers. */
@@ -73,12 +96,12 @@ export class LongEvents {
 export class LongRevision {
   readonly revision: number;
   readonly #record: RecordEvents;
-  readonly #parts: RecordParts;
+  readonly #parts: SortedKeys;
   readonly #held: HeldRevision;
   #readers = 0;
 
-  /** @param parts sorted @param held the revision before it */
-  constructor(record: RecordEvents, parts: RecordParts, held: HeldRevision) {
+  /** @param held the revision before it */
+  constructor(record: RecordEvents, parts: SortedKeys, held: HeldRevision) {
     this.revision = record.revision;
     this.#record = record;
     this.#parts = parts;
@@ -102,7 +125,7 @@ export class LongRevision {
     });
     if (first >= end) return undefined;
     this.#readers++;
-    return new LongEvents(this.#record, watched, () => this.#ended(), [first, end]);
+    return new LongEvents(this.#record, watched, this.#ended, this.#parts.partOf?.(first, end) ?? [first, end]);
   }
 
   /** Position of the first key at or after this one. */
@@ -116,11 +139,11 @@ export class LongRevision {
     return low;
   }
 
-  #ended(): void {
+  readonly #ended = (): void => {
     // Otherwise others may still need what is released.
     assert(this.#readers > 0, () => `revision ${this.revision} was read by more watchers than there are`);
     if (--this.#readers === 0) this.release();
-  }
+  };
 
   /** Lets compaction free what it needs. */
   release(): void {

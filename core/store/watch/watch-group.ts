@@ -159,9 +159,11 @@ export class WatchGroup<P extends Place> implements KeyRange {
     this.#count(1, eventBytes(event));
   }
 
-  /** Adds a revision whose events are made when a watcher takes them. */
+  /** Adds a revision whose events are made when a watcher takes them. Until then no limit counts them, so only two wait in a row. */
   pushLong(long: LongEvents): void {
     const { events, revision } = long;
+    const [older, newer] = this.#queue?.batches.slice(-2) ?? [];
+    if (older !== undefined && newer !== undefined && !isWhole(older) && !isWhole(newer)) this.dropUpTo(older.revision);
     this.#push({ kind: "events", events, revision, long }, 0, 0);
   }
 
@@ -268,7 +270,7 @@ export class WatchGroup<P extends Place> implements KeyRange {
    * Returns the next batches for a watcher at or after `from`, merged into one; undefined if there are none. It is empty if more work is
    * needed for the next one.
    */
-  take(place: P, bytesMax: number): EventBatch | undefined {
+  take(place: P, bytesMax: number): (EventBatch & { readonly isUnfinished?: true }) | undefined {
     const queue = this.#queue;
     if (queue === null || place.next > this.#lastRevision) return undefined;
     const { batches } = queue;
@@ -276,7 +278,7 @@ export class WatchGroup<P extends Place> implements KeyRange {
     const isFirst = batches[at]!.revision >= place.next && (at === 0 || batches[at - 1]!.revision < place.next);
     assert(isFirst, () => `a watcher that needs revision ${place.next} continues with ${batches[at]!.revision}`);
     if (!isWhole(batches[at]!) && !this.#makeMore(queue, batches[at]!.long!)) {
-      return { kind: "events", events: [], revision: place.next - 1 };
+      return { kind: "events", events: [], revision: place.next - 1, isUnfinished: true };
     }
     const batch = this.#merge(batches, at, bytesMax);
     assert(place.next >= this.#from, () => `a watcher that needs revision ${place.next} reads the queue, which begins at ${this.#from}`);

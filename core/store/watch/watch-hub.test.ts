@@ -197,6 +197,35 @@ describe("a slow watcher", () => {
   });
 });
 
+describe("a revision that many different ranges see", () => {
+  const keys = Array.from({ length: 100 }, (_, n) => `a${(n * 37) % 100}`); // not in their order
+  const keysOf = (watcher: Watcher): string[] => {
+    const found: string[] = [];
+    for (let taken = watcher.take(MUCH); taken?.kind === "events"; taken = watcher.take(MUCH))
+      found.push(...taken.events.map(({ kv }) => kv.key));
+    return found;
+  };
+  let wide: Watcher[];
+  beforeEach(() => void (wide = Array.from({ length: 1_000 }, (_, n) => open("a", { end: ascii(`b${n}`) }))));
+
+  it("gets its events only when they are taken, in the order of writing", () => {
+    const [one, few, none] = [open("a5"), openPrefix("a7"), openPrefix("a", { noPut: true })];
+    put(...keys);
+    hub.flush();
+    expect(hub.stats().queuedEvents).toBe(0);
+    expect([wide[0]!, one, few, none].map(keysOf)).toEqual([keys, ["a5"], keys.filter((key) => key.startsWith("a7")), []]);
+    hub.check();
+  });
+
+  it("is left to the history by watchers that do not read", () => {
+    for (let round = 0; round < 5; round++) put(...keys);
+    hub.flush();
+    expect(keysOf(wide[0]!)).toEqual([keys, keys, keys, keys, keys].flat());
+    expect(hub.stats().historyReads).toBeGreaterThan(0);
+    hub.check();
+  });
+});
+
 describe("a deletion of many keys", () => {
   const LOOKS = 10;
   let prefix: Watcher;

@@ -10,7 +10,7 @@ import { errTooManyWatches } from "../../errors.ts";
 import { assert, must, verify } from "../../invariant.ts";
 import { isInRange } from "../mvcc/key-range.ts";
 import type { RecordParts, RevisionRecord, VersionStore } from "../version-store-port.ts";
-import { LongEvents, LongRevision } from "./long-revision.ts";
+import { LongEvents, LongRevision, type SortedKeys, sortedKeysOf } from "./long-revision.ts";
 import { RangeIndex } from "./range-index.ts";
 import { type Before, NO_DELETE, NO_PUT, PREV_KV, RecordEvents, eventBytes } from "./record-events.ts";
 import { type Tally, WATCH_LIMITS, WatchGroup, type WatchLimits } from "./watch-group.ts";
@@ -21,6 +21,9 @@ import type { WatchEvent, WatchOptions, WatchTake, Watcher } from "./watcher.ts"
  * each key.
  */
 const RANGES_SEARCHED_MAX = 4_000;
+/** Pairs of a key and a watched range that are queued at once: so many for each of `historyLooksMax`, and so many more for each key. */
+const PAIRS_PER_LOOK = 2;
+const OVERLAP_USUAL = 4;
 
 /** Statistics of a hub. */
 export interface WatchStats {
@@ -145,7 +148,8 @@ export class WatchHub {
     if (this.#groups === 0) return;
     const { parts } = record;
     const isLong = parts !== undefined && parts.isSorted && parts.length > this.#tally.limits.historyLooksMax;
-    if (isLong && this.#ranges.size <= RANGES_SEARCHED_MAX) return this.#committedLong(record, parts);
+    if (isLong && this.#ranges.size <= RANGES_SEARCHED_MAX) return this.#committedLong(record, parts, parts);
+    if (this.#isCrowded(record)) return this.#committedLong(record, parts, isLong ? parts : sortedKeysOf(record));
     const events = new RecordEvents(record, this.#before);
     const found = this.#found;
     for (let at = 0; at < record.kvs.length; at++) {
@@ -157,12 +161,27 @@ export class WatchHub {
     }
   }
 
-  /** Only finds out who gets events of this revision. @param parts sorted, and all of them deletions */
-  #committedLong(record: RevisionRecord, parts: RecordParts): void {
-    const long = new LongRevision(new RecordEvents(record, this.#before, parts), parts, this.#store.hold(record.revision - 1));
+  /** Whether so many ranges overlap at the keys of a revision that queueing an event for each pair would make everybody wait. */
+  #isCrowded({ kvs }: RevisionRecord): boolean {
+    const pairsMax = PAIRS_PER_LOOK * this.#tally.limits.historyLooksMax + OVERLAP_USUAL * kvs.length;
+    if (kvs.length <= OVERLAP_USUAL || kvs.length * this.#ranges.overlapMax <= pairsMax) return false;
+    const found = this.#found;
+    let pairs = 0;
+    for (let at = 0; at < kvs.length && pairs <= pairsMax; at++) {
+      this.#ranges.collect(kvs[at]!.key, found);
+      pairs += found.length;
+      found.length = 0;
+    }
+    return pairs > pairsMax;
+  }
+
+  /** Only finds out who gets events of this revision. @param keys if they are the parts themselves, all are deletions */
+  #committedLong(record: RevisionRecord, parts: RecordParts | undefined, keys: SortedKeys): void {
+    const long = new LongRevision(new RecordEvents(record, this.#before, parts), keys, this.#store.hold(record.revision - 1));
+    const excluding = keys === parts ? NO_DELETE : 0;
     for (const first of this.#ranges.items()) {
       for (let group: WatchGroup<HubWatcher> | null = first; group !== null; group = group.sibling) {
-        const events = (group.flags & NO_DELETE) === 0 ? long.eventsFor(group) : undefined;
+        const events = (group.flags & excluding) === 0 ? long.eventsFor(group) : undefined;
         if (events === undefined) continue;
         group.pushLong(events);
         this.#eventsQueued += events.length;
@@ -392,7 +411,7 @@ export class WatchHub {
     if (watcher.long?.revision !== revision) watcher.long = new LongEvents(record, group);
     watcher.next = revision;
     const { long } = watcher;
-    if (!long.step(this.#tally.limits.historyLooksMax)) return { kind: "events", events: [], revision: revision - 1 };
+    if (!long.step(this.#tally.limits.historyLooksMax)) return { kind: "events", events: [], revision: revision - 1, isUnfinished: true };
     watcher.long = null;
     watcher.next = revision + 1;
     return { kind: "events", events: long.events, revision };

@@ -41,6 +41,8 @@ export type WatchTake =
       readonly events: readonly WatchEvent[];
       /** All events up to this revision were returned. This can be later than the last event if history was read. */
       readonly revision: number;
+      /** The events of the next revision are being made, and take memory until they are all there: go on with this watcher before others. */
+      readonly isUnfinished?: true;
     }
   /** The next events were compacted before they were taken. The watcher is closed. */
   | { readonly kind: "compacted"; readonly compactRevision: number };
