@@ -12,7 +12,7 @@ import { performance } from "node:perf_hooks";
 import type { Method, Service } from "../../core/api/v3/services.ts";
 import { type QuorateError, errNoLeader, errTooManyRequests, isQuorateError } from "../../core/errors.ts";
 import { type ApiReply, addressOf } from "../../core/api/exchange.ts";
-import { FairShare } from "../../core/api/fair-share.ts";
+import { FairShare, SHARE_MESSAGES } from "../../core/api/fair-share.ts";
 import type { PageRequest } from "../../core/api/page-guard.ts";
 import { Histogram, REQUEST_SECONDS } from "../../core/api/histogram.ts";
 import type { OnInternalError } from "../../core/api/error-table.ts";
@@ -183,6 +183,8 @@ export class GrpcServer {
   /** Methods of the other stores, by path. */
   readonly #elsewhere = new WeakMap<GrpcStore, Map<string, CallStarter>>();
   readonly #serviceNames: ReadonlySet<string>;
+  /** For the messages of all streams. */
+  readonly #share = new FairShare(nextTurn, 4 * SHARE_MESSAGES);
   readonly #connections = new Set<Connection>();
   readonly #heldBytes: HeldBytes;
   readonly #unsentBytes: HeldBytes;
@@ -221,6 +223,7 @@ export class GrpcServer {
     const connection = new Connection(socket, this.#options, {
       allHeldBytes: this.#heldBytes,
       allUnsentBytes: this.#unsentBytes,
+      allShare: this.#share,
       traffic: this.traffic,
       arrivals,
       onEnded: () => void this.#calls--,
@@ -428,11 +431,14 @@ export class GrpcServer {
   }
 }
 
+const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
 interface CallOwner {
   readonly arrivals: NewConnections | undefined;
   /** Limits for all connections together. */
   readonly allHeldBytes: HeldBytes;
   readonly allUnsentBytes: HeldBytes;
+  readonly allShare: FairShare;
   readonly traffic: Traffic;
   readonly onEnded: () => void;
   readonly onRequest: (stream: Http2Stream) => void;
@@ -451,7 +457,7 @@ class Connection implements CallHost, ConnectionHost {
   readonly from: string | undefined;
   readonly calls = new CallList();
   readonly longReplies = new Turns(LONG_REPLIES_AT_ONCE);
-  readonly share = new FairShare(() => new Promise((resolve) => setImmediate(resolve)));
+  readonly share: FairShare;
   /** Number of incomplete requests other than gRPC. */
   bodies = 0;
   /** Calls that wait until the client has read earlier replies. */
@@ -464,6 +470,7 @@ class Connection implements CallHost, ConnectionHost {
 
   constructor(socket: Socket, options: GrpcServerOptions, owner: CallOwner) {
     this.traffic = owner.traffic;
+    this.share = new FairShare(nextTurn, SHARE_MESSAGES, owner.allShare);
     this.messageBytesMax = options.maxRequestBytes + ENVELOPE_BYTES;
     this.onInternalError = options.onInternalError;
     this.certificateName = options.certificateNameOf?.(socket);

@@ -8,30 +8,42 @@ export const SHARE_MESSAGES = 256;
 
 export class FairShare {
   readonly #pause: () => Promise<void>;
-  #left = SHARE_MESSAGES;
+  readonly #messages: number;
+  readonly #whole: FairShare | undefined;
+  #left: number;
   /** Shared by all that wait, so that a client gains nothing by using many streams. */
   #break: Promise<void> | null = null;
 
-  /** @param pause resolves when others have had their turn */
-  constructor(pause: () => Promise<void>) {
+  /**
+   * @param pause resolves when others have had their turn
+   * @param messages how many are handled without a break
+   * @param whole a larger share of which this one is a part, so that a client gains little by using many connections
+   */
+  constructor(pause: () => Promise<void>, messages = SHARE_MESSAGES, whole?: FairShare) {
     this.#pause = pause;
+    this.#left = this.#messages = messages;
+    this.#whole = whole;
   }
 
   /** Counts a message. @returns false if the share is used up: call `wait` then, before the message is handled */
   take(): boolean {
-    if (this.#left === 0) return false;
+    if (this.#left === 0 || this.#whole?.take() === false) return false;
     this.#left--;
     return true;
   }
 
   /** Resolves when a message may be handled, and counts it. */
   async wait(): Promise<void> {
-    while (!this.take()) await (this.#break ??= this.#renew());
+    while (!this.take()) await this.#nextBreak();
+  }
+
+  #nextBreak(): Promise<void> {
+    return this.#left > 0 && this.#whole !== undefined ? this.#whole.#nextBreak() : (this.#break ??= this.#renew());
   }
 
   async #renew(): Promise<void> {
     await this.#pause();
-    this.#left = SHARE_MESSAGES;
+    this.#left = this.#messages;
     this.#break = null;
   }
 }

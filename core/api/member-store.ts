@@ -11,6 +11,7 @@ import { LEASE_TTL_SECONDS_MAX } from "../store/lease/lease-table.ts";
 import { LOOKS_AT_ONCE, LongRange } from "../store/mvcc/long-range.ts";
 import { ReadBudget } from "../store/mvcc/read-budget.ts";
 import { checkRange, checkTxn, isReadOnly } from "../store/mvcc/transaction.ts";
+import type { HeavyWork } from "./heavy-work.ts";
 import { checkPrevious } from "./auth/previous-values.ts";
 import { eventsBytes } from "../store/watch/record-events.ts";
 import { WatchReader } from "./watch-reader.ts";
@@ -22,6 +23,8 @@ export interface MemberStoreOptions {
   readonly minLeaseTtlSeconds: number;
   /** Yields to the event loop of the host while a long history is read. */
   readonly pause: () => Promise<void>;
+  /** Where transactions that read very many keys take turns. Default: they run at once. */
+  readonly heavy?: HeavyWork;
 }
 
 export interface MemberReadOptions extends ReadOptions {
@@ -101,7 +104,9 @@ export class MemberStore implements Store {
     if (isReadOnly(request)) {
       if (!serializable) await unlessAborted(this.#member.readBarrier(), signal);
       const { store } = this.#member;
-      return { ...store.readTxn(request), revision: store.revision };
+      const read = (): TxnResult & AsOf => ({ ...store.readTxn(request), revision: store.revision });
+      const { heavy } = this.#options;
+      return heavy !== undefined && store.isHeavyRead?.(request, false) === true ? heavy.run(read) : read();
     }
     if (!keepsPrevious) checkPrevious(this.#member.store, request);
     const { result, revision } = await unlessAborted(this.#member.propose({ kind: "txn", ...request }, session && { session }), signal);

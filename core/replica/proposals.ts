@@ -38,6 +38,8 @@ export interface ProposalsOptions extends Room {
   readonly appliedIndex: () => Index;
   /** Refuses a command that would keep every member busy for too long. @throws QuorateError */
   readonly checkEffort: (command: CommandBody) => void;
+  /** Whether a command keeps every member busy for milliseconds. */
+  readonly isHeavy: (command: CommandBody) => boolean;
   /** @throws QuorateError stopped, if the member is stopping */
   readonly goOn: () => void;
 }
@@ -67,6 +69,9 @@ export class Proposals {
   /** Forwarded commands that the leader has applied, but this member has not. */
   #untilIndex: { readonly index: Index; readonly deadline: number; readonly resolve: () => void }[] = [];
 
+  /** Settled when the last heavy command has ended; null if it has. */
+  #heavy: Promise<unknown> | null = null;
+
   /** Number of commands that are being forwarded. */
   #forwarding = 0;
   /** Long results of recent entries, kept while commands are being forwarded, and the times at which they are dropped. */
@@ -83,6 +88,25 @@ export class Proposals {
 
   /** See `Member.propose`. */
   propose(body: Proposal): Promise<Applied> {
+    return this.#isHeavy(body) ? this.#inTurn(() => this.#proposeOrForward(body)) : this.#proposeOrForward(body);
+  }
+
+  #isHeavy(body: Proposal): boolean {
+    return within(body).kind === "txn" && this.#options.isHeavy(body);
+  }
+
+  /** Committed entries are applied without a break, so only one heavy command is on its way at a time. */
+  #inTurn<T>(propose: () => Promise<T>): Promise<T> {
+    const done = this.#heavy === null ? propose() : this.#heavy.then(propose);
+    const end = (): void => {
+      if (this.#heavy === ended) this.#heavy = null;
+    };
+    const ended = done.then(end, end);
+    this.#heavy = ended;
+    return done;
+  }
+
+  #proposeOrForward(body: Proposal): Promise<Applied> {
     return new Promise<Applied>((resolve, reject) => {
       try {
         if (this.#propose(body, resolve, reject) === null) this.#forward(body).then(resolve, reject);
@@ -99,7 +123,8 @@ export class Proposals {
    * @returns undefined if this member does not lead; nothing was proposed
    */
   async answer(data: Uint8Array, withLong: boolean): Promise<Forwarded | undefined> {
-    const done = await this.#proposeHere(decodeCommand(data));
+    const body = decodeCommand(data);
+    const done = await (this.#isHeavy(body) ? this.#inTurn(() => this.#proposeHere(body)) : this.#proposeHere(body));
     if (withLong || done === undefined || done.applied === null || !isLong(listsOf(done.applied.result))) return done;
     return { applied: null, index: done.index };
   }

@@ -160,6 +160,7 @@ export class Replica implements Member {
       stats: this.stats,
       appliedIndex: () => this.#appliedIndex,
       checkEffort: (command) => this.#store.checkEffort(command),
+      isHeavy: (command) => this.#store.isHeavy(command),
       goOn,
     });
     this.#leases = new LeaseKeeper({

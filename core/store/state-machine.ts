@@ -48,7 +48,7 @@ import {
   isReadOnly,
   openTxn,
 } from "./mvcc/transaction.ts";
-import { checkEffort } from "./mvcc/txn-effort.ts";
+import { HEAVY_KEYS, checkEffort, isHeavy } from "./mvcc/txn-effort.ts";
 import { AUTHOR_RULES, FIRST_RULES, NAMESPACE_RULES, RELIEF_RULES, ROW_RULES } from "./rules.ts";
 import { readSnapshot, readable } from "./snapshot-reader.ts";
 import { writeSnapshot } from "./snapshot-writer.ts";
@@ -59,7 +59,7 @@ import { Alarms, mayGrow } from "./alarms.ts";
 import { HashMark, type HashMismatch } from "./hash-mark.ts";
 import { Namespaces } from "./namespaces.ts";
 import type { LeaseTable, SessionTable, StateStorage, StateVersions } from "./state-storage-port.ts";
-import type { LeaseView, RevisionOrigin, StoreView } from "./store-view.ts";
+import { type LeaseView, type RevisionOrigin, type StoreView, leaseView } from "./store-view.ts";
 import type { V2Context } from "./v2-tree/v2-context.ts";
 import { V2Tree } from "./v2-tree/v2-tree-reader.ts";
 import { applyV2, expireV2 } from "./v2-tree/v2-tree.ts";
@@ -521,6 +521,20 @@ export class StateMachine implements StoreView {
     if (command.kind === "txn") checkEffort(command, true, this.#versions);
   }
 
+  /** Whether a command keeps every member busy for milliseconds. */
+  isHeavy(command: CommandBody): boolean {
+    if (command.kind === "namespace") return this.namespace(command.name).isHeavy(command.command);
+    return command.kind === "txn" && isHeavy(command, true, this.#versions);
+  }
+
+  isHeavyRead(request: TxnRequest, isSliced: boolean): boolean {
+    return isHeavy(request, !isSliced, this.#versions);
+  }
+
+  hasManyKeys(lease: LeaseId): boolean {
+    return this.leaseTable.keyCount(lease) > HEAVY_KEYS;
+  }
+
   readTxn(request: TxnRequest): TxnResult {
     assert(isReadOnly(request), () => "readTxn() was called with a transaction that writes");
     checkEffort(request, true, this.#versions);
@@ -553,7 +567,7 @@ export class StateMachine implements StoreView {
 
   lease(id: LeaseId): LeaseView | undefined {
     const lease = this.leaseTable.get(id);
-    return lease === undefined ? undefined : { id: lease.id, ttlSeconds: lease.ttlSeconds, keys: this.leaseTable.keys(id) };
+    return lease && leaseView(lease, () => this.leaseTable.keys(id));
   }
 
   origin(revision: number): RevisionOrigin {

@@ -17,8 +17,20 @@ export interface LeaseView {
   readonly id: LeaseId;
   /** The TTL with which the lease was granted, in seconds. */
   readonly ttlSeconds: number;
-  /** The attached keys, in byte order. */
+  /** The attached keys, in byte order, when this is first read. */
   readonly keys: readonly KeyValue["key"][];
+}
+
+/** @param keysOf only called if somebody wants the keys, since sorting them can take a tenth of a second */
+export function leaseView({ id, ttlSeconds }: Omit<LeaseView, "keys">, keysOf: () => LeaseView["keys"]): LeaseView {
+  let keys: LeaseView["keys"] | undefined;
+  return {
+    id,
+    ttlSeconds,
+    get keys() {
+      return (keys ??= keysOf());
+    },
+  };
 }
 
 /** Where a revision comes from. */
@@ -52,6 +64,12 @@ export interface StoreView {
   openRange(request: RangeRequest): RangeResult | LongRange;
   /** The same for `readTxn`. Every range in the result has to be released. @throws QuorateError compacted, futureRevision */
   openTxn(request: TxnRequest): TxnResult | LongTxn;
+
+  /** Whether a transaction that only reads makes others wait for milliseconds. @param isSliced whether by `openTxn` or `readTxn` */
+  isHeavyRead?(request: TxnRequest, isSliced: boolean): boolean;
+
+  /** Whether listing the keys of a lease does. */
+  hasManyKeys?(lease: LeaseId): boolean;
   /** All versions in a view that does not change. Compacted data is not freed until it is released. */
   freezeVersions(): FrozenVersions;
   lease(id: LeaseId): LeaseView | undefined;

@@ -135,6 +135,9 @@ export interface VersionStore {
    */
   scan(range: KeyRange, options?: ScanOptions): Iterable<KeyValue>;
 
+  /** Like `scan` of the latest state, without keys and values. Left out by stores in which that saves no time. */
+  heads?(range: KeyRange): Iterable<VersionHead>;
+
   /** The existing keys of a range as they are, whatever is written later. Many of them are read when somebody needs them. */
   keep(range: KeyRange): KeyList;
 

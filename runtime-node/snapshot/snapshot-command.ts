@@ -84,7 +84,9 @@ function saveCommand(): Command {
           if (strangers.length > 0)
             tell(`etcd cannot verify the passwords of ${strangers.join(", ")}: set them anew there with etcdctl user passwd NAME`);
           if (auth.enabled && strangers.includes("root"))
-            tell("root cannot sign in there to do so: restore the file into a private Quorate, run quorate auth disable on it, and save that");
+            tell(
+              "root cannot sign in there to do so: restore the file into a private Quorate, run quorate auth disable on it, and save that",
+            );
           return;
         } catch (error) {
           const isLast = at === endpoints.length - 1 || interrupted.signal.aborted;

@@ -17,8 +17,8 @@ import { versionsOf } from "./etcd-snapshot.ts";
 const SLICE_BYTES = 1024 * 1024;
 /** What a version costs besides its bytes. */
 const VERSION_COST = 1_000;
-/** Number of revisions that are visited at once. */
-const SLICE_REVISIONS = 5_000;
+/** Number of changed keys that are visited at once. */
+const SLICE_KEYS = 5_000;
 
 /**
  * Computes the hash in slices.
@@ -28,10 +28,15 @@ const SLICE_REVISIONS = 5_000;
 export function* historyHash(versions: FrozenVersions, revision: number, isEmpty: boolean): Generator<undefined, number, void> {
   const { compactedRevision } = versions;
   const replaced = new Set<Bytes>();
-  for (let at = Math.max(compactedRevision + 1, versions.firstRecord); at <= revision && !isEmpty; at++) {
+  let visited = 0;
+  // Without a compaction, all versions count.
+  const isAll = isEmpty || compactedRevision < 1;
+  for (let at = Math.max(compactedRevision + 1, versions.firstRecord); at <= revision && !isAll; at++) {
     const record = versions.record(at);
-    for (let place = 0; place < record.length; place++) replaced.add(record.key(place));
-    if (at % SLICE_REVISIONS === 0) yield undefined;
+    for (let place = 0; place < record.length; place++) {
+      replaced.add(record.key(place));
+      if (++visited % SLICE_KEYS === 0) yield undefined;
+    }
   }
   const counts = (version: HistoryVersion): boolean =>
     version.modRevision <= revision && (version.modRevision > compactedRevision || !replaced.has(version.key));

@@ -60,11 +60,14 @@ const look = operation({
       schema: leaseOut.extend({ remaining: z.int().describe("In seconds."), keys: z.array(bytesOut) }),
     },
   },
-  handle: async ({ params: { lease }, store, member, signal }) => {
+  handle: async ({ params: { lease }, store, member, services, signal }) => {
     const remaining = await store.remaining(lease, { signal });
-    const known = member.store.lease(lease);
-    if (known === undefined) throw errLeaseNotFound(); // revoked a moment ago
-    return json(200, { lease, ttl: known.ttlSeconds, remaining, keys: known.keys.map(bytesToJson) });
+    const describe = () => {
+      const known = member.store.lease(lease);
+      if (known === undefined) throw errLeaseNotFound(); // revoked a moment ago
+      return json(200, { lease, ttl: known.ttlSeconds, remaining, keys: known.keys.map(bytesToJson) });
+    };
+    return member.store.hasManyKeys?.(lease) === true ? services.heavy.run(describe) : describe();
   },
 });
 

@@ -9,6 +9,7 @@ import type { Authenticator } from "../auth/authenticator.ts";
 import type { OnInternalError } from "../error-table.ts";
 import type { Note } from "./chronicle.ts";
 import type { DutyRefusal } from "./duty-context.ts";
+import { HeavyWork } from "../heavy-work.ts";
 import type { MemberStoreOptions } from "../member-store.ts";
 
 /**
@@ -50,6 +51,7 @@ export interface V1Deps extends MemberStoreOptions {
 export interface V1Services extends V1Deps {
   /** Clock and random numbers for recipes on this member. */
   readonly host: Host;
+  readonly heavy: HeavyWork;
 }
 
 export function v1Services(deps: V1Deps): V1Services {
@@ -73,5 +75,5 @@ export function v1Services(deps: V1Deps): V1Services {
       }),
     background: () => {}, // a server keeps running anyway
   };
-  return { ...deps, host };
+  return { ...deps, host, heavy: new HeavyWork(after) };
 }

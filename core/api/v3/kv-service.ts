@@ -27,6 +27,7 @@ import { LongRange } from "../../store/mvcc/long-range.ts";
 import { isFiltered } from "../../store/mvcc/range-request.ts";
 import { type LongMessage, LongReply, deletedKeys, executedTxn, foundKeys, longRange, longTxn } from "./long-reply.ts";
 import { checkPrevious } from "../auth/previous-values.ts";
+import { HeavyWork } from "../heavy-work.ts";
 import type { SlicingHost } from "../sliced-reply.ts";
 import { rangeParts } from "./range-stream.ts";
 import { checkRequestSize } from "./message-size.ts";
@@ -71,8 +72,10 @@ export class KvService {
   readonly #member: Member;
   readonly #limits: RequestLimits;
   readonly #host: SlicingHost;
+  readonly #heavy: HeavyWork;
 
-  constructor(member: Member, limits: RequestLimits, host: SlicingHost) {
+  constructor(member: Member, limits: RequestLimits, host: SlicingHost, heavy = new HeavyWork(host.every)) {
+    this.#heavy = heavy;
     this.#member = member;
     this.#limits = limits;
     this.#host = host;
@@ -150,7 +153,12 @@ export class KvService {
     }
   }
 
-  #readTxn(request: TxnRequest): TxnResponseMessage | LongReply {
+  #readTxn(request: TxnRequest): Answer<TxnResponseMessage> {
+    const isHeavy = this.#member.store.isHeavyRead?.(request, true) === true;
+    return isHeavy ? this.#heavy.run(() => this.#readAtOnce(request)) : this.#readAtOnce(request);
+  }
+
+  #readAtOnce(request: TxnRequest): TxnResponseMessage | LongReply {
     const { store } = this.#member;
     const result = store.openTxn(request);
     return result.op === "longTxn" ? this.#long(longTxn(headerOf(this.#member), result)) : this.#txnReply(store.revision, result);

@@ -6,6 +6,7 @@ import { errLeaseTtlTooLarge, errPermissionDenied, isQuorateError } from "../../
 import type { Member } from "../../replica/member.ts";
 import { NO_LEASE } from "../../store/command.ts";
 import type { StoreView } from "../../store/store-view.ts";
+import type { HeavyWork } from "../heavy-work.ts";
 import type {
   HeaderOnly,
   LeaseGrantRequestMessage,
@@ -26,9 +27,11 @@ const TTL_OF_NONE = -1;
 export class LeaseService {
   readonly #member: Member;
   readonly #minTtlSeconds: number;
+  readonly #heavy: HeavyWork;
 
   /** @param minTtlSeconds shorter TTLs are raised to this; one and a half times the election timeout, as in etcd */
-  constructor(member: Member, minTtlSeconds: number) {
+  constructor(member: Member, minTtlSeconds: number, heavy: HeavyWork) {
+    this.#heavy = heavy;
     this.#member = member;
     this.#minTtlSeconds = minTtlSeconds;
   }
@@ -71,6 +74,11 @@ export class LeaseService {
       if (isQuorateError(error) && error.reason === "leaseNotFound") return this.#unknown(id);
       throw error;
     }
+    const describe = (): LeaseTimeToLiveResponseMessage => this.#describe({ id, keys }, ttl, whole);
+    return keys && this.#member.store.hasManyKeys?.(id) === true ? this.#heavy.run(describe) : describe();
+  }
+
+  #describe({ id, keys }: LeaseTimeToLiveRequestMessage, ttl: number, whole: StoreView | null): LeaseTimeToLiveResponseMessage {
     const lease = this.#member.store.lease(id);
     if (lease === undefined) return this.#unknown(id);
     if (keys && whole !== null && lease.keys.length < (whole.lease(id)?.keys.length ?? 0)) throw errPermissionDenied();

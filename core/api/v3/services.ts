@@ -8,6 +8,7 @@
  */
 import { QuorateError, errNotForLearner, isQuorateError } from "../../errors.ts";
 import type { Member } from "../../replica/member.ts";
+import { HeavyWork } from "../heavy-work.ts";
 import type { Hasher } from "../../store/snapshot-seal.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import type { Authenticator } from "../auth/authenticator.ts";
@@ -173,7 +174,8 @@ export function waitingError(error: unknown): unknown {
 const WATCH: WatchMethod = { kind: "watch", name: "Watch", paths: ["/watch"], request: m.WATCH_REQUEST, reply: m.WATCH_RESPONSE };
 
 function kvMethods(deps: ServiceDeps): Method[] {
-  const kv = serviceOf(deps, (member) => new KvService(member, deps.limits, deps));
+  const heavy = new HeavyWork(deps.every);
+  const kv = serviceOf(deps, (member) => new KvService(member, deps.limits, deps, heavy));
   return [
     unary("Range", ["/kv/range"], m.RANGE_REQUEST, m.RANGE_RESPONSE, (request, call) => kv(call).range(request)),
     erased({
@@ -197,7 +199,8 @@ function kvMethods(deps: ServiceDeps): Method[] {
 
 /** The paths below `/kv/lease` are those of etcd 3.2. Later releases still support them. */
 function leaseMethods(deps: ServiceDeps): Method[] {
-  const lease = serviceOf(deps, (member) => new LeaseService(member, deps.minLeaseTtlSeconds));
+  const heavy = new HeavyWork(deps.every);
+  const lease = serviceOf(deps, (member) => new LeaseService(member, deps.minLeaseTtlSeconds, heavy));
   /** What must not be missing in an answer. */
   const wholeFor = ({ release }: Call): StoreView | null => (release === "3.4" ? null : deps.member.store);
   const paths = (name: string): string[] => [`/lease/${name}`, `/kv/lease/${name}`];

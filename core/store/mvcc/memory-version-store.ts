@@ -180,6 +180,14 @@ export class MemoryVersionStore implements StateVersions {
     }
   }
 
+  *heads(range: KeyRange): Generator<VersionHead, void, void> {
+    const { blocks, tree } = this.#parts;
+    const { from, to } = boundsOf(range);
+    const cursor = tree.seek(from);
+    for (let place = cursor.step(true); place !== undefined && (to === null || cursor.key < to); place = cursor.step(true))
+      yield blocks.head(place);
+  }
+
   /** Like `scan` in ascending order, but returns an array of up to `max` keys. This is the most frequent case. */
   #collect({ from, to }: KeyBounds, past: number | null, max: number, budget: ReadBudget | undefined): KeyValue[] {
     const found: KeyValue[] = [];

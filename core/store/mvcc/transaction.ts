@@ -345,14 +345,15 @@ type Compared = VersionHead & Partial<Pick<KeyValue, "value">>;
 function holds(compare: Compare, store: VersionStore): boolean {
   if (compare.end === EMPTY) return holdsFor(compare, compare.target === "value" ? store.get(compare.key) : store.head(compare.key));
   let found = false;
-  for (const kv of store.scan(compare)) {
+  for (const kv of (compare.target === "value" ? undefined : store.heads?.(compare)) ?? store.scan(compare)) {
     found = true;
     if (!holdsFor(compare, kv)) return false;
   }
   return found || holdsFor(compare, undefined);
 }
 
-function holdsFor(compare: Compare, kv: Compared | undefined): boolean {
+/** Whether a comparison holds for one key. @param kv undefined if it does not exist */
+export function holdsFor(compare: Compare, kv: Compared | undefined): boolean {
   if (kv === undefined && compare.target === "value") return false;
   const order = orderOf(compare, kv);
   switch (compare.operator) {

@@ -3,7 +3,7 @@ import { rangeOf } from "../../../test/contract/version-store-port.ts";
 import type { Bytes } from "../../bytes/bytes.ts";
 import type { Compare, Operation, TxnRequest } from "../command.ts";
 import { MemoryVersionStore } from "./memory-version-store.ts";
-import { checkEffort } from "./txn-effort.ts";
+import { checkEffort, isHeavy } from "./txn-effort.ts";
 
 test("the keys that a transaction looks at are limited, unless it looks at each only once", () => {
   const store = new MemoryVersionStore();
@@ -20,6 +20,16 @@ test("the keys that a transaction looks at are limited, unless it looks at each 
     }
   };
   const many = <T>(count: number, one: T): T[] => Array.from({ length: count }, () => one);
+  const heavy = (request: Partial<TxnRequest>): boolean => isHeavy({ compare: [], success: [], failure: [], ...request }, true, store);
+  expect([heavy({ compare: [compare] }), heavy({ success: [all] }), heavy({ success: [{ ...all, limit: 100 }] })]).toEqual([
+    true,
+    true,
+    false,
+  ]);
+  expect([heavy({ compare: [{ ...compare, operator: "equal" }] }), heavy({ compare: [{ ...compare, end: "k10" as Bytes }] })]).toEqual([
+    false,
+    false,
+  ]);
   expect(refused({ success: many(8, all) })).toBe("none");
   expect(refused({ success: many(9, all) })).toBe("tooManyKeys");
   expect(refused({ success: many(9, all) }, false)).toBe("none");
