@@ -7,7 +7,7 @@ import { assert, verify } from "../../invariant.ts";
 import type { KeyRange } from "../command.ts";
 import { boundsOf, isInRange } from "../mvcc/key-range.ts";
 import type { HeldRevision, RevisionRecord } from "../version-store-port.ts";
-import { type RecordEvents, eventBytes } from "./record-events.ts";
+import { PREV_KV, type RecordEvents, eventBytes } from "./record-events.ts";
 import type { WatchEvent } from "./watcher.ts";
 
 /** The part of a revision that a group of watchers gets. */
@@ -99,6 +99,7 @@ export class LongRevision {
   readonly #parts: SortedKeys;
   readonly #held: HeldRevision;
   #readers = 0;
+  #hasPrevious = false;
 
   /** @param held the revision before it */
   constructor(record: RecordEvents, parts: SortedKeys, held: HeldRevision) {
@@ -106,6 +107,11 @@ export class LongRevision {
     this.#record = record;
     this.#parts = parts;
     this.#held = held;
+  }
+
+  /** Number of groups that do not have all its events yet. */
+  get readers(): number {
+    return this.#readers;
   }
 
   /** Whether no group needs it any more. */
@@ -126,6 +132,13 @@ export class LongRevision {
     if (first >= end) return undefined;
     this.#readers++;
     return new LongEvents(this.#record, watched, this.#ended, this.#parts.partOf?.(first, end) ?? [first, end]);
+  }
+
+  /** Reads the previous versions at once. A record without parts could not find them after a compaction. */
+  readPrevious(): void {
+    if (this.#record.isLong || this.#hasPrevious) return;
+    this.#hasPrevious = true;
+    for (let at = 0; at < this.#record.length; at++) this.#record.event(at, PREV_KV);
   }
 
   /** Position of the first key at or after this one. */

@@ -159,11 +159,9 @@ export class WatchGroup<P extends Place> implements KeyRange {
     this.#count(1, eventBytes(event));
   }
 
-  /** Adds a revision whose events are made when a watcher takes them. Until then no limit counts them, so only two wait in a row. */
+  /** Adds a revision whose events are made when a watcher takes them. */
   pushLong(long: LongEvents): void {
     const { events, revision } = long;
-    const [older, newer] = this.#queue?.batches.slice(-2) ?? [];
-    if (older !== undefined && newer !== undefined && !isWhole(older) && !isWhole(newer)) this.dropUpTo(older.revision);
     this.#push({ kind: "events", events, revision, long }, 0, 0);
   }
 

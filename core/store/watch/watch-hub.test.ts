@@ -217,10 +217,23 @@ describe("a revision that many different ranges see", () => {
     hub.check();
   });
 
-  it("is left to the history by watchers that do not read", () => {
-    for (let round = 0; round < 5; round++) put(...keys);
+  it("has its previous values, and is kept for watchers that are a little behind, also after a compaction", () => {
+    put(...keys);
+    const watcher = open("a5", { prevKv: true });
+    for (let round = 0; round < 4; round++) put(...keys);
     hub.flush();
-    expect(keysOf(wide[0]!)).toEqual([keys, keys, keys, keys, keys].flat());
+    store.compact(store.revision);
+    hub.compacted(store.revision);
+    const before: unknown[] = [];
+    for (let taken = watcher.take(MUCH); taken?.kind === "events"; taken = watcher.take(MUCH))
+      before.push(...taken.events.map(({ prev }) => prev?.version));
+    expect(before).toEqual([1, 2, 3, 4]);
+  });
+
+  it("is left to the history by watchers that do not read", () => {
+    for (let round = 0; round < 40; round++) put(...keys);
+    hub.flush();
+    expect(keysOf(wide[0]!)).toEqual(Array.from({ length: 40 }, () => keys).flat());
     expect(hub.stats().historyReads).toBeGreaterThan(0);
     hub.check();
   });

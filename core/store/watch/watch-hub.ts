@@ -24,6 +24,8 @@ const RANGES_SEARCHED_MAX = 4_000;
 /** Pairs of a key and a watched range that are queued at once: so many for each of `historyLooksMax`, and so many more for each key. */
 const PAIRS_PER_LOOK = 2;
 const OVERLAP_USUAL = 4;
+/** Number of revisions whose events may wait to be made. */
+const UNREAD_MAX = 32;
 
 /** Statistics of a hub. */
 export interface WatchStats {
@@ -183,6 +185,7 @@ export class WatchHub {
       for (let group: WatchGroup<HubWatcher> | null = first; group !== null; group = group.sibling) {
         const events = (group.flags & excluding) === 0 ? long.eventsFor(group) : undefined;
         if (events === undefined) continue;
+        if ((group.flags & PREV_KV) !== 0) long.readPrevious();
         group.pushLong(events);
         this.#eventsQueued += events.length;
         this.#markDirty(group);
@@ -190,6 +193,17 @@ export class WatchHub {
     }
     if (long.isRead) long.release();
     else this.#unread = [...this.#unread.filter((one) => !one.long.isRead), { long, isOld: false }];
+    this.#limitUnread();
+  }
+
+  /** The limits of the queues do not count events that are not made yet. Those who are too far behind read the history instead. */
+  #limitUnread(): void {
+    let readers = this.#unread.reduce((sum, { long }) => sum + long.readers, 0);
+    while (this.#unread.length > UNREAD_MAX || (this.#unread.length > 1 && readers > this.#tally.limits.queuedEventsMax / 2)) {
+      const { long } = this.#unread.shift()!;
+      readers -= long.readers;
+      this.#giveUp(long);
+    }
   }
 
   #queue(group: WatchGroup<HubWatcher>, events: RecordEvents, at: number): void {
