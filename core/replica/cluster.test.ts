@@ -11,6 +11,7 @@ import { HEAVY_KEYS } from "../store/mvcc/txn-effort.ts";
 import { NAMESPACE_RULES, RULES } from "../store/rules.ts";
 import type { StateMachine } from "../store/state-machine.ts";
 import { ALWAYS, type MemberMeta, formatMemberMeta, parseMemberMeta } from "./consensus-port.ts";
+import { FORWARD_MS_MAX } from "./limits.ts";
 import { RaftConsensus } from "./raft-consensus.ts";
 import { InvariantError } from "../invariant.ts";
 import { Replica } from "./replica.ts";
@@ -189,6 +190,13 @@ describe("Replica on RaftConsensus", () => {
     const done = await cluster.during(Promise.all([...IDS, ...IDS].map((id) => cluster.replica(id).propose(heavy))));
     expect(done.map(({ result }) => result.succeeded)).toEqual(Array(6).fill(true));
     expect(pending).toEqual(Array(6).fill(0));
+
+    // Without a leader, they do not wait one after the other.
+    const [follower, third] = others(leader) as [string, string];
+    for (const id of [leader, third]) await cluster.kill(id);
+    const began = cluster.clock.now;
+    await cluster.during(Promise.allSettled([1, 2, 3].map(() => cluster.replica(follower).propose(heavy))));
+    expect(cluster.clock.now - began).toBeLessThan(2 * FORWARD_MS_MAX);
   });
 
   test("a write through any member can be read from all others at once", async () => {

@@ -62,6 +62,11 @@ interface Forwarded {
   readonly index: Index;
 }
 
+/** How long a heavy command may wait for its turn. Less than a member that has forwarded it waits. */
+const HEAVY_WAIT_MS_MAX = 5_000;
+
+const ignore = (): void => {};
+
 /** Proposes commands and reports their outcomes. */
 export class Proposals {
   readonly #options: ProposalsOptions;
@@ -69,8 +74,8 @@ export class Proposals {
   /** Forwarded commands that the leader has applied, but this member has not. */
   #untilIndex: { readonly index: Index; readonly deadline: number; readonly resolve: () => void }[] = [];
 
-  /** Settled when the last heavy command has ended; null if it has. */
-  #heavy: Promise<unknown> | null = null;
+  /** Resolves when the last heavy command has ended. */
+  #heavy: Promise<void> = Promise.resolve();
 
   /** Number of commands that are being forwarded. */
   #forwarding = 0;
@@ -88,28 +93,10 @@ export class Proposals {
 
   /** See `Member.propose`. */
   propose(body: Proposal): Promise<Applied> {
-    return this.#isHeavy(body) ? this.#inTurn(() => this.#proposeOrForward(body)) : this.#proposeOrForward(body);
-  }
-
-  #isHeavy(body: Proposal): boolean {
-    return within(body).kind === "txn" && this.#options.isHeavy(body);
-  }
-
-  /** Committed entries are applied without a break, so only one heavy command is on its way at a time. */
-  #inTurn<T>(propose: () => Promise<T>): Promise<T> {
-    const done = this.#heavy === null ? propose() : this.#heavy.then(propose);
-    const end = (): void => {
-      if (this.#heavy === ended) this.#heavy = null;
-    };
-    const ended = done.then(end, end);
-    this.#heavy = ended;
-    return done;
-  }
-
-  #proposeOrForward(body: Proposal): Promise<Applied> {
     return new Promise<Applied>((resolve, reject) => {
       try {
-        if (this.#propose(body, resolve, reject) === null) this.#forward(body).then(resolve, reject);
+        if (this.#isHeavy(body)) this.#proposeHeavy(body).then(resolve, reject);
+        else if (this.#propose(body, resolve, reject) === null) this.#forward(body).then(resolve, reject);
       } catch (error) {
         this.#options.stats.proposalsFailed++;
         reject(error as Error);
@@ -123,8 +110,7 @@ export class Proposals {
    * @returns undefined if this member does not lead; nothing was proposed
    */
   async answer(data: Uint8Array, withLong: boolean): Promise<Forwarded | undefined> {
-    const body = decodeCommand(data);
-    const done = await (this.#isHeavy(body) ? this.#inTurn(() => this.#proposeHere(body)) : this.#proposeHere(body));
+    const done = await this.#proposeHere(decodeCommand(data));
     if (withLong || done === undefined || done.applied === null || !isLong(listsOf(done.applied.result))) return done;
     return { applied: null, index: done.index };
   }
@@ -184,7 +170,32 @@ export class Proposals {
     }
   }
 
-  async #proposeHere(body: Proposal): Promise<Forwarded | undefined> {
+  #isHeavy(body: Proposal): boolean {
+    return within(body).kind === "txn" && this.#options.isHeavy(body);
+  }
+
+  async #proposeHeavy(body: Proposal): Promise<Applied> {
+    return (await this.#inTurn(body))?.applied ?? this.#forward(body);
+  }
+
+  /**
+   * Committed entries are applied without a break, so only one heavy command is on its way at a time. Forwarding takes no turn: after a change
+   * of leader, two members would wait for each other.
+   * @throws QuorateError tooManyRequests if its turn comes so late that its client has probably given up
+   */
+  #inTurn(body: Proposal): Promise<Forwarded | undefined> {
+    const { clock } = this.#options;
+    const deadline = clock.monotonicMs() + HEAVY_WAIT_MS_MAX;
+    const done = this.#heavy.then(() => (clock.monotonicMs() > deadline ? Promise.reject(errTooManyRequests()) : this.#proposeNow(body)));
+    this.#heavy = done.then(ignore, ignore); // its caller gets the outcome
+    return done;
+  }
+
+  #proposeHere(body: Proposal): Promise<Forwarded | undefined> {
+    return this.#isHeavy(body) ? this.#inTurn(body) : this.#proposeNow(body);
+  }
+
+  async #proposeNow(body: Proposal): Promise<Forwarded | undefined> {
     let index: Index | null = null;
     const applied = await new Promise<Applied | null>((resolve, reject) => {
       index = this.#propose(body, resolve, reject);
