@@ -185,7 +185,7 @@ export class MemoryVersionStore implements StateVersions {
     const { from, to } = boundsOf(range);
     const cursor = tree.seek(from);
     for (let place = cursor.step(true); place !== undefined && (to === null || cursor.key < to); place = cursor.step(true))
-      yield blocks.head(place);
+      if (blocks.isLive(place)) yield blocks.head(place);
   }
 
   /** Like `scan` in ascending order, but returns an array of up to `max` keys. This is the most frequent case. */
