@@ -1,14 +1,17 @@
 /**
- * Makes a message of each chunk of a snapshot. The total size is not known in advance, so `remaining_bytes` only shows whether more follows: it
+ * Splits a snapshot into messages. The total size is not known in advance, so `remaining_bytes` only shows whether more follows: it
  * is the size of the next blob, and zero in the last message.
  */
-import { type Bytes, EMPTY, fromUint8Array } from "../../bytes/bytes.ts";
+import { type Bytes, EMPTY, fromUint8Array, toUint8Array } from "../../bytes/bytes.ts";
 import { SNAPSHOT_RESPONSE, type SnapshotResponseMessage } from "./cluster-messages.ts";
 import { MemoryReply } from "./memory-reply.ts";
 import { fieldHead, protobufEncoder } from "./protobuf-codec.ts";
 
 /** Number of the field. It is sent last: protobuf allows any order. */
 const BLOB = 3;
+
+/** Minimum size of a blob, except for the last one. */
+const BLOB_BYTES = 64 * 1024;
 
 const encode = protobufEncoder(SNAPSHOT_RESPONSE);
 
@@ -44,10 +47,25 @@ export async function* snapshotMessages(
   version: string,
 ): AsyncGenerator<SnapshotResponseMessage, void, void> {
   let held: Uint8Array = new Uint8Array(0);
-  for await (const next of chunks) {
-    if (next.length === 0) continue;
+  for await (const next of blobs(chunks)) {
     if (held.length > 0) yield new SnapshotPart(held, next.length, version);
     held = next;
   }
   yield new SnapshotPart(held, 0, version);
+}
+
+/** Joins small chunks. Large ones, which are nearly all, are not copied. */
+async function* blobs(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, void> {
+  let gathered = EMPTY;
+  for await (const chunk of chunks) {
+    if (gathered === EMPTY && chunk.length >= BLOB_BYTES) {
+      yield chunk;
+      continue;
+    }
+    gathered = (gathered + fromUint8Array(chunk)) as Bytes;
+    if (gathered.length < BLOB_BYTES) continue;
+    yield toUint8Array(gathered);
+    gathered = EMPTY;
+  }
+  if (gathered !== EMPTY) yield toUint8Array(gathered);
 }
