@@ -59,7 +59,7 @@ import { Alarms, mayGrow } from "./alarms.ts";
 import { HashMark, type HashMismatch } from "./hash-mark.ts";
 import { Namespaces } from "./namespaces.ts";
 import type { LeaseTable, SessionTable, StateStorage, StateVersions } from "./state-storage-port.ts";
-import { type LeaseView, type RevisionOrigin, type StoreView, leaseView } from "./store-view.ts";
+import { LateLease, type LeaseView, type RevisionOrigin, type StoreView } from "./store-view.ts";
 import type { V2Context } from "./v2-tree/v2-context.ts";
 import { V2Tree } from "./v2-tree/v2-tree-reader.ts";
 import { applyV2, expireV2 } from "./v2-tree/v2-tree.ts";
@@ -567,7 +567,9 @@ export class StateMachine implements StoreView {
 
   lease(id: LeaseId): LeaseView | undefined {
     const lease = this.leaseTable.get(id);
-    return lease && leaseView(lease, () => this.leaseTable.keys(id));
+    if (lease === undefined) return undefined;
+    if (this.hasManyKeys(id)) return new LateLease(lease, () => this.leaseTable.keys(id));
+    return { id: lease.id, ttlSeconds: lease.ttlSeconds, keys: this.leaseTable.keys(id) };
   }
 
   origin(revision: number): RevisionOrigin {

@@ -21,16 +21,22 @@ export interface LeaseView {
   readonly keys: readonly KeyValue["key"][];
 }
 
-/** @param keysOf only called if somebody wants the keys, since sorting them can take a tenth of a second */
-export function leaseView({ id, ttlSeconds }: Omit<LeaseView, "keys">, keysOf: () => LeaseView["keys"]): LeaseView {
-  let keys: LeaseView["keys"] | undefined;
-  return {
-    id,
-    ttlSeconds,
-    get keys() {
-      return (keys ??= keysOf());
-    },
-  };
+/** A lease whose keys are only listed if somebody wants them, since sorting them can take a tenth of a second. */
+export class LateLease implements LeaseView {
+  readonly id: LeaseId;
+  readonly ttlSeconds: number;
+  readonly #keysOf: () => LeaseView["keys"];
+  #keys: LeaseView["keys"] | undefined;
+
+  constructor({ id, ttlSeconds }: Omit<LeaseView, "keys">, keysOf: () => LeaseView["keys"]) {
+    this.id = id;
+    this.ttlSeconds = ttlSeconds;
+    this.#keysOf = keysOf;
+  }
+
+  get keys(): LeaseView["keys"] {
+    return (this.#keys ??= this.#keysOf());
+  }
 }
 
 /** Where a revision comes from. */
