@@ -24,6 +24,7 @@ import { addEtcdNames } from "./etcd-names.ts";
 import { PROM_CLIENT_RESOLUTION_MS, addEventLoop } from "./event-loop.ts";
 import type { Measures } from "./measures.ts";
 import { type MethodCalls, callsOf } from "./method-calls.ts";
+import { sharedPage } from "./shared-page.ts";
 import { Page } from "./page.ts";
 import { addProcess } from "./process-usage.ts";
 
@@ -87,7 +88,7 @@ export function prometheusMetrics(sources: MetricsSources): Metrics {
     () => sources.longestPauseMs() / 1_000,
   );
   addEventLoop(registry, page);
-  return { contentType: registry.contentType, render: () => registry.metrics() };
+  return { contentType: registry.contentType, render: sharedPage(() => registry.metrics()) };
 }
 
 function addServer(page: Page, { replica, health, limits, version, etcdVersion }: MetricsSources): void {
@@ -116,7 +117,7 @@ function addServer(page: Page, { replica, health, limits, version, etcdVersion }
   page.labelled(
     "gauge",
     "quorate_limit",
-    "Largest number of leases, watches, calls over HTTP/2, connections to each address, and bytes of their unread replies.",
+    "Largest number of leases, watches, calls over HTTP/2, connections to each address, bytes of their unread replies, and bytes that long replies keep.",
     ["of"],
     () => Object.entries(limits).map(([of, limit]) => [{ of }, limit] as const),
   );
