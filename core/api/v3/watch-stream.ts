@@ -29,6 +29,8 @@ const TURN_BYTES = 256;
 const EMPTY_TURN_BYTES = 256 * 1024;
 /** Maximum number of notices for a slow client. Beyond it, its requests are no longer read. */
 const NOTICES_MAX = 1000;
+/** Number of watches that are closed without a pause, when their stream ends. */
+const CLOSED_AT_ONCE = 2_000;
 /** Maximum number of watches on a stream, including those that ended by compaction and have not been canceled. */
 export const STREAM_WATCHES_MAX = 100_000;
 
@@ -236,7 +238,7 @@ export class WatchStream {
   // ---- sending
 
   #ready(watch: Watch): void {
-    if (watch.inRow) return;
+    if (watch.inRow || this.#closed) return;
     watch.inRow = true;
     this.#row.push(watch);
     this.#wake();
@@ -359,7 +361,7 @@ export class WatchStream {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
-    for (const watch of this.#watches.values()) watch.watcher.close();
+    void this.#closeAll([...this.#watches.values()]);
     this.#watches.clear();
     this.#row = [];
     this.#notices = [];
@@ -367,6 +369,13 @@ export class WatchStream {
     this.#rest = null;
     this.#whenRoom?.();
     this.#whenRoom = null;
+  }
+
+  async #closeAll(watches: readonly Watch[]): Promise<void> {
+    for (const [at, { watcher }] of watches.entries()) {
+      if (at > 0 && at % CLOSED_AT_ONCE === 0) await this.#deps.pause();
+      watcher.close();
+    }
   }
 }
 

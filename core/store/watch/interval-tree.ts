@@ -70,8 +70,8 @@ export class IntervalTree<T> {
     collect(this.#root, key, into);
   }
 
-  *items(): Iterable<T> {
-    for (const { item } of nodes(this.#root)) yield item;
+  items(): Iterable<T> {
+    return nodes(this.#root).map(({ item }) => item);
   }
 
   /** Checks the invariants of the tree. O(n). @throws InvariantError */
@@ -153,9 +153,7 @@ function collect<T>(root: Node<T> | null, key: Bytes, into: T[]): void {
 }
 
 /** All nodes in order. */
-function* nodes<T>(node: Node<T> | null): Iterable<Node<T>> {
-  if (node === null) return;
-  yield* nodes(node.left);
-  yield node;
-  yield* nodes(node.right);
+function nodes<T>(node: Node<T> | null, into: Node<T>[] = []): Node<T>[] {
+  for (; node !== null; node = node.right) nodes(node.left, into).push(node);
+  return into;
 }
