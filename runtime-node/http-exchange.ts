@@ -108,6 +108,10 @@ export class HttpExchange implements ApiRequest {
     return this.#request.socket.destroyed;
   }
 
+  hasEnded(): boolean {
+    return this.#request.socket.readableEnded;
+  }
+
   /** Called by the listener when the body is incomplete after the timeout. */
   bodyOverdue(): void {
     if (!this.#dispatched) this.#refuseBody(slowBodyReply(this.path));

@@ -4,6 +4,7 @@
  */
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
+import { REPLY_MEMORY_BYTES } from "../core/api/reply-memory.ts";
 import { SNAPSHOT_LOG_BYTES } from "../core/replica/limits.ts";
 import { hostOf } from "./host.ts";
 
@@ -39,6 +40,7 @@ const CALL_BYTES = 16 * 1024;
 /** Above it, other resources are used up first. */
 const CALLS_MAX = 1_000_000;
 const BUFFERED_PART = 1 / 8;
+const KEPT_PART = 1 / 32;
 
 /** What the process may use, in bytes. */
 export interface Memory {
@@ -60,6 +62,8 @@ export interface MemoryShares {
   readonly calls: number;
   /** Their incomplete messages, and as much again for replies that clients have not read yet. */
   readonly bufferedBytes: number;
+  /** What replies keep in the heap while they are made in slices. */
+  readonly keptBytes: number;
 }
 
 /** The limits of this process, set by its control group, by the machine, and by `--max-old-space-size`. */
@@ -94,6 +98,7 @@ export function sharesOf({ totalBytes, heapBytes }: Memory): MemoryShares {
     items: Math.floor(totalBytes / ITEM_BYTES),
     calls: Math.min(CALLS_MAX, Math.floor(totalBytes / CALL_BYTES)),
     bufferedBytes: Math.floor(totalBytes * BUFFERED_PART),
+    keptBytes: Math.min(REPLY_MEMORY_BYTES, Math.floor(Math.min(totalBytes, heapBytes) * KEPT_PART)),
   };
 }
 

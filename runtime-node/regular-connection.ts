@@ -326,6 +326,10 @@ class RegularExchange implements ApiRequest {
   isGone(): boolean {
     return this.#connection.socket.destroyed;
   }
+
+  hasEnded(): boolean {
+    return this.#connection.socket.readableEnded;
+  }
 }
 
 /** A reply of unknown length (RFC 9112 section 7.1). A client that half-closes the connection counts as gone, as in etcd. */

@@ -13,6 +13,7 @@ import type { MetricsSources } from "../adapters/prometheus/prometheus-metrics.t
 import { matchesBcrypt } from "../adapters/node-crypto/bcrypt-thread.ts";
 import { passwords, randomToken } from "../adapters/node-crypto/passwords.ts";
 import { Authenticator, type AuthenticatorOptions } from "../core/api/auth/authenticator.ts";
+import { ReplyMemory } from "../core/api/reply-memory.ts";
 import { withBcrypt } from "../core/api/auth/bcrypt-hashes.ts";
 import { NamespaceAuthenticator } from "../core/api/auth/namespace-authenticator.ts";
 import { type App, ETCD_VERSION, createApp, createMetricsApp } from "../core/api/create-app.ts";
@@ -158,6 +159,7 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
     connections: connectionsMaxOf(settings, descriptors.clients),
     calls: shares.calls,
     buffered_bytes: shares.bufferedBytes,
+    kept_reply_bytes: shares.keptBytes,
   };
   const { consensus, transport } = consensusOf(settings, tracing.storage(storage), logger, {
     tls: peerTls,
@@ -235,7 +237,8 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
   });
   const endNotes = onBeat(CHRONICLE_LOOK_MS, () => chronicle.look());
   const ask: V1Deps["factsOf"] = (id) => askFacts(id, { own: facts, ownId: replica.memberId, clock, transport });
-  const viewed = { settings, quotaBytes: quota, member, authenticator, measures, links, factsOf: ask, chronicle, onNotice };
+  const replyMemory = new ReplyMemory(shares.keptBytes);
+  const viewed = { replyMemory, settings, quotaBytes: quota, member, authenticator, measures, links, factsOf: ask, chronicle, onNotice };
   const v1 = v1DepsOf(viewed);
   const views = tracing.views(viewsOf(viewed, v1));
   const doDuties = dutiesOf(v1);

@@ -29,11 +29,23 @@ export interface ViewsOptions {
   readonly links: V1Deps["links"];
   readonly chronicle: Chronicle;
   readonly factsOf: V1Deps["factsOf"];
+  /** One for all stores of a process. */
+  readonly replyMemory: V1Deps["replyMemory"];
   readonly onNotice: (level: "info" | "warn" | "error", message: string, details: Record<string, unknown>) => void;
 }
 
 /** What v1 and the background work of the leader need. */
-export function v1DepsOf({ settings, member, authenticator, measures, links, factsOf, chronicle, onNotice }: ViewsOptions): V1Deps {
+export function v1DepsOf({
+  settings,
+  member,
+  authenticator,
+  measures,
+  links,
+  factsOf,
+  chronicle,
+  replyMemory,
+  onNotice,
+}: ViewsOptions): V1Deps {
   return {
     member,
     authenticator,
@@ -58,6 +70,7 @@ export function v1DepsOf({ settings, member, authenticator, measures, links, fac
     links,
     chronicle: () => chronicle.notes,
     factsOf,
+    replyMemory,
   };
 }
 

@@ -8,6 +8,7 @@ import type { OnInternalError } from "../../core/api/error-table.ts";
 import { asQuorateError } from "../../core/api/error-table.ts";
 import { type Credentials, REQUEST_ID, type ReplySink, type RequestSource, traceIdOf } from "../../core/api/exchange.ts";
 import type { FairShare } from "../../core/api/fair-share.ts";
+import type { Asker } from "../../core/api/read-turns.ts";
 import { grpcMessage, grpcPrefix, wholeLengthAt } from "../../core/api/v3/grpc-message.ts";
 import type { MemoryReply } from "../../core/api/v3/memory-reply.ts";
 import { SinkWriter } from "../../core/api/sink-writer.ts";
@@ -48,6 +49,8 @@ export interface CallHost {
   /** For the messages of all its streams. */
   readonly share: FairShare;
   readonly traffic: Traffic;
+  /** See `Asker`. */
+  whenReading(call: GrpcCall): Promise<void> | undefined;
   /** Called once for each call, when its status is known. */
   ended(call: GrpcCall): void;
 }
@@ -66,7 +69,7 @@ const PACKED_HEADERS = headerBlock("200", ["content-type", "application/grpc", "
 const OK_TRAILERS = headerBlock(null, ["grpc-status", "0"]);
 const CANCELED = 1;
 
-export class GrpcCall implements Credentials, ReplySink, StreamHandler {
+export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
   /** Deadline by the monotonic clock, in milliseconds; Infinity if there is none. */
   deadlineMs = Number.POSITIVE_INFINITY;
   /** Whether it ends when there is no leader. */
@@ -104,6 +107,14 @@ export class GrpcCall implements Credentials, ReplySink, StreamHandler {
 
   get isOver(): boolean {
     return this.#over;
+  }
+
+  isGone(): boolean {
+    return this.#over;
+  }
+
+  whenReading(): Promise<void> | undefined {
+    return this.#host.whenReading(this);
   }
 
   /** etcd's clients send their token as `token`, others as `authorization`. */

@@ -161,7 +161,7 @@ function readOne(call: GrpcCall, take: (text: Bytes) => void): void {
 }
 
 function calledBy(call: GrpcCall, text: Bytes, { authenticator }: MethodDeps): Call {
-  return { member: authenticator.memberFor(call), credentials: call, bytesAtMost: text.length };
+  return { member: authenticator.memberFor(call), credentials: call, asker: call, bytesAtMost: text.length };
 }
 
 function cancellationOf(call: GrpcCall): Cancellation {

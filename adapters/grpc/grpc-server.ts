@@ -508,6 +508,11 @@ class Connection implements CallHost, ConnectionHost {
     process.nextTick(startLater, this);
   }
 
+  whenReading(call: GrpcCall): Promise<void> | undefined {
+    if (this.http2.unsent <= AHEAD_BYTES_MAX) return undefined;
+    return new Promise((resolve) => this.#later.push({ start: () => resolve(), call }));
+  }
+
   sent(): void {
     if (this.#later.length === 0 || this.#isStarting) return;
     this.#isStarting = true;

@@ -11,7 +11,8 @@ import { LEASE_TTL_SECONDS_MAX } from "../store/lease/lease-table.ts";
 import { LOOKS_AT_ONCE, LongRange } from "../store/mvcc/long-range.ts";
 import { ReadBudget } from "../store/mvcc/read-budget.ts";
 import { checkRange, checkTxn, isReadOnly } from "../store/mvcc/transaction.ts";
-import type { HeavyWork } from "./heavy-work.ts";
+import { type ReadTurns, TURN_BYTES, inTurn, replyBytes } from "./read-turns.ts";
+import { listsOf } from "../store/long-result.ts";
 import { checkPrevious } from "./auth/previous-values.ts";
 import { eventsBytes } from "../store/watch/record-events.ts";
 import { WatchReader } from "./watch-reader.ts";
@@ -23,8 +24,8 @@ export interface MemberStoreOptions {
   readonly minLeaseTtlSeconds: number;
   /** Yields to the event loop of the host while a long history is read. */
   readonly pause: () => Promise<void>;
-  /** Where transactions that read very many keys take turns. Default: they run at once. */
-  readonly heavy?: HeavyWork;
+  /** Where reads take turns. Default: they never wait. */
+  readonly turns?: ReadTurns | undefined;
 }
 
 export interface MemberReadOptions extends ReadOptions {
@@ -68,11 +69,26 @@ export class MemberStore implements Store {
     // Any revision that a member has reported is committed, and the barrier waits for everything that is committed.
     if (!serializable || store.revision < minRevision) await unlessAborted(this.#member.readBarrier(), signal);
     if (store.revision < minRevision) throw errFutureRevision({ revision: minRevision });
-    const { revision } = store;
-    if (bytesMax === undefined) return { ...store.range(request), revision };
-    const budget = new ReadBudget(bytesMax, LOOKS_AT_ONCE);
-    const found = store.range(request, budget);
-    return { ...(budget.isTooLong ? await this.#readInSlices(request, bytesMax) : found), revision };
+    const budget = bytesMax === undefined ? undefined : new ReadBudget(bytesMax, LOOKS_AT_ONCE);
+    const read = (): (RangeResult & AsOf) | Promise<RangeResult & AsOf> => {
+      const { revision } = store;
+      const found = store.range(request, budget);
+      return budget?.isTooLong === true
+        ? this.#readInSlices(request, bytesMax!).then((all) => ({ ...all, revision }))
+        : { ...found, revision };
+    };
+    return this.#inTurn(request, signal, read, (found) => (found instanceof Promise ? TURN_BYTES : replyBytes([found.kvs])));
+  }
+
+  #inTurn<T>(
+    request: RangeRequest | TxnRequest,
+    signal: AbortSignal | undefined,
+    read: () => T,
+    bytesOf: (result: T) => number,
+  ): T | Promise<T> {
+    const isLight = (): boolean => this.#member.store.isLight?.(request) !== false;
+    const unlessGone = (): T => (signal?.throwIfAborted(), read());
+    return inTurn(this.#options.turns, { read: unlessGone, isLight, bytesOf });
   }
 
   /** Reads a range of an earlier revision, at which many of the keys may not have existed. */
@@ -105,8 +121,7 @@ export class MemberStore implements Store {
       if (!serializable) await unlessAborted(this.#member.readBarrier(), signal);
       const { store } = this.#member;
       const read = (): TxnResult & AsOf => ({ ...store.readTxn(request), revision: store.revision });
-      const { heavy } = this.#options;
-      return heavy !== undefined && store.isHeavyRead?.(request, false) === true ? heavy.run(read) : read();
+      return this.#inTurn(request, signal, read, (result) => replyBytes(listsOf(result)));
     }
     if (!keepsPrevious) checkPrevious(this.#member.store, request);
     const { result, revision } = await unlessAborted(this.#member.propose({ kind: "txn", ...request }, session && { session }), signal);

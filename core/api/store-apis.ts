@@ -2,6 +2,8 @@
 import type { OnInternalError } from "./error-table.ts";
 import { ETCD_VERSION } from "./create-app.ts";
 import type { Route } from "./exchange.ts";
+import { ReadTurns } from "./read-turns.ts";
+import { ReplyMemory } from "./reply-memory.ts";
 import { type V1Sockets, v1Routes, v1Sockets } from "./v1/routes.ts";
 import type { V1Deps } from "./v1/services.ts";
 import { v2Routes } from "./v2/routes.ts";
@@ -37,7 +39,10 @@ export interface StoreApis {
   readonly v2Counters: StoreCounters;
 }
 
-export function storeApis({ v1, every, sha256, quotaBytes, onNotice, release, ...options }: StoreApisOptions): StoreApis {
+export function storeApis({ every, sha256, quotaBytes, onNotice, release, ...options }: StoreApisOptions): StoreApis {
+  const turns = options.v1.turns ?? new ReadTurns(options.v1);
+  const replyMemory = options.v1.replyMemory ?? new ReplyMemory();
+  const v1 = { ...options.v1, turns, replyMemory };
   const { member, authenticator, maxRequestBytes, maxTxnOps, minLeaseTtlSeconds, pause } = v1;
   const { onInternalError = v1.onInternalError, watchProgressMs = WATCH_PROGRESS_MS, hasV2 = true } = options;
   const watch = new WatchService({ member, authenticator, maxRequestBytes, progressIntervalMs: watchProgressMs, every, pause });
@@ -52,6 +57,8 @@ export function storeApis({ v1, every, sha256, quotaBytes, onNotice, release, ..
     minLeaseTtlSeconds,
     pause,
     every,
+    turns,
+    replyMemory,
     sha256,
     onNotice,
   });
@@ -59,7 +66,9 @@ export function storeApis({ v1, every, sha256, quotaBytes, onNotice, release, ..
   const routes = [
     ...v3Routes({ services, watch, every, pause, authenticator, maxRequestBytes, onInternalError, release }),
     ...v1Routes(v1),
-    ...(hasV2 ? v2Routes({ member, authenticator, now: v1.wallMs, maxRequestBytes, pause, every, counters: v2Counters }) : []),
+    ...(hasV2
+      ? v2Routes({ member, authenticator, now: v1.wallMs, maxRequestBytes, pause, every, turns, replyMemory, counters: v2Counters })
+      : []),
   ];
   return { routes, services, watch, sockets: v1Sockets(v1), v2Counters };
 }

@@ -7,7 +7,7 @@ import { ascii } from "../bytes/bytes.ts";
 import { deleteOp, oneKey, putOp, txnOf } from "../recipes/requests.ts";
 import type { RangeRequest } from "../store/command.ts";
 import { encodeCommand } from "../store/command-codec.ts";
-import { HEAVY_KEYS } from "../store/mvcc/txn-effort.ts";
+import { TURN_KEYS } from "./heavy-writes.ts";
 import { NAMESPACE_RULES, RULES } from "../store/rules.ts";
 import type { StateMachine } from "../store/state-machine.ts";
 import { ALWAYS, type MemberMeta, formatMemberMeta, parseMemberMeta } from "./consensus-port.ts";
@@ -179,10 +179,10 @@ describe("Replica on RaftConsensus", () => {
 
   test("transactions that look at very many keys are proposed one at a time, from whichever member they come", async () => {
     const leader = await three();
-    const puts = Array.from({ length: HEAVY_KEYS + 1 }, (_, n) => putOp(ascii(`k${n}`), ascii("")));
+    const puts = Array.from({ length: TURN_KEYS / 100 }, (_, n) => putOp(ascii(`k${n}`), ascii("")));
     await cluster.during(cluster.replica(leader).propose({ kind: "txn", ...txnOf([], puts) }));
     const all = { key: ascii("k"), end: ascii("l"), target: "version", operator: "greater", value: 0 } as const;
-    const heavy = { kind: "txn", ...txnOf([all], [putOp(ascii("a"), ascii(""))]) } as const;
+    const heavy = { kind: "txn", ...txnOf(Array(100).fill(all), [putOp(ascii("a"), ascii(""))]) } as const;
     const { consensus } = cluster.members.get(leader)!;
     const propose = consensus.propose.bind(consensus);
     const pending: number[] = [];

@@ -7,10 +7,11 @@ import { assert } from "../invariant.ts";
 import type { Entry, Index, Term } from "../raft/types.ts";
 import type { Alarm, Applied, Command, CommandBody, StoreCommand } from "../store/command.ts";
 import { decodeCommand, encodeCommand } from "../store/command-codec.ts";
-import { isLong, listsOf } from "../store/long-result.ts";
+import { isLong, isUnread, listsOf, mayBeLong, prepareAll } from "../store/long-result.ts";
 import type { Outcome } from "../store/state-machine.ts";
 import type { Clock } from "./clock-port.ts";
 import type { Consensus } from "./consensus-port.ts";
+import { HeavyWrites, LIGHT_KEYS } from "./heavy-writes.ts";
 import { LatestValues } from "./latest-values.ts";
 import { FORWARD_MS_MAX } from "./limits.ts";
 import type { ProposalAttributes } from "./member.ts";
@@ -38,8 +39,10 @@ export interface ProposalsOptions extends Room {
   readonly appliedIndex: () => Index;
   /** Refuses a command that would keep every member busy for too long. @throws QuorateError */
   readonly checkEffort: (command: CommandBody) => void;
-  /** Whether a command keeps every member busy for milliseconds. */
-  readonly isHeavy: (command: CommandBody) => boolean;
+  /** About how many keys every member has to look at for a command. */
+  readonly effortOf: (command: CommandBody) => number;
+  /** Gives the event loop a turn. */
+  readonly pause: () => Promise<void>;
   /** @throws QuorateError stopped, if the member is stopping */
   readonly goOn: () => void;
 }
@@ -62,11 +65,6 @@ interface Forwarded {
   readonly index: Index;
 }
 
-/** How long a heavy command may wait for its turn. Less than a member that has forwarded it waits. */
-const HEAVY_WAIT_MS_MAX = 5_000;
-
-const ignore = (): void => {};
-
 /** Proposes commands and reports their outcomes. */
 export class Proposals {
   readonly #options: ProposalsOptions;
@@ -74,8 +72,8 @@ export class Proposals {
   /** Forwarded commands that the leader has applied, but this member has not. */
   #untilIndex: { readonly index: Index; readonly deadline: number; readonly resolve: () => void }[] = [];
 
-  /** Resolves when the last heavy command has ended. */
-  #heavy: Promise<void> = Promise.resolve();
+  readonly #heavy: HeavyWrites;
+  #lastProposed: Index = 0;
 
   /** Number of commands that are being forwarded. */
   #forwarding = 0;
@@ -84,6 +82,7 @@ export class Proposals {
 
   constructor(options: ProposalsOptions) {
     this.#options = options;
+    this.#heavy = new HeavyWrites({ clock: options.clock, pause: options.pause, whenOthersDone: () => this.#whenApplied() });
   }
 
   /** Number of commands proposed on this member and not applied yet. */
@@ -95,7 +94,8 @@ export class Proposals {
   propose(body: Proposal): Promise<Applied> {
     return new Promise<Applied>((resolve, reject) => {
       try {
-        if (this.#isHeavy(body)) this.#proposeHeavy(body).then(resolve, reject);
+        const effort = this.#effortOf(body);
+        if (effort > LIGHT_KEYS) this.#proposeHeavy(body, effort).then(resolve, reject);
         else if (this.#propose(body, resolve, reject) === null) this.#forward(body).then(resolve, reject);
       } catch (error) {
         this.#options.stats.proposalsFailed++;
@@ -111,8 +111,14 @@ export class Proposals {
    */
   async answer(data: Uint8Array, withLong: boolean): Promise<Forwarded | undefined> {
     const done = await this.#proposeHere(decodeCommand(data));
-    if (withLong || done === undefined || done.applied === null || !isLong(listsOf(done.applied.result))) return done;
-    return { applied: null, index: done.index };
+    if (done === undefined || done.applied === null) return done;
+    const lists = listsOf(done.applied.result);
+    if (isUnread(lists)) {
+      // The answer is encoded at once, so those with keys that are still to be read take turns.
+      await this.#options.pause();
+      for (const _ of prepareAll(lists)) await this.#options.pause();
+    }
+    return withLong || !isLong(lists) ? done : { applied: null, index: done.index };
   }
 
   /** @returns the index of the entry; null if nothing was proposed, because this member does not lead, or not fully yet */
@@ -139,7 +145,7 @@ export class Proposals {
     // Its caller would wait for ever.
     assert(!this.#waiters.has(proposed.index), () => `another command already waits for entry ${proposed.index}`);
     this.#waiters.set(proposed.index, { command, term: proposed.term, resolve, reject });
-    return proposed.index;
+    return (this.#lastProposed = proposed.index);
   }
 
   /** Proposes a change of an alarm for which nobody waits. If it cannot be proposed, the next refused write raises the alarm. */
@@ -170,29 +176,24 @@ export class Proposals {
     }
   }
 
-  #isHeavy(body: Proposal): boolean {
-    return within(body).kind === "txn" && this.#options.isHeavy(body);
+  #effortOf(body: Proposal): number {
+    return within(body).kind === "txn" ? this.#options.effortOf(body) : 0;
   }
 
-  async #proposeHeavy(body: Proposal): Promise<Applied> {
-    return (await this.#inTurn(body))?.applied ?? this.#forward(body);
-  }
-
-  /**
-   * Committed entries are applied without a break, so only one heavy command is on its way at a time. Forwarding takes no turn: after a change
-   * of leader, two members would wait for each other.
-   * @throws QuorateError tooManyRequests if its turn comes so late that its client has probably given up
-   */
-  #inTurn(body: Proposal): Promise<Forwarded | undefined> {
-    const { clock } = this.#options;
-    const deadline = clock.monotonicMs() + HEAVY_WAIT_MS_MAX;
-    const done = this.#heavy.then(() => (clock.monotonicMs() > deadline ? Promise.reject(errTooManyRequests()) : this.#proposeNow(body)));
-    this.#heavy = done.then(ignore, ignore); // its caller gets the outcome
-    return done;
+  /** Forwarding takes no turn: after a change of leader, two members would wait for each other. */
+  async #proposeHeavy(body: Proposal, effort: number): Promise<Applied> {
+    const here = this.#options.leadership.leading ? await this.#heavy.run(effort, () => this.#proposeNow(body)) : undefined;
+    return here?.applied ?? this.#forward(body);
   }
 
   #proposeHere(body: Proposal): Promise<Forwarded | undefined> {
-    return this.#isHeavy(body) ? this.#inTurn(body) : this.#proposeNow(body);
+    const effort = this.#effortOf(body);
+    return effort > LIGHT_KEYS ? this.#heavy.run(effort, () => this.#proposeNow(body)) : this.#proposeNow(body);
+  }
+
+  /** Resolves when all that was proposed so far is applied, or after some time. */
+  #whenApplied(): Promise<void> {
+    return this.#waiters.size === 0 ? Promise.resolve() : this.#untilApplied(this.#lastProposed);
   }
 
   async #proposeNow(body: Proposal): Promise<Forwarded | undefined> {
@@ -224,7 +225,7 @@ export class Proposals {
 
   /** The leader's answer to a forwarded command may arrive after the entry. */
   #keepLong(index: Index, outcome: Outcome): void {
-    if (this.#forwarding === 0 || !outcome.ok || !isLong(listsOf(outcome.result))) return;
+    if (this.#forwarding === 0 || !outcome.ok || !mayBeLong(listsOf(outcome.result))) return;
     this.#results.set(index, { applied: outcome, deadline: this.#options.clock.monotonicMs() + FORWARD_MS_MAX });
   }
 

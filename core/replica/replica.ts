@@ -160,7 +160,8 @@ export class Replica implements Member {
       stats: this.stats,
       appliedIndex: () => this.#appliedIndex,
       checkEffort: (command) => this.#store.checkEffort(command),
-      isHeavy: (command) => this.#store.isHeavy(command),
+      effortOf: (command) => this.#store.effortOf(command),
+      pause: options.pause,
       goOn,
     });
     this.#leases = new LeaseKeeper({

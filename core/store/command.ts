@@ -63,6 +63,8 @@ export interface RangeResult {
   readonly more: boolean;
   /** Number of keys in the range at that revision, regardless of limit and filters. */
   readonly count: number;
+  /** @internal The same as `kvs`, which is only read when somebody asks for it. Only in transactions, and left out if there are few keys. */
+  readonly kept?: KeyList;
 }
 
 /** Writes a key. */
@@ -192,9 +194,16 @@ export function commandWithin({
   return { ...command, ...attributes };
 }
 
+/** @internal Work with pauses between its steps. A number says how many more bytes of memory it needs from there on, or how many fewer. */
+export type Steps<Result = void> = Generator<number | void, Result, void>;
+
 /** Keys to be read one after the other. An array is such a list. */
 export interface KeyList extends Iterable<KeyValue> {
   readonly length: number;
+  /** @internal Size of all keys and values, if it is known without reading them. */
+  readonly bytes?: number | undefined;
+  /** @internal Does in steps what would otherwise be done before the first key is returned. */
+  prepare?(): Steps;
 }
 
 export interface PutResult {

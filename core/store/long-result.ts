@@ -1,5 +1,5 @@
 /** Tells which results of commands and reads have so many keys, or so large ones, that handling them at once would take long. */
-import type { DeleteResult, KeyList, KeyValue, Result } from "./command.ts";
+import type { DeleteResult, KeyList, KeyValue, RangeResult, Result, Steps } from "./command.ts";
 
 /** Below both limits, encoding a result takes a few milliseconds at most. */
 const KEYS_AT_ONCE = 1_000;
@@ -11,9 +11,23 @@ export function isLong(lists: Iterable<KeyList>): boolean {
   for (const kvs of lists) {
     keys += kvs.length;
     if (keys > KEYS_AT_ONCE) return true;
-    for (const { key, value } of kvs) if ((bytes += key.length + value.length) > BYTES_AT_ONCE) return true;
+    if (kvs.bytes !== undefined) bytes += kvs.bytes;
+    else for (const { key, value } of kvs) if ((bytes += key.length + value.length) > BYTES_AT_ONCE) break;
+    if (bytes > BYTES_AT_ONCE) return true;
   }
   return false;
+}
+
+/** Whether one of these lists is only read when somebody needs it. */
+export const isUnread = (lists: readonly KeyList[]): boolean => lists.some((list) => !Array.isArray(list));
+
+/** Like `isLong`, but also true if keys would have to be sorted to find out. */
+export const mayBeLong = (lists: readonly KeyList[]): boolean =>
+  lists.some((list) => !Array.isArray(list) && list.bytes === undefined) || isLong(lists);
+
+/** Prepares all lists. See `KeyList.prepare`. */
+export function* prepareAll(lists: readonly KeyList[]): Steps {
+  for (const list of lists) yield* list.prepare?.() ?? [];
 }
 
 const NO_LISTS: readonly KeyList[] = [];
@@ -24,7 +38,7 @@ export function listsOf(result: Result): readonly KeyList[] {
   if (result.op !== "txn") return NO_LISTS;
   let lists: KeyList[] | null = null;
   for (const response of result.responses) {
-    if (response.op === "range") (lists ??= []).push(response.kvs);
+    if (response.op === "range") (lists ??= []).push(response.kept ?? response.kvs);
     else for (const list of listsOf(response)) (lists ??= []).push(list);
   }
   return lists ?? NO_LISTS;
@@ -46,4 +60,15 @@ export function deletedResult(deleted: number, kept: KeyList): DeleteResult {
     prev: { enumerable: true, get: () => (prev ??= [...kept]) },
     kept: { value: kept },
   });
+}
+
+/** The result of a range whose keys are read when somebody needs them. It has `op`, because a copy with it would read them. */
+export function keptResult(kept: KeyList, more: boolean, count: number): RangeResult {
+  let kvs: readonly KeyValue[] | null = null;
+  // The order of the properties is part of the state: see `formatOutcome`.
+  const result = Object.defineProperties({ op: "range" } as const, {
+    kvs: { enumerable: true, get: () => (kvs ??= [...kept]) },
+    kept: { value: kept },
+  });
+  return Object.assign(result as unknown as RangeResult, { more, count });
 }

@@ -31,6 +31,7 @@ import {
 } from "./command.ts";
 import { runningHash, stateHash } from "./hash.ts";
 import { WholeCheck, checkRevision, checkWritable, writableBy } from "./invariants.ts";
+import { LateLease, MANY_LEASED_KEYS } from "./lease/lease-keys.ts";
 import { LeasedKeys } from "./lease/leased-keys.ts";
 import { isSharedLease } from "./lease/shared-lease-ids.ts";
 import { MemoryStateStorage } from "./memory-state-storage.ts";
@@ -48,7 +49,7 @@ import {
   isReadOnly,
   openTxn,
 } from "./mvcc/transaction.ts";
-import { HEAVY_KEYS, checkEffort, isHeavy } from "./mvcc/txn-effort.ts";
+import { checkEffort, effortOf, isLight } from "./mvcc/txn-effort.ts";
 import { AUTHOR_RULES, FIRST_RULES, NAMESPACE_RULES, RELIEF_RULES, ROW_RULES } from "./rules.ts";
 import { readSnapshot, readable } from "./snapshot-reader.ts";
 import { writeSnapshot } from "./snapshot-writer.ts";
@@ -59,7 +60,7 @@ import { Alarms, mayGrow } from "./alarms.ts";
 import { HashMark, type HashMismatch } from "./hash-mark.ts";
 import { Namespaces } from "./namespaces.ts";
 import type { LeaseTable, SessionTable, StateStorage, StateVersions } from "./state-storage-port.ts";
-import { LateLease, type LeaseView, type RevisionOrigin, type StoreView } from "./store-view.ts";
+import type { LeaseView, RevisionOrigin, StoreView } from "./store-view.ts";
 import type { V2Context } from "./v2-tree/v2-context.ts";
 import { V2Tree } from "./v2-tree/v2-tree-reader.ts";
 import { applyV2, expireV2 } from "./v2-tree/v2-tree.ts";
@@ -521,18 +522,14 @@ export class StateMachine implements StoreView {
     if (command.kind === "txn") checkEffort(command, true, this.#versions);
   }
 
-  /** Whether a command keeps every member busy for milliseconds. */
-  isHeavy(command: CommandBody): boolean {
-    if (command.kind === "namespace") return this.namespace(command.name).isHeavy(command.command);
-    return command.kind === "txn" && isHeavy(command, true, this.#versions);
+  /** About how many keys every member has to look at for a command. */
+  effortOf(command: CommandBody): number {
+    if (command.kind === "namespace") return this.namespace(command.name).effortOf(command.command);
+    return command.kind === "txn" ? effortOf(command, this.#versions) : 0;
   }
 
-  isHeavyRead(request: TxnRequest, isSliced: boolean): boolean {
-    return isHeavy(request, !isSliced, this.#versions);
-  }
-
-  hasManyKeys(lease: LeaseId): boolean {
-    return this.leaseTable.keyCount(lease) > HEAVY_KEYS;
+  isLight(request: RangeRequest | TxnRequest): boolean {
+    return isLight(request, this.#versions);
   }
 
   readTxn(request: TxnRequest): TxnResult {
@@ -568,7 +565,8 @@ export class StateMachine implements StoreView {
   lease(id: LeaseId): LeaseView | undefined {
     const lease = this.leaseTable.get(id);
     if (lease === undefined) return undefined;
-    if (this.hasManyKeys(id)) return new LateLease(lease, () => this.leaseTable.keys(id));
+    const count = this.leaseTable.keyCount(id);
+    if (count > MANY_LEASED_KEYS) return new LateLease(lease, { count, keys: () => this.leaseTable.keys(id, false) });
     return { id: lease.id, ttlSeconds: lease.ttlSeconds, keys: this.leaseTable.keys(id) };
   }
 

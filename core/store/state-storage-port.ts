@@ -60,8 +60,8 @@ export interface LeaseTable {
   detach(id: LeaseId, key: Bytes): void;
   /** Detaches all keys. @returns them in any order; empty if there is no such lease */
   detachAll(id: LeaseId): Bytes[];
-  /** A new array of the attached keys, in byte order. Empty if there is no such lease. */
-  keys(id: LeaseId): Bytes[];
+  /** A new array of the attached keys, in byte order. Empty if there is no such lease. @param isSorted false if any order will do */
+  keys(id: LeaseId, isSorted?: boolean): Bytes[];
   isAttached(id: LeaseId, key: Bytes): boolean;
   keyCount(id: LeaseId): number;
   /** Replaces all content with that of a snapshot, and notifies the listener. `read` must not be used afterwards. */

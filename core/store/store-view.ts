@@ -21,24 +21,6 @@ export interface LeaseView {
   readonly keys: readonly KeyValue["key"][];
 }
 
-/** A lease whose keys are only listed if somebody wants them, since sorting them can take a tenth of a second. */
-export class LateLease implements LeaseView {
-  readonly id: LeaseId;
-  readonly ttlSeconds: number;
-  readonly #keysOf: () => LeaseView["keys"];
-  #keys: LeaseView["keys"] | undefined;
-
-  constructor({ id, ttlSeconds }: Omit<LeaseView, "keys">, keysOf: () => LeaseView["keys"]) {
-    this.id = id;
-    this.ttlSeconds = ttlSeconds;
-    this.#keysOf = keysOf;
-  }
-
-  get keys(): LeaseView["keys"] {
-    return (this.#keys ??= this.#keysOf());
-  }
-}
-
 /** Where a revision comes from. */
 export interface RevisionOrigin {
   /** Timestamp of the command in milliseconds since 1970. */
@@ -70,12 +52,8 @@ export interface StoreView {
   openRange(request: RangeRequest): RangeResult | LongRange;
   /** The same for `readTxn`. Every range in the result has to be released. @throws QuorateError compacted, futureRevision */
   openTxn(request: TxnRequest): TxnResult | LongTxn;
-
-  /** Whether a transaction that only reads makes others wait for milliseconds. @param isSliced whether by `openTxn` or `readTxn` */
-  isHeavyRead?(request: TxnRequest, isSliced: boolean): boolean;
-
-  /** Whether listing the keys of a lease does. */
-  hasManyKeys?(lease: LeaseId): boolean;
+  /** Whether a read looks at few keys, with small values, so that nobody has to wait for it. */
+  isLight?(request: RangeRequest | TxnRequest): boolean;
   /** All versions in a view that does not change. Compacted data is not freed until it is released. */
   freezeVersions(): FrozenVersions;
   lease(id: LeaseId): LeaseView | undefined;

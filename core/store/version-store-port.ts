@@ -96,6 +96,8 @@ export interface HeldRevision {
    * @throws QuorateError compacted, only after `release`, or after the whole state was replaced
    */
   scan(range: KeyRange, options?: Omit<ScanOptions, "revision">): Iterable<KeyValue>;
+  /** Like `scan` of one key. Left out by stores in which that saves no time. */
+  get?(key: Bytes): KeyValue | undefined;
   /** Counts the existing keys of a range in steps. Writes between them change nothing. */
   count(range: KeyRange): Generator<void, number, void>;
   /** Tells the store how many keys a range has, because the reader of the next page needs it. */
@@ -156,6 +158,15 @@ export interface VersionStore {
    * @throws QuorateError compacted, futureRevision
    */
   range(request: RangeRequest, budget?: ReadBudget): RangeResult;
+
+  /**
+   * Like `range`, but keys that do not fit into the budget are read when somebody needs them, whatever is written later. Left out by stores
+   * that cannot do this, as is `lookFor`.
+   */
+  keepRange?(request: RangeRequest, atOnce: ReadBudget): RangeResult;
+
+  /** Spends a look for each key and change that `keepRange` would look at, and does nothing else. @throws QuorateError as `range` */
+  lookFor?(request: RangeRequest, budget: ReadBudget): void;
 
   /** Writes a new version. If the key is written again before the commit, only the last version is kept. */
   put(key: Bytes, value: Bytes, lease: LeaseId, contentType?: Bytes): KeyValue;

@@ -11,7 +11,8 @@ import type { StoreTime } from "../../replica/store-clock.ts";
 import type { AuthView } from "../../store/auth/auth-store.ts";
 import type { Applied, CommandBody, KeyRange, LeaseId, RangeRequest, ResultOf, TxnRequest } from "../../store/command.ts";
 import type { StateWriter } from "../../store/snapshot.ts";
-import { LateLease, type StoreView } from "../../store/store-view.ts";
+import { LateLease } from "../../store/lease/lease-keys.ts";
+import type { StoreView } from "../../store/store-view.ts";
 import type { Watcher } from "../../store/watch/watcher.ts";
 import { type KeysOf, touchCommand, touchTxn } from "../../store/auth/touched-keys.ts";
 import type { Need, Scope } from "../../tokens/scope.ts";
@@ -299,7 +300,7 @@ function authorisedStore(store: StoreView, caller: Caller): StoreView {
     lease: (id) => {
       checkUser(store.auth, nameOf(caller));
       const lease = store.lease(id);
-      if (lease instanceof LateLease) return new LateLease(lease, () => lease.keys.filter(isReadable));
+      if (lease instanceof LateLease) return lease.only(isReadable);
       return lease && { ...lease, keys: lease.keys.filter(isReadable) };
     },
     /** Without leases that have such keys. */

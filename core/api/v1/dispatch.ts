@@ -54,8 +54,8 @@ export class Dispatcher {
 
   constructor(services: V1Services, operations: readonly Operation[]) {
     this.#services = services;
-    const { maxTxnOps, minLeaseTtlSeconds, pause } = services;
-    this.#recipeOptions = { maxTxnOps: Math.max(maxTxnOps, RECIPE_OPS_MAX), minLeaseTtlSeconds, pause };
+    const { maxTxnOps, minLeaseTtlSeconds, pause, turns } = services;
+    this.#recipeOptions = { maxTxnOps: Math.max(maxTxnOps, RECIPE_OPS_MAX), minLeaseTtlSeconds, pause, turns };
     // Literal segments take precedence over parameters.
     for (const entry of operations.map(entryOf).sort(bySpeciality)) {
       const [, first] = entry.segments;

@@ -5,8 +5,10 @@ import { type ErrorDetails, errBadField, errLeaseNotFound, errStaleHolder } from
 import { oneKey, txnOf } from "../../recipes/requests.ts";
 import { randomLease } from "../../recipes/session.ts";
 import type { Compare, LeaseId } from "../../store/command.ts";
+import { LateLease } from "../../store/lease/lease-keys.ts";
 import { conditionHeaders, conditionsOf } from "./conditions.ts";
 import { durationField, leaseParam } from "./fields.ts";
+import { LazyList, longJson } from "./long-json.ts";
 import { type Call, type Operation, operation } from "./operation.ts";
 import { pastChanges } from "./past-changes.ts";
 import { empty, json } from "./reply.ts";
@@ -60,14 +62,14 @@ const look = operation({
       schema: leaseOut.extend({ remaining: z.int().describe("In seconds."), keys: z.array(bytesOut) }),
     },
   },
-  handle: async ({ params: { lease }, store, member, services, signal }) => {
+  handle: async (call) => {
+    const { params, store, member, signal } = call;
+    const { lease } = params;
     const remaining = await store.remaining(lease, { signal });
-    const describe = () => {
-      const known = member.store.lease(lease);
-      if (known === undefined) throw errLeaseNotFound(); // revoked a moment ago
-      return json(200, { lease, ttl: known.ttlSeconds, remaining, keys: known.keys.map(bytesToJson) });
-    };
-    return member.store.hasManyKeys?.(lease) === true ? services.heavy.run(describe) : describe();
+    const known = member.store.lease(lease);
+    if (known === undefined) throw errLeaseNotFound(); // revoked a moment ago
+    const value = (): object => ({ lease, ttl: known.ttlSeconds, remaining, keys: new LazyList(known.keys, bytesToJson) });
+    return known instanceof LateLease ? longJson(call, { prepare: () => known.list(), value }) : json(200, value());
   },
 });
 

@@ -1,44 +1,106 @@
-/** JSON with a list that takes long to convert and to encode: it is done in slices, with pauses in between. */
+/** JSON with lists that take long to convert and to encode: it is done in slices, with pauses in between. */
+import type { Bytes } from "../../bytes/bytes.ts";
+import { utf8Encode } from "../../bytes/utf8.ts";
+import type { Steps } from "../../store/command.ts";
+import type { ApiReply, ApiRequest } from "../exchange.ts";
+import { hasLeft } from "../read-turns.ts";
+import { type HeldContent, SlicedReply } from "../sliced-reply.ts";
+import { json } from "./reply.ts";
+import type { V1Services } from "./services.ts";
 
 /** Up to this length, a list is encoded at once. */
 const LONG = 1_000;
-/** Number of elements in a slice. */
-const SLICE = 200;
+/** Length of the text of a slice. */
+const SLICE_CHARS = 64 * 1024;
 
 /** A list whose elements are converted only when they are encoded. `JSON.stringify` accepts it like any other list. */
 export class LazyList<T> {
-  readonly #items: readonly T[];
+  readonly #items: Iterable<T>;
   readonly #convert: (item: T) => unknown;
 
-  constructor(items: readonly T[], convert: (item: T) => unknown) {
+  /** @param items anything but an array counts as long, because it has to be read first */
+  constructor(items: Iterable<T>, convert: (item: T) => unknown) {
     this.#items = items;
     this.#convert = convert;
   }
 
   get isLong(): boolean {
-    return this.#items.length > LONG;
+    return !Array.isArray(this.#items) || this.#items.length > LONG;
   }
 
   toJSON(): unknown[] {
-    return this.#items.map(this.#convert);
+    return Array.from(this.#items, (item) => this.#convert(item));
   }
 
-  /** The elements without the brackets around them. */
+  /** The list as text. */
   *slices(): Generator<string, void, void> {
-    for (let at = 0; at < this.#items.length; at += SLICE) {
-      yield JSON.stringify(this.#items.slice(at, at + SLICE).map(this.#convert)).slice(1, -1);
+    let [text, lead] = ["[", ""];
+    for (const item of this.#items) {
+      text += lead + JSON.stringify(this.#convert(item));
+      lead = ",";
+      if (text.length < SLICE_CHARS) continue;
+      yield text;
+      text = "";
     }
+    yield `${text}]`;
   }
 }
 
-/** Encodes a value. If it is an object that begins with a long `LazyList`, the text has several pieces. */
-export function* jsonPieces(value: unknown): Generator<string, void, void> {
-  const [first, ...rest] = Object.entries(value ?? {}) as [name: string, value: unknown][];
-  if (first === undefined || !(first[1] instanceof LazyList) || !first[1].isLong) return yield JSON.stringify(value);
-  let lead = `{${JSON.stringify(first[0])}:[`;
-  for (const slice of first[1].slices()) {
-    yield lead + slice;
+const hasLong = (value: unknown): value is object =>
+  value instanceof LazyList ? value.isLong : typeof value === "object" && value !== null && Object.values(value).some(hasLong);
+
+function* partsOf(value: unknown): Generator<string, void, void> {
+  if (!hasLong(value)) return yield JSON.stringify(value);
+  if (value instanceof LazyList) return yield* value.slices();
+  const isArray = Array.isArray(value);
+  let lead = isArray ? "[" : "{";
+  for (const [name, part] of Object.entries(value)) {
+    if (part === undefined) continue;
+    yield isArray ? lead : `${lead}${JSON.stringify(name)}:`;
+    yield* partsOf(part);
     lead = ",";
   }
-  yield rest.length === 0 ? "]}" : `],${JSON.stringify(Object.fromEntries(rest)).slice(1)}`;
+  yield isArray ? "]" : "}";
+}
+
+/** Encodes a value. If there is a long `LazyList` in it, the text may have several pieces. */
+export function* jsonPieces(value: unknown): Generator<string, void, void> {
+  let text = "";
+  for (const part of partsOf(value)) {
+    if (text.length >= SLICE_CHARS) {
+      yield text;
+      text = "";
+    }
+    text += part;
+  }
+  yield text;
+}
+
+/** A value that is made in steps. */
+export interface LongValue extends Partial<Pick<HeldContent, "prepare">> {
+  /** Called after `prepare`. */
+  value(): unknown;
+}
+
+/** Like `json` with status 200, but the reply is made in slices, as fast as the client reads. @throws QuorateError those of `SlicedReply` */
+export async function longJson(
+  { request, services }: { readonly request: ApiRequest; readonly services: V1Services },
+  content: LongValue,
+  revision?: number,
+): Promise<ApiReply> {
+  const { pause, after, replyMemory } = services;
+  const prepare = function* (): Steps {
+    yield* content.prepare?.() ?? [];
+  };
+  const reply = new SlicedReply({ prepare, release: () => {} }, { pause, every: after, replyMemory });
+  await reply.prepare(() => !hasLeft(request));
+  const head = json(200, null, revision);
+  const encoded = function* (): Generator<Bytes, void, void> {
+    for (const piece of jsonPieces(content.value())) yield utf8Encode(piece);
+    yield utf8Encode("\n");
+  };
+  if (request.method !== "HEAD") return { ...head, body: reply.pieces(encoded()) };
+  let body = "";
+  for await (const piece of reply.pieces(encoded())) body += piece; // for its length
+  return { ...head, body: body as Bytes };
 }

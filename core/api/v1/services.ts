@@ -9,7 +9,7 @@ import type { Authenticator } from "../auth/authenticator.ts";
 import type { OnInternalError } from "../error-table.ts";
 import type { Note } from "./chronicle.ts";
 import type { DutyRefusal } from "./duty-context.ts";
-import { HeavyWork } from "../heavy-work.ts";
+import type { ReplyMemory } from "../reply-memory.ts";
 import type { MemberStoreOptions } from "../member-store.ts";
 
 /**
@@ -44,6 +44,8 @@ export interface V1Deps extends MemberStoreOptions {
   readonly chronicle?: (() => readonly Note[]) | undefined;
   /** Asks a member about itself. Undefined if it does not answer, or cannot. Not in a store with a single one. */
   readonly factsOf?: ((memberId: string) => Promise<SeenFacts | undefined>) | undefined;
+  /** Default: replies keep as much as they need. */
+  readonly replyMemory?: ReplyMemory | undefined;
   /** Limits the time that checking values against a schema may take. Default: no limit. */
   readonly timeBudget?: TimeBudget | undefined;
 }
@@ -51,7 +53,6 @@ export interface V1Deps extends MemberStoreOptions {
 export interface V1Services extends V1Deps {
   /** Clock and random numbers for recipes on this member. */
   readonly host: Host;
-  readonly heavy: HeavyWork;
 }
 
 export function v1Services(deps: V1Deps): V1Services {
@@ -75,5 +76,5 @@ export function v1Services(deps: V1Deps): V1Services {
       }),
     background: () => {}, // a server keeps running anyway
   };
-  return { ...deps, host, heavy: new HeavyWork(after) };
+  return { ...deps, host };
 }

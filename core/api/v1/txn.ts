@@ -1,12 +1,16 @@
 /** Transactions, alone or several in one request. */
 import * as z from "zod";
-import { EMPTY } from "../../bytes/bytes.ts";
+import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { errBadField, isQuorateError } from "../../errors.ts";
 import { txnOf } from "../../recipes/requests.ts";
-import type { TxnRequest, TxnResult } from "../../store/command.ts";
+import type { KeyList, TxnRequest, TxnResult } from "../../store/command.ts";
+import { isUnread, listsOf, mayBeLong, prepareAll } from "../../store/long-result.ts";
 import { isReadOnly } from "../../store/mvcc/transaction.ts";
+import type { ApiReply } from "../exchange.ts";
+import { inTurn } from "../read-turns.ts";
 import { type Conditions, conditionHeaders, conditionsOf, idempotencyKey } from "./conditions.ts";
 import { flagParam } from "./fields.ts";
+import { longJson } from "./long-json.ts";
 import { limitTxns } from "./long-txns.ts";
 import { type Call, type Operation, operation } from "./operation.ts";
 import { problemOf, problemSchema } from "./problem.ts";
@@ -39,9 +43,9 @@ const txn = operation({
     if (serializable && !isReadOnly(call.body))
       throw errBadField("serializable", "serializable: is only supported for transactions that only read");
     const conditions = conditionsOf(call.headers, EMPTY, call.context.host.clockMs);
-    const options = { serializable, session: call.once };
+    const options = { serializable, session: call.once, lists: [] };
     const done = await (conditions.compares.length === 0 ? run(call, call.body, options) : guarded(call, conditions, options));
-    return json(200, done, done.revision);
+    return replyWith(call, done, options.lists, done.revision);
   },
 });
 
@@ -66,13 +70,14 @@ const batch = operation({
     const groups = Math.ceil(call.request.body.length / GROUP_BYTES);
     const perGroup = Math.ceil(body.txns.length / groups);
     const results: Promise<object>[] = [];
+    const lists: KeyList[] = [];
     for (const [at, one] of body.txns.entries()) {
       if (groups > 1 && at % perGroup === 0) await call.services.pause();
-      const result = run(call, one, { session: session(at) }).catch(asProblem);
+      const result = run(call, one, { session: session(at), lists }).catch(asProblem);
       result.catch(() => {}); // awaited below
       results.push(result);
     }
-    return json(200, { results: await Promise.all(results) });
+    return replyWith(call, { results: await Promise.all(results) }, lists);
   },
 });
 
@@ -80,13 +85,14 @@ const batch = operation({
  * Wraps the transaction in one with the conditions of the headers, so that a failed guard is an error and does not run `failure`. A message
  * is only acknowledged together with `success`, because `failure` means that its effect did not happen.
  */
-async function guarded(call: Call<unknown, unknown, unknown, TxnRequest>, conditions: Conditions, options: RunOptions) {
+async function guarded(call: Call<unknown, unknown, unknown, TxnRequest>, conditions: Conditions, { lists, ...options }: RunOptions) {
   const { store, signal, body } = call;
   const inner = { ...body, success: [...body.success, ...conditions.beside] };
   const around = txnOf(conditions.compares, [{ op: "txn", ...inner }], conditions.looks);
   const { succeeded, responses, revision } = await store.txn(around, { signal, ...options });
   if (!succeeded) throw conditions.why(responses);
   const result = responses[0] as TxnResult;
+  lists.push(...listsOf(result));
   const own = (result.succeeded ? body.success : body.failure).length;
   return { ...txnToJson({ ...result, responses: result.responses.slice(0, own) }, body), revision };
 }
@@ -94,15 +100,31 @@ async function guarded(call: Call<unknown, unknown, unknown, TxnRequest>, condit
 interface RunOptions {
   readonly serializable?: boolean;
   readonly session?: Call["once"];
+  /** The lists of keys in the result are added to these. */
+  readonly lists: KeyList[];
 }
 
 async function run(
   { store, signal }: Pick<Call, "store" | "signal">,
   request: TxnRequest,
-  options: RunOptions = {},
+  { lists, ...options }: RunOptions,
 ): Promise<z.infer<typeof txnOut>> {
   const result = await store.txn(request, { signal, ...options });
+  lists.push(...listsOf(result));
   return { ...txnToJson(result, request), revision: result.revision };
+}
+
+/** @param lists the lists of keys in the value */
+function replyWith(
+  call: Pick<Call, "request" | "services">,
+  value: object,
+  lists: readonly KeyList[],
+  revision?: number,
+): ApiReply | Promise<ApiReply> {
+  if (mayBeLong(lists)) return longJson(call, { prepare: () => prepareAll(lists), value: () => value }, revision);
+  const read = (): ApiReply => json(200, value, revision);
+  if (!isUnread(lists)) return read();
+  return inTurn(call.services.turns, { read, isLight: () => false, bytesOf: ({ body }) => (body as Bytes).length, asker: call.request });
 }
 
 function asProblem(error: unknown): { problem: z.infer<typeof problemSchema> } {

@@ -8,7 +8,7 @@ import type { WatchEvent } from "../../store/watch/watcher.ts";
 import { readOf } from "../../recipes/requests.ts";
 import type { ApiReply } from "../exchange.ts";
 import { flagParam, optionalBytesParam, waitParam } from "./fields.ts";
-import { LazyList } from "./long-json.ts";
+import { LazyList, longJson } from "./long-json.ts";
 import { type Call, type Operation, operation } from "./operation.ts";
 import { empty, json } from "./reply.ts";
 import { type ServerEvent, eventStream, lastEventId, wantsEvents, within } from "./waiting.ts";
@@ -114,16 +114,28 @@ export async function* changesOf({ member, store }: Watching, asked: WatchAsked,
   }
 }
 
-function stream(call: WatchCall): ApiReply {
+async function stream(call: WatchCall): Promise<ApiReply> {
   const asked = { ...call.query, after: lastEventId(call.request) ?? call.query.after };
+  await inItsTurn(call, asked.after);
   checkWatch(call, asked);
   return eventStream(call.services, (signal) => changesOf(call, asked, signal));
 }
 
+/** A watch that begins so few revisions ago reads them at once. */
+const RECENT_REVISIONS = 16;
+
+/** Hundreds of clients that come back at the same time would all read their first part of the history in one turn of the event loop. */
+async function inItsTurn({ member, services }: WatchCall, after: number | undefined): Promise<void> {
+  if (after !== undefined && after < member.store.revision - RECENT_REVISIONS) await services.pause();
+}
+
 async function poll(call: WatchCall): Promise<ApiReply> {
   const after = lastEventId(call.request) ?? call.query.after ?? call.member.store.revision;
+  await inItsTurn(call, after);
   const batch = await within(call.services, call.query.wait ?? 0, call.signal, (signal) => firstOf(call, after, signal));
-  return batch === undefined ? empty(204, after) : json(200, changesToJson(batch), batch.revision);
+  if (batch === undefined) return empty(204, after);
+  const changes = changesToJson(batch);
+  return changes.events.isLong ? longJson(call, { value: () => changes }, batch.revision) : json(200, changes, batch.revision);
 }
 
 async function firstOf(call: WatchCall, after: number, signal: AbortSignal): Promise<WatchBatch | undefined> {

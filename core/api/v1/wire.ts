@@ -8,6 +8,7 @@ import { type Bytes, EMPTY, ZERO, prefixEnd } from "../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
 import {
   type Compare,
+  type KeyList,
   type KeyRange,
   type KeyValue,
   NO_LEASE,
@@ -17,6 +18,8 @@ import {
   type TxnRequest,
   type TxnResult,
 } from "../../store/command.ts";
+import { FEW_KEYS } from "../../store/mvcc/read-budget.ts";
+import { LazyList } from "./long-json.ts";
 import { contentTypeField, leaseParam } from "./fields.ts";
 
 const base64Text = z.string().refine((text) => decodeBase64(text) !== undefined, "must be standard base64 with padding");
@@ -241,11 +244,18 @@ export const resultOut = z.looseObject({ op: z.enum(["get", "put", "append", "de
 
 export const txnOut = z.object({ succeeded: z.boolean(), results: z.array(resultOut), revision: z.int() });
 
+function keysToJson(kvs: KeyList, keysOnly = false): unknown {
+  const convert = (kv: KeyValue): unknown => keyValueToJson(kv, keysOnly);
+  if (Array.isArray(kvs) && kvs.length <= FEW_KEYS) return kvs.map(convert);
+  return new LazyList({ [Symbol.iterator]: () => kvs[Symbol.iterator]() }, convert); // long, since a result may have many such lists
+}
+
+/** Many keys are only converted when the result is encoded: see `LazyList`. */
 export function resultToJson(result: OperationResult, asked: StoreOperation): z.infer<typeof resultOut> {
   switch (result.op) {
     case "range": {
       const keysOnly = asked.op === "range" && asked.keysOnly;
-      return { op: "get", kvs: result.kvs.map((kv) => keyValueToJson(kv, keysOnly)), count: result.count, more: result.more };
+      return { op: "get", kvs: keysToJson(result.kept ?? result.kvs, keysOnly), count: result.count, more: result.more };
     }
     case "put":
       return { op: "put", ...(result.prev === null ? {} : { prev: keyValueToJson(result.prev) }) };
@@ -255,7 +265,7 @@ export function resultToJson(result: OperationResult, asked: StoreOperation): z.
       return {
         op: "delete",
         deleted: result.deleted,
-        ...(asked.op === "delete" && asked.prevKv ? { prev: result.prev.map((kv) => keyValueToJson(kv)) } : {}),
+        ...(asked.op === "delete" && asked.prevKv ? { prev: keysToJson(result.kept ?? result.prev) } : {}),
       };
     case "txn":
       return { op: "txn", ...txnToJson(result, asked as TxnRequest) };

@@ -7,14 +7,16 @@
  */
 import { type Bytes, EMPTY, ascii, prefixEnd } from "../../bytes/bytes.ts";
 import { isQuorateError } from "../../errors.ts";
+import { readOf } from "../../recipes/requests.ts";
 import type { Member } from "../../replica/member.ts";
 import type { V2Result } from "../../store/v2-tree/v2-command.ts";
 import { LongListing } from "../../store/v2-tree/v2-listing.ts";
-import { IN_TREE_BYTES_MAX } from "../../store/v2-tree/v2-path.ts";
+import { IN_TREE_BYTES_MAX, directoryKey } from "../../store/v2-tree/v2-path.ts";
 import type { ApiReply, ApiRequest } from "../exchange.ts";
 import { hexId } from "../../bytes/hex-id.ts";
 import { NOTHING_OF } from "../auth/previous-values.ts";
 import { bodyTooLargeReply } from "../pages.ts";
+import { TURN_BYTES, hasLeft, inTurn } from "../read-turns.ts";
 import { SlicedReply, type SlicingHost } from "../sliced-reply.ts";
 import { encodeEvent, encodeGet } from "./json.ts";
 import { type KeyRequest, checkKeyRequest, commandOf } from "./key-request.ts";
@@ -42,6 +44,13 @@ interface LongRead {
   readonly pieces: Iterable<Bytes>;
   readonly request: ApiRequest;
 }
+
+/** A read that has had its turn. The reply is a promise if it is made in slices. */
+interface Read {
+  readonly reply: ApiReply | Promise<ApiReply>;
+}
+
+const sizeOf = ({ reply }: Read): number => (reply instanceof Promise || typeof reply.body !== "string" ? TURN_BYTES : reply.body.length);
 
 /** Maximum length of a path in bytes. It leaves room for the name of an in-order key and for the slash of a directory. */
 const PATH_BYTES_MAX = IN_TREE_BYTES_MAX - 32;
@@ -128,6 +137,19 @@ export class KeysHandler {
   }
 
   #read(asked: KeyRequest, request: ApiRequest): ApiReply | Promise<ApiReply> {
+    // The node and all below it, with a few neighbours.
+    const isLight = (): boolean =>
+      this.#member.store.isLight?.(readOf({ key: asked.path, end: prefixEnd(directoryKey(asked.path)) })) !== false;
+    const read = (): Read => ({ reply: this.#readAtOnce(asked, request) });
+    const done = inTurn(this.#host.turns, { read, isLight, bytesOf: sizeOf, asker: request });
+    if (!(done instanceof Promise)) return done.reply;
+    return done.then(
+      ({ reply }) => reply,
+      (error: unknown) => refusalReply(error, this.#clusterId),
+    );
+  }
+
+  #readAtOnce(asked: KeyRequest, request: ApiRequest): ApiReply | Promise<ApiReply> {
     const { store } = this.#member;
     const denial = this.#denial(asked.path);
     if (denial !== undefined) return withoutBody(denial, request.method);
@@ -146,7 +168,7 @@ export class KeysHandler {
   async #readLong(listing: LongListing, { headers, pieces, request }: LongRead): Promise<ApiReply> {
     const reply = new SlicedReply(listing, this.#host);
     try {
-      await reply.prepare(() => request.isGone?.() !== true);
+      await reply.prepare(() => !hasLeft(request));
     } catch (error) {
       return refusalReply(error, this.#clusterId);
     }

@@ -40,8 +40,13 @@ const AUTH = ["/v2/auth/enable", "/v2/auth/users", "/v2/auth/roles"];
 
 /** Returns the routes of the v2 API. All are `unary`: a watch has no request body, and its reply is a stream. */
 export function v2Routes(deps: V2Deps): Route[] {
-  const { now, authenticator, maxRequestBytes = Number.POSITIVE_INFINITY } = deps;
-  const host: SlicingHost = { pause: deps.pause ?? (() => Promise.resolve()), every: deps.every ?? (() => () => undefined) };
+  const { now, authenticator, turns, replyMemory, maxRequestBytes = Number.POSITIVE_INFINITY } = deps;
+  const host: SlicingHost = {
+    pause: deps.pause ?? (() => Promise.resolve()),
+    every: deps.every ?? (() => () => undefined),
+    turns,
+    replyMemory,
+  };
   const { counters = new StoreCounters() } = deps;
   const shared = new KeysHandler({ member: deps.member, isRestricted: false, now, counters, maxRequestBytes, host });
 

@@ -16,18 +16,19 @@ import {
   type Operation,
   type OperationResult,
   type RangeRequest,
+  type RangeResult,
   type SortOrder,
   type SortTarget,
   type TxnRequest,
   type TxnResult,
 } from "../../store/command.ts";
 import { checkDelete, checkPut, checkRange, checkTxn, isReadOnly } from "../../store/mvcc/transaction.ts";
-import { isLong, listsOf } from "../../store/long-result.ts";
+import { isLong, isUnread, listsOf, mayBeLong } from "../../store/long-result.ts";
 import { LongRange } from "../../store/mvcc/long-range.ts";
 import { isFiltered } from "../../store/mvcc/range-request.ts";
 import { type LongMessage, LongReply, deletedKeys, executedTxn, foundKeys, longRange, longTxn } from "./long-reply.ts";
 import { checkPrevious } from "../auth/previous-values.ts";
-import { HeavyWork } from "../heavy-work.ts";
+import { type Asker, TURN_BYTES, inTurn, replyBytes } from "../read-turns.ts";
 import type { SlicingHost } from "../sliced-reply.ts";
 import { rangeParts } from "./range-stream.ts";
 import { checkRequestSize } from "./message-size.ts";
@@ -72,24 +73,31 @@ export class KvService {
   readonly #member: Member;
   readonly #limits: RequestLimits;
   readonly #host: SlicingHost;
-  readonly #heavy: HeavyWork;
 
-  constructor(member: Member, limits: RequestLimits, host: SlicingHost, heavy = new HeavyWork(host.every)) {
-    this.#heavy = heavy;
+  constructor(member: Member, limits: RequestLimits, host: SlicingHost) {
     this.#member = member;
     this.#limits = limits;
     this.#host = host;
   }
 
-  range(message: RangeRequestMessage): Answer<RangeResponseMessage> {
+  range(message: RangeRequestMessage, asker?: Asker): Answer<RangeResponseMessage> {
     const request = rangeOf(message);
     checkRange(request);
     const barrier = message.serializable ? undefined : this.#member.readBarrier();
-    return barrier === undefined ? this.#range(request) : barrier.then(() => this.#range(request));
+    return barrier === undefined ? this.#range(request, asker) : barrier.then(() => this.#range(request, asker));
   }
 
-  #range(request: RangeRequest): RangeResponseMessage | LongReply {
-    const found = this.#member.store.openRange(request);
+  #range(request: RangeRequest, asker: Asker | undefined): Answer<RangeResponseMessage> {
+    const { store } = this.#member;
+    return inTurn(this.#host.turns, {
+      read: () => this.#rangeReply(store.openRange(request)),
+      isLight: () => store.isLight?.(request) !== false,
+      bytesOf: (reply) => (reply instanceof LongReply ? TURN_BYTES : replyBytes([reply.kvs])),
+      asker,
+    });
+  }
+
+  #rangeReply(found: RangeResult | LongRange): RangeResponseMessage | LongReply {
     const header = headerOf(this.#member);
     if (found instanceof LongRange) return this.#long(longRange(header, found));
     if (isLong([found.kvs])) return this.#long(foundKeys(header, found));
@@ -106,7 +114,12 @@ export class KvService {
     if (isFiltered(request)) throw errNotStreamed("revision filters");
     const open = async () => {
       if (!message.serializable) await this.#member.readBarrier();
-      return { header: headerOf(this.#member), found: this.#member.store.openRange(request) };
+      const { store } = this.#member;
+      return inTurn(this.#host.turns, {
+        read: () => ({ header: headerOf(this.#member), found: store.openRange(request) }),
+        isLight: () => store.isLight?.(request) !== false,
+        bytesOf: ({ found }) => (found instanceof LongRange ? TURN_BYTES : replyBytes([found.kvs])),
+      });
     };
     return rangeParts(open, this.#host);
   }
@@ -133,15 +146,15 @@ export class KvService {
     return { header, deleted: result.deleted, prevKvs: result.prev };
   }
 
-  txn(message: TxnRequestMessage, bytesAtMost: number): Answer<TxnResponseMessage> {
+  txn(message: TxnRequestMessage, bytesAtMost: number, asker?: Asker): Answer<TxnResponseMessage> {
     const request = this.#txnOf(message);
     checkTxn(request, this.#limits.maxTxnOps);
     if (isReadOnly(request)) {
       const barrier = isSerializable(message) ? undefined : this.#member.readBarrier();
-      return barrier === undefined ? this.#readTxn(request) : barrier.then(() => this.#readTxn(request));
+      return barrier === undefined ? this.#readTxn(request, asker) : barrier.then(() => this.#readTxn(request, asker));
     }
     checkRequestSize(TXN_REQUEST, message, bytesAtMost, this.#limits.maxRequestBytes);
-    return this.#writeTxn(request);
+    return this.#writeTxn(request, asker);
   }
 
   #txnOf(message: TxnRequestMessage): TxnRequest {
@@ -153,9 +166,9 @@ export class KvService {
     }
   }
 
-  #readTxn(request: TxnRequest): Answer<TxnResponseMessage> {
-    const isHeavy = this.#member.store.isHeavyRead?.(request, true) === true;
-    return isHeavy ? this.#heavy.run(() => this.#readAtOnce(request)) : this.#readAtOnce(request);
+  #readTxn(request: TxnRequest, asker: Asker | undefined): Answer<TxnResponseMessage> {
+    const isLight = (): boolean => this.#member.store.isLight?.(request) !== false;
+    return inTurn(this.#host.turns, { read: () => this.#readAtOnce(request), isLight, bytesOf: txnBytes, asker });
   }
 
   #readAtOnce(request: TxnRequest): TxnResponseMessage | LongReply {
@@ -164,15 +177,16 @@ export class KvService {
     return result.op === "longTxn" ? this.#long(longTxn(headerOf(this.#member), result)) : this.#txnReply(store.revision, result);
   }
 
-  async #writeTxn(request: TxnRequest): Promise<TxnResponseMessage | LongReply> {
+  async #writeTxn(request: TxnRequest, asker: Asker | undefined): Promise<TxnResponseMessage | LongReply> {
     checkPrevious(this.#member.store, request);
     const { revision, result } = await this.#member.propose({ ...request, kind: "txn" });
-    return this.#txnReply(revision, result);
+    if (!isUnread(listsOf(result))) return this.#txnReply(revision, result);
+    return inTurn(this.#host.turns, { read: () => this.#txnReply(revision, result), isLight: () => false, bytesOf: txnBytes, asker });
   }
 
   #txnReply(revision: number, result: TxnResult): TxnResponseMessage | LongReply {
     const header = headerOf(this.#member, revision);
-    if (isLong(listsOf(result))) return this.#long(executedTxn(header, result, responseOf));
+    if (mayBeLong(listsOf(result))) return this.#long(executedTxn(header, result, responseOf));
     return { header, succeeded: result.succeeded, responses: result.responses.map(responseOf) };
   }
 
@@ -181,6 +195,14 @@ export class KvService {
     const applied = await this.#member.propose({ kind: "compact", revision });
     return { header: headerOf(this.#member, applied.revision) };
   }
+}
+
+function txnBytes(reply: TxnResponseMessage | LongReply): number {
+  if (reply instanceof LongReply) return TURN_BYTES;
+  let bytes = 0;
+  for (const { responseRange: range, responseTxn: txn } of reply.responses)
+    bytes += range === null ? (txn === null ? 0 : txnBytes(txn)) : replyBytes([range.kvs]);
+  return bytes;
 }
 
 /** @throws QuorateError invalidSortOption for an unknown target (etcd 3.4 crashes) */

@@ -4,9 +4,13 @@
  */
 import { errLeaseTtlTooLarge, errPermissionDenied, isQuorateError } from "../../errors.ts";
 import type { Member } from "../../replica/member.ts";
-import { NO_LEASE } from "../../store/command.ts";
+import type { Bytes } from "../../bytes/bytes.ts";
+import { type LeaseId, NO_LEASE, type Steps } from "../../store/command.ts";
+import { LateLease } from "../../store/lease/lease-keys.ts";
 import type { StoreView } from "../../store/store-view.ts";
-import type { HeavyWork } from "../heavy-work.ts";
+import { type Asker, TURN_BYTES, inTurn } from "../read-turns.ts";
+import type { SlicingHost } from "../sliced-reply.ts";
+import { LongReply, leasedKeys, listedLeases } from "./long-reply.ts";
 import type {
   HeaderOnly,
   LeaseGrantRequestMessage,
@@ -23,15 +27,19 @@ import { headerOf } from "./response-header.ts";
 const TTL_MAX = 9_000_000_000;
 /** TTL that etcd reports for an unknown lease. */
 const TTL_OF_NONE = -1;
+/** More leases are listed in slices of this length. */
+const LEASES_AT_ONCE = 2_000;
+/** Memory for a lease in such a list, and its size in a reply. */
+const LISTED_BYTES = 40;
 
 export class LeaseService {
   readonly #member: Member;
   readonly #minTtlSeconds: number;
-  readonly #heavy: HeavyWork;
+  readonly #host: SlicingHost;
 
   /** @param minTtlSeconds shorter TTLs are raised to this; one and a half times the election timeout, as in etcd */
-  constructor(member: Member, minTtlSeconds: number, heavy: HeavyWork) {
-    this.#heavy = heavy;
+  constructor(member: Member, minTtlSeconds: number, host: SlicingHost) {
+    this.#host = host;
     this.#member = member;
     this.#minTtlSeconds = minTtlSeconds;
   }
@@ -66,7 +74,10 @@ export class LeaseService {
    * @param whole the store without restrictions: an answer that would lack keys of it is refused. null: what the caller may not read is left out
    * @throws QuorateError permissionDenied
    */
-  async timeToLive({ id, keys }: LeaseTimeToLiveRequestMessage, whole: StoreView | null): Promise<LeaseTimeToLiveResponseMessage> {
+  async timeToLive(
+    { id, keys }: LeaseTimeToLiveRequestMessage,
+    whole: StoreView | null,
+  ): Promise<LeaseTimeToLiveResponseMessage | LongReply> {
     let ttl: number;
     try {
       ttl = await this.#member.leaseRemainingSeconds(id);
@@ -74,13 +85,12 @@ export class LeaseService {
       if (isQuorateError(error) && error.reason === "leaseNotFound") return this.#unknown(id);
       throw error;
     }
-    const describe = (): LeaseTimeToLiveResponseMessage => this.#describe({ id, keys }, ttl, whole);
-    return keys && this.#member.store.hasManyKeys?.(id) === true ? this.#heavy.run(describe) : describe();
-  }
-
-  #describe({ id, keys }: LeaseTimeToLiveRequestMessage, ttl: number, whole: StoreView | null): LeaseTimeToLiveResponseMessage {
     const lease = this.#member.store.lease(id);
     if (lease === undefined) return this.#unknown(id);
+    if (keys && lease instanceof LateLease) {
+      const before = { header: headerOf(this.#member), id, ttl, grantedTtl: lease.ttlSeconds };
+      return new LongReply(leasedKeys(before, keysOf(lease, whole !== null)), this.#host);
+    }
     if (keys && whole !== null && lease.keys.length < (whole.lease(id)?.keys.length ?? 0)) throw errPermissionDenied();
     return { header: headerOf(this.#member), id, ttl, grantedTtl: lease.ttlSeconds, keys: keys ? lease.keys : [] };
   }
@@ -90,9 +100,32 @@ export class LeaseService {
   }
 
   /** @param whole see `timeToLive` @throws QuorateError permissionDenied */
-  leases(whole: StoreView | null): LeaseLeasesResponseMessage {
-    const ids = this.#member.store.leaseIds();
-    if (whole !== null && ids.length < whole.leaseIds().length) throw errPermissionDenied();
-    return { header: headerOf(this.#member), leases: ids.map((id) => ({ id })) };
+  leases(whole: StoreView | null, asker?: Asker): Leases | Promise<Leases> {
+    const bytesOf = (reply: Leases): number => (reply instanceof LongReply ? TURN_BYTES : reply.leases.length * LISTED_BYTES);
+    return inTurn(this.#host.turns, { read: () => this.#leases(whole), isLight: () => false, bytesOf, asker });
   }
+
+  #leases(whole: StoreView | null): Leases {
+    const { store } = this.#member;
+    const ids = store.leaseIds();
+    if (whole !== null && whole !== store && ids.length < whole.leaseIds().length) throw errPermissionDenied();
+    const header = headerOf(this.#member);
+    if (ids.length > LEASES_AT_ONCE) return new LongReply(listedLeases(header, withIds(ids)), this.#host);
+    return { header, leases: ids.map((id) => ({ id })) };
+  }
+}
+
+type Leases = LeaseLeasesResponseMessage | LongReply;
+
+/** @throws QuorateError permissionDenied, if all keys are wanted but some may not be read */
+function* keysOf(lease: LateLease, wantsAll: boolean): Steps<readonly Bytes[]> {
+  yield* lease.list();
+  if (wantsAll && lease.isPartial) throw errPermissionDenied();
+  return lease.keys;
+}
+
+function* withIds(ids: readonly LeaseId[]): Steps<{ id: LeaseId }[]> {
+  const leases: { id: LeaseId }[] = [];
+  for (const id of ids) if (leases.push({ id }) % LEASES_AT_ONCE === 0) yield LEASES_AT_ONCE * LISTED_BYTES;
+  return leases;
 }

@@ -54,6 +54,18 @@ async function replyOf<Request, Reply>(member: LocalMember, name: string, reques
 }
 
 describe("a long reply has the same bytes as if it were made at once", () => {
+  test("the keys of a lease, and all leases", async () => {
+    const member = await filled();
+    const { keys, grantedTtl } = await replyOf<object, m.LeaseTimeToLiveResponseMessage>(member, "LeaseTimeToLive", {
+      id: "-7",
+      keys: true,
+    });
+    expect([grantedTtl, keys]).toEqual([60, Array.from({ length: KEYS / 5 }, (_, at) => `k${5 * at}`).sort()]);
+    for (let id = 1; id <= 2_500; id++) await member.propose({ kind: "leaseGrant", id: String(id), ttlSeconds: 60 });
+    const { leases } = await replyOf<object, m.LeaseLeasesResponseMessage>(member, "LeaseLeases", {});
+    expect([leases.length, leases.map(({ id }) => id)]).toEqual([2_501, member.store.leaseIds()]);
+  });
+
   test("ranges", async () => {
     const member = await filled();
     const found = member.store.range({ ...ALL, end: ALL.rangeEnd, sortTarget: "key", sortOrder: "none" });

@@ -7,8 +7,17 @@
  */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { errReplyTooLarge } from "../../errors.ts";
-import { type DeleteResult, type KeyValue, NO_LEASE, type OperationResult, type TxnResult } from "../../store/command.ts";
-import { KeptKeys, type LongList, type LongRange } from "../../store/mvcc/long-range.ts";
+import {
+  type DeleteResult,
+  type KeyValue,
+  type LeaseId,
+  NO_LEASE,
+  type OperationResult,
+  type RangeResult,
+  type Steps,
+  type TxnResult,
+} from "../../store/command.ts";
+import { KeptKeys, type LongList, type LongRange, SLICE_LIMITS } from "../../store/mvcc/long-range.ts";
 import type { LongRangeOp, LongTxn } from "../../store/mvcc/transaction.ts";
 import { type HeldContent, SlicedReply, type SlicingHost } from "../sliced-reply.ts";
 import { jsonEncoder } from "./json-codec.ts";
@@ -16,6 +25,9 @@ import type { MessageTable } from "./message-table.ts";
 import {
   DELETE_RANGE_RESPONSE,
   KEY_VALUE,
+  LEASE_LEASES_RESPONSE,
+  LEASE_TIME_TO_LIVE_RESPONSE,
+  type LeaseTimeToLiveResponseMessage,
   RANGE_RESPONSE,
   RESPONSE_OP,
   type ResponseHeader,
@@ -36,14 +48,17 @@ export interface LongMessage extends HeldContent {
 }
 
 /** A message with a list of keys, by the codecs of its table. */
-class Form<T> {
+class Form<T, Element> {
   readonly json: (part: Partial<T>) => Bytes;
   readonly protobuf: (part: Partial<T>) => Bytes;
   readonly list: keyof T;
   /** Where the elements begin in a message that has only the list. */
   readonly opening: string;
+  /** Size of an element in protobuf. */
+  readonly bytesOf: (element: Element) => number;
 
-  constructor(table: MessageTable<T>, list: keyof T) {
+  constructor(table: MessageTable<T>, list: keyof T, bytesOf: (element: Element) => number) {
+    this.bytesOf = bytesOf;
     const [json, protobuf] = [jsonEncoder(table), protobufEncoder(table)];
     this.json = (part) => json({ ...table.defaults, ...part });
     this.protobuf = (part) => protobuf({ ...table.defaults, ...part });
@@ -52,28 +67,66 @@ class Form<T> {
   }
 }
 
-const RANGE = new Form(RANGE_RESPONSE, "kvs");
-const DELETED = new Form(DELETE_RANGE_RESPONSE, "prevKvs");
-const TXN = new Form(TXN_RESPONSE, "responses");
+const RANGE = new Form(RANGE_RESPONSE, "kvs", elementBytes);
+const DELETED = new Form(DELETE_RANGE_RESPONSE, "prevKvs", elementBytes);
+const TXN = new Form(TXN_RESPONSE, "responses", () => 0); // its elements are messages that know their size
+const LEASED = new Form(LEASE_TIME_TO_LIVE_RESPONSE, "keys", (key: Bytes) => 1 + varintBytes(key.length) + key.length);
+const encodeLeases = protobufEncoder(LEASE_LEASES_RESPONSE);
+const LEASES = new Form(
+  LEASE_LEASES_RESPONSE,
+  "leases",
+  (lease: { id: LeaseId }) => encodeLeases({ header: null, leases: [lease] }).length,
+);
+
+/** Like `LongList`, with any elements. */
+interface Elements<Element> extends Pick<LongList, "size" | "release"> {
+  prepare(sizeOf: (element: Element) => number): Steps;
+  slices(): Iterable<readonly Element[]>;
+}
+
+/** A list of short elements. */
+class Names<Element> implements Elements<Element> {
+  size = 0;
+  readonly #find: () => Steps<readonly Element[]>;
+  #all: readonly Element[] = [];
+
+  constructor(find: () => Steps<readonly Element[]>) {
+    this.#find = find;
+  }
+
+  *prepare(sizeOf: (element: Element) => number): Steps {
+    this.#all = yield* this.#find();
+    for (const slice of this.slices()) {
+      for (const element of slice) this.size += sizeOf(element);
+      yield;
+    }
+  }
+
+  *slices(): Generator<readonly Element[], void, void> {
+    for (let at = 0; at < this.#all.length; at += SLICE_LIMITS.keys) yield this.#all.slice(at, at + SLICE_LIMITS.keys);
+  }
+
+  release(): void {}
+}
 
 /** A message with one long list of keys. */
-class ListMessage<T> implements LongMessage {
+class ListMessage<T, Element> implements LongMessage {
   bytes = 0;
-  readonly #form: Form<T>;
-  readonly #list: LongList;
+  readonly #form: Form<T, Element>;
+  readonly #list: Elements<Element>;
   readonly #before: Partial<T>;
   readonly #after: () => Partial<T>;
 
   /** @param before the fields before the list, with a header @param after those after it, which are known once it is prepared */
-  constructor(form: Form<T>, list: LongList, before: Partial<T>, after: () => Partial<T> = () => ({})) {
+  constructor(form: Form<T, Element>, list: Elements<Element>, before: Partial<T>, after: () => Partial<T> = () => ({})) {
     this.#form = form;
     this.#list = list;
     this.#before = before;
     this.#after = after;
   }
 
-  *prepare(): Generator<void, void, void> {
-    yield* this.#list.prepare(elementBytes);
+  *prepare(): Steps {
+    yield* this.#list.prepare(this.#form.bytesOf);
     const { protobuf } = this.#form;
     this.bytes = protobuf(this.#before).length + this.#list.size + protobuf(this.#after()).length;
   }
@@ -101,7 +154,7 @@ class ListMessage<T> implements LongMessage {
     yield protobuf(this.#after());
   }
 
-  #partOf(slice: readonly KeyValue[]): Partial<T> {
+  #partOf(slice: readonly Element[]): Partial<T> {
     return { [this.#form.list]: slice } as Partial<T>;
   }
 
@@ -133,7 +186,7 @@ class ShortOp implements LongMessage {
     this.bytes = opProtobuf(message).length;
   }
 
-  *prepare(): Generator<void, void, void> {}
+  *prepare(): Steps {}
 
   *json(): Generator<Bytes, void, void> {
     yield opJson(this.#message);
@@ -167,7 +220,7 @@ class LongOp implements LongMessage {
     return fieldHead(this.#number, this.#message.bytes);
   }
 
-  prepare(): Generator<void, void, void> {
+  prepare(): Steps {
     return this.#message.prepare();
   }
 
@@ -206,7 +259,7 @@ class TxnMessage implements LongMessage {
     );
   }
 
-  *prepare(): Generator<void, void, void> {
+  *prepare(): Steps {
     for (const response of this.#responses) yield* response.prepare();
   }
 
@@ -240,13 +293,23 @@ export function longRange(header: ResponseHeader, range: LongRange): LongMessage
 }
 
 /** The reply to a range request with many keys, or large ones. */
-export function foundKeys(header: ResponseHeader, found: { kvs: readonly KeyValue[]; more: boolean; count: number }): LongMessage {
-  return new ListMessage(RANGE, new KeptKeys(found.kvs), { header }, () => ({ more: found.more, count: found.count }));
+export function foundKeys(header: ResponseHeader, found: RangeResult): LongMessage {
+  return new ListMessage(RANGE, new KeptKeys(found.kept ?? found.kvs), { header }, () => ({ more: found.more, count: found.count }));
 }
 
 /** The reply to a deletion that returns many keys, or large ones. */
 export function deletedKeys(header: ResponseHeader, result: DeleteResult): LongMessage {
   return new ListMessage(DELETED, new KeptKeys(result.kept ?? result.prev), { header, deleted: result.deleted });
+}
+
+/** The reply about a lease with many keys. */
+export function leasedKeys(before: Omit<LeaseTimeToLiveResponseMessage, "keys">, keys: Steps<readonly Bytes[]>): LongMessage {
+  return new ListMessage(LEASED, new Names(() => keys), before);
+}
+
+/** The reply with many leases. */
+export function listedLeases(header: ResponseHeader, leases: Steps<readonly { id: LeaseId }[]>): LongMessage {
+  return new ListMessage(LEASES, new Names(() => leases), { header });
 }
 
 /** The reply to a transaction that only reads, and has not read yet. */

@@ -3,7 +3,9 @@
  * Source: etcd's rpc.proto and v3rpc/maintenance.go.
  */
 import { ZERO } from "../../bytes/bytes.ts";
-import { errBadDowngradeTarget, errBadDowngradeVersion, errBadField, errCompacted, errUnsupported } from "../../errors.ts";
+import { errBadDowngradeTarget, errBadDowngradeVersion, errBadField, errCompacted, errUnsupported, errWaitCanceled } from "../../errors.ts";
+import { LongRange } from "../../store/mvcc/long-range.ts";
+import { type Asker, hasLeft } from "../read-turns.ts";
 import type { Member } from "../../replica/member.ts";
 import type { Alarm, AlarmType, RangeRequest } from "../../store/command.ts";
 import type {
@@ -111,17 +113,19 @@ export class MaintenanceService {
 
   /**
    * A hash of the history up to a revision, the same as that of an etcd with this history.
-   * @throws QuorateError compacted, futureRevision
+   * @throws QuorateError compacted, futureRevision, waitCanceled
    */
-  async hashKv({ revision }: HashKvRequestMessage): Promise<HashKvResponseMessage> {
+  async hashKv({ revision }: HashKvRequestMessage, asker?: Asker): Promise<HashKvResponseMessage> {
     const { store } = this.#member;
     const at = revision <= 0 ? store.revision : revision;
     if (at < store.compactedRevision) throw errCompacted();
-    const isEmpty = store.range({ ...COUNT, revision: at }).count === 0;
+    const isEmpty = await this.#isEmptyAt(at);
+    if (at < store.compactedRevision) throw errCompacted();
     const versions = store.freezeVersions();
     try {
       const hashing = historyHash(versions, at, isEmpty);
-      for (;;) {
+      for (let steps = 0; ; steps++) {
+        if (steps > STEPS_ANYWAY && hasLeft(asker)) throw errWaitCanceled();
         const step = hashing.next();
         const { compactedRevision: compactRevision } = versions;
         if (step.done === true) return { header: headerOf(this.#member), hash: step.value, compactRevision, hashRevision: at };
@@ -129,6 +133,17 @@ export class MaintenanceService {
       }
     } finally {
       versions.release();
+    }
+  }
+
+  async #isEmptyAt(revision: number): Promise<boolean> {
+    const found = this.#member.store.openRange({ ...COUNT, revision });
+    if (!(found instanceof LongRange)) return found.count === 0;
+    try {
+      for (const _ of found.prepare(() => 0)) await this.#deps.pause();
+      return found.count === 0;
+    } finally {
+      found.release();
     }
   }
 
@@ -177,6 +192,9 @@ export class MaintenanceService {
     return { header: headerOf(this.#member), version: current };
   }
 }
+
+/** So much of a hash is made also for a client that has closed its side of the connection, since it may still read. */
+const STEPS_ANYWAY = 10;
 
 const COUNT: RangeRequest = {
   key: ZERO,

@@ -8,7 +8,8 @@
  */
 import { QuorateError, errNotForLearner, isQuorateError } from "../../errors.ts";
 import type { Member } from "../../replica/member.ts";
-import { HeavyWork } from "../heavy-work.ts";
+import type { Asker } from "../read-turns.ts";
+import type { SlicingHost } from "../sliced-reply.ts";
 import type { Hasher } from "../../store/snapshot-seal.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import type { Authenticator } from "../auth/authenticator.ts";
@@ -40,6 +41,8 @@ export interface Call {
   /** The member, restricted to the rights of the caller. */
   readonly member: Member;
   readonly credentials: Credentials;
+  /** For a reply that has to wait for its turn. */
+  readonly asker?: Asker;
   /** Upper bound for the size of the request in protobuf. */
   readonly bytesAtMost: number;
   /** The release of etcd whose answers callers without all rights get, where releases differ. Default: 3.7. */
@@ -110,7 +113,7 @@ export interface Service {
   readonly methods: readonly Method[];
 }
 
-export interface ServiceDeps {
+export interface ServiceDeps extends Pick<SlicingHost, "turns" | "replyMemory"> {
   readonly member: Member;
   readonly authenticator: Authenticator;
   readonly limits: RequestLimits;
@@ -174,10 +177,9 @@ export function waitingError(error: unknown): unknown {
 const WATCH: WatchMethod = { kind: "watch", name: "Watch", paths: ["/watch"], request: m.WATCH_REQUEST, reply: m.WATCH_RESPONSE };
 
 function kvMethods(deps: ServiceDeps): Method[] {
-  const heavy = new HeavyWork(deps.every);
-  const kv = serviceOf(deps, (member) => new KvService(member, deps.limits, deps, heavy));
+  const kv = serviceOf(deps, (member) => new KvService(member, deps.limits, deps));
   return [
-    unary("Range", ["/kv/range"], m.RANGE_REQUEST, m.RANGE_RESPONSE, (request, call) => kv(call).range(request)),
+    unary("Range", ["/kv/range"], m.RANGE_REQUEST, m.RANGE_RESPONSE, (request, call) => kv(call).range(request, call.asker)),
     erased({
       kind: "serverStream",
       name: "RangeStream",
@@ -190,7 +192,7 @@ function kvMethods(deps: ServiceDeps): Method[] {
     unary("DeleteRange", ["/kv/deleterange"], m.DELETE_RANGE_REQUEST, m.DELETE_RANGE_RESPONSE, (request, call) =>
       kv(call).deleteRange(request, call.bytesAtMost),
     ),
-    unary("Txn", ["/kv/txn"], m.TXN_REQUEST, m.TXN_RESPONSE, (request, call) => kv(call).txn(request, call.bytesAtMost)),
+    unary("Txn", ["/kv/txn"], m.TXN_REQUEST, m.TXN_RESPONSE, (request, call) => kv(call).txn(request, call.bytesAtMost, call.asker)),
     unary("Compact", ["/kv/compaction"], m.COMPACTION_REQUEST, m.COMPACTION_RESPONSE, (request, call) =>
       caughtUp(call, deps, (now) => kv(now).compact(request)),
     ),
@@ -199,8 +201,7 @@ function kvMethods(deps: ServiceDeps): Method[] {
 
 /** The paths below `/kv/lease` are those of etcd 3.2. Later releases still support them. */
 function leaseMethods(deps: ServiceDeps): Method[] {
-  const heavy = new HeavyWork(deps.every);
-  const lease = serviceOf(deps, (member) => new LeaseService(member, deps.minLeaseTtlSeconds, heavy));
+  const lease = serviceOf(deps, (member) => new LeaseService(member, deps.minLeaseTtlSeconds, deps));
   /** What must not be missing in an answer. */
   const wholeFor = ({ release }: Call): StoreView | null => (release === "3.4" ? null : deps.member.store);
   const paths = (name: string): string[] => [`/lease/${name}`, `/kv/lease/${name}`];
@@ -218,7 +219,9 @@ function leaseMethods(deps: ServiceDeps): Method[] {
     unary("LeaseTimeToLive", paths("timetolive"), m.LEASE_TIME_TO_LIVE_REQUEST, m.LEASE_TIME_TO_LIVE_RESPONSE, (request, call) =>
       lease(call).timeToLive(request, wholeFor(call)),
     ),
-    unary("LeaseLeases", paths("leases"), m.LEASE_LEASES_REQUEST, m.LEASE_LEASES_RESPONSE, (_, call) => lease(call).leases(wholeFor(call))),
+    unary("LeaseLeases", paths("leases"), m.LEASE_LEASES_REQUEST, m.LEASE_LEASES_RESPONSE, (_, call) =>
+      lease(call).leases(wholeFor(call), call.asker),
+    ),
   ];
 }
 
@@ -276,7 +279,9 @@ function maintenanceMethods(deps: ServiceDeps): Method[] {
       admin(call).defragment(),
     ),
     unary("Hash", paths("hash"), cluster.HASH_REQUEST, cluster.HASH_RESPONSE, (_, call) => admin(call).hash()),
-    unary("HashKV", paths("hashkv"), cluster.HASH_KV_REQUEST, cluster.HASH_KV_RESPONSE, (request, call) => admin(call).hashKv(request)),
+    unary("HashKV", paths("hashkv"), cluster.HASH_KV_REQUEST, cluster.HASH_KV_RESPONSE, (request, call) =>
+      admin(call).hashKv(request, call.asker),
+    ),
     erased({
       kind: "serverStream",
       name: "Snapshot",

@@ -6,6 +6,7 @@ import type { Authenticator } from "../auth/authenticator.ts";
 import { type OnInternalError, v3Error } from "../error-table.ts";
 import type { ApiReply, ApiRequest, Handler } from "../exchange.ts";
 import { readAsAsked } from "../local-reads.ts";
+import { hasLeft } from "../read-turns.ts";
 import { Cancellation } from "./cancellation.ts";
 import { type GatewayRelease, inRelease } from "./gateway-release.ts";
 import { type JsonEncoder, jsonDecoder, jsonEncoder } from "./json-codec.ts";
@@ -33,7 +34,7 @@ export function unaryHandler<Request, Reply>(method: UnaryMethod<Request, Reply>
       const message = decode(request);
       // JSON with base64 is never shorter than protobuf.
       const member = readAsAsked(authenticator.memberFor(request), request);
-      const call = { member, credentials: request, bytesAtMost: request.body.length };
+      const call = { member, credentials: request, asker: request, bytesAtMost: request.body.length };
       const answer = method.call(message, call);
       if (!(answer instanceof Promise) && !(answer instanceof LongReply)) return replyOf(answer, encode);
       return Promise.resolve(answer)
@@ -84,7 +85,7 @@ export function requestDecoder<Request>(
 }
 
 async function longReplyOf(reply: LongReply, request: ApiRequest): Promise<ApiReply> {
-  await reply.prepare(() => request.isGone?.() !== true);
+  await reply.prepare(() => !hasLeft(request));
   return { status: 200, headers: HEADERS, body: reply.json() };
 }
 

@@ -152,10 +152,11 @@ export class MemoryLeaseTable implements LeaseTable {
     return keys === null ? [] : typeof keys === "string" ? [keys] : [...keys];
   }
 
-  keys(id: LeaseId): Bytes[] {
+  keys(id: LeaseId, isSorted = true): Bytes[] {
     const keys = this.#rows.get(id)?.keys ?? null;
     if (keys === null) return [];
-    return typeof keys === "string" ? [keys] : [...keys].sort();
+    if (typeof keys === "string") return [keys];
+    return isSorted ? [...keys].sort() : [...keys];
   }
 
   isAttached(id: LeaseId, key: Bytes): boolean {

@@ -3,28 +3,69 @@
  * has all of them. They refer to the memory itself, which the garbage collector frees after the last reader.
  */
 import { assert } from "../../invariant.ts";
-import type { KeyList, KeyValue } from "../command.ts";
+import type { KeyList, KeyValue, Steps } from "../command.ts";
+import { withoutValue } from "./range-request.ts";
+import { type Sorting, firstInOrder } from "./sorted-keys.ts";
 import { type Block, PLACE_BITS, POSITION_MASK, type Place, versionAt } from "./version-block.ts";
 
+/** How the versions are listed. */
+export interface KeptForm {
+  readonly keysOnly?: boolean;
+  /** See `KeyList`. */
+  readonly bytes?: number | undefined;
+  /** If they have to be sorted. That is done when they are needed, so usually only by the member that answers. */
+  readonly sorting?: Sorting;
+}
+
+/** Number of versions, and bytes of their values, that are read in one step. */
+const STEP_KEYS = 2_000;
+const STEP_BYTES = 2 * 1024 * 1024;
+
 export class KeptVersions implements KeyList {
-  readonly #places: readonly Place[];
+  readonly length: number;
+  readonly bytes: number | undefined;
+  #places: readonly Place[];
   readonly #blocks: ReadonlyMap<number, Block>;
+  readonly #keysOnly: boolean;
+  #sorting: KeptForm["sorting"];
 
   /** @param places not copied @param blocks those of the places, by number */
-  constructor(places: readonly Place[], blocks: ReadonlyMap<number, Block>) {
+  constructor(places: readonly Place[], blocks: ReadonlyMap<number, Block>, { keysOnly = false, bytes, sorting }: KeptForm = {}) {
+    this.length = Math.min(places.length, sorting?.limit ?? Infinity);
+    this.bytes = bytes;
     this.#places = places;
     this.#blocks = blocks;
+    this.#keysOnly = keysOnly;
+    this.#sorting = sorting;
   }
 
-  get length(): number {
-    return this.#places.length;
+  *prepare(): Steps {
+    const sorting = this.#sorting;
+    if (sorting === undefined) return;
+    this.#places = yield* firstInOrder(this.#slices(), sorting);
+    this.#sorting = undefined;
+  }
+
+  *#slices(): Generator<[KeyValue, Place][], void, void> {
+    let [slice, bytes]: [[KeyValue, Place][], number] = [[], 0];
+    for (const place of this.#places) {
+      const kv = this.#read(place);
+      bytes += kv.value.length;
+      if (slice.push([kv, place]) < STEP_KEYS && bytes < STEP_BYTES) continue;
+      yield slice;
+      [slice, bytes] = [[], 0];
+    }
+    yield slice;
   }
 
   *[Symbol.iterator](): Generator<KeyValue, void, void> {
-    for (const place of this.#places) {
-      const block = this.#blocks.get(place >>> PLACE_BITS)!;
-      assert(block.words.length > 0, () => "the memory of versions was freed that an answer still needs");
-      yield versionAt(block, (place & POSITION_MASK) << 1);
-    }
+    for (const _ of this.prepare());
+    for (const place of this.#places) yield this.#keysOnly ? withoutValue(this.#read(place)) : this.#read(place);
+  }
+
+  #read(place: Place): KeyValue {
+    const block = this.#blocks.get(place >>> PLACE_BITS)!;
+    assert(block.words.length > 0, () => "the memory of versions was freed that an answer still needs");
+    return versionAt(block, (place & POSITION_MASK) << 1);
   }
 }

@@ -6,6 +6,7 @@ import type { KeyValue, RangeRequest } from "../command.ts";
 import { StateMachine } from "../state-machine.ts";
 import { KeptKeys, LOOKS_AT_ONCE, LongRange, SLICE_LIMITS, atOnce, looksOf } from "./long-range.ts";
 import { MemoryVersionStore } from "./memory-version-store.ts";
+import { ReadBudget } from "./read-budget.ts";
 import { sortInSlices } from "./sliced-sort.ts";
 import { VersionBlocks } from "./version-blocks.ts";
 
@@ -72,6 +73,36 @@ describe("a long range", () => {
     );
   });
 
+  test("in a transaction too, where its keys are only read later", () => {
+    const cases = fc.tuple(
+      fc.array(writes, { maxLength: 8 }),
+      writes,
+      fc.array(writes, { minLength: 1, maxLength: 5 }),
+      request,
+      fc.nat(3),
+    );
+    fc.assert(
+      fc.property(cases, ([before, pending, after, asked, keysAtOnce]) => {
+        const store = new MemoryVersionStore();
+        for (const changes of before) write(store, changes);
+        fc.pre(asked.revision <= store.revision);
+        for (const [name, value] of pending) store.put(name, value ?? name, "0");
+        const expected = store.range(asked);
+        const found = store.keepRange(asked, new ReadBudget(100, keysAtOnce));
+        for (const changes of after) write(store, changes);
+        store.compact(store.revision);
+        while (!store.compactStep(100));
+        const { kept } = found;
+        expect(kept?.length ?? found.kvs.length).toBe(expected.kvs.length);
+        const bytes = expected.kvs.reduce((sum, kv) => sum + kv.key.length + kv.value.length, 0);
+        expect(kept?.bytes ?? bytes).toBe(bytes);
+        // As text, since sessions keep it so.
+        expect(JSON.stringify({ op: "range", ...found })).toBe(JSON.stringify({ op: "range", ...expected }));
+      }),
+      { numRuns: 2_000 },
+    );
+  });
+
   test("has slices of limited size", () => {
     const kvs = ["12345", "1", "1", "1", "1", "123", "123"].map((value) => ({ value }) as KeyValue);
     const slices = [...new KeptKeys(kvs, { keys: 3, bytes: 5, looks: 1, bytesSeen: 1 }).slices()].map((slice) => slice.length);
@@ -106,7 +137,7 @@ test("keys that do not exist at the revision are passed over in slices too", () 
         const { done, value } = steps.next();
         isDone = done === true;
         expect(store.visited - before).toBeLessThan(2 * SLICE_LIMITS.looks);
-        found.push(...(value ?? []).map(({ key: name }) => name));
+        found.push(...(typeof value === "object" ? value : []).map(({ key: name }) => name));
       }
     }
     long.release();

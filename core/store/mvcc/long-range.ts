@@ -2,15 +2,15 @@
  * Lists of keys that take too long to be read or encoded at once. They are read in slices, and the store continues to work in between.
  *
  * `LongRange` carries out a range request. Its result is the same as that of `VersionStore.range`, at a revision that is held until the end.
- * Writes end a scan, so each slice begins a new one after the last key. Only a request that sorts keeps its keys in memory.
+ * Writes end a scan, so each slice begins a new one after the last key. Only a request that sorts keeps the names of its keys in memory.
  */
-import { EMPTY, ZERO, successor } from "../../bytes/bytes.ts";
-import { assert } from "../../invariant.ts";
-import type { KeyList, KeyRange, KeyValue, RangeRequest } from "../command.ts";
+import { type Bytes, EMPTY, ZERO, successor } from "../../bytes/bytes.ts";
+import { assert, must } from "../../invariant.ts";
+import type { KeyList, KeyRange, KeyValue, RangeRequest, Steps } from "../command.ts";
 import type { HeldRevision, VersionStore } from "../version-store-port.ts";
 import { type RangePlan, isFiltered, limitOf, passes, planOf, restOf, withoutValue } from "./range-request.ts";
 import { ReadBudget } from "./read-budget.ts";
-import { sortInSlices } from "./sliced-sort.ts";
+import { firstInOrder } from "./sorted-keys.ts";
 import { isLive } from "./version.ts";
 
 /** Sizes of slices. One of them takes about a millisecond. */
@@ -36,7 +36,7 @@ export type SizeOf = (kv: KeyValue) => number;
 /** A list of keys that is read in slices. */
 export interface LongList {
   /** Does all that has to be done before the first key can be returned. Must be run to its end, with pauses between its steps. */
-  prepare(sizeOf: SizeOf): Generator<void, void, void>;
+  prepare(sizeOf: SizeOf): Steps;
   /** The sum of `sizeOf` for all keys of the list. Known after `prepare`. */
   readonly size: number;
   /** The keys in order, in slices that may be empty. */
@@ -56,7 +56,8 @@ export class KeptKeys implements LongList {
     this.#limits = limits;
   }
 
-  *prepare(sizeOf: SizeOf): Generator<void, void, void> {
+  *prepare(sizeOf: SizeOf): Steps {
+    yield* this.#kvs.prepare?.() ?? [];
     for (const slice of slicesOf(this.#kvs, this.#limits.looks, this.#limits.bytesSeen)) {
       for (const kv of slice) this.size += sizeOf(kv);
       yield;
@@ -94,49 +95,75 @@ export class LongRange implements LongList {
     this.#limits = limits;
   }
 
-  *prepare(sizeOf: SizeOf): Generator<void, void, void> {
+  *prepare(sizeOf: SizeOf): Steps {
     const request = this.#request;
-    const { wanted, order } = this.#plan;
+    const { order } = this.#plan;
     const limit = limitOf(request);
-    const findsAll = limit === Infinity && !isFiltered(request) && !request.countOnly;
+    const findsAll = limit === Infinity && !isFiltered(request) && !request.countOnly && order === null;
     if (!findsAll) this.count = yield* this.#held.count(request);
     if (request.countOnly) return;
-    const kept: KeyValue[] = [];
+    if (order !== null) return yield* this.#sort(sizeOf);
     let found = 0;
     let last: KeyValue | undefined;
-    for (const visited of this.#visit(this.#limits.looks, this.#limits.bytesSeen)) {
-      for (const kv of visited) {
-        if (found === wanted) break;
-        if (!passes(kv, request)) continue;
-        found++;
-        if (found <= limit) last = kv;
-        if (order !== null) kept.push(kv);
-        else if (found <= limit) this.size += sizeOf(this.#shown(kv));
+    for (const slice of this.#passing()) {
+      for (const kv of slice) {
+        if (++found > limit) break;
+        last = kv;
+        this.size += sizeOf(this.#shown(kv));
       }
       yield;
-      if (found === wanted) break;
     }
     if (findsAll) this.count = found;
-    this.more = found > limit;
-    this.#length = Math.min(found, limit);
-    // The keys were found one by one, and counted in another way.
-    assert(this.count >= this.#length, () => `a long read has found ${this.#length} keys, but only ${this.count} are counted`);
+    this.#found(found);
     const rest = restOf(request, last, this.more);
     if (rest !== null) this.#held.counted(rest, this.count - this.#length);
-    if (order === null) return;
-    const sorted = yield* sortInSlices(kept, order);
-    this.#sorted = new KeptKeys(sorted.slice(0, this.#length), this.#limits);
-    yield* this.#sorted.prepare((kv) => sizeOf(this.#shown(kv)));
+  }
+
+  *#sort(sizeOf: SizeOf): Steps {
+    const { sortTarget, sortOrder } = this.#request;
+    let found = 0;
+    const named = function* (slices: Iterable<readonly KeyValue[]>): Generator<[KeyValue, Bytes][], void, void> {
+      for (const slice of slices) {
+        found += slice.length;
+        yield slice.map((kv) => [kv, kv.key]);
+      }
+    };
+    const names = yield* firstInOrder(named(this.#passing()), { sortTarget, sortOrder, limit: limitOf(this.#request) });
+    this.#found(found);
+    this.#sorted = new KeptKeys({ length: names.length, [Symbol.iterator]: () => this.#read(names) }, this.#limits);
+    yield* this.#sorted.prepare(sizeOf);
     this.size = this.#sorted.size;
   }
 
+  /** Reads keys again that were found before. */
+  *#read(names: readonly Bytes[]): Generator<KeyValue, void, void> {
+    for (const key of names) yield this.#shown(foundAgain(this.#held, key));
+  }
+
+  #found(keys: number): void {
+    const limit = limitOf(this.#request);
+    this.more = keys > limit;
+    this.#length = Math.min(keys, limit);
+    // The keys were found one by one, and counted in another way.
+    assert(this.count >= this.#length, () => `a long read has found ${this.#length} keys, but only ${this.count} are counted`);
+  }
+
+  /** As many keys that pass the filters as are wanted, in slices. */
+  *#passing(): Generator<readonly KeyValue[], void, void> {
+    const request = this.#request;
+    const hasFilter = isFiltered(request);
+    let left = this.#plan.wanted;
+    for (const visited of this.#visit(Math.min(this.#limits.looks, hasFilter ? Infinity : left), this.#limits.bytesSeen)) {
+      const slice = (hasFilter ? visited.filter((kv) => passes(kv, request)) : visited).slice(0, left);
+      yield slice;
+      if ((left -= slice.length) === 0) return;
+    }
+  }
+
   *slices(): Generator<readonly KeyValue[], void, void> {
+    if (this.#sorted !== null) return yield* this.#sorted.slices();
     const request = this.#request;
     const show = (kvs: readonly KeyValue[]) => (request.keysOnly ? kvs.map(withoutValue) : kvs);
-    if (this.#sorted !== null) {
-      for (const slice of this.#sorted.slices()) yield show(slice);
-      return;
-    }
     const hasFilter = isFiltered(request);
     let left = this.#length;
     if (left === 0) return;
@@ -178,6 +205,12 @@ export class LongRange implements LongList {
   release(): void {
     this.#held.release();
   }
+}
+
+/** Reads a key that was found at this revision before. @throws QuorateError compacted, only after its release */
+export function foundAgain(held: HeldRevision, key: Bytes): KeyValue {
+  const kv = held.get === undefined ? [...held.scan({ key, end: EMPTY })][0] : held.get(key);
+  return must(kv, () => `${JSON.stringify(key)} has vanished from revision ${held.revision}`);
 }
 
 /** The elements of a list, in slices that end with the one that reaches a limit. */

@@ -32,11 +32,12 @@ import type { ReadBudget } from "./read-budget.ts";
 import { Compactor } from "./compactor.ts";
 import { CountedTree } from "./counted-tree.ts";
 import { type FrozenVersions, freezeParts, versionsFrom } from "./frozen-versions.ts";
+import { keptRange, placesFor } from "./kept-range.ts";
 import { KeyHistories } from "./key-histories.ts";
 import { type KeyBounds, boundsOf } from "./key-range.ts";
 import { PastCounts, type PendingPlaces } from "./past-counts.ts";
 import { lineEnd, wantsLineEnd } from "./line-end.ts";
-import { type RangeSource, answerRange, answerSingle, restOf } from "./range-request.ts";
+import { type RangeSource, answerRange, answerSingle, isFiltered, restOf } from "./range-request.ts";
 import { LoggedRevision, entryOf, noteOf, placesOf } from "./logged-revision.ts";
 import { RevisionLog } from "./revision-log.ts";
 import type { LoadedVersions, StoreParts } from "./store-parts.ts";
@@ -248,6 +249,19 @@ export class MemoryVersionStore implements StateVersions {
     const rest = past === null || budget?.isTooLong === true ? null : restOf(request, result.kvs.at(-1), result.more);
     if (rest !== null) this.#counts.remember(rest, past!, result.count - result.kvs.length);
     return result;
+  }
+
+  keepRange(request: RangeRequest, atOnce: ReadBudget): RangeResult {
+    const past = request.revision > 0 ? this.#past(request.revision) : null;
+    if (request.countOnly || (past === null && wantsLineEnd(request))) return this.range(request);
+    const { blocks, tree, histories } = this.#parts;
+    return keptRange(request, { blocks, tree, histories, past, count: () => this.#count(request, past)! }, atOnce);
+  }
+
+  lookFor(request: RangeRequest, budget: ReadBudget): void {
+    const past = request.revision > 0 ? this.#past(request.revision) : null;
+    if (!request.countOnly) placesFor(request, { ...this.#parts, past }, budget);
+    if (past !== null && (request.countOnly || request.limit > 0 || isFiltered(request))) this.#count(request, past, budget);
   }
 
   // ---- writes
@@ -505,6 +519,10 @@ export class MemoryVersionStore implements StateVersions {
       scan: (range, options) => {
         if (!this.#held.has(held)) this.#past(revision); // may be compacted
         return this.#scan(boundsOf(range), isNewest() ? null : revision, options);
+      },
+      get: (key) => {
+        if (!this.#held.has(held)) this.#past(revision);
+        return this.#newestOrAt(key, isNewest() ? null : revision);
       },
       count: (range) => this.#countInSteps(range, isNewest() ? null : revision),
       // Whoever has released the revision may have counted keys of a state that was replaced since.

@@ -15,6 +15,8 @@ import { NOWHERE, type Place } from "./version-block.ts";
 
 /** Number of keys that are counted in one step. It takes less than a millisecond. */
 const STEP_LOOKS = 5_000;
+/** The log is read if it has at most so many changes for each key of the range. */
+const CHANGES_PER_KEY = 2;
 
 /** The writes of the open revision. */
 export interface PendingPlaces {
@@ -44,7 +46,7 @@ export class PastCounts {
     const bounds = boundsOf(range);
     const present = this.#parts.tree.countBetween(bounds.from, bounds.to);
     let count: number;
-    if (revision - past <= present && past >= this.#parts.log.first - 1) {
+    if (revision - past <= present && past >= this.#parts.log.first - 1 && this.#hasFewChanges(past, revision, present, budget)) {
       count = present - this.#changeSince(past, range, revision, pending, budget);
     } else {
       count = this.#countAt(bounds, past, budget).count;
@@ -88,6 +90,15 @@ export class PastCounts {
       if (place !== NOWHERE && blocks.isLive(place)) count++;
     }
     return { count, rest: null };
+  }
+
+  /** Whether the log is the quicker way. A few revisions can have changed all keys of the store. */
+  #hasFewChanges(past: number, revision: number, present: number, budget?: ReadBudget): boolean {
+    const most = CHANGES_PER_KEY * present;
+    if (budget !== undefined && revision - past > budget.looksLeft) return true; // neither way fits
+    let changes = 0;
+    for (let at = past + 1; at <= revision && changes <= most; at++) changes += placesOf(this.#parts.log.entry(at)).length;
+    return changes <= most;
   }
 
   /** The number of keys by which a range has grown since revision `past`. Meaningless if the budget does not suffice. */

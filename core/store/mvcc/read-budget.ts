@@ -28,6 +28,19 @@ export class ReadBudget {
     return true;
   }
 
+  /** Asks for several values together. @returns false if they do not fit; nothing is spent then */
+  takeAll(keys: number, bytes: number): boolean {
+    if (keys > this.#looksLeft || bytes > this.#bytesLeft) return false;
+    this.#looksLeft -= keys;
+    this.#bytesLeft -= bytes;
+    return true;
+  }
+
+  /** Number of keys that may still be looked at. Negative if more were asked for. */
+  get looksLeft(): number {
+    return this.#looksLeft;
+  }
+
   /** Asks to look at more keys. @returns false if they are too many for the rest */
   look(keys = 1): boolean {
     this.#looksLeft -= keys;
@@ -35,3 +48,8 @@ export class ReadBudget {
     return !this.isTooLong;
   }
 }
+
+/** So many keys, and bytes of values, are read and encoded in a fraction of a millisecond. Hundreds of such reads at once delay nobody much. */
+export const FEW_KEYS = 128;
+export const FEW_BYTES = 32 * 1024;
+export const fewKeys = (): ReadBudget => new ReadBudget(FEW_BYTES, FEW_KEYS);

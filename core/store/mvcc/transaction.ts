@@ -35,6 +35,7 @@ import {
   type OperationResult,
   type PutRequest,
   type PutResult,
+  type RangeOpResult,
   type RangeRequest,
   type TxnRequest,
   type TxnResult,
@@ -44,7 +45,7 @@ import { deletedResult } from "../long-result.ts";
 import type { LeaseTable } from "../state-storage-port.ts";
 import type { VersionHead, VersionStore } from "../version-store-port.ts";
 import { LOOKS_AT_ONCE, LongRange, atOnce, looksOf } from "./long-range.ts";
-import type { ReadBudget } from "./read-budget.ts";
+import { type ReadBudget, fewKeys } from "./read-budget.ts";
 
 /** The state on which requests are executed. */
 export interface TransactionContext {
@@ -213,7 +214,7 @@ export function executeDelete(request: DeleteRequest, { store, keys }: Transacti
 
 /** Executes a transaction. If it throws, nothing was written. @throws QuorateError leaseNotFound, keyNotFound, futureRevision, compacted */
 export function executeTxn(request: TxnRequest, context: TransactionContext): TxnResult {
-  return runPlan(checkedPlan(request, context), { context, appends: 0 });
+  return runPlan(checkedPlan(request, context), { context, appends: 0, few: null });
 }
 
 function checkedPlan(request: TxnRequest, context: TransactionContext): Plan {
@@ -250,7 +251,7 @@ export function openTxn(request: TxnRequest, context: TransactionContext): TxnRe
   const plan = checkedPlan(request, context);
   if (looksOfPlan(plan, context.store) > LOOKS_AT_ONCE) return openPlan(plan, context.store);
   const budget = atOnce();
-  const result = runPlan(plan, { context, appends: 0, budget });
+  const result = runPlan(plan, { context, appends: 0, few: null, budget });
   return budget.isSpent ? openPlan(plan, context.store) : result;
 }
 
@@ -307,6 +308,8 @@ interface Run {
   appends: number;
   /** For all ranges together. */
   readonly budget?: ReadBudget;
+  /** Without that: what is left of the keys that are read at once. null before the first range. */
+  few: ReadBudget | null;
 }
 
 function runPlan(plan: Plan, run: Run): TxnResult {
@@ -326,7 +329,7 @@ function runOperation(operation: Exclude<Operation, { op: "txn" }>, run: Run) {
   const { context } = run;
   switch (operation.op) {
     case "range":
-      return { op: "range" as const, ...context.store.range(operation, run.budget) };
+      return runRange(operation, run);
     case "put":
       return writePut(operation, context);
     case "append":
@@ -334,6 +337,13 @@ function runOperation(operation: Exclude<Operation, { op: "txn" }>, run: Run) {
     case "delete":
       return executeDelete(operation, context);
   }
+}
+
+function runRange(request: RangeRequest, run: Run): RangeOpResult {
+  const { store } = run.context;
+  if (run.budget !== undefined || store.keepRange === undefined) return { op: "range", ...store.range(request, run.budget) };
+  const found = store.keepRange(request, (run.few ??= fewKeys()));
+  return found.kept === undefined ? { op: "range", ...found } : (found as RangeOpResult);
 }
 
 // ---- comparisons

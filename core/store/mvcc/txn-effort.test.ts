@@ -1,9 +1,10 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { rangeOf } from "../../../test/contract/version-store-port.ts";
 import type { Bytes } from "../../bytes/bytes.ts";
-import type { Compare, Operation, TxnRequest } from "../command.ts";
+import type { Compare, Operation, RangeRequest, TxnRequest } from "../command.ts";
 import { MemoryVersionStore } from "./memory-version-store.ts";
-import { checkEffort, isHeavy } from "./txn-effort.ts";
+import { checkEffort, effortOf, isLight } from "./txn-effort.ts";
+import { VersionBlocks } from "./version-blocks.ts";
 
 test("the keys that a transaction looks at are limited, unless it looks at each only once", () => {
   const store = new MemoryVersionStore();
@@ -20,16 +21,16 @@ test("the keys that a transaction looks at are limited, unless it looks at each 
     }
   };
   const many = <T>(count: number, one: T): T[] => Array.from({ length: count }, () => one);
-  const heavy = (request: Partial<TxnRequest>): boolean => isHeavy({ compare: [], success: [], failure: [], ...request }, true, store);
-  expect([heavy({ compare: [compare] }), heavy({ success: [all] }), heavy({ success: [{ ...all, limit: 100 }] })]).toEqual([
-    true,
-    true,
-    false,
-  ]);
-  expect([heavy({ compare: [{ ...compare, operator: "equal" }] }), heavy({ compare: [{ ...compare, end: "k10" as Bytes }] })]).toEqual([
-    false,
-    false,
-  ]);
+  const effort = (request: Partial<TxnRequest>): number => effortOf({ compare: [], success: [], failure: [], ...request }, store);
+  expect(effort({ compare: [compare], success: [all], failure: [{ ...all, limit: 100 }] })).toBe(120_000);
+  expect(effort({ success: many(3, { ...all, limit: 100 }) })).toBe(303);
+  expect(effort({ success: [{ ...all, limit: 1, minModRevision: 9 }] })).toBe(60_000);
+  expect(effort({ compare: [{ ...compare, operator: "equal" }] })).toBe(1);
+  expect(effort({ compare: [{ ...compare, end: "k10" as Bytes }] })).toBe(2);
+  // A limit does not end the search for keys that pass a filter, or that have existed.
+  expect(refused({ success: many(9, { ...all, limit: 1, minModRevision: 9 }) })).toBe("tooManyKeys");
+  expect(refused({ success: many(9, { ...all, limit: 1, revision: 1 }) })).toBe("tooManyKeys");
+  expect(effort({ success: [{ ...all, limit: 1, revision: 1 }] })).toBe(60_000);
   expect(refused({ success: many(8, all) })).toBe("none");
   expect(refused({ success: many(9, all) })).toBe("tooManyKeys");
   expect(refused({ success: many(9, all) }, false)).toBe("none");
@@ -44,4 +45,20 @@ test("the keys that a transaction looks at are limited, unless it looks at each 
   store.commit(null, 0);
   expect(refused({ success: many(9, all) })).toBe("none");
   expect(refused({ success: many(9, { ...all, revision: 2 }) })).toBe("tooManyKeys");
+});
+
+test("a read is light if it looks at few keys with small values, and finding out reads no large one", () => {
+  const store = new MemoryVersionStore();
+  for (let at = 0; at < 1_000; at++) store.put(`k${at}` as Bytes, "" as Bytes, "0");
+  store.put("large" as Bytes, "x".repeat(100_000) as Bytes, "0");
+  store.commit(null, 0);
+  const reads = vi.spyOn(VersionBlocks.prototype, "read");
+  onTestFinished(() => reads.mockRestore());
+  expect([isLight(rangeOf("large"), store), reads.mock.calls.length]).toEqual([false, 0]);
+  const light = (more: Partial<RangeRequest>): boolean => isLight(rangeOf("k", "l", more), store);
+  expect([{ limit: 10 }, { countOnly: true }, { revision: 9 }].map(light)).toEqual([true, true, true]);
+  expect([{}, { limit: 1, minModRevision: 9 }, { limit: 1, revision: 1 }].map(light)).toEqual([false, false, false]);
+  const some: Operation = { op: "range", ...rangeOf("k", "l", { limit: 50 }) };
+  const lightTxn = (success: Operation[]): boolean => isLight({ compare: [], success, failure: [] }, store);
+  expect([lightTxn([some, some]), lightTxn([some, some, some])]).toEqual([true, false]);
 });

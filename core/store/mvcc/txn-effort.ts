@@ -1,24 +1,24 @@
 /**
- * Limits the keys that the ranges and comparisons of one transaction look at. A transaction that writes is executed at once on every member,
- * and the comparisons of any other one are too, so nobody else is served in the meantime.
+ * Counts and limits the keys that the ranges and comparisons of one transaction look at. A transaction that writes is executed at once on every
+ * member, and the comparisons of any other one are too, so nobody else is served in the meantime.
  */
 import { EMPTY } from "../../bytes/bytes.ts";
 import { errTooManyKeys } from "../../errors.ts";
-import type { Compare, KeyRange, Operation, TxnRequest } from "../command.ts";
+import type { Compare, KeyRange, Operation, RangeRequest, TxnRequest } from "../command.ts";
 import type { VersionStore } from "../version-store-port.ts";
+import { isFiltered, planOf } from "./range-request.ts";
+import { FEW_BYTES, FEW_KEYS, ReadBudget, fewKeys } from "./read-budget.ts";
 import { holdsFor } from "./transaction.ts";
 import { VERSION_OVERHEAD_BYTES } from "./version.ts";
 
-/** Takes about a tenth of a second. Looking at all keys once is always allowed. */
+/** Takes about a twentieth of a second. Looking at all keys once is always allowed. */
 const KEYS_MAX = 500_000;
-/** Requests that look at more keys at once take turns. */
-export const HEAVY_KEYS = 10_000;
+/** Ranges up to this length are always allowed. Those that stop at such a limit need not be counted. */
+const SHORT_KEYS = 1_000;
 
-interface Look extends KeyRange {
-  /** 0 for the latest state. */
-  readonly revision: number;
-  readonly compare?: Compare;
-}
+type Look = Compare | (RangeRequest & { readonly op: "range" });
+
+const isRead = (look: Look): look is Extract<Look, RangeRequest> => "op" in look;
 
 /**
  * @param isExecuted whether the operations are executed at once, and not only the comparisons
@@ -26,27 +26,57 @@ interface Look extends KeyRange {
  */
 export function checkEffort(request: TxnRequest, isExecuted: boolean, store: VersionStore): void {
   if (!mayBeLong(request)) return;
-  const looks = looksOf(request, isExecuted);
-  if (looks.length <= 1) return;
+  const branches = looksOf(request, isExecuted);
+  const looks = looksIn(branches, () => 1);
+  if (looks <= 1) return;
   // Counting takes time too, and is rarely necessary. There are at most this many versions.
-  const isPast = looks.some(({ revision }) => revision > 0);
+  const isPast = looksIn(branches, (look) => Number(isRead(look) && look.revision > 0)) > 0;
   const versions = isPast ? store.sizeBytes() / VERSION_OVERHEAD_BYTES : store.keyCount;
-  if (looks.length * versions <= KEYS_MAX) return;
+  if (looks * versions <= KEYS_MAX) return;
   const keysMax = Math.max(KEYS_MAX, store.keyCount);
-  let keys = 0;
-  for (const look of looks) keys += keysIn(look, store);
-  if (keys > keysMax) throw errTooManyKeys(keys, keysMax);
+  const past = new ReadBudget(0, keysMax * branches.either.filter((branch) => branch.length > 0).length);
+  const keys = looksIn(branches, (look) => {
+    const own = keysOf(look, store, past);
+    return own <= SHORT_KEYS + 1 ? 0 : own;
+  });
+  if (keys > keysMax || past.isTooLong) throw errTooManyKeys(Math.max(keys, keysMax + 1), keysMax);
 }
 
-/** Whether a transaction looks at so many keys that it has to take turns with its like. @param isExecuted see `checkEffort` */
-export function isHeavy(request: TxnRequest, isExecuted: boolean, store: VersionStore): boolean {
-  if (!mayBeLong(request)) return false;
-  const looks = looksOf(request, isExecuted);
-  if (looks.length * store.keyCount <= HEAVY_KEYS) return false;
-  let keys = 0;
-  // Counting at an earlier revision would take as long as the transaction.
-  for (const look of looks) if (look.compare === undefined || goesOn(look.compare, store)) keys += store.count(look);
-  return keys > HEAVY_KEYS;
+/**
+ * About how many keys a transaction that writes looks at. Quick to find out. 0 in a store in which counting takes as long as looking: that is
+ * a database, whose host lets requests take turns.
+ */
+export function effortOf(request: TxnRequest, store: VersionStore): number {
+  if (store.lookFor === undefined || !mayBeLong(request)) return 0;
+  return looksIn(looksOf(request, true), (look) => {
+    if (!isRead(look)) return goesOn(look, store) ? store.count(look) : 1;
+    if (look.revision <= 0 || !isKept(look, store)) return keysOf(look, store);
+    const few = fewKeys();
+    store.lookFor!(look, few);
+    return few.isTooLong ? Math.max(FEW_KEYS, store.keyCount) : FEW_KEYS - few.looksLeft;
+  });
+}
+
+/** Whether a read looks at few keys, with small values. Finding out takes no longer than such a read. */
+export function isLight(request: TxnRequest | RangeRequest, store: VersionStore): boolean {
+  const [budget, values] = [fewKeys(), fewKeys()];
+  let bytes = 0;
+  const fits = (one: TxnRequest | RangeRequest): boolean => {
+    if ("compare" in one) {
+      const isFew = (compare: Compare): boolean => !isRange(compare) || !goesOn(compare, store) || budget.look(store.count(compare));
+      const isFit = (operation: Operation): boolean => (operation.op === "txn" || operation.op === "range") && fits(operation);
+      return one.compare.every(isFew) && one.success.every(isFit) && one.failure.every(isFit);
+    }
+    if (one.revision > 0 && !isKept(one, store)) return true; // it is refused
+    if (isRange(one) && !budget.look(keysOf({ ...one, op: "range", revision: 0 }, store))) return false;
+    if (store.keepRange !== undefined) {
+      if (one.revision > 0) store.lookFor?.(one, budget);
+      return !budget.isSpent && store.keepRange(one, values).kept === undefined; // reads no large value
+    }
+    for (const { value } of store.range(one, budget).kvs) bytes += value.length;
+    return !budget.isSpent && bytes <= FEW_BYTES;
+  };
+  return fits(request);
 }
 
 /** Whether a comparison looks beyond its first key. The usual one, whether a range is empty, does not. */
@@ -60,26 +90,42 @@ const mayBeLong = ({ compare, success, failure }: TxnRequest): boolean =>
 const isRange = ({ end }: KeyRange): boolean => end !== EMPTY;
 /** Nearly all transactions have no such operation. */
 const mayLook = (operation: Operation): boolean => operation.op === "txn" || (operation.op === "range" && isRange(operation));
+const isKept = ({ revision }: RangeRequest, store: VersionStore): boolean =>
+  revision <= store.revision && revision >= store.compactedRevision;
 
-/** The ranges that a transaction reads completely, in the longer branch. */
-function looksOf({ compare, success, failure }: TxnRequest, isExecuted: boolean): Look[] {
-  const compared = compare.filter(isRange).map((one): Look => ({ key: one.key, end: one.end, revision: 0, compare: one }));
-  const inBranch = (operations: readonly Operation[]): Look[] =>
-    operations.flatMap((operation) => {
-      if (operation.op === "txn") return looksOf(operation, isExecuted);
-      const isRead = isExecuted && operation.op === "range" && isRange(operation) && !isQuick(operation);
-      return isRead ? [operation] : [];
+/** The ranges that a transaction reads, and the transactions in it. */
+interface Branches {
+  readonly always: readonly Look[];
+  readonly either: readonly (readonly (Look | Branches)[])[];
+}
+
+function looksOf({ compare, success, failure }: TxnRequest, isExecuted: boolean): Branches {
+  const inBranch = (operations: readonly Operation[]): (Look | Branches)[] =>
+    operations.flatMap((operation): (Look | Branches)[] => {
+      if (operation.op === "txn") return [looksOf(operation, isExecuted)];
+      return isExecuted && operation.op === "range" && isRange(operation) ? [operation] : [];
     });
-  const [left, right] = [inBranch(success), inBranch(failure)];
-  return [...compared, ...(left.length > right.length ? left : right)];
+  return { always: compare.filter(isRange), either: [inBranch(success), inBranch(failure)] };
 }
 
-/** Whether a range stops at its limit, or only counts keys, which the store does without looking at them. */
-function isQuick({ countOnly, revision, limit, sortOrder, sortTarget }: Extract<Operation, { op: "range" }>): boolean {
-  return (countOnly && revision <= 0) || (limit > 0 && limit <= 1_000 && (sortTarget === "key" || sortOrder === "none"));
+/** Adds up a number for each range, in the branches in which the sum is larger. */
+function looksIn({ always, either }: Branches, keysOfOne: (look: Look) => number): number {
+  const sum = (parts: readonly (Look | Branches)[]): number =>
+    parts.reduce((keys, part) => keys + ("either" in part ? looksIn(part, keysOfOne) : keysOfOne(part)), 0);
+  return sum(always) + Math.max(...either.map(sum));
 }
 
-function keysIn({ key, end, revision }: Look, store: VersionStore): number {
-  const isKept = revision > 0 && revision <= store.revision && revision >= store.compactedRevision;
-  return isKept ? store.count({ key, end }, revision) : store.count({ key, end });
+/** @param past for reads of earlier revisions, which also pass over keys that did not exist then */
+function keysOf(look: Look, store: VersionStore, past?: ReadBudget): number {
+  if (!isRead(look)) return store.count(look);
+  const isPast = past !== undefined && look.revision > 0 && isKept(look, store);
+  if (isPast && store.lookFor !== undefined) {
+    const before = past.looksLeft;
+    if (!past.isTooLong) store.lookFor(look, past);
+    return before - past.looksLeft;
+  }
+  if (look.countOnly && !isPast) return 1;
+  const wanted = isFiltered(look) || look.countOnly ? Infinity : planOf(look).wanted;
+  if (wanted <= SHORT_KEYS + 1) return wanted;
+  return Math.min(wanted, isPast ? store.count(look, look.revision) : store.count(look));
 }

@@ -17,7 +17,7 @@ import { type KeyValue, type LeaseId, NO_LEASE } from "../command.ts";
 import type { VersionHead } from "../version-store-port.ts";
 import { isSameContent } from "../same-content.ts";
 import { readCopy } from "./copied-versions.ts";
-import { KeptVersions } from "./kept-versions.ts";
+import { type KeptForm, KeptVersions } from "./kept-versions.ts";
 import { HASH_SEED, type ReadVersion, VERSION_OVERHEAD_BYTES, hashPart } from "./version.ts";
 import type { VersionRow } from "./version-row.ts";
 import {
@@ -339,6 +339,10 @@ export class VersionBlocks {
     return this.#blockOf(place).words[((place & POSITION_MASK) << 1) + 9]!;
   }
 
+  keyBytes(place: Place): number {
+    return this.#blockOf(place).words[((place & POSITION_MASK) << 1) + 8]! & KEY_LENGTH_MASK;
+  }
+
   key(place: Place): Bytes {
     const { words, bytes } = this.#blockOf(place);
     const word = (place & POSITION_MASK) << 1;
@@ -371,7 +375,7 @@ export class VersionBlocks {
   }
 
   /** Keeps versions readable as long as somebody has the result, also after they were removed. */
-  keep(places: readonly Place[]): KeptVersions {
+  keep(places: readonly Place[], form?: KeptForm): KeptVersions {
     const blocks = new Map<number, Block>();
     let last = 0;
     for (const place of places) {
@@ -381,7 +385,7 @@ export class VersionBlocks {
       block.isKept = true;
       blocks.set(number, block);
     }
-    return new KeptVersions(places, blocks);
+    return new KeptVersions(places, blocks, form);
   }
 
   // ---- removing

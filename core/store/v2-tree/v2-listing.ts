@@ -4,8 +4,9 @@
  * value is read when it is encoded.
  */
 import { EMPTY } from "../../bytes/bytes.ts";
-import { must } from "../../invariant.ts";
-import type { KeyValue } from "../command.ts";
+import type { KeyValue, LeaseId, Steps } from "../command.ts";
+import type { Lease } from "../lease/lease-table.ts";
+import { foundAgain } from "../mvcc/long-range.ts";
 import type { HeldRevision } from "../version-store-port.ts";
 import type { V2Node } from "./v2-command.ts";
 import { type ListedSource, type NodeSource, fileNode, readChildren } from "./v2-nodes.ts";
@@ -13,6 +14,8 @@ import { type ListedSource, type NodeSource, fileNode, readChildren } from "./v2
 /** A slice has this many keys, and a value of this size counts as another one. Takes about a millisecond. */
 const SLICE_KEYS = 1_000;
 const BYTES_LIKE_A_KEY = 1_024;
+/** Memory for a node without its value. */
+const NODE_BYTES = 120;
 
 /** A node with what a read shows below it. */
 export interface V2Listing {
@@ -65,14 +68,15 @@ export class LongListing implements V2Listing {
   constructor({ store, leases }: NodeSource, top: V2Node, recursive: boolean) {
     const held = store.hold(store.revision);
     // Leases have no history, and those of this revision may end while it is read.
-    const expiries = new Map([...leases.all()].filter(({ v2 }) => v2 !== null).map((lease) => [lease.id, lease]));
+    const expiries = new Map<LeaseId, Lease>();
+    for (const lease of leases.all()) if (lease.v2 !== null) expiries.set(lease.id, lease);
     this.#held = held;
     this.#source = { store: { scan: (range, options) => held.scan(range, options) }, leases: { get: (id) => expiries.get(id) } };
     this.#asked = { top, recursive, show: (kv) => ({ ...fileNode(this.#source, kv), value: EMPTY }) };
   }
 
-  prepare(): Generator<void, void, void> {
-    return collect(this.#source, this.#asked, this.#children);
+  *prepare(): Steps {
+    for (const _ of collect(this.#source, this.#asked, this.#children)) yield SLICE_KEYS * NODE_BYTES;
   }
 
   children(node: V2Node): readonly V2Node[] | undefined {
@@ -81,8 +85,8 @@ export class LongListing implements V2Listing {
 
   withValue(node: V2Node): V2Node {
     if (node.value === null) return node;
-    const [kv] = this.#held.scan({ key: node.path, end: EMPTY });
-    return { ...node, value: must(kv, () => `the node ${node.path} vanished from revision ${this.#held.revision}`).value };
+    const { path, createdIndex, modifiedIndex, expiresAt } = node;
+    return { path, value: foundAgain(this.#held, path).value, createdIndex, modifiedIndex, expiresAt };
   }
 
   release(): void {

@@ -1,0 +1,60 @@
+import { expect, test } from "vitest";
+import { gate } from "../../test/helpers/gate.ts";
+import { settle } from "../../test/helpers/stream-call.ts";
+import { type Asker, ReadTurns, TURN_BYTES } from "./read-turns.ts";
+
+/** A host whose event loop and timers the test moves on. */
+function host() {
+  let now = 0;
+  const [pauses, timers, done]: [(() => void)[], (() => void)[], string[]] = [[], [], []];
+  const turns = new ReadTurns({
+    pause: () => new Promise((resolve) => pauses.push(resolve)),
+    after: (_ms, call) => timers.push(call),
+    monotonicMs: () => now,
+  });
+  const read = (name: string, { ms = 0, bytes = 0, isLight = false, asker = {} as Asker } = {}): Promise<unknown> =>
+    Promise.resolve(turns.run({ read: () => ((now += ms), done.push(name)), isLight: () => isLight, bytesOf: () => bytes, asker }));
+  const round = (): Promise<void> => (pauses.shift()?.(), settle());
+  const idle = async (): Promise<void> => {
+    while (pauses.length > 0) await round();
+  };
+  return { read, round, idle, timers, done };
+}
+
+test.each([{ ms: 5 }, { bytes: 0.6 * TURN_BYTES }])("after reads of %j, others get a turn each, and light ones pass", async (cost) => {
+  const { read, round, idle, done } = host();
+  for (const name of "abcd") void read(name, cost);
+  void read("light", { isLight: true });
+  expect(done).toEqual(["a", "b", "light"]);
+  await round().then(round);
+  expect(done.slice(3)).toEqual(["c"]);
+  await idle();
+  void read("e");
+  expect(done.slice(3)).toEqual(["c", "d", "e"]);
+});
+
+test("after a heavy read, the next one waits until writes have had time to become durable", async () => {
+  const { read, idle, timers, done } = host();
+  for (const name of "ab") void read(name, { ms: 50 });
+  await idle();
+  expect(done).toEqual(["a"]);
+  timers.shift()!();
+  await settle().then(idle);
+  expect(done).toEqual(["a", "b"]);
+});
+
+test("nothing is read for a client that is gone, or that does not read its replies", async () => {
+  const { read, idle, done } = host();
+  const room = gate();
+  let behind: Promise<void> | undefined = room.promise;
+  void read("first", { bytes: TURN_BYTES });
+  const gone = read("gone", { asker: { isGone: () => true } }).catch((error: { reason: string }) => error.reason);
+  void read("slow", { asker: { whenReading: () => behind } });
+  void read("last");
+  await idle();
+  expect([await gone, done]).toEqual(["waitCanceled", ["first", "last"]]);
+  behind = undefined;
+  room.resolve();
+  await settle().then(idle);
+  expect(done.at(-1)).toBe("slow");
+});

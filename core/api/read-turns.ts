@@ -1,0 +1,108 @@
+/**
+ * Lets reads take turns that are too short to be cut into slices. Each takes milliseconds, but one client can ask for hundreds at once, which
+ * would stop a member for seconds and cost a leader its office. When reads have used up their time, further ones get one turn of the event
+ * loop each. Light ones never wait.
+ */
+import { errWaitCanceled } from "../errors.ts";
+import type { KeyList } from "../store/command.ts";
+
+/** For so long reads go on without a break. */
+const BUSY_MS = 8;
+/** After a read that took so long, a turn of the event loop is not enough: a write needs several, and the time to become durable. */
+const HEAVY_MS = 15;
+const REST_MS = 20;
+/** A reply is encoded and sent after its read, at about this speed. */
+const BYTES_PER_MS = 64 * 1024;
+/** What a key takes in a reply besides its name and value. */
+const KEY_BYTES = 100;
+/** The size of a reply that uses up all the time, such as one that begins to be made in slices. */
+export const TURN_BYTES = BUSY_MS * BYTES_PER_MS;
+
+export interface TurnsHost {
+  /** Gives the event loop a turn. */
+  readonly pause: () => Promise<void>;
+  readonly after: (ms: number, call: () => void) => unknown;
+  readonly monotonicMs: () => number;
+}
+
+/** The client that waits for a reply. */
+export interface Asker {
+  /** Whether nobody can get the reply any more. */
+  isGone?(): boolean;
+  /** See `ApiRequest`. */
+  hasEnded?(): boolean;
+  /** If the client has not read its earlier replies: resolves when it has, and never if it is gone before. */
+  whenReading?(): Promise<void> | undefined;
+}
+
+/** Whether long work for this client is in vain. */
+export const hasLeft = (asker: Asker | undefined): boolean => asker?.isGone?.() === true || asker?.hasEnded?.() === true;
+
+/** A read that is done at once. */
+export interface Read<T> {
+  readonly read: () => T;
+  /** Whether it takes next to no time. Only asked while others have to wait. */
+  readonly isLight: () => boolean;
+  /** Size of its reply. */
+  readonly bytesOf: (result: T) => number;
+  readonly asker?: Asker | undefined;
+}
+
+export class ReadTurns {
+  readonly #host: TurnsHost;
+  #spentMs = 0;
+  #rest: Promise<void> | null = null;
+
+  constructor(host: TurnsHost) {
+    this.#host = host;
+  }
+
+  /** Does a read now, or in its turn. @throws QuorateError waitCanceled, and what the read throws */
+  run<T>(read: Read<T>): T | Promise<T> {
+    return (this.#spentMs < BUSY_MS && this.#rest === null) || read.isLight() ? this.#now(read) : this.#later(read);
+  }
+
+  async #later<T>(read: Read<T>): Promise<T> {
+    for (;;) {
+      await this.#host.pause();
+      if (read.asker?.isGone?.() === true) throw errWaitCanceled();
+      const wait = this.#rest ?? read.asker?.whenReading?.();
+      if (wait === undefined) return this.#now(read);
+      await wait;
+    }
+  }
+
+  #now<T>({ read, bytesOf }: Read<T>): T {
+    const began = this.#host.monotonicMs();
+    let bytes = 0;
+    try {
+      const result = read();
+      bytes = bytesOf(result);
+      return result;
+    } finally {
+      this.#spend(this.#host.monotonicMs() - began, bytes);
+    }
+  }
+
+  #spend(tookMs: number, bytes: number): void {
+    const { pause, after } = this.#host;
+    const wasBusy = this.#spentMs >= BUSY_MS;
+    this.#spentMs += tookMs + bytes / BYTES_PER_MS;
+    if (!wasBusy && this.#spentMs >= BUSY_MS) void pause().then(() => (this.#spentMs = 0));
+    if (tookMs >= HEAVY_MS) this.#rest ??= new Promise<void>((resolve) => after(REST_MS, resolve)).then(() => void (this.#rest = null));
+  }
+}
+
+/** Does a read in its turn, or at once where nobody takes turns. */
+export const inTurn = <T>(turns: ReadTurns | undefined, read: Read<T>): T | Promise<T> =>
+  turns === undefined ? read.read() : turns.run(read);
+
+/** About the size of a reply with these keys. */
+export function replyBytes(lists: readonly KeyList[]): number {
+  let bytes = 0;
+  for (const list of lists) {
+    if (!Array.isArray(list)) return TURN_BYTES;
+    for (const { key, value } of list) bytes += KEY_BYTES + key.length + value.length;
+  }
+  return bytes;
+}

@@ -1,0 +1,53 @@
+import { expect, test } from "vitest";
+import { settle } from "../../test/helpers/stream-call.ts";
+import { ascii } from "../bytes/bytes.ts";
+import { ReplyMemory } from "./reply-memory.ts";
+import { SlicedReply } from "./sliced-reply.ts";
+
+const MIB = 2 ** 20;
+
+/** Replies that each keep some slices of a megabyte, with room for five. */
+function replies() {
+  const replyMemory = new ReplyMemory(5 * MIB);
+  const timers = new Set<() => void>();
+  const every = (_ms: number, call: () => void) => (timers.add(call), () => void timers.delete(call));
+  let most = 0;
+  const pause = async (): Promise<void> => void (most = Math.max(most, replyMemory.bytes));
+  const open = (slices: number, bytes = MIB): SlicedReply => {
+    const prepare = function* (): Generator<number, void, void> {
+      for (let at = 0; at < slices; at++) yield bytes;
+    };
+    return new SlicedReply({ prepare, release: () => {} }, { pause, every, replyMemory });
+  };
+  return { replyMemory, timers, open, most: () => most };
+}
+
+test("replies that need more than there is are made one after the other", async () => {
+  const { replyMemory, open, most } = replies();
+  const send = async (reply: SlicedReply): Promise<void> => {
+    await reply.prepare(() => true);
+    for await (const _ of reply.pieces([ascii("a")]));
+  };
+  await Promise.all(Array.from({ length: 10 }, () => send(open(20))));
+  expect(most()).toBeLessThanOrEqual((20 + 5 + 9) * MIB); // one reply, the limit, and the slice after which each of the others waits
+  expect(replyMemory.bytes).toBe(0);
+});
+
+test("while a client does not read, large replies wait, are refused after a while, and small ones pass", async () => {
+  const { replyMemory, timers, open } = replies();
+  const unread = open(6);
+  await unread.prepare(() => true);
+  const refused = open(2).prepare(() => true);
+  await open(1, 1_000).prepare(() => true);
+  for (const fire of timers) fire();
+  await expect(refused).rejects.toMatchObject({ reason: "tooManyRequests" });
+
+  let isReady = false;
+  const later = open(2).prepare(() => true);
+  void later.then(() => (isReady = true));
+  await settle();
+  expect(isReady).toBe(false);
+  await unread.pieces([]).return(); // the client leaves before the first piece
+  await later;
+  expect(replyMemory.bytes).toBe(2 * MIB + 1_000);
+});

@@ -1,0 +1,63 @@
+/** The keys of a lease that has very many. Sorting them, and checking the right to read each, can take a tenth of a second. */
+import type { Bytes } from "../../bytes/bytes.ts";
+import type { LeaseId, Steps } from "../command.ts";
+import { sortInSlices } from "../mvcc/sliced-sort.ts";
+import type { LeaseView } from "../store-view.ts";
+
+/** From this number on, the keys of a lease are listed in steps. */
+export const MANY_LEASED_KEYS = 1_000;
+/** Memory for a key while the list is sorted. The store has the name itself anyway. */
+const KEY_BYTES = 32;
+
+/** A lease whose keys are only listed if somebody wants them. */
+export class LateLease implements LeaseView {
+  readonly id: LeaseId;
+  readonly ttlSeconds: number;
+  /** Whether keys were left out. Known when they were listed. */
+  isPartial = false;
+  readonly #source: LeaseSource;
+  #keys: readonly Bytes[] | undefined;
+
+  constructor({ id, ttlSeconds }: Omit<LeaseView, "keys">, source: LeaseSource) {
+    this.id = id;
+    this.ttlSeconds = ttlSeconds;
+    this.#source = source;
+  }
+
+  get keys(): readonly Bytes[] {
+    for (const _ of this.list());
+    return this.#keys!;
+  }
+
+  /** The same lease with some of its keys. */
+  only(isShown: (key: Bytes) => boolean): LateLease {
+    const { isShown: before } = this.#source;
+    return new LateLease(this, { ...this.#source, isShown: (key) => before?.(key) !== false && isShown(key) });
+  }
+
+  /** Does in steps what reading `keys` would do at once. */
+  *list(): Steps {
+    if (this.#keys !== undefined) return;
+    const { count, keys, isShown } = this.#source;
+    yield count * KEY_BYTES;
+    let all = keys();
+    if (isShown !== undefined) {
+      const shown: Bytes[] = [];
+      for (const [at, key] of all.entries()) {
+        if (isShown(key)) shown.push(key);
+        if (at % MANY_LEASED_KEYS === 0) yield;
+      }
+      this.isPartial = shown.length < all.length;
+      all = shown;
+    }
+    this.#keys = yield* sortInSlices(all, (a, b) => (a < b ? -1 : 1));
+  }
+}
+
+interface LeaseSource {
+  /** Number of keys. */
+  readonly count: number;
+  /** Those that are attached when this is called, in any order. */
+  readonly keys: () => readonly Bytes[];
+  readonly isShown?: (key: Bytes) => boolean;
+}

@@ -1,0 +1,21 @@
+import { expect, test } from "vitest";
+import type { KeyValue } from "../command.ts";
+import { firstInOrder } from "./sorted-keys.ts";
+
+const KEYS = Array.from({ length: 12_000 }, (_, at) => [{ modRevision: (at * 7919) % 101 } as KeyValue, at] as const);
+const SLICES = Array.from({ length: 12 }, (_, at) => KEYS.slice(at * 1_000, (at + 1) * 1_000));
+
+test.each([
+  [150, "ascend", 15_000],
+  [150, "descend", 15_000],
+  [5_000, "descend", 1_200_000],
+  [Infinity, "none", 1_200_000],
+] as const)("the first %d keys (%s) are those of a stable sort, with %d bytes of memory", (limit, sortOrder, bytesMax) => {
+  const sign = sortOrder === "descend" ? -1 : 1;
+  const expected = KEYS.toSorted(([a], [b]) => sign * (a.modRevision - b.modRevision)).map(([, at]) => at);
+  const steps = firstInOrder(SLICES, { sortTarget: "mod", sortOrder, limit });
+  let [bytes, most, step] = [0, 0, steps.next()];
+  for (; step.done !== true; step = steps.next()) most = Math.max(most, (bytes += step.value ?? 0));
+  expect(step.value).toEqual(expected.slice(0, limit));
+  expect([most, bytes]).toEqual([bytesMax, 8 * step.value.length]);
+});
