@@ -98,6 +98,8 @@ export class LongRevision {
   readonly #record: RecordEvents;
   readonly #parts: SortedKeys;
   readonly #held: HeldRevision;
+  /** The keys that a search has read. */
+  readonly #keys: (Bytes | undefined)[];
   #readers = 0;
   #hasPrevious = false;
 
@@ -107,6 +109,8 @@ export class LongRevision {
     this.#record = record;
     this.#parts = parts;
     this.#held = held;
+    // oxlint-disable-next-line unicorn/no-new-array -- filling it would take ten times as long
+    this.#keys = new Array<Bytes | undefined>(parts.length);
   }
 
   /** Number of groups that do not have all its events yet. */
@@ -123,7 +127,7 @@ export class LongRevision {
   eventsFor(watched: Watched): LongEvents | undefined {
     const { from, to } = boundsOf(watched);
     const first = this.#positionOf(from);
-    const end = to === null ? this.#parts.length : this.#positionOf(to);
+    const end = to === null ? this.#parts.length : this.#positionOf(to, first);
     verify(() => {
       let keys = 0;
       for (let at = 0; at < this.#parts.length; at++) if (isInRange(this.#parts.key(at), watched)) keys++;
@@ -141,15 +145,25 @@ export class LongRevision {
     for (let at = 0; at < this.#record.length; at++) this.#record.event(at, PREV_KV);
   }
 
-  /** Position of the first key at or after this one. */
-  #positionOf(key: Bytes): number {
-    let [low, high] = [0, this.#parts.length];
+  /**
+   * Position of the first key at or after this one. It is asked for every watched range, most of which have no key of the revision, or one.
+   * @param low it is known not to be before this one
+   */
+  #positionOf(key: Bytes, low = 0): number {
+    let high = this.#parts.length;
+    if (low === high || this.#keyAt(high - 1) < key) return high;
+    if (this.#keyAt(low) >= key) return low;
+    if (this.#keyAt(low + 1) >= key) return low + 1;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (this.#parts.key(middle) < key) low = middle + 1;
+      if (this.#keyAt(middle) < key) low = middle + 1;
       else high = middle;
     }
     return low;
+  }
+
+  #keyAt(at: number): Bytes {
+    return (this.#keys[at] ??= this.#parts.key(at));
   }
 
   readonly #ended = (): void => {

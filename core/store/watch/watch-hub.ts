@@ -17,10 +17,10 @@ import { type Tally, WATCH_LIMITS, WatchGroup, type WatchLimits } from "./watch-
 import type { WatchEvent, WatchOptions, WatchTake, Watcher } from "./watcher.ts";
 
 /**
- * Number of watched ranges for each of which the keys of a long revision are searched. With more, it is quicker to look for the ranges of
- * each key.
+ * The keys of a long revision are searched for each watched range, if there are at most so many ranges for each key. With more, it is quicker
+ * to read all keys and look for their ranges.
  */
-const RANGES_SEARCHED_MAX = 4_000;
+const RANGES_PER_KEY = 4;
 /** Pairs of a key and a watched range that are queued at once: so many for each of `historyLooksMax`, and so many more for each key. */
 const PAIRS_PER_LOOK = 2;
 const OVERLAP_USUAL = 4;
@@ -150,7 +150,7 @@ export class WatchHub {
     if (this.#groups === 0) return;
     const { parts } = record;
     const isLong = parts !== undefined && parts.isSorted && parts.length > this.#tally.limits.historyLooksMax;
-    if (isLong && this.#ranges.size <= RANGES_SEARCHED_MAX) return this.#committedLong(record, parts, parts);
+    if (isLong && this.#ranges.size <= RANGES_PER_KEY * parts.length) return this.#committedLong(record, parts, parts);
     if (this.#isCrowded(record)) return this.#committedLong(record, parts, isLong ? parts : sortedKeysOf(record));
     const events = new RecordEvents(record, this.#before);
     const found = this.#found;
