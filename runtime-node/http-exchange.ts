@@ -22,6 +22,7 @@ import { bodyTooLargeReply, internalErrorReply, slowBodyReply } from "../core/ap
 import { type TableRoute, countReply } from "../core/api/route-table.ts";
 import type { DirectPath } from "./http-listener.ts";
 import { LINGER_MS } from "./limits.ts";
+import { hasLeft } from "./half-closed.ts";
 
 export class HttpExchange implements ApiRequest {
   readonly method: string;
@@ -108,8 +109,8 @@ export class HttpExchange implements ApiRequest {
     return this.#request.socket.destroyed;
   }
 
-  hasEnded(): boolean {
-    return this.#request.socket.readableEnded;
+  hasLeft(): boolean {
+    return hasLeft(this.#request.socket);
   }
 
   /** Called by the listener when the body is incomplete after the timeout. */

@@ -26,6 +26,7 @@ import { isQuorateError } from "../core/errors.ts";
 import type { Arrivals } from "./arrivals.ts";
 import { KEEP_ALIVE } from "./limits.ts";
 import { STATUS_CODES } from "./node-http.ts";
+import { hasLeft } from "./half-closed.ts";
 import { type RegularRequest, readRegular, withLineEnds } from "./regular-request.ts";
 
 /** Longer heads are left to Node, which has limits and timeouts for them. */
@@ -212,7 +213,7 @@ export class RegularConnection {
     }
     this.#out += `${head}Transfer-Encoding: chunked\r\n\r\n`;
     this.#flush();
-    const sink = new ChunkedSink(this.socket, () => {
+    const sink = new ChunkedSink(this.socket, typeof body === "function", () => {
       ended();
       this.#done(isLast);
       this.#next();
@@ -327,12 +328,12 @@ class RegularExchange implements ApiRequest {
     return this.#connection.socket.destroyed;
   }
 
-  hasEnded(): boolean {
-    return this.#connection.socket.readableEnded;
+  hasLeft(): boolean {
+    return hasLeft(this.#connection.socket);
   }
 }
 
-/** A reply of unknown length (RFC 9112 section 7.1). A client that half-closes the connection counts as gone, as in etcd. */
+/** A reply of unknown length (RFC 9112 section 7.1). */
 class ChunkedSink implements ReplySink {
   readonly #socket: Socket;
   readonly #ended: () => void;
@@ -343,12 +344,13 @@ class ChunkedSink implements ReplySink {
     this.#socket.destroy();
   };
 
-  /** @param ended called once */
-  constructor(socket: Socket, ended: () => void) {
+  /** @param isEndless whether a client that half-closes the connection counts as gone, as in etcd @param ended called once */
+  constructor(socket: Socket, isEndless: boolean, ended: () => void) {
     this.#socket = socket;
     this.#ended = ended;
-    socket.once("close", this.#gone).once("end", this.#gone);
-    if (socket.destroyed || socket.readableEnded) queueMicrotask(this.#gone);
+    socket.once("close", this.#gone);
+    if (isEndless) socket.once("end", this.#gone);
+    if (socket.destroyed || (isEndless && socket.readableEnded)) queueMicrotask(this.#gone);
   }
 
   write(chunk: Bytes): boolean {

@@ -80,11 +80,8 @@ export interface ApiRequest extends Credentials {
   onHangUp?(listener: (why?: QuorateError) => void): void;
   /** Whether the connection is closed, so that nobody can get the reply. Left out if the host cannot detect this. */
   isGone?(): boolean;
-  /**
-   * Whether the client has closed its side. Over HTTP/1, that is all that a server sees of one that has left. It still gets a reply that is
-   * sent at once, but none in pieces.
-   */
-  hasEnded?(): boolean;
+  /** Like `isGone`, but also true if that is only likely. Left out if the host knows no more. */
+  hasLeft?(): boolean;
 }
 
 /** Receives a streaming reply. */

@@ -15,6 +15,7 @@ import { type ReadTurns, TURN_BYTES, inTurn, replyBytes } from "./read-turns.ts"
 import { listsOf } from "../store/long-result.ts";
 import { checkPrevious } from "./auth/previous-values.ts";
 import { eventsBytes } from "../store/watch/record-events.ts";
+import { searchInSlices, unlimitedRanges } from "./sliced-search.ts";
 import { WatchReader } from "./watch-reader.ts";
 
 export interface MemberStoreOptions {
@@ -121,7 +122,12 @@ export class MemberStore implements Store {
       if (!serializable) await unlessAborted(this.#member.readBarrier(), signal);
       const { store } = this.#member;
       const read = (): TxnResult & AsOf => ({ ...store.readTxn(request), revision: store.revision });
-      return this.#inTurn(request, signal, read, (result) => replyBytes(listsOf(result)));
+      try {
+        return await this.#inTurn(request, signal, read, (result) => replyBytes(listsOf(result)));
+      } catch (error) {
+        if (!isQuorateError(error) || error.reason !== "tooManyKeys" || unlimitedRanges(request) > 1) throw error;
+        return searchInSlices(store, request, this.#options.pause, signal);
+      }
     }
     if (!keepsPrevious) checkPrevious(this.#member.store, request);
     const { result, revision } = await unlessAborted(this.#member.propose({ kind: "txn", ...request }, session && { session }), signal);

@@ -30,13 +30,13 @@ export interface Asker {
   /** Whether nobody can get the reply any more. */
   isGone?(): boolean;
   /** See `ApiRequest`. */
-  hasEnded?(): boolean;
+  hasLeft?(): boolean;
   /** If the client has not read its earlier replies: resolves when it has, and never if it is gone before. */
   whenReading?(): Promise<void> | undefined;
 }
 
 /** Whether long work for this client is in vain. */
-export const hasLeft = (asker: Asker | undefined): boolean => asker?.isGone?.() === true || asker?.hasEnded?.() === true;
+export const hasLeft = (asker: Asker | undefined): boolean => asker?.isGone?.() === true || asker?.hasLeft?.() === true;
 
 /** A read that is done at once. */
 export interface Read<T> {

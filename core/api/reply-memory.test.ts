@@ -33,21 +33,34 @@ test("replies that need more than there is are made one after the other", async 
   expect(replyMemory.bytes).toBe(0);
 });
 
-test("while a client does not read, large replies wait, are refused after a while, and small ones pass", async () => {
+test("a client that does not read loses its reply, but only if a large one needs the memory", async () => {
   const { replyMemory, timers, open } = replies();
+  const fire = (): Promise<void> => ([...timers].forEach((call) => call()), settle());
   const unread = open(6);
   await unread.prepare(() => true);
-  const refused = open(2).prepare(() => true);
+  const pieces = unread.pieces(["a", "b", "c", "d"].map(ascii));
+  await pieces.next();
   await open(1, 1_000).prepare(() => true);
-  for (const fire of timers) fire();
-  await expect(refused).rejects.toMatchObject({ reason: "tooManyRequests" });
+  await fire();
+  expect((await pieces.next()).value).toBe("b");
+  await fire();
 
   let isReady = false;
-  const later = open(2).prepare(() => true);
-  void later.then(() => (isReady = true));
-  await settle();
+  void open(2)
+    .prepare(() => true)
+    .then(() => (isReady = true));
+  await pieces.next();
+  await fire();
   expect(isReady).toBe(false);
-  await unread.pieces([]).return(); // the client leaves before the first piece
-  await later;
-  expect(replyMemory.bytes).toBe(2 * MIB + 1_000);
+  await fire();
+  expect([isReady, replyMemory.bytes]).toEqual([true, 2 * MIB + 1_000]);
+  await expect(pieces.next()).rejects.toMatchObject({ reason: "tooManyRequests" });
+});
+
+test("nothing is kept for a client that leaves before the first piece", async () => {
+  const { replyMemory, timers, open } = replies();
+  const reply = open(6);
+  await reply.prepare(() => true);
+  await reply.pieces([]).return();
+  expect([replyMemory.bytes, timers.size]).toEqual([0, 0]);
 });

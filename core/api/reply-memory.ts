@@ -1,8 +1,8 @@
 /**
- * Limits the memory of replies that have to keep something of each key: sorted ranges, listings of v2 directories, and the keys of leases. A
- * few dozen of them at once would fill the heap. They ask for memory slice by slice, and wait when it is used up.
+ * Limits the memory of replies that have to keep something of each key: sorted ranges, listings of v2 directories, and lists of leases or their
+ * keys. A few dozen of them at once would fill the heap. They ask for memory slice by slice, and wait when it is used up. None is refused, since
+ * it may be the answer to a write. But nobody waits for a client that does not read: its reply is broken off.
  */
-import { errTooManyRequests } from "../errors.ts";
 
 /** Default of the limit. Enough for two listings of 200,000 keys. */
 export const REPLY_MEMORY_BYTES = 64 * 1024 * 1024;
@@ -11,30 +11,29 @@ const FREE_BYTES = 256 * 1024;
 
 /** The memory of one reply. */
 export interface Claim {
-  /**
-   * @param bytes negative to give some back
-   * @returns a promise if they are not there yet. It is rejected with tooManyRequests by `giveUp` and `end`
-   */
+  /** @param bytes negative to give some back @returns a promise if they are not there yet */
   add(bytes: number): Promise<void> | undefined;
   /** The reply needs no more, and only waits for its client. */
   complete(): void;
-  /** Ends the wait for memory, if there is one. */
-  giveUp(): void;
+  /** Says whether the client of a complete reply takes so long that others should not wait for it. */
+  setLate(isLate: boolean): void;
   /** Gives all back. */
   end(): void;
 }
 
 interface Holder {
   bytes: number;
-  waiting: { readonly resolve: () => void; readonly reject: (error: unknown) => void } | null;
+  wake: (() => void) | null;
+  readonly breakOff: () => void;
 }
 
 export class ReplyMemory {
   readonly #bytesMax: number;
   /** Those that may need more, the oldest first. */
   readonly #growing = new Set<Holder>();
+  readonly #late = new Set<Holder>();
   #bytes = 0;
-  /** The part of those that do not. */
+  /** The part of those that are complete. */
   #completeBytes = 0;
 
   constructor(bytesMax = REPLY_MEMORY_BYTES) {
@@ -46,39 +45,47 @@ export class ReplyMemory {
     return this.#bytes;
   }
 
-  /** Begins the account of a reply. */
-  claim(): Claim {
-    const holder: Holder = { bytes: 0, waiting: null };
+  /** Begins the account of a reply. @param breakOff must let go of all that the reply keeps */
+  claim(breakOff: () => void): Claim {
+    const holder: Holder = { bytes: 0, wake: null, breakOff };
     this.#growing.add(holder);
-    const complete = (): void => {
-      if (this.#growing.delete(holder)) this.#completeBytes += holder.bytes;
-    };
-    const giveUp = (): void => {
-      holder.waiting?.reject(errTooManyRequests());
-      holder.waiting = null;
-    };
     return {
       add: (bytes) => {
         holder.bytes += bytes;
         this.#bytes += bytes;
-        if (bytes < 0) this.#wake();
-        if (bytes <= 0 || this.#mayGoOn(holder)) return undefined;
-        return new Promise((resolve, reject) => (holder.waiting = { resolve, reject }));
+        const room = bytes > 0 && !this.#mayGoOn(holder) ? new Promise<void>((resolve) => (holder.wake = resolve)) : undefined;
+        if (bytes < 0 || room !== undefined) this.#wake();
+        return room;
       },
-      complete: () => (complete(), this.#wake()),
-      giveUp,
+      complete: () => {
+        this.#complete(holder);
+        this.#wake();
+      },
+      setLate: (isLate) => {
+        if (!isLate) return void this.#late.delete(holder);
+        this.#late.add(holder);
+        this.#wake();
+      },
       end: () => {
-        giveUp();
-        complete();
-        this.#completeBytes -= holder.bytes;
-        this.#bytes -= holder.bytes;
-        holder.bytes = 0;
+        this.#remove(holder);
         this.#wake();
       },
     };
   }
 
-  /** The oldest one goes beyond the limit, since all would otherwise wait for each other. Unless the memory belongs to those who read slowly. */
+  #complete(holder: Holder): void {
+    if (this.#growing.delete(holder)) this.#completeBytes += holder.bytes;
+  }
+
+  #remove(holder: Holder): void {
+    this.#complete(holder);
+    this.#late.delete(holder);
+    this.#completeBytes -= holder.bytes;
+    this.#bytes -= holder.bytes;
+    holder.bytes = 0;
+  }
+
+  /** The oldest one goes beyond the limit, since all would otherwise wait for each other. Unless complete replies have all the memory. */
   #mayGoOn(holder: Holder): boolean {
     if (holder.bytes <= FREE_BYTES || this.#bytes <= this.#bytesMax) return true;
     const [oldest] = this.#growing;
@@ -86,10 +93,16 @@ export class ReplyMemory {
   }
 
   #wake(): void {
+    const [oldest] = this.#growing;
+    for (const late of this.#late) {
+      if (oldest === undefined || oldest.wake === null || this.#mayGoOn(oldest)) break;
+      this.#remove(late);
+      late.breakOff();
+    }
     for (const holder of this.#growing) {
-      if (holder.waiting === null || !this.#mayGoOn(holder)) continue;
-      holder.waiting.resolve();
-      holder.waiting = null;
+      if (holder.wake === null || !this.#mayGoOn(holder)) continue;
+      holder.wake();
+      holder.wake = null;
     }
   }
 }

@@ -1,12 +1,14 @@
 /** Replies that take too long to be made at once, and are read from a state that the store keeps for them. */
 import { type Bytes, EMPTY } from "../bytes/bytes.ts";
-import { errWaitCanceled } from "../errors.ts";
+import { errTooManyRequests, errWaitCanceled } from "../errors.ts";
 import type { Steps } from "../store/command.ts";
 import type { ReadTurns } from "./read-turns.ts";
 import type { Claim, ReplyMemory } from "./reply-memory.ts";
 
 /** How long history is kept for one reply. A client that reads more slowly gets the rest only if no compaction removes it. */
 export const HOLD_MS_MAX = 60_000;
+/** A client that takes no piece for so long, or is behind for `HOLD_MS_MAX` in all, loses its reply if others need the memory. */
+export const STALL_MS = 3_000;
 
 /** What the host provides for work in slices. */
 export interface SlicingHost {
@@ -26,55 +28,82 @@ export interface HeldContent {
   prepare(): Steps;
   /** Must be called at the end, and as soon as a reader takes so long that history must not wait for it. Reading may still go on. */
   release(): void;
+  /** Called if the reply is broken off, by a content that somebody else still refers to: it must let go of its keys. */
+  drop?(): void;
 }
 
 /** A reply that is made in slices. Call `prepare` first, and then `pieces`, and read at least the first piece. */
 export class SlicedReply {
-  readonly #content: HeldContent;
-  readonly #pause: SlicingHost["pause"];
-  readonly #memory: ReplyMemory | undefined;
+  /** Both are null when the reply has ended. */
+  #content: HeldContent | null;
+  #encoded: Iterator<Bytes> | null = null;
+  readonly #host: SlicingHost;
   readonly #letGo: () => void;
   #claim: Claim | undefined;
+  #endWatching = (): void => {};
+  /** Whether the client is being waited for, and whether it has taken a piece since the last look. */
+  #isWaiting = false;
+  #hasMoved = false;
 
-  constructor(content: HeldContent, { pause, every, replyMemory }: SlicingHost) {
+  constructor(content: HeldContent, host: SlicingHost) {
     this.#content = content;
-    this.#pause = pause;
-    this.#memory = replyMemory;
-    this.#letGo = every(HOLD_MS_MAX, () => {
-      content.release();
-      this.#claim?.giveUp();
-    });
+    this.#host = host;
+    this.#letGo = host.every(HOLD_MS_MAX, () => this.#content?.release());
   }
 
-  /** @param isWanted whether the client still waits for the reply @throws QuorateError compacted, waitCanceled, tooManyRequests */
+  /** @param isWanted whether the client still waits for the reply @throws QuorateError compacted, waitCanceled */
   async prepare(isWanted: () => boolean): Promise<void> {
+    const { pause, replyMemory } = this.#host;
     try {
-      for (const bytes of this.#content.prepare()) {
-        if (typeof bytes === "number") await (this.#claim ??= this.#memory?.claim())?.add(bytes);
-        await this.#pause();
+      for (const bytes of this.#content?.prepare() ?? []) {
+        if (typeof bytes === "number") await (this.#claim ??= replyMemory?.claim(() => this.#breakOff()))?.add(bytes);
+        await pause();
         if (!isWanted()) throw errWaitCanceled();
       }
-      this.#claim?.complete();
     } catch (error) {
       this.end();
       throw error;
     }
+    this.#claim?.complete();
+    if (this.#claim !== undefined) this.#watchClient(this.#claim, 0);
   }
 
-  /** The encoded reply, only as fast as the client reads. */
+  /** @param waitedMs the time for which the client was found to be behind so far */
+  #watchClient(claim: Claim, waitedMs: number): void {
+    this.#endWatching = this.#host.every(STALL_MS, () => {
+      this.#endWatching();
+      const [isStalled, allMs] = [this.#isWaiting && !this.#hasMoved, waitedMs + (this.#isWaiting ? STALL_MS : 0)];
+      this.#hasMoved = false;
+      this.#watchClient(claim, allMs);
+      claim.setLate(isStalled || allMs >= HOLD_MS_MAX);
+    });
+  }
+
+  #breakOff(): void {
+    this.#content?.drop?.();
+    this.end();
+  }
+
+  /** The encoded reply, only as fast as the client reads. @throws QuorateError tooManyRequests while iterating, if it was broken off */
   pieces(encoded: Iterable<Bytes>): AsyncGenerator<Bytes, void, void> {
-    const pieces = this.#pieces(encoded);
+    this.#encoded = encoded[Symbol.iterator]();
+    const pieces = this.#pieces();
     const leave = pieces.return.bind(pieces);
     // A generator that has not begun would skip its `finally`.
     pieces.return = () => leave().finally(() => this.end());
     return pieces;
   }
 
-  async *#pieces(encoded: Iterable<Bytes>): AsyncGenerator<Bytes, void, void> {
+  async *#pieces(): AsyncGenerator<Bytes, void, void> {
     try {
-      for (const piece of encoded) {
-        if (piece !== EMPTY) yield piece;
-        await this.#pause();
+      for (;;) {
+        const next = this.#encoded?.next();
+        if (next === undefined) throw errTooManyRequests();
+        if (next.done === true) return;
+        this.#isWaiting = true;
+        if (next.value !== EMPTY) yield next.value;
+        [this.#isWaiting, this.#hasMoved] = [false, true];
+        await this.#host.pause();
       }
     } finally {
       this.end();
@@ -83,8 +112,11 @@ export class SlicedReply {
 
   /** Must be called if nobody reads the pieces. */
   end(): void {
+    const content = this.#content;
+    this.#content = this.#encoded = null;
     this.#letGo();
+    this.#endWatching();
     this.#claim?.end();
-    this.#content.release();
+    content?.release();
   }
 }

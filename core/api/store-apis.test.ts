@@ -7,6 +7,7 @@ import { putOp, txnOf } from "../recipes/requests.ts";
 import type { ApiReply, ApiRequest } from "./exchange.ts";
 import { RouteTable } from "./route-table.ts";
 import { storeApis } from "./store-apis.ts";
+import { v1Routes } from "./v1/routes.ts";
 
 const KEYS = Array.from({ length: 3_000 }, (_, at) => `/d${Math.floor(at / 500)}/${1_000 + at}`);
 const VALUE = "v".repeat(200);
@@ -80,5 +81,55 @@ test.each([
   expect(pieces.length).toBeGreaterThan(1);
   expect(keysIn(JSON.parse(pieces.join("")) as never)).toEqual(KEYS);
   if (target.startsWith("/v1/watch")) return; // it has nothing to prepare
-  expect((await inTurns(ask(target, message, { hasEnded: () => true }))).body).toContain("wait_canceled");
+  expect((await inTurns(ask(target, message, { hasLeft: () => true }))).body).toContain("wait_canceled");
+});
+
+async function jsonOf<T>(asked: Promise<ApiReply>): Promise<T> {
+  const reply = await inTurns(asked);
+  return JSON.parse(typeof reply.body === "string" ? reply.body : (await inTurns(piecesOf(reply))).join("")) as T;
+}
+
+test("a transaction of a batch that may have to wait for its turn ends before the next one begins", async () => {
+  const others = Array.from({ length: 20 }, () => ask("/v3/kv/range", SOME));
+  const txns = [{ success: [{ op: "get", prefix: "/d0/" }] }, { success: [{ op: "put", key: "/d0/later", value: "" }] }];
+  const { results } = await jsonOf<{ results: { results: { count: number }[] }[] }>(ask("/v1/batch", { txns }));
+  expect(results[0]!.results[0]!.count).toBe(500);
+  await Promise.all([...others, member.propose({ kind: "delete", key: ascii("/d0/later"), end: ascii(""), prevKv: false })]);
+});
+
+test("a transaction that only reads may search more keys than are looked at without a pause", async () => {
+  const search = { op: "get", prefix: "/", limit: 1, maxModRevision: 1 };
+  const many = new LocalMember();
+  await many.propose({
+    kind: "txn",
+    ...txnOf(
+      [],
+      Array.from({ length: 5_000 }, (_, at) => putOp(ascii(`/${at}`), ascii(""))),
+    ),
+  });
+  const { handle } = new RouteTable(v1Routes(localServices(many))).find("POST", "/v1/txn")!;
+  const run = async (success: object[]): Promise<{ results?: object[] }> => {
+    const request = { method: "POST", path: "/v1/txn", query: "", body: JSON.stringify({ success }), header: () => undefined };
+    return JSON.parse((await handle(request as unknown as ApiRequest)).body as string) as object;
+  };
+  const searches = Array.from({ length: 120 }, () => search);
+  expect((await run(searches)).results).toEqual(searches.map(() => ({ op: "get", kvs: [], count: 5_000, more: false })));
+});
+
+test.each([
+  ["/v3/lease/timetolive", { ID: 8, keys: true }, { ID: "8", TTL: "-1" }],
+  ["/v1/leases/8", undefined, { code: "lease_not_found" }],
+])("%s reports a lease as ended that ends before its keys are listed", async (target, message, expected) => {
+  await member.propose({ kind: "leaseGrant", id: "8", ttlSeconds: 60 });
+  await member.propose({
+    kind: "txn",
+    ...txnOf(
+      [],
+      KEYS.map((key) => putOp(ascii(`other${key}`), ascii(""), "8")),
+    ),
+  });
+  const asked = ask(target, message);
+  await settle();
+  await member.propose({ kind: "leaseRevoke", id: "8", term: 0 });
+  expect(await jsonOf(asked)).toMatchObject(expected);
 });

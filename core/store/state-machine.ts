@@ -566,7 +566,8 @@ export class StateMachine implements StoreView {
     const lease = this.leaseTable.get(id);
     if (lease === undefined) return undefined;
     const count = this.leaseTable.keyCount(id);
-    if (count > MANY_LEASED_KEYS) return new LateLease(lease, { count, keys: () => this.leaseTable.keys(id, false) });
+    if (count > MANY_LEASED_KEYS)
+      return new LateLease(lease, { count, keys: () => (this.leaseTable.get(id) === undefined ? null : this.leaseTable.keys(id, false)) });
     return { id: lease.id, ttlSeconds: lease.ttlSeconds, keys: this.leaseTable.keys(id) };
   }
 

@@ -52,7 +52,7 @@ export interface StoreView {
   openRange(request: RangeRequest): RangeResult | LongRange;
   /** The same for `readTxn`. Every range in the result has to be released. @throws QuorateError compacted, futureRevision */
   openTxn(request: TxnRequest): TxnResult | LongTxn;
-  /** Whether a read looks at few keys, with small values, so that nobody has to wait for it. */
+  /** Whether the reads of a request look at few keys, with small values, so that nobody has to wait for it. */
   isLight?(request: RangeRequest | TxnRequest): boolean;
   /** All versions in a view that does not change. Compacted data is not freed until it is released. */
   freezeVersions(): FrozenVersions;

@@ -4,7 +4,7 @@ import { EMPTY } from "../../bytes/bytes.ts";
 import { type ErrorDetails, errBadField, errLeaseNotFound, errStaleHolder } from "../../errors.ts";
 import { oneKey, txnOf } from "../../recipes/requests.ts";
 import { randomLease } from "../../recipes/session.ts";
-import type { Compare, LeaseId } from "../../store/command.ts";
+import type { Compare, LeaseId, Steps } from "../../store/command.ts";
 import { LateLease } from "../../store/lease/lease-keys.ts";
 import { conditionHeaders, conditionsOf } from "./conditions.ts";
 import { durationField, leaseParam } from "./fields.ts";
@@ -69,7 +69,12 @@ const look = operation({
     const known = member.store.lease(lease);
     if (known === undefined) throw errLeaseNotFound(); // revoked a moment ago
     const value = (): object => ({ lease, ttl: known.ttlSeconds, remaining, keys: new LazyList(known.keys, bytesToJson) });
-    return known instanceof LateLease ? longJson(call, { prepare: () => known.list(), value }) : json(200, value());
+    if (!(known instanceof LateLease)) return json(200, value());
+    const prepare = function* (): Steps {
+      yield* known.list();
+      if (known.hasEnded) throw errLeaseNotFound();
+    };
+    return longJson(call, { prepare, value });
   },
 });
 

@@ -67,7 +67,8 @@ export function problemOf(error: QuorateError): Problem {
     detail: error.message,
     code: snakeCase(reason),
     ...(typeof field === "string" ? { field } : {}),
-    outcome: mayHaveHappened(error) ? "unknown" : "none",
+    // A client that half-closes its connection reads this, and its write may be on its way.
+    outcome: mayHaveHappened(error) || reason === "waitCanceled" ? "unknown" : "none",
     ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
   } as const;
   // The standard fields come first for readers, and again last, so that no detail can overwrite them.

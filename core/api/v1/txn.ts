@@ -6,6 +6,7 @@ import { txnOf } from "../../recipes/requests.ts";
 import type { KeyList, TxnRequest, TxnResult } from "../../store/command.ts";
 import { isUnread, listsOf, mayBeLong, prepareAll } from "../../store/long-result.ts";
 import { isReadOnly } from "../../store/mvcc/transaction.ts";
+import { hasRanges } from "../../store/mvcc/txn-effort.ts";
 import type { ApiReply } from "../exchange.ts";
 import { inTurn } from "../read-turns.ts";
 import { type Conditions, conditionHeaders, conditionsOf, idempotencyKey } from "./conditions.ts";
@@ -76,6 +77,8 @@ const batch = operation({
       const result = run(call, one, { session: session(at), lists }).catch(asProblem);
       result.catch(() => {}); // awaited below
       results.push(result);
+      // One that may have to wait for its turn would be overtaken.
+      if (at < body.txns.length - 1 && hasRanges(one) && call.member.store.isLight?.(one) === false) await result;
     }
     return replyWith(call, { results: await Promise.all(results) }, lists);
   },

@@ -124,8 +124,8 @@ export class KvService {
     return rangeParts(open, this.#host);
   }
 
-  #long(message: LongMessage): LongReply {
-    return new LongReply(message, this.#host);
+  #long(message: LongMessage, isOfWrite = false): LongReply {
+    return new LongReply(message, this.#host, isOfWrite);
   }
 
   async put(message: PutRequestMessage, bytesAtMost: number): Promise<PutResponseMessage> {
@@ -142,7 +142,7 @@ export class KvService {
     checkRequestSize(DELETE_RANGE_REQUEST, message, bytesAtMost, this.#limits.maxRequestBytes);
     const { revision, result } = await this.#member.propose({ kind: "delete", key, end: rangeEnd, prevKv });
     const header = headerOf(this.#member, revision);
-    if (isLong(listsOf(result))) return this.#long(deletedKeys(header, result));
+    if (isLong(listsOf(result))) return this.#long(deletedKeys(header, result), true);
     return { header, deleted: result.deleted, prevKvs: result.prev };
   }
 
@@ -174,7 +174,7 @@ export class KvService {
   #readAtOnce(request: TxnRequest): TxnResponseMessage | LongReply {
     const { store } = this.#member;
     const result = store.openTxn(request);
-    return result.op === "longTxn" ? this.#long(longTxn(headerOf(this.#member), result)) : this.#txnReply(store.revision, result);
+    return result.op === "longTxn" ? this.#long(longTxn(headerOf(this.#member), result)) : this.#txnReply(store.revision, result, false);
   }
 
   async #writeTxn(request: TxnRequest, asker: Asker | undefined): Promise<TxnResponseMessage | LongReply> {
@@ -184,9 +184,9 @@ export class KvService {
     return inTurn(this.#host.turns, { read: () => this.#txnReply(revision, result), isLight: () => false, bytesOf: txnBytes, asker });
   }
 
-  #txnReply(revision: number, result: TxnResult): TxnResponseMessage | LongReply {
+  #txnReply(revision: number, result: TxnResult, isOfWrite = true): TxnResponseMessage | LongReply {
     const header = headerOf(this.#member, revision);
-    if (mayBeLong(listsOf(result))) return this.#long(executedTxn(header, result, responseOf));
+    if (mayBeLong(listsOf(result))) return this.#long(executedTxn(header, result, responseOf), isOfWrite);
     return { header, succeeded: result.succeeded, responses: result.responses.map(responseOf) };
   }
 

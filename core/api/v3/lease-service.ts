@@ -88,7 +88,9 @@ export class LeaseService {
     const lease = this.#member.store.lease(id);
     if (lease === undefined) return this.#unknown(id);
     if (keys && lease instanceof LateLease) {
-      const before = { header: headerOf(this.#member), id, ttl, grantedTtl: lease.ttlSeconds };
+      let head: LeaseTimeToLiveResponseMessage | undefined;
+      const before = (): LeaseTimeToLiveResponseMessage =>
+        (head ??= { ...this.#unknown(id), ...(lease.hasEnded ? {} : { ttl, grantedTtl: lease.ttlSeconds }) });
       return new LongReply(leasedKeys(before, keysOf(lease, whole !== null)), this.#host);
     }
     if (keys && whole !== null && lease.keys.length < (whole.lease(id)?.keys.length ?? 0)) throw errPermissionDenied();

@@ -114,15 +114,24 @@ class ListMessage<T, Element> implements LongMessage {
   bytes = 0;
   readonly #form: Form<T, Element>;
   readonly #list: Elements<Element>;
-  readonly #before: Partial<T>;
+  readonly #head: () => Partial<T>;
   readonly #after: () => Partial<T>;
 
-  /** @param before the fields before the list, with a header @param after those after it, which are known once it is prepared */
-  constructor(form: Form<T, Element>, list: Elements<Element>, before: Partial<T>, after: () => Partial<T> = () => ({})) {
+  /** @param before the fields before the list, with a header @param after those after it. Functions are called once it is prepared */
+  constructor(
+    form: Form<T, Element>,
+    list: Elements<Element>,
+    before: Partial<T> | (() => Partial<T>),
+    after: () => Partial<T> = () => ({}),
+  ) {
     this.#form = form;
     this.#list = list;
-    this.#before = before;
+    this.#head = typeof before === "function" ? before : () => before;
     this.#after = after;
+  }
+
+  get #before(): Partial<T> {
+    return this.#head();
   }
 
   *prepare(): Steps {
@@ -303,7 +312,7 @@ export function deletedKeys(header: ResponseHeader, result: DeleteResult): LongM
 }
 
 /** The reply about a lease with many keys. */
-export function leasedKeys(before: Omit<LeaseTimeToLiveResponseMessage, "keys">, keys: Steps<readonly Bytes[]>): LongMessage {
+export function leasedKeys(before: () => Omit<LeaseTimeToLiveResponseMessage, "keys">, keys: Steps<readonly Bytes[]>): LongMessage {
   return new ListMessage(LEASED, new Names(() => keys), before);
 }
 
@@ -339,17 +348,24 @@ export function executedTxn(
 
 /** A reply that is made in slices. Call `prepare` first, and then `json` or `protobuf`, and read at least the first piece. */
 export class LongReply {
-  readonly #message: LongMessage;
+  /** Whether it is the answer to a write, which must not be reported as canceled while its client may still read. */
+  readonly isOfWrite: boolean;
+  /** null if the reply was broken off. */
+  #message: LongMessage | null;
   readonly #reply: SlicedReply;
 
-  constructor(message: LongMessage, host: SlicingHost) {
+  constructor(message: LongMessage, host: SlicingHost, isOfWrite = false) {
+    this.isOfWrite = isOfWrite;
     this.#message = message;
-    this.#reply = new SlicedReply(message, host);
+    this.#reply = new SlicedReply(
+      { prepare: () => message.prepare(), release: () => message.release(), drop: () => (this.#message = null) },
+      host,
+    );
   }
 
   /** Size in protobuf. Known after `prepare`. */
   get bytes(): number {
-    return this.#message.bytes;
+    return this.#message!.bytes;
   }
 
   /**
@@ -366,11 +382,11 @@ export class LongReply {
 
   /** The message as JSON, in pieces. */
   json(): AsyncGenerator<Bytes, void, void> {
-    return this.#reply.pieces(this.#message.json());
+    return this.#reply.pieces(this.#message!.json());
   }
 
   /** The message in protobuf, in pieces. */
   protobuf(): AsyncGenerator<Bytes, void, void> {
-    return this.#reply.pieces(this.#message.protobuf());
+    return this.#reply.pieces(this.#message!.protobuf());
   }
 }

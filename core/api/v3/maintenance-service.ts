@@ -124,8 +124,8 @@ export class MaintenanceService {
     const versions = store.freezeVersions();
     try {
       const hashing = historyHash(versions, at, isEmpty);
-      for (let steps = 0; ; steps++) {
-        if (steps > STEPS_ANYWAY && hasLeft(asker)) throw errWaitCanceled();
+      for (;;) {
+        if (hasLeft(asker)) throw errWaitCanceled();
         const step = hashing.next();
         const { compactedRevision: compactRevision } = versions;
         if (step.done === true) return { header: headerOf(this.#member), hash: step.value, compactRevision, hashRevision: at };
@@ -192,9 +192,6 @@ export class MaintenanceService {
     return { header: headerOf(this.#member), version: current };
   }
 }
-
-/** So much of a hash is made also for a client that has closed its side of the connection, since it may still read. */
-const STEPS_ANYWAY = 10;
 
 const COUNT: RangeRequest = {
   key: ZERO,

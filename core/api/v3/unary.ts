@@ -85,7 +85,7 @@ export function requestDecoder<Request>(
 }
 
 async function longReplyOf(reply: LongReply, request: ApiRequest): Promise<ApiReply> {
-  await reply.prepare(() => !hasLeft(request));
+  await reply.prepare(() => (reply.isOfWrite ? request.isGone?.() !== true : !hasLeft(request)));
   return { status: 200, headers: HEADERS, body: reply.json() };
 }
 

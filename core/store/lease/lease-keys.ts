@@ -15,6 +15,8 @@ export class LateLease implements LeaseView {
   readonly ttlSeconds: number;
   /** Whether keys were left out. Known when they were listed. */
   isPartial = false;
+  /** Whether the lease had ended by then. It has no keys in that case. */
+  hasEnded = false;
   readonly #source: LeaseSource;
   #keys: readonly Bytes[] | undefined;
 
@@ -40,7 +42,9 @@ export class LateLease implements LeaseView {
     if (this.#keys !== undefined) return;
     const { count, keys, isShown } = this.#source;
     yield count * KEY_BYTES;
-    let all = keys();
+    const attached = keys();
+    this.hasEnded = attached === null;
+    let all = attached ?? [];
     if (isShown !== undefined) {
       const shown: Bytes[] = [];
       for (const [at, key] of all.entries()) {
@@ -57,7 +61,7 @@ export class LateLease implements LeaseView {
 interface LeaseSource {
   /** Number of keys. */
   readonly count: number;
-  /** Those that are attached when this is called, in any order. */
-  readonly keys: () => readonly Bytes[];
+  /** Those that are attached when this is called, in any order; null if the lease has ended. */
+  readonly keys: () => readonly Bytes[] | null;
   readonly isShown?: (key: Bytes) => boolean;
 }

@@ -31,6 +31,8 @@ test("the keys that a transaction looks at are limited, unless it looks at each 
   expect(refused({ success: many(9, { ...all, limit: 1, minModRevision: 9 }) })).toBe("tooManyKeys");
   expect(refused({ success: many(9, { ...all, limit: 1, revision: 1 }) })).toBe("tooManyKeys");
   expect(effort({ success: [{ ...all, limit: 1, revision: 1 }] })).toBe(60_000);
+  expect(effort({ success: [{ ...all, key: "k100" as Bytes, end: "k101" as Bytes, revision: 1 }] })).toBe(111);
+  expect(refused({ success: many(9, { ...all, limit: 1, minModRevision: 1 }) })).toBe("none");
   expect(refused({ success: many(8, all) })).toBe("none");
   expect(refused({ success: many(9, all) })).toBe("tooManyKeys");
   expect(refused({ success: many(9, all) }, false)).toBe("none");

@@ -7,7 +7,7 @@ import { errTooManyKeys } from "../../errors.ts";
 import type { Compare, KeyRange, Operation, RangeRequest, TxnRequest } from "../command.ts";
 import type { VersionStore } from "../version-store-port.ts";
 import { isFiltered, planOf } from "./range-request.ts";
-import { FEW_BYTES, FEW_KEYS, ReadBudget, fewKeys } from "./read-budget.ts";
+import { FEW_BYTES, ReadBudget, fewKeys } from "./read-budget.ts";
 import { holdsFor } from "./transaction.ts";
 import { VERSION_OVERHEAD_BYTES } from "./version.ts";
 
@@ -15,6 +15,10 @@ import { VERSION_OVERHEAD_BYTES } from "./version.ts";
 const KEYS_MAX = 500_000;
 /** Ranges up to this length are always allowed. Those that stop at such a limit need not be counted. */
 const SHORT_KEYS = 1_000;
+/** A search is tried out with so many keys, to see how long it takes. If it has not ended, ... */
+const TRIAL_KEYS = 2_000;
+/** ... one of an earlier revision counts as this many at least. It also passes over keys that were deleted. */
+const UNKNOWN_KEYS = 25_000;
 
 type Look = Compare | (RangeRequest & { readonly op: "range" });
 
@@ -25,7 +29,7 @@ const isRead = (look: Look): look is Extract<Look, RangeRequest> => "op" in look
  * @throws QuorateError tooManyKeys
  */
 export function checkEffort(request: TxnRequest, isExecuted: boolean, store: VersionStore): void {
-  if (!mayBeLong(request)) return;
+  if (!hasRanges(request)) return;
   const branches = looksOf(request, isExecuted);
   const looks = looksIn(branches, () => 1);
   if (looks <= 1) return;
@@ -34,12 +38,12 @@ export function checkEffort(request: TxnRequest, isExecuted: boolean, store: Ver
   const versions = isPast ? store.sizeBytes() / VERSION_OVERHEAD_BYTES : store.keyCount;
   if (looks * versions <= KEYS_MAX) return;
   const keysMax = Math.max(KEYS_MAX, store.keyCount);
-  const past = new ReadBudget(0, keysMax * branches.either.filter((branch) => branch.length > 0).length);
+  const searches = new ReadBudget(0, keysMax * branches.either.filter((branch) => branch.length > 0).length);
   const keys = looksIn(branches, (look) => {
-    const own = keysOf(look, store, past);
+    const own = keysOf(look, store, searches);
     return own <= SHORT_KEYS + 1 ? 0 : own;
   });
-  if (keys > keysMax || past.isTooLong) throw errTooManyKeys(Math.max(keys, keysMax + 1), keysMax);
+  if (keys > keysMax || searches.isTooLong) throw errTooManyKeys(Math.max(keys, keysMax + 1), keysMax);
 }
 
 /**
@@ -47,32 +51,33 @@ export function checkEffort(request: TxnRequest, isExecuted: boolean, store: Ver
  * a database, whose host lets requests take turns.
  */
 export function effortOf(request: TxnRequest, store: VersionStore): number {
-  if (store.lookFor === undefined || !mayBeLong(request)) return 0;
+  if (store.lookFor === undefined || !hasRanges(request)) return 0;
   return looksIn(looksOf(request, true), (look) => {
     if (!isRead(look)) return goesOn(look, store) ? store.count(look) : 1;
-    if (look.revision <= 0 || !isKept(look, store)) return keysOf(look, store);
-    const few = fewKeys();
-    store.lookFor!(look, few);
-    return few.isTooLong ? Math.max(FEW_KEYS, store.keyCount) : FEW_KEYS - few.looksLeft;
+    if (!isSearch(look, store)) return keysOf(look, store);
+    const trial = new ReadBudget(0, TRIAL_KEYS);
+    store.lookFor!(look, trial);
+    if (!trial.isTooLong) return TRIAL_KEYS - trial.looksLeft;
+    return Math.max(store.count(look), look.revision > 0 ? UNKNOWN_KEYS : 0);
   });
 }
 
-/** Whether a read looks at few keys, with small values. Finding out takes no longer than such a read. */
+/** Whether the reads of a request look at few keys, with small values. Finding out takes no longer than such reads. */
 export function isLight(request: TxnRequest | RangeRequest, store: VersionStore): boolean {
   const [budget, values] = [fewKeys(), fewKeys()];
   let bytes = 0;
   const fits = (one: TxnRequest | RangeRequest): boolean => {
     if ("compare" in one) {
       const isFew = (compare: Compare): boolean => !isRange(compare) || !goesOn(compare, store) || budget.look(store.count(compare));
-      const isFit = (operation: Operation): boolean => (operation.op === "txn" || operation.op === "range") && fits(operation);
+      const isFit = (operation: Operation): boolean => (operation.op !== "txn" && operation.op !== "range") || fits(operation);
       return one.compare.every(isFew) && one.success.every(isFit) && one.failure.every(isFit);
     }
     if (one.revision > 0 && !isKept(one, store)) return true; // it is refused
-    if (isRange(one) && !budget.look(keysOf({ ...one, op: "range", revision: 0 }, store))) return false;
     if (store.keepRange !== undefined) {
-      if (one.revision > 0) store.lookFor?.(one, budget);
+      store.lookFor?.(one, budget);
       return !budget.isSpent && store.keepRange(one, values).kept === undefined; // reads no large value
     }
+    if (isRange(one) && !budget.look(keysOf({ ...one, op: "range" }, store))) return false;
     for (const { value } of store.range(one, budget).kvs) bytes += value.length;
     return !budget.isSpent && bytes <= FEW_BYTES;
   };
@@ -85,7 +90,8 @@ function goesOn(compare: Compare, store: VersionStore): boolean {
   return false;
 }
 
-const mayBeLong = ({ compare, success, failure }: TxnRequest): boolean =>
+/** Whether a transaction may look at more keys than it names. */
+export const hasRanges = ({ compare, success, failure }: TxnRequest): boolean =>
   compare.some(isRange) || success.some(mayLook) || failure.some(mayLook);
 const isRange = ({ end }: KeyRange): boolean => end !== EMPTY;
 /** Nearly all transactions have no such operation. */
@@ -115,17 +121,20 @@ function looksIn({ always, either }: Branches, keysOfOne: (look: Look) => number
   return sum(always) + Math.max(...either.map(sum));
 }
 
-/** @param past for reads of earlier revisions, which also pass over keys that did not exist then */
-function keysOf(look: Look, store: VersionStore, past?: ReadBudget): number {
+/** Whether only the read itself shows how many keys it looks at: it passes over those that a filter leaves out, or that did not exist then. */
+const isSearch = (read: RangeRequest, store: VersionStore): boolean => (read.revision > 0 ? isKept(read, store) : isFiltered(read));
+
+/** @param searches limits the keys that are looked at to find out. Without it, the result holds for the latest state only */
+function keysOf(look: Look, store: VersionStore, searches?: ReadBudget): number {
   if (!isRead(look)) return store.count(look);
-  const isPast = past !== undefined && look.revision > 0 && isKept(look, store);
-  if (isPast && store.lookFor !== undefined) {
-    const before = past.looksLeft;
-    if (!past.isTooLong) store.lookFor(look, past);
-    return before - past.looksLeft;
+  if (searches !== undefined && store.lookFor !== undefined && isSearch(look, store)) {
+    const before = searches.looksLeft;
+    if (!searches.isTooLong) store.lookFor(look, searches);
+    return before - searches.looksLeft;
   }
+  const isPast = searches !== undefined && look.revision > 0 && isKept(look, store);
   if (look.countOnly && !isPast) return 1;
-  const wanted = isFiltered(look) || look.countOnly ? Infinity : planOf(look).wanted;
+  const wanted = look.countOnly ? Infinity : planOf(look).wanted;
   if (wanted <= SHORT_KEYS + 1) return wanted;
   return Math.min(wanted, isPast ? store.count(look, look.revision) : store.count(look));
 }

@@ -1,0 +1,12 @@
+import type { Socket } from "node:net";
+import { expect, test } from "vitest";
+import { hasLeft } from "./half-closed.ts";
+
+test("a client that has closed its side has left a second after that was noticed", () => {
+  const socket = { readableEnded: false, destroyed: false };
+  const at = (ms: number): boolean => hasLeft(socket as Socket, ms);
+  expect(at(0)).toBe(false);
+  socket.readableEnded = true;
+  expect([at(5_000), at(6_000), at(6_001)]).toEqual([false, false, true]);
+  expect(hasLeft({ readableEnded: false, destroyed: true } as Socket)).toBe(true);
+});
