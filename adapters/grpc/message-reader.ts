@@ -42,18 +42,15 @@ export class MessageReader {
       this.release();
     }
     const messages: Bytes[] = [];
-    while (rest.length > 0) {
-      const length = rest.length < GRPC_PREFIX_BYTES ? 0 : this.#lengthOf(rest);
-      const end = GRPC_PREFIX_BYTES + length;
+    let at = 0;
+    while (rest.length - at >= GRPC_PREFIX_BYTES) {
+      const from = at + GRPC_PREFIX_BYTES;
+      const end = from + this.#lengthAt(rest, at);
       if (rest.length < end) break;
-      messages.push(
-        rest[0] === 0
-          ? (rest.toString("latin1", GRPC_PREFIX_BYTES, end) as Bytes)
-          : unpack(rest.subarray(GRPC_PREFIX_BYTES, end), this.#bytesMax),
-      );
-      rest = rest.subarray(end);
+      messages.push(rest[at] === 0 ? (rest.toString("latin1", from, end) as Bytes) : unpack(rest.subarray(from, end), this.#bytesMax));
+      at = end;
     }
-    if (rest.length > 0) this.#hold(rest);
+    if (at < rest.length) this.#hold(rest.subarray(at));
     return messages;
   }
 
@@ -76,10 +73,10 @@ export class MessageReader {
     return first.length < GRPC_PREFIX_BYTES ? GRPC_PREFIX_BYTES : GRPC_PREFIX_BYTES + first.readUInt32BE(1);
   }
 
-  #lengthOf(buffer: Buffer): number {
-    const length = buffer.readUInt32BE(1);
+  #lengthAt(buffer: Buffer, at: number): number {
+    const length = buffer.readUInt32BE(at + 1);
     if (length > this.#bytesMax) throw errMessageTooLarge(length, this.#bytesMax);
-    const flag = buffer[0]!;
+    const flag = buffer[at]!;
     if (flag > 1) throw new QuorateError("internal", "badProtobuf", `grpc: received unexpected payload format ${flag}`);
     if (flag === 1) this.#checkEncoding();
     return length;

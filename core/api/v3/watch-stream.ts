@@ -29,8 +29,9 @@ const TURN_BYTES = 256;
 const EMPTY_TURN_BYTES = 256 * 1024;
 /** Maximum number of notices for a slow client. Beyond it, its requests are no longer read. */
 const NOTICES_MAX = 1000;
-/** Number of watches that are closed without a pause, when their stream ends. */
-const CLOSED_AT_ONCE = 2_000;
+/** Number of watches that are closed when their stream ends, and in each turn after that. All streams of a connection may end together. */
+const CLOSED_AT_ONCE = 50;
+const CLOSED_IN_A_TURN = 2_000;
 /** Maximum number of watches on a stream, including those that ended by compaction and have not been canceled. */
 export const STREAM_WATCHES_MAX = 100_000;
 
@@ -373,7 +374,7 @@ export class WatchStream {
 
   async #closeAll(watches: readonly Watch[]): Promise<void> {
     for (const [at, { watcher }] of watches.entries()) {
-      if (at > 0 && at % CLOSED_AT_ONCE === 0) await this.#deps.pause();
+      if (at % CLOSED_IN_A_TURN === CLOSED_AT_ONCE) await this.#deps.pause();
       watcher.close();
     }
   }

@@ -417,6 +417,16 @@ describe("a slow client", () => {
 });
 
 describe("the end", () => {
+  it("of a stream with many watches lets others work in between", async () => {
+    const call = open(...Array.from({ length: 3_000 }, () => create("a")));
+    await call.until(3_000);
+    pauses = 0;
+    call.hangUp();
+    await put("a");
+    while (member.store.watchStats().watchers > 0) await settle();
+    expect([pauses, member.store.watchStats().queuedEvents, v3.bugs]).toEqual([2, 0, []]);
+  });
+
   it("releases everything when the client disconnects, whatever is in progress", async () => {
     const calls = [open(create("a"), create("b")), open(create("a", { start_revision: 1 }))];
     for (const call of calls) await call.until(1);

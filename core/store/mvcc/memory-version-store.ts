@@ -185,8 +185,9 @@ export class MemoryVersionStore implements StateVersions {
     const { blocks, tree } = this.#parts;
     const { from, to } = boundsOf(range);
     const cursor = tree.seek(from);
+    let last: VersionHead | undefined;
     for (let place = cursor.step(true); place !== undefined && (to === null || cursor.key < to); place = cursor.step(true))
-      if (blocks.isLive(place)) yield blocks.head(place);
+      if (blocks.isLive(place)) yield (last = blocks.head(place, last?.lease));
   }
 
   /** Like `scan` in ascending order, but returns an array of up to `max` keys. This is the most frequent case. */

@@ -360,10 +360,10 @@ export class VersionBlocks {
     return leaseAt(this.#blockOf(place), (place & POSITION_MASK) << 1, likely);
   }
 
-  head(place: Place): VersionHead {
+  head(place: Place, likelyLease = NO_LEASE): VersionHead {
     const block = this.#blockOf(place);
-    const [createRevision, modRevision, version] = [this.createRevision(place), this.modRevision(place), this.version(place)];
-    return { createRevision, modRevision, version, lease: leaseAt(block, (place & POSITION_MASK) << 1) };
+    const lease = leaseAt(block, (place & POSITION_MASK) << 1, likelyLease);
+    return { createRevision: this.createRevision(place), modRevision: this.modRevision(place), version: this.version(place), lease };
   }
 
   /** @param known the key, if the caller has it */
