@@ -1,6 +1,7 @@
 /**
  * How long a small write waits, at most, while another client does the worst that it may: it reads, counts, sorts, watches, writes and deletes
- * 200,000 keys at once, sends 100,000 renewals and new watches at once, and lets 100,000 leases expire in the same second.
+ * 200,000 keys at once, asks for many such things at the same time, sends 100,000 renewals and new watches at once, and lets 100,000 leases
+ * expire in the same second. The last row has three members, and a writer at each.
  */
 import http from "node:http";
 import { connect } from "node:http2";
@@ -10,6 +11,7 @@ import * as m from "../../core/api/v3/messages.ts";
 import { protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
 import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
 import { GrpcClient } from "../../test/helpers/grpc-client.ts";
+import { Cluster } from "../../test/helpers/start-cluster.ts";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
 import { contenders, withServers } from "../contender.ts";
 import { startLoneWriter } from "../load/lone-writer.ts";
@@ -31,10 +33,14 @@ const WATCHES = "/etcdserverpb.Watch/Watch";
 /** How long the bystander goes on writing after the other client has its answer, because some work is done later. */
 const AFTER_MS = 500;
 const WAIT_MS_MAX = 100;
+const IN_CLUSTER = "three members: range of all keys at the leader";
 
 const GRPC_HEADERS = { ":method": "POST", "content-type": "application/grpc", te: "trailers" };
 const ALL = { key: base64("/bench/"), range_end: base64("/bench0") };
 const range = (more: object = {}): string => JSON.stringify({ ...ALL, ...more });
+const PUT = { request_put: { key: base64("written") } };
+const atOnce = async (count: number, work: (n: number) => Promise<void>): Promise<void> =>
+  void (await Promise.all(Array.from({ length: count }, (_, n) => work(n))));
 
 interface Work {
   readonly name: string;
@@ -58,8 +64,34 @@ const WORKS: readonly Work[] = [
     name: "transaction of 10 ranges",
     do: (server) => ask(server, "/v3/kv/txn", JSON.stringify({ success: Array.from({ length: 10 }, () => ({ request_range: ALL })) })),
   },
+  {
+    name: "transaction that writes, with a range of all keys",
+    do: (server) => ask(server, "/v3/kv/txn", JSON.stringify({ success: [PUT, { request_range: ALL }] })),
+  },
+  {
+    name: "20 such that compare all keys, at once",
+    do: (server) => {
+      const compare = [{ ...ALL, target: "VERSION", result: "GREATER" }];
+      return atOnce(20, () => ask(server, "/v3/kv/txn", JSON.stringify({ compare, success: [PUT] })));
+    },
+  },
+  { name: "200 ranges of 1,000 keys at once", do: (server) => atOnce(200, () => ask(server, "/v3/kv/range", range({ limit: 1_000 }))) },
+  {
+    name: "10 sorted ranges at once",
+    do: (server) => atOnce(10, () => ask(server, "/v3/kv/range", range({ sort_target: "MOD", sort_order: "DESCEND", limit: 10_000 }))),
+  },
+  {
+    name: "POST /v1/txn with all keys",
+    onlyOurs: true,
+    do: (server) => ask(server, "/v1/txn", JSON.stringify({ success: [{ op: "get", prefix: "/bench/" }] })),
+  },
   { name: "recursive GET /v2/keys", onlyOurs: true, do: (server) => ask(server, "/v2/keys/bench?recursive=true") },
   { name: "watch from the first revision", do: watchFromStart },
+  { name: "10 such streams of SSE at once", onlyOurs: true, do: (server) => atOnce(10, () => eventsFromStart(server)) },
+  {
+    name: "20 new users at once",
+    do: (server) => atOnce(20, (n) => ask(server, "/v3/auth/user/add", JSON.stringify({ name: `user${n}`, password: "secret" }))),
+  },
   { name: "snapshot", do: (server) => ask(server, "/v3/maintenance/snapshot", "{}") },
   { name: "writing all keys again", do: fill },
   { name: "compaction", do: compactAll },
@@ -87,15 +119,35 @@ export async function bystander({ progress }: { readonly progress: Progress }): 
         return longest;
       }),
     );
+    if (contender.name !== "earlier") figures.at(-1)!.set(IN_CLUSTER, await inCluster(contender.name));
   }
   const [ours, etcd] = figures;
-  return WORKS.map(({ name }) => ({
+  return [...WORKS.map(({ name }) => name), IN_CLUSTER].map((name) => ({
     workload: name,
     measure: "longest wait of a write ms",
     ours: ours!.get(name)!,
     etcd: etcd?.get(name),
     target: { of: "ours", atMost: WAIT_MS_MAX },
   }));
+}
+
+/** @returns the longest wait at any member @throws Error if the leader was replaced */
+async function inCluster(kind: "quorate" | "etcd"): Promise<number> {
+  const cluster = await Cluster.start({ size: 3, kind });
+  try {
+    const leader = cluster.member(await cluster.untilLeader()).process;
+    await fill(leader);
+    await sleep(4 * AFTER_MS);
+    const stops = await Promise.all(cluster.members.map(({ process }) => startLoneWriter(process.port)));
+    const read = ask(leader, "/v3/kv/range", range()).then(() => sleep(AFTER_MS));
+    await read.catch(() => {}); // thrown when the writers have ended
+    const waits = await Promise.all(stops.map((stop) => stop()));
+    await read;
+    if (cluster.member(await cluster.untilLeader()).process !== leader) throw new Error(`${kind} has lost its leader`);
+    return Math.max(...waits);
+  } finally {
+    await cluster.stop();
+  }
 }
 
 async function fill(server: ServerProcess): Promise<void> {
@@ -150,8 +202,17 @@ async function rangeOverGrpc({ url }: ServerProcess): Promise<void> {
 
 /** Reads the events of all keys. */
 function watchFromStart({ port }: ServerProcess): Promise<void> {
+  return readEvents({ port, path: "/v3/watch", method: "POST" }, JSON.stringify({ create_request: { ...ALL, start_revision: 2 } }));
+}
+
+function eventsFromStart({ port }: ServerProcess): Promise<void> {
+  return readEvents({ port, path: "/v1/watch?prefix=/bench/&after=1", headers: { accept: "text/event-stream" } });
+}
+
+function readEvents(options: http.RequestOptions, body?: string): Promise<void> {
   return new Promise((resolve, reject) => {
-    const request = http.request({ host: "127.0.0.1", port, path: "/v3/watch", method: "POST" }, (reply) => {
+    const request = http.request({ host: "127.0.0.1", ...options }, (reply) => {
+      if (reply.statusCode !== 200) reject(new Error(`${options.path}: ${reply.statusCode}`));
       let bytes = 0;
       reply.on("error", () => {}); // the request is broken off
       reply.on("data", (chunk: Buffer) => {
@@ -161,7 +222,7 @@ function watchFromStart({ port }: ServerProcess): Promise<void> {
       });
     });
     request.on("error", reject);
-    request.end(JSON.stringify({ create_request: { ...ALL, start_revision: 2 } }));
+    request.end(body);
   });
 }
 

@@ -5,6 +5,7 @@
 import { freePorts } from "./free-port.ts";
 import { defaultRuntime, type Runtime } from "./runtimes.ts";
 import { QUORATE_SCRIPT } from "./start-quorate.ts";
+import { HAS_V2 } from "./start-etcd.ts";
 import { startServer, type ServerProcess } from "./start-server.ts";
 import { tempDir } from "./temp-dir.ts";
 import { untilTrue } from "./until-ready.ts";
@@ -82,7 +83,7 @@ export class Cluster {
     const scheme = one.peerUrl.replace(/:\/\/.*/, "");
     const args = [
       ...(etcd
-        ? ["--enable-v2", "--logger=zap", "--log-level=error"]
+        ? [...(HAS_V2 ? ["--enable-v2"] : []), "--logger=zap", "--log-level=error"]
         : [...runtime.args, this.#options.script?.(one.name) ?? QUORATE_SCRIPT, "serve"]),
       ...["--name", one.name, "--data-dir", one.dataDir],
       ...["--listen-client-urls", one.url, "--advertise-client-urls", one.url],

@@ -27,7 +27,7 @@ export function etcdVersion(): string | undefined {
 }
 
 /** Later releases have neither the API nor the flag. */
-const HAS_V2 = /^3\.[0-5]\./.test(etcdVersion() ?? "");
+export const HAS_V2 = /^3\.[0-5]\./.test(etcdVersion() ?? "");
 
 /**
  * Starts etcd.
