@@ -31,7 +31,7 @@ import {
 } from "./command.ts";
 import { runningHash, stateHash } from "./hash.ts";
 import { WholeCheck, checkRevision, checkWritable, writableBy } from "./invariants.ts";
-import { LateLease, MANY_LEASED_KEYS } from "./lease/lease-keys.ts";
+import { LateLease, MANY_LEASED_KEYS, mayWriteSpan } from "./lease/lease-keys.ts";
 import { LeasedKeys } from "./lease/leased-keys.ts";
 import { isSharedLease } from "./lease/shared-lease-ids.ts";
 import { MemoryStateStorage } from "./memory-state-storage.ts";
@@ -359,7 +359,9 @@ export class StateMachine implements StoreView {
   }
 
   #checkAuth(command: OwnCommand): void {
-    this.auth.checkCommand(command, command.auth, (lease) => this.leaseTable.keys(lease));
+    this.auth.checkCommand(command, command.auth, (lease) =>
+      mayWriteSpan(this.auth, command.auth?.user ?? "", this.leaseTable.span?.(lease)) ? [] : this.leaseTable.keys(lease, false),
+    );
   }
 
   /** Notifies watchers of everything committed since the last call. Call after each batch. */
@@ -566,8 +568,10 @@ export class StateMachine implements StoreView {
     const lease = this.leaseTable.get(id);
     if (lease === undefined) return undefined;
     const count = this.leaseTable.keyCount(id);
-    if (count > MANY_LEASED_KEYS)
-      return new LateLease(lease, { count, keys: () => (this.leaseTable.get(id) === undefined ? null : this.leaseTable.keys(id, false)) });
+    if (count > MANY_LEASED_KEYS) {
+      const keys = () => (this.leaseTable.get(id) === undefined ? null : this.leaseTable.keys(id, false));
+      return new LateLease(lease, { count, keys, span: this.leaseTable.span?.(id) });
+    }
     return { id: lease.id, ttlSeconds: lease.ttlSeconds, keys: this.leaseTable.keys(id) };
   }
 

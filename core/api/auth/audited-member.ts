@@ -9,6 +9,7 @@ import type { Member, PeerInfo, ProposalAttributes } from "../../replica/member.
 import { touchCommand } from "../../store/auth/touched-keys.ts";
 import type { Applied, CommandBody, KeyRange, ResultOf } from "../../store/command.ts";
 import type { StateWriter } from "../../store/snapshot.ts";
+import { keysInAnyOrder } from "../../store/lease/lease-keys.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import type { RequestSource } from "../exchange.ts";
 import { RelayedMember } from "./relayed-member.ts";
@@ -79,7 +80,7 @@ export class AuditedMember extends RelayedMember {
     const keys: (string | readonly [string, string])[] = [];
     touchCommand(
       branchOf(body, result),
-      (lease) => this.#everything.lease(lease)?.keys ?? [],
+      (lease) => keysInAnyOrder(this.#everything.lease(lease)),
       (need, range) => {
         if (need === "write" && keys.length < KEYS_MAX) keys.push(textOf(range));
       },

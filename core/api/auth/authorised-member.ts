@@ -11,7 +11,7 @@ import type { StoreTime } from "../../replica/store-clock.ts";
 import type { AuthView } from "../../store/auth/auth-store.ts";
 import type { Applied, CommandBody, KeyRange, LeaseId, RangeRequest, ResultOf, TxnRequest } from "../../store/command.ts";
 import type { StateWriter } from "../../store/snapshot.ts";
-import { LateLease } from "../../store/lease/lease-keys.ts";
+import { LateLease, keysInAnyOrder } from "../../store/lease/lease-keys.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import type { Watcher } from "../../store/watch/watcher.ts";
 import { type KeysOf, touchCommand, touchTxn } from "../../store/auth/touched-keys.ts";
@@ -115,7 +115,7 @@ export class AuthorisedMember implements Member {
     const { scope } = this.#caller;
     if (scope === undefined) return;
     if (!OF_SCOPES.has(body.kind)) throw errPermissionDenied();
-    const keysOf: KeysOf = (lease) => this.#member.store.lease(lease)?.keys ?? [];
+    const keysOf: KeysOf = (lease) => keysInAnyOrder(this.#member.store.lease(lease));
     touchCommand(body, keysOf, (need, range, by, compare) => {
       if (need === "write" && changesRevoked(this.#member.store, range)) throw errPermissionDenied();
       for (const one of need === "read" ? ONLY_READ : changesOf(by, compare)) checkScope(scope, one, range);
@@ -143,7 +143,7 @@ export class AuthorisedMember implements Member {
 
   #checkScopeOfLease(scope: Scope, id: LeaseId): void {
     if (isSharedLease(id)) return;
-    for (const key of this.#member.store.lease(id)?.keys ?? []) checkScope(scope, "write", { key, end: EMPTY });
+    for (const key of keysInAnyOrder(this.#member.store.lease(id))) checkScope(scope, "write", { key, end: EMPTY });
   }
 
   async leaseRemainingSeconds(id: LeaseId): Promise<number> {
@@ -309,7 +309,7 @@ function authorisedStore(store: StoreView, caller: Caller): StoreView {
       const user = nameOf(caller);
       checkUser(store.auth, user);
       if (isAdministrator(store.auth, user)) return store.leaseIds();
-      return store.leaseIds().filter((id) => store.lease(id)?.keys.every(isReadable) === true);
+      return store.leaseIds().filter((id) => keysInAnyOrder(store.lease(id)).every(isReadable));
     },
   };
   return overlay(store, checked); // nothing else reads keys

@@ -7,6 +7,7 @@
  */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { errPermissionDenied, errUserEmpty } from "../../errors.ts";
+import { LateLease, keysInAnyOrder, mayWriteSpan } from "../../store/lease/lease-keys.ts";
 import { isSharedLease } from "../../store/lease/shared-lease-ids.ts";
 import { type AuthView, ROOT } from "../../store/auth/auth-store.ts";
 import { type CommandBody, type LeaseId, NO_LEASE, type Operation } from "../../store/command.ts";
@@ -33,7 +34,7 @@ export function checkProposal(store: StoreView, user: string, body: CommandBody)
  * deletes them, and nobody without access to them may renew it.
  */
 export function leasesUsed(body: CommandBody): LeaseId[] {
-  if (body.kind === "txn") return leasesIn([...body.success, ...body.failure]);
+  if (body.kind === "txn") return [...new Set(leasesIn([...body.success, ...body.failure]))];
   return body.kind === "append" && body.lease !== NO_LEASE ? [body.lease] : [];
 }
 
@@ -51,7 +52,9 @@ function leasesIn(operations: readonly Operation[]): LeaseId[] {
 export function checkLease(store: StoreView, user: string, id: LeaseId): void {
   checkUser(store.auth, user);
   if (isAdministrator(store.auth, user) || isSharedLease(id)) return;
-  for (const key of store.lease(id)?.keys ?? []) store.auth.checkRange(user, "write", { key, end: EMPTY });
+  const lease = store.lease(id);
+  if (lease instanceof LateLease && mayWriteSpan(store.auth, user, lease.span)) return;
+  for (const key of keysInAnyOrder(lease)) store.auth.checkRange(user, "write", { key, end: EMPTY });
 }
 
 /** Whether a user may read a key. */

@@ -1,7 +1,9 @@
 /** The keys of a lease that has very many. Sorting them, and checking the right to read each, can take a tenth of a second. */
 import type { Bytes } from "../../bytes/bytes.ts";
-import type { LeaseId, Steps } from "../command.ts";
+import { isQuorateError } from "../../errors.ts";
+import type { KeyRange, LeaseId, Steps } from "../command.ts";
 import { sortInSlices } from "../mvcc/sliced-sort.ts";
+import type { AuthView } from "../auth/auth-store.ts";
 import type { LeaseView } from "../store-view.ts";
 
 /** From this number on, the keys of a lease are listed in steps. */
@@ -29,6 +31,18 @@ export class LateLease implements LeaseView {
   get keys(): readonly Bytes[] {
     for (const _ of this.list());
     return this.#keys!;
+  }
+
+  /** See `LeaseTable.span`. */
+  get span(): KeyRange | undefined {
+    return this.#source.span;
+  }
+
+  /** The keys in any order, which is much quicker. */
+  get unsorted(): readonly Bytes[] {
+    const { keys, isShown } = this.#source;
+    const all = keys() ?? [];
+    return isShown === undefined ? all : all.filter(isShown);
   }
 
   /** The same lease with some of its keys. */
@@ -63,5 +77,25 @@ interface LeaseSource {
   readonly count: number;
   /** Those that are attached when this is called, in any order; null if the lease has ended. */
   readonly keys: () => readonly Bytes[] | null;
+  readonly span: KeyRange | undefined;
   readonly isShown?: (key: Bytes) => boolean;
+}
+
+/** The keys of a lease in any order; none if there is no such lease. */
+export const keysInAnyOrder = (lease: LeaseView | undefined): readonly Bytes[] =>
+  lease instanceof LateLease ? lease.unsorted : (lease?.keys ?? []);
+
+/**
+ * Whether a user may write all keys of a range around those of a lease, so that they need not be checked one by one. That is done for each
+ * write with the lease, and each renewal.
+ */
+export function mayWriteSpan(auth: AuthView, user: string, span: KeyRange | undefined): boolean {
+  if (span === undefined) return false;
+  try {
+    auth.checkRange(user, "write", span);
+    return true;
+  } catch (error) {
+    if (isQuorateError(error)) return false;
+    throw error;
+  }
 }

@@ -5,10 +5,10 @@
  * To save memory, a single attached key, which is the usual case, is stored as a string, and several keys as a Set.
  * Invariant: a key is attached to a lease if and only if its current version names that lease (maintained by `LeasedKeys`).
  */
-import type { Bytes } from "../../bytes/bytes.ts";
+import { type Bytes, successor } from "../../bytes/bytes.ts";
 import { errLeaseExists, errLeaseNotFound, errLeaseTtlTooLarge } from "../../errors.ts";
 import { assert, must } from "../../invariant.ts";
-import { type LeaseId, NO_LEASE } from "../command.ts";
+import { type KeyRange, type LeaseId, NO_LEASE } from "../command.ts";
 import { leaseHash } from "../hash.ts";
 import type { LeaseTable } from "../state-storage-port.ts";
 
@@ -48,7 +48,24 @@ export interface LeaseListener {
 
 /** Its `Lease` never changes, because a snapshot that is being written has it too. */
 interface Row extends Lease {
-  keys: null | Bytes | Set<Bytes>;
+  keys: null | Bytes | KeySet;
+}
+
+/** Keys, and bounds that none of them is outside of. */
+class KeySet extends Set<Bytes> {
+  first: Bytes;
+  last: Bytes;
+
+  constructor(key: Bytes) {
+    super([key]);
+    this.first = this.last = key;
+  }
+
+  attach(key: Bytes): this {
+    if (key > this.last) this.last = key;
+    else if (key < this.first) this.first = key;
+    return this.add(key);
+  }
 }
 
 /** Implements `LeaseTable` in memory. */
@@ -129,8 +146,8 @@ export class MemoryLeaseTable implements LeaseTable {
   attach(id: LeaseId, key: Bytes): void {
     const row = must(this.#rows.get(id), () => `cannot attach a key to lease ${id}: it does not exist`);
     if (row.keys === null) row.keys = key;
-    else if (typeof row.keys !== "string") row.keys.add(key);
-    else if (row.keys !== key) row.keys = new Set([row.keys, key]);
+    else if (typeof row.keys !== "string") row.keys.attach(key);
+    else if (row.keys !== key) row.keys = new KeySet(row.keys).attach(key);
   }
 
   detach(id: LeaseId, key: Bytes): void {
@@ -157,6 +174,11 @@ export class MemoryLeaseTable implements LeaseTable {
     if (keys === null) return [];
     if (typeof keys === "string") return [keys];
     return isSorted ? [...keys].sort() : [...keys];
+  }
+
+  span(id: LeaseId): KeyRange | undefined {
+    const keys = this.#rows.get(id)?.keys;
+    return keys instanceof KeySet ? { key: keys.first, end: successor(keys.last) } : undefined;
   }
 
   isAttached(id: LeaseId, key: Bytes): boolean {
