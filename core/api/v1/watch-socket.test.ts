@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { settle } from "../../../test/helpers/stream-call.ts";
 import { EMPTY } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import type { Watching } from "./watch.ts";
@@ -45,4 +46,31 @@ test("changes that the host's sockets cannot carry end the watch with an error",
   await refused;
   expect(sent.map(({ event }) => event)).toEqual(["change", "error"]);
   expect(sent[1]!.data.detail).toMatch(/up to revision 7 have \d+ bytes, .* at most 700 here; read them as server-sent events/);
+});
+
+test("watches that read the history take no events for a client that does not read, and then take turns", async () => {
+  let taken = 0;
+  const events = [{ type: "delete", kv: { key: utf8Encode("k".repeat(20_000)), modRevision: 2 }, prev: null }];
+  const store = {
+    watch: async function* () {
+      for (let revision = 2; revision < 100; revision++) yield (taken++, { revision, events });
+    },
+  };
+  const sent: string[] = [];
+  let read = (): void => {};
+  const socket: TextSocket = {
+    send: (text) => new Promise((resolve) => (sent.push((JSON.parse(text) as { id: string }).id), (read = resolve))),
+    close: () => {},
+    onMessage: () => {},
+    onClose: () => {},
+  };
+  const watching = { store, member: { store: { revision: 100 } } } as unknown as Watching;
+  const asked = { prefix: EMPTY, after: 1, noPut: false, noDelete: false, prev: false };
+  const pause = (): Promise<void> => new Promise((resolve) => void settle().then(resolve));
+  new WatchSocket(socket, watching, { onInternalError: () => {}, pause }).resume([..."abc"].map((id) => ({ id, asked })));
+  for (let count = 1; count <= 5; count++, read()) {
+    while (sent.length < count) await settle();
+    expect(taken).toBe(count);
+  }
+  expect(sent.join("")).toBe("abcab");
 });

@@ -20,7 +20,8 @@ import { badField } from "./dispatch.ts";
 import { FIELD_MESSAGES } from "./field-messages.ts";
 import { jsonPieces } from "./long-json.ts";
 import { problemOf } from "./problem.ts";
-import { type WatchAsked, type Watching, changesOf, checkWatch } from "./watch.ts";
+import type { ServerEvent } from "./waiting.ts";
+import { type WatchAsked, type Watching, changesOf, checkWatch, isLongAgo } from "./watch.ts";
 import { bytesField } from "./wire.ts";
 
 /** A text WebSocket, as any host can provide it. */
@@ -55,6 +56,11 @@ interface OpenWatch {
   readonly canceled: AbortController;
 }
 
+/** What has become of an event. `behind`: it was sent, and there are probably many more. */
+type Sent = "sent" | "behind" | "end";
+
+/** A message of this length is probably not the last one that is due. */
+const LARGE_CHARS = 16 * 1024;
 /** Maximum number of watches of a socket. Each can have one batch of changes in progress. */
 export const SOCKET_WATCHES_MAX = 100;
 const ID_CHARS_MAX = 128;
@@ -85,6 +91,7 @@ export class WatchSocket {
   readonly #isLink: boolean;
   readonly #watches = new Map<string, OpenWatch>();
   #answersWaiting = 0;
+  #last: Promise<unknown> = Promise.resolve();
 
   /** @param isLink whether a presigned link opened the socket, so that only the watch in its query is allowed */
   constructor(socket: TextSocket, watching: Watching, services: Pick<V1Services, "onInternalError" | "pause">, isLink = false) {
@@ -175,24 +182,62 @@ export class WatchSocket {
 
   /** Sends the events of a watch. Never rejects. */
   async #tell(name: string, asked: WatchAsked, resumed: boolean, signal: AbortSignal): Promise<void> {
+    const changes = changesOf(this.#watching, asked, signal);
+    const send = async (step: IteratorResult<ServerEvent>): Promise<Sent> => {
+      if (step.done === true || signal.aborted) return "end";
+      const { event, id: revision, data } = step.value;
+      const beginsInPast = event === "open" && isLongAgo(this.#watching, revision);
+      // Even one revision can be long.
+      if (event === "open" && !beginsInPast && revision! < this.#watching.member.store.revision) await this.#services.pause();
+      if (resumed && event === "open") return beginsInPast ? "behind" : "sent";
+      const text = await this.#textOf({ id: name, event }, data);
+      this.#checkSize(text, revision!);
+      await this.#socket.send(text);
+      const open = this.#watches.get(name);
+      if (open === undefined) return "end"; // the socket is closed
+      open.asked = { ...asked, after: revision };
+      this.#keep();
+      return beginsInPast || text.length >= LARGE_CHARS ? "behind" : "sent";
+    };
     try {
-      for await (const { event, id: revision, data } of changesOf(this.#watching, asked, signal)) {
-        if (signal.aborted) break;
-        if (resumed && event === "open") continue;
-        const text = await this.#textOf({ id: name, event }, data);
-        this.#checkSize(text, revision!);
-        await this.#socket.send(text);
-        const open = this.#watches.get(name);
-        if (open === undefined) break; // the socket is closed
-        open.asked = { ...asked, after: revision };
-        this.#keep();
+      for (let isBehind = false; ;) {
+        // One that reads the history takes its events only in its turn, so that they are not kept for a client that does not read.
+        let next: Promise<IteratorResult<ServerEvent>> | undefined;
+        let sent: Sent | undefined = isBehind
+          ? await this.#inTurn(async () => {
+              await this.#services.pause();
+              const step = await Promise.race([(next = changes.next()), this.#moment()]);
+              return step && send(step);
+            })
+          : undefined;
+        if (sent === undefined) {
+          const step = await (next ?? changes.next());
+          sent = await this.#inTurn(() => send(step));
+        }
+        if (sent === "end") break;
+        isBehind = sent === "behind";
       }
       this.#forget(name); // first, because the client can reuse the ID as soon as it reads `end`
       await this.#socket.send(JSON.stringify({ id: name, event: "end" }));
     } catch (error) {
       this.#forget(name);
       this.#refuse(name, error);
+    } finally {
+      await changes.return(undefined);
     }
+  }
+
+  /** Messages are made one at a time, each when the socket has taken the one before. */
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.#last.then(work);
+    this.#last = done.catch(() => {}); // its caller gets the error
+    return done;
+  }
+
+  /** Long enough for a watch to take events that are there. */
+  async #moment(): Promise<undefined> {
+    await this.#services.pause();
+    await this.#services.pause();
   }
 
   /** @throws QuorateError replyTooLarge */

@@ -124,9 +124,13 @@ async function stream(call: WatchCall): Promise<ApiReply> {
 /** A watch that begins so few revisions ago reads them at once. */
 const RECENT_REVISIONS = 16;
 
+/** Whether a watch after this revision may have much history to read. */
+export const isLongAgo = ({ member }: Pick<Watching, "member">, after: number | undefined): boolean =>
+  after !== undefined && after < member.store.revision - RECENT_REVISIONS;
+
 /** Hundreds of clients that come back at the same time would all read their first part of the history in one turn of the event loop. */
-async function inItsTurn({ member, services }: WatchCall, after: number | undefined): Promise<void> {
-  if (after !== undefined && after < member.store.revision - RECENT_REVISIONS) await services.pause();
+async function inItsTurn(call: WatchCall, after: number | undefined): Promise<void> {
+  if (isLongAgo(call, after)) await call.services.pause();
 }
 
 async function poll(call: WatchCall): Promise<ApiReply> {
