@@ -12,7 +12,7 @@ import { LOOKS_AT_ONCE, LongRange } from "../store/mvcc/long-range.ts";
 import { ReadBudget } from "../store/mvcc/read-budget.ts";
 import { checkRange, checkTxn, isReadOnly } from "../store/mvcc/transaction.ts";
 import { type ReadTurns, TURN_BYTES, inTurn, replyBytes } from "./read-turns.ts";
-import { listsOf } from "../store/long-result.ts";
+import { isUnread, listsOf } from "../store/long-result.ts";
 import { checkPrevious } from "./auth/previous-values.ts";
 import { eventsBytes } from "../store/watch/record-events.ts";
 import { searchInSlices, unlimitedRanges } from "./sliced-search.ts";
@@ -131,6 +131,8 @@ export class MemberStore implements Store {
     }
     if (!keepsPrevious) checkPrevious(this.#member.store, request);
     const { result, revision } = await unlessAborted(this.#member.propose({ kind: "txn", ...request }, session && { session }), signal);
+    // The caller reads the keys and works with them, which takes as long as a read.
+    if (isUnread(listsOf(result))) await inTurn(this.#options.turns, { read: () => {}, isLight: () => false, bytesOf: () => TURN_BYTES });
     return { ...result, revision };
   }
 

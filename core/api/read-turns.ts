@@ -85,11 +85,16 @@ export class ReadTurns {
   }
 
   #spend(tookMs: number, bytes: number): void {
-    const { pause, after } = this.#host;
     const wasBusy = this.#spentMs >= BUSY_MS;
     this.#spentMs += tookMs + bytes / BYTES_PER_MS;
-    if (!wasBusy && this.#spentMs >= BUSY_MS) void pause().then(() => (this.#spentMs = 0));
-    if (tookMs >= HEAVY_MS) this.#rest ??= new Promise<void>((resolve) => after(REST_MS, resolve)).then(() => void (this.#rest = null));
+    if (!wasBusy && this.#spentMs >= BUSY_MS) void this.#host.pause().then(() => (this.#spentMs = 0));
+    if (tookMs >= HEAVY_MS) this.#rest ??= this.#letOthersWork();
+  }
+
+  async #letOthersWork(): Promise<void> {
+    await this.#host.pause(); // the caller of the read works with its result first
+    await new Promise<void>((resolve) => this.#host.after(REST_MS, resolve));
+    this.#rest = null;
   }
 }
 

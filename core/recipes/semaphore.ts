@@ -242,11 +242,16 @@ async function untilFits(context: RecipeContext, line: NumberedKeys, place: Plac
 /** Waits until the permits ahead of the place leave enough room for it, the limit changes, or the place is deleted. */
 function untilChanged(context: RecipeContext, line: NumberedKeys, { key }: Place, seen: Seen, signal: AbortSignal): Promise<void> {
   const ahead = new Map(seen.kvs.filter((kv) => kv.key <= key).map((kv) => [kv.key, permitsIn(kv)]));
+  let permits = [...ahead.values()].reduce((a, b) => a + b, 0);
   const isEnd = (events: readonly WatchEvent[]): boolean => {
-    for (const { kv } of events) ahead.delete(kv.key);
-    return !ahead.has(key) || [...ahead.values()].reduce((a, b) => a + b, 0) <= (seen.limit ?? 0);
+    for (const { kv } of events) {
+      permits -= ahead.get(kv.key) ?? 0;
+      ahead.delete(kv.key);
+    }
+    return !ahead.has(key) || permits <= (seen.limit ?? 0);
   };
-  const places = { key: line.line, end: (key + "\0") as Bytes, noPut: true, isEnd };
+  // The whole line, so that all waiters share one queue of events.
+  const places = { ...keysUnder(line.line), noPut: true, isEnd };
   return untilEvent(context.store, [places, oneKey(limitKey(line))], seen.revision, signal);
 }
 

@@ -62,6 +62,8 @@ export interface CommittedRecord extends RevisionRecord {
 export interface DeleteOptions {
   /** Which keys to delete. Default: all. */
   readonly includes?: ((key: Bytes) => boolean) | undefined;
+  /** Exactly the keys with this lease are included. For stores that find that out more quickly. */
+  readonly ofLease?: LeaseId | undefined;
   /** Whether the caller has to know which keys had a lease. Default: true. */
   readonly wantsLeased?: boolean;
 }

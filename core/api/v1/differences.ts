@@ -61,12 +61,13 @@ export async function differences<T>(
   let changed = new Map<Bytes, number>();
   let isCompared = isWanted;
   const isWhole = await eachStep(call, { ...range, noPut: false, after: state.revision, revision }, (events) => {
-    for (const { kv } of events) if (isCompared(kv.key)) changed.set(kv.key, kv.modRevision);
-    if (changed.size <= KEYS_MAX) return;
-    isCompared = (key) => isWanted(key) && isNeeded(key);
-    changed = new Map([...changed].filter(([key]) => isCompared(key)));
-    if (changed.size > KEYS_MAX)
-      throw errBadField("prefix", `prefix: more than ${KEYS_MAX} keys have changed since then; choose a longer prefix or a later time`);
+    for (const { kv } of events) {
+      if (!isCompared(kv.key) || changed.set(kv.key, kv.modRevision).size <= KEYS_MAX) continue;
+      isCompared = (key) => isWanted(key) && isNeeded(key);
+      changed = new Map([...changed].filter(([key]) => isCompared(key)));
+      if (changed.size > KEYS_MAX)
+        throw errBadField("prefix", `prefix: more than ${KEYS_MAX} keys have changed since then; choose a longer prefix or a later time`);
+    }
   });
   if (!isWhole) throw errCompacted({ wanted: state.revision, compactRevision: store.compactedRevision });
   const keys: T[] = [];

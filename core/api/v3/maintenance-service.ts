@@ -125,11 +125,11 @@ export class MaintenanceService {
     try {
       const hashing = historyHash(versions, at, isEmpty);
       for (;;) {
+        await this.#deps.pause();
         if (hasLeft(asker)) throw errWaitCanceled();
         const step = hashing.next();
         const { compactedRevision: compactRevision } = versions;
         if (step.done === true) return { header: headerOf(this.#member), hash: step.value, compactRevision, hashRevision: at };
-        await this.#deps.pause();
       }
     } finally {
       versions.release();

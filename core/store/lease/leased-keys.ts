@@ -87,9 +87,10 @@ export class LeasedKeys {
     const range = keys.length < MANY_KEYS ? null : rangeAround(keys);
     const found = range === null ? Infinity : this.#store.count(range);
     if (range !== null && found <= keys.length * (1 + OTHERS_MAX)) {
-      const own = found === keys.length ? null : new Set(keys); // usually all keys of the range belong to the lease
-      const includes = own === null ? undefined : (key: Bytes): boolean => own.has(key);
-      const { count } = this.#store.deleteRange(range, { includes, wantsLeased: false });
+      let own: ReadonlySet<Bytes> | undefined;
+      const includes = (key: Bytes): boolean => (own ??= new Set(keys)).has(key);
+      const which = found === keys.length ? {} : { includes, ofLease: lease }; // usually all keys of the range belong to the lease
+      const { count } = this.#store.deleteRange(range, { ...which, wantsLeased: false });
       assert(count === keys.length, () => `lease ${lease} has ${keys.length} keys, but ${count} were deleted`);
       return;
     }

@@ -291,7 +291,7 @@ export class MemoryVersionStore implements StateVersions {
     return head;
   }
 
-  deleteRange(range: KeyRange, { includes, wantsLeased = true }: DeleteOptions = {}): DeletedKeys {
+  deleteRange(range: KeyRange, { includes, ofLease, wantsLeased = true }: DeleteOptions = {}): DeletedKeys {
     const { blocks, tree } = this.#parts;
     const { from, to } = boundsOf(range);
     const leased: { key: Bytes; lease: LeaseId }[] = [];
@@ -299,7 +299,7 @@ export class MemoryVersionStore implements StateVersions {
     const before = tree.counted;
     this.#pendingSorted = this.#pending.length === 0;
     tree.uncount(from, to, (key, old) => {
-      if (includes?.(key) === false) return old;
+      if (ofLease === undefined ? includes?.(key) === false : blocks.lease(old, ofLease) !== ofLease) return old;
       if (wantsLeased && blocks.hasLease(old)) leased.push({ key, lease: (lease = blocks.lease(old, lease)) });
       return this.#bury(old);
     });
