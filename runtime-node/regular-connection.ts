@@ -208,6 +208,7 @@ export class RegularConnection {
     if (typeof body === "string") {
       const isBare = status === 204 || status === 304; // RFC 9110 section 8.6: no length
       this.#out += isBare ? `${head}\r\n` : `${head}Content-Length: ${body.length}\r\n\r\n${body}`;
+      reply.sent?.();
       if (this.#out.length > OUT_BYTES_MAX) this.#flush();
       return this.#done(isLast);
     }

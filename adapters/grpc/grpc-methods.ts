@@ -4,6 +4,7 @@
  */
 import type { Authenticator } from "../../core/api/auth/authenticator.ts";
 import type { OnInternalError } from "../../core/api/error-table.ts";
+import { encodeLate } from "../../core/api/late-replies.ts";
 import { Cancellation } from "../../core/api/v3/cancellation.ts";
 import { LongReply } from "../../core/api/v3/long-reply.ts";
 import { MemoryReply } from "../../core/api/v3/memory-reply.ts";
@@ -63,7 +64,7 @@ function unary<Request, Reply>(method: UnaryMethod<Request, Reply>, deps: Method
       const answer = method.call(decode(text), calledBy(call, text, deps));
       if (!(answer instanceof Promise) && !(answer instanceof LongReply)) return call.reply(call.framed(encode(answer)));
       Promise.resolve(answer)
-        .then((reply) => (reply instanceof LongReply ? replyInSlices(call, reply) : call.reply(call.framed(encode(reply)))))
+        .then((reply) => (reply instanceof LongReply ? replyInSlices(call, reply) : call.reply(call.framed(encodeLate(reply, encode)))))
         .catch((error: unknown) => call.fail(error));
     });
 }

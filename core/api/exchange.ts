@@ -103,6 +103,8 @@ export interface ApiReply {
    * that writes a stream. The function is called once, after the headers have been sent.
    */
   readonly body: Bytes | AsyncIterable<Bytes> | ((sink: ReplySink) => void);
+  /** The host may call this when it has no more use for the body, which is gone afterwards. */
+  readonly sent?: () => void;
 }
 
 export type Handler = (request: ApiRequest) => ApiReply | Promise<ApiReply>;

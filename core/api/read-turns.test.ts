@@ -35,6 +35,8 @@ test.each([{ ms: 5 }, { bytes: 0.6 * TURN_BYTES }])("after reads of %j, others g
 
 test("after a heavy read, the next one waits until writes have had time to become durable", async () => {
   const { read, idle, timers, done } = host();
+  await read("light", { ms: 50, isLight: true }).then(idle);
+  expect([done.pop(), timers]).toEqual(["light", []]);
   for (const name of "ab") void read(name, { ms: 50 });
   await idle();
   expect(done).toEqual(["a"]);

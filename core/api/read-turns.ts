@@ -41,7 +41,7 @@ export const hasLeft = (asker: Asker | undefined): boolean => asker?.isGone?.() 
 /** A read that is done at once. */
 export interface Read<T> {
   readonly read: () => T;
-  /** Whether it takes next to no time. Only asked while others have to wait. */
+  /** Whether it takes next to no time. Only asked while others have to wait, or if it took long. */
   readonly isLight: () => boolean;
   /** Size of its reply. */
   readonly bytesOf: (result: T) => number;
@@ -72,7 +72,7 @@ export class ReadTurns {
     }
   }
 
-  #now<T>({ read, bytesOf }: Read<T>): T {
+  #now<T>({ read, isLight, bytesOf }: Read<T>): T {
     const began = this.#host.monotonicMs();
     let bytes = 0;
     try {
@@ -80,15 +80,17 @@ export class ReadTurns {
       bytes = bytesOf(result);
       return result;
     } finally {
-      this.#spend(this.#host.monotonicMs() - began, bytes);
+      const tookMs = this.#host.monotonicMs() - began;
+      this.#spend(tookMs + bytes / BYTES_PER_MS);
+      // A light read takes so long only if the machine has done something else meanwhile.
+      if (tookMs >= HEAVY_MS && !isLight()) this.#rest ??= this.#letOthersWork();
     }
   }
 
-  #spend(tookMs: number, bytes: number): void {
+  #spend(ms: number): void {
     const wasBusy = this.#spentMs >= BUSY_MS;
-    this.#spentMs += tookMs + bytes / BYTES_PER_MS;
+    this.#spentMs += ms;
     if (!wasBusy && this.#spentMs >= BUSY_MS) void this.#host.pause().then(() => (this.#spentMs = 0));
-    if (tookMs >= HEAVY_MS) this.#rest ??= this.#letOthersWork();
   }
 
   async #letOthersWork(): Promise<void> {

@@ -15,6 +15,7 @@ import { IN_TREE_BYTES_MAX, directoryKey } from "../../store/v2-tree/v2-path.ts"
 import type { ApiReply, ApiRequest } from "../exchange.ts";
 import { hexId } from "../../bytes/hex-id.ts";
 import { NOTHING_OF } from "../auth/previous-values.ts";
+import { forgetful } from "../late-replies.ts";
 import { bodyTooLargeReply } from "../pages.ts";
 import { TURN_BYTES, hasLeft, inTurn } from "../read-turns.ts";
 import { SlicedReply, type SlicingHost } from "../sliced-reply.ts";
@@ -144,7 +145,7 @@ export class KeysHandler {
     const done = inTurn(this.#host.turns, { read, isLight, bytesOf: sizeOf, asker: request });
     if (!(done instanceof Promise)) return done.reply;
     return done.then(
-      ({ reply }) => reply,
+      ({ reply }) => (reply instanceof Promise ? reply : forgetful(reply)),
       (error: unknown) => refusalReply(error, this.#clusterId),
     );
   }

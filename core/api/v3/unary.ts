@@ -5,6 +5,7 @@
 import type { Authenticator } from "../auth/authenticator.ts";
 import { type OnInternalError, v3Error } from "../error-table.ts";
 import type { ApiReply, ApiRequest, Handler } from "../exchange.ts";
+import { encodeLate, forgetful } from "../late-replies.ts";
 import { readAsAsked } from "../local-reads.ts";
 import { hasLeft } from "../read-turns.ts";
 import { Cancellation } from "./cancellation.ts";
@@ -38,7 +39,9 @@ export function unaryHandler<Request, Reply>(method: UnaryMethod<Request, Reply>
       const answer = method.call(message, call);
       if (!(answer instanceof Promise) && !(answer instanceof LongReply)) return replyOf(answer, encode);
       return Promise.resolve(answer)
-        .then((reply) => (reply instanceof LongReply ? longReplyOf(reply, request) : replyOf(reply, encode)))
+        .then((reply) =>
+          reply instanceof LongReply ? longReplyOf(reply, request) : forgetful(replyOf(reply, (one) => encodeLate(one, encode))),
+        )
         .catch((error: unknown) => v3Error(error, onInternalError, request));
     } catch (error) {
       return v3Error(error, onInternalError, request);
