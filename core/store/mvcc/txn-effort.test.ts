@@ -24,6 +24,7 @@ test("the keys that a transaction looks at are limited, unless it looks at each 
   const effort = (request: Partial<TxnRequest>): number => effortOf({ compare: [], success: [], failure: [], ...request }, store);
   expect(effort({ compare: [compare], success: [all], failure: [{ ...all, limit: 100 }] })).toBe(120_000);
   expect(effort({ success: many(3, { ...all, limit: 100 }) })).toBe(303);
+  expect(effort({ success: [{ ...all, end: "k10" as Bytes, limit: 1_000 }] })).toBe(2);
   expect(effort({ success: [{ ...all, limit: 1, minModRevision: 9 }] })).toBe(60_000);
   expect(effort({ compare: [{ ...compare, operator: "equal" }] })).toBe(1);
   expect(effort({ compare: [{ ...compare, end: "k10" as Bytes }] })).toBe(2);

@@ -54,7 +54,7 @@ export function effortOf(request: TxnRequest, store: VersionStore): number {
   if (store.lookFor === undefined || !hasRanges(request)) return 0;
   return looksIn(looksOf(request, true), (look) => {
     if (!isRead(look)) return goesOn(look, store) ? store.count(look) : 1;
-    if (!isSearch(look, store)) return keysOf(look, store);
+    if (!isSearch(look, store)) return Math.min(keysOf(look, store), store.count(look));
     const trial = new ReadBudget(0, TRIAL_KEYS);
     store.lookFor!(look, trial);
     if (!trial.isTooLong) return TRIAL_KEYS - trial.looksLeft;
