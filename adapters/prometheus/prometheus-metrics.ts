@@ -24,7 +24,7 @@ import { addEtcdNames } from "./etcd-names.ts";
 import { PROM_CLIENT_RESOLUTION_MS, addEventLoop } from "./event-loop.ts";
 import type { Measures } from "./measures.ts";
 import { type MethodCalls, callsOf } from "./method-calls.ts";
-import { sharedPage } from "./shared-page.ts";
+import { sharedPage } from "./shared-scrapes.ts";
 import { Page } from "./page.ts";
 import { addProcess } from "./process-usage.ts";
 

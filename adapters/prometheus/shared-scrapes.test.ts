@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { sharedPage } from "./shared-page.ts";
+import { sharedPage } from "./shared-scrapes.ts";
 
 test("requests at the same time share a page, and none gets one that was begun before it", async () => {
   let pages = 0;
