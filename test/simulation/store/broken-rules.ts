@@ -195,8 +195,8 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     says: "a long read begins while writes are pending",
     file: TXN,
-    find: "...context.store.range(operation, run.budget)",
-    replace: "...new LongRange(context.store, operation)",
+    find: "return runRange(operation, run);",
+    replace: 'return { op: "range", ...new LongRange(context.store, operation) };',
   },
   { says: "keys were deleted, but", file: TXN, find: "store.keep(request)", replace: "[...store.keep(request)].slice(1)" },
   {
