@@ -300,7 +300,7 @@ function authorisedStore(store: StoreView, caller: Caller): StoreView {
     lease: (id) => {
       checkUser(store.auth, nameOf(caller));
       const lease = store.lease(id);
-      if (lease instanceof LateLease) return lease.only(isReadable);
+      if (lease instanceof LateLease) return lease.withKeys(isReadable);
       return lease && { ...lease, keys: lease.keys.filter(isReadable) };
     },
     /** Without leases that have such keys. */

@@ -46,7 +46,7 @@ export class LateLease implements LeaseView {
   }
 
   /** The same lease with some of its keys. */
-  only(isShown: (key: Bytes) => boolean): LateLease {
+  withKeys(isShown: (key: Bytes) => boolean): LateLease {
     const { isShown: before } = this.#source;
     return new LateLease(this, { ...this.#source, isShown: (key) => before?.(key) !== false && isShown(key) });
   }
