@@ -8,8 +8,11 @@
 export const KEYS = 2_000;
 export const VALUE_BYTES = 256;
 
-export type UnaryWorkload = "put" | "range" | "txn" | "v2-put" | "v2-get" | "v1-put" | "v1-get";
-export const UNARY_WORKLOADS: readonly UnaryWorkload[] = ["put", "range", "txn", "v2-put", "v2-get", "v1-put", "v1-get"];
+/** Number of keys in a reply of the workload `list`. */
+export const LISTED_KEYS = 500;
+
+export type UnaryWorkload = "put" | "range" | "list" | "txn" | "v2-put" | "v2-get" | "v1-put" | "v1-get";
+export const UNARY_WORKLOADS: readonly UnaryWorkload[] = ["put", "range", "list", "txn", "v2-put", "v2-get", "v1-put", "v1-get"];
 
 /** The equivalent workloads for etcd, which has no v1 API. */
 const OF_ETCD: Readonly<Partial<Record<UnaryWorkload, UnaryWorkload>>> = { "v1-put": "put", "v1-get": "range" };
@@ -58,6 +61,8 @@ function requestOf(workload: UnaryWorkload, n: number): PlainRequest {
       return putRequest(keyOf(n), valueOf(n));
     case "range":
       return json("/v3/kv/range", { key: base64(keyOf(n)) });
+    case "list":
+      return json("/v3/kv/range", { key: base64(keyOf(n % (KEYS - LISTED_KEYS))), range_end: base64("/bench0"), limit: LISTED_KEYS });
     case "txn":
       // A compare-and-swap as in client libraries: write the key if it exists, otherwise read it.
       return json("/v3/kv/txn", {

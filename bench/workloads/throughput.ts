@@ -7,9 +7,10 @@
 import { contenders, withServers, type Contender } from "../contender.ts";
 import type { LoadResult } from "../load/load-result.ts";
 import { median } from "../load/load-result.ts";
-import { requestsOf, type UnaryWorkload } from "../load/requests.ts";
+import { LISTED_KEYS, requestsOf, type UnaryWorkload } from "../load/requests.ts";
 import { hasWrk, runLoad } from "../load/run-load.ts";
 import type { Progress, Row, Target } from "../row.ts";
+import { HAS_V2 } from "../../test/helpers/start-etcd.ts";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
 
 export interface ThroughputOptions {
@@ -26,6 +27,7 @@ const WARM_UP_SECONDS = 1;
 const TITLES: Record<UnaryWorkload, string> = {
   put: "v3 put",
   range: "v3 range",
+  list: `v3 range of ${LISTED_KEYS} keys`,
   txn: "v3 txn",
   "v2-put": "v2 put",
   "v2-get": "v2 get",
@@ -35,8 +37,11 @@ const TITLES: Record<UnaryWorkload, string> = {
 const RATE_TARGETS: Partial<Record<UnaryWorkload, number>> = { put: 3, range: 3, txn: 3, "v2-put": 1, "v2-get": 1 };
 const NO_WORSE: Target = { of: "ratio", atMost: 1 };
 
+/** etcd 3.6 has removed the v2 API. */
+const serves = ({ api }: Contender, workload: UnaryWorkload): boolean => api === "quorate" || HAS_V2 || !workload.startsWith("v2-");
+
 export async function throughput(workloads: readonly UnaryWorkload[], options: ThroughputOptions): Promise<Row[]> {
-  const list = contenders();
+  const list = contenders().filter((contender) => workloads.every((workload) => serves(contender, workload)));
   return withServers(list, [], async (servers) => {
     await seed(list, servers);
     const rows: Row[] = [];
@@ -70,8 +75,9 @@ export async function oneConnection(options: ThroughputOptions): Promise<Row[]> 
 async function seed(list: readonly Contender[], servers: readonly ServerProcess[]): Promise<void> {
   for (const server of servers) {
     for (const workload of ["put", "v2-put", "v1-put"] as const) {
-      const { api } = list[servers.indexOf(server)]!;
-      await runLoad({ port: server.port, connections: 16, requests: requestsOf(workload, api), once: true }, "node");
+      const contender = list[servers.indexOf(server)]!;
+      if (!serves(contender, workload)) continue;
+      await runLoad({ port: server.port, connections: 16, requests: requestsOf(workload, contender.api), once: true }, "node");
     }
   }
 }
