@@ -77,6 +77,7 @@ export class Replica implements Member {
   #startedAt = 0;
   #failure: Error | null = null;
   #stopping = false;
+  #isTelling = false;
   #tickRest = 0;
   #compacting: Promise<void> | null = null;
   /** The last compaction whose space is free; null until the first look. */
@@ -374,8 +375,20 @@ export class Replica implements Member {
       this.#snapshots.count(entry);
       if (entry.kind === "data") this.#proposals.settle(entry, this.#applyOne(entry));
     }
-    this.#store.flush();
+    this.#tellWatchers();
     this.#proposals.release();
+  }
+
+  /** Others go on while thousands of watchers are notified. */
+  #tellWatchers(): void {
+    if (this.#store.flushSlice() || this.#isTelling) return;
+    this.#isTelling = true;
+    const tellRest = async (): Promise<void> => {
+      do await this.#options.pause();
+      while (this.#failure === null && !this.#store.flushSlice());
+      this.#isTelling = false;
+    };
+    tellRest().catch((error: unknown) => this.#fail(error instanceof Error ? error : new Error(String(error))));
   }
 
   #applyOne(entry: Entry): Outcome {
@@ -414,7 +427,7 @@ export class Replica implements Member {
     this.#appliedTerm = meta.term;
     this.#snapshots.restored();
     this.#time.restored();
-    this.#store.flush(); // notify watchers now; the next entry may take a while
+    this.#tellWatchers(); // notify watchers now; the next entry may take a while
   }
 
   /** Those of all namespaces too. */
@@ -497,6 +510,7 @@ export class Replica implements Member {
     for (const namespace of this.#namespaces.values()) namespace.tick(now);
     this.#rules.tick(now, this.#leadership.leading);
     this.#freeCompacted();
+    this.#tellWatchers(); // a watch of v2 may have begun with a long past
     if (this.#snapshots.isDue || this.#consensus.lacksSnapshot) this.#background("taking a snapshot", () => this.takeSnapshot());
   }
 

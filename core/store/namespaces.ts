@@ -7,7 +7,7 @@ import { namespacesHash } from "./hash.ts";
 /** The part of a state machine that is used here. */
 interface Store {
   readonly appliedIndex: number;
-  flush(): void;
+  flushSlice(): boolean;
   compactStep(budget: number): boolean;
 }
 
@@ -65,11 +65,10 @@ export class Namespaces<S extends Store> {
     return this.#stores.size === 0 ? 0 : namespacesHash(this.replicated().map(([name, store]) => [name, hashOf(store)]));
   }
 
-  /** Notifies the watchers of all that have changed. */
-  flush(): void {
-    if (this.#changed.size === 0) return;
-    for (const store of this.#changed) store.flush();
-    this.#changed.clear();
+  /** Notifies watchers of all that have changed. @returns whether none are left */
+  flushSlice(): boolean {
+    for (const store of this.#changed) if (store.flushSlice()) this.#changed.delete(store);
+    return this.#changed.size === 0;
   }
 
   /** See `VersionStore.compactStep`. */

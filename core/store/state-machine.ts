@@ -192,7 +192,7 @@ export class StateMachine implements StoreView {
         return versions.revision;
       },
     };
-    this.v2 = new V2Tree(this.#v2Context);
+    this.v2 = new V2Tree(this.#v2Context, watchLimits?.historyLooksMax);
   }
 
   #load(): void {
@@ -366,9 +366,13 @@ export class StateMachine implements StoreView {
 
   /** Notifies watchers of everything committed since the last call. Call after each batch. */
   flush(): void {
-    this.#hub.flush();
-    this.v2.flush();
-    this.#namespaces.flush();
+    while (!this.flushSlice());
+  }
+
+  /** Does as much of `flush` as takes a few milliseconds. @returns whether that was all. If not, call it again soon */
+  flushSlice(): boolean {
+    const [v3, v2, others] = [this.#hub.flushSlice(), this.v2.flushSlice(), this.#namespaces.flushSlice()];
+    return v3 && v2 && others;
   }
 
   #execute(command: OwnCommand, entry: LogPlace): Result {
@@ -606,6 +610,10 @@ export class StateMachine implements StoreView {
     return this.#hub.open(options);
   }
 
+  untilEventsQueued(): Promise<void> | undefined {
+    return this.#hub.untilQueued();
+  }
+
   watchStats(): WatchStats {
     return this.#hub.stats();
   }
@@ -638,6 +646,7 @@ export class StateMachine implements StoreView {
    * `VersionStore.raiseRevision`. @param transaction see `within`
    */
   raiseRevision(revision: number, transaction = runDirectly): void {
+    this.flush();
     const by = revision - this.revision;
     for (const [, store] of this.namespaces()) store.raiseRevision(store.revision + by);
     this.within(transaction, () => this.#versions.raiseRevision(revision));
@@ -705,6 +714,7 @@ export class StateMachine implements StoreView {
   }
 
   #adopt(read: ForeignState, transaction = runDirectly): void {
+    this.flush(); // what watchers have not been told yet can only be read from the old state
     this.#replacements++;
     this.within(transaction, () => {
       this.#versions.adopt(read.versions);

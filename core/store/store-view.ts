@@ -71,6 +71,11 @@ export interface StoreView {
   /** Number of existing keys. */
   keyCount(): number;
   watch(options: WatchOptions): Watcher;
+  /**
+   * If thousands of watchers see a revision, its events reach them some time after it was applied. Until then, `take` may return undefined
+   * although there are events. @returns undefined if none are on their way; otherwise resolves when those have arrived
+   */
+  untilEventsQueued?(): Promise<void> | undefined;
   readonly v2: V2TreeView;
   readonly auth: AuthView;
 }

@@ -73,6 +73,7 @@ export async function eachStep(
   take: (events: readonly WatchEvent[]) => void,
 ): Promise<boolean> {
   if (after >= revision) return true;
+  await member.store.untilEventsQueued?.(); // otherwise the last changes might seem not to exist
   const watcher = member.store.watch({ ...range, startRevision: after + 1, noDelete: false, prevKv: false, onReady: () => {} });
   try {
     for (let step = watcher.take(STEP_BYTES_MAX); step !== undefined; step = watcher.take(STEP_BYTES_MAX)) {

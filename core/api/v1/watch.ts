@@ -136,6 +136,9 @@ async function inItsTurn(call: WatchCall, after: number | undefined): Promise<vo
 async function poll(call: WatchCall): Promise<ApiReply> {
   const after = lastEventId(call.request) ?? call.query.after ?? call.member.store.revision;
   await inItsTurn(call, after);
+  // A client that does not wait must get what was written before it asked.
+  const queued = call.member.store.untilEventsQueued?.();
+  if (queued !== undefined) await queued;
   const batch = await within(call.services, call.query.wait ?? 0, call.signal, (signal) => firstOf(call, after, signal));
   if (batch === undefined) return empty(204, after);
   const changes = changesToJson(batch);

@@ -52,6 +52,7 @@ interface Watch {
   inRow: boolean;
   /** Whether it keeps its turn, so that the events of a long revision are made for one watch at a time. */
   isUnfinished: boolean;
+  isCompacted: boolean;
   /** Whether no event has been sent since the last progress interval began. */
   quiet: boolean;
 }
@@ -85,6 +86,8 @@ export class WatchStream {
   #progressAsked = 0;
   /** Number of watches that start in the past and have not begun to read it. */
   #starting = 0;
+  /** See `#areAllSynced`. */
+  #awaited: Promise<void> | undefined;
   #notifying = 0;
   #nextId = 0;
   /** Cost of the current round so far, and its limit. */
@@ -154,6 +157,7 @@ export class WatchStream {
       progressNotify: request.progressNotify,
       inRow: false,
       isUnfinished: false,
+      isCompacted: false,
       quiet: true,
     };
     this.#watches.set(watch.id, watch);
@@ -216,6 +220,7 @@ export class WatchStream {
   /** Ends a watch because of compaction. Its ID stays in use until it is canceled, as in etcd. */
   #compacted(watch: Watch, compactRevision: number): void {
     watch.watcher.close();
+    watch.isCompacted = true;
     this.#notice({ watchId: watch.id, canceled: true, compactRevision }, 0);
   }
 
@@ -301,7 +306,7 @@ export class WatchStream {
         text = (text + added) as Bytes;
       }
     }
-    if (this.#row.length === 0 && this.#rest === null && this.#starting === 0 && this.#progressAsked > 0)
+    if (this.#row.length === 0 && this.#rest === null && this.#starting === 0 && this.#progressAsked > 0 && this.#areAllSynced())
       text = (text + this.#answerProgress()) as Bytes;
     return text;
   }
@@ -339,6 +344,18 @@ export class WatchStream {
     if (typeof encoded === "string") return encoded;
     this.#rest = encoded;
     return EMPTY;
+  }
+
+  /** Whether no watch has events of which it was not notified yet. If one may, the stream goes on when it can take them. */
+  #areAllSynced(): boolean {
+    const queued = this.#deps.store.untilEventsQueued?.();
+    if (queued !== undefined) {
+      if (queued !== this.#awaited) void (this.#awaited = queued).then(() => this.#wake());
+      return false;
+    }
+    this.#spent += this.#watches.size;
+    for (const watch of this.#watches.values()) if (!watch.isCompacted && !watch.watcher.isSynced()) this.#ready(watch);
+    return this.#row.length === 0;
   }
 
   /** Called when no watch has pending events, so everything up to the current revision has been sent, and a client can resume from it. */

@@ -62,13 +62,21 @@ function eventOfKey(source: NodeSource, kv: KeyValue): V2Note {
   return { action: "delete", path, silent: false, node, prev };
 }
 
-/** Returns the events of a revision, in order. */
-export function eventsOf(source: NodeSource, record: RevisionRecord): V2Event[] {
-  const { revision: index, time } = record;
-  if (record.note !== null) return [{ note: record.note, index, time }];
-  const events: V2Event[] = [];
-  for (const kv of record.kvs) if (inTree(kv.key)) events.push({ note: eventOfKey(source, kv), index, time });
-  return events;
+/** The keys of a revision in the order in which they were written. Those of a long one are read one by one. */
+export function* keysOf(record: RevisionRecord): Generator<Bytes, void, void> {
+  const { parts } = record;
+  if (parts === undefined) for (const { key } of record.kvs) yield key;
+  else for (let at = 0; at < parts.length; at++) yield parts.key(at);
+}
+
+/** Yields the events of a revision, in order, and null for each key that is none. */
+export function* eventsOf(source: NodeSource, record: RevisionRecord): Generator<V2Event | null, void, void> {
+  const { revision: index, time, parts } = record;
+  if (record.note !== null) return yield { note: record.note, index, time };
+  for (let at = 0; at < (parts ?? record.kvs).length; at++) {
+    const kv = parts?.kv(at) ?? record.kvs[at]!;
+    yield inTree(kv.key) ? { note: eventOfKey(source, kv), index, time } : null;
+  }
 }
 
 /**
@@ -76,7 +84,7 @@ export function eventsOf(source: NodeSource, record: RevisionRecord): V2Event[] 
  * names. One bug of etcd is not copied: it compares path prefixes without the slash, so that deleting the directory `/a` also notifies a
  * watch on `/ab`.
  */
-function concerns(note: V2Note, path: Bytes, recursive: boolean): boolean {
+export function concerns(note: V2Note, path: Bytes, recursive: boolean): boolean {
   if (note.silent) return false;
   if (note.path === path || (recursive && (path === ROOT || isBelow(note.path, path)))) return true;
   return isRemoval(note.action) && note.prev !== null && note.prev.value === null && isBelow(path, note.path);
@@ -160,23 +168,28 @@ export class V2History {
   }
 
   /**
-   * Returns the events from `since` on that concern a path, oldest first.
+   * Returns the events from `since` on that concern a path, oldest first. Revisions that take long to read stand for their events.
    * @param max maximum number of events
    * @throws QuorateError eventIndexCleared
    */
-  read(options: { path: Bytes; recursive: boolean; since: number; max: number }): V2Event[] {
+  read(options: { path: Bytes; recursive: boolean; since: number; max: number }): (V2Event | RevisionRecord)[] {
     const { path, recursive, since, max } = options;
     const { store } = this.#source;
     const start = this.#start();
     if (since < start) {
       throw errV2EventIndexCleared(`the requested history has been cleared [${start}/${since}]` as Bytes, store.revision);
     }
-    const found: V2Event[] = [];
+    const found: (V2Event | RevisionRecord)[] = [];
+    let events = 0;
     for (const record of this.#records(since, store.revision + 1)) {
+      if (record.note === null && record.parts !== undefined) {
+        found.push(record);
+        continue;
+      }
       for (const event of eventsOf(this.#source, record)) {
-        if (!concerns(event.note, path, recursive)) continue;
+        if (event === null || !concerns(event.note, path, recursive)) continue;
         found.push(event);
-        if (found.length === max) return found;
+        if (++events === max) return found;
       }
     }
     return found;

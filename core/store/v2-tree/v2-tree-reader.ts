@@ -1,7 +1,7 @@
 /**
  * Read access to the v2 tree: nodes, directory listings, and watches that receive the same events as in etcd.
  *
- * The state machine passes each revision to `committed` and calls `flush` after a batch, which notifies the watches. Without watches, a
+ * The state machine passes each revision to `committed` and calls `flushSlice` after a batch, which notifies the watches. Without watches, a
  * revision costs almost nothing. A watch on a path receives:
  * - events of the node itself;
  * - if it is recursive, events of all nodes below it, unless a name in between begins with an underscore;
@@ -13,14 +13,22 @@
 import type { Bytes } from "../../bytes/bytes.ts";
 import type { QuorateError } from "../../errors.ts";
 import { assert } from "../../invariant.ts";
-import type { RevisionRecord } from "../version-store-port.ts";
+import type { HeldRevision, RevisionRecord } from "../version-store-port.ts";
+import { Backlog, type Telling } from "../watch/backlog.ts";
+import { WATCH_LIMITS } from "../watch/watch-group.ts";
 import { type V2Node, isRemoval } from "./v2-command.ts";
 import type { V2Context } from "./v2-context.ts";
-import { type V2Event, V2History, eventsOf } from "./v2-history.ts";
+import { type V2Event, V2History, concerns, eventsOf, keysOf } from "./v2-history.ts";
 import { type LongListing, type V2Listing, listNodes } from "./v2-listing.ts";
 import { findNode, whyNotFound } from "./v2-nodes.ts";
 import { ROOT, ancestors, isBelow, isHiddenBelow, pathOfKey } from "./v2-path.ts";
 import type { V2TreeView, V2WatchOptions } from "./v2-tree-view.ts";
+
+/** Sizes of steps, see `Telling`: making an event, and sending it to a client. */
+const EVENT_SIZE = 4;
+const DELIVERY_SIZE = 20;
+
+const isEvent = (part: V2Event | RevisionRecord): part is V2Event => "index" in part;
 
 interface Watch {
   readonly options: V2WatchOptions;
@@ -39,11 +47,14 @@ export class V2Tree implements V2TreeView {
   #watchCount = 0;
   #expired = 0;
   /** Committed revisions that watches were not notified of yet. Only filled while there are watches. */
-  #untold: RevisionRecord[] = [];
+  #untold: { readonly record: RevisionRecord; readonly held: HeldRevision | undefined }[] = [];
+  readonly #backlog: Backlog;
   /** The last revision that was passed to `committed`, or that existed before. */
   #known: number;
 
-  constructor(context: V2Context) {
+  /** @param slice see `Backlog` */
+  constructor(context: V2Context, slice = WATCH_LIMITS.historyLooksMax) {
+    this.#backlog = new Backlog(slice);
     this.#context = context;
     this.#known = context.store.revision;
     this.#history = new V2History(context);
@@ -77,29 +88,30 @@ export class V2Tree implements V2TreeView {
     return this.#expired;
   }
 
-  /** Records a new revision. Must be called for every revision, in order. Watches are notified by `flush`. */
+  /** Records a new revision. Must be called for every revision, in order. Watches are notified by `flushSlice`. */
   committed(record: RevisionRecord): void {
     const { revision } = record;
     assert(revision === this.#known + 1, () => `v2 watches are told of revision ${revision} after ${this.#known}`);
     this.#known = revision;
     if (record.note?.action === "expire") this.#expired++;
     this.#history.add(record);
-    if (this.#watchCount > 0) this.#untold.push(record);
+    if (this.#watchCount > 0) this.#untold.push({ record, held: record.parts && this.#context.store.hold(revision - 1) });
   }
 
-  /** Notifies watches of everything committed since the last call. */
-  flush(): void {
-    if (this.#untold.length === 0) return;
-    const records = this.#untold;
+  /** Notifies watches of what was committed, for a few milliseconds. @returns whether that was all. If not, call it again soon */
+  flushSlice(): boolean {
+    if (this.#untold.length === 0) return this.#backlog.work();
+    const untold = this.#untold;
     this.#untold = [];
-    for (const record of records) {
-      for (const event of eventsOf(this.#context, record)) if (!event.note.silent) this.#tell(event, record);
+    for (const { record, held } of untold) {
+      // Reading the keys of a short revision also keeps them, whatever is compacted meanwhile.
+      this.#backlog.add(this.#tellAll(record, held), () => ({ size: EVENT_SIZE * (record.parts ?? record.kvs).length }));
     }
+    return this.#backlog.work();
   }
 
-  /** Discards pending events after the state was replaced by a snapshot, or its revision raised. */
+  /** Must be called after the state was replaced by a snapshot, or its revision raised. Watches must have been notified before. */
   reset(): void {
-    this.#untold = [];
     this.#history.forget();
     this.#known = this.index;
   }
@@ -108,10 +120,16 @@ export class V2Tree implements V2TreeView {
     const { path, recursive, sinceIndex } = options;
     const now = this.index;
     const past = sinceIndex > 0 && sinceIndex <= now;
-    const backlog = past
+    const earlier = past
       ? this.#history.read({ path, recursive, since: sinceIndex, max: options.once === true ? 1 : Number.MAX_SAFE_INTEGER })
       : [];
+    const long = earlier.find((part): part is RevisionRecord => !isEvent(part));
+    const backlog = long === undefined ? earlier.filter(isEvent) : [];
     const watch: Watch = { options, next: Math.max(now + 1, sinceIndex), backlog, closed: false };
+    if (long !== undefined) {
+      const held = this.#context.store.hold(long.revision - 1);
+      this.#backlog.addLater(this.#tellPast(watch, earlier), { size: 0, release: () => held.release() });
+    }
     let watches = this.#watches.get(path);
     if (watches === undefined) this.#watches.set(path, (watches = new Set()));
     watches.add(watch);
@@ -157,15 +175,36 @@ export class V2Tree implements V2TreeView {
 
   // ---- notifying watches
 
-  #tell(event: V2Event, record: RevisionRecord): void {
-    const { note } = event;
-    if (isRemoval(note.action)) for (const path of this.#removedPaths(event, record)) this.#tellAt(path, event, true);
-    this.#tellAt(ROOT, event, false);
-    for (const path of ancestors(note.path)) this.#tellAt(path, event, false);
-    if (note.path !== ROOT) this.#tellAt(note.path, event, false);
+  *#tellAll(record: RevisionRecord, held: HeldRevision | undefined): Telling {
+    for (const event of eventsOf(this.#context, record)) {
+      if (this.#watchCount === 0) break;
+      if (event !== null && !event.note.silent) yield* this.#tell(event, record);
+      yield EVENT_SIZE;
+    }
+    held?.release();
   }
 
-  #tellAt(path: Bytes, event: V2Event, removed: boolean): void {
+  /** Delivers a past with long revisions. Later events come after it in the backlog. */
+  *#tellPast(watch: Watch, past: readonly (V2Event | RevisionRecord)[]): Telling {
+    const { path, recursive } = watch.options;
+    for (const part of past) {
+      for (const event of isEvent(part) ? [part] : eventsOf(this.#context, part)) {
+        if (watch.closed) return;
+        const isWanted = event !== null && concerns(event.note, path, recursive);
+        if (isWanted) this.#deliver(watch, event);
+        yield isWanted ? DELIVERY_SIZE : EVENT_SIZE;
+      }
+    }
+  }
+
+  *#tell(event: V2Event, record: RevisionRecord): Telling {
+    const { note } = event;
+    if (isRemoval(note.action)) for (const path of yield* this.#removedPaths(event, record)) yield* this.#tellAt(path, event, true);
+    for (const path of note.path === ROOT ? [ROOT] : [ROOT, ...ancestors(note.path), note.path])
+      if (this.#watches.has(path)) yield* this.#tellAt(path, event, false);
+  }
+
+  *#tellAt(path: Bytes, event: V2Event, removed: boolean): Telling {
     const watches = this.#watches.get(path);
     if (watches === undefined) return;
     const own = path === event.note.path;
@@ -174,20 +213,22 @@ export class V2Tree implements V2TreeView {
       if (event.index < watch.next || !(watch.options.recursive || own || removed)) continue;
       if (watch.backlog.length > 0) this.#deliverBacklog(watch);
       this.#deliver(watch, event);
+      yield DELIVERY_SIZE;
     }
   }
 
   /** The paths removed together with the event's node, including the node itself, for which there may be watches. */
-  #removedPaths(event: V2Event, record: RevisionRecord): Set<Bytes> {
+  *#removedPaths(event: V2Event, record: RevisionRecord): Generator<number, Set<Bytes>, void> {
     const { path } = event.note;
     const removed = new Set<Bytes>();
     if (record.note !== null) {
-      for (const kv of record.kvs) {
-        const gone = pathOfKey(kv.key);
+      for (const key of keysOf(record)) {
+        yield 1;
+        const gone = pathOfKey(key);
         if (!isBelow(gone, path)) continue;
-        removed.add(gone);
+        if (this.#watches.has(gone)) removed.add(gone);
         // Directories in between without a marker are also removed.
-        for (const above of ancestors(gone)) if (isBelow(above, path)) removed.add(above);
+        for (const above of ancestors(gone)) if (isBelow(above, path) && this.#watches.has(above)) removed.add(above);
       }
     }
     removed.add(path);

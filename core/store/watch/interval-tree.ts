@@ -70,7 +70,7 @@ export class IntervalTree<T> {
     collect(this.#root, key, into);
   }
 
-  items(): Iterable<T> {
+  items(): T[] {
     return nodes(this.#root).map(({ item }) => item);
   }
 

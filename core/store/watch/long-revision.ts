@@ -6,7 +6,7 @@ import type { Bytes } from "../../bytes/bytes.ts";
 import { assert, verify } from "../../invariant.ts";
 import type { KeyRange } from "../command.ts";
 import { boundsOf, isInRange } from "../mvcc/key-range.ts";
-import type { HeldRevision, RevisionRecord } from "../version-store-port.ts";
+import { sortInSlices } from "../mvcc/sliced-sort.ts";
 import { PREV_KV, type RecordEvents, eventBytes } from "./record-events.ts";
 import type { WatchEvent } from "./watcher.ts";
 
@@ -27,9 +27,18 @@ export interface SortedKeys {
 /** The positions of more keys are not looked at: whoever gets so many may as well go through the whole revision. */
 const NARROW_KEYS_MAX = 16;
 
-export function sortedKeysOf({ kvs }: RevisionRecord): SortedKeys {
-  const order = [...kvs.keys()].sort((a, b) => (kvs[a]!.key < kvs[b]!.key ? -1 : 1));
-  const sorted = { length: order.length, key: (at: number) => kvs[order[at]!]!.key };
+/** Number of keys that are read, or sorted, in one step. */
+const STEP_KEYS = 4_096;
+
+/** Sorts in steps, each of which yields its size. */
+export function* sortedKeysOf(record: RecordEvents): Generator<number, SortedKeys, void> {
+  const keys: Bytes[] = [];
+  while (keys.length < record.length) if (keys.push(record.key(keys.length)) % STEP_KEYS === 0) yield STEP_KEYS;
+  const sorting = sortInSlices([...keys.keys()], (a, b) => (keys[a]! < keys[b]! ? -1 : 1));
+  let step = sorting.next();
+  for (; step.done !== true; step = sorting.next()) yield STEP_KEYS;
+  const order = step.value;
+  const sorted = { length: order.length, key: (at: number) => keys[order[at]!]! };
   if (order.every((place, at) => place === at)) return sorted;
   const partOf = (first: number, end: number): [number, number] => {
     if (end - first > NARROW_KEYS_MAX) return [0, order.length];
@@ -97,18 +106,20 @@ export class LongRevision {
   readonly revision: number;
   readonly #record: RecordEvents;
   readonly #parts: SortedKeys;
-  readonly #held: HeldRevision;
+  readonly #release: () => void;
   /** The keys that a search has read. */
   readonly #keys: (Bytes | undefined)[];
   #readers = 0;
+  /** Whether no further group will get its events. */
+  #isDistributed = false;
   #hasPrevious = false;
 
-  /** @param held the revision before it */
-  constructor(record: RecordEvents, parts: SortedKeys, held: HeldRevision) {
+  /** @param release lets compaction free the revision before it */
+  constructor(record: RecordEvents, parts: SortedKeys, release: () => void) {
     this.revision = record.revision;
     this.#record = record;
     this.#parts = parts;
-    this.#held = held;
+    this.#release = release;
     // oxlint-disable-next-line unicorn/no-new-array -- filling it would take ten times as long
     this.#keys = new Array<Bytes | undefined>(parts.length);
   }
@@ -169,11 +180,12 @@ export class LongRevision {
   readonly #ended = (): void => {
     // Otherwise others may still need what is released.
     assert(this.#readers > 0, () => `revision ${this.revision} was read by more watchers than there are`);
-    if (--this.#readers === 0) this.release();
+    if (--this.#readers === 0 && this.#isDistributed) this.#release();
   };
 
-  /** Lets compaction free what it needs. */
-  release(): void {
-    this.#held.release();
+  /** Must be called after the last call of `eventsFor`. */
+  distributed(): void {
+    this.#isDistributed = true;
+    if (this.isRead) this.#release();
   }
 }

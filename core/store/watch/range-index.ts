@@ -22,11 +22,6 @@ export class RangeIndex<T extends object> {
     return this.#keys.size + this.#prefixes.size + this.#others.size;
   }
 
-  /** No key is in more ranges than this. */
-  get overlapMax(): number {
-    return 1 + this.#lengths.length + this.#others.size;
-  }
-
   get(range: KeyRange): T | undefined {
     if (isSingle(range)) return this.#keys.get(range.key);
     if (isPrefix(range)) return this.#prefixes.get(range.key);
@@ -73,10 +68,9 @@ export class RangeIndex<T extends object> {
     if (this.#others.size > 0) this.#others.collect(key, into);
   }
 
-  *items(): Iterable<T> {
-    yield* this.#keys.values();
-    yield* this.#prefixes.values();
-    yield* this.#others.items();
+  /** All items, as they are now. */
+  items(): readonly T[] {
+    return Array.from(this.#keys.values()).concat(Array.from(this.#prefixes.values()), this.#others.items());
   }
 
   /** Checks that a search tries the lengths of all prefixes. O(n). @throws InvariantError */

@@ -13,8 +13,7 @@ import { assert } from "../../invariant.ts";
 import type { KeyRange } from "../command.ts";
 import { isInRange } from "../mvcc/key-range.ts";
 import type { LongEvents } from "./long-revision.ts";
-import { type EventBatch, eventBytes, eventsBytes } from "./record-events.ts";
-import type { WatchEvent } from "./watcher.ts";
+import { type EventBatch, eventsBytes } from "./record-events.ts";
 
 /** Limits of the hub. The defaults are `WATCH_LIMITS`; tests use smaller ones. */
 export interface WatchLimits {
@@ -31,7 +30,7 @@ export interface WatchLimits {
   readonly queuedEventsMax: number;
   /** Size of the slices in which history is read, in bytes. The last one is cached for other watchers at the same position. */
   readonly historySliceBytes: number;
-  /** Maximum number of historic events that one call of `take` examines, whether they match or not. Takes about a millisecond. */
+  /** Maximum number of historic events that one call of `take` examines, whether they match or not, and the size of a slice of `flush`. */
   readonly historyLooksMax: number;
 }
 
@@ -146,17 +145,14 @@ export class WatchGroup<P extends Place> implements KeyRange {
 
   // ---- adding events
 
+  /** Whether the group is in use, and was already when this revision was committed. */
+  needs(revision: number): boolean {
+    return this.places.length > 0 && revision >= this.#from;
+  }
+
   /** Adds the events of a revision. @param batch may be shared, and is not modified */
   push(batch: EventBatch): void {
     this.#push(batch, batch.events.length, eventsBytes(batch.events));
-  }
-
-  /** Adds one event of a revision with several keys. Their batch belongs to this group alone. */
-  pushPart(revision: number, event: WatchEvent): void {
-    const last = this.#lastRevision === revision ? this.#queue?.batches.at(-1) : undefined;
-    if (last === undefined) return this.push({ kind: "events", events: [event], revision });
-    (last.events as WatchEvent[]).push(event);
-    this.#count(1, eventBytes(event));
   }
 
   /** Adds a revision whose events are made when a watcher takes them. */

@@ -76,6 +76,7 @@ type Step =
   | { readonly do: "write"; readonly writes: readonly Write[] }
   | { readonly do: "delete"; readonly range: number }
   | { readonly do: "flush" }
+  | { readonly do: "slice" }
   | { readonly do: "compact"; readonly back: number; readonly free: boolean }
   | { readonly do: "open"; readonly range: number; readonly start: number; readonly flags: number; readonly eager: boolean }
   | { readonly do: "take"; readonly who: number; readonly times: number; readonly bytesMax: number }
@@ -93,7 +94,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
     }),
   },
   { weight: 2, arbitrary: fc.record({ do: fc.constant("delete" as const), range: fc.nat(RANGES.length - 1) }) },
-  { weight: 4, arbitrary: fc.constant({ do: "flush" as const }) },
+  { weight: 2, arbitrary: fc.constant({ do: "flush" as const }) },
+  { weight: 6, arbitrary: fc.constant({ do: "slice" as const }) },
   { weight: 1, arbitrary: fc.record({ do: fc.constant("compact" as const), back: fc.nat(6), free: fc.boolean() }) },
   {
     weight: 4,
@@ -137,6 +139,8 @@ class World {
         return this.commit();
       case "flush":
         return this.flush();
+      case "slice":
+        return this.slice();
       case "compact":
         return this.compact(this.store.revision - one.back, one.free);
       case "open":
@@ -184,6 +188,13 @@ class World {
     for (const reader of this.readers) {
       if (reader.end === "open" && reader.waits && reader.compactedAtFirst !== null) expect(reader.watcher.isSynced()).toBe(true);
     }
+  }
+
+  slice(): void {
+    this.flushing = true;
+    this.hub.flushSlice();
+    this.flushing = false;
+    this.hub.check();
   }
 
   compact(revision: number, free: boolean): void {
@@ -234,7 +245,7 @@ class World {
     }
     reader.waits = taken === undefined;
     if (taken === undefined) {
-      expect(reader.watcher.isSynced()).toBe(true);
+      expect(reader.watcher.isSynced()).toBe(this.hub.untilQueued() === undefined);
       return false;
     }
     if (taken.kind === "compacted") {
@@ -276,6 +287,9 @@ class World {
     for (const reader of this.readers) reader.watcher.close();
     const stats = this.hub.stats();
     expect(stats).toMatchObject({ watchers: 0, groups: 0, unread: 0, queuedEvents: 0 });
+    this.compact(this.store.revision, true);
+    while (!this.store.compactStep(3));
+    expect(this.store.sizeBytes(), "no revision is held any more").toBe(this.store.sizeInUseBytes());
   }
 
   compare(reader: Reader): void {

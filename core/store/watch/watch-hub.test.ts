@@ -154,6 +154,7 @@ describe("a slow watcher", () => {
     hub.flush();
     store.compact(store.revision);
     hub.compacted(store.revision);
+    hub.flush();
     expect(slow.take(MUCH)).toEqual({ kind: "compacted", compactRevision: store.revision });
     expect(slow.take(MUCH)).toBeUndefined();
     expect(hub.stats().watchers).toBe(0);
@@ -191,6 +192,7 @@ describe("a slow watcher", () => {
     hub.flush();
     store.compact(store.revision);
     hub.compacted(store.revision);
+    hub.flush();
     put("a");
     hub.flush();
     expect(drain(idle)).toEqual([102]);
@@ -224,6 +226,7 @@ describe("a revision that many different ranges see", () => {
     hub.flush();
     store.compact(store.revision);
     hub.compacted(store.revision);
+    hub.flush();
     const before: unknown[] = [];
     for (let taken = watcher.take(MUCH); taken?.kind === "events"; taken = watcher.take(MUCH))
       before.push(...taken.events.map(({ prev }) => prev?.version));
@@ -260,6 +263,7 @@ describe("a deletion of many keys", () => {
   const compact = (): void => {
     store.compact(store.revision);
     hub.compacted(store.revision);
+    hub.flush();
     while (!store.compactStep(LOOKS));
   };
   const takeAll = (watcher: Watcher): number[] => {

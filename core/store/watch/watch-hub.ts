@@ -9,23 +9,16 @@
 import { errTooManyWatches } from "../../errors.ts";
 import { assert, must, verify } from "../../invariant.ts";
 import { isInRange } from "../mvcc/key-range.ts";
-import type { RecordParts, RevisionRecord, VersionStore } from "../version-store-port.ts";
-import { LongEvents, LongRevision, type SortedKeys, sortedKeysOf } from "./long-revision.ts";
+import type { RevisionRecord, VersionStore } from "../version-store-port.ts";
+import { Distributor } from "./distributor.ts";
+import { LongEvents } from "./long-revision.ts";
 import { RangeIndex } from "./range-index.ts";
 import { type Before, NO_DELETE, NO_PUT, PREV_KV, RecordEvents, eventBytes } from "./record-events.ts";
 import { type Tally, WATCH_LIMITS, WatchGroup, type WatchLimits } from "./watch-group.ts";
 import type { WatchEvent, WatchOptions, WatchTake, Watcher } from "./watcher.ts";
 
-/**
- * The keys of a long revision are searched for each watched range, if there are at most so many ranges for each key. With more, it is quicker
- * to read all keys and look for their ranges.
- */
-const RANGES_PER_KEY = 4;
-/** Pairs of a key and a watched range that are queued at once: so many for each of `historyLooksMax`, and so many more for each key. */
-const PAIRS_PER_LOOK = 2;
-const OVERLAP_USUAL = 4;
-/** Number of revisions whose events may wait to be made. */
-const UNREAD_MAX = 32;
+/** Notifying a watcher takes as long as looking at so many keys. */
+const LISTENER_SIZE = 5;
 
 /** Statistics of a hub. */
 export interface WatchStats {
@@ -51,6 +44,8 @@ class HubWatcher implements Watcher {
   at = 0;
   /** Whether `take` has returned everything, or was not called yet, so that the next flush has to notify this watcher. */
   waiting = true;
+  /** Whether it is about to be notified. */
+  isDue = false;
   /** The revision that the reader asked for, if it is in the past and `take` was not called yet; otherwise null. */
   start: number | null;
   readonly onReady: () => void;
@@ -83,7 +78,7 @@ class HubWatcher implements Watcher {
   }
 
   isSynced(): boolean {
-    return this.group !== null && !this.group.isBehind(this);
+    return this.group !== null && !this.group.isBehind(this) && this.#hub.isDistributed;
   }
 
   close(): void {
@@ -116,17 +111,21 @@ export class WatchHub {
   #historyReads = 0;
   /** All revisions up to this one were passed to `committed`, or existed before the hub. */
   #known: number;
-  #dirty: WatchGroup<HubWatcher>[] = [];
+  readonly #dirty: WatchGroup<HubWatcher>[] = [];
+  readonly #due: HubWatcher[] = [];
+  readonly #distributor: Distributor<HubWatcher>;
   #slice: HistorySlice | null = null;
-  /** Long revisions that some group may still have to read. `isOld`: only that keeps them from being freed. */
-  #unread: { readonly long: LongRevision; isOld: boolean }[] = [];
   readonly #before: Before = (kv) => this.#store.before(kv);
-  readonly #found: WatchGroup<HubWatcher>[] = [];
 
   constructor(store: VersionStore, limits: WatchLimits = WATCH_LIMITS) {
     this.#store = store;
     this.#tally = { limits, queuedEvents: 0, unread: 0 };
     this.#known = store.revision;
+    const onQueued = (group: WatchGroup<HubWatcher>, events: number): void => {
+      this.#eventsQueued += events;
+      this.#markDirty(group);
+    };
+    this.#distributor = new Distributor({ ranges: this.#ranges, limits, store: () => this.#store, onQueued });
   }
 
   stats(): WatchStats {
@@ -143,81 +142,11 @@ export class WatchHub {
 
   // ---- called by the state machine
 
-  /** Queues the events of a revision. Must be called once for each revision, in order, right after it was committed. */
+  /** Queues the events of a revision, or begins to. Must be called once for each revision, in order, right after it was committed. */
   committed(record: RevisionRecord): void {
     assert(record.revision === this.#known + 1, () => `revision ${record.revision} was committed after ${this.#known}`);
     this.#known = record.revision;
-    if (this.#groups === 0) return;
-    const { parts } = record;
-    const isLong = parts !== undefined && parts.isSorted && parts.length > this.#tally.limits.historyLooksMax;
-    if (isLong && this.#ranges.size <= RANGES_PER_KEY * parts.length) return this.#committedLong(record, parts, parts);
-    if (this.#isCrowded(record)) return this.#committedLong(record, parts, isLong ? parts : sortedKeysOf(record));
-    const events = new RecordEvents(record, this.#before);
-    const found = this.#found;
-    for (let at = 0; at < record.kvs.length; at++) {
-      this.#ranges.collect(record.kvs[at]!.key, found);
-      for (const first of found) {
-        for (let group: WatchGroup<HubWatcher> | null = first; group !== null; group = group.sibling) this.#queue(group, events, at);
-      }
-      found.length = 0;
-    }
-  }
-
-  /** Whether so many ranges overlap at the keys of a revision that queueing an event for each pair would make everybody wait. */
-  #isCrowded({ kvs }: RevisionRecord): boolean {
-    const pairsMax = PAIRS_PER_LOOK * this.#tally.limits.historyLooksMax + OVERLAP_USUAL * kvs.length;
-    if (kvs.length <= OVERLAP_USUAL || kvs.length * this.#ranges.overlapMax <= pairsMax) return false;
-    const found = this.#found;
-    let pairs = 0;
-    for (let at = 0; at < kvs.length && pairs <= pairsMax; at++) {
-      this.#ranges.collect(kvs[at]!.key, found);
-      pairs += found.length;
-      found.length = 0;
-    }
-    return pairs > pairsMax;
-  }
-
-  /** Only finds out who gets events of this revision. @param keys if they are the parts themselves, all are deletions */
-  #committedLong(record: RevisionRecord, parts: RecordParts | undefined, keys: SortedKeys): void {
-    const long = new LongRevision(new RecordEvents(record, this.#before, parts), keys, this.#store.hold(record.revision - 1));
-    const excluding = keys === parts ? NO_DELETE : 0;
-    for (const first of this.#ranges.items()) {
-      for (let group: WatchGroup<HubWatcher> | null = first; group !== null; group = group.sibling) {
-        const events = (group.flags & excluding) === 0 ? long.eventsFor(group) : undefined;
-        if (events === undefined) continue;
-        if ((group.flags & PREV_KV) !== 0) long.readPrevious();
-        group.pushLong(events);
-        this.#eventsQueued += events.length;
-        this.#markDirty(group);
-      }
-    }
-    if (long.isRead) long.release();
-    else this.#unread = [...this.#unread.filter((one) => !one.long.isRead), { long, isOld: false }];
-    this.#limitUnread();
-  }
-
-  /** The limits of the queues do not count events that are not made yet. Those who are too far behind read the history instead. */
-  #limitUnread(): void {
-    let readers = this.#unread.reduce((sum, { long }) => sum + long.readers, 0);
-    while (this.#unread.length > UNREAD_MAX || (this.#unread.length > 1 && readers > this.#tally.limits.queuedEventsMax / 2)) {
-      const { long } = this.#unread.shift()!;
-      readers -= long.readers;
-      this.#giveUp(long);
-    }
-  }
-
-  #queue(group: WatchGroup<HubWatcher>, events: RecordEvents, at: number): void {
-    if (events.length === 1) {
-      const batch = events.only(group.flags);
-      if (batch === undefined) return;
-      group.push(batch);
-    } else {
-      const event = events.event(at, group.flags);
-      if (event === undefined) return;
-      group.pushPart(events.revision, event);
-    }
-    this.#eventsQueued++;
-    this.#markDirty(group);
+    if (this.#groups > 0) this.#distributor.add(record);
   }
 
   #markDirty(group: WatchGroup<HubWatcher>): void {
@@ -229,21 +158,7 @@ export class WatchHub {
   /** Handles a compaction. Watchers that still needed older revisions notice it in their next `take`. */
   compacted(revision: number): void {
     this.#slice = null; // do not keep versions in memory that the store has dropped
-    for (const one of this.#unread) {
-      if (one.long.revision > revision) continue;
-      if (one.isOld) this.#giveUp(one.long);
-      one.isOld = true;
-    }
-    this.#unread = this.#unread.filter(({ long }) => !long.isRead);
-  }
-
-  /** A client that has not read a revision between two compactions must not keep the store from freeing it. */
-  #giveUp({ revision }: LongRevision): void {
-    for (const first of this.#ranges.items()) {
-      for (let group: WatchGroup<HubWatcher> | null = first; group !== null; group = group.sibling) {
-        if (group.isReading(revision)) group.dropUpTo(revision);
-      }
-    }
+    this.#distributor.compacted(revision);
   }
 
   /**
@@ -255,6 +170,7 @@ export class WatchHub {
       store.revision >= this.#known,
       () => `cannot replace the state at revision ${this.#known} with an older one at ${store.revision}`,
     );
+    this.#distributor.backlog.work(Infinity);
     this.#store = store;
     this.#slice = null;
     for (const first of this.#ranges.items()) {
@@ -263,7 +179,7 @@ export class WatchHub {
         this.#markDirty(group);
       }
     }
-    this.#unread = [];
+    this.#distributor.reset();
     this.#known = store.revision;
   }
 
@@ -272,22 +188,46 @@ export class WatchHub {
    * has taken everything.
    */
   flush(): void {
-    if (this.#dirty.length === 0) return;
-    const groups = this.#dirty;
-    this.#dirty = [];
-    const ready: HubWatcher[] = [];
-    for (const group of groups) {
+    while (!this.flushSlice());
+  }
+
+  /** Does as much of `flush` as takes a few milliseconds. @returns whether that was all. If not, call it again soon */
+  flushSlice(): boolean {
+    if (this.#isTold) return true;
+    const slice = this.#tally.limits.historyLooksMax;
+    this.#distributor.backlog.work();
+    for (const group of this.#dirty.splice(0, slice)) {
       group.dirty = false;
-      for (const place of group.places) if (group.mark(place) && place.waiting) ready.push(place);
+      for (const place of group.places) {
+        if (!group.mark(place) || !place.waiting || place.isDue) continue;
+        place.isDue = true;
+        this.#due.push(place);
+      }
       group.forgetRead();
       verify(() => group.check());
     }
     // Call the listeners last: they may open and close watchers and take events.
-    for (const watcher of ready) {
-      if (!watcher.waiting || watcher.group === null) continue;
+    for (const watcher of this.#due.splice(0, Math.ceil(slice / LISTENER_SIZE))) {
+      watcher.isDue = false;
+      if (!watcher.waiting || watcher.group?.isBehind(watcher) !== true) continue;
       watcher.waiting = false;
       watcher.onReady();
     }
+    return this.#isTold;
+  }
+
+  /** Whether the events of all revisions are in the queues. Only for `HubWatcher`. */
+  get isDistributed(): boolean {
+    return this.#distributor.backlog.isEmpty;
+  }
+
+  get #isTold(): boolean {
+    return this.isDistributed && this.#dirty.length === 0 && this.#due.length === 0;
+  }
+
+  /** See `StoreView.untilEventsQueued`. */
+  untilQueued(): Promise<void> | undefined {
+    return this.#distributor.backlog.untilDone();
   }
 
   /** Checks that every watcher is found by the keys of its range, and that the totals are right. O(n). @throws InvariantError */
@@ -309,7 +249,7 @@ export class WatchHub {
         assert(group.from <= this.#known + 1, () => `${name} begins at revision ${group.from}, but only ${this.#known} is known`);
         for (const watcher of group.places) {
           assert(watcher.group === group, () => `${name} contains a watcher of another one`);
-          const isTold = group.dirty || !watcher.waiting || watcher.start !== null || !group.isBehind(watcher);
+          const isTold = group.dirty || watcher.isDue || !watcher.waiting || watcher.start !== null || !group.isBehind(watcher);
           assert(isTold, () => `${name} contains one that was not told of its events`);
         }
         group.check();

@@ -1,0 +1,61 @@
+/** A single write concerns very many: the keys of a lease, or watches. */
+import http from "node:http";
+import type { ServerProcess } from "../../test/helpers/start-server.ts";
+import { keyOf, putRequest } from "../load/requests.ts";
+import { ALL, type Burst, KEYS, WATCHES, type Work, ask, fill, newWatch, putAll, sendBurst } from "./work.ts";
+
+const WATCHERS = 100_000;
+/** No factor of `KEYS`, so that its multiples visit all keys, in an order that is not theirs. */
+const STRIDE = 7_919;
+
+/** Work whose write gives an event to each of many watches. */
+function watched(name: string, watch: (n: number) => Parameters<typeof newWatch>, path: string, body: string): Work {
+  let watches: Burst;
+  return {
+    name,
+    prepare: async (server) => {
+      await fill(server);
+      watches = sendBurst(server, WATCHES, WATCHERS, (n) => newWatch(...watch(n)));
+      await watches.untilReplies(1);
+      return watches.close;
+    },
+    do: async (server) => {
+      await ask(server, path, body);
+      await watches.untilReplies(2);
+    },
+  };
+}
+
+export const CROWD_WORKS: readonly Work[] = [
+  watched("put that 100,000 watches of its key see", () => ["seen"], "/v3/kv/put", putRequest("seen", "v").body!),
+  watched("put that 100,000 different ranges see", (n) => [`r${n}`, "t"], "/v3/kv/put", putRequest("seen", "v").body!),
+  watched("delete of all keys, 100,000 of them watched", (n) => [keyOf(2 * n)], "/v3/kv/deleterange", JSON.stringify(ALL)),
+  {
+    name: "delete of all keys, with a watch of v2",
+    onlyOurs: true,
+    prepare: async (server) => {
+      await fill(server);
+      return openV2Watch(server);
+    },
+    do: (server) => ask(server, "/v3/kv/deleterange", JSON.stringify(ALL)),
+  },
+  {
+    name: "revoking a lease with 200,000 keys among 800,000 others",
+    prepare: async (server) => {
+      await ask(server, "/v3/lease/grant", JSON.stringify({ ID: "7587891223456789012", TTL: 3_600 }));
+      await putAll(server, 4 * KEYS, (n) => ({ key: `${keyOf(n >> 2)}/${n & 3}`, value: "v" }));
+      await putAll(server, KEYS, (n) => ({ key: keyOf((n * STRIDE) % KEYS), value: "v", lease: "7587891223456789012" }));
+    },
+    do: (server) => ask(server, "/v3/lease/revoke", JSON.stringify({ ID: "7587891223456789012" })),
+  },
+];
+
+function openV2Watch({ port }: ServerProcess): Promise<() => void> {
+  return new Promise((resolve, reject) => {
+    const request = http.get({ host: "127.0.0.1", port, path: "/v2/keys/other?wait=true" }, (reply) => {
+      reply.on("error", () => {}); // the request is broken off
+      resolve(() => request.destroy());
+    });
+    request.on("error", reject);
+  });
+}

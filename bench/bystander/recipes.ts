@@ -1,0 +1,98 @@
+/** A client reads recipes with very many entries, or joins a line thousands of times. */
+import http from "node:http";
+import type { ServerProcess } from "../../test/helpers/start-server.ts";
+import { putRequest } from "../load/requests.ts";
+import { type Work, ask, atOnce, putAll } from "./work.ts";
+
+const ENTRIES = 50_000;
+const WAITERS = 2_000;
+const SUBSCRIBERS = 500;
+
+const instance = (n: number): string => JSON.stringify({ address: `10.0.${(n >> 8) & 255}.${n & 255}`, port: 80, tags: ["a"], zone: "z" });
+
+const entries =
+  (prefix: string, count = ENTRIES) =>
+  (server: ServerProcess) =>
+    putAll(server, count, (n) => ({ key: `/quorate/${prefix}/e${n}`, value: instance(n) }));
+
+const reading = (path: string, prepare?: Work["prepare"]): Work => ({
+  name: `GET ${path}, 50,000 entries`,
+  onlyOurs: true,
+  ...(prepare && { prepare }),
+  do: (server) => ask(server, path),
+});
+
+/** All join at once, and go on waiting until their time is over. The connections are there before. */
+function joining(name: string, path: string): Work {
+  const agent = new http.Agent({ keepAlive: true, maxFreeSockets: WAITERS });
+  const join = (server: ServerProcess): Promise<void> => ask(server, `${path}ttl=1m&wait=2s`, "", { agent }).catch(unlessHeld);
+  return {
+    name: `2,000 requests for ${name} at once`,
+    onlyOurs: true,
+    prepare: async (server) => {
+      await atOnce(WAITERS, () => ask(server, "/version", undefined, { agent }));
+      return () => agent.destroy();
+    },
+    do: (server) => atOnce(WAITERS, () => join(server)),
+  };
+}
+
+function unlessHeld(error: Error): void {
+  if (!/: 4(09|23)$/.test(error.message)) throw error;
+}
+
+function subscribed(): Work {
+  let changes: Promise<unknown>[] = [];
+  return {
+    name: "change of a service with 2,000 instances and 500 subscribers",
+    onlyOurs: true,
+    prepare: async (server) => {
+      await entries("services/followed", 2_000)(server);
+      const streams = await Promise.all(Array.from({ length: SUBSCRIBERS }, () => subscribe(server, "/v1/services/followed")));
+      changes = streams.map((reply) => untilText(reply, "event: up"));
+      return () => streams.forEach((reply) => reply.destroy());
+    },
+    do: async (server) => {
+      await ask(server, "/v3/kv/put", putRequest("/quorate/services/followed/new", instance(0)).body);
+      await Promise.all(changes);
+    },
+  };
+}
+
+/** Resolves when the first event has arrived. */
+async function subscribe({ port }: ServerProcess, path: string): Promise<http.IncomingMessage> {
+  const reply = await new Promise<http.IncomingMessage>((resolve, reject) =>
+    http.get({ host: "127.0.0.1", port, path, headers: { accept: "text/event-stream" } }, resolve).on("error", reject),
+  );
+  await untilText(
+    reply.on("error", () => {}),
+    "}\n\n",
+  ); // it is broken off in the end
+  return reply;
+}
+
+function untilText(reply: http.IncomingMessage, text: string): Promise<void> {
+  return new Promise((resolve) => {
+    let end = "";
+    const look = (chunk: Buffer): void => {
+      end = end.slice(-text.length) + chunk.toString("latin1");
+      if (!end.includes(text)) return;
+      reply.off("data", look);
+      resolve();
+    };
+    reply.on("data", look);
+  });
+}
+
+export const RECIPE_WORKS: readonly Work[] = [
+  reading("/v1/services/large", entries("services/large")),
+  reading("/v1/services/large/pick"),
+  reading("/v1/services?format=prometheus"),
+  reading("/v1/services?format=traefik"),
+  reading("/v1/groups/large", entries("groups/large")),
+  reading("/v1/pools/large", entries("pools/large")),
+  reading("/v1/config/large", entries("config/large")),
+  subscribed(),
+  joining("a lock", "/v1/locks/one?"),
+  joining("a semaphore", "/v1/semaphores/one?limit=3&"),
+];

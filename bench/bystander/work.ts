@@ -1,0 +1,101 @@
+/** What one client does while another writes, and the means to do it. */
+import http from "node:http";
+import { connect } from "node:http2";
+import { GRPC_PREFIX_BYTES, grpcMessage } from "../../core/api/v3/grpc-message.ts";
+import * as m from "../../core/api/v3/messages.ts";
+import { protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
+import { type Bytes, EMPTY, ascii } from "../../core/bytes/bytes.ts";
+import type { ServerProcess } from "../../test/helpers/start-server.ts";
+import { base64, fillRequest } from "../load/requests.ts";
+import { runLoad } from "../load/run-load.ts";
+
+export interface Work {
+  readonly name: string;
+  /** Set for work that etcd does not have. */
+  readonly onlyOurs?: true;
+  /** Not measured. @returns what ends it after the measurement, if anything has to */
+  readonly prepare?: (server: ServerProcess) => Promise<(() => void) | void>;
+  readonly do: (server: ServerProcess) => Promise<void>;
+}
+
+export const KEYS = 200_000;
+export const ALL = { key: base64("/bench/"), range_end: base64("/bench0") };
+export const GRPC_HEADERS = { ":method": "POST", "content-type": "application/grpc", te: "trailers" };
+export const WATCHES = "/etcdserverpb.Watch/Watch";
+/** Number of puts per transaction while filling the store. */
+const FILL = 100;
+/** Number of streams on which many messages are sent. */
+const STREAMS = 100;
+
+export const atOnce = async (count: number, work: (n: number) => Promise<void>): Promise<void> =>
+  void (await Promise.all(Array.from({ length: count }, (_, n) => work(n))));
+
+/** Writes all keys. */
+export async function fill(server: ServerProcess): Promise<void> {
+  const requests = Array.from({ length: KEYS / FILL }, (_, n) => fillRequest(n * FILL, FILL));
+  await runLoad({ port: server.port, connections: 8, requests, once: true }, "node");
+}
+
+/** Writes other keys. */
+export async function putAll(server: ServerProcess, count: number, put: (n: number) => { key: string; value: string; lease?: string }) {
+  const requests = Array.from({ length: count / FILL }, (_, at) => {
+    const puts = Array.from({ length: FILL }, (__, n) => put(at * FILL + n));
+    const success = puts.map(({ key, value, lease }) => ({ request_put: { key: base64(key), value: base64(value), lease } }));
+    return { method: "POST", path: "/v3/kv/txn", contentType: "application/json", body: JSON.stringify({ success }) };
+  });
+  await runLoad({ port: server.port, connections: 8, requests, once: true }, "node");
+}
+
+/** Sends a request and drops the reply as it arrives. @throws Error unless it succeeds */
+export function ask({ port }: ServerProcess, path: string, body?: string, options: http.RequestOptions = {}): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const method = body === undefined ? "GET" : "POST";
+    const request = http.request({ host: "127.0.0.1", port, path, method, ...options }, (reply) => {
+      if (reply.statusCode! >= 300) reject(new Error(`${path}: ${reply.statusCode}`));
+      reply.on("error", reject).on("end", resolve).resume();
+    });
+    request.on("error", reject).end(body);
+  });
+}
+
+const encodeWatch = protobufEncoder(m.WATCH_REQUEST);
+export const newWatch = (key: string, end?: string): Bytes =>
+  encodeWatch({
+    ...m.WATCH_REQUEST.defaults,
+    createRequest: { ...m.WATCH_CREATE_REQUEST.defaults, key: ascii(key), rangeEnd: end === undefined ? EMPTY : ascii(end) },
+  });
+
+/** Streams of gRPC on which many messages were sent. */
+export interface Burst {
+  /** Resolves when there are so many replies for each message. */
+  untilReplies(each: number): Promise<void>;
+  close(): void;
+}
+
+/** Sends all messages at once, as after a reconnect. */
+export function sendBurst({ url }: ServerProcess, path: string, total: number, message: (n: number) => Bytes): Burst {
+  const session = connect(url);
+  const count = total / STREAMS;
+  let replies = 0;
+  let failure: Error | null = null;
+  let check = (): void => {};
+  const fail = (error: Error): void => ((failure ??= error), check());
+  for (let first = 0; first < total; first += count) {
+    const stream = session.request({ ":path": path, ...GRPC_HEADERS });
+    let rest: Buffer = Buffer.alloc(0);
+    stream.on("error", fail).on("end", () => fail(new Error(`${path} has ended after ${replies} replies`)));
+    stream.on("data", (chunk: Buffer) => {
+      rest = Buffer.concat([rest, chunk]);
+      for (; rest.length >= GRPC_PREFIX_BYTES && rest.length >= GRPC_PREFIX_BYTES + rest.readUInt32BE(1); replies++)
+        rest = rest.subarray(GRPC_PREFIX_BYTES + rest.readUInt32BE(1));
+      check();
+    });
+    stream.write(Array.from({ length: count }, (_, n) => grpcMessage(message(first + n))).join(""), "latin1");
+  }
+  const untilReplies = (each: number): Promise<void> =>
+    new Promise((resolve, reject) => {
+      check = () => (replies >= each * total ? resolve() : failure === null ? undefined : reject(failure));
+      check();
+    });
+  return { untilReplies, close: () => session.destroy() };
+}
