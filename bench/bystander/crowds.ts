@@ -40,11 +40,11 @@ export const CROWD_WORKS: readonly Work[] = [
     do: (server) => ask(server, "/v3/kv/deleterange", JSON.stringify(ALL)),
   },
   {
-    name: "revoking a lease with 200,000 keys among 800,000 others",
+    name: "revoking a lease that has every fifth key",
     prepare: async (server) => {
       await ask(server, "/v3/lease/grant", JSON.stringify({ ID: "7587891223456789012", TTL: 3_600 }));
-      await putAll(server, 4 * KEYS, (n) => ({ key: `${keyOf(n >> 2)}/${n & 3}`, value: "v" }));
-      await putAll(server, KEYS, (n) => ({ key: keyOf((n * STRIDE) % KEYS), value: "v", lease: "7587891223456789012" }));
+      await fill(server);
+      await putAll(server, KEYS / 5, (n) => ({ key: keyOf((5 * n * STRIDE) % KEYS), value: "v", lease: "7587891223456789012" }));
     },
     do: (server) => ask(server, "/v3/lease/revoke", JSON.stringify({ ID: "7587891223456789012" })),
   },

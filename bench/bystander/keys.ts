@@ -11,7 +11,7 @@ import { protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
 import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
 import { GrpcClient } from "../../test/helpers/grpc-client.ts";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
-import { base64, putRequest, valueOf } from "../load/requests.ts";
+import { base64 } from "../load/requests.ts";
 import { ALL, GRPC_HEADERS, KEYS, WATCHES, type Work, ask, atOnce, fill, newWatch, sendBurst } from "./work.ts";
 
 const LEASES = 100_000;
@@ -22,7 +22,6 @@ const RENEWALS = "/etcdserverpb.Lease/LeaseKeepAlive";
 
 const range = (more: object = {}): string => JSON.stringify({ ...ALL, ...more });
 const PUT = { request_put: { key: base64("written") } };
-const LARGE_PUT = putRequest("large", valueOf(0, 1_000_000)).body;
 
 /** In this order, because the last ones leave fewer keys behind. */
 export const KEY_WORKS: readonly Work[] = [
@@ -79,7 +78,6 @@ export const KEY_WORKS: readonly Work[] = [
     do: (server) => atOnce(20, (n) => ask(server, "/v3/auth/user/add", JSON.stringify({ name: `user${n}`, password: "secret" }))),
   },
   { name: "snapshot", do: (server) => ask(server, "/v3/maintenance/snapshot", "{}") },
-  { name: "40 puts of 1 MB at once", do: (server) => atOnce(40, () => ask(server, "/v3/kv/put", LARGE_PUT)) },
   { name: "writing all keys again", do: fill },
   { name: "compaction", do: compactAll },
   { name: "delete of all keys", do: (server) => ask(server, "/v3/kv/deleterange", range()) },

@@ -90,7 +90,7 @@ export const RECIPE_WORKS: readonly Work[] = [
   reading("/v1/services?format=prometheus"),
   reading("/v1/services?format=traefik"),
   reading("/v1/groups/large", entries("groups/large")),
-  reading("/v1/pools/large", entries("pools/large")),
+  reading("/v1/pools/large", entries("lb/large")),
   reading("/v1/config/large", entries("config/large")),
   subscribed(),
   joining("a lock", "/v1/locks/one?"),

@@ -14,6 +14,7 @@ import {
 import { type KeysAsOf, readUnder } from "../../core/recipes/follow.ts";
 import { REFUSED_MS } from "../../core/recipes/repeat.ts";
 import { rosterIn } from "../../core/recipes/roster.ts";
+import { unsliced } from "../../core/recipes/slices.ts";
 import { randomLease } from "../../core/recipes/session.ts";
 import { Registration, type RegistrationOptions } from "./registration.ts";
 
@@ -34,7 +35,7 @@ export class Membership {
     this.#context = context;
     this.#name = name;
     this.#registration = registration;
-    this.#view = viewOf(rosterIn(groupPrefix(name), read));
+    this.#view = viewOf(unsliced(rosterIn(groupPrefix(name), read)));
     registration.lost.addEventListener("abort", () => this.#over.abort());
     context.host.background(this.#follow(read));
   }

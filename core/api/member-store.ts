@@ -70,12 +70,11 @@ export class MemberStore implements Store {
     // Any revision that a member has reported is committed, and the barrier waits for everything that is committed.
     if (!serializable || store.revision < minRevision) await unlessAborted(this.#member.readBarrier(), signal);
     if (store.revision < minRevision) throw errFutureRevision({ revision: minRevision });
-    const budget = bytesMax === undefined ? undefined : new ReadBudget(bytesMax, LOOKS_AT_ONCE);
     const read = (): (RangeResult & AsOf) | Promise<RangeResult & AsOf> => {
       const { revision } = store;
-      const found = store.range(request, budget);
-      return budget?.isTooLong === true
-        ? this.#readInSlices(request, bytesMax!).then((all) => ({ ...all, revision }))
+      const found = this.#open(request, bytesMax);
+      return found instanceof LongRange
+        ? this.#readInSlices(found, bytesMax ?? Infinity, signal).then((all) => ({ ...all, revision }))
         : { ...found, revision };
     };
     return this.#inTurn(request, signal, read, (found) => (found instanceof Promise ? TURN_BYTES : replyBytes([found.kvs])));
@@ -92,11 +91,20 @@ export class MemberStore implements Store {
     return inTurn(this.#options.turns, { read: unlessGone, isLight, bytesOf });
   }
 
-  /** Reads a range of an earlier revision, at which many of the keys may not have existed. */
-  async #readInSlices(request: RangeRequest, bytesMax: number): Promise<RangeResult> {
-    const { pause } = this.#options;
-    const range = this.#member.store.openRange(request);
-    if (!(range instanceof LongRange)) return range;
+  /** A page takes long only at an earlier revision, at which many of the keys may not have existed. */
+  #open(request: RangeRequest, bytesMax: number | undefined): RangeResult | LongRange {
+    const { store } = this.#member;
+    if (bytesMax === undefined) return store.openRange(request);
+    const budget = new ReadBudget(bytesMax, LOOKS_AT_ONCE);
+    const found = store.range(request, budget);
+    return budget.isTooLong ? store.openRange(request) : found;
+  }
+
+  async #readInSlices(range: LongRange, bytesMax: number, signal: AbortSignal | undefined): Promise<RangeResult> {
+    const pause = async (): Promise<void> => {
+      await this.#options.pause();
+      signal?.throwIfAborted();
+    };
     try {
       for (const _ of range.prepare(() => 0)) await pause();
       const budget = new ReadBudget(bytesMax);

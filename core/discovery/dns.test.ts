@@ -4,6 +4,7 @@ import { utf8Decode, utf8Encode } from "../bytes/utf8.ts";
 import { keysUnder, oneKey, readOf } from "../recipes/requests.ts";
 import { kindPrefix } from "../recipes/names.ts";
 import { servicePrefix, servicesIn } from "../recipes/services.ts";
+import { unsliced } from "../recipes/slices.ts";
 import { StateMachine } from "../store/state-machine.ts";
 import type { RangeRequest } from "../store/command.ts";
 import { withDnsRecords } from "./dns.ts";
@@ -71,8 +72,8 @@ test("only instances in service have records, and only services whose name is a 
 test("an instance with fields of wrong types is still found, and spoils no list", () => {
   const wrong = { scheme: 7, zone: { a: 1 }, version: [1], weight: "5", tags: "ab", meta: null };
   const { store, read } = storeWith({ [at("web", "i1")]: { address: "10.0.0.7", port: 80, ...wrong } });
-  const services = servicesIn(store.range(readOf(keysUnder(kindPrefix("services")))).kvs);
-  expect(serviceTargets(services)).toEqual([
+  const services = unsliced(servicesIn(store.range(readOf(keysUnder(kindPrefix("services")))).kvs));
+  expect(unsliced(serviceTargets(services))).toEqual([
     {
       targets: ["10.0.0.7:80"],
       labels: { __meta_quorate_service: "web", __meta_quorate_instance: "i1", __meta_quorate_status: "passing" },

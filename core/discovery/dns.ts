@@ -15,6 +15,7 @@ import { utf8Encode } from "../bytes/utf8.ts";
 import { kindPrefix } from "../recipes/names.ts";
 import { type Instance, servicePrefix, servicesIn } from "../recipes/services.ts";
 import { keysUnder, readOf } from "../recipes/requests.ts";
+import { unsliced } from "../recipes/slices.ts";
 import { type KeyValue, NO_LEASE, type RangeRequest, type RangeResult } from "../store/command.ts";
 import type { ReadBudget } from "../store/mvcc/read-budget.ts";
 import { answerRange, answerSingle } from "../store/mvcc/range-request.ts";
@@ -76,14 +77,14 @@ function recordsIn(store: StoreView, request: RangeRequest, prefix: Bytes, optio
   if (isOne && !LABEL.test(name)) return [];
   const { kvs } = store.range(readOf(keysUnder(isOne ? servicePrefix(name) : kindPrefix("services")), { revision }));
   const isWanted = (at: Bytes): boolean => (end === EMPTY ? at === key : at >= key && (at < end || end === ZERO));
-  return [...servicesIn(kvs)]
+  return [...unsliced(servicesIn(kvs))]
     .filter(([service]) => LABEL.test(service))
     .flatMap(([service, instances]) => recordsOf(ascii(`${isOne ? base : prefix}${service}/`), instances, options))
     .filter((record) => isWanted(record.key));
 }
 
 function recordsOf(prefix: Bytes, instances: readonly Instance[], { preferredZone }: DnsOptions): KeyValue[] {
-  const usable = inService(instances);
+  const usable = unsliced(inService(instances));
   const weights = wholeWeights(usable, WEIGHT_MAX);
   return usable.flatMap((instance, at) => {
     const { id, address, port, zone, revision, incarnation } = instance;

@@ -2,6 +2,7 @@
  * Endpoints for Envoy, which polls them over REST (`api_type: REST` in the `eds_config` of a cluster).
  * Source: Envoy's documentation of the xDS REST protocol, and envoy/config/endpoint/v3.
  */
+import { type Sliced, converted } from "../recipes/slices.ts";
 import { type Catalogue, hostKind, inService, wholeWeights } from "./instances.ts";
 
 export const ENDPOINTS_TYPE = "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment";
@@ -22,11 +23,14 @@ export interface LoadAssignment {
 /**
  * @param names the services asked for; those that are not registered have no endpoints. Empty: all services
  */
-export function loadAssignments(services: Catalogue, names: readonly string[]): LoadAssignment[] {
-  return (names.length > 0 ? names : [...services.keys()]).map((name) => {
+export function* loadAssignments(services: Catalogue, names: readonly string[]): Sliced<LoadAssignment[]> {
+  const assignments: LoadAssignment[] = [];
+  for (const name of names.length > 0 ? names : services.keys()) {
     // Envoy refuses a whole reply if one endpoint has a host name or no port.
-    const instances = (services.get(name) ?? []).filter(({ address, port }) => port !== undefined && hostKind(address) !== "name");
-    const usable = inService(instances);
+    const instances = yield* converted(services.get(name) ?? [], (one) =>
+      one.port !== undefined && hostKind(one.address) !== "name" ? one : undefined,
+    );
+    const usable = yield* inService(instances);
     const weights = wholeWeights(usable, WEIGHT_MAX);
     const zones = new Map<string, Endpoint[]>();
     for (const [at, { address, port, zone = "" }] of usable.entries()) {
@@ -34,8 +38,10 @@ export function loadAssignments(services: Catalogue, names: readonly string[]): 
       const known = zones.get(zone);
       if (known === undefined) zones.set(zone, [endpoint]);
       else known.push(endpoint);
+      yield;
     }
     const endpoints = [...zones].map(([zone, found]) => ({ locality: { zone }, lb_endpoints: found }));
-    return { "@type": ENDPOINTS_TYPE, cluster_name: name, endpoints };
-  });
+    assignments.push({ "@type": ENDPOINTS_TYPE, cluster_name: name, endpoints });
+  }
+  return assignments;
 }

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { Instance } from "../recipes/services.ts";
+import { unsliced } from "../recipes/slices.ts";
 import { loadAssignments } from "./envoy.ts";
 import { type Catalogue, hostKind, inService, wholeWeights } from "./instances.ts";
 import { memberTargets, serviceTargets } from "./prometheus.ts";
@@ -45,20 +46,20 @@ describe("addresses", () => {
 
   test("text that is no host appears nowhere", () => {
     const services = catalogue(...HURTFUL.map((address, at) => instance(`i${at}`, { address })));
-    expect(inService(services.get("web")!)).toEqual([]);
-    expect(serviceTargets(services)).toEqual([]);
-    expect(loadAssignments(services, [])).toMatchObject([{ endpoints: [] }]);
-    expect(traefikConfig(services)).toEqual({ http: { services: { web: { loadBalancer: { passHostHeader: true } } } } });
+    expect(unsliced(inService(services.get("web")!))).toEqual([]);
+    expect(unsliced(serviceTargets(services))).toEqual([]);
+    expect(unsliced(loadAssignments(services, []))).toMatchObject([{ endpoints: [] }]);
+    expect(unsliced(traefikConfig(services))).toEqual({ http: { services: { web: { loadBalancer: { passHostHeader: true } } } } });
   });
 });
 
 test("requests go to passing instances, to those with a warning only if no other is left, and to none that is draining or critical", () => {
   const statuses = ["passing", "warning", "critical", "draining"] as const;
   const all = statuses.map((status) => instance(status, { status }));
-  expect(inService(all).map(({ id }) => id)).toEqual(["passing"]);
-  expect(inService(all.slice(1)).map(({ id }) => id)).toEqual(["warning"]);
-  expect(inService(all.slice(2))).toEqual([]);
-  expect(inService([instance("a", { weight: 0 })])).toEqual([]);
+  expect(unsliced(inService(all)).map(({ id }) => id)).toEqual(["passing"]);
+  expect(unsliced(inService(all.slice(1))).map(({ id }) => id)).toEqual(["warning"]);
+  expect(unsliced(inService(all.slice(2)))).toEqual([]);
+  expect(unsliced(inService([instance("a", { weight: 0 })]))).toEqual([]);
 });
 
 test("weights become whole numbers in the same proportion", () => {
@@ -77,7 +78,7 @@ describe("Prometheus", () => {
   test("each instance is a target, with what it says of itself as labels", () => {
     const meta = { team: "a b", "on-call": true, nested: {} };
     const one = instance("i 1", { scheme: "https", zone: "eu-1", version: "1.2", tags: ["a", "b"], status: "critical", meta });
-    expect(serviceTargets(catalogue(one))).toEqual([
+    expect(unsliced(serviceTargets(catalogue(one)))).toEqual([
       {
         targets: ["10.0.0.7:80"],
         labels: {
@@ -96,7 +97,7 @@ describe("Prometheus", () => {
   });
 
   test("IPv6 addresses are in brackets, and a missing port stays missing", () => {
-    const targets = serviceTargets(catalogue(instance("a", { address: "::1" }), instance("b", { port: undefined })));
+    const targets = unsliced(serviceTargets(catalogue(instance("a", { address: "::1" }), instance("b", { port: undefined }))));
     expect(targets.map((group) => group.targets)).toEqual([["[::1]:80"], ["10.0.0.7"]]);
   });
 
@@ -116,7 +117,7 @@ describe("Prometheus", () => {
 
 test("Traefik gets URLs with weights, and only schemes that it knows", () => {
   const instances = [instance("a", { weight: 3 }), instance("b", { scheme: "https", port: undefined }), instance("c", { scheme: "ftp" })];
-  expect(traefikConfig(catalogue(...instances))).toMatchObject({
+  expect(unsliced(traefikConfig(catalogue(...instances)))).toMatchObject({
     http: {
       services: {
         web: {
@@ -130,8 +131,8 @@ test("Traefik gets URLs with weights, and only schemes that it knows", () => {
       },
     },
   });
-  expect(traefikConfig(new Map())).toEqual({});
-  expect(traefikConfig(new Map(["a\nb", "a\x7F", "a\u2028b"].map((name) => [name, instances])))).toEqual({});
+  expect(unsliced(traefikConfig(new Map()))).toEqual({});
+  expect(unsliced(traefikConfig(new Map(["a\nb", "a\x7F", "a\u2028b"].map((name) => [name, instances]))))).toEqual({});
 });
 
 test("Envoy gets IP addresses with ports, by zone, and an answer for each service that it asks for", () => {
@@ -141,7 +142,7 @@ test("Envoy gets IP addresses with ports, by zone, and an answer for each servic
     instance("c", { address: "name" }),
     instance("d", { port: undefined }),
   ];
-  const [web, none] = loadAssignments(catalogue(...instances), ["web", "none"]);
+  const [web, none] = unsliced(loadAssignments(catalogue(...instances), ["web", "none"]));
   expect(web!.endpoints.map(({ locality, lb_endpoints }) => [locality.zone, lb_endpoints.length])).toEqual([
     ["eu-1", 1],
     ["eu-2", 1],

@@ -4,6 +4,7 @@
  * change the meaning of a URL or of a record.
  */
 import type { Instance } from "../recipes/services.ts";
+import { type Sliced, converted } from "../recipes/slices.ts";
 
 /** Instances by the name of their service, in the order of the names. */
 export type Catalogue = ReadonlyMap<string, readonly Instance[]>;
@@ -44,8 +45,8 @@ export function authorityOf({ address, port }: Pick<Instance, "address" | "port"
  * The instances that should get requests: those that are passing, or those with a warning if no other is left, as `pickInstance` chooses
  * them. Those with the weight 0 are left out.
  */
-export function inService(instances: readonly Instance[]): readonly Instance[] {
-  const reachable = instances.filter(({ address, weight }) => weight > 0 && hostKind(address) !== undefined);
+export function* inService(instances: readonly Instance[]): Sliced<readonly Instance[]> {
+  const reachable = yield* converted(instances, (one) => (one.weight > 0 && hostKind(one.address) !== undefined ? one : undefined));
   const passing = reachable.filter(({ status }) => status === "passing");
   return passing.length > 0 ? passing : reachable.filter(({ status }) => status === "warning");
 }
@@ -53,7 +54,7 @@ export function inService(instances: readonly Instance[]): readonly Instance[] {
 /** Weights as whole numbers from 1 to `max`, in the same proportion as far as possible. */
 export function wholeWeights(instances: readonly Instance[], max: number): readonly number[] {
   const weights = instances.map(({ weight }) => weight);
-  const largest = Math.max(0, ...weights);
+  const largest = weights.reduce((most, weight) => Math.max(most, weight), 0);
   const scale = largest <= max && weights.every((weight) => Number.isInteger(weight)) ? 1 : Math.min(max, 1_000) / largest;
   return weights.map((weight) => Math.max(1, Math.round(weight * scale)));
 }

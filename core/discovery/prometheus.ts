@@ -5,6 +5,7 @@
  */
 import type { PeerInfo } from "../replica/member.ts";
 import type { Instance } from "../recipes/services.ts";
+import type { Sliced } from "../recipes/slices.ts";
 import { type Catalogue, authorityOf, hostKind } from "./instances.ts";
 
 /** Targets that have the same labels. */
@@ -16,12 +17,15 @@ export interface TargetGroup {
 const META = "__meta_quorate_";
 
 /** All instances, whatever their status: what is wrong with one shows in its metrics. */
-export function serviceTargets(services: Catalogue): TargetGroup[] {
-  return [...services].flatMap(([name, instances]) =>
-    instances
-      .filter(({ address }) => hostKind(address) !== undefined)
-      .map((instance) => ({ targets: [authorityOf(instance)], labels: labelsOf(name, instance) })),
-  );
+export function* serviceTargets(services: Catalogue): Sliced<TargetGroup[]> {
+  const groups: TargetGroup[] = [];
+  for (const [name, instances] of services) {
+    for (const one of instances) {
+      if (hostKind(one.address) !== undefined) groups.push({ targets: [authorityOf(one)], labels: labelsOf(name, one) });
+      yield;
+    }
+  }
+  return groups;
 }
 
 function labelsOf(service: string, { id, scheme, zone, version, status, tags, meta }: Instance): Record<string, string> {

@@ -3,6 +3,7 @@
  * user's own files and name a service `api@http`.
  * Source: doc.traefik.io/traefik/providers/http, and the reference of the dynamic configuration.
  */
+import { type Sliced, converted } from "../recipes/slices.ts";
 import { type Catalogue, authorityOf, inService, wholeWeights } from "./instances.ts";
 
 interface Server {
@@ -10,12 +11,12 @@ interface Server {
   readonly weight: number;
 }
 
+interface Service {
+  readonly loadBalancer: { readonly passHostHeader: true; readonly servers?: readonly Server[] };
+}
+
 export interface TraefikConfig {
-  readonly http?: {
-    readonly services: Readonly<
-      Record<string, { readonly loadBalancer: { readonly passHostHeader: true; readonly servers?: readonly Server[] } }>
-    >;
-  };
+  readonly http?: { readonly services: Readonly<Record<string, Service>> };
 }
 
 /** Schemes that Traefik's HTTP services know. */
@@ -27,14 +28,18 @@ const WEIGHT_MAX = 1_000_000;
  */
 const NOT_IN_YAML = /[\p{Cc}\p{Zl}\p{Zp}\uFEFF\uFFFE\uFFFF]/u;
 
-export function traefikConfig(services: Catalogue): TraefikConfig {
-  const named = [...services].filter(([name]) => !NOT_IN_YAML.test(name));
-  const entries = named.map(([name, instances]) => {
-    const usable = inService(instances.filter(({ scheme = "http" }) => SCHEMES.has(scheme)));
+export function* traefikConfig(services: Catalogue): Sliced<TraefikConfig> {
+  const entries: [string, Service][] = [];
+  for (const [name, instances] of services) {
+    if (NOT_IN_YAML.test(name)) continue;
+    const usable = yield* inService(instances.filter(({ scheme = "http" }) => SCHEMES.has(scheme)));
     const weights = wholeWeights(usable, WEIGHT_MAX);
-    const servers = usable.map((one, at) => ({ url: `${one.scheme ?? "http"}://${authorityOf(one)}`, weight: weights[at]! }));
+    const servers = yield* converted(usable.entries(), ([at, one]) => ({
+      url: `${one.scheme ?? "http"}://${authorityOf(one)}`,
+      weight: weights[at]!,
+    }));
     // Traefik refuses empty parts. Without servers it answers 503.
-    return [name, { loadBalancer: { passHostHeader: true, ...(servers.length > 0 && { servers }) } }] as const;
-  });
+    entries.push([name, { loadBalancer: { passHostHeader: true, ...(servers.length > 0 && { servers }) } }]);
+  }
   return entries.length === 0 ? {} : { http: { services: Object.fromEntries(entries) } };
 }

@@ -10,6 +10,7 @@ import { type Bytes, ascii } from "../bytes/bytes.ts";
 import { utf8Encode } from "../bytes/utf8.ts";
 import { errBadField, errPreconditionFailed, errSchemaFailed, isReason } from "../errors.ts";
 import type { Compare, KeyValue } from "../store/command.ts";
+import type { WatchEvent } from "../store/watch/watcher.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "./client-port.ts";
 import { once } from "./dedup.ts";
 import { type FollowOptions, follow, readUnder, tagOf } from "./follow.ts";
@@ -17,6 +18,7 @@ import { Lasting } from "./lasting.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "./names.ts";
 import { commit, isCompacted, readKeys } from "./repeat.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "./requests.ts";
+import { type Sliced, inSlices } from "./slices.ts";
 import { jsonOf, storedIn } from "./stored.ts";
 import { whenAborted } from "./when-aborted.ts";
 
@@ -194,7 +196,7 @@ export async function readConfig(
 ): Promise<ConfigSnapshot> {
   const prefix = configPrefix(namespace);
   const { kvs, revision } = await readUnder(context, prefix, options);
-  return snapshotOf(entriesIn(prefix, kvs), revision);
+  return snapshotOf(await inSlices(context.host, entriesIn(prefix, kvs)), revision);
 }
 
 /**
@@ -210,22 +212,32 @@ export async function* subscribeConfig(
   let entries: ReadonlyMap<string, ConfigEntry> = new Map();
   for await (const { revision, kvs, isKnown, events } of follow(context, prefix, options)) {
     if (kvs !== null) {
-      entries = entriesIn(prefix, kvs);
+      entries = await inSlices(context.host, entriesIn(prefix, kvs));
       if (!isKnown) yield { ...snapshotOf(entries, revision), changes: "reset" };
       continue;
     }
-    const next = new Map(entries);
-    const changes = new Map<string, Bytes | null>();
-    for (const { type, kv } of events) {
-      const key = keyIn(prefix, kv.key);
-      if (key === undefined) continue;
-      changes.set(key, type === "put" ? kv.value : null);
-      if (type === "put") next.set(key, { value: kv.value, revision: kv.modRevision });
-      else next.delete(key);
-    }
+    const [next, changes] = await inSlices(context.host, afterEvents(prefix, entries, events));
     entries = next;
     if (changes.size > 0) yield { ...snapshotOf(entries, revision), changes };
   }
+}
+
+function* afterEvents(
+  prefix: Bytes,
+  before: ReadonlyMap<string, ConfigEntry>,
+  events: readonly WatchEvent[],
+): Sliced<[entries: ReadonlyMap<string, ConfigEntry>, changes: ReadonlyMap<string, Bytes | null>]> {
+  const entries = new Map(before);
+  const changes = new Map<string, Bytes | null>();
+  for (const { type, kv } of events) {
+    yield;
+    const key = keyIn(prefix, kv.key);
+    if (key === undefined) continue;
+    changes.set(key, type === "put" ? kv.value : null);
+    if (type === "put") entries.set(key, { value: kv.value, revision: kv.modRevision });
+    else entries.delete(key);
+  }
+  return [entries, changes];
 }
 
 /** Like `subscribeConfig`, but skips states that are outdated. Ends without an error when the signal fires. */
@@ -394,11 +406,12 @@ function differences(now: ConfigSnapshot, old: ConfigSnapshot): ConfigChange[] {
   return [...back.map(([key, { value }]) => ({ key, value })), ...gone.map((key) => ({ key, value: null }))];
 }
 
-function entriesIn(prefix: Bytes, kvs: readonly KeyValue[]): ReadonlyMap<string, ConfigEntry> {
+function* entriesIn(prefix: Bytes, kvs: readonly KeyValue[]): Sliced<ReadonlyMap<string, ConfigEntry>> {
   const entries = new Map<string, ConfigEntry>();
   for (const { key, value, modRevision } of kvs) {
     const name = keyIn(prefix, key);
     if (name !== undefined) entries.set(name, { value, revision: modRevision });
+    yield;
   }
   return entries;
 }

@@ -11,6 +11,7 @@ import { type FollowOptions, type KeysAsOf, tagOf } from "./follow.ts";
 import { prefixOf } from "./names.ts";
 import { highest } from "./rendezvous-hash.ts";
 import { type Entry, type Happened, type Roster, readRoster, watchRoster } from "./roster.ts";
+import { type Sliced, converted, inSlices, unsliced } from "./slices.ts";
 import { openScope, within } from "./scope.ts";
 import type { WaitOptions } from "./turns.ts";
 
@@ -62,7 +63,7 @@ export function groupPrefix(name: string): Bytes {
 
 /** Reads who is in a group. */
 export async function readGroup(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<View> {
-  return viewOf(await readRoster(context, groupPrefix(name), options));
+  return inSlices(context.host, membersIn(await readRoster(context, groupPrefix(name), options)));
 }
 
 /**
@@ -93,7 +94,7 @@ export async function* rawViews(
 ): AsyncGenerator<ViewStep, void, void> {
   for await (const roster of watchRoster(context, groupPrefix(name), options, first)) {
     const changes = roster.changes?.map(({ type, entry }) => ({ type, member: memberOf(entry) })) ?? null;
-    if (changes === null || changes.length > 0) yield { ...viewOf(roster), changes };
+    if (changes === null || changes.length > 0) yield { ...(await inSlices(context.host, membersIn(roster))), changes };
   }
 }
 
@@ -115,7 +116,7 @@ async function* damped(
   let step = views.next();
   try {
     for (;;) {
-      const dueMs = Math.min(...[...missing.values()].map(({ untilMs }) => untilMs));
+      const dueMs = [...missing.values()].reduce((first, { untilMs }) => Math.min(first, untilMs), Infinity);
       const scope = openScope(host, [signal], dueMs === Infinity ? undefined : Math.max(0, dueMs - host.monotonicMs()));
       const timeOver = new Promise<null>((resolve) => scope.signal.addEventListener("abort", () => resolve(null)));
       const came = await Promise.race([step, timeOver]);
@@ -210,8 +211,10 @@ export function assign(keys: Iterable<string>, { members }: Pick<View, "members"
 }
 
 /** @internal */
-export function viewOf({ entries, revision }: Roster): View {
-  const members = [...entries.values()].map(memberOf).toSorted(byId);
+export const viewOf = (roster: Roster): View => unsliced(membersIn(roster));
+
+function* membersIn({ entries, revision }: Roster): Sliced<View> {
+  const members = (yield* converted(entries.values(), memberOf)).sort(byId);
   return { revision, members, etag: tagOf(members) };
 }
 

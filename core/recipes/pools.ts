@@ -12,6 +12,7 @@ import { type FollowOptions, type KeysAsOf, readUnder, tagOf } from "./follow.ts
 import { prefixOf } from "./names.ts";
 import { type PickOptions, Picker } from "./picker.ts";
 import { type Roster, type Value, readRoster, rosterIn, saidBy, watchRoster } from "./roster.ts";
+import { type Sliced, converted, inSlices, unsliced } from "./slices.ts";
 
 const KIND = "lb";
 
@@ -61,7 +62,7 @@ export function checkNode(status: NodeStatus): Value {
 
 /** Reads the nodes of a pool. */
 export async function readPool(context: RecipeContext, pool: string, options: ReadOptions = {}): Promise<PoolState> {
-  return stateOf(await readRoster(context, poolPrefix(pool), options));
+  return inSlices(context.host, stateOf(await readRoster(context, poolPrefix(pool), options)));
 }
 
 /**
@@ -69,7 +70,7 @@ export async function readPool(context: RecipeContext, pool: string, options: Re
  * fires.
  */
 export async function* watchPool(context: RecipeContext, pool: string, options: FollowOptions = {}): AsyncGenerator<PoolState, void, void> {
-  for await (const roster of watchRoster(context, poolPrefix(pool), options)) yield stateOf(roster);
+  for await (const roster of watchRoster(context, poolPrefix(pool), options)) yield await inSlices(context.host, stateOf(roster));
 }
 
 export interface PickNodeOptions extends PickOptions, ReadOptions {
@@ -104,7 +105,7 @@ export class Pool {
     const prefix = poolPrefix(pool);
     let first: KeysAsOf | undefined = read;
     this.#picker = new Picker(context.host, options);
-    this.#nodes = stateOf(rosterIn(prefix, read)).nodes;
+    this.#nodes = unsliced(stateOf(unsliced(rosterIn(prefix, read)))).nodes;
     this.#following = new Lasting(context.host, (signal) => {
       const rosters = watchRoster(context, prefix, { signal }, first);
       first = undefined; // if it begins again, it reads again
@@ -155,7 +156,7 @@ export class Pool {
   async #follow(rosters: AsyncIterable<Roster>): Promise<void> {
     try {
       for await (const roster of rosters) {
-        const { nodes } = stateOf(roster);
+        const { nodes } = unsliced(stateOf(roster));
         this.#nodes = nodes;
         this.#picker.keep(new Set(nodes.map(({ id }) => id)));
         this.#following.arrived();
@@ -167,12 +168,12 @@ export class Pool {
   }
 }
 
-function stateOf({ entries, revision }: Roster): PoolState {
-  const nodes = [...entries.values()].flatMap(({ id, value, revision: changed }) => {
+function* stateOf({ entries, revision }: Roster): Sliced<PoolState> {
+  const nodes = yield* converted(entries.values(), ({ id, value, revision: changed }) => {
     try {
-      return [{ ...(checkNode(saidBy(value) as NodeStatus) as unknown as PoolNode), id, revision: changed }];
+      return { ...(checkNode(saidBy(value) as NodeStatus) as unknown as PoolNode), id, revision: changed };
     } catch {
-      return []; // written by another program
+      return undefined; // written by another program
     }
   });
   return { nodes, revision, etag: tagOf(nodes) };

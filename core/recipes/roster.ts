@@ -22,6 +22,7 @@ import { nameOfSegment, segmentOf } from "./names.ts";
 import { commit, readKeys } from "./repeat.ts";
 import { createdAt, deleteOp, foundAt, isAt, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "./requests.ts";
 import type { Session } from "./session.ts";
+import { type Sliced, inSlices } from "./slices.ts";
 import { objectIn } from "./stored.ts";
 import { putForSession } from "./turns.ts";
 
@@ -223,16 +224,18 @@ export async function revise(
 
 /** Reads a roster. */
 export async function readRoster(context: RecipeContext, prefix: Bytes, options: ReadOptions = {}): Promise<Roster> {
-  return rosterIn(prefix, await readUnder(context, prefix, options));
+  return inSlices(context.host, rosterIn(prefix, await readUnder(context, prefix, options)));
 }
 
 /** The roster whose keys were read. */
-export function rosterIn(prefix: Bytes, { kvs, revision }: KeysAsOf): Roster {
-  return { entries: entriesIn(prefix, kvs), revision, changes: null };
-}
-
-function entriesIn(prefix: Bytes, kvs: readonly KeyValue[]): ReadonlyMap<string, Entry> {
-  return new Map(kvs.flatMap((kv) => entryIn(prefix, kv) ?? []).map((entry) => [entry.id, entry]));
+export function* rosterIn(prefix: Bytes, { kvs, revision }: KeysAsOf): Sliced<Roster> {
+  const entries = new Map<string, Entry>();
+  for (const kv of kvs) {
+    const entry = entryIn(prefix, kv);
+    if (entry !== undefined) entries.set(entry.id, entry);
+    yield;
+  }
+  return { entries, revision, changes: null };
 }
 
 /**
@@ -249,22 +252,26 @@ export async function* watchRoster(
   let entries: ReadonlyMap<string, Entry> = new Map();
   for await (const { revision, kvs, isKnown, events } of follow(context, prefix, options, first)) {
     if (kvs !== null) {
-      entries = entriesIn(prefix, kvs);
+      ({ entries } = await inSlices(context.host, rosterIn(prefix, { kvs, revision })));
       yield { entries, revision, changes: isKnown ? [] : null };
       continue;
     }
-    const next = new Map(entries);
-    const changes = changesOf(prefix, events, next);
-    entries = next;
-    if (changes.length > 0) yield { entries, revision, changes };
+    const next = await inSlices(context.host, afterEvents(prefix, entries, events));
+    ({ entries } = next);
+    if (next.changes.length > 0) yield { ...next, revision };
   }
 }
 
-/** @param entries is updated too */
-function changesOf(prefix: Bytes, events: readonly WatchEvent[], entries: Map<string, Entry>): RosterChange[] {
+function* afterEvents(
+  prefix: Bytes,
+  earlier: Roster["entries"],
+  events: readonly WatchEvent[],
+): Sliced<Pick<Roster, "entries"> & { readonly changes: readonly RosterChange[] }> {
+  const entries = new Map(earlier);
   const left = events.find(({ type, kv }) => type === "put" && kv.key === prefix + LEFT)?.kv.value;
   const changes: RosterChange[] = [];
   for (const { type, kv } of events) {
+    yield;
     const id = kv.key.slice(prefix.length);
     const before = id === LEFT ? undefined : entries.get(nameOfSegment(id as Bytes));
     const entry = type === "put" ? entryIn(prefix, kv) : undefined;
@@ -276,5 +283,5 @@ function changesOf(prefix: Bytes, events: readonly WatchEvent[], entries: Map<st
       changes.push({ type: left === id ? "leave" : "fail", entry: before });
     }
   }
-  return changes;
+  return { entries, changes };
 }

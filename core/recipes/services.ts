@@ -12,8 +12,19 @@ import type { KeyValue } from "../store/command.ts";
 import { type FollowOptions, readUnder, tagOf } from "./follow.ts";
 import { kindPrefix, nameOfSegment, prefixOf } from "./names.ts";
 import { Picker } from "./picker.ts";
-import { type Entry, type Roster, type Value, entryIn, readRoster, saidBy, watchRoster } from "./roster.ts";
+import {
+  type Entry,
+  type Happened,
+  type Roster,
+  type RosterChange,
+  type Value,
+  entryIn,
+  readRoster,
+  saidBy,
+  watchRoster,
+} from "./roster.ts";
 import { type ServiceCheck, type Verdict, statusWith, termsOf } from "./service-check.ts";
+import { type Sliced, converted, inSlices } from "./slices.ts";
 
 const KIND = "services";
 
@@ -124,7 +135,7 @@ export async function listServices(
   filter: ServiceFilter = {},
   options: ReadOptions = {},
 ): Promise<ServiceList> {
-  return listOf(await readRoster(context, servicePrefix(name), options), filter);
+  return inSlices(context.host, listOf(await readRoster(context, servicePrefix(name), options), filter, instanceOf));
 }
 
 /** The last catalogue of each store. Programs ask for all instances every few seconds, and reading their JSON is most of the work. */
@@ -139,21 +150,22 @@ export async function listAllServices(
   const { kvs, revision } = await readUnder(context, kindPrefix(KIND), options);
   const state = tagOf(kvs.map((kv) => ({ revision: kv.modRevision })));
   let last = catalogues.get(context.host);
-  if (last?.state !== state) catalogues.set(context.host, (last = { state, services: servicesIn(kvs) }));
+  if (last?.state !== state) catalogues.set(context.host, (last = { state, services: await inSlices(context.host, servicesIn(kvs)) }));
   const services = chosenFrom(last.services, filter);
   return { services, revision, etag: tagOf([...services.values()].flat()) };
 }
 
 function chosenFrom(services: ReadonlyMap<string, readonly Instance[]>, filter: ServiceFilter): ReadonlyMap<string, readonly Instance[]> {
-  const chosen = [...services].map(([name, instances]) => [name, instances.filter((one) => takes(filter, one))] as const);
-  return new Map(chosen.filter(([, instances]) => instances.length > 0));
+  const all = [...services].map(([name, instances]) => [name, instances.filter((one) => takes(filter, one))] as const);
+  return new Map(all.filter(([, instances]) => instances.length > 0));
 }
 
 /** @param kvs keys of instances, in the order of the keys */
-export function servicesIn(kvs: readonly KeyValue[]): ReadonlyMap<string, readonly Instance[]> {
+export function* servicesIn(kvs: readonly KeyValue[]): Sliced<ReadonlyMap<string, readonly Instance[]>> {
   const start = kindPrefix(KIND).length;
   const services = new Map<string, Instance[]>();
   for (const kv of kvs) {
+    yield;
     const end = kv.key.indexOf("/", start);
     const entry = end < 0 ? undefined : entryIn(kv.key.slice(0, end + 1) as Bytes, kv);
     const instance = entry && instanceOf(entry);
@@ -185,7 +197,7 @@ export async function pickInstance(
 export function pickFrom(host: Host, { instances }: ServiceList, { key, status }: PickInstanceOptions): Instance | undefined {
   const picker = new Picker(host, { strategy: key === undefined ? "weighted" : "hash" });
   for (const wanted of status === undefined ? (["passing", "warning"] as const) : [status]) {
-    const candidates = instances.filter((one) => one.status === wanted).map((instance) => ({ ...EQUAL, ...instance, instance }));
+    const candidates = instances.filter((one) => one.status === wanted).map(candidateOf);
     const picked = picker.pick(candidates, key);
     if (picked !== undefined) return picked.instance;
   }
@@ -193,7 +205,7 @@ export function pickFrom(host: Host, { instances }: ServiceList, { key, status }
 }
 
 /** Instances do not report their load. */
-const EQUAL = { capacity: 1, inflight: 0 };
+const candidateOf = (instance: Instance) => ({ id: instance.id, weight: instance.weight, capacity: 1, inflight: 0, instance });
 
 /**
  * Yields the instances of a service, now and after each change. While the store does not answer, it yields nothing: keep using the last
@@ -205,32 +217,34 @@ export async function* watchServices(
   filter: ServiceFilter = {},
   options: FollowOptions = {},
 ): AsyncGenerator<ServiceStep, void, void> {
-  const before = new Map<string, Instance>();
+  // Of thousands of entries, one changes at a time.
+  const known = new WeakMap<Entry, Instance | undefined>();
+  const instanceIn = (entry: Entry): Instance | undefined => {
+    if (!known.has(entry)) known.set(entry, instanceOf(entry));
+    return known.get(entry);
+  };
+  const shown = (entry: Entry | undefined): Instance | undefined => chosen(filter, entry && instanceIn(entry));
+  let before: Roster["entries"] = new Map();
   for await (const roster of watchRoster(context, servicePrefix(name), options)) {
-    const list = listOf(roster, filter);
-    const changes = roster.changes && [...changesBetween(before, list, roster.changes)];
-    before.clear();
-    for (const instance of list.instances) before.set(instance.id, instance);
+    const list = await inSlices(context.host, listOf(roster, filter, instanceIn));
+    const changeOf = ({ type, entry: { id } }: RosterChange) => changeBetween(shown(before.get(id)), shown(roster.entries.get(id)), type);
+    const changes = roster.changes && (await inSlices(context.host, converted(roster.changes, changeOf)));
+    before = roster.entries;
     if (changes === null || changes.length > 0) yield { ...list, changes };
   }
 }
 
-function* changesBetween(before: ReadonlyMap<string, Instance>, { instances }: ServiceList, changes: NonNullable<Roster["changes"]>) {
-  for (const { type, entry } of changes) {
-    const was = before.get(entry.id);
-    const now = type === "leave" || type === "fail" ? undefined : instances.find(({ id }) => id === entry.id);
-    if (now !== undefined) yield { type: was === undefined ? "up" : "changed", instance: now } as ServiceChange;
-    else if (was !== undefined) {
-      const cause = type === "leave" ? "delete" : type === "fail" ? "expire" : "changed";
-      yield { type: "down", instance: was, cause } as ServiceChange;
-    }
-  }
+function changeBetween(was: Instance | undefined, now: Instance | undefined, type: Happened): ServiceChange | undefined {
+  if (now !== undefined) return { type: was === undefined ? "up" : "changed", instance: now };
+  return was && { type: "down", instance: was, cause: type === "leave" ? "delete" : type === "fail" ? "expire" : "changed" };
 }
 
-function listOf({ entries, revision }: Roster, filter: ServiceFilter): ServiceList {
-  const instances = [...entries.values()].flatMap((entry) => instanceOf(entry) ?? []).filter((one) => takes(filter, one));
+function* listOf({ entries, revision }: Roster, filter: ServiceFilter, instanceIn: typeof instanceOf): Sliced<ServiceList> {
+  const instances = yield* converted(entries.values(), (entry) => chosen(filter, instanceIn(entry)));
   return { instances, revision, etag: tagOf(instances) };
 }
+
+const chosen = (filter: ServiceFilter, one: Instance | undefined): Instance | undefined => (one && takes(filter, one) ? one : undefined);
 
 function takes({ status, tag, zone }: ServiceFilter, one: Instance): boolean {
   return (

@@ -13,6 +13,7 @@ import { isCompacted, repeat } from "../../core/recipes/repeat.ts";
 import { keysUnder, oneKey, readOf } from "../../core/recipes/requests.ts";
 import { entryIn } from "../../core/recipes/roster.ts";
 import { type Instance, instanceOf, servicePrefix } from "../../core/recipes/services.ts";
+import { unsliced } from "../../core/recipes/slices.ts";
 import type { KeyRange, KeyValue } from "../../core/store/command.ts";
 import { Refusal } from "./inserted.ts";
 
@@ -192,7 +193,7 @@ function addServices(services: Record<string, unknown>, kvs: readonly KeyValue[]
     if (instance !== undefined && name !== undefined) all.set(name, [...(all.get(name) ?? []), instance]);
   }
   for (const [name, instances] of all) {
-    const shown = inService(instances).toSorted((a, b) => (a.id < b.id ? -1 : 1));
+    const shown = unsliced(inService(instances)).toSorted((a, b) => (a.id < b.id ? -1 : 1));
     if (shown.length > 0) services[name] = shown.map((one) => ({ ...one, authority: authorityOf(one) }));
   }
 }

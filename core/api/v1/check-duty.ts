@@ -7,6 +7,7 @@ import { isQuorateError } from "../../errors.ts";
 import { keysUnder, oneKey, readOf } from "../../recipes/requests.ts";
 import { ServiceChecks } from "../../recipes/service-check.ts";
 import { ROOT } from "../../store/auth/auth-store.ts";
+import { LongRange } from "../../store/mvcc/long-range.ts";
 import { contextAs } from "./duty-context.ts";
 import type { V1Services } from "./services.ts";
 
@@ -17,6 +18,7 @@ export class CheckDuty {
   readonly #checks: ServiceChecks;
   /** Revision up to which all instances are known. */
   #seen = 0;
+  #reading: Promise<void> | null = null;
 
   constructor(services: V1Services) {
     this.#services = services;
@@ -36,16 +38,37 @@ export class CheckDuty {
       this.#seen = 0;
       return;
     }
-    const { store } = member;
-    if (store.revision !== this.#seen) {
-      const newer = readOf(SERVICES, { minModRevision: this.#seen + 1 });
-      this.#seen = store.revision;
-      for (const kv of store.range(newer).kvs) this.#checks.see(kv);
-    }
+    if (member.store.revision !== this.#seen && this.#reading === null) this.#seeNewer();
     this.#checks.tick((error) => {
       // Without a leader or a quorum, results cannot be written. The member reports that itself.
       if (!isQuorateError(error)) onInternalError(error);
       else if (error.code === "permissionDenied") onDutyRefused?.({ duty: "check", user: ROOT, error });
     });
+  }
+
+  #seeNewer(): void {
+    const { member, onInternalError } = this.#services;
+    const found = member.store.openRange(readOf(SERVICES, { minModRevision: this.#seen + 1 }));
+    this.#seen = member.store.revision;
+    if (!(found instanceof LongRange)) return found.kvs.forEach((kv) => this.#checks.see(kv));
+    this.#reading = this.#seeInSlices(found)
+      .catch((error: unknown) => {
+        this.#seen = 0;
+        if (!isQuorateError(error)) onInternalError(error);
+      })
+      .finally(() => {
+        found.release();
+        this.#reading = null;
+      });
+  }
+
+  async #seeInSlices(range: LongRange): Promise<void> {
+    const { pause } = this.#services;
+    for (const _ of range.prepare(() => 0)) await pause();
+    for (const slice of range.slices()) {
+      if (this.#seen === 0) return; // no longer the leader
+      for (const kv of slice) this.#checks.see(kv);
+      await pause();
+    }
   }
 }

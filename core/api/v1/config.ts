@@ -19,11 +19,13 @@ import {
   subscribeConfig,
 } from "../../recipes/config.ts";
 import type { RecipeContext } from "../../recipes/client-port.ts";
+import { type Sliced, converted, inSlices } from "../../recipes/slices.ts";
 import { jsonOf } from "../../recipes/stored.ts";
 import { type Rollout, acknowledgeConfig, configRollout, isRolledOut, whenRolledOut } from "../../recipes/rollout.ts";
 import { conditionHeaders, idempotencyKey, revisionIn } from "./conditions.ts";
 import { textOf, withoutMark } from "./json-body.ts";
 import { flagParam, nameParam, objectField, objectOf, revisionParam, ttlParam, waitParam } from "./fields.ts";
+import { JsonMap, anyJson } from "./long-json.ts";
 import { BYTES, type Operation, operation } from "./operation.ts";
 import { bytes, empty, etagOf, json } from "./reply.ts";
 import type { V1Services } from "./services.ts";
@@ -218,7 +220,7 @@ const list = operation({
     }
     if (query.revision !== undefined) {
       const then = await readConfig(context, namespace, { revision: query.revision, signal });
-      return json(200, snapshotToJson(then), then.revision, { etag: then.etag });
+      return anyJson(call, await inSlices(context.host, snapshotToJson(then)), then.revision, { etag: then.etag });
     }
     return listReply(
       call,
@@ -226,7 +228,7 @@ const list = operation({
       "no-cache",
       () => readConfig(context, namespace, { signal }),
       (until) => subscribeConfig(context, namespace, { signal: until }),
-      snapshotToJson,
+      (snapshot) => inSlices(context.host, snapshotToJson(snapshot)),
     );
   },
 });
@@ -240,7 +242,7 @@ async function* events(
   let isFirst = after === undefined;
   for await (const step of subscribeConfig(context, namespace, { after, signal })) {
     const event = step.changes !== "reset" ? "change" : isFirst ? "snapshot" : "reset";
-    yield { event, id: step.revision, data: event === "change" ? changeToJson(step) : snapshotToJson(step) };
+    yield { event, id: step.revision, data: await inSlices(context.host, event === "change" ? changeToJson(step) : snapshotToJson(step)) };
     isFirst = false;
   }
 }
@@ -248,30 +250,36 @@ async function* events(
 async function* newest(context: RecipeContext, namespace: string, signal: AbortSignal): AsyncGenerator<ServerEvent> {
   let event = "snapshot";
   for await (const snapshot of newestConfig(context, namespace, { signal })) {
-    yield { event, id: snapshot.revision, data: snapshotToJson(snapshot) };
+    yield { event, id: snapshot.revision, data: await inSlices(context.host, snapshotToJson(snapshot)) };
     event = "reset";
   }
 }
 
-function valuesToJson(values: Iterable<readonly [string, Bytes]>): { values: Record<string, unknown>; bytes?: Record<string, string> } {
-  const found: [string, unknown][] = [];
-  const others: [string, string][] = [];
-  for (const [key, value] of values) {
-    if (jsonOf(value) === undefined) others.push([key, btoa(value)]);
-    else found.push([key, parseExactly(utf8Decode(value))]);
+/** @param valueOf returns null for entries that are left out */
+function* valuesToJson<T>(entries: ReadonlyMap<string, T>, valueOf: (entry: T) => Bytes | null): Sliced<object> {
+  const [values, others] = [new JsonMap<unknown>(), new JsonMap<string>()];
+  for (const [key, entry] of entries) {
+    const value = valueOf(entry);
+    if (value === null) continue;
+    if (jsonOf(value) === undefined) others.set(key, btoa(value));
+    else values.set(key, parseExactly(utf8Decode(value)));
+    yield;
   }
-  return { values: Object.fromEntries(found), ...(others.length === 0 ? {} : { bytes: Object.fromEntries(others) }) };
+  return { values, ...(others.size === 0 ? {} : { bytes: others }) };
 }
 
-function snapshotToJson({ revision, entries }: ConfigSnapshot): z.infer<typeof snapshotOut> {
-  const revisions = Object.fromEntries([...entries].map(([key, entry]) => [key, entry.revision]));
-  return { revision, ...valuesToJson([...entries].map(([key, { value }]) => [key, value] as const)), revisions };
+/** See `snapshotOut`. */
+function* snapshotToJson({ revision, entries }: ConfigSnapshot): Sliced<object> {
+  const revisions = new JsonMap<number>();
+  for (const [key, entry] of entries) yield void revisions.set(key, entry.revision);
+  return { revision, ...(yield* valuesToJson(entries, ({ value }) => value)), revisions };
 }
 
-function changeToJson({ revision, changes }: ConfigStep): z.infer<typeof changeOut> {
-  const all = changes === "reset" ? [] : [...changes];
-  const set = all.flatMap(([key, value]) => (value === null ? [] : [[key, value] as const]));
-  return { revision, ...valuesToJson(set), deleted: all.flatMap(([key, value]) => (value === null ? [key] : [])) };
+/** See `changeOut`. */
+function* changeToJson({ revision, changes }: ConfigStep): Sliced<object> {
+  const all = changes === "reset" ? new Map<string, null>() : changes;
+  const deleted = yield* converted(all, ([key, value]) => (value === null ? key : undefined));
+  return { revision, ...(yield* valuesToJson(all, (value) => value)), deleted };
 }
 
 const SCHEMA_PATH = "/v1/config/{namespace}/.schema";
@@ -382,7 +390,7 @@ const rollout = operation({
 
 async function lastChange(context: RecipeContext, namespace: string, signal: AbortSignal): Promise<number> {
   const { entries } = await readConfig(context, namespace, { signal });
-  return Math.max(0, ...[...entries.values()].map(({ revision }) => revision));
+  return [...entries.values()].reduce((last, { revision }) => Math.max(last, revision), 0);
 }
 
 const acknowledge = operation({

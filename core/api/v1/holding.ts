@@ -110,6 +110,7 @@ export async function acquireReply(call: Call<unknown, AcquireQuery>, { acquire,
   const { query, context, services } = call;
   const arrivedMs = context.host.monotonicMs();
   const { ttl, id, owner, wait } = query;
+  if (!services.shares.waits.take()) await services.shares.waits.wait();
   if (query.hold === "connection") {
     return eventStream(services, (signal) => heldEvents(signal, () => acquire({ ttl, id, owner, wait, signal })));
   }

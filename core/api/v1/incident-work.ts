@@ -13,6 +13,7 @@ import { queueState } from "../../recipes/queue-state.ts";
 import { keysUnder, oneKey, readOf } from "../../recipes/requests.ts";
 import { configRollout } from "../../recipes/rollout.ts";
 import { servicesIn } from "../../recipes/services.ts";
+import { unsliced } from "../../recipes/slices.ts";
 import { topicProgress } from "../../recipes/topic.ts";
 import type { KeyRange, KeyValue, RangeRequest } from "../../store/command.ts";
 import type { StoreView } from "../../store/store-view.ts";
@@ -109,7 +110,7 @@ class Look {
     const kvs = (await this.#readable(kindPrefix("services"))).filter(({ value }) => MAY_FAIL.test(value));
     const found: FailingInstance[] = [];
     for (let from = 0; from < kvs.length; from += STEP) {
-      for (const [service, instances] of servicesIn(kvs.slice(from, from + STEP))) {
+      for (const [service, instances] of unsliced(servicesIn(kvs.slice(from, from + STEP)))) {
         for (const { id, status, checked, revision } of instances) {
           if (status !== "critical" && status !== "warning") continue;
           found.push({ service, id, status, output: checked?.output ?? "", ...this.#since(revision) });

@@ -8,9 +8,11 @@ import { errBadField } from "../../errors.ts";
 import type { RecipeContext } from "../../recipes/client-port.ts";
 import { tagOf } from "../../recipes/follow.ts";
 import { type ServiceCatalogue, listAllServices, listServices } from "../../recipes/services.ts";
+import { inSlices } from "../../recipes/slices.ts";
 import { checkUser } from "../auth/before-proposing.ts";
 import { nameOf } from "../auth/caller.ts";
 import { callerOf } from "./dispatch.ts";
+import { anyJson } from "./long-json.ts";
 import { type Operation, operation } from "./operation.ts";
 import { json } from "./reply.ts";
 
@@ -37,8 +39,8 @@ const traefikOut = z.strictObject({
 /** Schemas of the replies in these formats. */
 export const FORMATS_OUT = [targetsOut, traefikOut] as const;
 
-export function writeAs(format: Format, services: Catalogue): unknown {
-  return format === "prometheus" ? serviceTargets(services) : traefikConfig(services);
+export function writeAs({ host }: RecipeContext, format: Format, services: Catalogue): Promise<unknown> {
+  return inSlices<unknown>(host, format === "prometheus" ? serviceTargets(services) : traefikConfig(services));
 }
 
 const members = operation({
@@ -88,11 +90,13 @@ const endpoints = operation({
       }),
     },
   },
-  handle: async ({ body, context, signal }) => {
+  handle: async (call) => {
+    const { body, context, signal } = call;
     const { resource_names: names = [], type_url: type = "" } = body;
     if (type !== "" && type !== ENDPOINTS_TYPE) throw errBadField("type_url", `type_url: only ${ENDPOINTS_TYPE} is served here`);
     const { services, etag } = await (names.length === 0 ? listAllServices(context, {}, { signal }) : listNamed(context, names, signal));
-    return json(200, { version_info: etag.slice(1, -1), type_url: ENDPOINTS_TYPE, resources: loadAssignments(services, names) });
+    const resources = await inSlices(context.host, loadAssignments(services, names));
+    return anyJson(call, { version_info: etag.slice(1, -1), type_url: ENDPOINTS_TYPE, resources });
   },
 });
 

@@ -20,6 +20,7 @@ import { type Prober, type ServiceCheck, keepVerdict, termsOf } from "../../reci
 import { errBadField, errNothingThere } from "../../errors.ts";
 import { milliseconds } from "../../recipes/durations.ts";
 import { durationField, nameParam, objectField, ttlParam, waitParam } from "./fields.ts";
+import { JsonMap, anyJson } from "./long-json.ts";
 import { type Operation, operation } from "./operation.ts";
 import { FORMATS_OUT, formatParam, writeAs } from "./service-formats.ts";
 import { empty, etagOf, json } from "./reply.ts";
@@ -219,7 +220,7 @@ const list = operation({
       CACHE,
       () => listServices(context, params.name, filter, { signal }),
       (until) => watchServices(context, params.name, filter, { signal: until }),
-      format === undefined ? listToJson : ({ instances }) => writeAs(format, new Map([[params.name, instances]])),
+      format === undefined ? listToJson : ({ instances }) => writeAs(context, format, new Map([[params.name, instances]])),
     );
   },
 });
@@ -264,14 +265,16 @@ const listAll = operation({
     },
     304: { description: "No instance has changed." },
   },
-  handle: async ({ context, query: { format, ...filter }, headers, signal }) => {
+  handle: async (call) => {
+    const { context, query, headers, signal } = call;
+    const { format, ...filter } = query;
     const { services, revision, etag } = await listAllServices(context, filter, { signal });
     const cached = { etag, "cache-control": CACHE };
     const known = headers["if-none-match"];
     if (known === etag || known === `W/${etag}`) return empty(304, revision, cached);
-    return json(
-      200,
-      format === undefined ? { services: Object.fromEntries(services), revision } : writeAs(format, services),
+    return anyJson(
+      call,
+      format === undefined ? { services: new JsonMap(services), revision } : await writeAs(context, format, services),
       revision,
       cached,
     );

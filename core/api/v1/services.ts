@@ -7,6 +7,7 @@ import type { SeenFacts } from "../../replica/member-facts.ts";
 import type { TransportStats } from "../../replica/transport-port.ts";
 import type { Authenticator } from "../auth/authenticator.ts";
 import type { OnInternalError } from "../error-table.ts";
+import { FairShare } from "../fair-share.ts";
 import type { Note } from "./chronicle.ts";
 import type { DutyRefusal } from "./duty-context.ts";
 import type { ReplyMemory } from "../reply-memory.ts";
@@ -53,10 +54,16 @@ export interface V1Deps extends MemberStoreOptions {
 export interface V1Services extends V1Deps {
   /** Clock and random numbers for recipes on this member. */
   readonly host: Host;
+  /** For what begins or ends a wait, and for events: thousands of them can be due at once. */
+  readonly shares: { readonly waits: FairShare; readonly events: FairShare };
 }
 
+/** Waits that begin or end without a break. Each takes several writes. */
+const WAITS_AT_ONCE = 16;
+
 export function v1Services(deps: V1Deps): V1Services {
-  const { member, monotonicMs, randomBytes, after } = deps;
+  const { member, monotonicMs, randomBytes, after, pause, turns } = deps;
+  const shares = { waits: new FairShare(pause, WAITS_AT_ONCE), events: new FairShare(pause) };
   const host: Host = {
     monotonicMs,
     clockMs: () => member.time().dueMs,
@@ -64,10 +71,11 @@ export function v1Services(deps: V1Deps): V1Services {
     sleep: (ms, signal) =>
       new Promise((resolve, reject) => {
         if (signal?.aborted) return reject(signal.reason as Error);
-        const end = after(ms, () => {
+        const wake = (): void => {
           signal?.removeEventListener("abort", stop);
           resolve();
-        });
+        };
+        const end = after(ms, () => (shares.waits.take() ? wake() : void shares.waits.wait().then(wake)));
         const stop = (): void => {
           end();
           reject(signal!.reason as Error);
@@ -75,6 +83,7 @@ export function v1Services(deps: V1Deps): V1Services {
         signal?.addEventListener("abort", stop);
       }),
     background: () => {}, // a server keeps running anyway
+    ...(turns && { inTurn: (read) => turns.run({ read, isLight: () => false, bytesOf: () => 0 }) }),
   };
-  return { ...deps, host };
+  return { ...deps, host, shares };
 }

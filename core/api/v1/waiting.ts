@@ -103,6 +103,7 @@ async function send(services: V1Services, sink: ReplySink, source: (signal: Abor
   ping();
   try {
     for await (const event of source(hungUp.signal)) {
+      if (!services.shares.events.take()) await services.shares.events.wait();
       if (writer.isClosed) break;
       await write(event);
     }

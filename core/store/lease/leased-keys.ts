@@ -9,8 +9,8 @@ import type { LeaseTable } from "../state-storage-port.ts";
 
 /** From this number on, the keys of a lease are deleted as a range, ... */
 const MANY_KEYS = 1_000;
-/** ... unless there are more than this number of others for each of them. */
-const OTHERS_MAX = 3;
+/** ... unless there are more than this number of others for each of them. Passing over so many takes as long as sorting and finding one. */
+const OTHERS_MAX = 30;
 
 interface NewVersion {
   readonly key: Bytes;

@@ -3,10 +3,10 @@
  * has all of them. They refer to the memory itself, which the garbage collector frees after the last reader.
  */
 import { assert } from "../../invariant.ts";
-import type { KeyList, KeyValue, Steps } from "../command.ts";
+import type { KeyList, KeyValue, SortTarget, Steps } from "../command.ts";
 import { withoutValue } from "./range-request.ts";
-import { type Sorting, firstInOrder } from "./sorted-keys.ts";
-import { type Block, PLACE_BITS, POSITION_MASK, type Place, versionAt } from "./version-block.ts";
+import { type Ranked, type Sorting, firstInOrder } from "./sorted-keys.ts";
+import { type Block, PLACE_BITS, POSITION_MASK, type Place, fieldAt, versionAt } from "./version-block.ts";
 
 /** How the versions are listed. */
 export interface KeptForm {
@@ -42,16 +42,17 @@ export class KeptVersions implements KeyList {
   *prepare(): Steps {
     const sorting = this.#sorting;
     if (sorting === undefined) return;
-    this.#places = yield* firstInOrder(this.#slices(), sorting);
+    this.#places = yield* firstInOrder(this.#slices(sorting.sortTarget), sorting);
     this.#sorting = undefined;
   }
 
-  *#slices(): Generator<[KeyValue, Place][], void, void> {
-    let [slice, bytes]: [[KeyValue, Place][], number] = [[], 0];
+  /** Reads only the field that is compared. */
+  *#slices(target: SortTarget): Generator<Ranked<Place>[], void, void> {
+    let [slice, bytes]: [Ranked<Place>[], number] = [[], 0];
     for (const place of this.#places) {
-      const kv = this.#read(place);
-      bytes += kv.value.length;
-      if (slice.push([kv, place]) < STEP_KEYS && bytes < STEP_BYTES) continue;
+      const rank = fieldAt(this.#blockOf(place), (place & POSITION_MASK) << 1, target);
+      if (typeof rank === "string") bytes += rank.length;
+      if (slice.push({ rank, item: place }) < STEP_KEYS && bytes < STEP_BYTES) continue;
       yield slice;
       [slice, bytes] = [[], 0];
     }
@@ -64,8 +65,12 @@ export class KeptVersions implements KeyList {
   }
 
   #read(place: Place): KeyValue {
+    return versionAt(this.#blockOf(place), (place & POSITION_MASK) << 1);
+  }
+
+  #blockOf(place: Place): Block {
     const block = this.#blocks.get(place >>> PLACE_BITS)!;
     assert(block.words.length > 0, () => "the memory of versions was freed that an answer still needs");
-    return versionAt(block, (place & POSITION_MASK) << 1);
+    return block;
   }
 }

@@ -10,7 +10,7 @@ import type { KeyList, KeyRange, KeyValue, RangeRequest, Steps } from "../comman
 import type { HeldRevision, VersionStore } from "../version-store-port.ts";
 import { type RangePlan, isFiltered, limitOf, passes, planOf, restOf, withoutValue } from "./range-request.ts";
 import { ReadBudget } from "./read-budget.ts";
-import { firstInOrder } from "./sorted-keys.ts";
+import { RANKS, type Ranked, firstInOrder } from "./sorted-keys.ts";
 import { isLive } from "./version.ts";
 
 /** Sizes of slices. One of them takes about a millisecond. */
@@ -122,13 +122,13 @@ export class LongRange implements LongList {
   *#sort(sizeOf: SizeOf): Steps {
     const { sortTarget, sortOrder } = this.#request;
     let found = 0;
-    const named = function* (slices: Iterable<readonly KeyValue[]>): Generator<[KeyValue, Bytes][], void, void> {
+    const named = function* (slices: Iterable<readonly KeyValue[]>): Generator<Ranked<Bytes>[], void, void> {
       for (const slice of slices) {
         found += slice.length;
-        yield slice.map((kv) => [kv, kv.key]);
+        yield slice.map((kv) => ({ rank: RANKS[sortTarget](kv), item: kv.key }));
       }
     };
-    const names = yield* firstInOrder(named(this.#passing()), { sortTarget, sortOrder, limit: limitOf(this.#request) });
+    const names = yield* firstInOrder(named(this.#passing()), { sortOrder, limit: limitOf(this.#request) });
     this.#found(found);
     this.#sorted = new KeptKeys({ length: names.length, [Symbol.iterator]: () => this.#read(names) }, this.#limits);
     yield* this.#sorted.prepare(sizeOf);

@@ -1,8 +1,7 @@
 import { expect, test } from "vitest";
-import type { KeyValue } from "../command.ts";
 import { firstInOrder } from "./sorted-keys.ts";
 
-const KEYS = Array.from({ length: 12_000 }, (_, at) => [{ modRevision: (at * 7919) % 101 } as KeyValue, at] as const);
+const KEYS = Array.from({ length: 12_000 }, (_, at) => ({ rank: (at * 7919) % 101, item: at }));
 const SLICES = Array.from({ length: 12 }, (_, at) => KEYS.slice(at * 1_000, (at + 1) * 1_000));
 
 test.each([
@@ -12,8 +11,8 @@ test.each([
   [Infinity, "none", 1_200_000],
 ] as const)("the first %d keys (%s) are those of a stable sort, with %d bytes of memory", (limit, sortOrder, bytesMax) => {
   const sign = sortOrder === "descend" ? -1 : 1;
-  const expected = KEYS.toSorted(([a], [b]) => sign * (a.modRevision - b.modRevision)).map(([, at]) => at);
-  const steps = firstInOrder(SLICES, { sortTarget: "mod", sortOrder, limit });
+  const expected = KEYS.toSorted((a, b) => sign * (a.rank - b.rank)).map(({ item }) => item);
+  const steps = firstInOrder(SLICES, { sortOrder, limit });
   let [bytes, most, step] = [0, 0, steps.next()];
   for (; step.done !== true; step = steps.next()) most = Math.max(most, (bytes += step.value ?? 0));
   expect(step.value).toEqual(expected.slice(0, limit));

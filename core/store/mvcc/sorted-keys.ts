@@ -9,14 +9,16 @@ export interface Sorting extends Pick<RangeRequest, "sortTarget" | "sortOrder"> 
   readonly limit: number;
 }
 
-type Rank = number | Bytes;
+/** The field of a key by which it is sorted. */
+export type Rank = number | Bytes;
 
-interface Ranked<T> {
+/** A key, with what stands for it in the result. */
+export interface Ranked<T> {
   readonly rank: Rank;
   readonly item: T;
 }
 
-const RANKS: Record<SortTarget, (kv: KeyValue) => Rank> = {
+export const RANKS: Record<SortTarget, (kv: KeyValue) => Rank> = {
   key: (kv) => kv.key,
   version: (kv) => kv.version,
   create: (kv) => kv.createRevision,
@@ -35,20 +37,15 @@ const LISTED_BYTES = 8;
 
 const bytesOf = ({ rank }: Ranked<unknown>): number => SORTED_BYTES + (typeof rank === "string" ? rank.length : 0);
 
-/**
- * Finds the first keys in an order. Equal ones keep theirs.
- * @param slices each key with what stands for it in the result
- */
-export function* firstInOrder<T>(slices: Iterable<readonly (readonly [KeyValue, T])[]>, sorting: Sorting): Steps<T[]> {
-  const { sortTarget, sortOrder, limit } = sorting;
-  const [rankOf, order] = [RANKS[sortTarget], sortOrder === "descend" ? descending : ascending];
+/** Finds the first keys in an order. Equal ones keep theirs. */
+export function* firstInOrder<T>(slices: Iterable<readonly Ranked<T>[]>, { sortOrder, limit }: Omit<Sorting, "sortTarget">): Steps<T[]> {
+  const order = sortOrder === "descend" ? descending : ascending;
   const ranked: Ranked<T>[] = [];
   let bytes = 0;
   for (const slice of slices) {
     const before = bytes;
     const worst = limit <= FEW ? ranked[limit - 1] : undefined;
-    for (const [kv, item] of slice) {
-      const one = { rank: rankOf(kv), item };
+    for (const one of slice) {
       if (worst !== undefined && order(one, worst) >= 0) continue;
       ranked.push(one);
       bytes += bytesOf(one);

@@ -14,7 +14,7 @@ import { type Bytes, EMPTY, bytesFrom, viewOf, writeBytes } from "../../bytes/by
 import { freeMemory } from "../../bytes/free-memory.ts";
 import { newMemory } from "../../bytes/large-memory.ts";
 import { assert } from "../../invariant.ts";
-import { type KeyValue, type LeaseId, NO_LEASE } from "../command.ts";
+import { type KeyValue, type LeaseId, NO_LEASE, type SortTarget } from "../command.ts";
 import { HASH_SEED, type VersionNumbers, finishHash, hashNumber, hashPart, makeTombstone, makeVersion } from "./version.ts";
 
 /** The place of a version: the number of its block, and its position there in units of eight bytes. Never 0. */
@@ -133,6 +133,16 @@ export function versionAt(block: Block, word: number, known?: Bytes): KeyValue {
   const typeAt = valueEnd + (words[word + 3]! >>> HIGH_BITS) + TYPE_LENGTH_BYTES;
   const contentType = bytesFrom(bytes, typeAt, typeAt + typeLengthAt(block, word));
   return makeVersion(key, value, createRevision, modRevision, version, lease, contentType);
+}
+
+/** Reads one field of the version that begins at this word. */
+export function fieldAt({ words, bytes }: Block, word: number, field: SortTarget): number | Bytes {
+  if (field === "mod") return (words[word + 3]! & HIGH_MASK) * WORD + words[word]!;
+  if (field === "create") return (words[word + 4]! & HIGH_MASK) * WORD + words[word + 1]!;
+  if (field === "version") return (words[word + 4]! >>> HIGH_BITS) * WORD + words[word + 2]!;
+  const keyAt = (word + HEAD_WORDS) << 2;
+  const valueAt = keyAt + (words[word + 8]! & KEY_LENGTH_MASK);
+  return field === "key" ? bytesFrom(bytes, keyAt, valueAt) : bytesFrom(bytes, valueAt, valueAt + words[word + 9]!);
 }
 
 /** The same as `versionHash` of the version that begins at this word, which is not made for it. */

@@ -20,6 +20,8 @@ const PAIRS_PER_LOOK = 2;
 const OVERLAP_USUAL = 4;
 /** Number of revisions whose events may wait to be made. */
 const UNREAD_MAX = 32;
+/** Further pairs that are counted to estimate the work for a revision. */
+const COUNTED_PAIRS = 1_000;
 /** A search in a long revision takes as long as so many keys. */
 const SEARCH_SIZE = 2;
 
@@ -41,7 +43,7 @@ export class Distributor<P extends Place> {
 
   constructor(options: DistributorOptions<P>) {
     this.#options = options;
-    this.backlog = new Backlog(options.limits.historyLooksMax);
+    this.backlog = new Backlog(options.limits.historyLooksMax / 2);
   }
 
   /** Must be called right after the revision was committed. */
@@ -54,18 +56,19 @@ export class Distributor<P extends Place> {
     this.backlog.add(steps, () => ({ release: hold(), size: this.#sizeOf(events) }));
   }
 
+  /** Estimates the work for a revision. Much of it is not counted, since that would take as long. */
   #sizeOf(events: RecordEvents): number {
     const { ranges } = this.#options;
     const most = events.length + SEARCH_SIZE * ranges.size;
-    const found: WatchGroup<P>[] = [];
-    for (let at = 0; at < events.length && found.length < most && !events.isLong; at++) ranges.collect(events.key(at), found);
-    return events.isLong ? most : Math.min(most, events.length + found.length);
+    if (events.isLong) return most;
+    let pairs = 0;
+    for (let at = 0; at < events.length; at++)
+      for (const _ of ranges.containing(events.key(at))) if (++pairs > OVERLAP_USUAL * events.length + COUNTED_PAIRS) return most;
+    return events.length + pairs;
   }
 
   *#single(events: RecordEvents): Telling {
-    const found: WatchGroup<P>[] = [];
-    this.#options.ranges.collect(events.key(0), found);
-    for (const first of found) {
+    for (const first of this.#options.ranges.containing(events.key(0))) {
       for (let group: WatchGroup<P> | null = first; group !== null; group = group.sibling) {
         const batch = group.needs(events.revision) ? events.only(group.flags) : undefined;
         if (batch === undefined) continue;
@@ -95,19 +98,17 @@ export class Distributor<P extends Place> {
   *#listsOf(events: RecordEvents): Generator<number, Map<WatchGroup<P>, WatchEvent[]> | null, void> {
     const { ranges, limits } = this.#options;
     const lists = new Map<WatchGroup<P>, WatchEvent[]>();
-    const found: WatchGroup<P>[] = [];
     let pairsLeft = PAIRS_PER_LOOK * limits.historyLooksMax + OVERLAP_USUAL * events.length;
     for (let at = 0; at < events.length; at++) {
-      found.length = 0;
-      ranges.collect(events.key(at), found);
-      if ((pairsLeft -= found.length) < 0) return null;
-      for (const first of found) {
+      for (const first of ranges.containing(events.key(at))) {
+        if (--pairsLeft < 0) return null;
         for (let group: WatchGroup<P> | null = first; group !== null; group = group.sibling) {
           const event = events.event(at, group.flags);
           if (event !== undefined && lists.get(group)?.push(event) === undefined) lists.set(group, [event]);
         }
+        yield 1;
       }
-      yield 1 + found.length;
+      yield 1;
     }
     return lists;
   }

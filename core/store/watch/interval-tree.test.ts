@@ -25,8 +25,7 @@ it("finds exactly the ranges that contain a key, after any sequence of changes",
       expect(tree.size).toBe(ranges.size);
       expect([...tree.items()].sort()).toEqual([...ranges.keys()].sort());
       for (const one of asked) {
-        const found: string[] = [];
-        tree.collect(one, found);
+        const found = [...tree.items(one)];
         const holding = [...ranges].filter(([, { from, to }]) => one >= from && (to === null || one < to));
         expect(found.sort()).toEqual(holding.map(([name]) => name).sort());
       }
@@ -39,7 +38,19 @@ it("stays balanced when ranges are inserted in order", () => {
   const tree = new IntervalTree<number>();
   const name = (n: number) => n.toString().padStart(6, "0") as Bytes;
   for (let n = 0; n < 100_000; n++) tree.insert(name(n), name(n + 2), n); // a degenerate tree would overflow the stack
+  expect([...tree.items(name(5_000))]).toEqual([4_999, 5_000]);
+});
+
+it("finds each of many ranges once, also if the tree changes meanwhile", () => {
+  const tree = new IntervalTree<number>();
+  const name = (n: number) => n.toString().padStart(6, "0") as Bytes;
+  const endOf = (n: number) => name(n % 3 === 0 ? n + 1 : 9_000);
+  for (let n = 0; n < 3_000; n++) tree.insert(name(n), endOf(n), n);
   const found: number[] = [];
-  tree.collect(name(5_000), found);
-  expect(found).toEqual([4_999, 5_000]);
+  for (const n of tree.items(name(5_000))) {
+    found.push(n);
+    tree.delete(name(n), endOf(n));
+    if (n % 2 === 0) tree.insert(name(n), endOf(n), -1);
+  }
+  expect(found).toEqual(Array.from({ length: 3_000 }, (_, n) => n).filter((n) => n % 3 !== 0));
 });

@@ -23,6 +23,9 @@ interface Node<T> {
   maxTo: End;
 }
 
+/** Number of ranges that one search returns. */
+const FOUND_MAX = 256;
+
 const greater = (a: End, b: End): End => (a === null || b === null ? null : a > b ? a : b);
 
 function isBefore(from: Bytes, to: End, node: Node<unknown>): boolean {
@@ -65,13 +68,18 @@ export class IntervalTree<T> {
     this.#size--;
   }
 
-  /** Appends the items of all ranges that contain `key`. */
-  collect(key: Bytes, into: T[]): void {
-    collect(this.#root, key, into);
-  }
-
-  items(): T[] {
-    return nodes(this.#root).map(({ item }) => item);
+  /**
+   * The items in order. They are looked for a few at a time, and the tree may change in between.
+   * @param key only those of the ranges that contain it
+   */
+  *items(key: Bytes | null = null): Generator<T, void, void> {
+    for (let after: Node<T> | null = null; ;) {
+      const found: Node<T>[] = [];
+      collect(this.#root, key, after, found);
+      for (const { item } of found) yield item;
+      if (found.length < FOUND_MAX) return;
+      after = found.at(-1)!;
+    }
   }
 
   /** Checks the invariants of the tree. O(n). @throws InvariantError */
@@ -144,11 +152,14 @@ function join<T>(low: Node<T> | null, high: Node<T> | null): Node<T> | null {
   return update(high);
 }
 
-function collect<T>(root: Node<T> | null, key: Bytes, into: T[]): void {
-  for (let node = root; node !== null && (node.maxTo === null || node.maxTo > key); node = node.right) {
-    collect(node.left, key, into);
-    if (node.from > key) return;
-    if (node.to === null || node.to > key) into.push(node.item);
+/** Appends the first nodes that come after a range and contain a key. null sets no condition. */
+function collect<T>(root: Node<T> | null, key: Bytes | null, after: Node<T> | null, into: Node<T>[]): void {
+  for (let node = root; node !== null && (key === null || node.maxTo === null || node.maxTo > key); node = node.right) {
+    if (after !== null && !isBefore(after.from, after.to, node)) continue;
+    collect(node.left, key, after, into);
+    if (into.length === FOUND_MAX || (key !== null && node.from > key)) return;
+    if (key === null || node.to === null || node.to > key) into.push(node);
+    if (into.length === FOUND_MAX) return;
   }
 }
 

@@ -56,21 +56,22 @@ export class RangeIndex<T extends object> {
     if (before === 0 || after === 0) this.#lengths = [...this.#prefixesOfLength.keys()].sort((a, b) => a - b);
   }
 
-  /** Appends the items of all ranges that contain `key`. */
-  collect(key: Bytes, into: T[]): void {
+  /** The items of all ranges that contain a key. The index may change while they are read. */
+  containing(key: Bytes): Iterable<T> {
+    const found: T[] = [];
     const single = this.#keys.get(key);
-    if (single !== undefined) into.push(single);
+    if (single !== undefined) found.push(single);
     for (const length of this.#lengths) {
       if (length > key.length) break;
       const prefix = this.#prefixes.get(length === key.length ? key : (key.slice(0, length) as Bytes));
-      if (prefix !== undefined) into.push(prefix);
+      if (prefix !== undefined) found.push(prefix);
     }
-    if (this.#others.size > 0) this.#others.collect(key, into);
+    return this.#others.size === 0 ? found : chain(found, this.#others.items(key));
   }
 
-  /** All items, as they are now. */
-  items(): readonly T[] {
-    return Array.from(this.#keys.values()).concat(Array.from(this.#prefixes.values()), this.#others.items());
+  /** All items. The index may change while they are read. */
+  items(): Iterable<T> {
+    return chain(this.#keys.values(), this.#prefixes.values(), this.#others.items());
   }
 
   /** Checks that a search tries the lengths of all prefixes. O(n). @throws InvariantError */
@@ -85,6 +86,10 @@ export class RangeIndex<T extends object> {
     assert(this.#lengths.join() === lengths, () => `a search tries the lengths ${this.#lengths.join()}, but the prefixes have ${lengths}`);
     this.#others.check();
   }
+}
+
+function* chain<T>(...lists: readonly Iterable<T>[]): Generator<T, void, void> {
+  for (const list of lists) yield* list;
 }
 
 const isSingle = (range: KeyRange): boolean =>

@@ -235,9 +235,7 @@ export class WatchHub {
     this.#ranges.check();
     let [watchers, groups, unread, queued] = [0, 0, 0, 0];
     for (const first of this.#ranges.items()) {
-      const told: WatchGroup<HubWatcher>[] = [];
-      this.#ranges.collect(first.key, told);
-      const isTold = told.includes(first) || !isInRange(first.key, first);
+      const isTold = [...this.#ranges.containing(first.key)].includes(first) || !isInRange(first.key, first);
       assert(isTold, () => `watchers of ${JSON.stringify(first.key)} are not told of that key`);
       const flags = new Set<number>();
       for (let group: WatchGroup<HubWatcher> | null = first; group !== null; group = group.sibling) {
