@@ -5,7 +5,7 @@ import { putRequest } from "../load/requests.ts";
 import { type Work, ask, atOnce, putAll } from "./work.ts";
 
 const ENTRIES = 50_000;
-const WAITERS = 2_000;
+const WAITERS = 1_000;
 const SUBSCRIBERS = 500;
 
 const instance = (n: number): string => JSON.stringify({ address: `10.0.${(n >> 8) & 255}.${n & 255}`, port: 80, tags: ["a"], zone: "z" });
@@ -27,7 +27,7 @@ function joining(name: string, path: string): Work {
   const agent = new http.Agent({ keepAlive: true, maxFreeSockets: WAITERS });
   const join = (server: ServerProcess): Promise<void> => ask(server, `${path}ttl=1m&wait=2s`, "", { agent }).catch(unlessHeld);
   return {
-    name: `2,000 requests for ${name} at once`,
+    name: `1,000 requests for ${name} at once`,
     onlyOurs: true,
     prepare: async (server) => {
       await atOnce(WAITERS, () => ask(server, "/version", undefined, { agent }));

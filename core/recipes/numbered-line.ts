@@ -32,9 +32,11 @@ export interface NumberedEntry extends NumberedKeys {
   readonly want: Bytes;
   /** Further conditions. */
   readonly compare?: readonly Compare[];
+  /** How many of the last places a newcomer has to know. Default: all. */
+  readonly last?: number;
 }
 
-/** A place in line. `kvs`: all places in order, including this one. */
+/** A place in line. `kvs`: the places in order, including this one: all, or as many as were asked for. */
 export interface Numbered {
   readonly place: Place;
   readonly number: number;
@@ -74,13 +76,14 @@ export function numberedLine(context: RecipeContext, line: NumberedKeys): Pick<L
  * @throws QuorateError `conflict` if it is already in line for something else; `sessionLost`
  */
 export async function joinNumbered(context: RecipeContext, entry: NumberedEntry): Promise<Numbered | null> {
-  const { session, ownSession, suffix, line, want } = entry;
+  const { session, ownSession, suffix, line, want, last } = entry;
   const beside = besideKey(entry, session.id);
   const all = rangeOp(keysUnder(line));
-  const puts = [putOp(beside, want, session.id), appendOp(line, suffix, entry.value, session.id), all];
+  const known = last === undefined ? all : rangeOp(keysUnder(line), { sortOrder: "descend", limit: last });
+  const puts = [putOp(beside, want, session.id), appendOp(line, suffix, entry.value, session.id), known];
   const compare = [createdAt(beside, 0), ...(entry.compare ?? [])];
   const result = await putForSession(context, session, txnOf(compare, puts, [rangeOp(oneKey(beside)), all]));
-  if (result.succeeded) return found(entry, foundAt(result, 2), result.revision);
+  if (result.succeeded) return found(entry, last === undefined ? foundAt(result, 2) : foundAt(result, 2).toReversed(), result.revision);
   const [before] = foundAt(result, 0);
   if (before === undefined) return null;
   if (before.value !== want) throw errConflict(`the session is already in line for ${JSON.stringify(before.value)}`, { lease: session.id });

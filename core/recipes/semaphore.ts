@@ -6,9 +6,9 @@
  * Keys: `/quorate/sem/<name>/limit`, `/quorate/sem/<name>/h/<number>`. A guard proves that the client still holds its own permits. Several
  * clients hold permits at the same time, so an external resource cannot use their numbers as fencing tokens.
  */
-import { type Bytes, ascii } from "../bytes/bytes.ts";
+import { type Bytes, ascii, successor } from "../bytes/bytes.ts";
 import { errBadField, errConflict, errHeld } from "../errors.ts";
-import type { Compare, KeyValue, LeaseId } from "../store/command.ts";
+import type { Compare, KeyValue, LeaseId, Operation } from "../store/command.ts";
 import type { WatchEvent } from "../store/watch/watcher.ts";
 import type { ReadOptions, RecipeContext } from "./client-port.ts";
 import { Hold, type Place } from "./hold.ts";
@@ -171,7 +171,7 @@ function lineOf(context: RecipeContext, wanted: Wanted): Line<Pick<SemaphoreTick
   const enteredAt = ({ place, kvs }: Numbered, limit: number): Entered<Pick<SemaphoreTicket, "permits">> => ({
     place,
     granted: fits(limit, place, kvs),
-    untilGranted: (signal) => untilFits(context, wanted, place, signal),
+    untilGranted: (signal) => untilFits(context, wanted, place, limit, signal),
     more: { permits: permitsIn(kvs.find(({ key }) => key === place.key)!) },
   });
   return {
@@ -184,7 +184,7 @@ function lineOf(context: RecipeContext, wanted: Wanted): Line<Pick<SemaphoreTick
     },
     find: async (session, signal) => {
       const found = await findNumbered(context, wanted, session, signal);
-      return enteredAt(found, (await look(context, wanted, signal)).limit ?? 0);
+      return enteredAt(found, (await look(context, wanted, signal, [])).limit ?? 0);
     },
   };
 }
@@ -197,7 +197,7 @@ async function join(
   ownSession: boolean,
   compare: readonly Compare[],
 ): Promise<JoinedSemaphore | null> {
-  const { limit, limitKv } = await look(context, wanted, session.signal);
+  const { limit, limitKv } = await look(context, wanted, session.signal, []);
   if (limit === null) {
     await setFirstLimit(context, wanted, session.signal);
     return null;
@@ -210,6 +210,7 @@ async function join(
     suffix: ascii(""),
     value: placeValue(context, { permits: wanted.permits, owner: wanted.owner }),
     want: ascii(wanted.permits.toString()),
+    last: placesFor(limit),
     compare: [isAt("value", oneKey(limitKey(wanted)), limitKv!.value), ...compare],
   });
   return joined && { numbered: joined, limit };
@@ -228,20 +229,29 @@ function checkLimit({ name, permits, limit: said }: Wanted, limit: number): void
   if (permits > limit) throw errConflict(`${permits} permits are more than the limit of ${limit}`, { limit });
 }
 
-/** Waits until enough permits are free. Counts events, and reads only when the permits should fit. */
-async function untilFits(context: RecipeContext, line: NumberedKeys, place: Place, signal: AbortSignal): Promise<void> {
-  for (;;) {
-    const seen = await look(context, line, signal);
-    const own = seen.kvs.find(({ key, createRevision }) => key === place.key && createRevision === place.created);
-    if (own === undefined) throw placeGone(place.session, place.ownSession);
-    if (fits(seen.limit ?? 0, place, seen.kvs)) return;
-    await untilChanged(context, line, place, seen, signal);
+/**
+ * How many places, from its own backwards, a client looks at. If there are so many, they alone exceed the limit until half of them are gone.
+ * So the work for each client does not grow with the line.
+ */
+const placesFor = (limit: number): number => 2 * (limit + 1);
+
+/** Waits until enough permits are free. Counts events, and reads only when the permits may fit. @param known the limit, as last seen */
+async function untilFits(context: RecipeContext, line: NumberedKeys, place: Place, known: number, signal: AbortSignal): Promise<void> {
+  const upToOwn = { key: line.line, end: successor(place.key) };
+  for (let before = known; ;) {
+    const seen = await look(context, line, signal, [rangeOp(upToOwn, { sortOrder: "descend", limit: placesFor(before) })]);
+    const [own] = seen.kvs;
+    if (own?.key !== place.key || own.createRevision !== place.created) throw placeGone(place.session, place.ownSession);
+    const limit = seen.limit ?? 0;
+    if (!fits(limit, place, seen.kvs)) await untilChanged(context, line, place, seen, signal);
+    else if (seen.kvs.length < placesFor(before)) return;
+    before = limit;
   }
 }
 
-/** Waits until the permits ahead of the place leave enough room for it, the limit changes, or the place is deleted. */
+/** Waits until the places that were seen leave enough room, the limit changes, or the own place is deleted. */
 function untilChanged(context: RecipeContext, line: NumberedKeys, { key }: Place, seen: Seen, signal: AbortSignal): Promise<void> {
-  const ahead = new Map(seen.kvs.filter((kv) => kv.key <= key).map((kv) => [kv.key, permitsIn(kv)]));
+  const ahead = new Map(seen.kvs.map((kv) => [kv.key, permitsIn(kv)]));
   let permits = [...ahead.values()].reduce((a, b) => a + b, 0);
   const isEnd = (events: readonly WatchEvent[]): boolean => {
     for (const { kv } of events) {
@@ -250,8 +260,7 @@ function untilChanged(context: RecipeContext, line: NumberedKeys, { key }: Place
     }
     return !ahead.has(key) || permits <= (seen.limit ?? 0);
   };
-  // The whole line, so that all waiters share one queue of events.
-  const places = { ...keysUnder(line.line), noPut: true, isEnd };
+  const places = { key: seen.kvs.at(-1)!.key, end: successor(key), noPut: true, isEnd };
   return untilEvent(context.store, [places, oneKey(limitKey(line))], seen.revision, signal);
 }
 
@@ -262,11 +271,21 @@ interface Seen {
   readonly revision: number;
 }
 
-async function look(context: RecipeContext, line: NumberedKeys, signal: AbortSignal | undefined): Promise<Seen> {
-  const request = txnOf([], [rangeOp(keysUnder(line.line)), rangeOp(oneKey(limitKey(line)))]);
-  const result = await commit(context, request, { signal });
-  const [limitKv] = foundAt(result, 1);
-  return { kvs: foundAt(result, 0), limit: limitKv === undefined ? null : limitIn(limitKv), limitKv, revision: result.revision };
+/** @param places reads them, if any are wanted */
+async function look(
+  context: RecipeContext,
+  line: NumberedKeys,
+  signal: AbortSignal | undefined,
+  places: readonly [Operation] | readonly [] = [rangeOp(keysUnder(line.line))],
+): Promise<Seen> {
+  const result = await commit(context, txnOf([], [rangeOp(oneKey(limitKey(line))), ...places]), { signal });
+  const [limitKv] = foundAt(result, 0);
+  return {
+    kvs: places.length === 0 ? [] : foundAt(result, 1),
+    limit: limitKv === undefined ? null : limitIn(limitKv),
+    limitKv,
+    revision: result.revision,
+  };
 }
 
 /** @throws QuorateError `conflict` if the key holds something else */
@@ -277,7 +296,8 @@ function limitIn(kv: KeyValue): number {
 }
 
 function fits(limit: number, { key }: Place, kvs: readonly KeyValue[]): boolean {
-  return sum(kvs.filter((kv) => kv.key <= key)) <= limit;
+  let left = limit;
+  return kvs.every((kv) => kv.key > key || (left -= permitsIn(kv)) >= 0);
 }
 
 function sum(kvs: readonly KeyValue[]): number {

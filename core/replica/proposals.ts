@@ -11,7 +11,7 @@ import { isLong, isUnread, listsOf, mayBeLong, prepareAll } from "../store/long-
 import type { Outcome } from "../store/state-machine.ts";
 import type { Clock } from "./clock-port.ts";
 import type { Consensus } from "./consensus-port.ts";
-import { HeavyWrites, LIGHT_KEYS } from "./heavy-writes.ts";
+import { HeavyWrites, LIGHT_KEYS, TURN_KEYS } from "./heavy-writes.ts";
 import { LatestValues } from "./latest-values.ts";
 import { FORWARD_MS_MAX } from "./limits.ts";
 import type { ProposalAttributes } from "./member.ts";
@@ -41,6 +41,8 @@ export interface ProposalsOptions extends Room {
   readonly checkEffort: (command: CommandBody) => void;
   /** About how many keys every member has to look at for a command. */
   readonly effortOf: (command: CommandBody) => number;
+  /** Steps that make it quicker to apply a command here. */
+  readonly prepare: (command: CommandBody) => Iterable<void>;
   /** Gives the event loop a turn. */
   readonly pause: () => Promise<void>;
   /** @throws QuorateError stopped, if the member is stopping */
@@ -177,18 +179,25 @@ export class Proposals {
   }
 
   #effortOf(body: Proposal): number {
-    return within(body).kind === "txn" ? this.#options.effortOf(body) : 0;
+    return within(body).kind === "put" ? 0 : this.#options.effortOf(body);
   }
 
   /** Forwarding takes no turn: after a change of leader, two members would wait for each other. */
   async #proposeHeavy(body: Proposal, effort: number): Promise<Applied> {
-    const here = this.#options.leadership.leading ? await this.#heavy.run(effort, () => this.#proposeNow(body)) : undefined;
+    const here = this.#options.leadership.leading ? await this.#inTurn(body, effort) : undefined;
     return here?.applied ?? this.#forward(body);
   }
 
   #proposeHere(body: Proposal): Promise<Forwarded | undefined> {
     const effort = this.#effortOf(body);
-    return effort > LIGHT_KEYS ? this.#heavy.run(effort, () => this.#proposeNow(body)) : this.#proposeNow(body);
+    return effort > LIGHT_KEYS ? this.#inTurn(body, effort) : this.#proposeNow(body);
+  }
+
+  #inTurn(body: Proposal, effort: number): Promise<Forwarded | undefined> {
+    return this.#heavy.run(effort, async () => {
+      if (effort >= TURN_KEYS) for (const _ of this.#options.prepare(body)) await this.#options.pause();
+      return this.#proposeNow(body);
+    });
   }
 
   /** Resolves when all that was proposed so far is applied, or after some time. */

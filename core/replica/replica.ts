@@ -162,6 +162,7 @@ export class Replica implements Member {
       appliedIndex: () => this.#appliedIndex,
       checkEffort: (command) => this.#store.checkEffort(command),
       effortOf: (command) => this.#store.effortOf(command),
+      prepare: (command) => this.#store.prepare(command),
       pause: options.pause,
       goOn,
     });
@@ -510,7 +511,7 @@ export class Replica implements Member {
     for (const namespace of this.#namespaces.values()) namespace.tick(now);
     this.#rules.tick(now, this.#leadership.leading);
     this.#freeCompacted();
-    this.#tellWatchers(); // a watch of v2 may have begun with a long past
+    if (!this.#isTelling) this.#tellWatchers(); // a watch of v2 may have begun with a long past
     if (this.#snapshots.isDue || this.#consensus.lacksSnapshot) this.#background("taking a snapshot", () => this.takeSnapshot());
   }
 

@@ -29,6 +29,7 @@ import {
   type TxnResult,
   commandWithin,
 } from "./command.ts";
+import { DELETION_LOOKS, deletionsOf } from "./deletions.ts";
 import { runningHash, stateHash } from "./hash.ts";
 import { WholeCheck, checkRevision, checkWritable, writableBy } from "./invariants.ts";
 import { LateLease, MANY_LEASED_KEYS, mayWriteSpan } from "./lease/lease-keys.ts";
@@ -531,7 +532,13 @@ export class StateMachine implements StoreView {
   /** About how many keys every member has to look at for a command. */
   effortOf(command: CommandBody): number {
     if (command.kind === "namespace") return this.namespace(command.name).effortOf(command.command);
-    return command.kind === "txn" ? effortOf(command, this.#versions) : 0;
+    return DELETION_LOOKS * deletionsOf(command, this.#context) + (command.kind === "txn" ? effortOf(command, this.#versions) : 0);
+  }
+
+  /** Steps that change nothing, but make it quicker to apply a command. */
+  prepare(command: CommandBody): Iterable<void> {
+    if (command.kind === "namespace") return this.namespace(command.name).prepare(command.command);
+    return this.#versions.prepareDeletion?.(deletionsOf(command, this.#context)) ?? [];
   }
 
   isLight(request: RangeRequest | TxnRequest): boolean {

@@ -4,7 +4,7 @@
  */
 import type { AuthView } from "./auth/auth-store.ts";
 import type { Author } from "./author.ts";
-import type { Alarm, KeyValue, LeaseId, RangeRequest, RangeResult, TxnRequest, TxnResult } from "./command.ts";
+import type { Alarm, CommandBody, KeyValue, LeaseId, RangeRequest, RangeResult, TxnRequest, TxnResult } from "./command.ts";
 import type { ReadBudget } from "./mvcc/read-budget.ts";
 import type { LongRange } from "./mvcc/long-range.ts";
 import type { FrozenVersions } from "./mvcc/frozen-versions.ts";
@@ -54,6 +54,8 @@ export interface StoreView {
   openTxn(request: TxnRequest): TxnResult | LongTxn;
   /** Whether the reads of a request look at few keys, with small values, so that nobody has to wait for it. */
   isLight?(request: RangeRequest | TxnRequest): boolean;
+  /** About how many keys every member has to look at for a command. One with many may have to wait for its turn. */
+  effortOf?(command: CommandBody): number;
   /** All versions in a view that does not change. Compacted data is not freed until it is released. */
   freezeVersions(): FrozenVersions;
   lease(id: LeaseId): LeaseView | undefined;

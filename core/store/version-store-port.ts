@@ -179,6 +179,9 @@ export interface VersionStore {
   /** Deletes all keys of a range, in order. Much quicker than `delete` of each. */
   deleteRange(range: KeyRange, options?: DeleteOptions): DeletedKeys;
 
+  /** Steps that change nothing, but make a deletion of so many keys quicker. Left out by stores that have none. */
+  prepareDeletion?(keys: number): Iterable<void>;
+
   /** Whether something was written since the last commit. */
   readonly hasPending: boolean;
 

@@ -65,8 +65,8 @@ const stand = operation({
       {
         acquire: (options) => campaign(context, name, body, options),
         queue: (options) => queueForElection(context, name, body, options),
-        holder: async () => {
-          const { leader } = await electionState(context, name);
+        holder: async (first) => {
+          const { leader } = await electionState(first, name);
           return leader === null ? undefined : { lease: leader.lease, owner: null };
         },
       },

@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { RecipeLab } from "../../../test/helpers/recipe-lab.ts";
 import { acquireLock } from "../../recipes/lock.ts";
+import { FairShare } from "../fair-share.ts";
 import { type AcquireQuery, acquireReply } from "./holding.ts";
 import type { Call } from "./operation.ts";
 
@@ -15,7 +16,8 @@ async function hungUpWhenGranted(id: string | undefined, accept?: string): Promi
   const { context } = lab.client();
   const query: AcquireQuery = { ttl: "10s", wait: undefined, id, owner: undefined, queue: false, hold: undefined };
   const hungUp = new AbortController();
-  const services = { after: () => () => {}, monotonicMs: () => 0 } as unknown as Call["services"];
+  const share = new FairShare(() => Promise.resolve());
+  const services = { shares: { waits: share, events: share }, after: () => () => {}, monotonicMs: () => 0 } as unknown as Call["services"];
   const request = { header: () => accept } as unknown as Call["request"];
   const work = async (): Promise<void> => {
     const { body } = await acquireReply({ query, context, signal: hungUp.signal, services, request } as Call<unknown, AcquireQuery>, {

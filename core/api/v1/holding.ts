@@ -4,7 +4,8 @@
  */
 import * as z from "zod";
 import { errHeld, isQuorateError } from "../../errors.ts";
-import type { CallOptions, RecipeContext } from "../../recipes/client-port.ts";
+import { overlay } from "../../overlay.ts";
+import type { CallOptions, RecipeContext, Store } from "../../recipes/client-port.ts";
 import { Hold } from "../../recipes/hold.ts";
 import type { Session } from "../../recipes/session.ts";
 import type { LeaveOptions, WaitOptions } from "../../recipes/turns.ts";
@@ -101,7 +102,7 @@ export interface Acquisition {
   /** @throws QuorateError held */
   readonly acquire: (options: Options) => Promise<Hold>;
   readonly queue: (options: Options) => Promise<Hold | Ticket>;
-  /** The current holder, whose remaining time the reply contains. */
+  /** The current holder, whose remaining time the reply contains. @param context reads only the first place of a line */
   readonly holder: (context: RecipeContext) => Promise<{ readonly lease: LeaseId; readonly owner: string | null } | undefined>;
 }
 
@@ -151,13 +152,23 @@ export function holdToJson({ lease, key, fence, guardHeader, session }: Hold): z
 /** The holder, and the time after which it loses the hold if it does not renew. */
 async function heldBy(context: RecipeContext, holder: Acquisition["holder"]): Promise<Record<string, string | number | null>> {
   try {
-    const found = await holder(context);
+    const found = await holder(withFirstKeys(context));
     if (found === undefined) return {};
     return { holder: found.lease, owner: found.owner, retryAfterMs: 1_000 * (1 + (await context.store.remaining(found.lease))) };
   } catch (error) {
     if (isQuorateError(error)) return {}; // for example released meanwhile; the refusal matters more than these details
     throw error;
   }
+}
+
+/** If thousands are refused, each would otherwise read the places of all others. */
+function withFirstKeys({ store, host }: RecipeContext): RecipeContext {
+  const first: Partial<Store> = {
+    range: (request, options) => store.range({ ...request, limit: 1 }, options),
+    txn: ({ success, ...rest }, options) =>
+      store.txn({ ...rest, success: success.map((one) => (one.op === "range" ? { ...one, limit: 1 } : one)) }, options),
+  };
+  return { host, store: overlay(store, first) };
 }
 
 /** From then on it is held for its TTL, as with any other request. */

@@ -45,7 +45,7 @@ const acquire = operation({
         return hold;
       },
       queue: (options) => queueForLock(context, name, options),
-      holder: async () => (await lockState(context, name)).holder ?? undefined,
+      holder: async (first) => (await lockState(first, name)).holder ?? undefined,
     });
   },
 });

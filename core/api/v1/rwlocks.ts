@@ -37,7 +37,7 @@ const acquire = operation({
     return acquireReply(call, {
       acquire: (options) => (mode === "read" ? acquireRead : acquireWrite)(context, name, options),
       queue: (options) => queueForRw(context, name, mode, options),
-      holder: async () => (await rwState(context, name)).holders[0],
+      holder: async (first) => (await rwState(first, name)).holders[0],
     });
   },
 });

@@ -52,7 +52,7 @@ const acquire = operation({
         return hold;
       },
       queue: (options) => queueForPermits(context, name, { ...options, permits, limit }),
-      holder: async () => (await semaphoreState(context, name)).holders[0],
+      holder: async (first) => (await semaphoreState(first, name)).holders[0],
     });
   },
 });

@@ -5,6 +5,8 @@ import { errBadField, isQuorateError } from "../../errors.ts";
 import { txnOf } from "../../recipes/requests.ts";
 import type { KeyList, TxnRequest, TxnResult } from "../../store/command.ts";
 import { isUnread, listsOf, mayBeLong, prepareAll } from "../../store/long-result.ts";
+import { LIGHT_KEYS } from "../../replica/heavy-writes.ts";
+import type { StoreView } from "../../store/store-view.ts";
 import { isReadOnly } from "../../store/mvcc/transaction.ts";
 import { hasRanges } from "../../store/mvcc/txn-effort.ts";
 import type { ApiReply } from "../exchange.ts";
@@ -78,11 +80,14 @@ const batch = operation({
       result.catch(() => {}); // awaited below
       results.push(result);
       // One that may have to wait for its turn would be overtaken.
-      if (at < body.txns.length - 1 && hasRanges(one) && call.member.store.isLight?.(one) === false) await result;
+      if (at < body.txns.length - 1 && mayWait(call.member.store, one)) await result;
     }
     return replyWith(call, { results: await Promise.all(results) }, lists);
   },
 });
+
+const mayWait = (store: StoreView, one: TxnRequest): boolean =>
+  (hasRanges(one) && store.isLight?.(one) === false) || (store.effortOf?.({ kind: "txn", ...one }) ?? 0) > LIGHT_KEYS;
 
 /**
  * Wraps the transaction in one with the conditions of the headers, so that a failed guard is an error and does not run `failure`. A message

@@ -28,7 +28,8 @@ export function keptRange(request: RangeRequest, source: KeptSource, atOnce: Rea
   const count = limit === Infinity && !isFiltered(request) ? places.length : source.count();
   if (more && order === null) places.length = limit;
   let [keyBytes, valueBytes] = [0, 0];
-  for (const place of places) {
+  // The size is of no use if nobody knows yet which of many keys are returned.
+  for (const place of places.length > Math.max(limit, atOnce.looksLeft) ? [] : places) {
     keyBytes += blocks.keyBytes(place);
     valueBytes += blocks.valueBytes(place);
   }

@@ -3,10 +3,10 @@
  * has all of them. They refer to the memory itself, which the garbage collector frees after the last reader.
  */
 import { assert } from "../../invariant.ts";
-import type { KeyList, KeyValue, SortTarget, Steps } from "../command.ts";
+import type { KeyList, KeyValue, Steps } from "../command.ts";
 import { withoutValue } from "./range-request.ts";
-import { type Ranked, type Sorting, firstInOrder } from "./sorted-keys.ts";
-import { type Block, PLACE_BITS, POSITION_MASK, type Place, fieldAt, versionAt } from "./version-block.ts";
+import { type Rank, type Ranked, type Sorting, firstInOrder } from "./sorted-keys.ts";
+import { type Block, PLACE_BITS, POSITION_MASK, type Place, compareFieldAt, fieldAt, versionAt } from "./version-block.ts";
 
 /** How the versions are listed. */
 export interface KeptForm {
@@ -42,21 +42,39 @@ export class KeptVersions implements KeyList {
   *prepare(): Steps {
     const sorting = this.#sorting;
     if (sorting === undefined) return;
-    this.#places = yield* firstInOrder(this.#slices(sorting.sortTarget), sorting);
+    let bar: Rank | undefined;
+    this.#places = yield* firstInOrder(
+      this.#slices(sorting, () => bar),
+      sorting,
+      (rank) => (bar = rank),
+    );
     this.#sorting = undefined;
   }
 
-  /** Reads only the field that is compared. */
-  *#slices(target: SortTarget): Generator<Ranked<Place>[], void, void> {
-    let [slice, bytes]: [Ranked<Place>[], number] = [[], 0];
-    for (const place of this.#places) {
-      const rank = fieldAt(this.#blockOf(place), (place & POSITION_MASK) << 1, target);
-      if (typeof rank === "string") bytes += rank.length;
-      if (slice.push({ rank, item: place }) < STEP_KEYS && bytes < STEP_BYTES) continue;
+  /** Reads only the field that is compared, and not even that of versions that do not beat the bar. */
+  *#slices(sorting: Sorting, barOf: () => Rank | undefined): Generator<Ranked<Place>[], void, void> {
+    const places = this.#places;
+    for (let at = 0; at < places.length;) {
+      const slice: Ranked<Place>[] = [];
+      at = this.#rank(places, at, sorting, barOf(), slice);
       yield slice;
-      [slice, bytes] = [[], 0];
     }
-    yield slice;
+  }
+
+  /** @returns where the next slice begins */
+  #rank(places: readonly Place[], from: number, { sortTarget, sortOrder }: Sorting, bar: Rank | undefined, into: Ranked<Place>[]): number {
+    const sign = sortOrder === "descend" ? -1 : 1;
+    const end = Math.min(from + STEP_KEYS, places.length);
+    let [at, bytes] = [from, 0];
+    for (; at < end && bytes < STEP_BYTES; at++) {
+      const place = places[at]!;
+      const block = this.#blockOf(place);
+      const word = (place & POSITION_MASK) << 1;
+      if (sortTarget === "value") bytes += block.words[word + 9]!;
+      if (bar === undefined || sign * compareFieldAt(block, word, sortTarget, bar) < 0)
+        into.push({ rank: fieldAt(block, word, sortTarget), item: place });
+    }
+    return at;
   }
 
   *[Symbol.iterator](): Generator<KeyValue, void, void> {

@@ -48,6 +48,9 @@ import { VersionBlocks } from "./version-blocks.ts";
 /** A revision with more keys can be read in parts. Below that, it takes a millisecond or two. */
 const KEYS_AT_ONCE = 5_000;
 
+/** About what the mark of a deletion takes in a block. */
+const TOMBSTONE_BYTES = 80;
+
 /** Adds the changes of a revision, which are read when somebody needs them. */
 function readLater<R extends Omit<RevisionRecord, "kvs">>(record: R, read: () => readonly KeyValue[]): R & RevisionRecord {
   let kvs: readonly KeyValue[] | null = null;
@@ -76,10 +79,10 @@ export class MemoryVersionStore implements StateVersions {
   #unreachable = 0;
   /** Sum of the hashes of all existing keys, modulo 2^32. */
   #hash = 0;
-  /** null: a deletion that is only read from its place if somebody needs it. */
-  #pending: (KeyValue | null)[] = [];
   /** The place of each pending version. */
   #pendingPlaces: Place[] = [];
+  /** The versions at the same positions. It has gaps for deletions of ranges, which are only read if somebody needs them. */
+  #pending: (KeyValue | undefined)[] = [];
   #pendingFreed = 0;
   /** Whether a key was written twice in the pending revision. Its `version` then does not show whether the key was created or deleted. */
   #pendingTwice = false;
@@ -121,7 +124,7 @@ export class MemoryVersionStore implements StateVersions {
   }
 
   get hasPending(): boolean {
-    return this.#pending.length > 0;
+    return this.#pendingPlaces.length > 0;
   }
 
   /** Number of entries of the index and the log examined by scans and counts since the start, for tests of efficiency. */
@@ -158,7 +161,7 @@ export class MemoryVersionStore implements StateVersions {
   #past(revision: number): number | null {
     if (revision > this.#revision) throw errFutureRevision({ wanted: revision, revision: this.#revision });
     if (revision < this.#compacted) throw errCompacted({ wanted: revision, compactRevision: this.#compacted });
-    return revision === this.#revision && this.#pending.length === 0 ? null : revision;
+    return revision === this.#revision && this.#pendingPlaces.length === 0 ? null : revision;
   }
 
   scan(range: KeyRange, options: ScanOptions = {}): Iterable<KeyValue> {
@@ -297,13 +300,17 @@ export class MemoryVersionStore implements StateVersions {
     const leased: { key: Bytes; lease: LeaseId }[] = [];
     let lease = NO_LEASE;
     const before = tree.counted;
-    this.#pendingSorted = this.#pending.length === 0;
+    this.#pendingSorted = this.#pendingPlaces.length === 0;
     tree.uncount(from, to, (key, old) => {
       if (ofLease === undefined ? includes?.(key) === false : blocks.lease(old, ofLease) !== ofLease) return old;
       if (wantsLeased && blocks.hasLease(old)) leased.push({ key, lease: (lease = blocks.lease(old, lease)) });
       return this.#bury(old);
     });
     return { count: before - tree.counted, leased };
+  }
+
+  prepareDeletion(keys: number): Iterable<void> {
+    return this.#parts.blocks.touchAhead(keys * TOMBSTONE_BYTES);
   }
 
   /** The same as `#write` of a tombstone after a version that exists, but without the tree. */
@@ -320,11 +327,10 @@ export class MemoryVersionStore implements StateVersions {
     if (again) {
       this.#pendingTwice = true;
       this.#bytes -= bytes;
-      this.#replacePending(old, place, null);
+      this.#replacePending(old, place, undefined);
       return place;
     }
     this.#pendingFreed += bytes;
-    this.#pending.push(null);
     this.#pendingPlaces.push(place);
     return place;
   }
@@ -349,17 +355,14 @@ export class MemoryVersionStore implements StateVersions {
       } else if (wasLive) this.#pendingFreed += bytes;
     }
     if (again) this.#replacePending(old, place, kv);
-    else {
-      this.#pending.push(kv);
-      this.#pendingPlaces.push(place);
-    }
+    else this.#pending[this.#pendingPlaces.push(place) - 1] = kv;
     const bytes = versionBytes(kv);
     this.#bytes += bytes;
     if (isLive(kv)) this.#hash = (this.#hash + blocks.hash(place)) | 0;
     else this.#pendingFreed += bytes;
   }
 
-  #replacePending(old: Place, place: Place, kv: KeyValue | null): void {
+  #replacePending(old: Place, place: Place, kv: KeyValue | undefined): void {
     const at = this.#pendingPlaces.lastIndexOf(old);
     assert(at >= 0, () => `a version of the open revision ${this.#revision + 1} is not among its writes`);
     [this.#pending[at], this.#pendingPlaces[at]] = [kv, place];
@@ -369,8 +372,8 @@ export class MemoryVersionStore implements StateVersions {
 
   commit(note: V2Note | null, time: number, author = EMPTY): CommittedRecord | null {
     const [kvs, places] = [this.#pending, this.#pendingPlaces];
-    if (kvs.length === 0) return null;
-    assert(kvs.length === places.length, () => `${kvs.length} writes of a revision are in ${places.length} places`);
+    if (places.length === 0) return null;
+    assert(kvs.length <= places.length, () => `${kvs.length} writes of a revision are in ${places.length} places`);
     const { blocks, log } = this.#parts;
     const revision = ++this.#revision;
     assert(log.end === revision, () => `revision ${revision} is committed, but the log continues with ${log.end}`);
@@ -379,12 +382,17 @@ export class MemoryVersionStore implements StateVersions {
     this.#pendingPlaces = [];
     this.#pendingFreed = 0;
     this.#pendingTwice = false;
-    let puts = 0;
-    for (const kv of kvs) if (kv !== null && isLive(kv)) puts++;
-    const deletes = kvs.length - puts;
-    if (!kvs.includes(null)) return { revision, kvs: kvs as KeyValue[], note, time, puts, deletes };
-    const parts = kvs.length > this.#keysAtOnce ? { parts: this.#partsOf(places, this.#pendingSorted) } : {};
-    return readLater({ revision, note, time, puts, deletes, ...parts }, () => kvs.map((kv, at) => kv ?? blocks.read(places[at]!)));
+    let [known, puts] = [0, 0];
+    // Unlike a loop, this passes over the gaps.
+    kvs.forEach((kv) => {
+      if (kv === undefined) return;
+      known++;
+      if (isLive(kv)) puts++;
+    });
+    const deletes = places.length - puts;
+    if (known === places.length) return { revision, kvs: kvs as KeyValue[], note, time, puts, deletes };
+    const parts = places.length > this.#keysAtOnce ? { parts: this.#partsOf(places, this.#pendingSorted) } : {};
+    return readLater({ revision, note, time, puts, deletes, ...parts }, () => places.map((place, at) => kvs[at] ?? blocks.read(place)));
   }
 
   /** See `RevisionRecord.parts`. @param places those of the log, where they are replaced when versions move */
@@ -514,7 +522,7 @@ export class MemoryVersionStore implements StateVersions {
 
   hold(revision: number): HeldRevision {
     this.#past(revision);
-    const isNewest = (): boolean => revision === this.#revision && this.#pending.length === 0;
+    const isNewest = (): boolean => revision === this.#revision && this.#pendingPlaces.length === 0;
     const held: HeldRevision = {
       revision,
       scan: (range, options) => {
@@ -536,7 +544,7 @@ export class MemoryVersionStore implements StateVersions {
 
   /** See `StateVersions.freeze`. */
   freeze(): FrozenVersions {
-    assert(this.#pending.length === 0, () => "cannot freeze the store while writes are pending");
+    assert(this.#pendingPlaces.length === 0, () => "cannot freeze the store while writes are pending");
     return freezeParts(this.#parts, { revision: this.#revision, compactedRevision: this.#compacted }, this.pin());
   }
 
@@ -562,7 +570,7 @@ export class MemoryVersionStore implements StateVersions {
 
   raiseRevision(revision: number): void {
     assert(
-      this.#pending.length === 0 && this.#pins + this.#held.size === 0,
+      this.#pendingPlaces.length === 0 && this.#pins + this.#held.size === 0,
       () => "cannot raise the revision while writes are pending or history is pinned",
     );
     assert(revision >= this.#revision, () => `cannot lower the revision from ${this.#revision} to ${revision}`);

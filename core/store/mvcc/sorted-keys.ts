@@ -37,8 +37,15 @@ const LISTED_BYTES = 8;
 
 const bytesOf = ({ rank }: Ranked<unknown>): number => SORTED_BYTES + (typeof rank === "string" ? rank.length : 0);
 
-/** Finds the first keys in an order. Equal ones keep theirs. */
-export function* firstInOrder<T>(slices: Iterable<readonly Ranked<T>[]>, { sortOrder, limit }: Omit<Sorting, "sortTarget">): Steps<T[]> {
+/**
+ * Finds the first keys in an order. Equal ones keep theirs.
+ * @param onBar is told the rank that further keys have to beat. Those that do not may be left out
+ */
+export function* firstInOrder<T>(
+  slices: Iterable<readonly Ranked<T>[]>,
+  { sortOrder, limit }: Omit<Sorting, "sortTarget">,
+  onBar?: (rank: Rank) => void,
+): Steps<T[]> {
   const order = sortOrder === "descend" ? descending : ascending;
   const ranked: Ranked<T>[] = [];
   let bytes = 0;
@@ -51,6 +58,7 @@ export function* firstInOrder<T>(slices: Iterable<readonly Ranked<T>[]>, { sortO
       bytes += bytesOf(one);
     }
     if (limit <= FEW) for (const dropped of ranked.sort(order).splice(limit)) bytes -= bytesOf(dropped);
+    if (limit <= FEW && ranked.length === limit) onBar?.(ranked.at(-1)!.rank);
     yield bytes - before;
   }
   const items = (yield* sortInSlices(ranked, order)).slice(0, limit).map(({ item }) => item);

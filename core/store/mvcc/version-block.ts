@@ -50,6 +50,9 @@ export const KEY_LENGTH_MASK = 0x3fff_ffff;
 export const TYPED = 0x4000_0000;
 export const REMOVED = 0x8000_0000;
 
+/** Beyond so many equal bytes, it is quicker to compare strings. */
+const COMPARED_BYTES_MAX = 16;
+
 /** A part of the memory. Nothing in it is written twice, except for the links, the hash and the mark that a version was removed. */
 export class Block {
   readonly words: Uint32Array;
@@ -143,6 +146,19 @@ export function fieldAt({ words, bytes }: Block, word: number, field: SortTarget
   const keyAt = (word + HEAD_WORDS) << 2;
   const valueAt = keyAt + (words[word + 8]! & KEY_LENGTH_MASK);
   return field === "key" ? bytesFrom(bytes, keyAt, valueAt) : bytesFrom(bytes, valueAt, valueAt + words[word + 9]!);
+}
+
+/** Compares such a field with another one, mostly without reading it. @returns a number below, above or equal to 0 */
+export function compareFieldAt(block: Block, word: number, field: SortTarget, other: number | Bytes): number {
+  if (typeof other === "number") return (fieldAt(block, word, field) as number) - other;
+  if (field === "value") {
+    const { words, bytes } = block;
+    const from = ((word + HEAD_WORDS) << 2) + (words[word + 8]! & KEY_LENGTH_MASK);
+    const length = Math.min(words[word + 9]!, other.length, COMPARED_BYTES_MAX);
+    for (let at = 0; at < length; at++) if (bytes[from + at] !== other.charCodeAt(at)) return bytes[from + at]! - other.charCodeAt(at);
+  }
+  const own = fieldAt(block, word, field);
+  return own < other ? -1 : own > other ? 1 : 0;
 }
 
 /** The same as `versionHash` of the version that begins at this word, which is not made for it. */

@@ -60,6 +60,9 @@ const GAPS_BLOCKS_MIN = 4;
 /** ... and than this part of what was written. */
 const GAPS_PART = 0.25;
 
+const PAGE_BYTES = 4_096;
+const TOUCHED_AT_ONCE = 64 * PAGE_BYTES;
+
 /** Whom to tell that a version moves. The old place is still readable. */
 export type Moved = (from: Place, to: Place) => void;
 
@@ -68,6 +71,8 @@ export class VersionBlocks {
   readonly #blocks: (Block | undefined)[] = [undefined];
   readonly #freeNumbers: number[] = [];
   #newest = 0;
+  /** The next block, if its memory was needed early. */
+  #spare: Block | null = null;
   #allocated = 0;
   /** The part of it that was written. */
   #written = 0;
@@ -240,12 +245,34 @@ export class VersionBlocks {
     const size = (bytes + UNIT_BYTES - 1) & -UNIT_BYTES;
     const newest = this.#blocks[this.#newest];
     if (newest !== undefined && newest.end + size <= newest.bytes.length) return this.#take(this.#newest, size);
-    const next = Math.max(this.#bytesMin, Math.min(this.#bytesMax, this.#allocated));
+    const next = this.#nextBytes;
     if (size > next * SHARED_PART) return this.#take(this.#newBlock(size), size);
     const full = this.#newest;
     this.#newest = this.#newBlock(next);
     if (full !== 0) this.#freeIfEmpty(full);
     return this.#take(this.#newest, size);
+  }
+
+  get #nextBytes(): number {
+    return Math.max(this.#bytesMin, Math.min(this.#bytesMax, this.#allocated));
+  }
+
+  /**
+   * Has the system find the memory for so many further bytes, in steps. The first write to a page takes a hundred times as long as the others,
+   * which is most of the time that a deletion of many keys takes.
+   */
+  *touchAhead(bytes: number): Generator<void, void, void> {
+    for (let ahead = 0; ahead < Math.min(bytes, this.#nextBytes); ahead += PAGE_BYTES) {
+      const newest = this.#blocks[this.#newest];
+      if (newest === undefined) return;
+      const beyond = newest.end + ahead - newest.bytes.length;
+      if (beyond < 0) newest.bytes[newest.end + ahead] = 0;
+      else {
+        if (this.#spare?.bytes.length !== this.#nextBytes) this.#spare = new Block(this.#nextBytes);
+        this.#spare.bytes[beyond] = 0;
+      }
+      if (ahead % TOUCHED_AT_ONCE === 0) yield;
+    }
   }
 
   #take(number: number, size: number): Place {
@@ -263,7 +290,9 @@ export class VersionBlocks {
     const number = this.#freeNumbers.pop() ?? this.#blocks.length;
     // The largest quota and the largest request fit many times.
     assert(number < BLOCKS_MAX, () => `the store has more than ${BLOCKS_MAX} blocks`);
-    this.#blocks[number] = new Block(bytes);
+    const spare = this.#spare?.bytes.length === bytes ? this.#spare : null;
+    if (spare !== null) this.#spare = null;
+    this.#blocks[number] = spare ?? new Block(bytes);
     this.#allocated += bytes;
     return number;
   }

@@ -25,8 +25,8 @@ import { ROOT, ancestors, isBelow, isHiddenBelow, pathOfKey } from "./v2-path.ts
 import type { V2TreeView, V2WatchOptions } from "./v2-tree-view.ts";
 
 /** Sizes of steps, see `Telling`: making an event, and sending it to a client. */
-const EVENT_SIZE = 4;
-const DELIVERY_SIZE = 20;
+const EVENT_SIZE = 16;
+const DELIVERY_SIZE = 40;
 
 const isEvent = (part: V2Event | RevisionRecord): part is V2Event => "index" in part;
 

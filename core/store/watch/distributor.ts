@@ -23,7 +23,7 @@ const UNREAD_MAX = 32;
 /** Further pairs that are counted to estimate the work for a revision. */
 const COUNTED_PAIRS = 1_000;
 /** A search in a long revision takes as long as so many keys. */
-const SEARCH_SIZE = 2;
+const SEARCH_SIZE = 6;
 
 export interface DistributorOptions<P extends Place> {
   /** The groups of each range, linked by `sibling`. */
@@ -104,7 +104,10 @@ export class Distributor<P extends Place> {
         if (--pairsLeft < 0) return null;
         for (let group: WatchGroup<P> | null = first; group !== null; group = group.sibling) {
           const event = events.event(at, group.flags);
-          if (event !== undefined && lists.get(group)?.push(event) === undefined) lists.set(group, [event]);
+          if (event === undefined) continue;
+          const list = lists.get(group);
+          if (list === undefined) lists.set(group, [event]);
+          else list.push(event);
         }
         yield 1;
       }

@@ -73,7 +73,8 @@ export class RecordEvents {
 
   /** Room for all events, so that the first one may be far from the beginning. */
   #none(): (WatchEvent | undefined)[] {
-    return this.#parts === undefined ? [] : Array.from({ length: this.#parts.length });
+    // oxlint-disable-next-line unicorn/no-new-array -- filling it would take ten times as long
+    return this.#parts === undefined ? [] : new Array<WatchEvent | undefined>(this.#parts.length);
   }
 
   /** Returns the only event of a revision with a single key as a shared batch; undefined if the flags exclude it. */
