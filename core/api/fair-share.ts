@@ -11,8 +11,8 @@ export class FairShare {
   readonly #messages: number;
   readonly #whole: FairShare | undefined;
   #left: number;
-  /** Shared by all that wait, so that a client gains nothing by using many streams. */
-  #break: Promise<void> | null = null;
+  /** Those who wait for the next share, the longest first. */
+  readonly #waiting: (() => void)[] = [];
 
   /**
    * @param pause resolves when others have had their turn
@@ -34,16 +34,17 @@ export class FairShare {
 
   /** Resolves when a message may be handled, and counts it. */
   async wait(): Promise<void> {
-    while (!this.take()) await this.#nextBreak();
-  }
-
-  #nextBreak(): Promise<void> {
-    return this.#left > 0 && this.#whole !== undefined ? this.#whole.#nextBreak() : (this.#break ??= this.#renew());
+    if (this.#left > 0) this.#left--;
+    else await new Promise<void>((resolve) => void (this.#waiting.push(resolve) === 1 && this.#renew()));
+    if (this.#whole !== undefined) await this.#whole.wait();
   }
 
   async #renew(): Promise<void> {
-    await this.#pause();
-    this.#left = this.#messages;
-    this.#break = null;
+    do {
+      await this.#pause();
+      const served = this.#waiting.splice(0, this.#messages);
+      this.#left = this.#messages - served.length;
+      for (const resolve of served) resolve();
+    } while (this.#waiting.length > 0);
   }
 }

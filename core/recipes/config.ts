@@ -196,7 +196,7 @@ export async function readConfig(
 ): Promise<ConfigSnapshot> {
   const prefix = configPrefix(namespace);
   const { kvs, revision } = await readUnder(context, prefix, options);
-  return snapshotOf(await inSlices(context.host, entriesIn(prefix, kvs)), revision);
+  return snapshotOf(await inSlices(context.host, kvs.length, entriesIn(prefix, kvs)), revision);
 }
 
 /**
@@ -212,11 +212,11 @@ export async function* subscribeConfig(
   let entries: ReadonlyMap<string, ConfigEntry> = new Map();
   for await (const { revision, kvs, isKnown, events } of follow(context, prefix, options)) {
     if (kvs !== null) {
-      entries = await inSlices(context.host, entriesIn(prefix, kvs));
+      entries = await inSlices(context.host, kvs.length, entriesIn(prefix, kvs));
       if (!isKnown) yield { ...snapshotOf(entries, revision), changes: "reset" };
       continue;
     }
-    const [next, changes] = await inSlices(context.host, afterEvents(prefix, entries, events));
+    const [next, changes] = await inSlices(context.host, entries.size + events.length, afterEvents(prefix, entries, events));
     entries = next;
     if (changes.size > 0) yield { ...snapshotOf(entries, revision), changes };
   }

@@ -63,7 +63,8 @@ export function groupPrefix(name: string): Bytes {
 
 /** Reads who is in a group. */
 export async function readGroup(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<View> {
-  return inSlices(context.host, membersIn(await readRoster(context, groupPrefix(name), options)));
+  const roster = await readRoster(context, groupPrefix(name), options);
+  return inSlices(context.host, roster.entries.size, membersIn(roster));
 }
 
 /**
@@ -94,7 +95,8 @@ export async function* rawViews(
 ): AsyncGenerator<ViewStep, void, void> {
   for await (const roster of watchRoster(context, groupPrefix(name), options, first)) {
     const changes = roster.changes?.map(({ type, entry }) => ({ type, member: memberOf(entry) })) ?? null;
-    if (changes === null || changes.length > 0) yield { ...(await inSlices(context.host, membersIn(roster))), changes };
+    if (changes === null || changes.length > 0)
+      yield { ...(await inSlices(context.host, roster.entries.size, membersIn(roster))), changes };
   }
 }
 

@@ -62,7 +62,8 @@ export function checkNode(status: NodeStatus): Value {
 
 /** Reads the nodes of a pool. */
 export async function readPool(context: RecipeContext, pool: string, options: ReadOptions = {}): Promise<PoolState> {
-  return inSlices(context.host, stateOf(await readRoster(context, poolPrefix(pool), options)));
+  const roster = await readRoster(context, poolPrefix(pool), options);
+  return inSlices(context.host, roster.entries.size, stateOf(roster));
 }
 
 /**
@@ -70,7 +71,8 @@ export async function readPool(context: RecipeContext, pool: string, options: Re
  * fires.
  */
 export async function* watchPool(context: RecipeContext, pool: string, options: FollowOptions = {}): AsyncGenerator<PoolState, void, void> {
-  for await (const roster of watchRoster(context, poolPrefix(pool), options)) yield await inSlices(context.host, stateOf(roster));
+  for await (const roster of watchRoster(context, poolPrefix(pool), options))
+    yield await inSlices(context.host, roster.entries.size, stateOf(roster));
 }
 
 export interface PickNodeOptions extends PickOptions, ReadOptions {

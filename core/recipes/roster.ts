@@ -224,7 +224,8 @@ export async function revise(
 
 /** Reads a roster. */
 export async function readRoster(context: RecipeContext, prefix: Bytes, options: ReadOptions = {}): Promise<Roster> {
-  return inSlices(context.host, rosterIn(prefix, await readUnder(context, prefix, options)));
+  const read = await readUnder(context, prefix, options);
+  return inSlices(context.host, read.kvs.length, rosterIn(prefix, read));
 }
 
 /** The roster whose keys were read. */
@@ -252,11 +253,11 @@ export async function* watchRoster(
   let entries: ReadonlyMap<string, Entry> = new Map();
   for await (const { revision, kvs, isKnown, events } of follow(context, prefix, options, first)) {
     if (kvs !== null) {
-      ({ entries } = await inSlices(context.host, rosterIn(prefix, { kvs, revision })));
+      ({ entries } = await inSlices(context.host, kvs.length, rosterIn(prefix, { kvs, revision })));
       yield { entries, revision, changes: isKnown ? [] : null };
       continue;
     }
-    const next = await inSlices(context.host, afterEvents(prefix, entries, events));
+    const next = await inSlices(context.host, entries.size + events.length, afterEvents(prefix, entries, events));
     ({ entries } = next);
     if (next.changes.length > 0) yield { ...next, revision };
   }

@@ -30,6 +30,28 @@ const permits = async () => {
 };
 
 describe("a semaphore", () => {
+  test("keeps its order in a line that is much longer than its limit, whoever leaves, and when the limit rises", async () => {
+    const granted: number[] = [];
+    const leave = Array.from({ length: 30 }, () => new AbortController());
+    const holds: Hold[] = [];
+    for (const [n, { signal }] of leave.entries()) {
+      acquire(1, { limit: 2, signal }).then(
+        (hold) => (granted.push(n), holds.push(hold)),
+        () => {}, // it has left
+      );
+      await lab.advance(0);
+    }
+    for (let n = 3; n < 20; n++) leave[n]!.abort();
+    await lab.advance(0);
+    expect(granted).toEqual([0, 1]);
+    for (const hold of holds.slice()) await lab.run(hold.release());
+    await lab.advance(0);
+    expect(granted).toEqual([0, 1, 2, 20]);
+    await lab.run(setSemaphoreLimit(context(), "x", 9));
+    await lab.advance(0);
+    expect(granted.toSorted((a, b) => a - b)).toEqual([0, 1, 2, 20, 21, 22, 23, 24, 25, 26, 27]);
+  });
+
   test("grants permits up to its limit, in the order of arrival", async () => {
     const first = await lab.run(acquire(3));
     const granted: string[] = [];

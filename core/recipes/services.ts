@@ -135,7 +135,8 @@ export async function listServices(
   filter: ServiceFilter = {},
   options: ReadOptions = {},
 ): Promise<ServiceList> {
-  return inSlices(context.host, listOf(await readRoster(context, servicePrefix(name), options), filter, instanceOf));
+  const roster = await readRoster(context, servicePrefix(name), options);
+  return inSlices(context.host, roster.entries.size, listOf(roster, filter, instanceOf));
 }
 
 /** The last catalogue of each store. Programs ask for all instances every few seconds, and reading their JSON is most of the work. */
@@ -150,7 +151,8 @@ export async function listAllServices(
   const { kvs, revision } = await readUnder(context, kindPrefix(KIND), options);
   const state = tagOf(kvs.map((kv) => ({ revision: kv.modRevision })));
   let last = catalogues.get(context.host);
-  if (last?.state !== state) catalogues.set(context.host, (last = { state, services: await inSlices(context.host, servicesIn(kvs)) }));
+  if (last?.state !== state)
+    catalogues.set(context.host, (last = { state, services: await inSlices(context.host, kvs.length, servicesIn(kvs)) }));
   const services = chosenFrom(last.services, filter);
   return { services, revision, etag: tagOf([...services.values()].flat()) };
 }
@@ -226,9 +228,9 @@ export async function* watchServices(
   const shown = (entry: Entry | undefined): Instance | undefined => chosen(filter, entry && instanceIn(entry));
   let before: Roster["entries"] = new Map();
   for await (const roster of watchRoster(context, servicePrefix(name), options)) {
-    const list = await inSlices(context.host, listOf(roster, filter, instanceIn));
+    const list = await inSlices(context.host, roster.entries.size, listOf(roster, filter, instanceIn));
     const changeOf = ({ type, entry: { id } }: RosterChange) => changeBetween(shown(before.get(id)), shown(roster.entries.get(id)), type);
-    const changes = roster.changes && (await inSlices(context.host, converted(roster.changes, changeOf)));
+    const changes = roster.changes && (await inSlices(context.host, roster.changes.length, converted(roster.changes, changeOf)));
     before = roster.entries;
     if (changes === null || changes.length > 0) yield { ...list, changes };
   }

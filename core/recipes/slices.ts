@@ -5,6 +5,8 @@ import type { Host } from "./client-port.ts";
 export type Sliced<T> = Generator<void, T, void>;
 
 const SLICE_MS = 1;
+/** Work on no more entries takes as long as any request, and never waits. */
+const FEW_ENTRIES = 32;
 
 /** Does the work without a break. */
 export function unsliced<T>(work: Sliced<T>): T {
@@ -14,9 +16,9 @@ export function unsliced<T>(work: Sliced<T>): T {
   }
 }
 
-/** Does the work in the turns that the host gives. */
-export async function inSlices<T>(host: Host, work: Sliced<T>): Promise<T> {
-  if (host.inTurn === undefined) return unsliced(work);
+/** Does the work in the turns that the host gives. @param entries how many it handles */
+export async function inSlices<T>(host: Host, entries: number, work: Sliced<T>): Promise<T> {
+  if (host.inTurn === undefined || entries <= FEW_ENTRIES) return unsliced(work);
   const slice = (): IteratorResult<void, T> => {
     const endMs = host.monotonicMs() + SLICE_MS;
     for (let steps = 1; ; steps++) {

@@ -185,3 +185,30 @@ test("a check where the server asks nobody is refused, and nothing is registered
   expect(requests).toBe(0);
   other.close();
 });
+
+test("lists with thousands of entries, which are made in slices, are whole and keep their headers", async () => {
+  const ids = Array.from({ length: 6_000 }, (_, n) => `e${String(n).padStart(4, "0")}`);
+  for (const prefix of ["services/long", "groups/long", "lb/long", "config/long"]) {
+    for (let from = 0; from < ids.length; from += 100) {
+      const success = ids
+        .slice(from, from + 100)
+        .map((id) => ({ op: "put", key: `/quorate/${prefix}/${id}`, value: `{"address":"${id}","port":80}` }));
+      expect((await ask("POST", "/v1/txn", { body: { success } })).status).toBe(200);
+    }
+  }
+  const idsIn: Readonly<Record<string, RegExp>> = {
+    "/v1/services/long": /"id":"(e\d+)"/g,
+    "/v1/services": /"id":"(e\d+)"/g,
+    "/v1/services/long?format=prometheus": /"(e\d+):80"/g,
+    "/v1/services/long?format=traefik": /\/\/(e\d+):80"/g,
+    "/v1/groups/long": /"id":"(e\d+)"/g,
+    "/v1/pools/long": /"id":"(e\d+)"/g,
+    "/v1/config/long": /"(e\d+)":\{/g,
+  };
+  for (const [path, pattern] of Object.entries(idsIn)) {
+    const reply = await fetch(server.url + path);
+    const text = JSON.stringify(await reply.json());
+    expect([path, ...[...text.matchAll(pattern)].map(([, id]) => id)]).toEqual([path, ...ids]);
+    expect((await fetch(server.url + path, { headers: { "if-none-match": reply.headers.get("etag")! } })).status).toBe(304);
+  }
+});

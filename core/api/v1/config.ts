@@ -1,14 +1,11 @@
 /** Operations for configuration: see core/recipes/config.ts and core/recipes/rollout.ts. */
 import { type Schema, Validator } from "@cfworker/json-schema";
 import * as z from "zod";
-import type { Bytes } from "../../bytes/bytes.ts";
-import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
+import { utf8Encode } from "../../bytes/utf8.ts";
 import { parseExactly } from "../../exact-json.ts";
 import { errBadField, errKeyAbsent, errSchemaFailed } from "../../errors.ts";
 import {
   type ConfigChange,
-  type ConfigSnapshot,
-  type ConfigStep,
   type SchemaCheck,
   configSchema,
   newestConfig,
@@ -19,13 +16,13 @@ import {
   subscribeConfig,
 } from "../../recipes/config.ts";
 import type { RecipeContext } from "../../recipes/client-port.ts";
-import { type Sliced, converted, inSlices } from "../../recipes/slices.ts";
 import { jsonOf } from "../../recipes/stored.ts";
 import { type Rollout, acknowledgeConfig, configRollout, isRolledOut, whenRolledOut } from "../../recipes/rollout.ts";
+import { changeToJson, snapshotToJson } from "./config-json.ts";
 import { conditionHeaders, idempotencyKey, revisionIn } from "./conditions.ts";
 import { textOf, withoutMark } from "./json-body.ts";
 import { flagParam, nameParam, objectField, objectOf, revisionParam, ttlParam, waitParam } from "./fields.ts";
-import { JsonMap, anyJson } from "./long-json.ts";
+import { anyJson } from "./long-json.ts";
 import { BYTES, type Operation, operation } from "./operation.ts";
 import { bytes, empty, etagOf, json } from "./reply.ts";
 import type { V1Services } from "./services.ts";
@@ -220,7 +217,7 @@ const list = operation({
     }
     if (query.revision !== undefined) {
       const then = await readConfig(context, namespace, { revision: query.revision, signal });
-      return anyJson(call, await inSlices(context.host, snapshotToJson(then)), then.revision, { etag: then.etag });
+      return anyJson(call, await snapshotToJson(context, then), then.revision, { etag: then.etag });
     }
     return listReply(
       call,
@@ -228,7 +225,7 @@ const list = operation({
       "no-cache",
       () => readConfig(context, namespace, { signal }),
       (until) => subscribeConfig(context, namespace, { signal: until }),
-      (snapshot) => inSlices(context.host, snapshotToJson(snapshot)),
+      (snapshot) => snapshotToJson(context, snapshot),
     );
   },
 });
@@ -242,7 +239,7 @@ async function* events(
   let isFirst = after === undefined;
   for await (const step of subscribeConfig(context, namespace, { after, signal })) {
     const event = step.changes !== "reset" ? "change" : isFirst ? "snapshot" : "reset";
-    yield { event, id: step.revision, data: await inSlices(context.host, event === "change" ? changeToJson(step) : snapshotToJson(step)) };
+    yield { event, id: step.revision, data: await (event === "change" ? changeToJson : snapshotToJson)(context, step) };
     isFirst = false;
   }
 }
@@ -250,36 +247,9 @@ async function* events(
 async function* newest(context: RecipeContext, namespace: string, signal: AbortSignal): AsyncGenerator<ServerEvent> {
   let event = "snapshot";
   for await (const snapshot of newestConfig(context, namespace, { signal })) {
-    yield { event, id: snapshot.revision, data: await inSlices(context.host, snapshotToJson(snapshot)) };
+    yield { event, id: snapshot.revision, data: await snapshotToJson(context, snapshot) };
     event = "reset";
   }
-}
-
-/** @param valueOf returns null for entries that are left out */
-function* valuesToJson<T>(entries: ReadonlyMap<string, T>, valueOf: (entry: T) => Bytes | null): Sliced<object> {
-  const [values, others] = [new JsonMap<unknown>(), new JsonMap<string>()];
-  for (const [key, entry] of entries) {
-    const value = valueOf(entry);
-    if (value === null) continue;
-    if (jsonOf(value) === undefined) others.set(key, btoa(value));
-    else values.set(key, parseExactly(utf8Decode(value)));
-    yield;
-  }
-  return { values, ...(others.size === 0 ? {} : { bytes: others }) };
-}
-
-/** See `snapshotOut`. */
-function* snapshotToJson({ revision, entries }: ConfigSnapshot): Sliced<object> {
-  const revisions = new JsonMap<number>();
-  for (const [key, entry] of entries) yield void revisions.set(key, entry.revision);
-  return { revision, ...(yield* valuesToJson(entries, ({ value }) => value)), revisions };
-}
-
-/** See `changeOut`. */
-function* changeToJson({ revision, changes }: ConfigStep): Sliced<object> {
-  const all = changes === "reset" ? new Map<string, null>() : changes;
-  const deleted = yield* converted(all, ([key, value]) => (value === null ? key : undefined));
-  return { revision, ...(yield* valuesToJson(all, (value) => value)), deleted };
 }
 
 const SCHEMA_PATH = "/v1/config/{namespace}/.schema";

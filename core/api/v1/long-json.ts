@@ -12,6 +12,8 @@ import type { V1Services } from "./services.ts";
 const LONG = 1_000;
 /** The same for the numbers, texts and objects in any other value. They take a few milliseconds. */
 const PARTS_AT_ONCE = 20_000;
+/** A reply with no more never waits for its turn. */
+const FEW_PARTS = 500;
 /** Length of the text of a slice. */
 const SLICE_CHARS = 64 * 1024;
 
@@ -143,5 +145,5 @@ export function anyJson(
 ): ApiReply | Promise<ApiReply> {
   if (isLong(value)) return longJson(call, { value: () => value }, revision, headers);
   const read = (): ApiReply => json(200, value, revision, headers);
-  return inTurn(call.services.turns, { read, isLight: () => false, bytesOf: () => 0, asker: call.request });
+  return inTurn(call.services.turns, { read, isLight: () => roomAfter(FEW_PARTS, value) >= 0, bytesOf: () => 0, asker: call.request });
 }

@@ -39,8 +39,10 @@ const traefikOut = z.strictObject({
 /** Schemas of the replies in these formats. */
 export const FORMATS_OUT = [targetsOut, traefikOut] as const;
 
+const instanceCount = (services: Catalogue): number => [...services.values()].reduce((sum, { length }) => sum + length, 0);
+
 export function writeAs({ host }: RecipeContext, format: Format, services: Catalogue): Promise<unknown> {
-  return inSlices<unknown>(host, format === "prometheus" ? serviceTargets(services) : traefikConfig(services));
+  return inSlices<unknown>(host, instanceCount(services), format === "prometheus" ? serviceTargets(services) : traefikConfig(services));
 }
 
 const members = operation({
@@ -95,7 +97,7 @@ const endpoints = operation({
     const { resource_names: names = [], type_url: type = "" } = body;
     if (type !== "" && type !== ENDPOINTS_TYPE) throw errBadField("type_url", `type_url: only ${ENDPOINTS_TYPE} is served here`);
     const { services, etag } = await (names.length === 0 ? listAllServices(context, {}, { signal }) : listNamed(context, names, signal));
-    const resources = await inSlices(context.host, loadAssignments(services, names));
+    const resources = await inSlices(context.host, instanceCount(services), loadAssignments(services, names));
     return anyJson(call, { version_info: etag.slice(1, -1), type_url: ENDPOINTS_TYPE, resources });
   },
 });

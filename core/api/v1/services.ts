@@ -63,7 +63,13 @@ const WAITS_AT_ONCE = 16;
 
 export function v1Services(deps: V1Deps): V1Services {
   const { member, monotonicMs, randomBytes, after, pause, turns } = deps;
-  const shares = { waits: new FairShare(pause, WAITS_AT_ONCE), events: new FairShare(pause) };
+  // A pause lasts until all long work has had a slice, which is too long for these.
+  const nextTurn = (): Promise<void> =>
+    new Promise((resolve) => {
+      const end = after(1, resolve);
+      void pause().then(() => (end(), resolve()));
+    });
+  const shares = { waits: new FairShare(nextTurn, WAITS_AT_ONCE), events: new FairShare(nextTurn) };
   const host: Host = {
     monotonicMs,
     clockMs: () => member.time().dueMs,

@@ -24,7 +24,7 @@ const TURN_BYTES_MAX = 64 * 1024;
 /** Bytes that all streams together send before the host's event loop gets its turn. */
 export const ROUND_BYTES_MAX = 1024 * 1024;
 /** Cost of a watch's turn besides that of its text. It takes about as long as sending this amount. */
-const TURN_BYTES = 512;
+const TURN_BYTES = 1024;
 /** Cost of a turn that read history without finding events. It takes about as long as sending this amount. */
 const EMPTY_TURN_BYTES = 256 * 1024;
 /** Maximum number of notices for a slow client. Beyond it, its requests are no longer read. */

@@ -4,6 +4,8 @@ import { type LocalV3, localV3 } from "../../../test/helpers/local-v3.ts";
 import { StreamCall, settle } from "../../../test/helpers/stream-call.ts";
 import { encodeBase64 } from "../../bytes/base64.ts";
 import { type Bytes, EMPTY, ascii, prefixEnd } from "../../bytes/bytes.ts";
+import { withoutVerify } from "../../invariant.ts";
+import { putOp, txnOf } from "../../recipes/requests.ts";
 import type { ReplySink } from "../exchange.ts";
 import { WATCH_CREATE_REQUEST, WATCH_REQUEST } from "./messages.ts";
 import { JSON_WATCH } from "./watch-format.ts";
@@ -267,6 +269,27 @@ describe("events", () => {
 });
 
 describe("progress", () => {
+  it.each([
+    ["are not queued yet", (n: number) => ({ key: ascii(`a${n}`), end: ascii("c") })],
+    ["were not announced yet", () => ({ key: ascii("b"), end: ascii("c") })],
+  ])("does not overtake events that %s, because thousands watch", async (_, rangeOf) => {
+    const { store } = member;
+    const quiet = { startRevision: 0, noPut: false, noDelete: false, prevKv: false, onReady: () => {} };
+    for (let n = 0; n < 8_000; n++) store.watch({ ...rangeOf(n), ...quiet });
+    const call = open(create("b", { range_end: b64("ba") }));
+    await call.until(1);
+    await settle();
+    withoutVerify(() => store.apply({ kind: "txn", ...txnOf([], [putOp(ascii("b"), EMPTY)]), time: 1 }, { index: 1, term: 1 }));
+    expect(store.flushSlice()).toBe(false);
+    call.send(PROGRESS);
+    await settle();
+    store.flush();
+    expect((await shortLines(call, 3)).slice(1)).toEqual([
+      { at: "2", events: ["b@2"] },
+      { at: "2", watch_id: "-1" },
+    ]);
+  });
+
   it("is answered when everything before it has been sent", async () => {
     await put("a");
     const call = open(create("a", { start_revision: 1 }), PROGRESS, PROGRESS);

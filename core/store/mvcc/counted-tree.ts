@@ -90,6 +90,8 @@ const sum = (counts: readonly number[]): number => {
 
 /** See `CountedTree.uncount`. */
 type Replace<E> = (key: Bytes, entry: E) => E;
+/** Does the same with several entries, in their array. @returns false if it has replaced none, because it cannot do that with all */
+type ReplaceAll<E> = (entries: E[]) => boolean;
 
 /** Index of the first key in the sorted array that is >= `key`. */
 function lowerBound(keys: readonly Bytes[], key: Bytes): number {
@@ -327,15 +329,19 @@ export class CountedTree<E> {
    * Replaces counted entries with from <= key < to by entries that are not counted, in order. `to` is null if there is no end.
    * @param replace returns the same entry to keep it; must not use the tree
    */
-  uncount(from: Bytes, to: Bytes | null, replace: Replace<E>): void {
-    if (to === null || from < to) this.#counted -= this.#uncountIn(this.#root, from, to, replace);
+  uncount(from: Bytes, to: Bytes | null, replace: Replace<E>, replaceAll?: ReplaceAll<E>): void {
+    if (to === null || from < to) this.#counted -= this.#uncountIn(this.#root, from, to, replace, replaceAll);
   }
 
   /** @param from null if no key of the node is before the range @param to null if none is after it @returns the number of replaced entries */
-  #uncountIn(node: Node<E>, from: Bytes | null, to: Bytes | null, replace: Replace<E>): number {
+  #uncountIn(node: Node<E>, from: Bytes | null, to: Bytes | null, replace: Replace<E>, replaceAll?: ReplaceAll<E>): number {
     let total = 0;
     if (node instanceof Leaf) {
       const isFull = node.counted === node.entries.length;
+      if (isFull && from === null && to === null && replaceAll?.(node.entries) === true) {
+        node.counted = 0;
+        return node.entries.length;
+      }
       const end = to === null ? node.entries.length : lowerBound(node.keys, to);
       for (let at = from === null ? 0 : lowerBound(node.keys, from); at < end; at++) {
         const entry = node.entries[at]!;
@@ -353,7 +359,7 @@ export class CountedTree<E> {
     const first = from === null ? 0 : childFor(node.mins, from);
     for (let turn = first; turn <= last; turn++) {
       if (node.counts[turn] === 0) continue;
-      const replaced = this.#uncountIn(node.children[turn]!, turn === first ? from : null, turn === last ? to : null, replace);
+      const replaced = this.#uncountIn(node.children[turn]!, turn === first ? from : null, turn === last ? to : null, replace, replaceAll);
       node.counts[turn]! -= replaced;
       assert(node.counts[turn]! >= 0, () => `${replaced} entries were replaced in a part of the tree that counts fewer`);
       total += replaced;

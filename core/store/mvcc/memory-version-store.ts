@@ -301,16 +301,29 @@ export class MemoryVersionStore implements StateVersions {
     let lease = NO_LEASE;
     const before = tree.counted;
     this.#pendingSorted = this.#pendingPlaces.length === 0;
-    tree.uncount(from, to, (key, old) => {
+    const buryOne = (key: Bytes, old: Place): Place => {
       if (ofLease === undefined ? includes?.(key) === false : blocks.lease(old, ofLease) !== ofLease) return old;
       if (wantsLeased && blocks.hasLease(old)) leased.push({ key, lease: (lease = blocks.lease(old, lease)) });
       return this.#bury(old);
-    });
+    };
+    const isAll = includes === undefined && ofLease === undefined;
+    tree.uncount(from, to, buryOne, isAll ? (places) => this.#buryAll(places, !wantsLeased) : undefined);
     return { count: before - tree.counted, leased };
   }
 
   prepareDeletion(keys: number): Iterable<void> {
     return this.#parts.blocks.touchAhead(keys * TOMBSTONE_BYTES);
+  }
+
+  /** Like `#bury` of each. See `VersionBlocks.addTombstones`. */
+  #buryAll(places: Place[], withLeased: boolean): boolean {
+    const sums = this.#parts.blocks.addTombstones(places, this.#revision + 1, withLeased);
+    if (sums === null) return false;
+    this.#hash = (this.#hash - sums.hash) | 0;
+    this.#bytes += sums.ownBytes;
+    this.#pendingFreed += sums.ownBytes + sums.bytes;
+    this.#pendingPlaces.push(...places);
+    return true;
   }
 
   /** The same as `#write` of a tombstone after a version that exists, but without the tree. */

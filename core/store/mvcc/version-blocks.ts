@@ -205,9 +205,47 @@ export class VersionBlocks {
   }
 
   /**
-   * Adds the mark that the key of a version was deleted, like `add` of a tombstone, but much quicker. A request may delete all keys, and ends
-   * before much of this is optimized. So the usual way calls little, and no function here refers to its variables from within another one.
+   * Replaces versions in an array with the marks that their keys were deleted. A request may delete all keys, and ends before much is
+   * optimized, so this calls next to nothing.
+   * @param withLeased whether versions with a lease may be among them
+   * @returns the sums of their hashes, and of their sizes and those of the marks; null if nothing was done, because one is not of the usual kind
    */
+  addTombstones(places: Place[], modRevision: number, withLeased: boolean): { hash: number; bytes: number; ownBytes: number } | null {
+    const blocks = this.#blocks;
+    const low = modRevision >>> 0;
+    let [size, hash, keyBytes, valueBytes] = [0, 0, 0, 0];
+    for (let at = 0; at < places.length; at++) {
+      const { words } = blocks[places[at]! >>> PLACE_BITS]!;
+      const word = (places[at]! & POSITION_MASK) << 1;
+      const keyLength = words[word + 8]!;
+      if (keyLength > KEY_LENGTH_MASK || words[word] === low || (!withLeased && words[word + 3]! >>> HIGH_BITS > 0)) return null;
+      size += (HEAD_BYTES + keyLength + UNIT_BYTES - 1) & -UNIT_BYTES;
+      hash = (hash + words[word + 5]!) | 0;
+      keyBytes += keyLength;
+      valueBytes += words[word + 9]!;
+    }
+    const block = blocks[this.#newest];
+    if (block === undefined || block.end + size > block.bytes.length) return null;
+    const high = Math.floor(modRevision / WORD);
+    const { words } = block;
+    for (let at = 0, place = this.#take(this.#newest, size); at < places.length; at++) {
+      const from = blocks[places[at]! >>> PLACE_BITS]!.words;
+      const fromWord = (places[at]! & POSITION_MASK) << 1;
+      const word = (place & POSITION_MASK) << 1;
+      const keyLength = from[fromWord + 8]!;
+      words[word] = low;
+      words[word + 3] = high;
+      words[word + 6] = places[at]!;
+      words[word + 8] = keyLength;
+      for (let part = HEAD_WORDS, end = part + ((keyLength + 3) >>> 2); part < end; part++) words[word + part] = from[fromWord + part]!;
+      places[at] = from[fromWord + 7] = place;
+      place += (HEAD_BYTES + keyLength + UNIT_BYTES - 1) >>> UNIT_BITS;
+    }
+    const ownBytes = keyBytes + places.length * VERSION_OVERHEAD_BYTES;
+    return { hash, bytes: ownBytes + valueBytes, ownBytes };
+  }
+
+  /** Adds the mark that the key of a version was deleted, like `add` of a tombstone, but much quicker. */
   addTombstone(of: Place, modRevision: number, previous: Place): Place {
     assert(this.isLive(of), () => "a key is deleted twice");
     const from = this.#blockOf(of).words;

@@ -2,6 +2,8 @@ import { childrenOf } from "../../../test/helpers/v2-children.ts";
 import { beforeEach, describe, expect, test } from "vitest";
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { isQuorateError } from "../../errors.ts";
+import { withoutVerify } from "../../invariant.ts";
+import { putOp } from "../../recipes/requests.ts";
 import { type Command, type CommandBody, NO_LEASE } from "../command.ts";
 import { MemoryLeaseTable } from "../lease/lease-table.ts";
 import { LeasedKeys } from "../lease/leased-keys.ts";
@@ -61,6 +63,38 @@ function watch(path: string, options: { recursive?: boolean; since?: number; onc
 
 /** Waits until events from the history were delivered. */
 const settled = () => Promise.resolve();
+
+describe("a revision with thousands of keys", () => {
+  const KEYS = 6_000;
+  const remove = (): number => {
+    const success = Array.from({ length: KEYS }, (_, n) => putOp(ascii(`/d/${String(n).padStart(4, "0")}`), ascii("v")));
+    withoutVerify(() => apply({ kind: "txn", compare: [], success, failure: [] }));
+    return machine.revision + 1;
+  };
+  const deleteAll = { kind: "delete", key: ascii("/d/"), end: ascii("/d0"), prevKv: false, time: 1 } as const;
+
+  test("reaches watches in slices, before later ones, whatever is compacted meanwhile", () => {
+    const revision = remove();
+    const all = watch("/d", { recursive: true });
+    withoutVerify(() => machine.apply(deleteAll, { index: ++index, term: 1 }));
+    expect([machine.flushSlice(), all.events.length < KEYS / 10]).toEqual([false, true]);
+    machine.apply({ kind: "compact", revision, time: 1 }, { index: ++index, term: 1 });
+    machine.compactStep(Infinity);
+    put3("/d/late");
+    expect([all.events.length, ...all.events.slice(-2)]).toEqual([KEYS + 1, `${revision} delete /d/5999`, `${revision + 1} set /d/late`]);
+    machine.compactStep(Infinity);
+    expect(machine.sizeBytes()).toBe(machine.sizeInUseBytes());
+  });
+
+  test("is read from the history in slices", () => {
+    const since = remove();
+    withoutVerify(() => apply(deleteAll));
+    const [one, stream] = [watch("/d/5000", { since, once: true }), watch("/d/5001", { since })];
+    expect([machine.flushSlice(), one.events]).toEqual([false, []]);
+    put3("/d/5001");
+    expect([one.events, stream.events]).toEqual([[`${since} delete /d/5000`], [`${since} delete /d/5001`, `${since + 1} set /d/5001`]]);
+  });
+});
 
 describe("watch", () => {
   test("receives events of its path and, if it is recursive, of all nodes below except hidden ones", () => {

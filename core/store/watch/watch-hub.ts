@@ -18,7 +18,7 @@ import { type Tally, WATCH_LIMITS, WatchGroup, type WatchLimits } from "./watch-
 import type { WatchEvent, WatchOptions, WatchTake, Watcher } from "./watcher.ts";
 
 /** Notifying a watcher takes as long as looking at so many keys. */
-const LISTENER_SIZE = 5;
+const LISTENER_SIZE = 20;
 
 /** Statistics of a hub. */
 export interface WatchStats {

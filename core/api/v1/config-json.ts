@@ -1,0 +1,42 @@
+/** The values of a configuration as replies and events have them. config.ts has their schemas. */
+import type { Bytes } from "../../bytes/bytes.ts";
+import { utf8Decode } from "../../bytes/utf8.ts";
+import { parseExactly } from "../../exact-json.ts";
+import type { RecipeContext } from "../../recipes/client-port.ts";
+import type { ConfigSnapshot, ConfigStep } from "../../recipes/config.ts";
+import { type Sliced, converted, inSlices } from "../../recipes/slices.ts";
+import { jsonOf } from "../../recipes/stored.ts";
+import { JsonMap } from "./long-json.ts";
+
+/** All values, with the revision of each. */
+export function snapshotToJson({ host }: RecipeContext, { revision, entries }: ConfigSnapshot): Promise<object> {
+  const convert = function* (): Sliced<object> {
+    const revisions = new JsonMap<number>();
+    for (const [key, entry] of entries) yield void revisions.set(key, entry.revision);
+    return { revision, ...(yield* valuesOf(entries, ({ value }) => value)), revisions };
+  };
+  return inSlices(host, entries.size, convert());
+}
+
+/** The values that a revision has set, and the keys that it has deleted. */
+export function changeToJson({ host }: RecipeContext, { revision, changes }: ConfigStep): Promise<object> {
+  const all = changes === "reset" ? new Map<string, null>() : changes;
+  const convert = function* (): Sliced<object> {
+    const deleted = yield* converted(all, ([key, value]) => (value === null ? key : undefined));
+    return { revision, ...(yield* valuesOf(all, (value) => value)), deleted };
+  };
+  return inSlices(host, all.size, convert());
+}
+
+/** @param valueOf returns null for entries that are left out */
+function* valuesOf<T>(entries: ReadonlyMap<string, T>, valueOf: (entry: T) => Bytes | null): Sliced<object> {
+  const [values, others] = [new JsonMap<unknown>(), new JsonMap<string>()];
+  for (const [key, entry] of entries) {
+    const value = valueOf(entry);
+    if (value === null) continue;
+    if (jsonOf(value) === undefined) others.set(key, btoa(value));
+    else values.set(key, parseExactly(utf8Decode(value)));
+    yield;
+  }
+  return { values, ...(others.size === 0 ? {} : { bytes: others }) };
+}

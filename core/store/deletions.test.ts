@@ -1,0 +1,63 @@
+import { expect, test } from "vitest";
+import { type Bytes, EMPTY, ZERO, ascii } from "../bytes/bytes.ts";
+import { withoutVerify } from "../invariant.ts";
+import { deleteOp, putOp, txnOf } from "../recipes/requests.ts";
+import type { Command, CommandBody } from "./command.ts";
+import { DELETION_LOOKS } from "./deletions.ts";
+import { StateMachine } from "./state-machine.ts";
+
+const KEYS = 12_000;
+const name = (n: number): Bytes => ascii(String(n).padStart(5, "0") + "x".repeat(n % 11));
+const ALL = { key: ZERO, end: ZERO };
+
+/** Some keys have a lease, and some a content type. They nearly fill the first block. */
+function filled(): { machine: StateMachine; apply: (body: CommandBody) => void } {
+  const machine = new StateMachine({ quotaBytes: 1e9 });
+  const apply = (body: CommandBody): void => {
+    const outcome = withoutVerify(() => machine.apply({ ...body, time: 1 } as Command, { index: machine.appliedIndex + 1, term: 1 }));
+    expect(outcome.ok).toBe(true);
+  };
+  apply({ kind: "leaseGrant", id: "7", ttlSeconds: 60 });
+  const put = (n: number) => ({
+    ...putOp(name(n), ascii("some value"), n < 1_000 ? "7" : "0"),
+    ...(n % 2_000 === 0 && { contentType: ascii("a/b") }),
+  });
+  apply({
+    kind: "txn",
+    ...txnOf(
+      [],
+      Array.from({ length: KEYS }, (_, n) => put(n)),
+    ),
+  });
+  return { machine, apply };
+}
+
+test.each<[CommandBody, number]>([
+  [{ kind: "delete", ...ALL, prevKv: false }, KEYS],
+  [{ kind: "delete", key: name(0), end: name(100), prevKv: false }, 0],
+  [{ kind: "delete", key: name(0), end: EMPTY, prevKv: false }, 0],
+  [{ kind: "txn", ...txnOf([], [], [{ op: "txn", ...txnOf([], [deleteOp(ALL)]) }]) }, KEYS],
+  [{ kind: "leaseRevoke", id: "7", term: 0 }, 1_000],
+  [{ kind: "leaseRevoke", id: "8", term: 0 }, 0],
+])("%j counts as %d deletions", (command, keys) => {
+  expect(filled().machine.effortOf(command)).toBe(DELETION_LOOKS * keys);
+});
+
+test("a range is deleted as its keys would be one by one, also if it was prepared while others wrote", () => {
+  const [quick, plain] = [filled(), filled()];
+  const late = putOp(name(5_000), ascii("late"));
+  let steps = 0;
+  for (const _ of quick.machine.prepare({ kind: "delete", ...ALL, prevKv: false })) {
+    for (const { apply } of [quick, plain]) apply({ kind: "txn", ...txnOf([], [putOp(name(steps * 1_001), ascii("other"))]) });
+    steps++;
+  }
+  quick.apply({ kind: "txn", ...txnOf([], [late, deleteOp(ALL)]) });
+  plain.apply({ kind: "txn", ...txnOf([], [late, ...Array.from({ length: KEYS }, (_, n) => deleteOp({ key: name(n), end: EMPTY }))]) });
+  const stateOf = ({ machine }: typeof quick) => {
+    machine.check();
+    const { bytes } = machine.reclaimable(Infinity, { after: 0, upTo: machine.revision });
+    return [machine.hash(), machine.sizeBytes(), bytes, machine.keyCount(), machine.lease("7")?.keys];
+  };
+  expect(stateOf(quick)).toEqual(stateOf(plain));
+  expect(steps).toBeGreaterThan(1);
+});
