@@ -73,7 +73,12 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   { says: "bytes of versions", file: BLOCKS, find: "    block.used -= size;", replace: "    block.used -= size + 8;", quick: true },
   { says: "were not found in block", file: BLOCKS, find: "block.used += size;", replace: "block.used += size + 8;", quick: true },
-  { says: "writes of a revision are in", file: VERSIONS, find: "this.#pendingPlaces.push(place);\n    }", replace: "}" },
+  {
+    says: "writes of a revision are in",
+    file: VERSIONS,
+    find: "this.#pendingPlaces.push(place) - 1]",
+    replace: "this.#pendingPlaces.push(place)]",
+  },
   {
     says: "may have no place of its own",
     file: "mvcc/version-block.ts",
@@ -290,7 +295,12 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   // ---- watches
   { says: "a watch gets", file: "watch/long-revision.ts", find: "? this.#parts.length :", replace: "? this.#parts.length - 1 :" },
   { says: "but a watch would be told", file: VERSIONS, find: "length: places.length,", replace: "length: places.length - 1," },
-  { says: "is queued for others", file: "watch/interval-tree.ts", find: "if (node.to === null || node.to > key) into", replace: "into" },
+  {
+    says: "is queued for others",
+    file: "watch/interval-tree.ts",
+    find: "if (key === null || node.to === null || node.to > key) into",
+    replace: "into",
+  },
   {
     says: "continues with",
     file: GROUP,
@@ -306,8 +316,8 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     says: "was not told of its events",
     file: HUB,
-    find: "if (group.mark(place) && place.waiting)",
-    replace: "if (group.mark(place) && place.waiting && place.at === 0)",
+    find: "|| place.isDue) continue;",
+    replace: "|| place.isDue || place.at > 0) continue;",
   },
   {
     says: "are not told of that key",
