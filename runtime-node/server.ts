@@ -483,13 +483,22 @@ function grpcServer({ settings, views, member, authenticator, logger, tls, serve
   });
 }
 
+/** Enough for the writes that have waited. */
+const LOADING_REST_MS = 5;
+
 /** Loads the metrics library with the first request for the page, since many members have nobody who asks. */
 function lazyMetrics(sources: () => MetricsSources): Metrics {
   let loading: Promise<Metrics> | undefined;
-  const load = () =>
-    (loading ??= import("../adapters/prometheus/prometheus-metrics.ts").then((loaded) => loaded.prometheusMetrics(sources())));
+  // Loading, setting up and the first page take tens of milliseconds each.
+  const load = async (): Promise<Metrics> => {
+    const { prometheusMetrics } = await import("../adapters/prometheus/prometheus-metrics.ts");
+    await pauseMs(LOADING_REST_MS);
+    const metrics = prometheusMetrics(sources());
+    await pauseMs(LOADING_REST_MS);
+    return metrics;
+  };
   return {
     contentType: METRICS_CONTENT_TYPE,
-    render: async () => (await load()).render(),
+    render: async () => (await (loading ??= load())).render(),
   };
 }

@@ -31,6 +31,7 @@ import { Namespace } from "./namespace.ts";
 import { Proposals } from "./proposals.ts";
 import type { ReplicaOptions, ReplicaStats } from "./replica-options.ts";
 import { RulesKeeper } from "./rules-keeper.ts";
+import { SliceWork } from "./slice-work.ts";
 import { SnapshotTaker } from "./snapshot-taker.ts";
 import { SpaceKeeper } from "./space-keeper.ts";
 import type { StoreTime } from "./store-clock.ts";
@@ -77,9 +78,10 @@ export class Replica implements Member {
   #startedAt = 0;
   #failure: Error | null = null;
   #stopping = false;
-  #isTelling = false;
   #tickRest = 0;
-  #compacting: Promise<void> | null = null;
+  /** Notifies watchers, and frees the memory of compacted history. */
+  readonly #telling: SliceWork;
+  readonly #freeing: SliceWork;
   /** The last compaction whose space is free; null until the first look. */
   #freedTo: number | null = null;
   #tickedAt: number | null = null;
@@ -100,6 +102,16 @@ export class Replica implements Member {
       if (this.#isOver) throw errStopped();
     };
     const background = (what: string, duty: () => Promise<unknown>): void => this.#background(what, duty);
+    const inSlices = (slice: () => boolean, isOver: () => boolean): SliceWork =>
+      new SliceWork({ slice, isOver, pause: options.pause, onFailed: (error) => this.#fail(error) });
+    this.#telling = inSlices(
+      () => store.flushSlice(),
+      () => this.#failure !== null,
+    );
+    this.#freeing = inSlices(
+      () => store.compactStep(COMPACTION_SLICE),
+      () => this.#stopping,
+    );
     this.#leadership = new Leadership({
       consensus: this.#consensus,
       clock,
@@ -376,20 +388,8 @@ export class Replica implements Member {
       this.#snapshots.count(entry);
       if (entry.kind === "data") this.#proposals.settle(entry, this.#applyOne(entry));
     }
-    this.#tellWatchers();
+    this.#telling.run();
     this.#proposals.release();
-  }
-
-  /** Others go on while thousands of watchers are notified. */
-  #tellWatchers(): void {
-    if (this.#store.flushSlice() || this.#isTelling) return;
-    this.#isTelling = true;
-    const tellRest = async (): Promise<void> => {
-      do await this.#options.pause();
-      while (this.#failure === null && !this.#store.flushSlice());
-      this.#isTelling = false;
-    };
-    tellRest().catch((error: unknown) => this.#fail(error instanceof Error ? error : new Error(String(error))));
   }
 
   #applyOne(entry: Entry): Outcome {
@@ -428,7 +428,7 @@ export class Replica implements Member {
     this.#appliedTerm = meta.term;
     this.#snapshots.restored();
     this.#time.restored();
-    this.#tellWatchers(); // notify watchers now; the next entry may take a while
+    this.#telling.run(); // notify watchers now; the next entry may take a while
   }
 
   /** Those of all namespaces too. */
@@ -511,7 +511,7 @@ export class Replica implements Member {
     for (const namespace of this.#namespaces.values()) namespace.tick(now);
     this.#rules.tick(now, this.#leadership.leading);
     this.#freeCompacted();
-    if (!this.#isTelling) this.#tellWatchers(); // a watch of v2 may have begun with a long past
+    if (this.#telling.rest === null) this.#telling.run(); // a watch of v2 may have begun with a long past
     if (this.#snapshots.isDue || this.#consensus.lacksSnapshot) this.#background("taking a snapshot", () => this.takeSnapshot());
   }
 
@@ -548,14 +548,7 @@ export class Replica implements Member {
   }
 
   #freeCompacted(): void {
-    if (this.#compacting !== null) return;
-    if (this.#store.compactStep(COMPACTION_SLICE)) return this.#noteCompaction();
-    this.#compacting = (async () => {
-      while (!this.#stopping && !this.#store.compactStep(COMPACTION_SLICE)) await this.#options.pause();
-    })().then(
-      () => void (this.#compacting = null),
-      (error: unknown) => this.#fail(error instanceof Error ? error : new Error(String(error))),
-    );
+    if (this.#freeing.rest === null && this.#freeing.run()) this.#noteCompaction();
   }
 
   #noteCompaction(): void {
@@ -650,7 +643,7 @@ export class Replica implements Member {
   async stop(): Promise<void> {
     this.#stopping = true;
     this.#wake();
-    await Promise.all([this.#snapshots.idle(), this.#compacting]);
+    await Promise.all([this.#snapshots.idle(), this.#freeing.rest]);
     await this.#consensus.stop();
     this.#proposals.abandon(errStopped());
   }

@@ -251,8 +251,10 @@ function tableWriter(table: MessageTable<unknown>, made: Map<object, WriteValue>
   const writers: Write[] = [];
   const write: WriteValue = (message) => {
     let out = "";
-    for (const writer of writers) out += writer(message as Record<string, unknown>);
-    return out === "" ? "{}" : `{${out.slice(1)}}`;
+    // Cutting off the first comma copies the text, so it is done before a long list is added.
+    for (const writer of writers)
+      out += out === "" ? writer(message as Record<string, unknown>).slice(1) : writer(message as Record<string, unknown>);
+    return `{${out}}`;
   };
   made.set(table, write);
   for (const field of table.fields) writers.push(fieldWriter(field, made));
