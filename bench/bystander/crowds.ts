@@ -1,10 +1,11 @@
 /** A single write concerns very many: the keys of a lease, or watches. */
 import http from "node:http";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
-import { keyOf, putRequest } from "../load/requests.ts";
+import { keyOf, putRequest, valueOf } from "../load/requests.ts";
 import { ALL, type Burst, KEYS, WATCHES, type Work, ask, fill, newWatch, putAll, sendBurst } from "./work.ts";
 
 const WATCHERS = 100_000;
+const LEASES = 1_000;
 /** No factor of `KEYS`, so that its multiples visit all keys, in an order that is not theirs. */
 const STRIDE = 7_919;
 
@@ -36,6 +37,14 @@ export const CROWD_WORKS: readonly Work[] = [
     prepare: async (server) => {
       await fill(server);
       return openV2Watch(server);
+    },
+    do: (server) => ask(server, "/v3/kv/deleterange", JSON.stringify(ALL)),
+  },
+  {
+    name: "delete of all keys, which have 1,000 leases",
+    prepare: async (server) => {
+      for (let id = 1; id <= LEASES; id++) await ask(server, "/v3/lease/grant", JSON.stringify({ ID: id, TTL: 3_600 }));
+      await putAll(server, KEYS, (n) => ({ key: keyOf(n), value: valueOf(n), lease: String(1 + (n % LEASES)) }));
     },
     do: (server) => ask(server, "/v3/kv/deleterange", JSON.stringify(ALL)),
   },

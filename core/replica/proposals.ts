@@ -39,6 +39,8 @@ export interface ProposalsOptions extends Room {
   readonly appliedIndex: () => Index;
   /** Refuses a command that would keep every member busy for too long. @throws QuorateError */
   readonly checkEffort: (command: CommandBody) => void;
+  /** See `StateMachine.admitForWatchers`. */
+  readonly admitForWatchers: (command: CommandBody) => void;
   /** About how many keys every member has to look at for a command. */
   readonly effortOf: (command: CommandBody) => number;
   /** Steps that make it quicker to apply a command here. */
@@ -128,6 +130,7 @@ export class Proposals {
     const { consensus, time, goOn, checkEffort } = this.#options;
     goOn();
     checkEffort(body);
+    this.#options.admitForWatchers(body);
     if (!time.isKnown) return null;
     const command = { ...body, time: time.stamp(body) } as Command;
     const { space, admitLease } = command.kind === "namespace" ? this.#options.roomOf(command.name) : this.#options;

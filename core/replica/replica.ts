@@ -173,6 +173,7 @@ export class Replica implements Member {
       stats: this.stats,
       appliedIndex: () => this.#appliedIndex,
       checkEffort: (command) => this.#store.checkEffort(command),
+      admitForWatchers: (command) => this.#store.admitForWatchers(command),
       effortOf: (command) => this.#store.effortOf(command),
       prepare: (command) => this.#store.prepare(command),
       pause: options.pause,

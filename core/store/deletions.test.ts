@@ -61,3 +61,22 @@ test("a range is deleted as its keys would be one by one, also if it was prepare
   expect(stateOf(quick)).toEqual(stateOf(plain));
   expect(steps).toBeGreaterThan(1);
 });
+
+test("a large range takes its keys from their leases, and leaves them the others", () => {
+  const { machine, apply } = filled();
+  const keysOf = { "1": [2_000], "2": [11_999], "3": [2_001, 2_002], "4": [2_003, 2_004, 11_998], "5": [11_996, 11_997] };
+  for (const [id, keys] of Object.entries(keysOf)) {
+    apply({ kind: "leaseGrant", id, ttlSeconds: 60 });
+    apply({
+      kind: "txn",
+      ...txnOf(
+        [],
+        keys.map((n) => putOp(name(n), EMPTY, id)),
+      ),
+    });
+  }
+  apply({ kind: "delete", key: name(3), end: name(11_000), prevKv: false });
+  machine.check();
+  const left = [[], [11_999], [], [11_998], [11_996, 11_997], [0, 1, 2]];
+  expect([..."123457"].map((id) => machine.lease(id)?.keys)).toEqual(left.map((keys) => keys.map(name)));
+});

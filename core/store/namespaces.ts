@@ -65,6 +65,11 @@ export class Namespaces<S extends Store> {
     return this.#stores.size === 0 ? 0 : namespacesHash(this.replicated().map(([name, store]) => [name, hashOf(store)]));
   }
 
+  /** Has the next `flushSlice` look at a store in which nothing was written. */
+  mustFlush(store: S): void {
+    this.#changed.add(store);
+  }
+
   /** Notifies watchers of all that have changed. @returns whether none are left */
   flushSlice(): boolean {
     for (const store of this.#changed) if (store.flushSlice()) this.#changed.delete(store);

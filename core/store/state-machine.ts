@@ -10,7 +10,15 @@
  * Invariants: between two calls the version store has no pending writes, and the lease of every key exists.
  */
 import { EMPTY } from "../bytes/bytes.ts";
-import { isQuorateError, type QuorateError, errCorrupt, errLeaseNotFound, errStateReplaced, errUnsupported } from "../errors.ts";
+import {
+  isQuorateError,
+  type QuorateError,
+  errCorrupt,
+  errLeaseNotFound,
+  errStateReplaced,
+  errTooManyRequests,
+  errUnsupported,
+} from "../errors.ts";
 import { assert, unreachable, verify } from "../invariant.ts";
 import { parseAuthor } from "./author.ts";
 import {
@@ -163,9 +171,10 @@ export class StateMachine implements StoreView {
    */
   #held: CommittedRecord[] | null = null;
   readonly #options: StateMachineOptions;
-  readonly #namespaces = new Namespaces(() => {
+  readonly #namespaces: Namespaces<StateMachine> = new Namespaces(() => {
     const made = new StateMachine(this.#options);
     made.#rules = this.#rules;
+    made.v2.onLongPast = () => this.#namespaces.mustFlush(made);
     return made;
   });
 
@@ -529,6 +538,15 @@ export class StateMachine implements StoreView {
     if (command.kind === "txn") checkEffort(command, true, this.#versions);
   }
 
+  /**
+   * Refuses a write for which the watchers on this member have no time, see `WatchHub.admit`. Called by proposers.
+   * @throws QuorateError tooManyRequests
+   */
+  admitForWatchers(command: CommandBody): void {
+    if (command.kind === "namespace") return this.namespace(command.name).admitForWatchers(command.command);
+    if (!this.#hub.admit(() => writableBy(command, () => []))) throw errTooManyRequests();
+  }
+
   /** About how many keys every member has to look at for a command. */
   effortOf(command: CommandBody): number {
     if (command.kind === "namespace") return this.namespace(command.name).effortOf(command.command);
@@ -619,6 +637,10 @@ export class StateMachine implements StoreView {
 
   untilEventsQueued(): Promise<void> | undefined {
     return this.#hub.untilQueued();
+  }
+
+  get queuedRevision(): number {
+    return this.#hub.queuedRevision;
   }
 
   watchStats(): WatchStats {

@@ -60,6 +60,8 @@ export interface LeaseTable {
   detach(id: LeaseId, key: Bytes): void;
   /** Detaches all keys. @returns them in any order; empty if there is no such lease */
   detachAll(id: LeaseId): Bytes[];
+  /** Detaches all keys of a range, whatever their leases. Looks at all attached keys. Left out by tables in which that takes too long. */
+  detachRange?(range: KeyRange): void;
   /** A new array of the attached keys, in byte order. Empty if there is no such lease. @param isSorted false if any order will do */
   keys(id: LeaseId, isSorted?: boolean): Bytes[];
   /** A range with all attached keys, if one is known at once. It may be wider than necessary, and differ between members. */

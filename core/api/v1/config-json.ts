@@ -6,31 +6,31 @@ import type { RecipeContext } from "../../recipes/client-port.ts";
 import type { ConfigSnapshot, ConfigStep } from "../../recipes/config.ts";
 import { type Sliced, converted, inSlices } from "../../recipes/slices.ts";
 import { jsonOf } from "../../recipes/stored.ts";
-import { JsonMap } from "./long-json.ts";
+import { Listing } from "./long-json.ts";
 
 /** All values, with the revision of each. */
-export function snapshotToJson({ host }: RecipeContext, { revision, entries }: ConfigSnapshot): Promise<object> {
-  const convert = function* (): Sliced<object> {
-    const revisions = new JsonMap<number>();
+export function snapshotToJson({ host }: RecipeContext, { revision, entries }: ConfigSnapshot): Promise<Listing> {
+  const convert = function* (): Sliced<Listing> {
+    const revisions = new Map<string, number>();
     for (const [key, entry] of entries) yield void revisions.set(key, entry.revision);
-    return { revision, ...(yield* valuesOf(entries, ({ value }) => value)), revisions };
+    return new Listing({ revision, ...(yield* valuesOf(entries, ({ value }) => value)), revisions }, 2);
   };
   return inSlices(host, entries.size, convert());
 }
 
 /** The values that a revision has set, and the keys that it has deleted. */
-export function changeToJson({ host }: RecipeContext, { revision, changes }: ConfigStep): Promise<object> {
+export function changeToJson({ host }: RecipeContext, { revision, changes }: ConfigStep): Promise<Listing> {
   const all = changes === "reset" ? new Map<string, null>() : changes;
-  const convert = function* (): Sliced<object> {
+  const convert = function* (): Sliced<Listing> {
     const deleted = yield* converted(all, ([key, value]) => (value === null ? key : undefined));
-    return { revision, ...(yield* valuesOf(all, (value) => value)), deleted };
+    return new Listing({ revision, ...(yield* valuesOf(all, (value) => value)), deleted }, 2);
   };
   return inSlices(host, all.size, convert());
 }
 
 /** @param valueOf returns null for entries that are left out */
 function* valuesOf<T>(entries: ReadonlyMap<string, T>, valueOf: (entry: T) => Bytes | null): Sliced<object> {
-  const [values, others] = [new JsonMap<unknown>(), new JsonMap<string>()];
+  const [values, others] = [new Map<string, unknown>(), new Map<string, string>()];
   for (const [key, entry] of entries) {
     const value = valueOf(entry);
     if (value === null) continue;

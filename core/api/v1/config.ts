@@ -22,7 +22,7 @@ import { changeToJson, snapshotToJson } from "./config-json.ts";
 import { conditionHeaders, idempotencyKey, revisionIn } from "./conditions.ts";
 import { textOf, withoutMark } from "./json-body.ts";
 import { flagParam, nameParam, objectField, objectOf, revisionParam, ttlParam, waitParam } from "./fields.ts";
-import { anyJson } from "./long-json.ts";
+import { listJson } from "./long-json.ts";
 import { BYTES, type Operation, operation } from "./operation.ts";
 import { bytes, empty, etagOf, json } from "./reply.ts";
 import type { V1Services } from "./services.ts";
@@ -217,7 +217,7 @@ const list = operation({
     }
     if (query.revision !== undefined) {
       const then = await readConfig(context, namespace, { revision: query.revision, signal });
-      return anyJson(call, await snapshotToJson(context, then), then.revision, { etag: then.etag });
+      return listJson(call, await snapshotToJson(context, then), then.revision, { etag: then.etag });
     }
     return listReply(
       call,

@@ -4,6 +4,7 @@ import type { RecipeContext } from "../../recipes/client-port.ts";
 import { type View, groupPrefix, readGroup, watchGroup } from "../../recipes/groups.ts";
 import type { Value } from "../../recipes/roster.ts";
 import { durationField, nameParam, ttlParam, waitParam } from "./fields.ts";
+import { Listing } from "./long-json.ts";
 import { type Operation, operation } from "./operation.ts";
 import {
   enterReply,
@@ -116,8 +117,8 @@ async function* events(
   }
 }
 
-function viewToJson({ revision, members }: View): z.infer<typeof viewOut> {
-  return { revision, members: [...members] };
+function viewToJson({ revision, members }: View): Listing {
+  return new Listing({ revision, members }, 2);
 }
 
 export const groupOperations: readonly Operation[] = [join, view, heartbeat, leave];

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { JsonMap, LazyList, jsonPieces } from "./long-json.ts";
+import { LazyList, Listing, jsonPieces } from "./long-json.ts";
 
 test("a long list is encoded in pieces, and to the same text as any other", () => {
   for (const length of [0, 3, 1_000, 1_001, 12_345]) {
@@ -18,19 +18,18 @@ test("long lists may be anywhere in a value, also empty ones", () => {
   expect([...jsonPieces(value)]).toEqual(['{"a":[1,{"b":["1","2"],"c":null}],"d":[]}']);
 });
 
-test("any long value is encoded in pieces, and to the same text", () => {
+test("a listing is encoded in pieces, to the same text as its value, and nobody looks into its entries", () => {
   const items = Array.from({ length: 30_000 }, (_, at) => (at % 7 === 0 ? undefined : { at, when: new Date(at), left: undefined }));
-  const names = items.map((item, at) => [`key "${at}"`, item] as const);
-  for (const value of [
-    items,
-    { a: { b: items } },
-    Object.fromEntries(names),
-    { values: new JsonMap([...names, ["__proto__", { at: 0 }]] as [string, unknown][]) },
-  ]) {
-    const pieces = [...jsonPieces(value)];
+  const named = Object.fromEntries([...items.map((item, at) => [`key "${at}"`, item]), ["__proto__", 1]]) as object;
+  for (const [listing, value] of [
+    [new Listing(items, 1), items],
+    [new Listing({ a: { b: items, c: [], d: null }, left: undefined, revision: 7 }, 3), { a: { b: items, c: [], d: null }, revision: 7 }],
+    [new Listing({ values: new Map(Object.entries(named)) }, 2), { values: named }],
+  ] as const) {
+    const pieces = [...jsonPieces(listing)];
     expect(pieces.join("")).toBe(JSON.stringify(value));
-    expect(Math.max(...pieces.map(({ length }) => length))).toBeLessThan(70_000);
+    expect([listing.isShort, Math.max(...pieces.map(({ length }) => length)) < 140_000]).toEqual([false, true]);
   }
-  const text = "x".repeat(3_000_000);
-  expect([...jsonPieces([text, text, text])].join("")).toBe(JSON.stringify([text, text, text]));
+  const one = new Listing([items], 1);
+  expect([one.isShort, [...one.slices()].length]).toEqual([true, 2]);
 });

@@ -10,10 +10,8 @@ import type { V1Services } from "./services.ts";
 
 /** Up to this length, a list is encoded at once. */
 const LONG = 1_000;
-/** The same for the numbers, texts and objects in any other value. They take a few milliseconds. */
-const PARTS_AT_ONCE = 20_000;
-/** A reply with no more never waits for its turn. */
-const FEW_PARTS = 500;
+/** See `Listing.isShort`. */
+const FEW_ENTRIES = 64;
 /** Length of the text of a slice. */
 const SLICE_CHARS = 64 * 1024;
 
@@ -50,42 +48,67 @@ export class LazyList<T> {
   }
 }
 
-/** A map that is encoded as an object. Making an object with many properties would take long. */
-export class JsonMap<T> extends Map<string, T> {
-  toJSON(): Record<string, T> {
-    return Object.fromEntries(this);
+/**
+ * A value that may have very many entries, each of which is encoded at once. Above them, it has arrays, plain objects, and maps, which become
+ * objects. Only `jsonPieces` and `listJson` can encode it.
+ */
+export class Listing {
+  readonly #value: unknown;
+  readonly #depth: number;
+
+  /** @param depth how many levels down the entries are. What is below may come from users, and have any size and shape */
+  constructor(value: unknown, depth: number) {
+    this.#value = value;
+    this.#depth = depth;
+  }
+
+  /** Whether it has no more entries than take as long as any reply. */
+  get isShort(): boolean {
+    let left = FEW_ENTRIES;
+    const fits = (value: unknown, depth: number): boolean => {
+      if (depth === 0 || typeof value !== "object" || value === null) return --left >= 0;
+      for (const [, part] of entriesOf(value)) if (!fits(part, depth - 1)) return false;
+      return true;
+    };
+    return fits(this.#value, this.#depth);
+  }
+
+  /** The value as text. */
+  *slices(value = this.#value, depth = this.#depth): Generator<string, void, void> {
+    if (depth === 0 || typeof value !== "object" || value === null) return yield JSON.stringify(value ?? null);
+    const isArray = Array.isArray(value);
+    let [text, lead] = [isArray ? "[" : "{", ""];
+    for (const [name, part] of entriesOf(value)) {
+      if (part === undefined && !isArray) continue;
+      text += isArray ? lead : `${lead}${JSON.stringify(name)}:`;
+      lead = ",";
+      if (depth === 1) text += JSON.stringify(part ?? null);
+      if (depth === 1 && text.length < SLICE_CHARS) continue;
+      yield text;
+      text = "";
+      if (depth > 1) yield* this.slices(part, depth - 1);
+    }
+    yield text + (isArray ? "]" : "}");
   }
 }
 
-/** Subtracts the parts of a value from `room`, and stops as soon as the result is negative. */
-function roomAfter(room: number, value: unknown): number {
-  // A text cannot be split. Only several long ones are worth it.
-  if (typeof value === "string") return room - 1 - Math.min(value.length >> 6, PARTS_AT_ONCE / 2);
-  if (typeof value !== "object" || value === null) return room - 1;
-  if (value instanceof LazyList) return value.isLong ? -1 : room - 1;
-  const parts =
-    value instanceof JsonMap
-      ? value.values()
-      : Array.isArray(value)
-        ? value
-        : "toJSON" in value && typeof value.toJSON === "function"
-          ? []
-          : Object.values(value);
-  let left = room - 1;
-  for (const part of parts) if ((left = roomAfter(left, part)) < 0) break;
-  return left;
-}
+const entriesOf = (value: object): Iterable<readonly [unknown, unknown]> =>
+  Array.isArray(value) || value instanceof Map ? value.entries() : Object.entries(value);
 
-const isLong = (value: unknown): value is object => roomAfter(PARTS_AT_ONCE, value) < 0;
+const hasLong = (value: unknown): value is object =>
+  value instanceof Listing
+    ? true
+    : value instanceof LazyList
+      ? value.isLong
+      : typeof value === "object" && value !== null && Object.values(value).some(hasLong);
 
 function* partsOf(value: unknown): Generator<string, void, void> {
-  if (!isLong(value)) return yield JSON.stringify(value ?? null);
-  if (value instanceof LazyList) return yield* value.slices();
+  if (!hasLong(value)) return yield JSON.stringify(value);
+  if (value instanceof LazyList || value instanceof Listing) return yield* value.slices();
   const isArray = Array.isArray(value);
-  let lead = "";
-  yield isArray ? "[" : "{";
-  for (const [name, part] of isArray || value instanceof JsonMap ? value.entries() : Object.entries(value)) {
-    if (part === undefined && !isArray) continue;
+  let lead = isArray ? "[" : "{";
+  for (const [name, part] of Object.entries(value)) {
+    if (part === undefined) continue;
     yield isArray ? lead : `${lead}${JSON.stringify(name)}:`;
     yield* partsOf(part);
     lead = ",";
@@ -93,7 +116,7 @@ function* partsOf(value: unknown): Generator<string, void, void> {
   yield isArray ? "]" : "}";
 }
 
-/** Encodes a value. If it is long, the text may have several pieces. */
+/** Encodes a value. If there is a long `LazyList` or a `Listing` in it, the text may have several pieces. */
 export function* jsonPieces(value: unknown): Generator<string, void, void> {
   let text = "";
   for (const part of partsOf(value)) {
@@ -136,14 +159,19 @@ export async function longJson(
   return { ...head, body: body as Bytes };
 }
 
-/** Like `json` with status 200, for a value of any size. */
-export function anyJson(
+/** Like `json` with status 200, or like `longJson` if the text turns out to be long. */
+export async function listJson(
   call: Parameters<typeof longJson>[0],
-  value: unknown,
+  listing: Listing,
   revision?: number,
   headers?: ApiReply["headers"],
-): ApiReply | Promise<ApiReply> {
-  if (isLong(value)) return longJson(call, { value: () => value }, revision, headers);
-  const read = (): ApiReply => json(200, value, revision, headers);
-  return inTurn(call.services.turns, { read, isLight: () => roomAfter(FEW_PARTS, value) >= 0, bytesOf: () => 0, asker: call.request });
+): Promise<ApiReply> {
+  const read = (): string | undefined => {
+    let text = "";
+    for (const slice of listing.slices()) if ((text += slice).length >= SLICE_CHARS) return undefined;
+    return text;
+  };
+  const text = await inTurn(call.services.turns, { read, isLight: () => listing.isShort, bytesOf: () => 0, asker: call.request });
+  if (text === undefined) return longJson(call, { value: () => listing }, revision, headers);
+  return { ...json(200, null, revision, headers), body: utf8Encode(`${text}\n`) };
 }

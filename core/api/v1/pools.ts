@@ -4,6 +4,7 @@ import { errNothingThere } from "../../errors.ts";
 import { Picker, STRATEGIES } from "../../recipes/picker.ts";
 import { type PoolState, checkNode, poolPrefix, readPool, watchPool } from "../../recipes/pools.ts";
 import { nameParam, ttlParam, waitParam } from "./fields.ts";
+import { Listing } from "./long-json.ts";
 import { type Operation, operation } from "./operation.ts";
 import { json } from "./reply.ts";
 import {
@@ -115,8 +116,8 @@ const pick = operation({
   },
 });
 
-function poolToJson({ nodes, revision }: PoolState): z.infer<typeof poolOut> {
-  return { nodes: [...nodes] as z.infer<typeof nodeOut>[], revision };
+function poolToJson({ nodes, revision }: PoolState): Listing {
+  return new Listing({ nodes, revision }, 2);
 }
 
 export const poolOperations: readonly Operation[] = [report, list, pick, heartbeat, leave];

@@ -10,7 +10,7 @@ import { type Entry, type RosterPlace, type Value, enroll, ownEntry, ownerOf, ra
 import { Session, renewOnce } from "../../recipes/session.ts";
 import type { ApiReply } from "../exchange.ts";
 import { nameParam } from "./fields.ts";
-import { anyJson } from "./long-json.ts";
+import { type Listing, listJson } from "./long-json.ts";
 import { type Call, type Operation, operation } from "./operation.ts";
 import { empty, etagOf, json } from "./reply.ts";
 import { within } from "./waiting.ts";
@@ -125,26 +125,25 @@ export async function leaveReply({ context, headers, signal }: Own, place: Pick<
 }
 
 /** A list with an ETag that changes whenever the list does. */
-interface Listing {
+interface Tagged {
   readonly etag: string;
   readonly revision: number;
 }
 
 /**
  * Replies with the list if it differs from the client's copy. Otherwise waits for a change, and replies with 304 if there is none in time.
- * @param body may return a promise
  */
-export async function listReply<T extends Listing>(
+export async function listReply<T extends Tagged>(
   call: Call<unknown, unknown, z.output<typeof listHeaders>>,
   waitMs: number,
   cacheControl: string,
   read: () => Promise<T>,
   watch: (signal: AbortSignal) => AsyncIterable<T>,
-  body: (list: T) => unknown,
+  body: (list: T) => Listing | Promise<Listing>,
 ): Promise<ApiReply> {
   const { headers, services, signal } = call;
   const reply = async (list: T): Promise<ApiReply> =>
-    anyJson(call, await body(list), list.revision, { etag: list.etag, "cache-control": cacheControl });
+    listJson(call, await body(list), list.revision, { etag: list.etag, "cache-control": cacheControl });
   const known = headers["if-none-match"];
   const now = await read();
   if (known !== now.etag && known !== `W/${now.etag}`) return reply(now);

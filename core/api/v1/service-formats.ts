@@ -12,7 +12,7 @@ import { inSlices } from "../../recipes/slices.ts";
 import { checkUser } from "../auth/before-proposing.ts";
 import { nameOf } from "../auth/caller.ts";
 import { callerOf } from "./dispatch.ts";
-import { anyJson } from "./long-json.ts";
+import { Listing, listJson } from "./long-json.ts";
 import { type Operation, operation } from "./operation.ts";
 import { json } from "./reply.ts";
 
@@ -41,8 +41,13 @@ export const FORMATS_OUT = [targetsOut, traefikOut] as const;
 
 const instanceCount = (services: Catalogue): number => [...services.values()].reduce((sum, { length }) => sum + length, 0);
 
-export function writeAs({ host }: RecipeContext, format: Format, services: Catalogue): Promise<unknown> {
-  return inSlices<unknown>(host, instanceCount(services), format === "prometheus" ? serviceTargets(services) : traefikConfig(services));
+/** How many levels down the replies for Traefik and Envoy have their instances. */
+const SERVERS_DEPTH = 6;
+
+export async function writeAs({ host }: RecipeContext, format: Format, services: Catalogue): Promise<Listing> {
+  const count = instanceCount(services);
+  if (format === "prometheus") return new Listing(await inSlices(host, count, serviceTargets(services)), 1);
+  return new Listing(await inSlices(host, count, traefikConfig(services)), SERVERS_DEPTH);
 }
 
 const members = operation({
@@ -98,7 +103,7 @@ const endpoints = operation({
     if (type !== "" && type !== ENDPOINTS_TYPE) throw errBadField("type_url", `type_url: only ${ENDPOINTS_TYPE} is served here`);
     const { services, etag } = await (names.length === 0 ? listAllServices(context, {}, { signal }) : listNamed(context, names, signal));
     const resources = await inSlices(context.host, instanceCount(services), loadAssignments(services, names));
-    return anyJson(call, { version_info: etag.slice(1, -1), type_url: ENDPOINTS_TYPE, resources });
+    return listJson(call, new Listing({ version_info: etag.slice(1, -1), type_url: ENDPOINTS_TYPE, resources }, SERVERS_DEPTH));
   },
 });
 

@@ -3,7 +3,6 @@ import * as z from "zod";
 import type { RecipeContext } from "../../recipes/client-port.ts";
 import { type Entry, type Value, revise } from "../../recipes/roster.ts";
 import {
-  type Instance,
   STATUSES,
   type ServiceChange,
   type ServiceFilter,
@@ -20,7 +19,7 @@ import { type Prober, type ServiceCheck, keepVerdict, termsOf } from "../../reci
 import { errBadField, errNothingThere } from "../../errors.ts";
 import { milliseconds } from "../../recipes/durations.ts";
 import { durationField, nameParam, objectField, ttlParam, waitParam } from "./fields.ts";
-import { JsonMap, anyJson } from "./long-json.ts";
+import { Listing, listJson } from "./long-json.ts";
 import { type Operation, operation } from "./operation.ts";
 import { FORMATS_OUT, formatParam, writeAs } from "./service-formats.ts";
 import { empty, etagOf, json } from "./reply.ts";
@@ -272,9 +271,9 @@ const listAll = operation({
     const cached = { etag, "cache-control": CACHE };
     const known = headers["if-none-match"];
     if (known === etag || known === `W/${etag}`) return empty(304, revision, cached);
-    return anyJson(
+    return listJson(
       call,
-      format === undefined ? { services: new JsonMap(services), revision } : await writeAs(context, format, services),
+      format === undefined ? new Listing({ services, revision }, 3) : await writeAs(context, format, services),
       revision,
       cached,
     );
@@ -321,8 +320,8 @@ function eventOf(one: ServiceChange, id: number): ServerEvent {
   return { event: one.type, id, data };
 }
 
-function listToJson({ instances, revision }: ServiceList): { instances: readonly Instance[]; revision: number } {
-  return { instances, revision };
+function listToJson({ instances, revision }: ServiceList): Listing {
+  return new Listing({ instances, revision }, 2);
 }
 
 export const serviceOperations: readonly Operation[] = [register, list, pick, listAll, heartbeat, change, leave];

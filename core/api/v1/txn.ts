@@ -6,7 +6,7 @@ import { txnOf } from "../../recipes/requests.ts";
 import type { KeyList, TxnRequest, TxnResult } from "../../store/command.ts";
 import { isUnread, listsOf, mayBeLong, prepareAll } from "../../store/long-result.ts";
 import { LIGHT_KEYS } from "../../replica/heavy-writes.ts";
-import type { StoreView } from "../../store/store-view.ts";
+import type { Member } from "../../replica/member.ts";
 import { isReadOnly } from "../../store/mvcc/transaction.ts";
 import { hasRanges } from "../../store/mvcc/txn-effort.ts";
 import type { ApiReply } from "../exchange.ts";
@@ -80,14 +80,22 @@ const batch = operation({
       result.catch(() => {}); // awaited below
       results.push(result);
       // One that may have to wait for its turn would be overtaken.
-      if (at < body.txns.length - 1 && mayWait(call.member.store, one)) await result;
+      if (at < body.txns.length - 1 && mayWait(call.member, one)) await result;
     }
     return replyWith(call, { results: await Promise.all(results) }, lists);
   },
 });
 
-const mayWait = (store: StoreView, one: TxnRequest): boolean =>
-  (hasRanges(one) && store.isLight?.(one) === false) || (store.effortOf?.({ kind: "txn", ...one }) ?? 0) > LIGHT_KEYS;
+/** Whether a transaction may have to wait for its turn. Only the leader knows how many keys the ranges of a write have. */
+function mayWait(member: Member, one: TxnRequest): boolean {
+  const { store } = member;
+  if (!hasRanges(one) && !deletesRange(one)) return false;
+  if (!isReadOnly(one) && member.status().leaderId !== member.memberId) return true;
+  return store.isLight?.(one) === false || (store.effortOf?.({ kind: "txn", ...one }) ?? 0) > LIGHT_KEYS;
+}
+
+const deletesRange = ({ success, failure }: TxnRequest): boolean =>
+  [...success, ...failure].some((one) => one.op === "delete" && one.end !== EMPTY);
 
 /**
  * Wraps the transaction in one with the conditions of the headers, so that a failed guard is an error and does not run `failure`. A message

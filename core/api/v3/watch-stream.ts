@@ -86,7 +86,9 @@ export class WatchStream {
   #progressAsked = 0;
   /** Number of watches that start in the past and have not begun to read it. */
   #starting = 0;
-  /** See `#areAllSynced`. */
+  /** The latest revision that the client was told of, or that existed when it asked for progress. */
+  #known = 0;
+  /** Resolves when the events up to about there are queued. */
   #awaited: Promise<void> | undefined;
   #notifying = 0;
   #nextId = 0;
@@ -119,6 +121,8 @@ export class WatchStream {
     if (createRequest !== null) this.#create(createRequest);
     else if (cancelRequest !== null) this.#cancel(cancelRequest.watchId);
     else if (progressRequest !== null) this.#progressAsked++;
+    // A client that asks again and again must not put off the answer.
+    if (progressRequest === null || this.#progressAsked === 1) this.#known = this.#deps.store.revision;
     this.#wake();
     if (this.#closed || this.#notices.length + this.#progressAsked < NOTICES_MAX) return undefined;
     return new Promise((resolve) => (this.#whenRoom = resolve));
@@ -231,11 +235,11 @@ export class WatchStream {
   /** Call this once per progress interval. Sends the current revision to watches that requested it and had no events in the interval. */
   progressInterval(): void {
     if (this.#closed || this.#notifying === 0) return;
-    const { store } = this.#deps;
+    const revision = this.#progressRevision();
     for (const watch of this.#watches.values()) {
       if (!watch.progressNotify) continue;
-      const due = watch.quiet && this.#notices.length < NOTICES_MAX && watch.watcher.isSynced();
-      if (due) this.#notice({ watchId: watch.id }, store.revision);
+      const due = revision !== undefined && watch.quiet && this.#notices.length < NOTICES_MAX && watch.watcher.isSynced();
+      if (due) this.#notice({ watchId: watch.id }, revision);
       watch.quiet = true;
     }
     this.#wake();
@@ -340,17 +344,26 @@ export class WatchStream {
       return EMPTY;
     }
     watch.quiet = false;
+    this.#known = Math.max(this.#known, taken.revision);
     const encoded = encoder[watch.fragment ? "fragments" : "events"](watch.id, taken.revision, taken.events);
     if (typeof encoded === "string") return encoded;
     this.#rest = encoded;
     return EMPTY;
   }
 
-  /** Whether no watch has events of which it was not notified yet. If one may, the stream goes on when it can take them. */
+  /** The revision that a progress notification may name; undefined if the client knows of a later one. */
+  #progressRevision(): number | undefined {
+    const { queuedRevision = this.#deps.store.revision } = this.#deps.store;
+    return queuedRevision < this.#known ? undefined : queuedRevision;
+  }
+
+  /** Whether progress can be reported now. If not, the stream goes on when it can take the events that come before. */
   #areAllSynced(): boolean {
-    const queued = this.#deps.store.untilEventsQueued?.();
-    if (queued !== undefined) {
-      if (queued !== this.#awaited) void (this.#awaited = queued).then(() => this.#wake());
+    if (this.#progressRevision() === undefined) {
+      this.#awaited ??= this.#deps.store.untilEventsQueued?.()?.then(() => {
+        this.#awaited = undefined;
+        this.#wake();
+      });
       return false;
     }
     this.#spent += this.#watches.size;
@@ -358,9 +371,9 @@ export class WatchStream {
     return this.#row.length === 0;
   }
 
-  /** Called when no watch has pending events, so everything up to the current revision has been sent, and a client can resume from it. */
+  /** Called when no watch has pending events, so everything up to that revision has been sent, and a client can resume from it. */
   #answerProgress(): Bytes {
-    const line = this.#deps.encoder.notice({ watchId: NO_WATCH }, this.#deps.store.revision);
+    const line = this.#deps.encoder.notice({ watchId: NO_WATCH }, this.#progressRevision()!);
     const text = line.repeat(this.#progressAsked) as Bytes;
     this.#progressAsked = 0;
     this.#whenRoom?.();

@@ -269,6 +269,21 @@ describe("events", () => {
 });
 
 describe("progress", () => {
+  it("names the revision whose events are queued, if later ones that thousands see keep coming", async () => {
+    const { store } = member;
+    const quiet = { startRevision: 0, noPut: false, noDelete: false, prevKv: false, onReady: () => {} };
+    for (let n = 0; n < 8_000; n++) store.watch({ key: ascii(`a${n}`), end: ascii("c"), ...quiet });
+    const write = (index: number) =>
+      withoutVerify(() => store.apply({ kind: "txn", ...txnOf([], [putOp(ascii("b"), EMPTY)]), time: 1 }, { index, term: 1 }));
+    write(1);
+    const call = open(create("other"), PROGRESS);
+    await call.until(1);
+    await settle();
+    write(2);
+    while (store.queuedRevision < 2) store.flushSlice();
+    expect([(await shortLines(call, 2))[1], store.queuedRevision]).toEqual([{ at: "2", watch_id: "-1" }, 2]);
+  });
+
   it.each([
     ["are not queued yet", (n: number) => ({ key: ascii(`a${n}`), end: ascii("c") })],
     ["were not announced yet", () => ({ key: ascii("b"), end: ascii("c") })],

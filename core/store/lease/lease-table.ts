@@ -10,6 +10,7 @@ import { errLeaseExists, errLeaseNotFound, errLeaseTtlTooLarge } from "../../err
 import { assert, must } from "../../invariant.ts";
 import { type KeyRange, type LeaseId, NO_LEASE } from "../command.ts";
 import { leaseHash } from "../hash.ts";
+import { isInRange } from "../mvcc/key-range.ts";
 import type { LeaseTable } from "../state-storage-port.ts";
 
 /** The longest TTL in seconds, as in etcd. */
@@ -167,6 +168,15 @@ export class MemoryLeaseTable implements LeaseTable {
     const keys = row?.keys ?? null;
     if (row !== undefined) row.keys = null;
     return keys === null ? [] : typeof keys === "string" ? [keys] : [...keys];
+  }
+
+  detachRange(range: KeyRange): void {
+    for (const row of this.#rows.values()) {
+      const { keys } = row;
+      if (keys === null) continue;
+      if (typeof keys === "string" ? isInRange(keys, range) : isInRange(keys.first, range) && isInRange(keys.last, range)) row.keys = null;
+      else if (typeof keys !== "string") for (const key of keys) if (isInRange(key, range)) this.detach(row.id, key);
+    }
   }
 
   keys(id: LeaseId, isSorted = true): Bytes[] {

@@ -12,6 +12,9 @@ const MANY_KEYS = 1_000;
 /** ... unless there are more than this number of others for each of them. Passing over so many takes as long as sorting and finding one. */
 const OTHERS_MAX = 30;
 
+/** If there are no more keys and leases for each key of a range, it is quicker to look at all leases than for that of each key. */
+const LARGE_PART = 8;
+
 interface NewVersion {
   readonly key: Bytes;
   readonly value: Bytes;
@@ -65,6 +68,15 @@ export class LeasedKeys {
     const emptied = this.#emptyLeases(deleted.leased);
     for (const { key, lease } of deleted.leased) if (!emptied.has(lease)) this.#detach(lease, key);
     return deleted;
+  }
+
+  /** Like `deleteRange`. @returns only the number of keys, which is quicker if they are a large part of the store */
+  deleteAll(range: KeyRange): number {
+    const [store, leases] = [this.#store, this.#leases];
+    const count = leases.detachRange === undefined ? 0 : store.count(range);
+    if (count < MANY_KEYS || store.keyCount + leases.size > LARGE_PART * count) return this.deleteRange(range).count;
+    leases.detachRange!(range);
+    return store.deleteRange(range, { wantsLeased: false }).count;
   }
 
   /** Detaches the keys of leases that lose many keys, and all of them, which is much quicker than one by one. @returns these leases */

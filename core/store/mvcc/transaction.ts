@@ -205,7 +205,7 @@ export function executeDelete(request: DeleteRequest, { store, keys }: Transacti
     return { op: "delete", deleted: keys.delete(request.key) === undefined ? 0 : 1, prev: old === undefined ? [] : [old] };
   }
   const kept = request.prevKv ? store.keep(request) : [];
-  const deleted = keys.deleteRange(request).count;
+  const deleted = keys.deleteAll(request);
   assert(!request.prevKv || kept.length === deleted, () => `${deleted} keys were deleted, but ${kept.length} were there`);
   return deletedResult(deleted, kept);
 }

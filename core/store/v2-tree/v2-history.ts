@@ -53,9 +53,8 @@ function nodeOf(source: NodeSource, kv: KeyValue, path: Bytes): V2Node {
 }
 
 /** The event for a key that was written or deleted through another API. */
-function eventOfKey(source: NodeSource, kv: KeyValue): V2Note {
+function eventOfKey(source: NodeSource, kv: KeyValue, before: KeyValue | undefined): V2Note {
   const path = pathOfKey(kv.key);
-  const before = source.store.before(kv);
   const prev = before === undefined ? null : nodeOf(source, before, path);
   if (kv.version > 0) return { action: "set", path, silent: false, node: nodeOf(source, kv, path), prev };
   const node = { path, value: null, createdIndex: prev?.createdIndex ?? 0, modifiedIndex: kv.modRevision, expiresAt: null };
@@ -70,12 +69,16 @@ export function* keysOf(record: RevisionRecord): Generator<Bytes, void, void> {
 }
 
 /** Yields the events of a revision, in order, and null for each key that is none. */
-export function* eventsOf(source: NodeSource, record: RevisionRecord): Generator<V2Event | null, void, void> {
+export function* eventsOf(
+  source: NodeSource,
+  record: RevisionRecord,
+  before = (kv: KeyValue) => source.store.before(kv),
+): Generator<V2Event | null, void, void> {
   const { revision: index, time, parts } = record;
   if (record.note !== null) return yield { note: record.note, index, time };
   for (let at = 0; at < (parts ?? record.kvs).length; at++) {
     const kv = parts?.kv(at) ?? record.kvs[at]!;
-    yield inTree(kv.key) ? { note: eventOfKey(source, kv), index, time } : null;
+    yield inTree(kv.key) ? { note: eventOfKey(source, kv, parts === undefined ? before(kv) : parts.before(at, kv)), index, time } : null;
   }
 }
 

@@ -8,6 +8,7 @@ import { type Command, type CommandBody, NO_LEASE } from "../command.ts";
 import { MemoryLeaseTable } from "../lease/lease-table.ts";
 import { LeasedKeys } from "../lease/leased-keys.ts";
 import { MemoryVersionStore } from "../mvcc/memory-version-store.ts";
+import { NAMESPACE_RULES } from "../rules.ts";
 import { StateMachine } from "../state-machine.ts";
 import type { V2Command } from "./v2-command.ts";
 import { V2_HISTORY_EVENTS } from "./v2-history.ts";
@@ -84,6 +85,29 @@ describe("a revision with thousands of keys", () => {
     expect([all.events.length, ...all.events.slice(-2)]).toEqual([KEYS + 1, `${revision} delete /d/5999`, `${revision + 1} set /d/late`]);
     machine.compactStep(Infinity);
     expect(machine.sizeBytes()).toBe(machine.sizeInUseBytes());
+  });
+
+  test("does not change later events that wait for it, although they are compacted", () => {
+    put3("/k", "old");
+    remove();
+    const notes: unknown[] = [];
+    machine.v2.watch({ path: ascii("/k"), recursive: false, sinceIndex: 0, once: true, onEvent: (note) => void notes.push(note) });
+    for (const command of [deleteAll, { ...deleteAll, key: ascii("/k"), end: ascii("") }])
+      withoutVerify(() => machine.apply(command, { index: ++index, term: 1 }));
+    machine.flushSlice();
+    apply({ kind: "compact", revision: machine.revision });
+    expect(notes).toMatchObject([{ action: "delete", prev: { value: "old" } }]);
+  });
+
+  test("is read from the history of a namespace without a further write", () => {
+    apply({ kind: "rules", rules: NAMESPACE_RULES });
+    const success = Array.from({ length: KEYS }, (_, n) => putOp(ascii(`/d/${n}`), ascii("v")));
+    withoutVerify(() => apply({ kind: "namespace", name: "a", command: { kind: "txn", compare: [], success, failure: [] } }));
+    const { v2: tree, revision } = machine.namespace("a");
+    const paths: string[] = [];
+    tree.watch({ path: ascii("/d/7"), recursive: false, sinceIndex: revision, once: true, onEvent: ({ path }) => void paths.push(path) });
+    machine.flush();
+    expect(paths).toEqual(["/d/7"]);
   });
 
   test("is read from the history in slices", () => {

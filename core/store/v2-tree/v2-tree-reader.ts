@@ -13,8 +13,9 @@
 import type { Bytes } from "../../bytes/bytes.ts";
 import type { QuorateError } from "../../errors.ts";
 import { assert } from "../../invariant.ts";
-import type { HeldRevision, RevisionRecord } from "../version-store-port.ts";
-import { Backlog, type Telling } from "../watch/backlog.ts";
+import type { RevisionRecord } from "../version-store-port.ts";
+import { Backlog, type Telling, type Waiting } from "../watch/backlog.ts";
+import { ToldRevision } from "../watch/told-revision.ts";
 import { WATCH_LIMITS } from "../watch/watch-group.ts";
 import { type V2Node, isRemoval } from "./v2-command.ts";
 import type { V2Context } from "./v2-context.ts";
@@ -47,10 +48,13 @@ export class V2Tree implements V2TreeView {
   #watchCount = 0;
   #expired = 0;
   /** Committed revisions that watches were not notified of yet. Only filled while there are watches. */
-  #untold: { readonly record: RevisionRecord; readonly held: HeldRevision | undefined }[] = [];
+  #untold: { readonly told: ToldRevision; readonly release: (() => void) | undefined }[] = [];
   readonly #backlog: Backlog;
   /** The last revision that was passed to `committed`, or that existed before. */
   #known: number;
+
+  /** Called when `flushSlice` has work although nothing was committed. */
+  onLongPast = (): void => {};
 
   /** @param slice see `Backlog` */
   constructor(context: V2Context, slice = WATCH_LIMITS.historyLooksMax) {
@@ -95,7 +99,9 @@ export class V2Tree implements V2TreeView {
     this.#known = revision;
     if (record.note?.action === "expire") this.#expired++;
     this.#history.add(record);
-    if (this.#watchCount > 0) this.#untold.push({ record, held: record.parts && this.#context.store.hold(revision - 1) });
+    if (this.#watchCount === 0) return;
+    const told = new ToldRevision(this.#context.store, record);
+    this.#untold.push({ told, release: record.parts && told.keep() });
   }
 
   /** Notifies watches of what was committed, for a few milliseconds. @returns whether that was all. If not, call it again soon */
@@ -103,9 +109,11 @@ export class V2Tree implements V2TreeView {
     if (this.#untold.length === 0) return this.#backlog.work();
     const untold = this.#untold;
     this.#untold = [];
-    for (const { record, held } of untold) {
-      // Reading the keys of a short revision also keeps them, whatever is compacted meanwhile.
-      this.#backlog.add(this.#tellAll(record, held), () => ({ size: EVENT_SIZE * (record.parts ?? record.kvs).length }));
+    for (const { told, release } of untold) {
+      const isRare = told.record.parts !== undefined;
+      const wait = (): Waiting => ({ size: this.#sizeOf(told.record), bytes: told.bytes, isRare, release: told.keep() });
+      this.#backlog.add(this.#tellAll(told), wait);
+      release?.();
     }
     return this.#backlog.work();
   }
@@ -127,8 +135,8 @@ export class V2Tree implements V2TreeView {
     const backlog = long === undefined ? earlier.filter(isEvent) : [];
     const watch: Watch = { options, next: Math.max(now + 1, sinceIndex), backlog, closed: false };
     if (long !== undefined) {
-      const held = this.#context.store.hold(long.revision - 1);
-      this.#backlog.addLater(this.#tellPast(watch, earlier), { size: 0, release: () => held.release() });
+      this.#backlog.addLater(this.#tellPast(watch, earlier), { size: 0, release: new ToldRevision(this.#context.store, long).keep() });
+      this.onLongPast();
     }
     let watches = this.#watches.get(path);
     if (watches === undefined) this.#watches.set(path, (watches = new Set()));
@@ -175,13 +183,21 @@ export class V2Tree implements V2TreeView {
 
   // ---- notifying watches
 
-  *#tellAll(record: RevisionRecord, held: HeldRevision | undefined): Telling {
-    for (const event of eventsOf(this.#context, record)) {
+  /** Estimates the work for a revision by its first key. */
+  #sizeOf(record: RevisionRecord): number {
+    const [key] = keysOf(record);
+    const path = record.note?.path ?? pathOfKey(key!);
+    const watches = [ROOT, ...ancestors(path), path].reduce((sum, one) => sum + (this.#watches.get(one)?.size ?? 0), 0);
+    const { length } = record.parts ?? record.kvs;
+    return EVENT_SIZE * length + DELIVERY_SIZE * watches * (record.note === null && record.parts === undefined ? length : 1);
+  }
+
+  *#tellAll({ record, before }: ToldRevision): Telling {
+    for (const event of eventsOf(this.#context, record, before)) {
       if (this.#watchCount === 0) break;
       if (event !== null && !event.note.silent) yield* this.#tell(event, record);
       yield EVENT_SIZE;
     }
-    held?.release();
   }
 
   /** Delivers a past with long revisions. Later events come after it in the backlog. */

@@ -11,9 +11,9 @@ function line() {
     state.done.push(name);
   };
   /** @returns the number of steps that were done at once */
-  const add = (name: string, size: number): number => {
+  const add = (name: string, size: number, kind = {}): number => {
     const before = state.steps;
-    backlog.add(job(name, size), () => ({ size, release: () => state.released.push(name) }));
+    backlog.add(job(name, size), () => ({ size, ...kind, release: () => state.released.push(name) }));
     return state.steps - before;
   };
   return { backlog, state, add };
@@ -30,8 +30,12 @@ test("little work is done at once, much in slices, and all of it in order", asyn
   expect([slices, state.done, state.released]).toEqual([10, ["small", "large", "next"], ["large", "next"]]);
 });
 
-test("if more work arrives than is done, those who bring it wait", () => {
-  const { state, add } = line();
-  const paid = Array.from({ length: 50 }, () => add("large", 1_000));
-  expect([paid[5], paid.at(-1), 50_000 - state.steps <= 201 * SLICE]).toEqual([10, 1_000, true]);
+test.each([
+  ["work", {}, 50],
+  ["rare work", { isRare: true }, 850],
+  ["rare work that keeps much memory", { isRare: true, bytes: 2 ** 20 }, 70],
+])("if more %s arrives than is done, those who bring it do it", (_, kind, jobs) => {
+  const { add } = line();
+  const paid = Array.from({ length: jobs }, () => add("large", 1_000, kind));
+  expect([paid[Math.floor(jobs * 0.7)], paid.at(-1)]).toEqual([10, 1_000]);
 });

@@ -2,22 +2,29 @@
  * Tells watchers of revisions in order, and in slices if that takes long. A write that a hundred thousand watches see is answered at once, and
  * so are the writes after it. Only the watchers wait.
  */
-import type { VersionStore } from "../version-store-port.ts";
 
 /** Work in steps. Each one yields its size: about one for each key or watched range that it has looked at. */
 export type Telling = Generator<number, void, void>;
 
 /** What work needs that has to wait. */
 export interface Waiting {
-  /** Its estimated size. */
+  /** Its estimated size, and the memory that it keeps. */
   readonly size: number;
+  readonly bytes?: number | undefined;
+  /** Whether such work cannot come in a flood, so that its write need not be slowed down. */
+  readonly isRare?: boolean;
   /** Called when it is done. */
   readonly release?: (() => void) | undefined;
 }
 
-/** In slices: what a write does itself before it is answered, and how far watchers may fall behind before writes wait for them. */
+/** What a write does itself before it is answered, in slices. */
 const OWN_SLICES = 0.1;
-const OWED_SLICES_MAX = 200;
+/** Watchers are late if so many wait, which takes a second or two. Writes then do all of their work, or that of earlier ones. */
+const LATE_SLICES = 400;
+/** With so many, or so much memory, rare ones do that too. */
+const FULL_SLICES = 8_000;
+const FULL_BYTES = 64 * 1024 * 1024;
+const JOB_BYTES = 1_024;
 
 interface Job extends Waiting {
   readonly steps: Telling;
@@ -33,6 +40,7 @@ export class Backlog {
   #first: Job | null = null;
   #last: Job | null = null;
   #owed = 0;
+  #bytes = 0;
 
   /** @param slice size of the work that is done without a break */
   constructor(slice: number) {
@@ -56,8 +64,16 @@ export class Backlog {
     if (isFirst && endsWithin(steps, own)) return;
     const waiting = wait();
     this.addLater(steps, waiting);
-    // Small jobs pay for themselves, or the backlog would grow under any steady load.
-    if (!isFirst) this.work(Math.min(waiting.size, Math.max(own, this.#owed - this.#slice * OWED_SLICES_MAX)));
+    if (isFirst) return;
+    const { size, isRare = false } = waiting;
+    // Small jobs always pay for themselves, or the backlog would grow under any steady load.
+    if (this.#owed > FULL_SLICES * this.#slice || this.#bytes > FULL_BYTES) this.work(Math.max(size, this.#slice));
+    else this.work(this.isLate() && !isRare ? size : Math.min(size, own));
+  }
+
+  /** @param coming size of work that is about to be added */
+  isLate(coming = 0): boolean {
+    return this.#owed + coming > LATE_SLICES * this.#slice;
   }
 
   /** Like `add`, but does nothing yet. */
@@ -67,6 +83,7 @@ export class Backlog {
     else this.#last.next = job;
     this.#last = job;
     this.#owed += job.owed;
+    this.#bytes += JOB_BYTES + (job.bytes ?? 0);
   }
 
   /** @param size how much of the work to do @returns whether nothing is left */
@@ -85,6 +102,7 @@ export class Backlog {
   #end(job: Job): void {
     this.#first = job.next;
     if (job.next === null) this.#last = null;
+    this.#bytes -= JOB_BYTES + (job.bytes ?? 0);
     job.release?.();
     job.resolve?.();
   }
@@ -98,14 +116,4 @@ function endsWithin(steps: Telling, size: number): boolean {
     left -= step.value;
   }
   return false;
-}
-
-/** Returns a function that keeps a revision readable until its own result is called. Its first call must come before the next compaction. */
-export function holderOf(store: VersionStore, revision: number): () => () => void {
-  let held: { release(): void } | undefined;
-  let users = 0;
-  return () => {
-    if (users++ === 0) held = store.hold(revision);
-    return () => void (--users === 0 && held?.release());
-  };
 }

@@ -22,22 +22,22 @@ describe.each<[string, (n: number) => KeyRange, (store: MemoryVersionStore) => u
 ])("%s", (_, rangeOf, write) => {
   test("reaches each of thousands of watchers once, a few at a time, whatever is compacted meanwhile", () => {
     const store = new MemoryVersionStore(undefined, 100);
-    for (let n = 0; n < COUNT; n++) store.put(name(n), EMPTY, "0");
+    for (let n = 0; n <= COUNT; n++) store.put(name(n), EMPTY, "0");
     store.commit(null, 0);
     const hub = new WatchHub(store, { ...WATCH_LIMITS, historyLooksMax: SLICE });
     const got: number[] = [];
     const watchers = Array.from({ length: COUNT }, (__, n) => {
       const onReady = (): void => {
         for (let taken = watcher.take(Infinity); taken?.kind === "events"; taken = watcher.take(Infinity))
-          got.push(...taken.events.map(() => n));
+          got.push(...taken.events.map(({ prev }) => (prev === null ? -1 : n)));
       };
-      const watcher = hub.open({ ...rangeOf(n), startRevision: 0, noPut: false, noDelete: false, prevKv: false, onReady });
+      const watcher = hub.open({ ...rangeOf(n), startRevision: 0, noPut: false, noDelete: false, prevKv: true, onReady });
       return watcher;
     });
     write(store);
     hub.committed(store.commit(null, 0)!);
     expect(hub.stats().eventsQueued).toBeLessThan(SLICE);
-    expect(watchers.some((watcher) => watcher.isSynced())).toBe(false);
+    expect(watchers.at(-1)!.isSynced() && hub.queuedRevision === store.revision).toBe(false);
     store.compact(store.revision);
     hub.compacted(store.revision);
     for (let isDone = false; !isDone;) {
@@ -50,4 +50,21 @@ describe.each<[string, (n: number) => KeyRange, (store: MemoryVersionStore) => u
     store.compactStep(Infinity);
     expect(store.sizeBytes()).toBe(store.sizeInUseBytes());
   });
+});
+
+test("writes that thousands of ranges see are refused while watchers are late, and others are not", () => {
+  const store = new MemoryVersionStore();
+  const hub = new WatchHub(store, { ...WATCH_LIMITS, historyLooksMax: SLICE });
+  const quiet = { startRevision: 0, noPut: false, noDelete: false, prevKv: false, onReady: () => {} };
+  for (let n = 1; n < COUNT; n++) hub.open({ key: name(n), end: ZERO, ...quiet });
+  const admits = (n: number): boolean => hub.admit(() => [{ key: name(n) }]);
+  let admitted = 0;
+  while (admitted < 100 && admits(COUNT)) admitted++;
+  for (let n = 0; n < admitted; n++) {
+    store.put(name(COUNT), EMPTY, "0");
+    hub.committed(store.commit(null, 0)!);
+  }
+  expect([admitted, hub.stats().eventsQueued < COUNT, admits(COUNT), admits(1)]).toEqual([21, true, false, true]);
+  withoutVerify(() => hub.flush());
+  expect(admits(COUNT)).toBe(true);
 });

@@ -2,11 +2,13 @@
  * Finds the groups of watchers that see a revision, and queues its events for them. Groups come and go between the steps of this work, and
  * their watchers take events. So each group gets all its events of a revision in one step.
  */
+import type { Bytes } from "../../bytes/bytes.ts";
 import type { RevisionRecord, VersionStore } from "../version-store-port.ts";
-import { Backlog, type Telling, holderOf } from "./backlog.ts";
+import { Backlog, type Telling } from "./backlog.ts";
 import { LongRevision, type SortedKeys, sortedKeysOf } from "./long-revision.ts";
 import type { RangeIndex } from "./range-index.ts";
 import { NO_DELETE, PREV_KV, RecordEvents } from "./record-events.ts";
+import { ToldRevision } from "./told-revision.ts";
 import type { Place, WatchGroup, WatchLimits } from "./watch-group.ts";
 import type { WatchEvent } from "./watcher.ts";
 
@@ -20,8 +22,6 @@ const PAIRS_PER_LOOK = 2;
 const OVERLAP_USUAL = 4;
 /** Number of revisions whose events may wait to be made. */
 const UNREAD_MAX = 32;
-/** Further pairs that are counted to estimate the work for a revision. */
-const COUNTED_PAIRS = 1_000;
 /** A search in a long revision takes as long as so many keys. */
 const SEARCH_SIZE = 6;
 
@@ -33,38 +33,72 @@ export interface DistributorOptions<P extends Place> {
   readonly onQueued: (group: WatchGroup<P>, events: number) => void;
 }
 
-type Hold = ReturnType<typeof holderOf>;
-
 export class Distributor<P extends Place> {
   readonly #options: DistributorOptions<P>;
   readonly backlog: Backlog;
+  readonly #slice: number;
+  /** The revisions in the backlog. */
+  readonly #waiting: number[] = [];
+  /** Size of the work for large writes that are proposed, and not applied yet. */
+  #admitted = 0;
   /** Long revisions that some group may still have to read. `isOld`: only that keeps them from being freed. */
   #unread: { readonly long: LongRevision; isOld: boolean }[] = [];
 
   constructor(options: DistributorOptions<P>) {
     this.#options = options;
-    this.backlog = new Backlog(options.limits.historyLooksMax / 2);
+    this.#slice = options.limits.historyLooksMax / 2;
+    this.backlog = new Backlog(this.#slice);
   }
 
   /** Must be called right after the revision was committed. */
   add(record: RevisionRecord): void {
-    const store = this.#options.store();
-    const { parts } = record;
-    const events = new RecordEvents(record, (kv) => store.before(kv), parts);
-    const hold = holderOf(store, record.revision - 1);
-    const steps = events.length === 1 ? this.#single(events) : this.#several(events, parts?.isSorted === true ? parts : null, hold);
-    this.backlog.add(steps, () => ({ release: hold(), size: this.#sizeOf(events) }));
+    const { parts, revision } = record;
+    const told = new ToldRevision(this.#options.store(), record);
+    const events = new RecordEvents(record, told.before, parts);
+    const steps = events.length === 1 ? this.#single(events) : this.#several(events, parts?.isSorted === true ? parts : null, told);
+    this.backlog.add(steps, () => {
+      const release = told.keep();
+      const size = parts === undefined ? this.#sizeOf(record.kvs) : this.#searchSize(parts.length);
+      this.#admitted = Math.max(0, this.#admitted - size);
+      this.#waiting.push(revision);
+      // Many keys have to be written before they can be deleted again, and `admit` refuses a flood of the others.
+      const isRare = parts !== undefined || Math.min(size, this.#options.ranges.overlapMax) > this.#slice;
+      return { size, bytes: told.bytes, isRare, release: () => (this.#waiting.shift(), release()) };
+    });
   }
 
-  /** Estimates the work for a revision. Much of it is not counted, since that would take as long. */
-  #sizeOf(events: RecordEvents): number {
+  /** The first revision whose events are not all queued; undefined if there is none. */
+  get firstWaiting(): number | undefined {
+    return this.#waiting[0];
+  }
+
+  /** See `WatchHub.admit`. */
+  admit(written: () => readonly { readonly key: Bytes }[]): boolean {
+    if (this.#options.ranges.overlapMax <= this.#slice) return true;
+    const size = this.#sizeOf(written());
+    if (size <= this.#slice) return true;
+    if (this.backlog.isLate(this.#admitted)) return false;
+    this.#admitted += size;
+    return true;
+  }
+
+  /** Forgets writes that were admitted, since some never arrive. */
+  forgetAdmitted(): void {
+    this.#admitted = 0;
+  }
+
+  /** Estimates the work for a write of these keys. More than a slice is not counted, since that would take as long. */
+  #sizeOf(written: readonly { readonly key: Bytes }[]): number {
     const { ranges } = this.#options;
-    const most = events.length + SEARCH_SIZE * ranges.size;
-    if (events.isLong) return most;
     let pairs = 0;
-    for (let at = 0; at < events.length; at++)
-      for (const _ of ranges.containing(events.key(at))) if (++pairs > OVERLAP_USUAL * events.length + COUNTED_PAIRS) return most;
-    return events.length + pairs;
+    for (const { key } of written)
+      for (const _ of ranges.containing(key))
+        if (++pairs > this.#slice) return written.length === 1 ? ranges.overlapMax : this.#searchSize(written.length);
+    return written.length + pairs;
+  }
+
+  #searchSize(keys: number): number {
+    return keys + SEARCH_SIZE * this.#options.ranges.size;
   }
 
   *#single(events: RecordEvents): Telling {
@@ -80,12 +114,12 @@ export class Distributor<P extends Place> {
   }
 
   /** @param deleted the keys, if all were deleted in their order */
-  *#several(events: RecordEvents, deleted: SortedKeys | null, hold: Hold): Telling {
+  *#several(events: RecordEvents, deleted: SortedKeys | null, told: ToldRevision): Telling {
     const { ranges, limits, onQueued } = this.#options;
     const { length, revision } = events;
     const isLong = deleted !== null && length > limits.historyLooksMax && ranges.size <= RANGES_PER_KEY * length;
     const lists = isLong ? null : yield* this.#listsOf(events);
-    if (lists === null) return yield* this.#long(events, deleted ?? (yield* sortedKeysOf(events)), deleted === null ? 0 : NO_DELETE, hold);
+    if (lists === null) return yield* this.#long(events, deleted ?? (yield* sortedKeysOf(events)), deleted === null ? 0 : NO_DELETE, told);
     for (const [group, list] of lists) {
       if (!group.needs(revision)) continue;
       group.push({ kind: "events", events: list, revision });
@@ -117,8 +151,8 @@ export class Distributor<P extends Place> {
   }
 
   /** Only finds out who gets events of this revision. @param excluding flags of groups that get none */
-  *#long(record: RecordEvents, keys: SortedKeys, excluding: number, hold: Hold): Telling {
-    const long = new LongRevision(record, keys, hold());
+  *#long(record: RecordEvents, keys: SortedKeys, excluding: number, told: ToldRevision): Telling {
+    const long = new LongRevision(record, keys, told.keep());
     for (const first of this.#options.ranges.items()) {
       for (let group: WatchGroup<P> | null = first; group !== null; group = group.sibling) {
         const events = group.needs(long.revision) && (group.flags & excluding) === 0 ? long.eventsFor(group) : undefined;
@@ -148,7 +182,7 @@ export class Distributor<P extends Place> {
     const old = passed.filter(({ isOld }) => isOld);
     for (const one of passed) one.isOld = true;
     this.#unread = this.#unread.filter((one) => !one.long.isRead && !old.includes(one));
-    for (const { long } of old) this.backlog.add(this.#giveUp(long), () => ({ size: ranges.size }));
+    for (const { long } of old) this.backlog.add(this.#giveUp(long), () => ({ size: ranges.size, isRare: true }));
   }
 
   *#giveUp({ revision }: LongRevision): Telling {

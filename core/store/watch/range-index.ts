@@ -22,6 +22,11 @@ export class RangeIndex<T extends object> {
     return this.#keys.size + this.#prefixes.size + this.#others.size;
   }
 
+  /** No key is in more ranges than this. */
+  get overlapMax(): number {
+    return 1 + this.#lengths.length + this.#others.size;
+  }
+
   get(range: KeyRange): T | undefined {
     if (isSingle(range)) return this.#keys.get(range.key);
     if (isPrefix(range)) return this.#prefixes.get(range.key);

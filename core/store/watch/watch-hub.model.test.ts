@@ -36,6 +36,8 @@ interface Reader {
   readonly inPast: boolean;
   got: { events: readonly WatchEvent[]; revision: number; compactedThen: number }[];
   told: number;
+  /** The revision that a progress notification could have named. */
+  syncedTo: number;
   /** The compacted revision when the reader first called `take`; null if it never did. */
   compactedAtFirst: number | null;
   /** The last `take` returned undefined, or it was never called. */
@@ -227,6 +229,7 @@ class World {
       inPast: startRevision !== 0 && startRevision <= revision,
       got: [],
       told: 0,
+      syncedTo: 0,
       compactedAtFirst: null,
       waits: true,
       end: "open",
@@ -245,7 +248,8 @@ class World {
     }
     reader.waits = taken === undefined;
     if (taken === undefined) {
-      expect(reader.watcher.isSynced()).toBe(this.hub.untilQueued() === undefined);
+      expect(reader.watcher.isSynced()).toBe(true);
+      reader.syncedTo = this.hub.queuedRevision;
       return false;
     }
     if (taken.kind === "compacted") {
@@ -257,6 +261,7 @@ class World {
     }
     expect(taken.revision).toBeLessThanOrEqual(this.store.revision);
     const { events, revision } = taken;
+    for (const { kv } of events) expect(kv.modRevision, "progress").toBeGreaterThan(reader.syncedTo);
     reader.got.push({ events, revision, compactedThen: this.store.compactedRevision });
     this.checkSizes(reader, events, bytesMax);
     return true;

@@ -6,6 +6,7 @@
  * (`WatchGroup`). If a watcher starts in the past or is too slow, its position is no longer in the queue, and it reads the history of the
  * store until it has caught up. There is no transition in which events could be lost or repeated, and a slow watcher affects no other one.
  */
+import type { Bytes } from "../../bytes/bytes.ts";
 import { errTooManyWatches } from "../../errors.ts";
 import { assert, must, verify } from "../../invariant.ts";
 import { isInRange } from "../mvcc/key-range.ts";
@@ -78,7 +79,7 @@ class HubWatcher implements Watcher {
   }
 
   isSynced(): boolean {
-    return this.group !== null && !this.group.isBehind(this) && this.#hub.isDistributed;
+    return this.group !== null && !this.group.isBehind(this);
   }
 
   close(): void {
@@ -193,6 +194,7 @@ export class WatchHub {
 
   /** Does as much of `flush` as takes a few milliseconds. @returns whether that was all. If not, call it again soon */
   flushSlice(): boolean {
+    if (this.#distributor.backlog.isEmpty) this.#distributor.forgetAdmitted();
     if (this.#isTold) return true;
     const slice = this.#tally.limits.historyLooksMax;
     this.#distributor.backlog.work();
@@ -216,13 +218,21 @@ export class WatchHub {
     return this.#isTold;
   }
 
-  /** Whether the events of all revisions are in the queues. Only for `HubWatcher`. */
-  get isDistributed(): boolean {
-    return this.#distributor.backlog.isEmpty;
+  get #isTold(): boolean {
+    return this.#distributor.backlog.isEmpty && this.#dirty.length === 0 && this.#due.length === 0;
   }
 
-  get #isTold(): boolean {
-    return this.isDistributed && this.#dirty.length === 0 && this.#due.length === 0;
+  /** See `StoreView.queuedRevision`. */
+  get queuedRevision(): number {
+    return (this.#distributor.firstWaiting ?? this.#known + 1) - 1;
+  }
+
+  /**
+   * Decides whether a write may be proposed. It may not if thousands of different ranges see it while watchers are late: they would fall ever
+   * further behind. @param written its keys; only asked for if there are so many ranges
+   */
+  admit(written: () => readonly { readonly key: Bytes }[]): boolean {
+    return this.#distributor.admit(written);
   }
 
   /** See `StoreView.untilEventsQueued`. */

@@ -54,7 +54,7 @@ export interface Watcher {
    * @param bytesMax soft limit for the size of keys and values; at least one revision is returned completely
    */
   take(bytesMax: number): WatchTake | undefined;
-  /** Whether all events were taken, so that a progress notification with the store's revision would be correct. */
+  /** Whether all events were taken, up to `StoreView.queuedRevision` at least. */
   isSynced(): boolean;
   /** Closes the watch. Later calls of `take` return undefined. */
   close(): void;
