@@ -41,6 +41,12 @@ export const CROWD_WORKS: readonly Work[] = [
     do: (server) => ask(server, "/v3/kv/deleterange", JSON.stringify(ALL)),
   },
   {
+    name: "recursive DELETE /v2/keys",
+    onlyOurs: true,
+    prepare: fill,
+    do: (server) => ask(server, "/v2/keys/bench?recursive=true", undefined, { method: "DELETE" }),
+  },
+  {
     name: "delete of all keys, which have 1,000 leases",
     prepare: async (server) => {
       for (let id = 1; id <= LEASES; id++) await ask(server, "/v3/lease/grant", JSON.stringify({ ID: id, TTL: 3_600 }));

@@ -21,10 +21,9 @@ export async function inSlices<T>(host: Host, entries: number, work: Sliced<T>):
   if (host.inTurn === undefined || entries <= FEW_ENTRIES) return unsliced(work);
   const slice = (): IteratorResult<void, T> => {
     const endMs = host.monotonicMs() + SLICE_MS;
-    for (let steps = 1; ; steps++) {
+    for (;;) {
       const step = work.next();
-      // A step can take less time than a look at the clock.
-      if (step.done === true || (steps % 4 === 0 && host.monotonicMs() >= endMs)) return step;
+      if (step.done === true || host.monotonicMs() >= endMs) return step;
     }
   };
   for (;;) {

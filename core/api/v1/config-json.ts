@@ -8,6 +8,8 @@ import { type Sliced, converted, inSlices } from "../../recipes/slices.ts";
 import { jsonOf } from "../../recipes/stored.ts";
 import { Listing } from "./long-json.ts";
 
+const ENTRY_BYTES = 1_024;
+
 /** All values, with the revision of each. */
 export function snapshotToJson({ host }: RecipeContext, { revision, entries }: ConfigSnapshot): Promise<Listing> {
   const convert = function* (): Sliced<Listing> {
@@ -15,7 +17,11 @@ export function snapshotToJson({ host }: RecipeContext, { revision, entries }: C
     for (const [key, entry] of entries) yield void revisions.set(key, entry.revision);
     return new Listing({ revision, ...(yield* valuesOf(entries, ({ value }) => value)), revisions }, 2);
   };
-  return inSlices(host, entries.size, convert());
+  return inSlices(
+    host,
+    sizeOf(entries, ({ value }) => value),
+    convert(),
+  );
 }
 
 /** The values that a revision has set, and the keys that it has deleted. */
@@ -25,7 +31,18 @@ export function changeToJson({ host }: RecipeContext, { revision, changes }: Con
     const deleted = yield* converted(all, ([key, value]) => (value === null ? key : undefined));
     return new Listing({ revision, ...(yield* valuesOf(all, (value) => value)), deleted }, 2);
   };
-  return inSlices(host, all.size, convert());
+  return inSlices(
+    host,
+    sizeOf(all, (value) => value),
+    convert(),
+  );
+}
+
+/** Large values count as several entries. */
+function sizeOf<T>(entries: ReadonlyMap<string, T>, valueOf: (entry: T) => Bytes | null): number {
+  let size = 0;
+  for (const entry of entries.values()) size += 1 + (valueOf(entry)?.length ?? 0) / ENTRY_BYTES;
+  return size;
 }
 
 /** @param valueOf returns null for entries that are left out */
@@ -34,8 +51,10 @@ function* valuesOf<T>(entries: ReadonlyMap<string, T>, valueOf: (entry: T) => By
   for (const [key, entry] of entries) {
     const value = valueOf(entry);
     if (value === null) continue;
-    if (jsonOf(value) === undefined) others.set(key, btoa(value));
-    else values.set(key, parseExactly(utf8Decode(value)));
+    const isJson = jsonOf(value) !== undefined;
+    yield; // a value can have a megabyte
+    if (isJson) values.set(key, parseExactly(utf8Decode(value)));
+    else others.set(key, btoa(value));
     yield;
   }
   return { values, ...(others.size === 0 ? {} : { bytes: others }) };

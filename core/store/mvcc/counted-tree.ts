@@ -91,7 +91,7 @@ const sum = (counts: readonly number[]): number => {
 /** See `CountedTree.uncount`. */
 type Replace<E> = (key: Bytes, entry: E) => E;
 /** Does the same with several entries, in their array. @returns false if it has replaced none, because it cannot do that with all */
-type ReplaceAll<E> = (entries: E[]) => boolean;
+type ReplaceAll<E> = (keys: readonly Bytes[], entries: E[]) => boolean;
 
 /** Index of the first key in the sorted array that is >= `key`. */
 function lowerBound(keys: readonly Bytes[], key: Bytes): number {
@@ -338,7 +338,7 @@ export class CountedTree<E> {
     let total = 0;
     if (node instanceof Leaf) {
       const isFull = node.counted === node.entries.length;
-      if (isFull && from === null && to === null && replaceAll?.(node.entries) === true) {
+      if (isFull && from === null && to === null && replaceAll?.(node.keys, node.entries) === true) {
         node.counted = 0;
         return node.entries.length;
       }

@@ -306,8 +306,9 @@ export class MemoryVersionStore implements StateVersions {
       if (wantsLeased && blocks.hasLease(old)) leased.push({ key, lease: (lease = blocks.lease(old, lease)) });
       return this.#bury(old);
     };
-    const isAll = includes === undefined && ofLease === undefined;
-    tree.uncount(from, to, buryOne, isAll ? (places) => this.#buryAll(places, !wantsLeased) : undefined);
+    const buryAll = (keys: readonly Bytes[], places: Place[]): boolean =>
+      ofLease === undefined && (includes === undefined || keys.every(includes)) && this.#buryAll(places, !wantsLeased);
+    tree.uncount(from, to, buryOne, buryAll);
     return { count: before - tree.counted, leased };
   }
 

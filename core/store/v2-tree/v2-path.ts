@@ -16,6 +16,7 @@ export const IN_TREE_BYTES_MAX = 16 * 1024;
 export const ROOT = "/" as Bytes;
 const SLASH = 0x2f;
 const DOT = 0x2e;
+const MAY_BE_FAULTY = /\/[/.]/;
 
 /** The marker key of a directory, which is also the prefix of all keys below it. `/` for the root. */
 export function directoryKey(path: Bytes): Bytes {
@@ -67,6 +68,7 @@ function isDots(key: Bytes, start: number, end: number): boolean {
  */
 export function afterFaulty(key: Bytes): Bytes | undefined {
   if (key.length < 2 || key.length > IN_TREE_BYTES_MAX || key.charCodeAt(0) !== SLASH) return successor(key);
+  if (!MAY_BE_FAULTY.test(key)) return undefined; // much quicker than the loop
   for (let start = 1; start < key.length;) {
     const slash = key.indexOf("/", start);
     const end = slash < 0 ? key.length : slash;

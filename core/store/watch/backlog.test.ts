@@ -31,7 +31,7 @@ test("little work is done at once, much in slices, and all of it in order", asyn
 });
 
 test.each([
-  ["work", {}, 50],
+  ["work", {}, 25],
   ["rare work", { isRare: true }, 850],
   ["rare work that keeps much memory", { isRare: true, bytes: 2 ** 20 }, 70],
 ])("if more %s arrives than is done, those who bring it do it", (_, kind, jobs) => {

@@ -19,8 +19,8 @@ export interface Waiting {
 
 /** What a write does itself before it is answered, in slices. */
 const OWN_SLICES = 0.1;
-/** Watchers are late if so many wait, which takes a second or two. Writes then do all of their work, or that of earlier ones. */
-const LATE_SLICES = 400;
+/** Watchers are late if so many wait, which takes about a second. Writes then do all of their work, or that of earlier ones. */
+const LATE_SLICES = 200;
 /** With so many, or so much memory, rare ones do that too. */
 const FULL_SLICES = 8_000;
 const FULL_BYTES = 64 * 1024 * 1024;

@@ -64,7 +64,7 @@ test("writes that thousands of ranges see are refused while watchers are late, a
     store.put(name(COUNT), EMPTY, "0");
     hub.committed(store.commit(null, 0)!);
   }
-  expect([admitted, hub.stats().eventsQueued < COUNT, admits(COUNT), admits(1)]).toEqual([21, true, false, true]);
+  expect([admitted, hub.stats().eventsQueued < COUNT, admits(COUNT), admits(1)]).toEqual([11, true, false, true]);
   withoutVerify(() => hub.flush());
   expect(admits(COUNT)).toBe(true);
 });

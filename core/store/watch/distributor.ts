@@ -22,6 +22,8 @@ const PAIRS_PER_LOOK = 2;
 const OVERLAP_USUAL = 4;
 /** Number of revisions whose events may wait to be made. */
 const UNREAD_MAX = 32;
+/** So much work is counted for each key of a write. Beyond that, it is estimated. */
+const COUNTED_SLICES = 0.2;
 /** A search in a long revision takes as long as so many keys. */
 const SEARCH_SIZE = 6;
 
@@ -87,13 +89,14 @@ export class Distributor<P extends Place> {
     this.#admitted = 0;
   }
 
-  /** Estimates the work for a write of these keys. More than a slice is not counted, since that would take as long. */
+  /** Estimates the work for a write of these keys. Very much is not counted, since that would take as long. */
   #sizeOf(written: readonly { readonly key: Bytes }[]): number {
     const { ranges } = this.#options;
+    const pairsMax = Math.min(this.#slice, COUNTED_SLICES * this.#slice * written.length);
     let pairs = 0;
     for (const { key } of written)
       for (const _ of ranges.containing(key))
-        if (++pairs > this.#slice) return written.length === 1 ? ranges.overlapMax : this.#searchSize(written.length);
+        if (++pairs > pairsMax) return written.length === 1 ? ranges.overlapMax : this.#searchSize(written.length);
     return written.length + pairs;
   }
 
