@@ -59,7 +59,7 @@ export interface V1Services extends V1Deps {
 }
 
 /** Waits that begin or end without a break. Each takes several writes. */
-const WAITS_AT_ONCE = 16;
+const WAITS_AT_ONCE = 8;
 
 export function v1Services(deps: V1Deps): V1Services {
   const { member, monotonicMs, randomBytes, after, pause, turns } = deps;
