@@ -88,8 +88,8 @@ export class WatchStream {
   #starting = 0;
   /** The latest revision that the client was told of, or that existed when it asked for progress. */
   #known = 0;
-  /** Resolves when the events up to about there are queued. */
-  #awaited: Promise<void> | undefined;
+  /** Whether progress waits until the events up to there are queued. */
+  #awaitsEvents = false;
   #notifying = 0;
   #nextId = 0;
   /** Cost of the current round so far, and its limit. */
@@ -360,15 +360,19 @@ export class WatchStream {
   /** Whether progress can be reported now. If not, the stream goes on when it can take the events that come before. */
   #areAllSynced(): boolean {
     if (this.#progressRevision() === undefined) {
-      this.#awaited ??= this.#deps.store.untilEventsQueued?.()?.then(() => {
-        this.#awaited = undefined;
-        this.#wake();
-      });
+      if (!this.#awaitsEvents) void this.#awaitEvents();
       return false;
     }
     this.#spent += this.#watches.size;
     for (const watch of this.#watches.values()) if (!watch.isCompacted && !watch.watcher.isSynced()) this.#ready(watch);
     return this.#row.length === 0;
+  }
+
+  async #awaitEvents(): Promise<void> {
+    this.#awaitsEvents = true;
+    await this.#deps.store.untilEventsQueued?.();
+    this.#awaitsEvents = false;
+    this.#wake();
   }
 
   /** Called when no watch has pending events, so everything up to that revision has been sent, and a client can resume from it. */
