@@ -100,7 +100,13 @@ const begun = performance.now();
 const rows: NamedRow[] = [];
 for (const [name, run] of Object.entries(WORKLOADS)) {
   if (positionals.length > 0 && !positionals.includes(name)) continue;
-  for (const row of await run()) rows.push({ name, ...row });
+  try {
+    for (const row of await run()) rows.push({ name, ...row });
+  } catch (error) {
+    // The others may have taken half an hour.
+    console.error(`${name} has failed:`, error);
+    process.exitCode = 1;
+  }
 }
 
 const machine = `${cpus().length} × ${cpus()[0]?.model ?? "unknown"}`;

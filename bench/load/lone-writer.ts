@@ -10,6 +10,8 @@ import { base64 } from "./requests.ts";
 
 /** Time between two writes. */
 const WRITE_EVERY_MS = 2;
+/** Less than the timeout of a request in both servers. */
+const GIVEN_UP_MS = 5_000;
 
 /** Resolves when the first write is done. @returns a function that ends the writing, and returns the longest wait in milliseconds */
 export async function startLoneWriter(port: number): Promise<() => Promise<number>> {
@@ -28,8 +30,10 @@ async function write(port: number, parent: MessagePort): Promise<void> {
   const body = JSON.stringify({ key: base64("bystander"), value: base64("v") });
   const put = (): Promise<void> =>
     new Promise((resolve, reject) => {
+      const began = performance.now();
       const request = http.request({ host: "127.0.0.1", port, path: "/v3/kv/put", method: "POST", agent }, (reply) => {
-        if (reply.statusCode !== 200) reject(new Error(`a put got status ${reply.statusCode}`));
+        // A server that has let a put wait until it gave up has shown how long others wait.
+        if (reply.statusCode !== 200 && performance.now() - began < GIVEN_UP_MS) reject(new Error(`a put got status ${reply.statusCode}`));
         reply.on("error", reject).on("end", resolve).resume();
       });
       request.on("error", reject).end(body);

@@ -47,7 +47,7 @@ export function waitsDuring(works: readonly Work[], contender: Contender, progre
     const waits: [string, number][] = [];
     for (const work of works.filter(({ onlyOurs }) => ours || onlyOurs !== true)) {
       const end = await work.prepare?.(server!);
-      const found = await longestWait(server!, work).finally(() => end?.());
+      const found = await longestWait(server!, ours ? work : evenIfRefused(work, progress)).finally(() => end?.());
       waits.push([work.name, found]);
       const pause = ours ? `, longest pause ${Math.round(await longestPause(server!))} ms` : "";
       progress(`${contender.name}, ${work.name}: a write waited ${Math.round(found)} ms${pause}`);
@@ -55,6 +55,12 @@ export function waitsDuring(works: readonly Work[], contender: Contender, progre
     return waits;
   });
 }
+
+/** etcd lets some of this work time out, which still shows how long it makes others wait. */
+const evenIfRefused = (work: Work, progress: Progress): Work => ({
+  ...work,
+  do: (server) => work.do(server).catch((error: unknown) => progress(`${work.name}: ${String(error)}`)),
+});
 
 /** @returns the longest wait at any member @throws Error if the leader was replaced */
 async function inCluster(kind: "quorate" | "etcd"): Promise<number> {
