@@ -543,7 +543,11 @@ export class StateMachine implements StoreView {
    * @throws QuorateError tooManyRequests
    */
   admitForWatchers(command: CommandBody): void {
-    if (command.kind === "namespace") return this.namespace(command.name).admitForWatchers(command.command);
+    if (command.kind === "namespace") {
+      const store = this.namespace(command.name);
+      this.#namespaces.mustFlush(store); // which forgets what was admitted, also if it is never applied
+      return store.admitForWatchers(command.command);
+    }
     if (!this.#hub.admit(() => writableBy(command, () => []))) throw errTooManyRequests();
   }
 

@@ -22,7 +22,7 @@ import type { V2Context } from "./v2-context.ts";
 import { type V2Event, V2History, concerns, eventsOf, keysOf } from "./v2-history.ts";
 import { type LongListing, type V2Listing, listNodes } from "./v2-listing.ts";
 import { findNode, whyNotFound } from "./v2-nodes.ts";
-import { ROOT, ancestors, isBelow, isHiddenBelow, pathOfKey } from "./v2-path.ts";
+import { ROOT, afterFaulty, ancestors, isBelow, isHiddenBelow, pathOfKey } from "./v2-path.ts";
 import type { V2TreeView, V2WatchOptions } from "./v2-tree-view.ts";
 
 /** Sizes of steps, see `Telling`: making an event, and sending it to a client. */
@@ -186,7 +186,8 @@ export class V2Tree implements V2TreeView {
   /** Estimates the work for a revision by its first key. */
   #sizeOf(record: RevisionRecord): number {
     const [key] = keysOf(record);
-    const path = record.note?.path ?? pathOfKey(key!);
+    // One outside of the tree may have hundreds of thousands of ancestors.
+    const path = record.note?.path ?? (afterFaulty(key!) === undefined ? pathOfKey(key!) : ROOT);
     const watches = [ROOT, ...ancestors(path), path].reduce((sum, one) => sum + (this.#watches.get(one)?.size ?? 0), 0);
     const { length } = record.parts ?? record.kvs;
     return EVENT_SIZE * length + DELIVERY_SIZE * watches * (record.note === null && record.parts === undefined ? length : 1);

@@ -1,8 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { type Bytes, EMPTY, ZERO, ascii } from "../../bytes/bytes.ts";
 import { withoutVerify } from "../../invariant.ts";
+import { putOp, txnOf } from "../../recipes/requests.ts";
 import type { KeyRange } from "../command.ts";
 import { MemoryVersionStore } from "../mvcc/memory-version-store.ts";
+import { StateMachine } from "../state-machine.ts";
 import { WATCH_LIMITS } from "./watch-group.ts";
 import { WatchHub } from "./watch-hub.ts";
 
@@ -67,4 +69,16 @@ test("writes that thousands of ranges see are refused while watchers are late, a
   expect([admitted, hub.stats().eventsQueued < COUNT, admits(COUNT), admits(1)]).toEqual([11, true, false, true]);
   withoutVerify(() => hub.flush());
   expect(admits(COUNT)).toBe(true);
+});
+
+test("a namespace forgets writes that it has admitted and that never came", () => {
+  const machine = new StateMachine({ quotaBytes: 1e6, watchLimits: { ...WATCH_LIMITS, historyLooksMax: SLICE } });
+  const quiet = { startRevision: 0, noPut: false, noDelete: false, prevKv: false, onReady: () => {} };
+  for (let n = 1; n < COUNT; n++) machine.namespace("a").watch({ key: name(n), end: ZERO, ...quiet });
+  const command = { kind: "txn", ...txnOf([], [putOp(name(COUNT), EMPTY)]) } as const;
+  const admit = (): void => machine.admitForWatchers({ kind: "namespace", name: "a", command });
+  for (let n = 0; n < 11; n++) admit();
+  expect(admit).toThrow("too many requests");
+  machine.flush();
+  expect(admit).not.toThrow();
 });
