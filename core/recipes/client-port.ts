@@ -102,8 +102,8 @@ export interface Host {
    * `ctx.waitUntil`; elsewhere it may do nothing.
    */
   background(work: Promise<unknown>): void;
-  /** Runs a slice of long work, now or when others have had their turn. Left out where nobody else waits: see slices.ts. */
-  inTurn?<T>(slice: () => T): T | Promise<T>;
+  /** Does work on so many entries, and lets others go on where it yields. Left out where nobody else waits. */
+  inTurns?<T>(entries: number, work: Generator<void, T, void>): Promise<T>;
   /** Whether work passed to `background` is finished even after the response, so that callers need not wait for a release. */
   readonly carriesOn?: boolean;
   /** Whether the host can end or suspend background work without a word: see lasting.ts. */

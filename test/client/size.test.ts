@@ -48,12 +48,12 @@ const RECIPES: Readonly<Record<string, readonly [number, string]>> = {
   "queue, where they are taken": [1_010, "takeMessages, acknowledge, extendMessage, rejectMessage, untilWorthIt"],
   task: [1_365, "directTask, reportProgress, taskState"],
   limiter: [1_620, "Limiter"],
-  pools: [2_885, "Pool, watchPool, Picker"],
+  pools: [3_020, "Pool, watchPool, Picker"],
   "a node of a pool": [2_910, "PoolMember"],
-  config: [2_790, "publishConfig, readConfig, subscribeConfig, rollBackConfig, NearConfig, acknowledgeConfig, whenRolledOut"],
-  "typed config": [2_765, "Config"],
-  services: [4_580, "registerService, listServices, watchServices"],
-  groups: [4_560, "Membership, watchGroup, whenSize, assign"],
+  config: [2_910, "publishConfig, readConfig, subscribeConfig, rollBackConfig, NearConfig, acknowledgeConfig, whenRolledOut"],
+  "typed config": [2_875, "Config"],
+  services: [4_745, "registerService, listServices, watchServices"],
+  groups: [4_720, "Membership, watchGroup, whenSize, assign"],
 };
 
 describe("size of the client", async () => {

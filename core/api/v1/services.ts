@@ -8,6 +8,7 @@ import type { TransportStats } from "../../replica/transport-port.ts";
 import type { Authenticator } from "../auth/authenticator.ts";
 import type { OnInternalError } from "../error-table.ts";
 import { FairShare } from "../fair-share.ts";
+import { workInTurns } from "../work-in-turns.ts";
 import type { Note } from "./chronicle.ts";
 import type { DutyRefusal } from "./duty-context.ts";
 import type { ReplyMemory } from "../reply-memory.ts";
@@ -89,7 +90,7 @@ export function v1Services(deps: V1Deps): V1Services {
         signal?.addEventListener("abort", stop);
       }),
     background: () => {}, // a server keeps running anyway
-    ...(turns && { inTurn: (read) => turns.run({ read, isLight: () => false, bytesOf: () => 0 }) }),
+    ...(turns && { inTurns: workInTurns(turns, monotonicMs) }),
   };
   return { ...deps, host, shares };
 }
