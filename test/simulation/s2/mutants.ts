@@ -218,6 +218,9 @@ export const S2_MUTANTS: readonly Mutant[] = [
   {
     id: "F3",
     what: "watchers are not told about a snapshot until the next entry",
-    edits: [{ file: "core/replica/replica.ts", find: "this.#store.flush(); // notify watchers now", replace: "// notify watchers now" }],
+    edits: [
+      { file: "core/replica/replica.ts", find: "this.#telling.run(); // notify watchers now", replace: "// notify watchers now" },
+      { file: "core/replica/replica.ts", find: "if (this.#telling.rest === null) this.#telling.run();", replace: "" },
+    ],
   },
 ];
