@@ -107,7 +107,7 @@ export class Distributor<P extends Place> {
   *#single(events: RecordEvents): Telling {
     for (const first of this.#options.ranges.containing(events.key(0))) {
       for (let group: WatchGroup<P> | null = first; group !== null; group = group.sibling) {
-        const batch = group.needs(events.revision) ? events.only(group.flags) : undefined;
+        const batch = group.needs(events.revision) ? events.soleBatch(group.flags) : undefined;
         if (batch === undefined) continue;
         group.push(batch);
         this.#options.onQueued(group, 1);

@@ -78,7 +78,7 @@ export class RecordEvents {
   }
 
   /** Returns the only event of a revision with a single key as a shared batch; undefined if the flags exclude it. */
-  only(flags: number): EventBatch | undefined {
+  soleBatch(flags: number): EventBatch | undefined {
     assert(this.length === 1, () => `revision ${this.revision} has ${this.length} events, of which all but one would be lost`);
     const event = this.event(0, flags);
     if (event === undefined) return undefined;
