@@ -6,6 +6,7 @@
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
+import { SMALL_REQUEST_BYTES } from "../adapters/node-turns/large-requests.ts";
 import { type Bytes, EMPTY } from "../core/bytes/bytes.ts";
 import {
   type ApiReply,
@@ -39,6 +40,8 @@ export class HttpExchange implements ApiRequest {
   #dispatched = false;
   /** 0: not dispatched. */
   #dispatchedMs = 0;
+  /** Ends the turn of a large request. */
+  #endTurn: (() => void) | null = null;
   /** When the wait for the body began, in ticks of the listener's timeout check. */
   waitingSince = 0;
 
@@ -81,10 +84,21 @@ export class HttpExchange implements ApiRequest {
     this.#length = announced === undefined ? Number.NaN : Number(announced);
     if (this.#length === 0) return this.#dispatch();
     if (this.#length > this.#direct.bodyBytesMax) return this.#refuseBody(bodyTooLargeReply(this.path));
+    if (this.#length <= SMALL_REQUEST_BYTES) return this.#read();
+    const turns = this.#direct.turnsOf(this.#request);
+    if (announced === undefined) return this.#read(); // it may turn out to be small
+    // This turn is only for what has arrived, so that a slow sender delays nobody.
+    turns.run(this.#length, (end) => {
+      end();
+      this.#read();
+    });
+  }
+
+  #read(): void {
     const request = this.#request;
     this.#direct.waitForBody(this);
     request.on("data", (chunk: Buffer) => this.#chunk(chunk));
-    if (announced === undefined) request.on("end", () => this.#dispatch());
+    if (Number.isNaN(this.#length)) request.on("end", () => this.#dispatch());
   }
 
   /** A client that half-closes the connection counts as gone, as for streams. */
@@ -140,6 +154,14 @@ export class HttpExchange implements ApiRequest {
     this.#dispatched = true;
     this.#dispatchedMs = performance.now();
     if (this.#length !== 0) this.#direct.bodyDone(this);
+    if (this.body.length <= SMALL_REQUEST_BYTES) return this.#handle();
+    this.#direct.turnsOf(this.#request).resume(this.body.length, (end) => {
+      this.#endTurn = end;
+      this.#handle();
+    });
+  }
+
+  #handle(): void {
     try {
       const reply = this.#route.handle(this);
       if (reply instanceof Promise) {
@@ -177,6 +199,7 @@ export class HttpExchange implements ApiRequest {
 
   #send(reply: ApiReply): void {
     const { status, body } = reply;
+    this.#endTurn?.();
     countReply(this.#route, this, reply, this.#dispatchedMs === 0 ? undefined : (performance.now() - this.#dispatchedMs) / 1_000);
     const response = this.#response;
     if (response.destroyed || this.#request.socket.destroyed) {

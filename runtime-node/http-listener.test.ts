@@ -3,7 +3,8 @@ import { type Socket, connect } from "node:net";
 import { text as textOf } from "node:stream/consumers";
 import { setImmediate as turnOfLoop } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
-import { afterEach, describe, expect, test } from "vitest";
+import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { TURN_REQUEST_BYTES } from "../adapters/node-turns/large-requests.ts";
 import { Access } from "../core/api/access.ts";
 import { tempDir } from "../test/helpers/temp-dir.ts";
 import { TurnCounter } from "../test/helpers/turn-counter.ts";
@@ -519,6 +520,36 @@ describe("bounds", () => {
     await client.until(() => fixture.release.length === 2, "the third request");
     expect(client.received).toMatch(/later 1[^]*POST 2 ab$/);
     expect(client.socket.writableNeedDrain).toBe(true);
+  });
+
+  describe("while large requests use up their turn", () => {
+    const post = (target: string, bytes: number): string =>
+      `POST ${target} HTTP/1.1\r\n${HEAD}Content-Length: ${bytes}\r\n\r\n${"v".repeat(bytes)}`;
+    const seen = (): string[] => fixture.seen.map(({ query }) => query);
+
+    /** The turn does not end by itself, since timers stand still. */
+    async function useUpTurn(): Promise<void> {
+      await fixture.start({ bodyBytesMax: TURN_REQUEST_BYTES });
+      vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+      onTestFinished(() => void vi.useRealTimers());
+      open().send(post("/later", TURN_REQUEST_BYTES));
+      while (fixture.release.length === 0) await turnOfLoop();
+    }
+
+    test.each([
+      ["a regular one", post("/echo?large", 5_000)],
+      ["one for Node's server", post("/echo?large", 70_000)],
+      ["one in chunks", `POST /echo?large HTTP/1.1\r\n${HEAD}Transfer-Encoding: chunked\r\n\r\n2000\r\n${"v".repeat(0x2000)}\r\n0\r\n\r\n`],
+    ])("%s waits, and only small ones of other connections pass it", async (_, request) => {
+      await useUpTurn();
+      const client = open();
+      await new Promise((resolve) => client.socket.write(`${request}GET /echo?behind HTTP/1.1\r\n${HEAD}\r\n`, resolve));
+      for (const name of ["a", "b"]) await once(open().send(post(`/echo?${name}`, 10)).socket, "data");
+      expect(seen()).toEqual(["a", "b"]);
+      fixture.release[0]!();
+      while (!client.received.includes("GET behind")) await once(client.socket, "data");
+      expect(seen()).toEqual(["a", "b", "large", "behind"]);
+    });
   });
 
   test("others have their turn between thousands of pipelined requests, which are answered in order", async () => {

@@ -7,6 +7,7 @@ import type { Server as HttpsServer } from "node:https";
 import type { ListenOptions, Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { guardCertificates } from "../adapters/node-tls/certificate-guard.ts";
+import { LargeRequests } from "../adapters/node-turns/large-requests.ts";
 import type { Access } from "../core/api/access.ts";
 import type { ApiReply, ApiRequest, ReplySink } from "../core/api/exchange.ts";
 import { stoppingReply } from "../core/api/pages.ts";
@@ -93,6 +94,8 @@ const TIMES: ListenerTimes = {
 export interface DirectPath {
   readonly bodyBytesMax: number;
   readonly onError: HttpListenerOptions["onError"];
+  /** Call this for a request that may have to take turns. Later ones of its connection must not pass it. */
+  turnsOf(request: IncomingMessage): LargeRequests;
   /** The headers of a reply, as alternating names and values, with CORS but without the length. Always a new array. */
   headOf(reply: ApiReply, request: IncomingMessage, response: ServerResponse): string[];
   stream(sink: ResponseSink, body: (sink: ReplySink) => void): void;
@@ -120,6 +123,9 @@ export class HttpListener implements DirectPath {
   readonly #server: HttpServer | HttpsServer;
   readonly #streams = new Set<Pick<ReplySink, "end">>();
   readonly #regular: RegularServer;
+  readonly #largeRequests = new LargeRequests();
+  /** Connections whose pipelined requests are handled one after another. */
+  readonly #inOrder = new WeakSet<Socket>();
   /** Cached headers of replies whose header objects are frozen, which many replies share. */
   readonly #heads = new WeakMap<object, readonly string[]>();
   readonly #queued = new WeakMap<Socket, number>();
@@ -143,6 +149,7 @@ export class HttpListener implements DirectPath {
     const arrivals = new Arrivals(() => performance.now());
     this.#regular = new RegularServer({
       arrivals,
+      largeRequests: this.#largeRequests,
       table,
       access,
       isTls: tls !== undefined,
@@ -319,12 +326,19 @@ export class HttpListener implements DirectPath {
   }
 
   #handle(request: IncomingMessage, response: ServerResponse): void {
+    if (response.socket !== null) return this.#route(request, response);
+    if (!this.#countQueued(request.socket, response)) return;
+    if (!this.#inOrder.has(request.socket)) return this.#route(request, response);
+    // A reply gets the socket when those before it are sent.
+    response.once("socket", () => process.nextTick(() => this.#route(request, response)));
+  }
+
+  #route(request: IncomingMessage, response: ServerResponse): void {
     const within = this.#options.namespaces?.of(request);
     if (within !== undefined && "status" in within) return this.#answer(request, response, within);
     const { access, table } = within?.served ?? this.#options;
     const { fallback } = within ?? this.#options;
     if (request.rawHeaders.length > 2 * HEADER_LINES_MAX) return this.#refuseFlood(response);
-    if (response.socket === null && !this.#countQueued(request.socket, response)) return;
     const url = request.url!;
     const mark = url.indexOf("?");
     const path = mark < 0 ? url : url.slice(0, mark);
@@ -381,6 +395,11 @@ export class HttpListener implements DirectPath {
 
   certificateNameOf({ socket }: IncomingMessage): string | undefined {
     return this.#options.tls?.certificateNameOf(socket);
+  }
+
+  turnsOf({ socket }: IncomingMessage): LargeRequests {
+    this.#inOrder.add(socket);
+    return this.#largeRequests;
   }
 
   waitForBody(exchange: HttpExchange): void {

@@ -8,6 +8,7 @@ import { Buffer } from "node:buffer";
 
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
+import { type LargeRequests, SMALL_REQUEST_BYTES } from "../adapters/node-turns/large-requests.ts";
 import {
   type ApiReply,
   type ApiRequest,
@@ -50,6 +51,7 @@ export interface RegularHost {
   certificateNameOf(socket: Socket): string | undefined;
   onError(error: unknown, request: Pick<ApiRequest, "method" | "path" | "source">): void;
   readonly arrivals: Arrivals;
+  readonly largeRequests: LargeRequests;
   /** Longer bodies are left to Node. */
   readonly bodyBytesMax: number;
   /** Whether the connection has to end after the next reply. */
@@ -76,6 +78,8 @@ export class RegularConnection {
   /** Number of requests that had others behind them. After some of these, other connections have their turn. */
   #pipelined = 0;
   #from: string | undefined;
+  /** Ends the turn of a large request. */
+  #endTurn: () => void = ignore;
   readonly #data = (chunk: Buffer): void => {
     this.#text += chunk.toString("latin1");
     // Otherwise they fill the memory until the next collection, and the C library keeps it for small things.
@@ -142,8 +146,10 @@ export class RegularConnection {
       this.#text = text.slice(to);
       const query = mark < 0 ? "" : request.target.slice(mark + 1);
       const exchange = new RegularExchange(request, path, query, text.slice(from, to) as Bytes, this);
+      if (request.length > SMALL_REQUEST_BYTES) this.#inTurn(exchange, route);
       // Not with another request behind it, which may be one for Node's server: that takes no connection whose client has closed its side.
-      if (this.#host.arrivals.areComing && this.#text === "") this.#later(exchange, route, (work) => this.#host.arrivals.holdBack(work));
+      else if (this.#host.arrivals.areComing && this.#text === "")
+        this.#later(exchange, route, (work) => this.#host.arrivals.holdBack(work));
       else if (this.#text !== "" && ++this.#pipelined % SHARE_MESSAGES === 0) this.#later(exchange, route, setImmediate);
       else this.#handle(exchange, route);
     }
@@ -165,6 +171,17 @@ export class RegularConnection {
     this.#text = "";
     this.#toServer(socket);
     socket.resume();
+  }
+
+  #inTurn(exchange: RegularExchange, route: TableRoute): void {
+    let hasWaited = false;
+    this.#isBusy = true;
+    this.#host.largeRequests.run(exchange.body.length, (end) => {
+      this.#endTurn = end;
+      this.#handle(exchange, route);
+      if (hasWaited) this.#next();
+    });
+    hasWaited = true;
   }
 
   #later(exchange: RegularExchange, route: TableRoute, defer: (work: () => void) => void): void {
@@ -197,6 +214,7 @@ export class RegularConnection {
 
   #send(exchange: RegularExchange, route: TableRoute, reply: ApiReply, beganMs: number): void {
     const { status, body } = reply;
+    this.#endTurn();
     let head = `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? "Unknown"}\r\n${this.#host.headersOf(reply, exchange.path)}`;
     const requestId = exchange.header(REQUEST_ID);
     if (requestId !== undefined) head += `${REQUEST_ID}: ${requestId}\r\n`;

@@ -8,7 +8,10 @@ import type { ServedNamespaces } from "./namespaces.ts";
 import { RegularConnection, type RegularHost } from "./regular-connection.ts";
 import type { RegularRequest } from "./regular-request.ts";
 
-export interface RegularServerOptions extends Pick<RegularHost, "arrivals" | "certificateNameOf" | "onError" | "streams"> {
+export interface RegularServerOptions extends Pick<
+  RegularHost,
+  "arrivals" | "largeRequests" | "certificateNameOf" | "onError" | "streams"
+> {
   readonly table: RouteTable;
   readonly access: Access;
   readonly isTls: boolean;
@@ -34,6 +37,7 @@ export class RegularServer implements RegularHost {
   readonly bodyBytesMax: number;
   readonly onError: RegularHost["onError"];
   readonly arrivals: RegularHost["arrivals"];
+  readonly largeRequests: RegularHost["largeRequests"];
   readonly #options: RegularServerOptions;
   readonly #connections = new Set<RegularConnection>();
   /** Lines of headers that do not change, which many replies share. */
@@ -46,6 +50,7 @@ export class RegularServer implements RegularHost {
     this.#options = options;
     this.onError = options.onError;
     this.arrivals = options.arrivals;
+    this.largeRequests = options.largeRequests;
     this.bodyBytesMax = Math.min(BODY_BYTES_MAX, options.bodyBytesMax);
     const added = (path: string): string =>
       this.#lines(options.access.headersFor({ status: 200, headers: {}, body: "" as never }, undefined, path), path);

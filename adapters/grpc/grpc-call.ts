@@ -17,6 +17,7 @@ import { headerBlock } from "../http2/header-encoder.ts";
 import type { RequestHead } from "../http2/header-field.ts";
 import type { HeldBytes } from "../http2/held-bytes.ts";
 import type { Http2Stream, StreamHandler } from "../http2/http2-stream.ts";
+import { type LargeRequests, SMALL_REQUEST_BYTES } from "../node-turns/large-requests.ts";
 import { packedMessage } from "./compression.ts";
 import { type GrpcStatus, OK, encodeMessage, statusOf } from "./grpc-status.ts";
 import { MessageReader } from "./message-reader.ts";
@@ -46,6 +47,7 @@ export interface CallHost {
   readonly unsentBytes: HeldBytes;
   readonly onInternalError: OnInternalError;
   readonly longReplies: Turns;
+  readonly largeRequests: LargeRequests;
   /** For the messages of all its streams. */
   readonly share: FairShare;
   readonly traffic: Traffic;
@@ -88,6 +90,8 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
   /** The call has ended, with a status or because the client disconnected. */
   #over = false;
   #closed: (() => void) | null = null;
+  /** Ends the turn of a large request. */
+  #endTurn: (() => void) | null = null;
 
   /**
    * @param onEnded called once with the code of the status, or with CANCELED if the client disconnected
@@ -151,7 +155,7 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
       const messages = this.#reader.read(chunk);
       if (this.#messages !== null) this.#messages.received += messages.length;
       if (messages.length === 1 && (this.#messages === null || this.#host.share.take())) {
-        const wait = this.#handler!.message(messages[0]!);
+        const wait = this.#handle(messages[0]!);
         if (wait !== undefined) this.#pause(wait);
       } else if (messages.length > 0) this.#pause(this.#deliver(messages));
     } catch (error) {
@@ -164,9 +168,22 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
     for (const message of messages) {
       if (!share.take()) await share.wait();
       if (this.#over) return;
-      const wait = this.#handler!.message(message);
+      const wait = this.#handle(message);
       if (wait !== undefined) await wait;
     }
+  }
+
+  #handle(message: Bytes): void | Promise<void> {
+    const isLarge = message.length > SMALL_REQUEST_BYTES && this.#messages === null;
+    return isLarge ? this.#handleInTurn(message) : this.#handler!.message(message);
+  }
+
+  async #handleInTurn(message: Bytes): Promise<void> {
+    const { heldBytes, largeRequests } = this.#host;
+    if (!heldBytes.add(message.length)) throw errTooManyRequests();
+    this.#endTurn = await new Promise<() => void>((resolve) => largeRequests.run(message.length, resolve));
+    heldBytes.remove(message.length);
+    return this.#over ? this.#endTurn() : this.#handler!.message(message);
   }
 
   #pause(wait: Promise<void>): void {
@@ -290,6 +307,7 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
     if (this.#over) return;
     this.#over = true;
     this.#reader?.release();
+    this.#endTurn?.();
     this.#host.ended(this);
     this.#onEnded(code);
     this.#closed?.();

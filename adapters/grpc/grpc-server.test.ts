@@ -2,10 +2,10 @@
 import { type Server, type Socket, connect, createServer } from "node:net";
 import type { AddressInfo } from "node:net";
 import { createHash, randomBytes } from "node:crypto";
-import { once } from "node:events";
+import { EventEmitter, once } from "node:events";
 import { setImmediate as turnOfLoop } from "node:timers/promises";
 import { gunzipSync, gzipSync } from "node:zlib";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { grpcMessage } from "../../core/api/v3/grpc-message.ts";
 import { SNAPSHOT_RESPONSE } from "../../core/api/v3/cluster-messages.ts";
 import { SHARE_MESSAGES } from "../../core/api/fair-share.ts";
@@ -33,6 +33,7 @@ import { type LocalV3, MAX_REQUEST_BYTES, localV3 } from "../../test/helpers/loc
 import { TurnCounter } from "../../test/helpers/turn-counter.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
 import { headerBlock as replyHeaders } from "../http2/header-encoder.ts";
+import { TURN_REQUEST_BYTES } from "../node-turns/large-requests.ts";
 import { GrpcServer, type GrpcServerOptions } from "./grpc-server.ts";
 
 const KEEP_ALIVE = { minTimeMs: 5_000, intervalMs: 7_200_000, timeoutMs: 20_000 };
@@ -135,6 +136,29 @@ describe("a unary call", () => {
     const { headers, status, text, messages } = await client.unary(KV_RANGE, rangeOf("a"));
     expect([headers[":status"], headers["content-type"], status, text]).toEqual([200, "application/grpc", 0, ""]);
     expect(protobufDecoder(m.RANGE_RESPONSE)(messages[0]!).kvs.map(({ key }) => key)).toEqual(["a"]);
+  });
+
+  test("that is large waits while others have their turn, and is passed by a small one", async () => {
+    const [propose, proposed] = [member.propose.bind(member), [] as string[]];
+    const disk = new EventEmitter();
+    const durable = once(disk, "synced");
+    member.propose = async (body) => {
+      proposed.push((body as { readonly key: Bytes }).key);
+      await durable;
+      return propose(body);
+    };
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] }); // no turn ends by itself
+    onTestFinished(() => void vi.useRealTimers());
+    const [client, calls] = [open(), [] as Promise<{ readonly status: number | null }>[]];
+    let sent = 0;
+    for (const key of ["a", "b", "c", "small"]) {
+      const message = putOf(key, "v".repeat(key === "small" ? 1 : TURN_REQUEST_BYTES / 2));
+      calls.push(client.unary(KV_PUT, message));
+      for (sent += grpcMessage(message).length; grpc.traffic.received < sent;) await turnOfLoop();
+    }
+    expect(proposed).toEqual(["a", "b", "small"]);
+    disk.emit("synced");
+    expect((await Promise.all(calls)).map(({ status }) => status)).toEqual([0, 0, 0, 0]);
   });
 
   test("gets a long reply complete, and only as fast as it reads", async () => {

@@ -13,6 +13,7 @@ import type { Method, Service } from "../../core/api/v3/services.ts";
 import { type QuorateError, errNoLeader, errTooManyRequests, isQuorateError } from "../../core/errors.ts";
 import { type ApiReply, addressOf } from "../../core/api/exchange.ts";
 import { FairShare, SHARE_MESSAGES } from "../../core/api/fair-share.ts";
+import { LargeRequests } from "../node-turns/large-requests.ts";
 import type { PageRequest } from "../../core/api/page-guard.ts";
 import { Histogram, REQUEST_SECONDS } from "../../core/api/histogram.ts";
 import type { OnInternalError } from "../../core/api/error-table.ts";
@@ -185,6 +186,7 @@ export class GrpcServer {
   readonly #serviceNames: ReadonlySet<string>;
   /** For the messages of all streams. */
   readonly #share = new FairShare(nextTurn, 4 * SHARE_MESSAGES);
+  readonly #largeRequests = new LargeRequests();
   readonly #connections = new Set<Connection>();
   readonly #heldBytes: HeldBytes;
   readonly #unsentBytes: HeldBytes;
@@ -224,6 +226,7 @@ export class GrpcServer {
       allHeldBytes: this.#heldBytes,
       allUnsentBytes: this.#unsentBytes,
       allShare: this.#share,
+      largeRequests: this.#largeRequests,
       traffic: this.traffic,
       arrivals,
       onEnded: () => void this.#calls--,
@@ -439,6 +442,7 @@ interface CallOwner {
   readonly allHeldBytes: HeldBytes;
   readonly allUnsentBytes: HeldBytes;
   readonly allShare: FairShare;
+  readonly largeRequests: LargeRequests;
   readonly traffic: Traffic;
   readonly onEnded: () => void;
   readonly onRequest: (stream: Http2Stream) => void;
@@ -457,6 +461,7 @@ class Connection implements CallHost, ConnectionHost {
   readonly from: string | undefined;
   readonly calls = new CallList();
   readonly longReplies = new Turns(LONG_REPLIES_AT_ONCE);
+  readonly largeRequests: LargeRequests;
   readonly share: FairShare;
   /** Number of incomplete requests other than gRPC. */
   bodies = 0;
@@ -470,6 +475,7 @@ class Connection implements CallHost, ConnectionHost {
 
   constructor(socket: Socket, options: GrpcServerOptions, owner: CallOwner) {
     this.traffic = owner.traffic;
+    this.largeRequests = owner.largeRequests;
     this.share = new FairShare(nextTurn, SHARE_MESSAGES, owner.allShare);
     this.messageBytesMax = options.maxRequestBytes + ENVELOPE_BYTES;
     this.onInternalError = options.onInternalError;

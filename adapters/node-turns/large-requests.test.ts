@@ -1,0 +1,48 @@
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { LargeRequests, TURN_MS_MAX, TURN_REQUEST_BYTES } from "./large-requests.ts";
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+/** Two of its requests fill a turn. */
+function halves() {
+  const requests = new LargeRequests();
+  const ends = new Map<string, () => void>();
+  const enter = (how: "run" | "resume", names: string): void => {
+    for (const name of names) requests[how](TURN_REQUEST_BYTES / 2, (end) => ends.set(name, end));
+  };
+  const end = (names: string): void => names.split("").forEach((name) => ends.get(name)!());
+  return { enter, end, begun: () => [...ends.keys()].join("") };
+}
+
+test("a request begins when earlier ones have ended, and the event loop has had a turn", () => {
+  const { enter, end, begun } = halves();
+  enter("run", "abcde");
+  end("aa");
+  expect(begun()).toBe("ab");
+  vi.advanceTimersByTime(0);
+  expect(begun()).toBe("abc");
+  end("bc");
+  vi.advanceTimersByTime(0);
+  expect(begun()).toBe("abcde");
+});
+
+test("one that has been read goes before those that have not", () => {
+  const { enter, end, begun } = halves();
+  enter("run", "abcd");
+  enter("resume", "xy");
+  end("ab");
+  vi.advanceTimersByTime(0);
+  expect(begun()).toBe("abxy");
+});
+
+test("one that waits for something else loses its turn, and its end then frees nothing", () => {
+  const { enter, end, begun } = halves();
+  enter("run", "abcde");
+  vi.advanceTimersByTime(TURN_MS_MAX - 1);
+  expect(begun()).toBe("ab");
+  vi.advanceTimersByTime(3);
+  end("ab");
+  vi.advanceTimersByTime(3);
+  expect(begun()).toBe("abcd");
+});

@@ -1,0 +1,71 @@
+/**
+ * Lets large requests take turns. Each needs milliseconds to be read, decoded and made durable, and a small write waits for all that are before
+ * it in the log. So only a few megabytes are on their way at a time, and small requests pass the rest.
+ */
+
+/** A request up to this size never waits. */
+export const SMALL_REQUEST_BYTES = 4 * 1024;
+/** Requests begin together until they have so many bytes. */
+export const TURN_REQUEST_BYTES = 2 * 1024 * 1024;
+/** A request that takes longer is waiting for something else than this machine, such as a leader or room in a queue. Its turn ends. */
+export const TURN_MS_MAX = 100;
+
+/** Work on a request. It must not throw. @param end to be called when the work is done. Further calls have no effect */
+export type TurnWork = (end: () => void) => void;
+
+interface Waiting {
+  readonly bytes: number;
+  readonly work: TurnWork;
+}
+
+export class LargeRequests {
+  readonly #waiting: Waiting[] = [];
+  readonly #resuming: Waiting[] = [];
+  /** Size of the requests that have their turn. */
+  #bytes = 0;
+  /** The part of it whose work is done. Work that ends at once would otherwise leave no time for others. */
+  #endedBytes = 0;
+
+  /** Does work now, or in its turn. */
+  run(bytes: number, work: TurnWork): void {
+    this.#enter(this.#waiting, { bytes, work });
+  }
+
+  /** The same for a request that has had a turn in which it was read. It goes first, so that few bodies are in memory. */
+  resume(bytes: number, work: TurnWork): void {
+    this.#enter(this.#resuming, { bytes, work });
+  }
+
+  #enter(line: Waiting[], one: Waiting): void {
+    line.push(one);
+    this.#startSome();
+  }
+
+  #startSome(): void {
+    while (this.#bytes < TURN_REQUEST_BYTES) {
+      const next = this.#resuming.shift() ?? this.#waiting.shift();
+      if (next === undefined) return;
+      this.#start(next);
+    }
+  }
+
+  #start({ bytes, work }: Waiting): void {
+    this.#bytes += bytes;
+    let hasEnded = false;
+    const end = (): void => {
+      if (hasEnded) return;
+      hasEnded = true;
+      clearTimeout(overdue);
+      if (this.#endedBytes === 0) setImmediate(this.#goOn);
+      this.#endedBytes += bytes;
+    };
+    const overdue = setTimeout(end, TURN_MS_MAX);
+    work(end);
+  }
+
+  readonly #goOn = (): void => {
+    this.#bytes -= this.#endedBytes;
+    this.#endedBytes = 0;
+    this.#startSome();
+  };
+}
