@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { type Bytes, EMPTY, ZERO, ascii } from "../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../bytes/utf8.ts";
 import { keysUnder, oneKey, readOf } from "../recipes/requests.ts";
@@ -7,6 +7,8 @@ import { servicePrefix, servicesIn } from "../recipes/services.ts";
 import { unsliced } from "../recipes/slices.ts";
 import { StateMachine } from "../store/state-machine.ts";
 import type { RangeRequest } from "../store/command.ts";
+import { LongRange, atOnce } from "../store/mvcc/long-range.ts";
+import type { StoreView } from "../store/store-view.ts";
 import { withDnsRecords } from "./dns.ts";
 import { serviceTargets } from "./prometheus.ts";
 
@@ -29,7 +31,7 @@ function storeWith(values: Readonly<Record<string, unknown>>, preferredZone?: st
     read(request)
       .kvs.map(({ key }) => key.slice("/skydns/example/svc/".length))
       .filter((name) => !name.endsWith(":text"));
-  return { store, read, names };
+  return { store, machine, read, names };
 }
 
 const at = (service: string, id: string): string => servicePrefix(service) + encodeURIComponent(id);
@@ -107,4 +109,54 @@ test("stored records stay, unless a service has their name, and requests can lim
   expect(names({ key: ascii("/skydns/example/svc/web/b"), end: ZERO })).toEqual(["web/b"]);
   // Everything else is as stored, so that nobody copies records that are computed.
   expect(store.range(readOf({ key: EMPTY, end: ZERO })).count).toBe(4);
+});
+
+describe("the records of many instances", () => {
+  const many = Object.fromEntries(
+    Array.from({ length: 600 }, (_, n) => [at(n % 3 === 0 ? "web" : "web-2", `i${n}`), { address: `10.0.0.${n % 250}`, weight: n % 7 }]),
+  );
+  const values = { ...many, "/skydns/example/svc/web/i3": { host: "hidden" }, "/skydns/example/svc/web/own": { host: "stored" } };
+
+  function opened(store: StoreView, request: RangeRequest): LongRange {
+    const found = store.openRange(request);
+    if (!(found instanceof LongRange)) throw new Error("they were computed at once");
+    return found;
+  }
+  const resultOf = (found: LongRange) => ({ kvs: [...found.slices()].flat(), more: found.more, count: found.count });
+
+  test.each<Partial<RangeRequest>>([
+    {},
+    under("web/"),
+    under("_tcp/_web/"),
+    oneKey(ascii("/skydns/example/svc/web/i3")),
+    { ...under("web/i3"), end: ZERO, limit: 7 },
+    { sortOrder: "descend", limit: 700 },
+    { sortTarget: "value", sortOrder: "descend", limit: 5, keysOnly: true },
+    { countOnly: true },
+    { minModRevision: 590 },
+    { revision: 500 },
+  ])("are computed in steps, with the same result: %j", (asked) => {
+    const { store } = storeWith(values);
+    const request = readOf({ ...under(""), ...asked }, asked);
+    const found = opened(store, request);
+    expect([...found.prepare(() => 0)].length).toBeGreaterThan(4);
+    expect(resultOf(found)).toEqual(store.range(request));
+    expect(found.count).toBeGreaterThan(0);
+  });
+
+  test("are those of the moment of the request", () => {
+    const { store, machine } = storeWith(values);
+    const request = readOf(under(""));
+    const [expected, found] = [store.range(request), opened(store, request)];
+    machine.apply({ kind: "delete", key: ZERO, end: ZERO, prevKv: false, time: 1_000 }, { index: 603, term: 1 });
+    Array.from(found.prepare(() => 0));
+    expect([resultOf(found), store.range(request).count]).toEqual([expected, 0]);
+  });
+
+  test("are no light read, and too long for one that has to be quick", () => {
+    const { store } = storeWith(values);
+    const [request, budget] = [readOf(under("")), atOnce()];
+    store.range(request, budget);
+    expect([budget.isTooLong, store.isLight?.(request), store.isLight?.(readOf(oneKey(ascii("a"))))]).toEqual([true, false, true]);
+  });
 });

@@ -9,19 +9,21 @@
  * `i1.web.svc.example` those of this one. `_web._tcp.svc.example` is the same, for programs that ask by the rules of RFC 2782. Only services whose names are labels in lower case have a name in DNS.
  * Source: CoreDNS, plugin/etcd.
  */
-import { type Bytes, EMPTY, ZERO, ascii, toUint8Array } from "../bytes/bytes.ts";
-import { crc32 } from "../bytes/crc32.ts";
-import { utf8Encode } from "../bytes/utf8.ts";
-import { kindPrefix } from "../recipes/names.ts";
-import { type Instance, servicePrefix, servicesIn } from "../recipes/services.ts";
-import { keysUnder, readOf } from "../recipes/requests.ts";
-import { unsliced } from "../recipes/slices.ts";
-import { type KeyValue, NO_LEASE, type RangeRequest, type RangeResult } from "../store/command.ts";
-import type { ReadBudget } from "../store/mvcc/read-budget.ts";
-import { answerRange, answerSingle } from "../store/mvcc/range-request.ts";
-import type { StoreView } from "../store/store-view.ts";
+import { type Bytes, EMPTY, ascii } from "../bytes/bytes.ts";
 import { overlay } from "../overlay.ts";
-import { inService, wholeWeights } from "./instances.ts";
+import { kindPrefix } from "../recipes/names.ts";
+import { keysUnder, readOf } from "../recipes/requests.ts";
+import { servicePrefix, servicesIn } from "../recipes/services.ts";
+import { type Sliced, converted, unsliced } from "../recipes/slices.ts";
+import type { KeyValue, RangeRequest, RangeResult, Steps } from "../store/command.ts";
+import { ComputedRange } from "../store/mvcc/computed-range.ts";
+import { isInRange } from "../store/mvcc/key-range.ts";
+import { LongRange } from "../store/mvcc/long-range.ts";
+import { answerRange, answerSingle } from "../store/mvcc/range-request.ts";
+import type { ReadBudget } from "../store/mvcc/read-budget.ts";
+import { sortInSlices } from "../store/mvcc/sliced-sort.ts";
+import type { StoreView } from "../store/store-view.ts";
+import { LABEL, recordsOf } from "./dns-records.ts";
 
 export interface DnsOptions {
   /** Such as `svc.example`. */
@@ -31,93 +33,98 @@ export interface DnsOptions {
 }
 
 const ROOT = "/skydns/";
-const LABEL = /^[a-z0-9](?:[a-z0-9_-]{0,61}[a-z0-9])?$/;
 /** What a key has after the domain: the protocol, if there is one, and then the service. */
 const SERVICE = /^((?:_[a-z]+\/_)?)([^/]+)\//;
-/** Resolvers may keep a record for this long, so that a change is seen soon. */
-const TTL_SECONDS = 1;
-/** Lower numbers are used first. 10 is also what CoreDNS takes for records without a priority. */
-const PRIORITY = { near: 10, far: 20 } as const;
-/** Weights in SRV records have 16 bits (RFC 2782). */
-const WEIGHT_MAX = 65_535;
-/** One character string of a TXT record (RFC 1035, section 3.3.14). */
-const TEXT_BYTES_MAX = 250;
+/** The records of so many instances are computed without a break, in one or two milliseconds. */
+const INSTANCES_AT_ONCE = 128;
+/** Computing those of an instance takes as long as looking at so many keys, and they need about so much memory in the meantime. */
+const INSTANCE_LOOKS = 50;
+const INSTANCE_BYTES = 1_024;
 
-const byKey = (a: KeyValue, b: KeyValue): number => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0);
+/** What a request for records is answered from. */
+interface Query {
+  readonly request: RangeRequest;
+  /** Reads the records that somebody has stored. */
+  readonly stored: RangeRequest;
+  /** Reads the instances that can have records in the range. */
+  readonly instances: RangeRequest;
+  /** What the keys of their records have before the name of the service. */
+  readonly base: Bytes;
+  readonly preferredZone: string | undefined;
+}
 
 /** A store in which the services can also be read as DNS records. Records that somebody has stored there stay, unless a service has the name. */
-export function withDnsRecords(store: StoreView, options: DnsOptions): StoreView {
-  const prefix = ascii(`${ROOT}${options.domain.toLowerCase().split(".").toReversed().join("/")}/`);
-  const read = (request: RangeRequest, budget?: ReadBudget): RangeResult => {
-    const stored = store.range(readOf({ key: request.key, end: request.end }, { revision: request.revision })).kvs;
-    const computed = recordsIn(store, request, prefix, options);
-    const names = new Set(computed.map(({ key }) => key));
-    const kvs = [...stored.filter(({ key }) => !names.has(key)), ...computed].sort(byKey);
-    if (request.end === EMPTY) return answerSingle(request, kvs[0], budget);
-    const source = {
-      count: () => kvs.length,
-      first: (max: number) => kvs.slice(0, max),
-      scan: (reverse: boolean) => (reverse ? kvs.toReversed() : kvs),
-    };
-    return answerRange(request, source, budget);
-  };
+export function withDnsRecords(store: StoreView, { domain, preferredZone }: DnsOptions): StoreView {
+  const prefix = ascii(`${ROOT}${domain.toLowerCase().split(".").toReversed().join("/")}/`);
   const isOurs = ({ key }: RangeRequest): boolean => key.startsWith(prefix);
+  const queryOf = (request: RangeRequest): Query => {
+    const { key, end, revision } = request;
+    const [, protocol = "", name] = SERVICE.exec(key.slice(prefix.length)) ?? [];
+    const isOne = name !== undefined && (end === EMPTY || (end > key && end <= keysUnder(ascii(`${prefix}${protocol}${name}/`)).end));
+    const stored = readOf({ key, end }, { revision });
+    const none = { key: prefix, end: prefix };
+    const range = isOne ? (LABEL.test(name) ? keysUnder(servicePrefix(name)) : none) : keysUnder(kindPrefix("services"));
+    return { request, stored, instances: readOf(range, { revision }), base: isOne ? ascii(prefix + protocol) : prefix, preferredZone };
+  };
   return overlay(store, {
-    range: (request, budget) => (isOurs(request) ? read(request, budget) : store.range(request, budget)),
-    openRange: (request) => (isOurs(request) ? read(request) : store.openRange(request)),
+    range: (request, budget) => (isOurs(request) ? read(store, queryOf(request), budget) : store.range(request, budget)),
+    openRange: (request) => (isOurs(request) ? open(store, queryOf(request)) : store.openRange(request)),
+    // Even a few instances take longer than other light reads.
+    isLight: (request) => ("compare" in request || !isOurs(request)) && store.isLight?.(request) !== false,
   });
 }
 
-/** The records in the range, in any order. */
-function recordsIn(store: StoreView, request: RangeRequest, prefix: Bytes, options: DnsOptions): KeyValue[] {
-  const { key, end, revision } = request;
-  const [, protocol = "", name] = SERVICE.exec(key.slice(prefix.length)) ?? [];
-  const base = ascii(prefix + protocol);
-  const isOne = name !== undefined && (end === EMPTY || (end > key && end <= keysUnder(ascii(`${base}${name}/`)).end));
-  if (isOne && !LABEL.test(name)) return [];
-  const { kvs } = store.range(readOf(keysUnder(isOne ? servicePrefix(name) : kindPrefix("services")), { revision }));
-  const isWanted = (at: Bytes): boolean => (end === EMPTY ? at === key : at >= key && (at < end || end === ZERO));
-  return [...unsliced(servicesIn(kvs))]
-    .filter(([service]) => LABEL.test(service))
-    .flatMap(([service, instances]) => recordsOf(ascii(`${isOne ? base : prefix}${service}/`), instances, options))
-    .filter((record) => isWanted(record.key));
+function read(store: StoreView, query: Query, budget: ReadBudget | undefined): RangeResult {
+  const countOf = (request: RangeRequest): number => store.range({ ...request, countOnly: true }).count;
+  if (budget?.look(countOf(query.stored) + INSTANCE_LOOKS * countOf(query.instances)) === false) return { kvs: [], more: true, count: 0 };
+  return answer(query, store.range(query.stored).kvs, store.range(query.instances).kvs, budget);
 }
 
-function recordsOf(prefix: Bytes, instances: readonly Instance[], { preferredZone }: DnsOptions): KeyValue[] {
-  const usable = unsliced(inService(instances));
-  const weights = wholeWeights(usable, WEIGHT_MAX);
-  return usable.flatMap((instance, at) => {
-    const { id, address, port, zone, revision, incarnation } = instance;
-    const isNear = preferredZone === undefined || zone === preferredZone;
-    const host = { host: address, port, priority: isNear ? PRIORITY.near : PRIORITY.far, weight: weights[at]!, ttl: TTL_SECONDS };
-    const recordAt = (name: string, value: object): KeyValue => ({
-      key: ascii(prefix + name),
-      value: utf8Encode(JSON.stringify(value)),
-      createRevision: incarnation,
-      modRevision: revision,
-      version: 1,
-      lease: NO_LEASE,
-    });
-    // A record with a host has no text for CoreDNS, so the text has a record of its own, whose name nobody can ask for.
-    return [recordAt(labelOf(id), host), recordAt(`${labelOf(id)}:text`, { text: textOf(instance), ttl: TTL_SECONDS })];
+function open(store: StoreView, query: Query): RangeResult | LongRange {
+  const [stored, instances] = [store.openRange(query.stored), store.openRange(query.instances)];
+  if ("kvs" in stored && "kvs" in instances && instances.count <= INSTANCES_AT_ONCE) return answer(query, stored.kvs, instances.kvs);
+  return new ComputedRange(query.request, {
+    revision: store.revision,
+    *keys() {
+      const [own, all] = [yield* keysOf(stored), yield* keysOf(instances)];
+      yield INSTANCE_BYTES * (own.length + all.length);
+      return yield* recordsIn(query, own, all);
+    },
+    release: () => [stored, instances].forEach((found) => found instanceof LongRange && found.release()),
   });
 }
 
-/** The id itself, if it can be a label. Names in DNS do not distinguish upper and lower case. */
-function labelOf(id: string): string {
-  return LABEL.test(id)
-    ? id
-    : `id-${crc32(toUint8Array(utf8Encode(id)))
-        .toString(16)
-        .padStart(8, "0")}`;
+function* keysOf(found: RangeResult | LongRange): Steps<readonly KeyValue[]> {
+  if (!(found instanceof LongRange)) return found.kvs;
+  const kvs: KeyValue[] = [];
+  yield* found.prepare(() => 0);
+  for (const slice of found.slices()) yield void kvs.push(...slice);
+  return kvs;
 }
 
-/** What a TXT record says: as many of these as fit. */
-function textOf({ id, version, zone, tags }: Instance): string {
-  let text = "";
-  for (const [name, value] of Object.entries({ id, version, zone, tags: tags.length > 0 ? tags.join(",") : undefined })) {
-    const next = value === undefined ? text : `${text}${text === "" ? "" : " "}${name}=${value}`;
-    if (utf8Encode(next).length <= TEXT_BYTES_MAX) text = next;
-  }
-  return text;
+/** Answers without a break. */
+function answer(query: Query, stored: readonly KeyValue[], instances: readonly KeyValue[], budget?: ReadBudget): RangeResult {
+  const kvs = unsliced(recordsIn(query, stored, instances));
+  if (query.request.end === EMPTY) return answerSingle(query.request, kvs[0], budget);
+  const source = {
+    count: () => kvs.length,
+    first: (max: number) => kvs.slice(0, max),
+    scan: (reverse: boolean) => (reverse ? kvs.toReversed() : kvs),
+  };
+  return answerRange(query.request, source, budget);
+}
+
+/** The records in the range, in byte order. Each step takes about a millisecond. */
+function* recordsIn(query: Query, stored: readonly KeyValue[], instances: readonly KeyValue[]): Sliced<readonly KeyValue[]> {
+  const byName = new Map<Bytes, KeyValue>();
+  const take = (record: KeyValue): void => void (isInRange(record.key, query.request) && byName.set(record.key, record));
+  const collect = function* (): Sliced<void> {
+    yield* converted(stored, take);
+    for (const [service, own] of yield* servicesIn(instances)) {
+      if (LABEL.test(service)) yield* recordsOf(ascii(`${query.base}${service}/`), own, query.preferredZone, take);
+    }
+  };
+  let entries = 0;
+  for (const _ of collect()) if (++entries % INSTANCES_AT_ONCE === 0) yield;
+  return yield* sortInSlices([...byName.values()], (a, b) => (a.key < b.key ? -1 : 1));
 }

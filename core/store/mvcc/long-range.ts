@@ -87,7 +87,7 @@ export class LongRange implements LongList {
   #length = 0;
 
   /** @param store there must be no pending writes @throws QuorateError compacted, futureRevision */
-  constructor(store: VersionStore, request: RangeRequest, limits = SLICE_LIMITS) {
+  constructor(store: Pick<VersionStore, "hasPending" | "revision" | "hold">, request: RangeRequest, limits = SLICE_LIMITS) {
     assert(!store.hasPending, () => "a long read begins while writes are pending, which it would only count");
     this.#held = store.hold(request.revision > 0 ? request.revision : store.revision);
     this.#request = request;

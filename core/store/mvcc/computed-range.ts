@@ -1,0 +1,81 @@
+/** A range request for keys that are not stored, but computed from others. That and the request are carried out in slices. */
+import type { Bytes } from "../../bytes/bytes.ts";
+import type { KeyRange, KeyValue, RangeRequest, Steps } from "../command.ts";
+import type { HeldRevision } from "../version-store-port.ts";
+import { boundsOf } from "./key-range.ts";
+import { LongRange, type SizeOf } from "./long-range.ts";
+
+/** Keys that take long to compute. */
+export interface Computation {
+  /** The revision from which they are computed. */
+  readonly revision: number;
+  /** @returns the keys in byte order */
+  keys(): Steps<readonly KeyValue[]>;
+  /** Lets go of what they are computed from. May be called several times. */
+  release(): void;
+}
+
+export class ComputedRange extends LongRange {
+  readonly #computed: ComputedKeys;
+
+  constructor(request: RangeRequest, computation: Computation) {
+    const computed = new ComputedKeys(computation);
+    super({ hasPending: false, revision: computation.revision, hold: () => computed }, request);
+    this.#computed = computed;
+  }
+
+  override *prepare(sizeOf: SizeOf): Steps {
+    yield* this.#computed.compute();
+    yield* super.prepare(sizeOf);
+  }
+}
+
+class ComputedKeys implements HeldRevision {
+  readonly #computation: Computation;
+  #kvs: readonly KeyValue[] = [];
+
+  constructor(computation: Computation) {
+    this.#computation = computation;
+  }
+
+  get revision(): number {
+    return this.#computation.revision;
+  }
+
+  *compute(): Steps {
+    this.#kvs = yield* this.#computation.keys();
+    this.release(); // a slow reader keeps no history
+  }
+
+  *scan(range: KeyRange, { reverse = false } = {}): Generator<KeyValue, void, void> {
+    const [first, end] = this.#placesOf(range);
+    for (let n = 0; n < end - first; n++) yield this.#kvs[reverse ? end - 1 - n : first + n]!;
+  }
+
+  *count(range: KeyRange): Generator<void, number, void> {
+    yield;
+    const [first, end] = this.#placesOf(range);
+    return Math.max(0, end - first);
+  }
+
+  counted(): void {}
+
+  release(): void {
+    this.#computation.release();
+  }
+
+  #placesOf(range: KeyRange): [first: number, end: number] {
+    const { from, to } = boundsOf(range);
+    return [this.#countBefore(from), to === null ? this.#kvs.length : this.#countBefore(to)];
+  }
+
+  #countBefore(key: Bytes): number {
+    let [low, high] = [0, this.#kvs.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.#kvs[middle]!.key < key) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
