@@ -2,6 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { withEachFault } from "../../test/helpers/each-fault.ts";
 import { RecipeLab } from "../../test/helpers/recipe-lab.ts";
 import { ascii } from "../bytes/bytes.ts";
+import { overlay } from "../overlay.ts";
 import {
   type ConfigSnapshot,
   type ConfigStep,
@@ -14,6 +15,7 @@ import {
   subscribeConfig,
 } from "./config.ts";
 import { acknowledgeConfig, configRollout, whenRolledOut } from "./rollout.ts";
+import { type Sliced, unsliced } from "./slices.ts";
 
 let lab: RecipeLab;
 beforeEach(async () => {
@@ -245,4 +247,17 @@ describe("a rollout", () => {
       (result) => expect(result).toEqual([["x", 7]]),
     );
   });
+});
+
+test("values are checked against a schema only when the host gives them a turn", async () => {
+  const { store, host } = context();
+  const steps: string[] = [];
+  const inTurns = <T>(entries: number, work: Sliced<T>): Promise<T> => {
+    steps.push(`turn for ${entries}`);
+    return Promise.resolve(unsliced(work));
+  };
+  const check = (): null => (steps.push("check"), null);
+  await lab.run(setConfigSchema(context(), "app", {}));
+  await lab.run(publishConfig({ store, host: overlay(host, { inTurns }) }, "app", changes({ a: "1" }), { check }));
+  expect(steps).toEqual(["turn for Infinity", "check"]);
 });

@@ -18,7 +18,7 @@ import { Lasting } from "./lasting.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "./names.ts";
 import { commit, isCompacted, readKeys } from "./repeat.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "./requests.ts";
-import { type Sliced, inSlices } from "./slices.ts";
+import { type Sliced, converted, inSlices } from "./slices.ts";
 import { jsonOf, storedIn } from "./stored.ts";
 import { whenAborted } from "./when-aborted.ts";
 
@@ -119,7 +119,11 @@ async function publish(
       const noted = parts.noted(foundAt(seen, looks.length));
       if (noted !== undefined) return { revision: noted.revision };
       const [kv] = foundAt(seen, 0);
-      checkValues(kv === undefined ? null : schemaIn(kv), changes, check);
+      if (kv !== undefined) {
+        // A single value can take as long as the schema likes.
+        const checking = converted([schemaIn(kv)], (rules) => checkValues(rules, changes, check));
+        await inSlices(context.host, Infinity, checking);
+      }
       const compare = [modifiedAt(schema, kv?.modRevision ?? 0), ...conditions, ...more, ...parts.compare];
       const publishing = txnOf(compare, [...writes, ...parts.note()], [...looks, ...parts.look]);
       const result = await commit(context, publishing, { signal });

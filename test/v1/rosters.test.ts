@@ -2,6 +2,7 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { ENTRIES_MAX } from "../../core/api/v1/long-lists.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
 import { asking } from "./http.ts";
@@ -211,4 +212,30 @@ test("lists with thousands of entries, which are made in slices, are whole and k
     expect([path, ...[...text.matchAll(pattern)].map(([, id]) => id)]).toEqual([path, ...ids]);
     expect((await fetch(server.url + path, { headers: { "if-none-match": reply.headers.get("etag")! } })).status).toBe(304);
   }
+});
+
+test("a value that was written on several lines stays one event, with its numbers as they were", async () => {
+  const value = '{\r\n  "text": "a\\n  b",\n\n  "version": 1.10\r}\n';
+  const [, change] = await events("/v1/config/lines", 2, () => ask("PUT", "/v1/config/lines/a", { body: value }));
+  expect(change![1]["values"]).toEqual({ a: { text: "a\n  b", version: 1.1 } });
+  expect((await ask("GET", "/v1/config/lines")).text).toContain('{"a":{"text": "a\\n  b","version": 1.10}}');
+});
+
+test("a very long list of a request is refused by name, but not one within a value", async () => {
+  const long = Array.from({ length: ENTRIES_MAX + 1 }, (_, n) => `a${n}`);
+  const wide = Object.fromEntries(long.map((name) => [name, 1]));
+  const replies = [
+    await enter("/v1/services/wide/a", { address: "a", tags: long }),
+    await enter("/v1/services/wide/a", { address: "a", meta: wide }),
+    await enter("/v1/services/wide/a", wide),
+    await ask("PATCH", "/v1/config/wide", { body: { set: wide } }),
+    await ask("PATCH", "/v1/config/wide", { body: { if: wide } }),
+    await ask("PATCH", "/v1/config/wide", { body: { set: { long, wide } } }),
+    await enter("/v1/groups/wide/a", wide),
+    await enter("/v1/services/wide/a", { address: "a", tags: long.slice(1), meta: { long } }),
+  ];
+  expect(replies.map(({ status, json }) => (status < 300 ? "taken" : json!["detail"]))).toEqual([
+    ...["tags", "meta", "body", "set", "if"].map((field) => `${field}: must have at most 10000 entries; it has 10001`),
+    ...["taken", "taken", "taken"],
+  ]);
 });

@@ -1,14 +1,20 @@
-/** The values of a configuration as replies and events have them. config.ts has their schemas. */
+/** The values of a configuration as requests, replies and events have them. config.ts has their schemas. */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { utf8Decode } from "../../bytes/utf8.ts";
-import { parseExactly } from "../../exact-json.ts";
 import type { RecipeContext } from "../../recipes/client-port.ts";
 import type { ConfigSnapshot, ConfigStep } from "../../recipes/config.ts";
 import { type Sliced, converted, inSlices } from "../../recipes/slices.ts";
-import { jsonOf } from "../../recipes/stored.ts";
-import { Listing } from "./long-json.ts";
+import { isJson } from "./json-body.ts";
+import { membersOf } from "./json-members.ts";
+import { JsonText, Listing } from "./long-json.ts";
 
-const ENTRY_BYTES = 1_024;
+/** So much of a value takes as long as an entry of a list. */
+export const ENTRY_BYTES = 1_024;
+
+/** The texts of the values that the body of a PATCH sets. */
+export function* valuesToSet(body: string): Sliced<ReadonlyMap<string, string>> {
+  return yield* membersOf((yield* membersOf(body)).get("set") ?? "{}");
+}
 
 /** All values, with the revision of each. */
 export function snapshotToJson({ host }: RecipeContext, { revision, entries }: ConfigSnapshot): Promise<Listing> {
@@ -47,13 +53,12 @@ function sizeOf<T>(entries: ReadonlyMap<string, T>, valueOf: (entry: T) => Bytes
 
 /** @param valueOf returns null for entries that are left out */
 function* valuesOf<T>(entries: ReadonlyMap<string, T>, valueOf: (entry: T) => Bytes | null): Sliced<object> {
-  const [values, others] = [new Map<string, unknown>(), new Map<string, string>()];
+  const [values, others] = [new Map<string, JsonText>(), new Map<string, string>()];
   for (const [key, entry] of entries) {
     const value = valueOf(entry);
     if (value === null) continue;
-    const isJson = jsonOf(value) !== undefined;
-    yield; // a value can have a megabyte
-    if (isJson) values.set(key, parseExactly(utf8Decode(value)));
+    const text = utf8Decode(value);
+    if (isJson(text)) values.set(key, new JsonText(text));
     else others.set(key, btoa(value));
     yield;
   }

@@ -1,8 +1,7 @@
 /** Operations for configuration: see core/recipes/config.ts and core/recipes/rollout.ts. */
 import { type Schema, Validator } from "@cfworker/json-schema";
 import * as z from "zod";
-import { utf8Encode } from "../../bytes/utf8.ts";
-import { parseExactly } from "../../exact-json.ts";
+import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
 import { errBadField, errKeyAbsent, errSchemaFailed } from "../../errors.ts";
 import {
   type ConfigChange,
@@ -16,11 +15,12 @@ import {
   subscribeConfig,
 } from "../../recipes/config.ts";
 import type { RecipeContext } from "../../recipes/client-port.ts";
-import { jsonOf } from "../../recipes/stored.ts";
+import { inSlices } from "../../recipes/slices.ts";
 import { type Rollout, acknowledgeConfig, configRollout, isRolledOut, whenRolledOut } from "../../recipes/rollout.ts";
-import { changeToJson, snapshotToJson } from "./config-json.ts";
+import { inTurn } from "../read-turns.ts";
+import { ENTRY_BYTES, changeToJson, snapshotToJson, valuesToSet } from "./config-json.ts";
 import { conditionHeaders, idempotencyKey, revisionIn } from "./conditions.ts";
-import { textOf, withoutMark } from "./json-body.ts";
+import { isJson, textOf, withoutMark } from "./json-body.ts";
 import { flagParam, nameParam, objectField, objectOf, revisionParam, ttlParam, waitParam } from "./fields.ts";
 import { listJson } from "./long-json.ts";
 import { BYTES, type Operation, operation } from "./operation.ts";
@@ -143,9 +143,9 @@ const patch = operation({
     const alone = Object.keys(body.if).find((key) => !deleted.has(key) && !Object.hasOwn(written, key));
     if (alone !== undefined) throw errBadField("if", `if: must contain only keys that are set or deleted; ${alone} is neither`);
     const expected = new Map(Object.entries(body.if)); // a key can have a name that every object knows, such as toString
-    const { set = {} } = parseExactly(textOf(request.body, "body")) as Partial<typeof body>;
+    const set = await inSlices(context.host, request.body.length / ENTRY_BYTES, valuesToSet(textOf(request.body, "body")));
     const changes: ConfigChange[] = [
-      ...Object.entries(set).map(([key, value]) => ({ key, value: utf8Encode(JSON.stringify(value)), ifRevision: expected.get(key) })),
+      ...[...set].map(([key, value]) => ({ key, value: utf8Encode(value), ifRevision: expected.get(key) })),
       ...Object.entries(body.bytes).map(([key, value]) => ({ key, value, ifRevision: expected.get(key) })),
       ...[...deleted].map((key) => ({ key, value: null, ifRevision: expected.get(key) })),
     ];
@@ -172,7 +172,7 @@ const get = operation({
     const { entries, revision } = await readConfig(context, namespace, { revision: query.revision, signal });
     const entry = entries.get(key);
     if (entry === undefined) throw errKeyAbsent();
-    const type = jsonOf(entry.value) === undefined ? "application/octet-stream" : "application/json";
+    const type = isJson(utf8Decode(entry.value)) ? "application/json" : "application/octet-stream";
     return bytes(200, entry.value, type, revision, { etag: etagOf(entry.revision), "cache-control": "no-cache" });
   },
 });
@@ -265,7 +265,8 @@ const putSchema = operation({
   body: objectField,
   replies: { 200: { description: "The schema is set.", schema: publishedOut } },
   handle: async ({ params: { namespace }, body, context, signal, services }) => {
-    checkOf(services)(body, "key", null); // refuses an invalid schema at once
+    // Refuses an invalid schema at once.
+    await inTurn(services.turns, { read: () => checkOf(services)(body, "key", null), isLight: () => false, bytesOf: () => 0 });
     const { revision } = await setConfigSchema(context, namespace, body, { signal });
     return json(200, { revision }, revision);
   },

@@ -22,6 +22,7 @@ import { SERIALIZABLE, readAsAsked } from "../local-reads.ts";
 import { CheckedCall } from "./checked-call.ts";
 import { FIELD_MESSAGES } from "./field-messages.ts";
 import { parseJson } from "./json-body.ts";
+import { limitLists } from "./long-lists.ts";
 import { decodeBytes } from "./percent.ts";
 import { GuardedStore } from "./guarded-store.ts";
 import { MemberStore, type MemberStoreOptions } from "../member-store.ts";
@@ -316,7 +317,8 @@ function bodyOf({ body, limit }: Operation, request: ApiRequest, services: V1Ser
     return undefined;
   }
   const json = parseJson(request.body, "body");
-  limit?.(json, request.body.length, services);
+  if (limit === undefined) limitLists(body, json, request.body.length);
+  else limit(json, request.body.length, services);
   const result = body.safeParse(json, FIELD_MESSAGES);
   if (!result.success) throw badField(result.error, "body");
   return result.data;

@@ -5,7 +5,6 @@
 import { type Bytes, EMPTY, toUint8Array } from "../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
 import { errBadField } from "../../errors.ts";
-import { jsonOf } from "../../recipes/stored.ts";
 
 /** Maximum nesting of objects and lists. */
 export const NESTING_MAX = 500;
@@ -19,6 +18,17 @@ export function parseJson(text: Bytes, place: string): unknown {
     return JSON.parse(decoded);
   } catch (error) {
     throw errBadField(place, `${place}: must be valid JSON: ${(error as Error).message}`);
+  }
+}
+
+/** Whether a text is JSON that can be a part of a reply. */
+export function isJson(text: string): boolean {
+  if (isNestedDeeper(text, NESTING_MAX)) return false;
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
   }
 }
 
@@ -47,8 +57,8 @@ const MARKS = [
 export function withoutMark(value: Bytes): Bytes {
   const encoding = MARKS.find(([mark]) => value.startsWith(mark))?.[1];
   if (encoding === undefined) return value;
-  const plain = utf8Encode(new TextDecoder(encoding).decode(toUint8Array(value)));
-  return jsonOf(plain) === undefined ? value : plain;
+  const text = new TextDecoder(encoding).decode(toUint8Array(value));
+  return isJson(text) ? utf8Encode(text) : value;
 }
 
 /** Whether a JSON text has more levels than `max`. The result for invalid JSON has no meaning. */
@@ -73,7 +83,7 @@ const OPEN_OBJECT = 0x7b;
 const CLOSE_OBJECT = 0x7d;
 
 /** @param from index of the opening quote @returns the index of the closing one, or of the end of the text */
-function endOfString(text: string, from: number): number {
+export function endOfString(text: string, from: number): number {
   for (let at = text.indexOf('"', from + 1); at >= 0; at = text.indexOf('"', at + 1)) {
     let escapes = at;
     while (text.charCodeAt(escapes - 1) === BACKSLASH) escapes--;

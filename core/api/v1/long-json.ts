@@ -48,6 +48,18 @@ export class LazyList<T> {
   }
 }
 
+/** An entry of a `Listing` that is JSON already, on a single line. */
+export class JsonText {
+  readonly text: string;
+
+  /** @param text must be valid JSON, in which a line can only end between two tokens */
+  constructor(text: string) {
+    this.text = text.replace(/[\r\n][\r\n\t ]*/g, "");
+  }
+}
+
+const entryText = (entry: unknown): string => (entry instanceof JsonText ? entry.text : JSON.stringify(entry ?? null));
+
 /**
  * A value that may have very many entries, each of which is encoded at once. Above them, it has arrays, plain objects, and maps, which become
  * objects. Only `jsonPieces` and `listJson` can encode it.
@@ -75,14 +87,14 @@ export class Listing {
 
   /** The value as text. */
   *slices(value = this.#value, depth = this.#depth): Generator<string, void, void> {
-    if (depth === 0 || typeof value !== "object" || value === null) return yield JSON.stringify(value ?? null);
+    if (depth === 0 || typeof value !== "object" || value === null) return yield entryText(value);
     const isArray = Array.isArray(value);
     let [text, lead] = [isArray ? "[" : "{", ""];
     for (const [name, part] of entriesOf(value)) {
       if (part === undefined && !isArray) continue;
       text += isArray ? lead : `${lead}${JSON.stringify(name)}:`;
       lead = ",";
-      if (depth === 1) text += JSON.stringify(part ?? null);
+      if (depth === 1) text += entryText(part);
       if (depth === 1 && text.length < SLICE_CHARS) continue;
       yield text;
       text = "";

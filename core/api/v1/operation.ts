@@ -65,7 +65,7 @@ export interface OperationSpec<P extends z.ZodObject, Q extends z.ZodObject, H e
   readonly headers?: H;
   /** Schema of the JSON body, or `BYTES`. Without it, the body must be empty. */
   readonly body?: B;
-  /** Limits a JSON body before its schema is checked. Default: its text may be as long as a write. */
+  /** Limits a JSON body before its schema is checked. Default: its text may be as long as a write, and its lists as long-lists.ts says. */
   readonly limit?: (json: unknown, bytes: number, services: V1Services) => void;
   readonly replies: Readonly<Record<number, ReplyDoc>>;
   readonly handle: (call: Call<z.output<P>, z.output<Q>, z.output<H>, BodyOf<B>>) => Promise<ApiReply> | ApiReply;
