@@ -220,7 +220,8 @@ export function accessSuite(lab: () => ConsoleLab): void {
     test("an expired session is reported, also on a page that only waits for changes", async () => {
       const { page } = lab();
       await page.evaluate(() => sessionStorage.setItem("quorate.token", "expired.1"));
-      for (const place of ["overview", "locks", "keys/live/"]) {
+      // Other keys change by themselves when leases of earlier tests expire, and the page would show that instead of waiting.
+      for (const place of ["overview", "locks", "keys/live/unchanged"]) {
         await lab().open(place);
         await page.getByRole("alert").getByText("Your session has expired. Sign in again.").first().waitFor();
       }

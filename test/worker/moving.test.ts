@@ -37,11 +37,17 @@ async function v3<T = Record<string, string>>(server: Server, path: string, body
 const put = (server: Server, key: string, value: string, more = {}) =>
   v3(server, "kv/put", { key: base64(key), value: base64(value), ...more });
 const hashOf = async (server: Server) => (await v3<{ hash: number }>(server, "maintenance/hash", {})).hash;
-/** Of the state in a snapshot. That of a running store changes by itself, since members compare their states once a minute. */
+/** Of the state in a snapshot. That of a member on Node changes by itself: it records the time if its last write is ten seconds old. */
 const hashIn = async (file: Uint8Array): Promise<number> => {
   const { header } = await readSnapshot(Readable.from([unsealed(file, createHash("sha256"))]));
   return header.hash;
 };
+/** The hash of all keys with their history, the leases and the roles. */
+const contentOf = async (server: Server) => [
+  (await v3(server, "maintenance/hashkv", {})).hash,
+  (await v3(server, "lease/leases", {})).leases,
+  (await v3(server, "auth/role/list", {})).roles,
+];
 const valueAt = async (server: Server, key: string, more = {}) =>
   v3<{ kvs?: { value: string }[]; message?: string }>(server, "kv/range", { key: base64(key), ...more }).then(
     ({ kvs, message }) => kvs?.[0]?.value ?? message,
@@ -109,7 +115,7 @@ describe.skipIf(workerd === undefined)("moving (skipped where workerd is not the
     const dataDir = join(tempDir("restored"), "data");
     await quorate("snapshot", "restore", back, "--data-dir", dataDir, "--bump-revision", "0");
     const again = await running(startQuorate({ dataDir }));
-    expect([await hashOf(again), await valueAt(again, "leased")]).toEqual([await hashIn(file), base64("2")]);
+    expect([await contentOf(again), await valueAt(again, "leased")]).toEqual([await contentOf(object), base64("2")]);
   });
 
   test("the revision is raised above all earlier revisions, which are then reported as compacted", async () => {
