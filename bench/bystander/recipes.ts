@@ -1,11 +1,14 @@
 /** A client reads recipes with very many entries, or joins a line thousands of times. */
 import http from "node:http";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
-import { putRequest } from "../load/requests.ts";
+import { base64, putRequest } from "../load/requests.ts";
 import { type Work, ask, atOnce, putAll } from "./work.ts";
 
+/** What the server has to be started with. */
+export const RECIPE_FLAGS = ["--dns-domain", "test"];
+
 const ENTRIES = 50_000;
-const WAITERS = 1_000;
+const WAITERS = 2_000;
 const SUBSCRIBERS = 500;
 
 const instance = (n: number): string => JSON.stringify({ address: `10.0.${(n >> 8) & 255}.${n & 255}`, port: 80, tags: ["a"], zone: "z" });
@@ -27,7 +30,7 @@ function joining(name: string, path: string): Work {
   const agent = new http.Agent({ keepAlive: true, maxFreeSockets: WAITERS });
   const join = (server: ServerProcess): Promise<void> => ask(server, `${path}ttl=1m&wait=2s`, "", { agent }).catch(unlessHeld);
   return {
-    name: `1,000 requests for ${name} at once`,
+    name: `2,000 requests for ${name} at once`,
     onlyOurs: true,
     prepare: async (server) => {
       await atOnce(WAITERS, () => ask(server, "/version", undefined, { agent }));
@@ -89,6 +92,11 @@ export const RECIPE_WORKS: readonly Work[] = [
   reading("/v1/services/large/pick"),
   reading("/v1/services?format=prometheus"),
   reading("/v1/services?format=traefik"),
+  {
+    name: "DNS records of all services, 50,000 instances",
+    onlyOurs: true,
+    do: (server) => ask(server, "/v3/kv/range", JSON.stringify({ key: base64("/skydns/test/"), range_end: base64("/skydns/test0") })),
+  },
   reading("/v1/groups/large", entries("groups/large")),
   reading("/v1/pools/large", entries("lb/large")),
   reading("/v1/config/large", entries("config/large")),

@@ -47,7 +47,7 @@ export async function putAll(server: ServerProcess, count: number, put: (n: numb
 }
 
 /** Sends a request and drops the reply as it arrives. @throws Error unless it succeeds */
-export function ask({ port }: ServerProcess, path: string, body?: string, options: http.RequestOptions = {}): Promise<void> {
+export function ask({ port }: ServerProcess, path: string, body?: string | Buffer, options: http.RequestOptions = {}): Promise<void> {
   return new Promise((resolve, reject) => {
     const method = body === undefined ? "GET" : "POST";
     const request = http.request({ host: "127.0.0.1", port, path, method, ...options }, (reply) => {

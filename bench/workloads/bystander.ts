@@ -6,8 +6,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster } from "../../test/helpers/start-cluster.ts";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
 import { CROWD_WORKS } from "../bystander/crowds.ts";
+import { FLOOD_WORKS } from "../bystander/floods.ts";
 import { KEY_WORKS } from "../bystander/keys.ts";
-import { RECIPE_WORKS } from "../bystander/recipes.ts";
+import { RECIPE_FLAGS, RECIPE_WORKS } from "../bystander/recipes.ts";
 import { ALL, type Work, ask, fill } from "../bystander/work.ts";
 import { type Contender, contenders, withServers } from "../contender.ts";
 import { startLoneWriter } from "../load/lone-writer.ts";
@@ -20,7 +21,7 @@ const WAIT_MS_MAX = 100;
 const IN_CLUSTER = "three members: range of all keys at the leader";
 
 /** Each has a new server. */
-const SERIES = [KEY_WORKS, CROWD_WORKS, RECIPE_WORKS];
+const SERIES = [KEY_WORKS, CROWD_WORKS, RECIPE_WORKS, FLOOD_WORKS];
 
 export async function bystander({ progress }: { readonly progress: Progress }): Promise<Row[]> {
   const figures: Map<string, number>[] = [];
@@ -43,7 +44,7 @@ export async function bystander({ progress }: { readonly progress: Progress }): 
 /** The longest wait during each work that the contender has, by its name. */
 export function waitsDuring(works: readonly Work[], contender: Contender, progress: Progress): Promise<[string, number][]> {
   const ours = contender.name === "quorate";
-  return withServers([contender], [], async ([server]) => {
+  return withServers([contender], ours ? RECIPE_FLAGS : [], async ([server]) => {
     const waits: [string, number][] = [];
     for (const work of works.filter(({ onlyOurs }) => ours || onlyOurs !== true)) {
       const end = await work.prepare?.(server!);

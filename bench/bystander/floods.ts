@@ -1,0 +1,66 @@
+/** A client sends very large requests, or thousands of small ones, without waiting for replies. */
+import http from "node:http";
+import { connect } from "node:http2";
+import { grpcMessage } from "../../core/api/v3/grpc-message.ts";
+import * as m from "../../core/api/v3/messages.ts";
+import { protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
+import { ascii } from "../../core/bytes/bytes.ts";
+import { putRequest } from "../load/requests.ts";
+import { GRPC_HEADERS, type Work, ask, atOnce } from "./work.ts";
+
+const FIELDS = 60_000;
+const encodePut = protobufEncoder(m.PUT_REQUEST);
+
+const nameOf = (count: number, bytes: number): string =>
+  `${count.toLocaleString("en-US")} puts of ${(bytes / 1_000).toLocaleString("en-US")} kB at once`;
+
+/** Each on a connection of its own, which is there before. */
+function putsInJson(count: number, bytes: number): Work {
+  const agent = new http.Agent({ keepAlive: true, maxFreeSockets: count });
+  let body: Buffer;
+  return {
+    name: nameOf(count, bytes),
+    prepare: async (server) => {
+      body = Buffer.from(putRequest("flood", "v".repeat(bytes)).body!);
+      await atOnce(count, () => ask(server, "/version", undefined, { agent }));
+      return () => agent.destroy();
+    },
+    do: (server) => atOnce(count, () => ask(server, "/v3/kv/put", body, { agent })),
+  };
+}
+
+/** All on one connection. */
+function putsInGrpc(count: number, bytes: number): Work {
+  return {
+    name: `${nameOf(count, bytes)}, gRPC`,
+    do: async ({ url }) => {
+      const put = { ...m.PUT_REQUEST.defaults, key: ascii("flood"), value: ascii("v".repeat(bytes)) };
+      const message = Buffer.from(grpcMessage(encodePut(put)), "latin1");
+      const session = connect(url, { maxSessionMemory: 1_000, peerMaxConcurrentStreams: count });
+      const send = (): Promise<void> =>
+        new Promise((resolve, reject) => {
+          const stream = session.request({ ":path": "/etcdserverpb.KV/Put", ...GRPC_HEADERS });
+          stream.on("trailers", () => resolve()).on("close", () => reject(new Error("a put over gRPC was refused")));
+          stream.on("error", reject).resume().end(message);
+        });
+      await atOnce(count, send).finally(() => session.destroy());
+    },
+  };
+}
+
+/** With numbers that would change if they were parsed and written again. */
+const manyFields = (): string => `{${Array.from({ length: FIELDS }, (_, n) => `"field${n}":${n}.10`).join(",")}}`;
+
+export const FLOOD_WORKS: readonly Work[] = [
+  putsInJson(40, 1_000_000),
+  putsInGrpc(40, 1_000_000),
+  putsInJson(1_000, 40_000),
+  putsInJson(2_000, 100),
+  putsInGrpc(4_000, 100),
+  {
+    name: "PATCH /v1/config, a value with 60,000 fields",
+    onlyOurs: true,
+    do: (server) => ask(server, "/v1/config/wide", `{"set":{"all":${manyFields()}}}`, { method: "PATCH" }),
+  },
+  { name: "GET /v1/config, that value", onlyOurs: true, do: (server) => ask(server, "/v1/config/wide") },
+];
