@@ -97,6 +97,22 @@ test("a transaction of a batch that may have to wait for its turn ends before th
   await Promise.all([...others, member.propose({ kind: "delete", key: ascii("/d0/later"), end: ascii(""), prevKv: false })]);
 });
 
+test("a follower, which cannot know whether a deletion waits at the leader, forwards nothing of a batch before it has ended", async () => {
+  const follower = new LocalMember();
+  const [status, propose] = [follower.status(), follower.propose.bind(follower)];
+  const steps: string[] = [];
+  follower.status = () => ({ ...status, leaderId: "99" });
+  follower.propose = async (body) => {
+    steps.push("forwarded");
+    await settle();
+    return propose(body).finally(() => steps.push("applied"));
+  };
+  const body = JSON.stringify({ txns: [{ success: [{ op: "delete", prefix: "a" }] }, { success: [PUT] }] });
+  const { handle } = new RouteTable(v1Routes(localServices(follower))).find("POST", "/v1/batch")!;
+  await handle({ method: "POST", path: "/v1/batch", query: "", body, header: () => undefined } as unknown as ApiRequest);
+  expect(steps).toEqual(["forwarded", "applied", "forwarded", "applied"]);
+});
+
 test("a transaction that only reads may search more keys than are looked at without a pause", async () => {
   const search = { op: "get", prefix: "/", limit: 1, maxModRevision: 1 };
   const many = new LocalMember();

@@ -4,11 +4,12 @@ import { LocalMember } from "../../../test/helpers/local-member.ts";
 import { localServices } from "../../../test/helpers/local-services.ts";
 import { type Bytes, EMPTY, ascii, prefixEnd } from "../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
-import { appendOp, keysUnder, oneKey, putOp, readOf } from "../../recipes/requests.ts";
+import { appendOp, keysUnder, oneKey, putOp, readOf, txnOf } from "../../recipes/requests.ts";
 import { type Schedule, putSchedule, readSchedule } from "../../recipes/schedule.ts";
 import type { AuthChange } from "../../store/auth/auth-change.ts";
 import type { PermissionType } from "../../store/auth/permissions.ts";
 import { type CommandBody, NO_LEASE } from "../../store/command.ts";
+import { LOOKS_AT_ONCE } from "../../store/mvcc/long-range.ts";
 import { Scope } from "../../tokens/scope.ts";
 import { AuthorisedMember } from "../auth/authorised-member.ts";
 import { CheckDuty } from "./check-duty.ts";
@@ -164,4 +165,20 @@ test("the result of a health check is written", async () => {
     await new Promise((resolve) => setImmediate(resolve));
   }
   expect(utf8Decode(member.store.range(readOf(oneKey(key))).kvs[0]!.value)).toContain('"critical"');
+});
+
+test("a health check is found among more instances than are looked at without a pause", async () => {
+  const keyOf = (name: string | number) => `/quorate/services/web/${name}` as Bytes;
+  const others = Array.from({ length: LOOKS_AT_ONCE + 1 }, (_, n) => putOp(keyOf(n), ascii('{"address":"a"}')));
+  const checked = putOp(keyOf("last"), ascii('{"address":"a","check":{"url":"tcp://127.0.0.1:1","interval":"1s"}}'));
+  await member.propose({ kind: "txn", ...txnOf([], [...others, checked]) });
+  let pauses = 0;
+  const duty = new CheckDuty({ ...services, pause: () => Promise.resolve(void pauses++) });
+  for (let n = 0; n < 8; n++) {
+    duty.tick();
+    member.advance(1_000);
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+  expect(utf8Decode(member.store.range(readOf(oneKey(keyOf("last")))).kvs[0]!.value)).toContain('"critical"');
+  expect(pauses).toBeGreaterThan(10);
 });
