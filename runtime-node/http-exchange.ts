@@ -42,6 +42,8 @@ export class HttpExchange implements ApiRequest {
   #dispatchedMs = 0;
   /** Ends the turn of a large request. */
   #endTurn: (() => void) | null = null;
+  /** Lets the pipelined requests behind it begin. Not called if the connection ends with this one. */
+  #letOthersOn: (() => void) | null = null;
   /** When the wait for the body began, in ticks of the listener's timeout check. */
   waitingSince = 0;
 
@@ -85,10 +87,10 @@ export class HttpExchange implements ApiRequest {
     if (this.#length === 0) return this.#dispatch();
     if (this.#length > this.#direct.bodyBytesMax) return this.#refuseBody(bodyTooLargeReply(this.path));
     if (this.#length <= SMALL_REQUEST_BYTES) return this.#read();
-    const turns = this.#direct.turnsOf(this.#request);
+    this.#letOthersOn = this.#direct.pipelines.hold(this.#request.socket);
     if (announced === undefined) return this.#read(); // it may turn out to be small
     // This turn is only for what has arrived, so that a slow sender delays nobody.
-    turns.run(this.#length, (end) => {
+    this.#direct.largeRequests.run(this.#length, (end) => {
       end();
       this.#read();
     });
@@ -155,13 +157,14 @@ export class HttpExchange implements ApiRequest {
     this.#dispatchedMs = performance.now();
     if (this.#length !== 0) this.#direct.bodyDone(this);
     if (this.body.length <= SMALL_REQUEST_BYTES) return this.#handle();
-    this.#direct.turnsOf(this.#request).resume(this.body.length, (end) => {
+    this.#direct.largeRequests.resume(this.body.length, (end) => {
       this.#endTurn = end;
       this.#handle();
     });
   }
 
   #handle(): void {
+    this.#letOthersOn?.();
     try {
       const reply = this.#route.handle(this);
       if (reply instanceof Promise) {

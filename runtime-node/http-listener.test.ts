@@ -550,6 +550,20 @@ describe("bounds", () => {
       while (!client.received.includes("GET behind")) await once(client.socket, "data");
       expect(seen()).toEqual(["a", "b", "large", "behind"]);
     });
+
+    test("those behind one begin in order without waiting for its reply, and all are answered after a half-close", async () => {
+      await useUpTurn();
+      const client = open();
+      const behind = [post("/echo?a", 1), `GET /echo?b HTTP/1.1\r\n${HEAD}\r\n`, post("/echo?c", 5_000), post("/echo?d", 1)];
+      client.socket.end(post("/later?large", 70_000) + behind.join(""));
+      await once(open().send(post("/echo?other", 1)).socket, "data");
+      fixture.release[0]!();
+      while (seen().length <= behind.length) await turnOfLoop();
+      expect(seen()).toEqual(["other", "a", "b", "c", "d"]);
+      fixture.release[1]!();
+      await once(client.socket, "end");
+      expect(client.received.match(/HTTP\/1.1 200/g)).toHaveLength(5);
+    });
   });
 
   test("others have their turn between thousands of pipelined requests, which are answered in order", async () => {

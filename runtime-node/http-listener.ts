@@ -30,6 +30,7 @@ import {
 } from "./limits.ts";
 import { onUpgrade } from "./connection-upgrade.ts";
 import { createServer } from "./node-http.ts";
+import { PipelineOrder } from "./pipeline-order.ts";
 import { splitProtocols } from "./protocol-split.ts";
 import type { ServedNamespaces } from "./namespaces.ts";
 import type { Refusal } from "./refusal-notices.ts";
@@ -94,8 +95,8 @@ const TIMES: ListenerTimes = {
 export interface DirectPath {
   readonly bodyBytesMax: number;
   readonly onError: HttpListenerOptions["onError"];
-  /** Call this for a request that may have to take turns. Later ones of its connection must not pass it. */
-  turnsOf(request: IncomingMessage): LargeRequests;
+  readonly largeRequests: LargeRequests;
+  readonly pipelines: PipelineOrder;
   /** The headers of a reply, as alternating names and values, with CORS but without the length. Always a new array. */
   headOf(reply: ApiReply, request: IncomingMessage, response: ServerResponse): string[];
   stream(sink: ResponseSink, body: (sink: ReplySink) => void): void;
@@ -118,16 +119,16 @@ export class HttpListener implements DirectPath {
   readonly bodyBytesMax: number;
   readonly onError: HttpListenerOptions["onError"];
   readonly counts: ListenerCounts = { connectionsDropped: 0, clientErrors: 0, openStreams: 0 };
+  readonly largeRequests = new LargeRequests();
+  readonly pipelines = new PipelineOrder();
   readonly #options: HttpListenerOptions;
   readonly #times: ListenerTimes;
   readonly #server: HttpServer | HttpsServer;
   readonly #streams = new Set<Pick<ReplySink, "end">>();
   readonly #regular: RegularServer;
-  readonly #largeRequests = new LargeRequests();
-  /** Connections whose pipelined requests are handled one after another. */
-  readonly #inOrder = new WeakSet<Socket>();
   /** Cached headers of replies whose header objects are frozen, which many replies share. */
   readonly #heads = new WeakMap<object, readonly string[]>();
+  /** Number of pipelined requests whose replies wait for earlier ones. */
   readonly #queued = new WeakMap<Socket, number>();
   /** Requests with an incomplete body. They are checked periodically, which is cheaper than one timer for each. */
   readonly #bodies = new Set<HttpExchange>();
@@ -149,7 +150,7 @@ export class HttpListener implements DirectPath {
     const arrivals = new Arrivals(() => performance.now());
     this.#regular = new RegularServer({
       arrivals,
-      largeRequests: this.#largeRequests,
+      largeRequests: this.largeRequests,
       table,
       access,
       isTls: tls !== undefined,
@@ -327,10 +328,7 @@ export class HttpListener implements DirectPath {
 
   #handle(request: IncomingMessage, response: ServerResponse): void {
     if (response.socket !== null) return this.#route(request, response);
-    if (!this.#countQueued(request.socket, response)) return;
-    if (!this.#inOrder.has(request.socket)) return this.#route(request, response);
-    // A reply gets the socket when those before it are sent.
-    response.once("socket", () => process.nextTick(() => this.#route(request, response)));
+    if (this.#countQueued(request.socket, response)) this.pipelines.enter(request.socket, () => this.#route(request, response));
   }
 
   #route(request: IncomingMessage, response: ServerResponse): void {
@@ -368,7 +366,8 @@ export class HttpListener implements DirectPath {
     const { location } = sent.headers;
     const isWithin = location?.startsWith("/") === true && this.#options.namespaces !== undefined;
     const reply = isWithin ? { ...sent, headers: { ...sent.headers, location: baseOf(request) + location } } : sent;
-    if (this.#closing || request.socket.readableEnded) response.shouldKeepAlive = false;
+    const isLast = request.socket.readableEnded && (this.#queued.get(request.socket) ?? 0) === 0;
+    if (this.#closing || isLast) response.shouldKeepAlive = false;
     if (!access.openToAll) return flat(access.headersFor(reply, headerOf(request, "origin"), request.url!), request.url!);
     let head = this.#heads.get(reply.headers);
     if (head === undefined) {
@@ -395,11 +394,6 @@ export class HttpListener implements DirectPath {
 
   certificateNameOf({ socket }: IncomingMessage): string | undefined {
     return this.#options.tls?.certificateNameOf(socket);
-  }
-
-  turnsOf({ socket }: IncomingMessage): LargeRequests {
-    this.#inOrder.add(socket);
-    return this.#largeRequests;
   }
 
   waitForBody(exchange: HttpExchange): void {
@@ -436,7 +430,7 @@ export class HttpListener implements DirectPath {
     }
     socket.setMaxListeners(3 * PIPELINED_MAX);
     this.#queued.set(socket, waiting);
-    response.once("finish", () => void this.#queued.set(socket, this.#queued.get(socket)! - 1));
+    response.once("socket", () => void this.#queued.set(socket, this.#queued.get(socket)! - 1));
     return true;
   }
 
