@@ -16,7 +16,7 @@ import { errTooManyRequests, isQuorateError } from "../../core/errors.ts";
 import { headerBlock } from "../http2/header-encoder.ts";
 import type { RequestHead } from "../http2/header-field.ts";
 import type { HeldBytes } from "../http2/held-bytes.ts";
-import type { Http2Stream, StreamHandler } from "../http2/http2-stream.ts";
+import type { Http2Stream, StreamHandler, StreamOwner } from "../http2/http2-stream.ts";
 import { type LargeRequests, SMALL_REQUEST_BYTES } from "../node-turns/large-requests.ts";
 import { packedMessage } from "./compression.ts";
 import { type GrpcStatus, OK, encodeMessage, statusOf } from "./grpc-status.ts";
@@ -48,6 +48,7 @@ export interface CallHost {
   readonly onInternalError: OnInternalError;
   readonly longReplies: Turns;
   readonly largeRequests: LargeRequests;
+  readonly http2: Pick<StreamOwner, "countHeld">;
   /** For the messages of all its streams. */
   readonly share: FairShare;
   readonly traffic: Traffic;
@@ -179,10 +180,11 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
   }
 
   async #handleInTurn(message: Bytes): Promise<void> {
-    const { heldBytes, largeRequests } = this.#host;
-    if (!heldBytes.add(message.length)) throw errTooManyRequests();
+    const { heldBytes, http2, largeRequests } = this.#host;
+    if (!heldBytes.hasRoom(message.length)) throw errTooManyRequests();
+    http2.countHeld(message.length); // which slows the client down
     this.#endTurn = await new Promise<() => void>((resolve) => largeRequests.run(message.length, resolve));
-    heldBytes.remove(message.length);
+    http2.countHeld(-message.length);
     return this.#over ? this.#endTurn() : this.#handler!.message(message);
   }
 

@@ -26,7 +26,7 @@ import {
   settings,
 } from "../../test/fuzz/http2-frames.ts";
 import { RawConnection } from "../../test/fuzz/raw-connection.ts";
-import { GrpcClient } from "../../test/helpers/grpc-client.ts";
+import { type CallOutcome, GrpcClient } from "../../test/helpers/grpc-client.ts";
 import { localAuthenticator } from "../../test/helpers/local-authenticator.ts";
 import { LocalMember } from "../../test/helpers/local-member.ts";
 import { type LocalV3, MAX_REQUEST_BYTES, localV3 } from "../../test/helpers/local-v3.ts";
@@ -138,18 +138,23 @@ describe("a unary call", () => {
     expect(protobufDecoder(m.RANGE_RESPONSE)(messages[0]!).kvs.map(({ key }) => key)).toEqual(["a"]);
   });
 
-  test("that is large waits while others have their turn, and is passed by a small one", async () => {
-    const [propose, proposed] = [member.propose.bind(member), [] as string[]];
-    const disk = new EventEmitter();
+  /** Keeps writes from ending, and with them the turns of large ones, since timers stand still. */
+  function stallDisk() {
+    const [propose, proposed, disk] = [member.propose.bind(member), [] as string[], new EventEmitter()];
     const durable = once(disk, "synced");
     member.propose = async (body) => {
       proposed.push((body as { readonly key: Bytes }).key);
       await durable;
-      return propose(body);
+      return propose({ ...body, value: EMPTY });
     };
-    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] }); // no turn ends by itself
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     onTestFinished(() => void vi.useRealTimers());
-    const [client, calls] = [open(), [] as Promise<{ readonly status: number | null }>[]];
+    return { proposed, goOn: () => disk.emit("synced") };
+  }
+
+  test("that is large waits while others have their turn, and is passed by a small one", async () => {
+    const { proposed, goOn } = stallDisk();
+    const [client, calls] = [open(), [] as Promise<CallOutcome>[]];
     let sent = 0;
     for (const key of ["a", "b", "c", "small"]) {
       const message = putOf(key, "v".repeat(key === "small" ? 1 : TURN_REQUEST_BYTES / 2));
@@ -157,8 +162,24 @@ describe("a unary call", () => {
       for (sent += grpcMessage(message).length; grpc.traffic.received < sent;) await turnOfLoop();
     }
     expect(proposed).toEqual(["a", "b", "small"]);
-    disk.emit("synced");
+    goOn();
     expect((await Promise.all(calls)).map(({ status }) => status)).toEqual([0, 0, 0, 0]);
+  });
+
+  test("is slowed down, not refused, while large ones of its connection wait", async () => {
+    await grpc.close();
+    listener.close();
+    await start({ bufferedBytesMax: 24 * 1024 * 1024 });
+    const { goOn } = stallDisk();
+    const [client, calls, message] = [open(), [] as Promise<CallOutcome>[], putOf("a", "v".repeat(500_000))];
+    const mayGoOn = (): boolean => client.session.state.remoteWindowSize !== 0 || grpc.traffic.received < 16 * 1024 * 1024;
+    while (calls.length < 60 && mayGoOn()) {
+      calls.push(client.unary(KV_PUT, message));
+      while (grpc.traffic.received < calls.length * message.length && mayGoOn()) await turnOfLoop();
+    }
+    expect(calls.length).toBeLessThan(50);
+    goOn();
+    expect((await Promise.all(calls)).filter(({ status }) => status !== 0)).toEqual([]);
   });
 
   test("gets a long reply complete, and only as fast as it reads", async () => {
