@@ -232,10 +232,11 @@ test("a very long list of a request is refused by name, but not one within a val
     await ask("PATCH", "/v1/config/wide", { body: { if: wide } }),
     await ask("PATCH", "/v1/config/wide", { body: { set: { long, wide } } }),
     await enter("/v1/groups/wide/a", wide),
+    await ask("POST", "/v1/queues/wide/batch", { body: { messages: [{ json: long }, { json: wide }] } }),
     await enter("/v1/services/wide/a", { address: "a", tags: long.slice(1), meta: { long } }),
   ];
   expect(replies.map(({ status, json }) => (status < 300 ? "taken" : json!["detail"]))).toEqual([
     ...["tags", "meta", "body", "set", "if"].map((field) => `${field}: must have at most 10000 entries; it has 10001`),
-    ...["taken", "taken", "taken"],
+    ...["taken", "taken", "taken", "taken"],
   ]);
 });

@@ -34,8 +34,18 @@ const fromText = (text: Text): Bytes => (typeof text === "string" ? utf8Encode(t
 /** Bytes in a request. */
 export const bytesField = z.union([z.string(), base64]).transform(fromText).meta({ description: 'Text, or {"base64": "…"}.' });
 
+/** Of what a parser returns, only a number that is too large cannot be written again. */
+const isWritable = (json: unknown): boolean =>
+  typeof json === "object" && json !== null
+    ? Object.values(json).every(isWritable)
+    : json !== undefined && json !== Infinity && json !== -Infinity;
+/** `z.json` would take ten times as long, and leave out the name `__proto__`. */
+const jsonField = z.strictObject({
+  json: z.unknown().refine(isWritable, { error: "must be JSON, with numbers below 1e308", abort: true }),
+});
+
 export const valueField = z
-  .union([z.string(), base64, z.strictObject({ json: z.json() })])
+  .union([z.string(), base64, jsonField])
   .transform((value) => (typeof value === "object" && "json" in value ? utf8Encode(JSON.stringify(value.json)) : fromText(value)))
   .meta({ description: 'Text, {"base64": "…"}, or {"json": …}.' });
 
@@ -106,7 +116,7 @@ const compareIn = z
     ...keysShape,
     target: z.enum(["exists", "createRevision", "modRevision", "version", "value", "lease"]).default("exists"),
     is: z.enum(["equal", "notEqual", "greater", "less"]).default("equal"),
-    than: z.union([z.boolean(), z.int(), z.string(), base64, z.strictObject({ json: z.json() })]).default(true),
+    than: z.union([z.boolean(), z.int(), z.string(), base64, jsonField]).default(true),
   })
   .refine(isOne, ONE_OF)
   .transform((compare, context): Compare => {
