@@ -213,9 +213,10 @@ export function checkRead(auth: AuthView, caller: Caller, range: KeyRange): void
 
 /** Whether a caller may read all keys of a range. */
 export function mayRead(auth: AuthView, caller: Caller, range: KeyRange): boolean {
+  const { revision, scope } = caller;
+  if (auth.enabled && revision !== undefined && revision < auth.revision) return false;
   try {
-    checkRead(auth, caller, range);
-    return true;
+    return auth.permits(nameOf(caller), "read", range) && scope?.permits("read", range) !== false;
   } catch (error) {
     if (isQuorateError(error)) return false;
     throw error;

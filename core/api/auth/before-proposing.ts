@@ -59,13 +59,7 @@ export function checkLease(store: StoreView, user: string, id: LeaseId): void {
 
 /** Whether a user may read a key. */
 export function canRead(auth: AuthView, user: string, key: Bytes): boolean {
-  if (!auth.enabled || isAdministrator(auth, user)) return true;
-  try {
-    auth.checkRange(user, "read", { key, end: EMPTY });
-    return true;
-  } catch {
-    return false;
-  }
+  return auth.permits(user, "read", { key, end: EMPTY });
 }
 
 /** Whether a user may do everything. */

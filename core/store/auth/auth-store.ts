@@ -65,6 +65,8 @@ export interface AuthView {
   checkAdmin(user: string): void;
   /** Checks access to a range of keys. @throws QuorateError userEmpty, permissionDenied */
   checkRange(user: string, need: "read" | "write", range: KeyRange): void;
+  /** The same without an error, which takes far longer than the check. */
+  permits(user: string, need: "read" | "write", range: KeyRange): boolean;
   /** Checks access to all keys of a transaction. @throws QuorateError userEmpty, permissionDenied */
   checkTxn(user: string, request: TxnRequest): void;
   /** Sets the listener for new and revoked tokens. */
@@ -277,15 +279,18 @@ export class AuthStore implements AuthView {
     if (this.#users.get(user)?.roles.includes(ROOT) !== true) throw errPermissionDenied();
   }
 
-  checkRange(user: string, need: "read" | "write", { key, end }: KeyRange): void {
-    if (!this.#enabled) return;
-    if (user === "") throw errUserEmpty();
-    const known = this.#users.get(user);
-    if (known === undefined) throw errPermissionDenied();
-    if (known.roles.includes(ROOT)) return;
+  checkRange(user: string, need: "read" | "write", range: KeyRange): void {
+    if (!this.permits(user, need, range)) throw user === "" ? errUserEmpty() : errPermissionDenied();
+  }
+
+  permits(user: string, need: "read" | "write", { key, end }: KeyRange): boolean {
+    if (!this.#enabled) return true;
+    const known = user === "" ? undefined : this.#users.get(user);
+    if (known === undefined) return false;
+    if (known.roles.includes(ROOT)) return true;
     const isAllowed = this.#rangesOf(known)[need].covers(key, end);
     verify(() => end === EMPTY && this.#checkVerdict(known, need, key, isAllowed));
-    if (!isAllowed) throw errPermissionDenied();
+    return isAllowed;
   }
 
   /** Compares the verdict on a single key with the permissions as they were granted. */

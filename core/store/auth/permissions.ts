@@ -50,10 +50,20 @@ export class RangeSet {
   /** Whether the set contains the whole range. If the range ends before it begins, both ends must be in the set, as in etcd. */
   covers(key: Bytes, end: Bytes): boolean {
     const { from, to } = intervalOf(key, end);
-    return this.#intervals.some((one) => {
-      if (from < one.from || (to !== null && to < one.from)) return false;
-      return one.to === null || (from < one.to && to !== null && to <= one.to);
-    });
+    const one = this.#lastFrom(from);
+    if (one === undefined || (to !== null && to < one.from)) return false;
+    return one.to === null || (from < one.to && to !== null && to <= one.to);
+  }
+
+  /** The last interval that begins at this key or before. No other one can contain it. */
+  #lastFrom(key: Bytes): Interval | undefined {
+    let [low, high] = [0, this.#intervals.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.#intervals[middle]!.from <= key) low = middle + 1;
+      else high = middle;
+    }
+    return low === 0 ? undefined : this.#intervals[low - 1];
   }
 }
 
