@@ -43,10 +43,16 @@ export function addEventLoop(registry: Registry, page: Page, measure = monitorEv
   for (const [name, read] of Object.entries(USUAL))
     replace(name, `Event loop delay with the interval of its measurement: ${name}.`, () => lateness(read(delay)) + USUAL_MS / 1000);
   replace("stddev", "Standard deviation of the event loop delay.", () => (delay.count === 0 ? 0 : delay.stddev / 1e9));
+  let firstLate = 0;
   // The last one, since it begins the next period.
   page.labelled("gauge", "quorate_event_loop_delay_seconds", "Event loop delay since the metrics were last read.", ["quantile"], () => {
-    const values = [0.5, 0.9, 0.99, 1].map((quantile) => [{ quantile }, lateness(delay.percentile(quantile * 100))] as const);
+    const at = (quantile: number): number => Math.max(lateness(delay.percentile(quantile * 100)), quantile === 1 ? firstLate : 0);
+    const values = [0.5, 0.9, 0.99, 1].map((quantile) => [{ quantile }, at(quantile)] as const);
     delay.reset();
+    // The histogram leaves out the first interval of a period.
+    const dueMs = performance.now() + RESOLUTION_MS;
+    firstLate = 0;
+    setTimeout(() => (firstLate = Math.max(firstLate, (performance.now() - dueMs) / 1000)), RESOLUTION_MS).unref();
     return values;
   });
 }

@@ -1,6 +1,6 @@
 import type { IntervalHistogram } from "node:perf_hooks";
 import { Registry, collectDefaultMetrics } from "prom-client";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { RouteTable } from "../../core/api/route-table.ts";
 import { Replica } from "../../core/replica/replica.ts";
 import { Solo } from "../../core/replica/solo.ts";
@@ -167,6 +167,20 @@ test("the page shows the current values of a member", async () => {
   // Since the start, and not since the first page.
   expect(values.get("process_cpu_seconds_total")).toBeGreaterThan(process.cpuUsage().user / 2e6);
   await member.stop();
+});
+
+test("a pause right after a page is on the next one", async () => {
+  vi.useFakeTimers({ toFake: ["setTimeout"] });
+  const now = vi.spyOn(performance, "now").mockReturnValue(0);
+  onTestFinished(() => void (vi.useRealTimers(), now.mockRestore()));
+  const registry = new Registry();
+  const delay = { count: 0, percentile: () => 0, enable: () => true, reset: () => {} };
+  addEventLoop(registry, new Page(registry), () => delay as unknown as IntervalHistogram);
+  const longest = async () => parse(await registry.metrics()).values.get('quorate_event_loop_delay_seconds{quantile="1"}');
+  await longest();
+  now.mockReturnValue(550);
+  vi.runOnlyPendingTimers();
+  expect([await longest(), await longest()]).toEqual([0.5, 0]);
 });
 
 test("the delays of the event loop have the names and the scale of prom-client", async () => {
