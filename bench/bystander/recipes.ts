@@ -25,6 +25,16 @@ const reading = (path: string, prepare?: Work["prepare"]): Work => ({
   do: (server) => ask(server, path),
 });
 
+/** @param fillAt where the messages are sent, unless they are there already */
+const withLargeMessages = (method: string, path: string, fillAt?: string): Work => ({
+  name: `${method} ${path}, 100 of 1 MB`,
+  onlyOurs: true,
+  prepare: async (server) => {
+    if (fillAt !== undefined) for (let n = 0; n < 100; n++) await ask(server, fillAt, "v".repeat(1_000_000));
+  },
+  do: (server) => ask(server, path, undefined, { method }),
+});
+
 /** All join at once, and go on waiting until their time is over. The connections are there before. */
 function joining(name: string, path: string): Work {
   const agent = new http.Agent({ keepAlive: true, maxFreeSockets: WAITERS });
@@ -100,6 +110,15 @@ export const RECIPE_WORKS: readonly Work[] = [
   reading("/v1/groups/large", entries("groups/large")),
   reading("/v1/pools/large", entries("lb/large")),
   reading("/v1/config/large", entries("config/large")),
+  reading("/v1/config/large/rollout", entries("config-acks/large")),
+  reading("/v1/tasks/large", async (server) => {
+    await putAll(server, ENTRIES, (n) => ({ key: `/quorate/tasks/large/p/${n}`, value: '{"state":"done"}' }));
+    await entries("tasks/large/w")(server);
+  }),
+  reading("/v1/incident", entries("topics/large/c")),
+  withLargeMessages("GET", "/v1/topics/heavy?after=0", "/v1/topics/heavy"),
+  withLargeMessages("GET", "/v1/queues/heavy/messages?limit=100", "/v1/queues/heavy"),
+  withLargeMessages("POST", "/v1/queues/heavy/take?max=100"),
   subscribed(),
   joining("a lock", "/v1/locks/one?"),
   joining("a semaphore", "/v1/semaphores/one?limit=3&"),

@@ -5,14 +5,14 @@
 import { errCompacted, errFutureRevision, errLeaseExists, errLeaseTtlTooLarge, isQuorateError } from "../errors.ts";
 import type { AsOf, CallOptions, ReadOptions, Store, WatchBatch, WatchRequest } from "../recipes/client-port.ts";
 import type { Member } from "../replica/member.ts";
-import type { KeyValue, LeaseId, RangeRequest, RangeResult, TxnRequest, TxnResult } from "../store/command.ts";
+import type { KeyValue, LeaseId, OperationResult, RangeRequest, RangeResult, Steps, TxnRequest, TxnResult } from "../store/command.ts";
 import type { CommandSession } from "../store/sessions.ts";
 import { LEASE_TTL_SECONDS_MAX } from "../store/lease/lease-table.ts";
-import { LOOKS_AT_ONCE, LongRange } from "../store/mvcc/long-range.ts";
+import { KeptKeys, LOOKS_AT_ONCE, LongRange } from "../store/mvcc/long-range.ts";
 import { ReadBudget } from "../store/mvcc/read-budget.ts";
 import { checkRange, checkTxn, isReadOnly } from "../store/mvcc/transaction.ts";
 import { type ReadTurns, TURN_BYTES, inTurn, replyBytes } from "./read-turns.ts";
-import { isUnread, listsOf } from "../store/long-result.ts";
+import { isKnownToBeLong, isUnread, listsOf, prepareAll } from "../store/long-result.ts";
 import { checkPrevious } from "./auth/previous-values.ts";
 import { eventsBytes } from "../store/watch/record-events.ts";
 import { searchInSlices, unlimitedRanges } from "./sliced-search.ts";
@@ -35,7 +35,9 @@ export interface MemberReadOptions extends ReadOptions {
 }
 
 /** Options of `txn`. `serializable` applies to reads only: they are answered at once, from local data. */
-export interface MemberTxnOptions extends ReadOptions {
+export interface MemberTxnOptions extends MemberReadOptions {
+  /** The caller reads long lists of keys in slices itself. Otherwise they are in memory when it gets them. */
+  readonly leavesUnread?: boolean;
   /** Makes a repeated command have no second effect (core/store/sessions.ts). */
   readonly session?: CommandSession | undefined;
   /** The client does not get the previous values in the result, so it needs no right to read them. */
@@ -101,28 +103,55 @@ export class MemberStore implements Store {
   }
 
   async #readInSlices(range: LongRange, bytesMax: number, signal: AbortSignal | undefined): Promise<RangeResult> {
-    const pause = async (): Promise<void> => {
-      await this.#options.pause();
-      signal?.throwIfAborted();
-    };
     try {
-      for (const _ of range.prepare(() => 0)) await pause();
-      const budget = new ReadBudget(bytesMax);
-      const kvs: KeyValue[] = [];
-      for (const slice of range.slices()) {
-        for (const kv of slice) if (budget.take(kv.value.length)) kvs.push(kv);
-        if (budget.isSpent) break;
-        await pause();
-      }
-      return { kvs, more: range.more || budget.isSpent, count: range.count };
+      const { kvs, isCut } = await this.#keysOf(
+        range.prepare(() => 0),
+        range.slices(),
+        bytesMax,
+        signal,
+      );
+      return { kvs, more: range.more || isCut, count: range.count };
     } finally {
       range.release();
     }
   }
 
+  /** Reads the keys that the ranges of a transaction have found. @param bytesMax for each range */
+  async #withKeys<R extends TxnResult>(result: R, bytesMax: number, signal: AbortSignal | undefined): Promise<R> {
+    const responses: OperationResult[] = [];
+    for (const one of result.responses) {
+      if (one.op === "range" && one.kept !== undefined) {
+        const { kvs, isCut } = await this.#keysOf(prepareAll([one.kept]), new KeptKeys(one.kept).slices(), bytesMax, signal);
+        responses.push({ op: "range", kvs, more: one.more || isCut, count: one.count, revision: one.revision });
+      } else responses.push(one);
+    }
+    return { ...result, responses };
+  }
+
+  async #keysOf(
+    preparing: Steps,
+    slices: Iterable<readonly KeyValue[]>,
+    bytesMax: number,
+    signal: AbortSignal | undefined,
+  ): Promise<{ kvs: KeyValue[]; isCut: boolean }> {
+    const pause = async (): Promise<void> => {
+      await this.#options.pause();
+      signal?.throwIfAborted();
+    };
+    for (const _ of preparing) await pause();
+    const budget = new ReadBudget(bytesMax);
+    const kvs: KeyValue[] = [];
+    for (const slice of slices) {
+      for (const kv of slice) if (budget.take(kv.value.length)) kvs.push(kv);
+      if (budget.isSpent) break;
+      await pause();
+    }
+    return { kvs, isCut: budget.isSpent };
+  }
+
   async txn(
     request: TxnRequest,
-    { signal, serializable = false, session, keepsPrevious = false }: MemberTxnOptions = {},
+    { signal, serializable = false, session, keepsPrevious = false, leavesUnread = false, bytesMax = Infinity }: MemberTxnOptions = {},
   ): Promise<TxnResult & AsOf> {
     signal?.throwIfAborted();
     checkTxn(request, this.#options.maxTxnOps);
@@ -131,7 +160,8 @@ export class MemberStore implements Store {
       const { store } = this.#member;
       const read = (): TxnResult & AsOf => ({ ...store.readTxn(request), revision: store.revision });
       try {
-        return await this.#inTurn(request, signal, read, (result) => replyBytes(listsOf(result)));
+        const result = await this.#inTurn(request, signal, read, (found) => replyBytes(listsOf(found)));
+        return leavesUnread || !isKnownToBeLong(listsOf(result)) ? result : await this.#withKeys(result, bytesMax, signal);
       } catch (error) {
         if (!isQuorateError(error) || error.reason !== "tooManyKeys" || unlimitedRanges(request) > 1) throw error;
         return searchInSlices(store, request, this.#options.pause, signal);

@@ -13,6 +13,7 @@ import { firstOp, joinEmptyLine, leaseLine } from "./line.ts";
 import { prefixOf } from "./names.ts";
 import { commit, readKeys } from "./repeat.ts";
 import { createdAt, deleteOp, foundAt, keysUnder, oneKey, readOf, txnOf } from "./requests.ts";
+import { converted, inSlices } from "./slices.ts";
 import { placeValue, saidIn } from "./stored.ts";
 import {
   type LeaveOptions,
@@ -121,7 +122,7 @@ export async function breakLock(context: RecipeContext, name: string, asOf = 0):
 export async function lockState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<LockState> {
   const line = readOf(keysUnder(prefixOf(KIND, name)), { sortTarget: "create", sortOrder: "ascend" });
   const { kvs, revision } = await readKeys(context, line, options);
-  const [holder = null, ...waiting] = kvs.map(entryIn);
+  const [holder = null, ...waiting] = await inSlices(context.host, kvs.length, converted(kvs, entryIn));
   return { holder, line: waiting, revision };
 }
 

@@ -14,6 +14,17 @@ import { deleteOp, foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "./
 /** Maximum number of due messages of each kind that one take moves. */
 export const PROMOTE_MAX = 16;
 
+/** Moving messages writes their bodies again. Those that are moved together have at most this size, since other writes wait for them. */
+export const MOVED_BYTES_MAX = 1024 * 1024;
+
+/** Moves messages at once, so that clients send the writes together; or one after another if they are large. */
+export async function moveEach<T>(kvs: readonly KeyValue[], move: (kv: KeyValue) => Promise<T>): Promise<T[]> {
+  if (kvs.reduce((sum, { value }) => sum + value.length, 0) <= MOVED_BYTES_MAX) return Promise.all(kvs.map(move));
+  const results: T[] = [];
+  for (const kv of kvs) results.push(await move(kv));
+  return results;
+}
+
 /** The keys of messages in flight (`f/`) or delayed (`d/`) whose time has come. */
 export function dueIn(name: string, place: "f/" | "d/", host: Host): KeyRange {
   return { key: queueKey(name, place), end: queueKey(name, place + nowDigits(host.clockMs())) };
@@ -42,14 +53,14 @@ export async function promote(context: RecipeContext, name: string, options: Cal
   const result = await repeat(context, () => context.store.txn(txnOf([], [settingsOp(name), due("f/"), due("d/")]), options), options);
   const settings = settingsIn(foundAt(result, 0)[0]);
   const [expired, delayed] = [1, 2].map((at) => foundAt(result, at).filter(isItem)) as [KeyValue[], KeyValue[]];
-  const move = async (kv: KeyValue, gone: readonly Operation[]): Promise<number> => {
+  const move = async (kv: KeyValue): Promise<number> => {
+    const gone = expired.includes(kv) ? freed(name, kv.key) : [deleteOp(oneKey(kv.key))];
     const to = destinationOf(name, kv, settings);
     const request = txnOf([modifiedAt(kv.key, kv.modRevision)], [...gone, putOp(to.key, to.value)]);
     // If it fails, another client or an earlier attempt has already moved the message.
     return (await commit(context, request, options)).revision;
   };
-  const moves = [...expired.map((kv) => move(kv, freed(name, kv.key))), ...delayed.map((kv) => move(kv, [deleteOp(oneKey(kv.key))]))];
-  const revision = Math.max(result.revision, ...(await Promise.all(moves)));
+  const revision = Math.max(result.revision, ...(await moveEach([...expired, ...delayed], move)));
   return { settings, isMore: Math.max(expired.length, delayed.length) === PROMOTE_MAX, revision };
 }
 

@@ -2,7 +2,7 @@
 import { type Bytes, successor } from "../bytes/bytes.ts";
 import type { KeyRange, KeyValue, RangeRequest } from "../store/command.ts";
 import type { AsOf, CallOptions, ReadOptions, RecipeContext } from "./client-port.ts";
-import { destinationOf, dueIn, promoteAll } from "./queue-due.ts";
+import { destinationOf, dueIn, moveEach, promoteAll } from "./queue-due.ts";
 import { heldIn, isItem, itemIn, itemText, queueKey, segmentBefore } from "./queue-keys.ts";
 import { segmentOf } from "./names.ts";
 import { type QueueSettings, settingsIn, settingsOp } from "./queue-settings.ts";
@@ -137,8 +137,7 @@ export async function redriveDead(context: RecipeContext, name: string, { id, as
     // An earlier attempt may have moved thousands. To find that out by a transaction for each would take as long as the first time.
     const left = revision === 0 ? page : await read({ key: rest.key, end }, { keysOnly: true }, true);
     const dead = new Map(left.map(({ key, modRevision }) => [key, modRevision]));
-    // At once, so that clients send them together.
-    const moves = page.map(async (kv): Promise<boolean> => {
+    const moved = await moveEach(page, async (kv): Promise<boolean> => {
       const item = itemIn(kv.key);
       if (item === undefined || (id !== undefined && item.id !== id)) return false; // written by another program, or another one
       if (dead.get(kv.key) !== kv.modRevision) return true;
@@ -147,7 +146,7 @@ export async function redriveDead(context: RecipeContext, name: string, { id, as
       const move = txnOf([modifiedAt(kv.key, kv.modRevision)], [deleteOp(oneKey(kv.key)), putOp(to, body)]);
       return repeat(context, async (isAgain) => (await context.store.txn(move, options)).succeeded || isAgain || revision > 0, options);
     });
-    count += (await Promise.all(moves)).filter(Boolean).length;
+    count += moved.filter(Boolean).length;
     rest = { ...all, key: end };
   }
 }

@@ -3,7 +3,7 @@ import { type Bytes, ascii } from "../bytes/bytes.ts";
 import { errBadField, isReason } from "../errors.ts";
 import type { Compare, KeyValue, Operation, RangeRequest } from "../store/command.ts";
 import type { AsOf, CallOptions, Host, RecipeContext } from "./client-port.ts";
-import { PROMOTE_MAX, promote } from "./queue-due.ts";
+import { MOVED_BYTES_MAX, PROMOTE_MAX, promote } from "./queue-due.ts";
 import { VISIBILITY_MS_MAX, acknowledgeAll, groupKey, receiptOf } from "./queue-flight.ts";
 import { gateIn, isOpenNow } from "./queue-gate.ts";
 import { nameOfSegment } from "./names.ts";
@@ -137,8 +137,11 @@ interface ClaimOptions extends CallOptions {
   readonly pop: boolean;
 }
 
+/** `gone` if another client was faster; `overtaken` if another message goes first, or the first one may not be claimed now. */
+type Claimed = Message[] | "gone" | "overtaken" | "tooLarge";
+
 /**
- * Claims messages with one write, or with several smaller ones if other clients take some of them at the same time.
+ * Claims messages with one write, or with several smaller ones if they are large, or other clients take some of them at the same time.
  * @param claimed gets the messages
  * @returns whether another message goes first, so that the queue has to be read again
  */
@@ -149,13 +152,13 @@ async function claimAll(
   options: ClaimOptions,
   claimed: Message[],
 ): Promise<boolean> {
-  let outcome: Message[] | "gone" | "overtaken";
+  let outcome: Claimed;
   try {
     outcome = await claim(context, name, ready, options);
   } catch (error) {
     // An operator may have lowered the limit.
     if (ready.length === 1 || !isReason(error, "tooManyOps")) throw error;
-    outcome = "gone";
+    outcome = "tooLarge";
   }
   if (typeof outcome === "object") {
     claimed.push(...outcome);
@@ -173,17 +176,12 @@ async function claimAll(
  * Claims messages as the first of those that are visible, all or none. Another message may have come before one of them since they were
  * read, because it was returned, became due, or has a higher priority. That one goes first, however long this client was suspended in
  * between.
- * @returns `gone` if another client was faster; `overtaken` if another message goes first, or the first one may not be claimed now
  */
-async function claim(
-  context: RecipeContext,
-  name: string,
-  ready: readonly Ready[],
-  options: ClaimOptions,
-): Promise<Message[] | "gone" | "overtaken"> {
+async function claim(context: RecipeContext, name: string, ready: readonly Ready[], options: ClaimOptions): Promise<Claimed> {
   const { as, of, condition, visibility, consumer, pop, signal } = options;
   const bodies = await bodiesOf(context, ready, { signal });
   if (bodies === undefined) return "gone";
+  if (!pop && ready.length > 1 && bodies.reduce((sum, { length }) => sum + length, 0) > MOVED_BYTES_MAX) return "tooLarge";
   const deadline = timeDigits(context.host.clockMs() + visibility);
   const open = await freshCondition(context, condition);
   const compare: Compare[] = [modifiedAt(queueKey(name, "condition"), open)];

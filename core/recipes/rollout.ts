@@ -15,6 +15,7 @@ import { commit } from "./repeat.ts";
 import { foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "./requests.ts";
 import { within } from "./scope.ts";
 import { withSharedLease } from "./shared-lease.ts";
+import { converted, inSlices } from "./slices.ts";
 import type { WaitOptions } from "./turns.ts";
 
 const KIND = "config-acks";
@@ -68,7 +69,9 @@ export async function acknowledgeConfig(
 export async function configRollout(context: RecipeContext, namespace: string, options: ReadOptions = {}): Promise<Rollout> {
   const prefix = prefixOf(KIND, namespace);
   const { kvs, revision } = await readUnder(context, prefix, options);
-  return { consumers: new Map(kvs.map((kv) => [consumerIn(prefix, kv), runs(kv)])), revision };
+  const consumers = new Map<string, number>();
+  await noteAll(context, prefix, kvs, consumers);
+  return { consumers, revision };
 }
 
 /**
@@ -88,12 +91,12 @@ export async function whenRolledOut(
   return within(context.host, [signal], wait, async (over) => {
     for await (const step of follow(context, prefix, { signal: over })) {
       if (step.kvs !== null) consumers.clear();
-      for (const kv of step.kvs ?? []) consumers.set(consumerIn(prefix, kv), runs(kv));
+      await noteAll(context, prefix, step.kvs ?? [], consumers);
       for (const { type, kv } of step.events) {
         if (type === "put") consumers.set(consumerIn(prefix, kv), runs(kv));
         else consumers.delete(consumerIn(prefix, kv));
       }
-      const rollout = { consumers: new Map(consumers), revision: step.revision };
+      const rollout = { consumers, revision: step.revision };
       if (isRolledOut(rollout, revision, atLeast)) return rollout;
     }
     signal?.throwIfAborted();
@@ -102,8 +105,17 @@ export async function whenRolledOut(
 }
 
 export function isRolledOut({ consumers }: Rollout, revision: number, atLeast?: number): boolean {
-  const done = [...consumers.values()].filter((one) => one >= revision).length;
+  let done = 0;
+  for (const one of consumers.values()) if (one >= revision) done++;
   return done >= (atLeast ?? consumers.size);
+}
+
+function noteAll({ host }: RecipeContext, prefix: Bytes, kvs: readonly KeyValue[], consumers: Map<string, number>): Promise<unknown> {
+  return inSlices(
+    host,
+    kvs.length,
+    converted(kvs, (kv) => void consumers.set(consumerIn(prefix, kv), runs(kv))),
+  );
 }
 
 function consumerIn(prefix: Bytes, { key }: KeyValue): string {

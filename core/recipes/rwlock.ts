@@ -14,6 +14,7 @@ import { prefixOf, revisionAt } from "./names.ts";
 import { type Numbered, type NumberedKeys, findNumbered, joinNumbered, numberedLine } from "./numbered-line.ts";
 import { commit, readKeys } from "./repeat.ts";
 import { createdAt, deleteOp, foundAt, keysUnder, oneKey, putOp, rangeOp, readOf, txnOf } from "./requests.ts";
+import { converted, inSlices } from "./slices.ts";
 import { placeValue, saidIn } from "./stored.ts";
 import {
   type Entered,
@@ -150,7 +151,11 @@ export function releaseRw(context: RecipeContext, name: string, lease: LeaseId, 
 export async function rwState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<RwState> {
   const line = keysOf(name);
   const { kvs, revision } = await readKeys(context, readOf(keysUnder(line.line)), options);
-  const entries = kvs.map((kv) => entryIn(line, kv));
+  const entries = await inSlices(
+    context.host,
+    kvs.length,
+    converted(kvs, (kv) => entryIn(line, kv)),
+  );
   const firstWriter = entries.findIndex(({ mode }) => mode === "write");
   const holding = firstWriter < 0 ? entries.length : Math.max(firstWriter, 1);
   return { holders: entries.slice(0, holding), line: entries.slice(holding), revision };

@@ -17,6 +17,7 @@ import { PRIORITY_DEFAULT, queueKey, suffixOf } from "./queue-keys.ts";
 import { putWithin } from "./queue.ts";
 import { commit, readKeys } from "./repeat.ts";
 import { appendOp, deleteOp, keysUnder, modifiedAt, oneKey, putOp, readOf, txnOf } from "./requests.ts";
+import { converted, inSlices } from "./slices.ts";
 import { objectIn } from "./stored.ts";
 
 const KIND = "schedules";
@@ -89,7 +90,7 @@ export async function readSchedule(context: RecipeContext, name: string, options
 /** Reads all schedules. */
 export async function listSchedules(context: RecipeContext, options: ReadOptions = {}): Promise<ScheduleState[]> {
   const { kvs } = await readKeys(context, readOf(keysUnder(ROOT)), options);
-  return kvs.map(stateIn);
+  return inSlices(context.host, kvs.length, converted(kvs, stateIn));
 }
 
 /** Deletes a schedule. Messages that it has already sent stay in the queue. */

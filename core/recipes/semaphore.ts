@@ -17,6 +17,7 @@ import { type Numbered, type NumberedKeys, findNumbered, joinNumbered, numberedL
 import { commit } from "./repeat.ts";
 import { createdAt, foundAt, isAt, keysUnder, oneKey, putOp, rangeOp, txnOf } from "./requests.ts";
 import type { Session } from "./session.ts";
+import { converted, inSlices } from "./slices.ts";
 import { errForeignValue, placeValue, saidIn } from "./stored.ts";
 import {
   type Entered,
@@ -150,7 +151,11 @@ export async function semaphoreState(context: RecipeContext, name: string, optio
   const { kvs, limit, revision } = await look(context, line, options.signal);
   let taken = 0;
   const holding = kvs.filter((kv) => (taken += permitsIn(kv)) <= (limit ?? 0)).length;
-  const entries = kvs.map((kv) => entryIn(line, kv));
+  const entries = await inSlices(
+    context.host,
+    kvs.length,
+    converted(kvs, (kv) => entryIn(line, kv)),
+  );
   const available = Math.max(0, (limit ?? 0) - sum(kvs));
   return { limit, available, holders: entries.slice(0, holding), line: entries.slice(holding), revision };
 }

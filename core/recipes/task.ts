@@ -16,6 +16,7 @@ import { nameOfSegment, prefixOf, segmentOf } from "./names.ts";
 import { putAt } from "./put-at.ts";
 import { commit } from "./repeat.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "./requests.ts";
+import { type Sliced, converted, inSlices } from "./slices.ts";
 import { storedIn } from "./stored.ts";
 
 const KIND = "tasks";
@@ -114,11 +115,15 @@ export async function taskState(context: RecipeContext, name: string, options: R
   const result = await commit(context, request, options);
   const [spec] = foundAt(result, 0);
   const [start, marked] = [keyOf(name, "p/").length, keyOf(name, "w/").length];
-  const reports = new Map(foundAt(result, 1).map((kv) => [kv.key.slice(start), storedIn<Progress>(kv, "the report of a worker", [])]));
-  const workers = foundAt(result, 2).map(({ key }): WorkerState => {
-    const segment = key.slice(marked);
-    return { worker: nameOfSegment(segment as Bytes), ...(reports.get(segment) ?? { state: "lost" }) };
-  });
+  const reports = new Map<string, Progress>();
+  const read = function* (): Sliced<WorkerState[]> {
+    for (const kv of foundAt(result, 1)) yield void reports.set(kv.key.slice(start), storedIn<Progress>(kv, "the report of a worker", []));
+    return yield* converted(foundAt(result, 2), ({ key }): WorkerState => {
+      const segment = key.slice(marked);
+      return { worker: nameOfSegment(segment as Bytes), ...(reports.get(segment) ?? { state: "lost" }) };
+    });
+  };
+  const workers = await inSlices(context.host, foundAt(result, 2).length, read());
   return { spec: spec?.value ?? null, modRevision: spec?.modRevision ?? 0, workers, revision: result.revision };
 }
 

@@ -20,6 +20,7 @@ import { putOwnAt } from "./put-at.ts";
 import { commit, readKeys, repeat } from "./repeat.ts";
 import { appendOp, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "./requests.ts";
 import { type SharedLease, withSharedLease } from "./shared-lease.ts";
+import { converted, inSlices } from "./slices.ts";
 import { errForeignValue, storedIn } from "./stored.ts";
 
 const KIND = "topics";
@@ -260,19 +261,26 @@ export interface Progress extends Cursor {
   readonly next: number | undefined;
 }
 
+const CURSORS_AT_ONCE = 200;
+
 /** Reads how far each consumer of a topic is that has a cursor. */
 export async function topicProgress(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<readonly Progress[]> {
   const cursors = keyOf(name, "c/");
   const { kvs } = await readKeys(context, readOf(keysUnder(cursors)), options);
-  return Promise.all(
-    kvs.map(async (kv): Promise<Progress> => {
-      const after = placeIn(kv) || 0; // written by hand, it may be no number
-      const left = readOf(eventsAfter(name, after), { limit: 1, keysOnly: true });
-      const { kvs: events, count } = await readKeys(context, left, options);
-      const next = events[0] && revisionAt(events[0].key, eventsOf(name).length);
-      return { consumer: nameOfSegment(kv.key.slice(cursors.length) as Bytes), after, modRevision: kv.modRevision, behind: count, next };
-    }),
-  );
+  const progressOf = async (kv: KeyValue): Promise<Progress> => {
+    const after = placeIn(kv) || 0; // written by hand, it may be no number
+    const left = readOf(eventsAfter(name, after), { limit: 1, keysOnly: true });
+    const { kvs: events, count } = await readKeys(context, left, options);
+    const next = events[0] && revisionAt(events[0].key, eventsOf(name).length);
+    return { consumer: nameOfSegment(kv.key.slice(cursors.length) as Bytes), after, modRevision: kv.modRevision, behind: count, next };
+  };
+  const all: Progress[] = [];
+  for (let from = 0; from < kvs.length; from += CURSORS_AT_ONCE) {
+    // On a member, these reads wait for nothing, so others get their turn when they begin.
+    const some = converted(kvs.slice(from, from + CURSORS_AT_ONCE), progressOf);
+    all.push(...(await Promise.all(await inSlices(context.host, kvs.length, some))));
+  }
+  return all;
 }
 
 /** Deletes a cursor; the consumer then starts from the beginning. */

@@ -25,6 +25,11 @@ export const isUnread = (lists: readonly KeyList[]): boolean => lists.some((list
 export const mayBeLong = (lists: readonly KeyList[]): boolean =>
   lists.some((list) => !Array.isArray(list) && list.bytes === undefined) || isLong(lists);
 
+/** Like `isLong`, as far as it is known without reading a key. */
+export const isKnownToBeLong = (lists: readonly KeyList[]): boolean =>
+  lists.reduce((keys, { length }) => keys + length, 0) > KEYS_AT_ONCE ||
+  lists.reduce((sum, { bytes = 0 }) => sum + bytes, 0) > BYTES_AT_ONCE;
+
 /** Prepares all lists. See `KeyList.prepare`. */
 export function* prepareAll(lists: readonly KeyList[]): Steps {
   for (const list of lists) yield* list.prepare?.() ?? [];

@@ -22,7 +22,7 @@ import { ENTRY_BYTES, changeToJson, snapshotToJson, valuesToSet } from "./config
 import { conditionHeaders, idempotencyKey, revisionIn } from "./conditions.ts";
 import { isJson, textOf, withoutMark } from "./json-body.ts";
 import { flagParam, nameParam, objectField, objectOf, revisionParam, ttlParam, waitParam } from "./fields.ts";
-import { listJson } from "./long-json.ts";
+import { Listing, listJson } from "./long-json.ts";
 import { BYTES, type Operation, operation } from "./operation.ts";
 import { bytes, empty, etagOf, json } from "./reply.ts";
 import type { V1Services } from "./services.ts";
@@ -348,14 +348,14 @@ const rollout = operation({
     wait: waitParam,
   }),
   replies: { 200: { description: "The current state.", schema: rolloutOut } },
-  handle: async ({ params: { namespace }, query, context, signal }) => {
+  handle: async ({ params: { namespace }, query, request, context, services, signal }) => {
     const target = query.revision ?? (await lastChange(context, namespace, signal));
     const atLeast = query.quorum === "all" ? undefined : query.quorum;
     const { wait = 0 } = query;
     const found = wait === 0 ? null : await whenRolledOut(context, namespace, target, { wait, atLeast, signal });
     const now: Rollout = found ?? (await configRollout(context, namespace, { signal }));
-    const body = { target, consumers: Object.fromEntries(now.consumers), done: isRolledOut(now, target, atLeast) };
-    return json(200, body, now.revision, { "cache-control": "no-store" });
+    const body = { target, consumers: now.consumers, done: isRolledOut(now, target, atLeast) };
+    return listJson({ request, services }, new Listing(body, 2), now.revision, { "cache-control": "no-store" });
   },
 });
 

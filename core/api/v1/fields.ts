@@ -65,6 +65,9 @@ export const leaseParam = z
 
 const isObject = (value: unknown): value is Record<string, unknown> => typeof value === "object" && value !== null && !Array.isArray(value);
 
+/** A list of messages or events ends early at this size. */
+export const PAGE_BYTES_MAX = 8 * 1024 * 1024;
+
 /** An object with names that the client chooses, as it was sent. `z.record` leaves out the name `__proto__`. */
 export const objectField = z
   .custom<Record<string, unknown>>(isObject, { error: ({ input }) => (input === undefined ? "is required" : "must be an object") })

@@ -13,7 +13,7 @@ import { queueState } from "../../recipes/queue-state.ts";
 import { keysUnder, oneKey, readOf } from "../../recipes/requests.ts";
 import { configRollout } from "../../recipes/rollout.ts";
 import { servicesIn } from "../../recipes/services.ts";
-import { unsliced } from "../../recipes/slices.ts";
+import { converted, inSlices, unsliced } from "../../recipes/slices.ts";
 import { topicProgress } from "../../recipes/topic.ts";
 import type { KeyRange, KeyValue, RangeRequest } from "../../store/command.ts";
 import type { StoreView } from "../../store/store-view.ts";
@@ -163,11 +163,11 @@ class Look {
   }
 
   async still(): Promise<readonly StillConsumer[]> {
-    const found: StillConsumer[] = [];
-    for (const name of await this.#names("queues")) found.push(...(await this.#stillQueue(name).catch(unlessForeign)));
-    for (const name of await this.#names("topics")) found.push(...(await this.#stillReaders(name).catch(unlessForeign)));
-    for (const name of await this.#names("config-acks")) found.push(...(await this.#outdated(name).catch(unlessForeign)));
-    return found.toSorted(bySince);
+    const found: (readonly StillConsumer[])[] = [];
+    for (const name of await this.#names("queues")) found.push(await this.#stillQueue(name).catch(unlessForeign));
+    for (const name of await this.#names("topics")) found.push(await this.#stillReaders(name).catch(unlessForeign));
+    for (const name of await this.#names("config-acks")) found.push(await this.#outdated(name).catch(unlessForeign));
+    return found.flat().sort(bySince);
   }
 
   /** A queue with messages that nobody takes, although it delivers them. */
@@ -181,12 +181,13 @@ class Look {
 
   async #stillReaders(name: string): Promise<readonly StillConsumer[]> {
     const all = await topicProgress(this.#context, name, LOCAL);
-    return all.flatMap(({ consumer, behind, next, modRevision }) => {
-      if (next === undefined) return [];
+    const still = converted(all, ({ consumer, behind, next, modRevision }) => {
+      if (next === undefined) return undefined;
       // It stands still since it moved last, or since there was something to do.
       const since = this.#since(Math.max(next, modRevision));
-      return this.#isFresh(since) ? [] : [{ kind: "topics" as const, name, consumer, behind, ...since }];
+      return this.#isFresh(since) ? undefined : { kind: "topics" as const, name, consumer, behind, ...since };
     });
+    return inSlices(this.#context.host, all.length, still);
   }
 
   /** Consumers that use an old configuration. */
@@ -222,7 +223,9 @@ class Look {
   async #readable(prefix: Bytes): Promise<readonly KeyValue[]> {
     const range = keysUnder(prefix);
     const { kvs } = await this.#range(range);
-    return this.#mayRead(range) ? kvs : kvs.filter(({ key }) => this.#mayRead(oneKey(key)));
+    if (this.#mayRead(range)) return kvs;
+    const readable = converted(kvs, (kv) => (this.#mayRead(oneKey(kv.key)) ? kv : undefined));
+    return inSlices(this.#context.host, kvs.length, readable);
   }
 
   /** The names of a kind whose keys the caller may read. One key is read for each, however many it has. */

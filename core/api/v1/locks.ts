@@ -16,6 +16,7 @@ import {
   releaseOperation,
   renewOperation,
 } from "./holding.ts";
+import { LazyList, lazyJson } from "./long-json.ts";
 import { type Operation, operation } from "./operation.ts";
 import { empty, json } from "./reply.ts";
 
@@ -62,9 +63,10 @@ const look = operation({
       schema: z.object({ holder: lockEntryOut.nullable(), line: z.array(lockEntryOut), revision: z.int() }),
     },
   },
-  handle: async ({ context, params, signal }) => {
+  handle: async ({ request, context, services, params, signal }) => {
     const { holder, line, revision } = await lockState(context, params.name, { signal });
-    return json(200, { holder: holder === null ? null : entryToJson(holder), line: line.map(entryToJson), revision }, revision);
+    const value = { holder: holder === null ? null : entryToJson(holder), line: new LazyList(line, entryToJson), revision };
+    return lazyJson({ request, services }, value, revision);
   },
 });
 

@@ -8,8 +8,9 @@ import { type HeldContent, SlicedReply } from "../sliced-reply.ts";
 import { json } from "./reply.ts";
 import type { V1Services } from "./services.ts";
 
-/** Up to this length, a list is encoded at once. */
+/** Up to this length and size, a list is encoded at once. */
 const LONG = 1_000;
+const LONG_BYTES = 512 * 1024;
 /** See `Listing.isShort`. */
 const FEW_ENTRIES = 64;
 /** Length of the text of a slice. */
@@ -19,15 +20,27 @@ const SLICE_CHARS = 64 * 1024;
 export class LazyList<T> {
   readonly #items: Iterable<T>;
   readonly #convert: (item: T) => unknown;
+  readonly #bytesOf: (item: T) => number;
 
-  /** @param items anything but an array counts as long, because it has to be read first */
-  constructor(items: Iterable<T>, convert: (item: T) => unknown) {
+  /** @param items anything but an array counts as long, because it has to be read first @param bytesOf for items that can be large */
+  constructor(items: Iterable<T>, convert: (item: T) => unknown, bytesOf: (item: T) => number = () => 0) {
     this.#items = items;
     this.#convert = convert;
+    this.#bytesOf = bytesOf;
   }
 
   get isLong(): boolean {
-    return !Array.isArray(this.#items) || this.#items.length > LONG;
+    return this.#exceeds(LONG, LONG_BYTES);
+  }
+
+  /** Whether it takes as long as any reply. */
+  get isShort(): boolean {
+    return !this.#exceeds(FEW_ENTRIES, SLICE_CHARS);
+  }
+
+  #exceeds(entries: number, bytes: number): boolean {
+    const items = this.#items;
+    return !Array.isArray(items) || items.length > entries || (items as T[]).reduce((sum, item) => sum + this.#bytesOf(item), 0) > bytes;
   }
 
   toJSON(): unknown[] {
@@ -169,6 +182,18 @@ export async function longJson(
   let body = "";
   for await (const piece of reply.pieces(encoded())) body += piece; // for its length
   return { ...head, body: body as Bytes };
+}
+
+/** Like `json` with status 200, or like `longJson` if a list is long. @param value a `LazyList`, or an object with some as its fields */
+export function lazyJson(
+  call: Parameters<typeof longJson>[0],
+  value: object,
+  revision?: number,
+  headers?: ApiReply["headers"],
+): ApiReply | Promise<ApiReply> {
+  if (hasLong(value)) return longJson(call, { value: () => value }, revision, headers);
+  const isLight = (): boolean => [value, ...(Object.values(value) as unknown[])].every((one) => !(one instanceof LazyList) || one.isShort);
+  return inTurn(call.services.turns, { read: () => json(200, value, revision, headers), isLight, bytesOf: () => 0 });
 }
 
 /** Like `json` with status 200, or like `longJson` if the text turns out to be long. */

@@ -1,5 +1,6 @@
 /** Operations for queues: see core/recipes/queue.ts. */
 import * as z from "zod";
+import type { Bytes } from "../../bytes/bytes.ts";
 import { enqueue } from "../../recipes/queue.ts";
 import { acknowledge, acknowledgeAll, extendMessage, rejectMessage } from "../../recipes/queue-flight.ts";
 import { queueKey } from "../../recipes/queue-keys.ts";
@@ -12,8 +13,9 @@ import type { MemberTxnOptions } from "../member-store.ts";
 import { withoutAuthor } from "../auth/authored-member.ts";
 import { beginningOf } from "./beginning.ts";
 import { idempotencyKey } from "./conditions.ts";
-import { durationField, nameParam, waitParam } from "./fields.ts";
+import { PAGE_BYTES_MAX, durationField, nameParam, waitParam } from "./fields.ts";
 import { GuardedStore } from "./guarded-store.ts";
+import { LazyList, lazyJson } from "./long-json.ts";
 import { BYTES, type Call, type Operation, operation } from "./operation.ts";
 import { QueueTakes } from "./queue-takes.ts";
 import { QueueWaiters } from "./queue-waiters.ts";
@@ -88,6 +90,8 @@ function messageToJson({ id, body, deliveries, priority, group, receipt }: Messa
   };
 }
 
+const bodyBytes = ({ body }: { readonly body: Bytes }): number => body.length;
+
 /** Requests of one member that take messages at the same time. */
 interface Crowd {
   readonly takes: QueueTakes;
@@ -143,7 +147,7 @@ const takeSome = operation({
     200: { description: "The messages.", schema: z.array(messageOut), headers: TAKE_HEADERS },
     204: { description: "There are no messages." },
   },
-  handle: async ({ params: { name }, query, body, context, store, member, services, signal }) => {
+  handle: async ({ params: { name }, query, body, request, context, store, member, services, signal }) => {
     if (body !== undefined) await acknowledgeAll(context, name, body.acknowledge, { signal });
     const arrivedMs = context.host.monotonicMs();
     const options = { max: query.max, visibilityMs: query.visibility, consumer: query.consumer, pop: query.ack === "auto" };
@@ -162,7 +166,8 @@ const takeSome = operation({
       "quorate-waited": String(Math.max(0, Math.floor(sinceMs - arrivedMs))),
       ...(nextAtMs === null ? {} : { "quorate-next": String(Math.ceil(nextAtMs)) }),
     };
-    return taken.messages.length === 0 ? empty(204, revision, headers) : json(200, taken.messages.map(messageToJson), revision, headers);
+    if (taken.messages.length === 0) return empty(204, revision, headers);
+    return lazyJson({ request, services }, new LazyList(taken.messages, messageToJson, bodyBytes), revision, headers);
   },
 });
 
@@ -280,7 +285,17 @@ const peekedOut = z.object({ id: z.string(), body: bytesOut, deliveries: z.int()
 const peekedToJson = (one: Peeked): z.infer<typeof peekedOut> => ({ ...one, body: bytesToJson(one.body) });
 
 const limitQuery = z.object({
-  limit: z.coerce.number().pipe(z.int().min(1).max(1_000)).default(10).describe("Messages to return at most. Default: 10."),
+  limit: z.coerce
+    .number()
+    .pipe(z.int().min(1).max(1_000))
+    .default(10)
+    .describe("Messages to return at most; fewer if they exceed 8 MiB. Default: 10."),
+});
+
+const pageOptions = ({ query: { limit }, signal }: Call<unknown, z.output<typeof limitQuery>>) => ({
+  limit,
+  signal,
+  bytesMax: PAGE_BYTES_MAX,
 });
 
 const look = operation({
@@ -291,8 +306,9 @@ const look = operation({
   params,
   query: limitQuery,
   replies: { 200: { description: "Visible messages.", schema: z.array(peekedOut) } },
-  handle: async ({ params: { name }, query: { limit }, context, signal }) => {
-    return json(200, (await peekMessages(context, name, { limit, signal })).map(peekedToJson));
+  handle: async (call) => {
+    const found = await peekMessages(call.context, call.params.name, pageOptions(call));
+    return lazyJson(call, new LazyList(found, peekedToJson, bodyBytes));
   },
 });
 
@@ -304,8 +320,9 @@ const dead = operation({
   params,
   query: limitQuery,
   replies: { 200: { description: "Dead messages.", schema: z.array(peekedOut) } },
-  handle: async ({ params: { name }, query: { limit }, context, signal }) => {
-    return json(200, (await peekMessages(context, name, { dead: true, limit, signal })).map(peekedToJson));
+  handle: async (call) => {
+    const found = await peekMessages(call.context, call.params.name, { ...pageOptions(call), dead: true });
+    return lazyJson(call, new LazyList(found, peekedToJson, bodyBytes));
   },
 });
 
@@ -327,11 +344,11 @@ const flight = operation({
       ),
     },
   },
-  handle: async ({ params: { name }, query: { limit }, context, signal }) => {
-    const found = await messagesInFlight(context, name, { limit, signal });
-    return json(
-      200,
-      found.map(({ untilMs, ...one }) => ({ ...one, body: bytesToJson(one.body), until: untilMs })),
+  handle: async (call) => {
+    const found = await messagesInFlight(call.context, call.params.name, pageOptions(call));
+    return lazyJson(
+      call,
+      new LazyList(found, ({ untilMs, ...one }) => ({ ...one, body: bytesToJson(one.body), until: untilMs }), bodyBytes),
     );
   },
 });

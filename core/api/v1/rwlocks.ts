@@ -15,8 +15,8 @@ import {
   releaseOperation,
   renewOperation,
 } from "./holding.ts";
+import { LazyList, lazyJson } from "./long-json.ts";
 import { type Operation, operation } from "./operation.ts";
-import { json } from "./reply.ts";
 
 const modeField = z.enum(["read", "write"]);
 const rwEntryOut = entryOut.extend({ mode: modeField });
@@ -54,9 +54,10 @@ const look = operation({
       schema: z.object({ holders: z.array(rwEntryOut), line: z.array(rwEntryOut), revision: z.int() }),
     },
   },
-  handle: async ({ context, params, signal }) => {
+  handle: async ({ request, context, services, params, signal }) => {
     const { holders, line, revision } = await rwState(context, params.name, { signal });
-    return json(200, { holders: holders.map(entryToJson), line: line.map(entryToJson), revision }, revision);
+    const value = { holders: new LazyList(holders, entryToJson), line: new LazyList(line, entryToJson), revision };
+    return lazyJson({ request, services }, value, revision);
   },
 });
 

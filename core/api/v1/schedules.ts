@@ -16,6 +16,7 @@ import { objectIn } from "../../recipes/stored.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import { idempotencyKey } from "./conditions.ts";
 import { durationField, nameParam } from "./fields.ts";
+import { LazyList, lazyJson } from "./long-json.ts";
 import { type Operation, operation } from "./operation.ts";
 import { empty, etagOf, json } from "./reply.ts";
 import type { V1Services } from "./services.ts";
@@ -117,12 +118,15 @@ const list = operation({
   tag: "schedules",
   summary: "Returns all schedules.",
   replies: { 200: { description: "The schedules.", schema: z.array(scheduleOut) } },
-  handle: async ({ context, member, signal }) => {
+  handle: async ({ request, context, services, signal }) => {
     const all = await listSchedules(context, { signal });
-    return json(
-      200,
-      all.map((one) => toJson(member.store, one)),
+    // The caller may read these keys, and a long reply must not break off because its token expires.
+    const list = new LazyList(
+      all,
+      (one) => toJson(services.member.store, one),
+      ({ body }) => body.length,
     );
+    return lazyJson({ request, services }, list);
   },
 });
 

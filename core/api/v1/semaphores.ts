@@ -21,8 +21,9 @@ import {
   releaseOperation,
   renewOperation,
 } from "./holding.ts";
+import { LazyList, lazyJson } from "./long-json.ts";
 import { type Operation, operation } from "./operation.ts";
-import { empty, json } from "./reply.ts";
+import { empty } from "./reply.ts";
 
 const semaphoreEntryOut = entryOut.extend({ permits: z.int() });
 const countParam = z.coerce.number().pipe(z.int().min(1).max(1_000_000)).optional();
@@ -75,9 +76,10 @@ const look = operation({
       }),
     },
   },
-  handle: async ({ context, params, signal }) => {
+  handle: async ({ request, context, services, params, signal }) => {
     const { limit, available, holders, line, revision } = await semaphoreState(context, params.name, { signal });
-    return json(200, { limit, available, holders: holders.map(entryToJson), line: line.map(entryToJson), revision }, revision);
+    const value = { limit, available, holders: new LazyList(holders, entryToJson), line: new LazyList(line, entryToJson), revision };
+    return lazyJson({ request, services }, value, revision);
   },
 });
 

@@ -1,12 +1,14 @@
 /** What happened, the latest first: to the cluster, and to locks, configuration, queues and other recipes. */
 import * as z from "zod";
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
-import { errBadField, errCompacted, isQuorateError } from "../../errors.ts";
+import { errBadField, errCompacted } from "../../errors.ts";
 import { nameOfSegment } from "../../recipes/names.ts";
 import { isCompacted } from "../../recipes/repeat.ts";
 import { keysUnder, readOf } from "../../recipes/requests.ts";
+import { converted, inSlices } from "../../recipes/slices.ts";
 import type { KeyRange } from "../../store/command.ts";
 import type { StoreView } from "../../store/store-view.ts";
+import { mayRead } from "../auth/authorised-member.ts";
 import { checkUser } from "../auth/before-proposing.ts";
 import { nameOf } from "../auth/caller.ts";
 import { MemberStore } from "../member-store.ts";
@@ -167,8 +169,10 @@ interface Found {
 /** Reads the history part by part, the latest first, until there is enough for a page. */
 async function happenings(call: TimelineCall, span: Span, isWanted: (one: Happening) => boolean): Promise<Found> {
   const { store } = call.services.member;
-  const found: Entry[] = [];
-  const isReadable = readableFor(call);
+  let found: Entry[] = [];
+  const caller = await callerOf(call.request, call.services);
+  const shown = (one: Happening): Entry | undefined =>
+    isWanted(one) && mayRead(store.auth, caller, one.range) ? entryOf(call, one) : undefined;
   let [end, first] = [span.endRevision, span.afterRevision];
   while (end > first && found.length < call.query.limit && span.endRevision - end < PAGE_REVISIONS) {
     // A page ends between two milliseconds, so that the next one can begin there.
@@ -176,8 +180,7 @@ async function happenings(call: TimelineCall, span: Span, isWanted: (one: Happen
       end - first <= PART_REVISIONS ? first : Math.max(first, lastUntil(store, store.origin(end - PART_REVISIONS + 1).time - 1));
     try {
       const part = await happeningsIn(call, after, end);
-      const own = part.filter((one) => isWanted(one) && isReadable(one));
-      found.push(...own.map((one) => entryOf(call, one)));
+      found = found.concat(await inSlices(call.context.host, part.length, converted(part, shown)));
       end = after;
     } catch (error) {
       if (!isCompacted(error)) throw error;
@@ -219,26 +222,6 @@ async function happeningsIn(call: TimelineCall, after: number, revision: number)
   if (!isWhole) throw errCompacted({ wanted: after, compactRevision: services.member.store.compactedRevision });
   for (const reader of Object.values(readers)) await reader.finish?.();
   return found;
-}
-
-/** @returns tells what the caller may know of */
-function readableFor({ member }: TimelineCall): (one: Happening) => boolean {
-  const known = new Map<Bytes, boolean>();
-  return ({ range }) => {
-    let isReadable = known.get(range.key);
-    if (isReadable === undefined) known.set(range.key, (isReadable = mayRead(member.store, range)));
-    return isReadable;
-  };
-}
-
-function mayRead(store: StoreView, range: KeyRange): boolean {
-  try {
-    store.range(readOf(range, { limit: 1, countOnly: true }));
-    return true;
-  } catch (error) {
-    if (isQuorateError(error) && error.reason === "permissionDenied") return false;
-    throw error;
-  }
 }
 
 export const timelineOperations: readonly Operation[] = [timeline];

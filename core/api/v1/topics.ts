@@ -15,7 +15,8 @@ import {
 } from "../../recipes/topic.ts";
 import type { ApiReply } from "../exchange.ts";
 import { idempotencyKey, ifMatching } from "./conditions.ts";
-import { durationField, leaseParam, nameParam, ttlParam, waitParam } from "./fields.ts";
+import { PAGE_BYTES_MAX, durationField, leaseParam, nameParam, ttlParam, waitParam } from "./fields.ts";
+import { LazyList, lazyJson } from "./long-json.ts";
 import { BYTES, type Call, type Operation, operation } from "./operation.ts";
 import { bytes, empty, etagOf, json } from "./reply.ts";
 import { type ServerEvent, eventStream, lastEventId, wantsEvents, within } from "./waiting.ts";
@@ -47,7 +48,11 @@ const streamQuery = z.object({
     .pipe(z.int().min(0))
     .optional()
     .describe("Events after this one; 0 means all that are kept. Default: only new ones. `Last-Event-ID` has the same effect."),
-  limit: z.coerce.number().pipe(z.int().min(1).max(1_000)).default(100).describe("Events to return at most. Default: 100."),
+  limit: z.coerce
+    .number()
+    .pipe(z.int().min(1).max(1_000))
+    .default(100)
+    .describe("Events to return at most; fewer if they exceed 8 MiB. Default: 100."),
   wait: waitParam,
 });
 
@@ -81,7 +86,8 @@ const readStream = operation({
 type StreamCall = Call<z.output<typeof params>, z.output<typeof streamQuery>>;
 
 async function page({ params: { name }, query, request, context, services, signal }: StreamCall): Promise<ApiReply> {
-  const read = async (from: number) => readEvents(context, name, { after: from, limit: query.limit, signal });
+  const options = { limit: query.limit, signal, bytesMax: PAGE_BYTES_MAX };
+  const read = (from: number) => readEvents(context, name, { ...options, after: from });
   const after = lastEventId(request) ?? query.after ?? (await readEvents(context, name, { limit: 1, signal })).revision;
   let found = await read(after);
   if (found.events.length === 0 && query.wait !== undefined) {
@@ -95,7 +101,8 @@ async function page({ params: { name }, query, request, context, services, signa
   }
   const last = found.events.at(-1);
   if (last === undefined) return empty(204, found.revision);
-  return json(200, { events: found.events.map(eventToJson), more: found.more, after: last.revision }, found.revision);
+  const events = new LazyList(found.events, eventToJson, ({ value }) => value.length);
+  return lazyJson({ request, services }, { events, more: found.more, after: last.revision }, found.revision);
 }
 
 async function stream({ params: { name }, query, request, context, services, signal }: StreamCall): Promise<ApiReply> {
@@ -240,7 +247,7 @@ const readTask = operation({
     200: { description: "The current state.", schema: taskOut, headers: { ETag: "ETag of the instruction." } },
     304: { description: "Nothing has changed." },
   },
-  handle: async ({ params: { name }, query: { wait, after }, context, services, signal }) => {
+  handle: async ({ params: { name }, query: { wait, after }, request, context, services, signal }) => {
     let state = await taskState(context, name, { signal });
     if (wait !== undefined) {
       const since = after ?? state.revision;
@@ -253,7 +260,8 @@ const readTask = operation({
     }
     const { spec, workers, modRevision, revision } = state;
     const head = { etag: etagOf(modRevision), "cache-control": "no-cache" };
-    return json(200, { spec: spec === null ? null : bytesToJson(spec), workers, revision }, revision, head);
+    const value = { spec: spec === null ? null : bytesToJson(spec), workers: new LazyList(workers, (one) => one), revision };
+    return lazyJson({ request, services }, value, revision, head);
   },
 });
 

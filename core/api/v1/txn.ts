@@ -105,7 +105,7 @@ async function guarded(call: Call<unknown, unknown, unknown, TxnRequest>, condit
   const { store, signal, body } = call;
   const inner = { ...body, success: [...body.success, ...conditions.beside] };
   const around = txnOf(conditions.compares, [{ op: "txn", ...inner }], conditions.looks);
-  const { succeeded, responses, revision } = await store.txn(around, { signal, ...options });
+  const { succeeded, responses, revision } = await store.txn(around, { signal, ...options, leavesUnread: true });
   if (!succeeded) throw conditions.why(responses);
   const result = responses[0] as TxnResult;
   lists.push(...listsOf(result));
@@ -125,7 +125,7 @@ async function run(
   request: TxnRequest,
   { lists, ...options }: RunOptions,
 ): Promise<z.infer<typeof txnOut>> {
-  const result = await store.txn(request, { signal, ...options });
+  const result = await store.txn(request, { signal, ...options, leavesUnread: true });
   lists.push(...listsOf(result));
   return { ...txnToJson(result, request), revision: result.revision };
 }

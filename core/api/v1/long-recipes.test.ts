@@ -1,0 +1,97 @@
+/** Recipes with very many entries, or very large ones, are read and answered in steps. */
+import { beforeEach, expect, test } from "vitest";
+import { LocalMember } from "../../../test/helpers/local-member.ts";
+import { localServices } from "../../../test/helpers/local-services.ts";
+import { ascii } from "../../bytes/bytes.ts";
+import { MOVED_BYTES_MAX } from "../../recipes/queue-due.ts";
+import { putOp, txnOf } from "../../recipes/requests.ts";
+import { encodeCommand } from "../../store/command-codec.ts";
+import type { Command } from "../../store/command.ts";
+import type { ApiRequest, Handler } from "../exchange.ts";
+import { ReadTurns } from "../read-turns.ts";
+import { PAGE_BYTES_MAX } from "./fields.ts";
+import { v1Routes } from "./routes.ts";
+
+const MANY = 3_000;
+const LARGE = "v".repeat(PAGE_BYTES_MAX / 16 + 1);
+
+let member: LocalMember;
+let handle: Handler;
+let pauses: number;
+beforeEach(() => {
+  member = new LocalMember();
+  let nowMs = 0;
+  const pause = (): Promise<void> => new Promise((resolve) => (pauses++, setImmediate(resolve)));
+  // Time passes only for those who take turns, by a tenth of a millisecond with each look at the clock.
+  const monotonicMs = (): number => (nowMs += 0.1);
+  const turns = new ReadTurns({ pause, after: (_, call) => setImmediate(call), monotonicMs });
+  handle = v1Routes(localServices(member, { pause, turns, monotonicMs, maxRequestBytes: 2 * LARGE.length }))[0]!.handle;
+});
+
+async function ask<T>(method: string, target: string, sent = ""): Promise<{ readonly json: T; readonly pieces: number }> {
+  const [path, query = ""] = target.split("?");
+  pauses = 0;
+  const { body, status } = await handle({ method, path, query, body: sent, header: () => undefined } as unknown as ApiRequest);
+  const pieces: string[] = [];
+  for await (const piece of typeof body === "string" ? [body] : (body as AsyncIterable<string>)) pieces.push(piece);
+  expect(status, pieces[0]).toBeLessThan(300);
+  return { json: JSON.parse(pieces.join("") || "null") as T, pieces: pieces.length };
+}
+
+const fill = (prefix: string, value: string) => {
+  const puts = Array.from({ length: MANY }, (_, n) => putOp(ascii(`/quorate/${prefix}/consumer-of-a-long-name-${n}`), ascii(value)));
+  return member.propose({ kind: "txn", ...txnOf([], puts) });
+};
+
+async function sendLarge(path: string): Promise<void> {
+  for (let n = 0; n < 20; n++) await ask("POST", path, LARGE);
+}
+
+test.each([
+  ["tasks/t/w", "", "/v1/tasks/t", "workers"],
+  ["config-acks/c", "1", "/v1/config/c/rollout?revision=1", "consumers"],
+  ["locks/l", "", "/v1/locks/l", "line"],
+  ["schedules", '{"everyMs":60000,"queue":"q","body":"","catchUp":"one"}', "/v1/schedules", ""],
+])("the entries of %s come in pieces, with pauses", async (prefix, value, target, field) => {
+  await fill(prefix, value);
+  const { json, pieces } = await ask<Record<string, object>>("GET", target);
+  expect(Object.keys(json[field] ?? json)).toHaveLength(field === "line" ? MANY - 1 : MANY);
+  expect(pieces).toBeGreaterThan(1);
+  expect(pauses).toBeGreaterThan(pieces + 10);
+});
+
+test("the report of an incident looks at the cursors of a topic with pauses", async () => {
+  await fill("topics/t/c", "0");
+  await ask("POST", "/v1/topics/t", "event");
+  member.advance(120_000);
+  const { json } = await ask<object>("GET", "/v1/incident");
+  expect(JSON.stringify(json)).toContain(`"still":{"count":${MANY},`);
+  expect(pauses).toBeGreaterThan(40);
+});
+
+test("a page of large events ends early, and the next one has the rest", async () => {
+  await sendLarge("/v1/topics/t");
+  type Page = { readonly events: readonly object[]; readonly more: boolean; readonly after: number };
+  const { json: first, pieces } = await ask<Page>("GET", "/v1/topics/t?after=0");
+  const { json: second } = await ask<Page>("GET", `/v1/topics/t?after=${first.after}`);
+  expect([first.events.length, first.more, second.events.length, second.more]).toEqual([15, true, 5, false]);
+  expect(pieces).toBeGreaterThan(10);
+});
+
+test("large messages are all taken, with small writes, and lists of them end early", async () => {
+  await sendLarge("/v1/queues/q");
+  const count = async (method: string, rest: string) => (await ask<readonly object[]>(method, `/v1/queues/q/${rest}`)).json.length;
+  const propose = member.propose.bind(member);
+  const written = { now: 0, most: 0 };
+  member.propose = async (body) => {
+    const { length } = encodeCommand({ ...body, time: 0 } as Command);
+    written.most = Math.max(written.most, (written.now += length));
+    await new Promise(setImmediate);
+    return propose(body).finally(() => (written.now -= length));
+  };
+  expect([await count("GET", "messages?limit=20"), await count("POST", "take?max=20&visibility=1s")]).toEqual([15, 20]);
+  expect(await count("GET", "flight?limit=20")).toBe(15);
+  member.advance(2_000);
+  expect(await count("POST", "take?max=20")).toBe(16); // as many as come back at once
+  expect(written.most).toBeLessThan(MOVED_BYTES_MAX);
+});
