@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { timeBudgets } from "./time-budget.ts";
+import { timeBudget } from "./time-budget.ts";
 
 test("a task within the budget returns its result, and its errors are passed on", () => {
-  const run = timeBudgets(10_000)();
+  const run = timeBudget(10_000);
   expect(run(() => "done")).toBe("done");
   const planted = new Error("planted");
   expect(() =>
@@ -13,9 +13,8 @@ test("a task within the budget returns its result, and its errors are passed on"
 });
 
 test("tasks that exceed the budget together are stopped, even in the middle of a regular expression", () => {
-  const begin = timeBudgets(1_000);
-  const run = begin();
+  const run = timeBudget(1_000);
   expect(() => run(() => /^(a+)+$/u.test(`${"a".repeat(50)}!`))).toThrow("too long");
   expect(() => run(() => Array.from({ length: 1e9 }, () => 1))).toThrow("too long");
-  expect(begin()(() => 1)).toBe(1);
+  expect(timeBudget(1_000)(() => 1)).toBe(1);
 });

@@ -3,33 +3,29 @@
  * Only for tasks without side effects, since they may end anywhere.
  */
 import { type Context, Script, createContext } from "node:vm";
-import type { TimeBudget } from "../core/api/v1/services.ts";
+import { TooSlow } from "../core/api/v1/schema-checks.ts";
 
-/** Time for all tasks of one request. Shorter than an election timeout. */
-const BUDGET_MS = 500;
 const CALL = new Script("task()");
+let context: Context | undefined;
 
-/** Returns a function that begins a new budget with each call. The tasks that are run with the result share the budget. */
-export function timeBudgets(budgetMs = BUDGET_MS): TimeBudget {
-  let context: Context | undefined;
-  return () => {
-    let leftMs = budgetMs;
-    return <T>(task: () => T): T => {
-      const startedMs = performance.now();
-      let result: T | undefined;
-      context ??= createContext({});
-      context["task"] = () => void (result = task());
-      try {
-        CALL.runInContext(context, { timeout: Math.max(1, Math.ceil(leftMs)), displayErrors: false });
-      } catch (error) {
-        // This error belongs to the context, where `Error` is another class.
-        if ((error as { code?: unknown } | null)?.code === "ERR_SCRIPT_EXECUTION_TIMEOUT") throw new Error("it takes too long");
-        throw error;
-      } finally {
-        context["task"] = undefined;
-        leftMs -= performance.now() - startedMs;
-      }
-      return result as T;
-    };
+/** Begins a budget. The tasks that are run with the result share it, and throw `TooSlow` when it is spent. */
+export function timeBudget(budgetMs: number): <T>(task: () => T) => T {
+  let leftMs = budgetMs;
+  return <T>(task: () => T): T => {
+    const startedMs = performance.now();
+    let result: T | undefined;
+    context ??= createContext({});
+    context["task"] = () => void (result = task());
+    try {
+      CALL.runInContext(context, { timeout: Math.max(1, Math.ceil(leftMs)), displayErrors: false });
+    } catch (error) {
+      // This error belongs to the context, where `Error` is another class.
+      if ((error as { code?: unknown } | null)?.code === "ERR_SCRIPT_EXECUTION_TIMEOUT") throw new TooSlow();
+      throw error;
+    } finally {
+      context["task"] = undefined;
+      leftMs -= performance.now() - startedMs;
+    }
+    return result as T;
   };
 }

@@ -16,7 +16,8 @@ import { serviceProber } from "./service-prober.ts";
 import { minLeaseTtlSeconds, watchProgressMs } from "./config.ts";
 import { packageVersion } from "./package-version.ts";
 import type { Settings } from "./settings.ts";
-import { timeBudgets } from "./time-budget.ts";
+import { validateAside } from "./schema-thread.ts";
+import { timeBudget } from "./time-budget.ts";
 import { after, clock, every, pause, randomBytes } from "./timing.ts";
 
 export interface ViewsOptions {
@@ -66,7 +67,7 @@ export function v1DepsOf({
     version: packageVersion(),
     nextTick,
     prober: settings["service-check-hosts"] && serviceProber(settings["service-check-hosts"]),
-    timeBudget: timeBudgets(),
+    schemas: { timeBudget, validateAside },
     links,
     chronicle: () => chronicle.notes,
     factsOf,

@@ -172,7 +172,10 @@ test("the page shows the current values of a member", async () => {
 test("a pause right after a page is on the next one", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout"] });
   const now = vi.spyOn(performance, "now").mockReturnValue(0);
-  onTestFinished(() => void (vi.useRealTimers(), now.mockRestore()));
+  onTestFinished(() => {
+    vi.useRealTimers();
+    now.mockRestore();
+  });
   const registry = new Registry();
   const delay = { count: 0, percentile: () => 0, enable: () => true, reset: () => {} };
   addEventLoop(registry, new Page(registry), () => delay as unknown as IntervalHistogram);

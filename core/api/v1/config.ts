@@ -1,11 +1,9 @@
 /** Operations for configuration: see core/recipes/config.ts and core/recipes/rollout.ts. */
-import { type Schema, Validator } from "@cfworker/json-schema";
 import * as z from "zod";
 import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
-import { errBadField, errKeyAbsent, errSchemaFailed } from "../../errors.ts";
+import { errBadField, errKeyAbsent } from "../../errors.ts";
 import {
   type ConfigChange,
-  type SchemaCheck,
   configSchema,
   newestConfig,
   publishConfig,
@@ -14,7 +12,7 @@ import {
   setConfigSchema,
   subscribeConfig,
 } from "../../recipes/config.ts";
-import type { RecipeContext } from "../../recipes/client-port.ts";
+import type { AsOf, RecipeContext } from "../../recipes/client-port.ts";
 import { inSlices } from "../../recipes/slices.ts";
 import { type Rollout, acknowledgeConfig, configRollout, isRolledOut, whenRolledOut } from "../../recipes/rollout.ts";
 import { inTurn } from "../read-turns.ts";
@@ -23,10 +21,10 @@ import { conditionHeaders, idempotencyKey, revisionIn } from "./conditions.ts";
 import { isJson, textOf, withoutMark } from "./json-body.ts";
 import { flagParam, nameParam, objectField, objectOf, revisionParam, ttlParam, waitParam } from "./fields.ts";
 import { Listing, listJson } from "./long-json.ts";
-import { BYTES, type Operation, operation } from "./operation.ts";
+import { BYTES, type Call, type Operation, operation } from "./operation.ts";
 import { bytes, empty, etagOf, json } from "./reply.ts";
-import type { V1Services } from "./services.ts";
 import { listHeaders, listReply } from "./rosters.ts";
+import { withSchemaCheck } from "./schema-checks.ts";
 import { type ServerEvent, eventStream, lastEventId, wantsEvents } from "./waiting.ts";
 import { base64Field } from "./wire.ts";
 
@@ -45,32 +43,6 @@ const snapshotOut = z.object({
 });
 const changeOut = z.object({ revision: z.int(), ...valuesOut, deleted: z.array(z.string()) });
 
-/**
- * Returns the check for one request. A schema can be faulty, refer to itself without end, or take a very long time.
- */
-function checkOf({ timeBudget }: V1Services): SchemaCheck {
-  const run = timeBudget?.() ?? ((task) => task());
-  return (schema, key, value) => {
-    try {
-      return run(() => check(schema, key, value));
-    } catch (error) {
-      // The validator only computes, so whatever it throws is due to the schema.
-      throw errSchemaFailed(`the schema cannot be applied: ${error instanceof Error ? error.message : String(error)}`);
-    }
-  };
-}
-
-/**
- * Checks a value against the schema of its namespace. The validator interprets the schema instead of compiling it to code, so it also runs
- * where `eval` is forbidden.
- */
-function check(schema: unknown, key: string, value: unknown): string | null {
-  // Keys are checked one at a time, so `required`, which is about the whole object, does not apply.
-  const { required: _, ...rest } = schema as Schema;
-  const { valid, errors } = new Validator(rest as Schema, "2020-12").validate({ [key]: value });
-  return valid ? null : (errors.at(-1)?.error ?? "the value does not match the schema");
-}
-
 const matchHeaders = z.object({
   "if-match": conditionHeaders.shape["if-match"],
   "if-none-match": z.literal("*").optional().describe(conditionHeaders.shape["if-none-match"].description!),
@@ -83,6 +55,16 @@ function conditionIn(headers: z.output<typeof matchHeaders>): ConfigChange["ifRe
   return match === undefined ? undefined : (revisionIn(match, "if-match") ?? "any");
 }
 
+type Publishing = Call<z.output<typeof params>, unknown, { readonly "idempotency-key"?: string | undefined }>;
+
+function publish(
+  { params: { namespace }, headers, context, signal, services }: Publishing,
+  changes: readonly ConfigChange[],
+): Promise<AsOf> {
+  const options = { idempotencyKey: headers["idempotency-key"], signal };
+  return withSchemaCheck(services.schemas, (check) => publishConfig(context, namespace, changes, { ...options, check }));
+}
+
 const put = operation({
   method: "PUT",
   path: "/v1/config/{namespace}/{key}",
@@ -92,10 +74,13 @@ const put = operation({
   headers: matchHeaders,
   body: BYTES,
   replies: { 200: { description: "The value is published.", schema: publishedOut } },
-  handle: async ({ params: { namespace, key }, headers, body, context, signal, services }) => {
-    const options = { check: checkOf(services), idempotencyKey: headers["idempotency-key"], signal };
-    const change = { key, value: withoutMark(body), ifRevision: conditionIn(headers) };
-    const { revision } = await publishConfig(context, namespace, [change], options);
+  handle: async (call) => {
+    const {
+      params: { key },
+      headers,
+      body,
+    } = call;
+    const { revision } = await publish(call, [{ key, value: withoutMark(body), ifRevision: conditionIn(headers) }]);
     return json(200, { revision }, revision, { etag: etagOf(revision) });
   },
 });
@@ -108,9 +93,8 @@ const remove = operation({
   params: keyParams,
   headers: matchHeaders,
   replies: { 204: { description: "The value is deleted." } },
-  handle: async ({ params: { namespace, key }, headers, context, signal, services }) => {
-    const options = { check: checkOf(services), idempotencyKey: headers["idempotency-key"], signal };
-    const { revision } = await publishConfig(context, namespace, [{ key, value: null, ifRevision: conditionIn(headers) }], options);
+  handle: async (call) => {
+    const { revision } = await publish(call, [{ key: call.params.key, value: null, ifRevision: conditionIn(call.headers) }]);
     return empty(204, revision);
   },
 });
@@ -133,7 +117,8 @@ const patch = operation({
       ),
   }),
   replies: { 200: { description: "The values are published.", schema: publishedOut } },
-  handle: async ({ params: { namespace }, headers, body, request, context, signal, services }) => {
+  handle: async (call) => {
+    const { body, request, context } = call;
     const deleted = new Set(body.delete);
     const twice = Object.keys(body.bytes).find((key) => Object.hasOwn(body.set, key));
     if (twice !== undefined) throw errBadField("bytes", `bytes: must not contain ${twice}, which is also in set`);
@@ -149,11 +134,7 @@ const patch = operation({
       ...Object.entries(body.bytes).map(([key, value]) => ({ key, value, ifRevision: expected.get(key) })),
       ...[...deleted].map((key) => ({ key, value: null, ifRevision: expected.get(key) })),
     ];
-    const { revision } = await publishConfig(context, namespace, changes, {
-      check: checkOf(services),
-      idempotencyKey: headers["idempotency-key"],
-      signal,
-    });
+    const { revision } = await publish(call, changes);
     return json(200, { revision }, revision);
   },
 });
@@ -266,7 +247,9 @@ const putSchema = operation({
   replies: { 200: { description: "The schema is set.", schema: publishedOut } },
   handle: async ({ params: { namespace }, body, context, signal, services }) => {
     // Refuses an invalid schema at once.
-    await inTurn(services.turns, { read: () => checkOf(services)(body, "key", null), isLight: () => false, bytesOf: () => 0 });
+    await withSchemaCheck(services.schemas, (check) =>
+      inTurn(services.turns, { read: () => check(body, "key", null), isLight: () => false, bytesOf: () => 0 }),
+    );
     const { revision } = await setConfigSchema(context, namespace, body, { signal });
     return json(200, { revision }, revision);
   },
@@ -320,8 +303,10 @@ const rollBack = operation({
     },
   },
   handle: async ({ params: { namespace }, headers, body, context, signal, services }) => {
-    const options = { check: checkOf(services), idempotencyKey: headers["idempotency-key"], ifRevisions: body.if, signal };
-    const { revision, changed } = await rollBackConfig(context, namespace, body.to, options);
+    const options = { idempotencyKey: headers["idempotency-key"], ifRevisions: body.if, signal };
+    const { revision, changed } = await withSchemaCheck(services.schemas, (check) =>
+      rollBackConfig(context, namespace, body.to, { ...options, check }),
+    );
     return json(200, { revision, changed }, revision);
   },
 });

@@ -11,13 +11,9 @@ import { FairShare } from "../fair-share.ts";
 import { workInTurns } from "../work-in-turns.ts";
 import type { Note } from "./chronicle.ts";
 import type { DutyRefusal } from "./duty-context.ts";
+import type { SchemaHost } from "./schema-checks.ts";
 import type { ReplyMemory } from "../reply-memory.ts";
 import type { MemberStoreOptions } from "../member-store.ts";
-
-/**
- * Begins a time budget. The function returned runs a task without side effects, and throws if it and those before it have taken too long.
- */
-export type TimeBudget = () => <T>(task: () => T) => T;
 
 export interface V1Deps extends MemberStoreOptions {
   readonly member: Member;
@@ -49,7 +45,7 @@ export interface V1Deps extends MemberStoreOptions {
   /** Default: replies keep as much as they need. */
   readonly replyMemory?: ReplyMemory | undefined;
   /** Limits the time that checking values against a schema may take. Default: no limit. */
-  readonly timeBudget?: TimeBudget | undefined;
+  readonly schemas?: SchemaHost | undefined;
 }
 
 export interface V1Services extends V1Deps {

@@ -1,0 +1,19 @@
+import { execFile } from "node:child_process";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { expect, test } from "vitest";
+import { runtime } from "../helpers/runtimes.ts";
+
+const MODULE = join(import.meta.dirname, "..", "..", "runtime-node", "schema-thread.ts");
+
+test.each(["deno", "bun"] as const)("a value is checked against a schema in a thread on %s", async (name) => {
+  const host = runtime(name);
+  if (host === undefined) return;
+  const script = `import(${JSON.stringify(MODULE)}).then(async ({ validateAside }) => {
+    const verdictOf = (schema, msMax) => validateAside({ schema, draft: "2020-12", instance: { a: 1 } }, msMax);
+    for (const type of ["object", "string"]) console.log(String((await verdictOf({ type }, 60_000)).verdict === null));
+    process.exit();
+  });`;
+  const args = name === "deno" ? ["eval", script] : ["-e", script];
+  expect((await promisify(execFile)(host.command, args)).stdout).toBe("true\nfalse\n");
+});
