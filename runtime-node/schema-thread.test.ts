@@ -19,6 +19,11 @@ test("slow checks have the same results in a thread, and the work begins again a
   expect([await both(impatient(60_000)), runs]).toEqual([expected, 1 + 3]);
 });
 
+test("a number that JSON cannot write arrives in the thread as it is", async () => {
+  const nulls = { additionalProperties: { type: "null" } };
+  expect(await withSchemaCheck(impatient(60_000), (check) => check(nulls, "a", JSON.parse("1e999")))).toContain('"number" is invalid');
+});
+
 test("a result does not count for a schema that was changed in the meantime", async () => {
   const schemas = [PORTS];
   const verdict = await withSchemaCheck(impatient(60_000), (check) => check(schemas.pop() ?? { additionalProperties: false }, "a", 80));

@@ -6,9 +6,8 @@ import { InOrder } from "../core/api/v1/in-order.ts";
 
 /** As `validate` in schema-checks.ts. The first message says that the time begins. */
 const VALIDATE = `
-const { parentPort, workerData: { library, text } } = require("node:worker_threads");
+const { parentPort, workerData: { library, schema, draft, instance } } = require("node:worker_threads");
 const { Validator } = require(library);
-const { schema, draft, instance } = JSON.parse(text);
 parentPort.postMessage({});
 const { valid, errors } = new Validator(schema, draft).validate(instance);
 parentPort.postMessage({ verdict: valid ? null : (errors.at(-1)?.error ?? "the value does not match the schema") });
@@ -21,7 +20,7 @@ export const validateAside: SchemaHost["validateAside"] = (validation, msMax) =>
 
 function inThread(validation: Validation, msMax: number): ReturnType<SchemaHost["validateAside"]> {
   const library = createRequire(import.meta.url).resolve("@cfworker/json-schema");
-  const thread = new (loadThreads().Worker)(VALIDATE, { eval: true, workerData: { library, text: JSON.stringify(validation) } });
+  const thread = new (loadThreads().Worker)(VALIDATE, { eval: true, workerData: { library, ...validation } });
   let beganMs = 0;
   let overdue: NodeJS.Timeout | undefined;
   return new Promise<{ readonly verdict: Verdict; readonly tookMs: number }>((resolve, reject) => {

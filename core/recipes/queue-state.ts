@@ -72,7 +72,10 @@ export async function peekMessages(
       .filter(isItem)
       .map((kv) => destinationOf(name, kv, settings)),
   );
-  const all = [...foundAt(result, 1).filter(isItem), ...due.filter(({ key }) => key.startsWith(place))];
+  const there = result.responses[1];
+  // A member ends a list of large values early. What is due must not pass the rest.
+  const last = there?.op === "range" && there.more && there.kvs.length < limit ? there.kvs.at(-1)?.key : undefined;
+  const all = [...foundAt(result, 1).filter(isItem), ...due.filter(({ key }) => key.startsWith(place) && key <= (last ?? key))];
   const next = all.toSorted((a, b) => (a.key < b.key ? -1 : 1)).slice(0, limit);
   return next.map(({ key, value }) => {
     const { id, deliveries } = itemIn(key)!;

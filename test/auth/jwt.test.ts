@@ -78,6 +78,16 @@ describe.skipIf(!hasOpenssl())("tokens", () => {
     },
   );
 
+  test("that are out of date get an error from the timeline, not an empty one", async () => {
+    const server = await start("quorate", `jwt,sign-method=ES256,${keysOf("ES256")}`);
+    await addUsers(server);
+    const root = await tokenOf(server, "root");
+    expect(await call(server, "kv/put", { key: btoa("/quorate/config/a/b") }, root)).toBe("200 ok");
+    expect(await call(server, "auth/role/add", { name: "x" }, root)).toBe("200 ok");
+    const reply = await fetch(`${server.url}/v1/timeline`, { headers: { authorization: `Bearer ${root}` } });
+    expect(await reply.json()).toMatchObject({ code: "auth_old_revision" });
+  });
+
   describe.each(SIDES)("of %s", (side) => {
     const old = "etcdserver: revision of auth store is old";
 

@@ -211,6 +211,15 @@ export function checkRead(auth: AuthView, caller: Caller, range: KeyRange): void
   if (caller.scope !== undefined) checkScope(caller.scope, "read", range);
 }
 
+/**
+ * Requires a token that is still valid. As in etcd, a member that does not know its revision of users and roles yet could decide wrongly.
+ * @throws QuorateError invalidAuthToken, authOldRevision
+ */
+export function checkCurrent(auth: AuthView, caller: Caller): void {
+  nameOf(caller);
+  if (auth.enabled && caller.revision !== undefined && caller.revision !== auth.revision) throw errAuthOldRevision();
+}
+
 /** Whether a caller may read all keys of a range. */
 export function mayRead(auth: AuthView, caller: Caller, range: KeyRange): boolean {
   const { revision, scope } = caller;
@@ -247,11 +256,7 @@ function whilePermitted(store: StoreView, right: LastingRight, range: KeyRange, 
 }
 
 function authorisedStore(store: StoreView, caller: Caller): StoreView {
-  /** As in etcd: a member that does not know the token's revision of users and roles yet could decide wrongly. */
-  const checkKnown = (): void => {
-    nameOf(caller);
-    if (store.auth.enabled && caller.revision !== undefined && caller.revision !== store.auth.revision) throw errAuthOldRevision();
-  };
+  const checkKnown = (): void => checkCurrent(store.auth, caller);
   const isReadable = (key: Bytes): boolean =>
     canRead(store.auth, nameOf(caller), key) && (caller.scope === undefined || caller.scope.permits("read", { key, end: EMPTY }));
   const checkRange = (request: RangeRequest): void => {

@@ -78,6 +78,14 @@ test("a page of large events ends early, and the next one has the rest", async (
   expect(pieces).toBeGreaterThan(10);
 });
 
+test("a list that ends early has no gap before a message that has become due", async () => {
+  await sendLarge("/v1/queues/q");
+  await ask("POST", "/v1/queues/q?delay=1s", "late");
+  member.advance(2_000);
+  const { json } = await ask<readonly { readonly body: string }[]>("GET", "/v1/queues/q/messages?limit=100");
+  expect(json.map(({ body }) => body.length)).toEqual(Array<number>(15).fill(LARGE.length));
+});
+
 test("large messages are all taken, with small writes, and lists of them end early", async () => {
   await sendLarge("/v1/queues/q");
   const count = async (method: string, rest: string) => (await ask<readonly object[]>(method, `/v1/queues/q/${rest}`)).json.length;

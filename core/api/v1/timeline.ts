@@ -8,7 +8,7 @@ import { keysUnder, readOf } from "../../recipes/requests.ts";
 import { converted, inSlices } from "../../recipes/slices.ts";
 import type { KeyRange } from "../../store/command.ts";
 import type { StoreView } from "../../store/store-view.ts";
-import { mayRead } from "../auth/authorised-member.ts";
+import { checkCurrent, mayRead } from "../auth/authorised-member.ts";
 import { checkUser } from "../auth/before-proposing.ts";
 import { nameOf } from "../auth/caller.ts";
 import { MemberStore } from "../member-store.ts";
@@ -181,6 +181,7 @@ async function happenings(call: TimelineCall, span: Span, isWanted: (one: Happen
     try {
       const part = await happeningsIn(call, after, end);
       found = found.concat(await inSlices(call.context.host, part.length, converted(part, shown)));
+      checkCurrent(store.auth, caller); // otherwise nothing would seem to have happened
       end = after;
     } catch (error) {
       if (!isCompacted(error)) throw error;
