@@ -17,11 +17,12 @@ const LARGE = "v".repeat(PAGE_BYTES_MAX / 16 + 1);
 
 let member: LocalMember;
 let handle: Handler;
-let pauses: number;
+/** The number of reads of the store at each pause. */
+let pauses: number[];
 beforeEach(() => {
   member = new LocalMember();
   let nowMs = 0;
-  const pause = (): Promise<void> => new Promise((resolve) => (pauses++, setImmediate(resolve)));
+  const pause = (): Promise<void> => new Promise((resolve) => (pauses.push(member.store.ranges), setImmediate(resolve)));
   // Time passes only for those who take turns, by a tenth of a millisecond with each look at the clock.
   const monotonicMs = (): number => (nowMs += 0.1);
   const turns = new ReadTurns({ pause, after: (_, call) => setImmediate(call), monotonicMs });
@@ -30,7 +31,7 @@ beforeEach(() => {
 
 async function ask<T>(method: string, target: string, sent = ""): Promise<{ readonly json: T; readonly pieces: number }> {
   const [path, query = ""] = target.split("?");
-  pauses = 0;
+  pauses = [];
   const { body, status } = await handle({ method, path, query, body: sent, header: () => undefined } as unknown as ApiRequest);
   const pieces: string[] = [];
   for await (const piece of typeof body === "string" ? [body] : (body as AsyncIterable<string>)) pieces.push(piece);
@@ -57,7 +58,7 @@ test.each([
   const { json, pieces } = await ask<Record<string, object>>("GET", target);
   expect(Object.keys(json[field] ?? json)).toHaveLength(field === "line" ? MANY - 1 : MANY);
   expect(pieces).toBeGreaterThan(1);
-  expect(pauses).toBeGreaterThan(pieces + 10);
+  expect(pauses.length).toBeGreaterThan(pieces + 10);
 });
 
 test("the report of an incident looks at the cursors of a topic with pauses", async () => {
@@ -66,7 +67,7 @@ test("the report of an incident looks at the cursors of a topic with pauses", as
   member.advance(120_000);
   const { json } = await ask<object>("GET", "/v1/incident");
   expect(JSON.stringify(json)).toContain(`"still":{"count":${MANY},`);
-  expect(pauses).toBeGreaterThan(40);
+  expect(Math.max(...pauses.map((reads, at) => reads - (pauses[at - 1] ?? 0)))).toBeLessThan(MANY / 3);
 });
 
 test("a page of large events ends early, and the next one has the rest", async () => {
