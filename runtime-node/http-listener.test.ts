@@ -551,6 +551,16 @@ describe("bounds", () => {
       expect(seen()).toEqual(["a", "b", "large", "behind"]);
     });
 
+    test("a small one that is prepared to wait lets others pass too", async () => {
+      await useUpTurn();
+      const client = open();
+      await new Promise((resolve) => client.socket.write(post("/echo?wait=1s", 0), resolve));
+      for (const name of ["a", "b"]) await once(open().send(post(`/echo?${name}`, 10)).socket, "data");
+      fixture.release[0]!();
+      await once(client.socket, "data");
+      expect(seen()).toEqual(["a", "b", "wait=1s"]);
+    });
+
     test("those behind one begin in order without waiting for its reply, and all are answered after a half-close", async () => {
       await useUpTurn();
       const client = open();

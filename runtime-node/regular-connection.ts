@@ -8,7 +8,7 @@ import { Buffer } from "node:buffer";
 
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
-import { type LargeRequests, SMALL_REQUEST_BYTES } from "../adapters/node-turns/large-requests.ts";
+import { type LargeRequests, SMALL_REQUEST_BYTES, TURN_REQUEST_BYTES } from "../adapters/node-turns/large-requests.ts";
 import {
   type ApiReply,
   type ApiRequest,
@@ -20,7 +20,7 @@ import {
 } from "../core/api/exchange.ts";
 import { SHARE_MESSAGES } from "../core/api/fair-share.ts";
 import { internalErrorReply } from "../core/api/pages.ts";
-import { type TableRoute, countReply } from "../core/api/route-table.ts";
+import { type TableRoute, countReply, isWait } from "../core/api/route-table.ts";
 import { type Bytes, EMPTY } from "../core/bytes/bytes.ts";
 import { freeMemory } from "../core/bytes/free-memory.ts";
 import { isQuorateError } from "../core/errors.ts";
@@ -36,6 +36,8 @@ const HEAD_BYTES_MAX = 16 * 1024;
 const SMALL_BYTES = 4 * 1024;
 /** More is handed to the socket at once, to learn whether the client reads it. */
 const OUT_BYTES_MAX = 64 * 1024;
+/** A request that is prepared to wait counts as so large while it begins, since thousands come at once after a restart. */
+const WAIT_BYTES = TURN_REQUEST_BYTES / 64;
 /** The begin of a request that may become a regular one. Others are not waited for, since they may never have an end. */
 const BEGIN = /^(?:(?:GET|PUT|POST|DELETE) |[A-Z]{0,6}$)/;
 const END_OF_HEAD = "\r\n\r\n";
@@ -146,7 +148,7 @@ export class RegularConnection {
       this.#text = text.slice(to);
       const query = mark < 0 ? "" : request.target.slice(mark + 1);
       const exchange = new RegularExchange(request, path, query, text.slice(from, to) as Bytes, this);
-      if (request.length > SMALL_REQUEST_BYTES) this.#inTurn(exchange, route);
+      if (request.length > SMALL_REQUEST_BYTES || (this.#text === "" && isWait(route, exchange))) this.#inTurn(exchange, route);
       // Not with another request behind it, which may be one for Node's server: that takes no connection whose client has closed its side.
       else if (this.#host.arrivals.areComing && this.#text === "")
         this.#later(exchange, route, (work) => this.#host.arrivals.holdBack(work));
@@ -173,11 +175,14 @@ export class RegularConnection {
     socket.resume();
   }
 
+  /** For a large request, or one that is prepared to wait. */
   #inTurn(exchange: RegularExchange, route: TableRoute): void {
     let hasWaited = false;
     this.#isBusy = true;
-    this.#host.largeRequests.run(exchange.body.length, (end) => {
-      this.#endTurn = end;
+    const { length } = exchange.body;
+    this.#host.largeRequests.run(length > SMALL_REQUEST_BYTES ? length : WAIT_BYTES, (end) => {
+      if (length > SMALL_REQUEST_BYTES) this.#endTurn = end;
+      else end();
       this.#handle(exchange, route);
       if (hasWaited) this.#next();
     });

@@ -3,7 +3,7 @@
  * it in the log. So only a few megabytes are on their way at a time, and small requests pass the rest.
  */
 
-/** A request up to this size never waits. */
+/** A request up to this size does not wait because of its size. */
 export const SMALL_REQUEST_BYTES = 4 * 1024;
 /** Requests begin together until they have so many bytes. */
 export const TURN_REQUEST_BYTES = 2 * 1024 * 1024;
