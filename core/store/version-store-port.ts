@@ -141,6 +141,8 @@ export interface VersionStore {
 
   /** Like `scan` of the latest state, without keys and values. Left out by stores in which that saves no time. */
   heads?(range: KeyRange): Iterable<VersionHead>;
+  /** Whether a number of each key of the latest state passes a test; undefined if there is no key. Left out like `heads`. */
+  allPass?(range: KeyRange, field: "version" | "create" | "mod", test: (value: number) => boolean): boolean | undefined;
 
   /** The existing keys of a range as they are, whatever is written later. Many of them are read when somebody needs them. */
   keep(range: KeyRange): KeyList;

@@ -193,6 +193,20 @@ export class MemoryVersionStore implements StateVersions {
       if (blocks.isLive(place)) yield (last = blocks.head(place, last?.lease));
   }
 
+  allPass(range: KeyRange, field: "version" | "create" | "mod", test: (value: number) => boolean): boolean | undefined {
+    const { blocks, tree } = this.#parts;
+    const { from, to } = boundsOf(range);
+    const cursor = tree.seek(from);
+    let found: true | undefined;
+    for (let place = cursor.step(true); place !== undefined && (to === null || cursor.key < to); place = cursor.step(true)) {
+      if (!blocks.isLive(place)) continue;
+      const value = field === "mod" ? blocks.modRevision(place) : field === "create" ? blocks.createRevision(place) : blocks.version(place);
+      if (!test(value)) return false;
+      found = true;
+    }
+    return found;
+  }
+
   /** Like `scan` in ascending order, but returns an array of up to `max` keys. This is the most frequent case. */
   #collect({ from, to }: KeyBounds, past: number | null, max: number, budget: ReadBudget | undefined): KeyValue[] {
     const found: KeyValue[] = [];

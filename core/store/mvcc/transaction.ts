@@ -354,6 +354,11 @@ type Compared = VersionHead & Partial<Pick<KeyValue, "value">>;
 /** Whether a comparison holds for every key in its range. For a missing key, all numbers are 0, and comparisons of the value are false. */
 function holds(compare: Compare, store: VersionStore): boolean {
   if (compare.end === EMPTY) return holdsFor(compare, compare.target === "value" ? store.get(compare.key) : store.head(compare.key));
+  const { target, operator } = compare;
+  if (store.allPass !== undefined && (target === "version" || target === "create" || target === "mod")) {
+    const wanted = Number(compare.value);
+    return store.allPass(compare, target, (value) => isInOrder(operator, value - wanted)) ?? holdsFor(compare, undefined);
+  }
   let found = false;
   for (const kv of (compare.target === "value" ? undefined : store.heads?.(compare)) ?? store.scan(compare)) {
     found = true;
@@ -365,8 +370,12 @@ function holds(compare: Compare, store: VersionStore): boolean {
 /** Whether a comparison holds for one key. @param kv undefined if it does not exist */
 export function holdsFor(compare: Compare, kv: Compared | undefined): boolean {
   if (kv === undefined && compare.target === "value") return false;
-  const order = orderOf(compare, kv);
-  switch (compare.operator) {
+  return isInOrder(compare.operator, orderOf(compare, kv));
+}
+
+/** @param order see `orderOf` */
+function isInOrder(operator: Compare["operator"], order: number): boolean {
+  switch (operator) {
     case "equal":
       return order === 0;
     case "notEqual":
