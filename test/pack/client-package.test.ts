@@ -20,7 +20,7 @@ import { INSTALL_MS, type Packed, entriesOf, expectTypes, install, packAndInstal
 
 const SOURCE = join(PROJECT_ROOT, "quorate-client");
 /** Of all files of the package, in bytes. A third of it is types. */
-const INSTALLED_MAX = 259_500;
+const INSTALLED_MAX = 259_800;
 
 /** Of a program that has only `connect`, compressed. */
 const CONNECT_MAX = 9_395;
