@@ -264,8 +264,8 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     says: "unlike the roles say",
     file: PERMISSIONS,
-    find: "if (from < one.from || (to !== null && to < one.from)) return false;",
-    replace: "",
+    find: "!.from <= key) low = middle + 1;",
+    replace: "!.from < key) low = middle + 1;",
   },
   {
     says: "is not saved",
