@@ -39,7 +39,7 @@ const isWritable = (json: unknown): boolean =>
   typeof json === "object" && json !== null
     ? Object.values(json).every(isWritable)
     : json !== undefined && json !== Infinity && json !== -Infinity;
-/** `z.json` would take ten times as long, and leave out the name `__proto__`. */
+/** `z.json` would take several times as long, and leave out the name `__proto__`. */
 const jsonField = z.strictObject({
   json: z.unknown().refine(isWritable, { error: "must be JSON, with numbers below 1e308", abort: true }),
 });
