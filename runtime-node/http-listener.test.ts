@@ -529,7 +529,7 @@ describe("bounds", () => {
 
     /** The turn does not end by itself, since timers stand still. */
     async function useUpTurn(): Promise<void> {
-      await fixture.start({ bodyBytesMax: TURN_REQUEST_BYTES });
+      await fixture.start({ bodyBytesMax: TURN_REQUEST_BYTES, connectionsMax: 300 });
       vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
       onTestFinished(() => void vi.useRealTimers());
       open().send(post("/later", TURN_REQUEST_BYTES));
@@ -551,14 +551,16 @@ describe("bounds", () => {
       expect(seen()).toEqual(["a", "b", "large", "behind"]);
     });
 
-    test("a small one that is prepared to wait lets others pass too", async () => {
+    test("small ones that are prepared to wait pass them, and take turns among themselves", async () => {
       await useUpTurn();
-      const client = open();
-      await new Promise((resolve) => client.socket.write(post("/echo?wait=1s", 0), resolve));
-      for (const name of ["a", "b"]) await once(open().send(post(`/echo?${name}`, 10)).socket, "data");
+      const crowd = Array.from({ length: 250 }, open);
+      const askAll = (query: string) => Promise.all(crowd.map((one) => once(one.send(post(`/echo?${query}`, 0)).socket, "data")));
+      await Promise.all(crowd.map((one) => once(one.send(`GET /pieces?0 HTTP/1.1\r\n${HEAD}\r\n`).socket, "data")));
+      while (!crowd.every(({ received }) => received.endsWith("0\r\n\r\n"))) await turnOfLoop();
+      await askAll("wait=1s");
+      expect(seen()).toHaveLength(crowd.length);
+      expect(fixture.turns.most).toBeLessThanOrEqual(2 * 64); // the second share begins at the end of the first turn
       fixture.release[0]!();
-      await once(client.socket, "data");
-      expect(seen()).toEqual(["a", "b", "wait=1s"]);
     });
 
     test("those behind one begin in order without waiting for its reply, and all are answered after a half-close", async () => {

@@ -54,6 +54,8 @@ export interface RegularHost {
   onError(error: unknown, request: Pick<ApiRequest, "method" | "path" | "source">): void;
   readonly arrivals: Arrivals;
   readonly largeRequests: LargeRequests;
+  /** For small requests that are prepared to wait, which must not stand behind large ones. */
+  readonly waits: LargeRequests;
   /** Longer bodies are left to Node. */
   readonly bodyBytesMax: number;
   /** Whether the connection has to end after the next reply. */
@@ -180,8 +182,9 @@ export class RegularConnection {
     let hasWaited = false;
     this.#isBusy = true;
     const { length } = exchange.body;
-    this.#host.largeRequests.run(length > SMALL_REQUEST_BYTES ? length : WAIT_BYTES, (end) => {
-      if (length > SMALL_REQUEST_BYTES) this.#endTurn = end;
+    const isLarge = length > SMALL_REQUEST_BYTES;
+    (isLarge ? this.#host.largeRequests : this.#host.waits).run(isLarge ? length : WAIT_BYTES, (end) => {
+      if (isLarge) this.#endTurn = end;
       else end();
       this.#handle(exchange, route);
       if (hasWaited) this.#next();

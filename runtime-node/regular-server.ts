@@ -1,5 +1,6 @@
 /** All connections of a listener that Node's server does not serve, or not yet: see regular-connection.ts. */
 import type { Socket } from "node:net";
+import { LargeRequests } from "../adapters/node-turns/large-requests.ts";
 import type { Access } from "../core/api/access.ts";
 import type { ApiReply, ReplySink } from "../core/api/exchange.ts";
 import type { RouteTable, TableRoute } from "../core/api/route-table.ts";
@@ -38,6 +39,7 @@ export class RegularServer implements RegularHost {
   readonly onError: RegularHost["onError"];
   readonly arrivals: RegularHost["arrivals"];
   readonly largeRequests: RegularHost["largeRequests"];
+  readonly waits = new LargeRequests();
   readonly #options: RegularServerOptions;
   readonly #connections = new Set<RegularConnection>();
   /** Lines of headers that do not change, which many replies share. */
