@@ -3,7 +3,6 @@ import type * as z from "zod";
 import { type Bytes, EMPTY, fromUint8Array, toUint8Array } from "../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
 import {
-  type QuorateError,
   errBadField,
   errBehind,
   errInternal,
@@ -20,9 +19,13 @@ import type { Caller } from "../auth/caller.ts";
 import type { ApiReply, ApiRequest } from "../exchange.ts";
 import { SERIALIZABLE, readAsAsked } from "../local-reads.ts";
 import { CheckedCall } from "./checked-call.ts";
-import { FIELD_MESSAGES } from "./field-messages.ts";
+import type { Sliced } from "../../recipes/slices.ts";
+import { ReadTurns } from "../read-turns.ts";
+import { workInTurns } from "../work-in-turns.ts";
+import { FIELD_MESSAGES, badField } from "./field-messages.ts";
 import { parseJson } from "./json-body.ts";
 import { limitLists } from "./long-lists.ts";
+import { checkTxnsSize } from "./long-txns.ts";
 import { decodeBytes } from "./percent.ts";
 import { GuardedStore } from "./guarded-store.ts";
 import { MemberStore, type MemberStoreOptions } from "../member-store.ts";
@@ -49,6 +52,8 @@ type Segment = { readonly is: "text"; readonly text: string } | { readonly is: "
 
 export class Dispatcher {
   readonly #services: V1Services;
+  /** With turns of its own, so that a write does not stand behind the long reads of others. */
+  readonly #checkInTurns: ReturnType<typeof workInTurns>;
   readonly #recipeOptions: MemberStoreOptions;
   /** By the first segment after `/v1`, which is never a parameter. */
   readonly #entries = new Map<string, Entry[]>();
@@ -56,6 +61,7 @@ export class Dispatcher {
   constructor(services: V1Services, operations: readonly Operation[]) {
     this.#services = services;
     const { maxTxnOps, minLeaseTtlSeconds, pause, turns } = services;
+    this.#checkInTurns = workInTurns(new ReadTurns(services), services.monotonicMs);
     this.#recipeOptions = { maxTxnOps: Math.max(maxTxnOps, RECIPE_OPS_MAX), minLeaseTtlSeconds, pause, turns };
     // Literal segments take precedence over parameters.
     for (const entry of operations.map(entryOf).sort(bySpeciality)) {
@@ -103,19 +109,26 @@ export class Dispatcher {
     if (found.length === 0) throw errNothingThere(request.path);
     if (entry === undefined) return methodNotAllowed(request, found);
     const { operation } = entry;
-    if (request.body.length > this.#services.maxRequestBytes && operation.limit === undefined) throw errRequestTooLarge();
+    if (request.body.length > this.#services.maxRequestBytes && operation.inSteps === undefined) throw errRequestTooLarge();
     const allowed = await memberFor(this.#services, request);
     const member = entry.readsLocally ? readAsAsked(allowed, request) : allowed;
     const params = check(operation.params, paramsOf(entry, segments), "path");
     const query = checkedQuery(entry, request);
     const headers = check(operation.headers, headersOf(operation, request), "header");
-    const body = bodyOf(operation, request, this.#services);
+    const isLong = operation.inSteps !== undefined && request.body.length > Math.min(SHORT_BODY_BYTES, this.#services.maxRequestBytes);
+    const body = isLong ? await this.#longBodyOf(operation.inSteps, request) : bodyOf(operation, request);
     await this.#catchUp(request);
     const store = this.#storeFor(operation, request, member);
     const once = await onceOf(request, this.#services);
     const services = this.#services;
     const reply = await operation.handle(new CheckedCall({ params, query, headers, body, request, member, store, once, services }));
     return entry.hasEvents ? { ...reply, headers: { ...reply.headers, vary: "accept" } } : reply;
+  }
+
+  #longBodyOf(inSteps: (json: unknown) => Sliced<unknown>, { body }: ApiRequest): Promise<unknown> {
+    const json = parseJson(body, "body");
+    checkTxnsSize(json, body.length, this.#services.maxRequestBytes);
+    return this.#checkInTurns(Infinity, inSteps(json));
   }
 
   /**
@@ -310,15 +323,17 @@ function headersOf({ headers }: Operation, request: ApiRequest): Record<string, 
   return found;
 }
 
-function bodyOf({ body, limit }: Operation, request: ApiRequest, services: V1Services): unknown {
+/** A body up to this size is checked within a few milliseconds, whatever it has. */
+const SHORT_BODY_BYTES = 1_024;
+
+function bodyOf({ body }: Operation, request: ApiRequest): unknown {
   if (body === BYTES) return request.body;
   if (body === undefined) {
     if (request.body !== EMPTY) throw errBadField("body", "body: must be empty for this request");
     return undefined;
   }
   const json = parseJson(request.body, "body");
-  if (limit === undefined) limitLists(body, json, request.body.length);
-  else limit(json, request.body.length, services);
+  limitLists(body, json, request.body.length);
   const result = body.safeParse(json, FIELD_MESSAGES);
   if (!result.success) throw badField(result.error, "body");
   return result.data;
@@ -341,14 +356,6 @@ function check(schema: z.ZodObject | undefined, fields: Readonly<Record<string, 
   const name = String(issue?.path[0]);
   if (place === "query" && Array.isArray(fields[name])) throw errBadField(name, `${name}: must be given once`);
   throw badField(result.error, place);
-}
-
-/** The error for the first invalid field. @param place the field to name if the problem is not in a single field */
-export function badField({ issues }: z.ZodError, place: string): QuorateError {
-  const [issue] = issues;
-  const path = (issue?.path ?? []).map(String).join(".");
-  const field = path === "" ? place : path;
-  return errBadField(field, `${field}: ${issue?.message ?? "is invalid"}`);
 }
 
 function methodNotAllowed(request: ApiRequest, found: readonly Entry[]): ApiReply {

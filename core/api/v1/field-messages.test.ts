@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
 import * as z from "zod";
-import { badField } from "./dispatch.ts";
-import { FIELD_MESSAGES } from "./field-messages.ts";
+import { FIELD_MESSAGES, badField } from "./field-messages.ts";
 import { bytesField } from "./wire.ts";
 
 const schema = z.strictObject({

@@ -1,5 +1,6 @@
 /** Messages for fields that a schema refuses. Each says what the field must be, and follows the name of the field: `limit: must be at least 1`. */
 import type * as z from "zod";
+import { type QuorateError, errBadField } from "../../errors.ts";
 
 type Issue = z.core.$ZodRawIssue | z.core.$ZodIssue;
 
@@ -57,4 +58,12 @@ function unionMessage(issue: Extract<Issue, { code: "invalid_union" }>): string 
   if (near !== undefined) return `${near.path.join(".")} ${near.message}`.trimStart();
   const types = [...new Set(firsts.map(({ message }) => message))];
   return types.map((message, at) => (at === 0 ? message : message.replace(/^must be /, ""))).join(" or ");
+}
+
+/** The error for the first field that a schema refuses. @param place names the whole @param before the way to what the schema was given */
+export function badField({ issues }: z.ZodError, place: string, before: readonly PropertyKey[] = []): QuorateError {
+  const [issue] = issues;
+  const path = [...before, ...(issue?.path ?? [])].map(String).join(".");
+  const field = path === "" ? place : path;
+  return errBadField(field, `${field}: ${issue?.message ?? "is invalid"}`);
 }

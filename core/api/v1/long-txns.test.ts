@@ -1,16 +1,81 @@
 import { expect, test } from "vitest";
-import { limitTxns } from "./long-txns.ts";
+import { rangeOf } from "../../../test/contract/version-store-port.ts";
+import { LocalMember } from "../../../test/helpers/local-member.ts";
+import { localServices } from "../../../test/helpers/local-services.ts";
+import { unsliced } from "../../recipes/slices.ts";
+import type { ApiRequest } from "../exchange.ts";
+import { FIELD_MESSAGES, badField } from "./field-messages.ts";
+import { checkTxnsSize, txnInSteps } from "./long-txns.ts";
+import { v1Routes } from "./routes.ts";
+import { txnIn } from "./wire.ts";
 
-const LIMITS = { maxRequestBytes: 1_000_000, maxTxnOps: 2 };
-const gets = (count: number): object[] => Array.from({ length: count }, () => ({ op: "get", key: "a" }));
+const GET = { op: "get", key: "a" };
+const many = <T>(count: number, one: T): T[] => Array.from({ length: count }, () => one);
+const nested = (levels: number): object => ({ success: levels === 0 ? [GET] : [{ op: "txn", ...nested(levels - 1) }] });
 
-test("lists with too many operations keep one too many, at any depth, and others all", () => {
-  const body = { txns: [{ success: gets(9_000) }, { failure: [{ op: "txn", success: gets(9) }] }, { success: gets(2) }, {}] };
-  limitTxns(body, JSON.stringify(body).length, LIMITS);
-  expect(body).toEqual({ txns: [{ success: gets(3) }, { failure: [{ op: "txn", success: gets(3) }] }, { success: gets(2) }, {}] });
+/** A member whose clock moves by a tenth of a millisecond with each look at it. */
+function server() {
+  const member = new LocalMember();
+  const seen = { nowMs: 0, pauses: 0 };
+  const pause = (): Promise<void> => new Promise((resolve) => (seen.pauses++, setImmediate(resolve)));
+  const { handle } = v1Routes(localServices(member, { pause, monotonicMs: () => (seen.nowMs += 0.1) }))[0]!;
+  const post = async (path: string, sent: object): Promise<Record<string, unknown>> => {
+    const request = { method: "POST", path, query: "", body: JSON.stringify(sent), header: () => undefined };
+    return JSON.parse((await handle(request as unknown as ApiRequest)).body as string) as Record<string, unknown>;
+  };
+  return { member, seen, post };
+}
+
+test.each<unknown>([
+  {},
+  { compare: [{ key: "a" }], success: [GET, { op: "txn", failure: [{ op: "put", key: "a", value: { json: [1] } }] }], failure: [] },
+  [],
+  null,
+  { success: {} },
+  { success: null },
+  { succes: [GET] },
+  { success: [GET, 1] },
+  { compare: [{ key: "a" }, { key: "a", target: "version", than: "x" }] },
+  { failure: [GET, { op: "txn", success: [{ op: "get" }] }] },
+  { failure: [{ op: "txn", success: [GET], key: "a" }] },
+  { failure: [{ op: "txn", compare: 1 }] },
+  nested(99),
+  nested(100),
+])("a transaction is the same, or has the same fault, when it is checked in steps: %#", (json) => {
+  const atOnce = txnIn.safeParse(json, FIELD_MESSAGES);
+  if (atOnce.success) expect(unsliced(txnInSteps(json))).toEqual(atOnce.data);
+  else expect(() => unsliced(txnInSteps(json))).toThrow(badField(atOnce.error, "body"));
 });
 
-test("operations get no more room than values", () => {
-  const body = { success: gets(50_000) };
-  expect(() => limitTxns(body, JSON.stringify(body).length, { ...LIMITS, maxTxnOps: 100_000 })).toThrow("too large");
+test.each(["/v1/txn", "/v1/batch"])("%s stores a long value whole, whatever its fields are called", async (path) => {
+  const { member, post } = server();
+  const json = { compare: many(500, "c".repeat(200)), success: many(500, 1), failure: many(500, {}), txns: many(500, {}) };
+  const txn = { success: [{ op: "put", key: "a", value: { json } }] };
+  await post(path, path === "/v1/txn" ? txn : { txns: [txn] });
+  expect(member.store.range(rangeOf("a")).kvs[0]?.value).toBe(JSON.stringify(json));
+});
+
+test("others have their turn while many operations are checked, and the first fault ends that", async () => {
+  const { seen, post } = server();
+  expect(await post("/v1/txn", { success: [...many(2_000, GET), {}] })).toMatchObject({ field: "success.2000.op" });
+  expect(seen.pauses).toBeGreaterThan(10);
+  seen.nowMs = 0;
+  expect(await post("/v1/batch", { txns: [{}, { success: many(2_000, {}) }] })).toMatchObject({ field: "txns.1.success.0.op" });
+  expect(seen.nowMs).toBeLessThan(10);
+});
+
+test("in a long batch, only the transaction with too many operations fails, and the batch itself is checked too", async () => {
+  const { post } = server();
+  const { results } = await post("/v1/batch", { txns: [{ success: many(129, GET) }, { success: many(128, GET) }] });
+  expect(results).toMatchObject([{ problem: { detail: expect.stringContaining("too many operations") } }, { succeeded: true }]);
+  expect(await post("/v1/batch", { txns: many(129, { success: [GET] }) })).toMatchObject({ field: "txns" });
+  expect(await post("/v1/batch", { txns: many(128, { success: [GET] }), more: 1 })).toMatchObject({ code: "bad_field" });
+});
+
+test("operations get no more room than values, and base64 counts with its bytes", () => {
+  const check = (body: object) => (): void => checkTxnsSize(body, JSON.stringify(body).length, 1_000_000);
+  expect(check({ success: many(50_000, GET) })).toThrow("too large");
+  const put = (characters: number): object => ({ success: [{ op: "put", key: "a", value: { base64: "A".repeat(characters) } }] });
+  expect(check(put(1_300_000))).not.toThrow();
+  expect(check(put(1_400_000))).toThrow("too large");
 });

@@ -1,32 +1,84 @@
-/** Limits long bodies with transactions before their schema is checked, which takes several microseconds for each operation. */
+/**
+ * Checks long bodies with transactions against their schemas, an operation at a time. Each takes several microseconds, a body has room for
+ * hundreds of thousands, and a schema that is given all of them goes on after the first fault.
+ */
+import type * as z from "zod";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import { errRequestTooLarge } from "../../errors.ts";
-import type { V1Services } from "./services.ts";
+import type { Sliced } from "../../recipes/slices.ts";
+import type { Compare, Operation, TxnRequest } from "../../store/command.ts";
+import { FIELD_MESSAGES, badField } from "./field-messages.ts";
+import { TXN_NESTING, compareIn, operationIn, txnIn } from "./wire.ts";
 
-/** A shorter body is checked in a few milliseconds, whatever it has. */
-const LONG_BYTES = 64 * 1024;
-const LISTS = new Set(["compare", "success", "failure"]);
+type Path = readonly (string | number)[];
+type Fields = Readonly<Record<string, unknown>>;
+
+/** Maximum number of transactions in a batch. */
+export const BATCH_MAX = 128;
+const LISTS = ["compare", "success", "failure"] as const;
+
+const isObject = (json: unknown): json is Fields => typeof json === "object" && json !== null && !Array.isArray(json);
+
+function checked<T>(schema: z.ZodType<T>, json: unknown, path: Path): T {
+  const result = schema.safeParse(json, FIELD_MESSAGES);
+  if (result.success) return result.data;
+  throw badField(result.error, "body", path);
+}
+
+/** The same as `txnIn` makes of a transaction. @throws QuorateError badField */
+export function* txnInSteps(json: unknown, path: Path = []): Sliced<TxnRequest> {
+  const txn = yield* listsInSteps(txnIn, json, path);
+  return checked(TXN_NESTING, txn, path);
+}
+
+/** The same for a batch. @param schema that of its body */
+export function* batchInSteps(schema: z.ZodType<{ txns: TxnRequest[] }>, json: unknown): Sliced<{ txns: TxnRequest[] }> {
+  if (!isObject(json) || !Array.isArray(json["txns"])) return checked(schema, json, []);
+  // One too many is enough to be refused.
+  checked(schema, { ...json, txns: json["txns"].slice(0, BATCH_MAX + 1).map(() => ({})) }, []);
+  const txns: TxnRequest[] = [];
+  for (const [at, one] of json["txns"].entries()) txns.push(yield* txnInSteps(one, ["txns", at]));
+  return { txns };
+}
+
+/** @param schema for all but the entries of the lists */
+function* listsInSteps<T extends object>(schema: z.ZodType<T>, json: unknown, path: Path): Sliced<T> {
+  if (!isObject(json)) return checked(schema, json, path);
+  const long = LISTS.filter((name) => Array.isArray(json[name]));
+  const txn = checked(schema, { ...json, ...Object.fromEntries(long.map((name) => [name, []])) }, path);
+  for (const name of long) {
+    const entries: (Compare | Operation)[] = [];
+    for (const [at, one] of (json[name] as unknown[]).entries()) {
+      const place = [...path, name, at];
+      if (name === "compare") entries.push(checked(compareIn, one, place));
+      else if (isObject(one) && one["op"] === "txn") entries.push(yield* listsInSteps(operationIn, one, place));
+      else entries.push(checked(operationIn, one, place));
+      yield;
+    }
+    Object.assign(txn, { [name]: entries });
+  }
+  return txn;
+}
 
 /**
- * Keys and values count with their bytes, however base64 and escapes lengthen them. A list with too many operations is cut to one too many, for
- * which its transaction is refused as it would have been.
- * @param json is changed @param bytes size of its text @throws QuorateError requestTooLarge
+ * Keys and values count with their bytes, however base64 and escapes lengthen them.
+ * @param bytes size of the text @throws QuorateError requestTooLarge
  */
-export function limitTxns(
-  json: unknown,
-  bytes: number,
-  { maxRequestBytes, maxTxnOps }: Pick<V1Services, "maxRequestBytes" | "maxTxnOps">,
-): void {
-  if (bytes <= Math.min(LONG_BYTES, maxRequestBytes)) return;
-  const sizeOf = (part: unknown, name: string): number => {
-    if (typeof part === "string") return name === "base64" ? 0.75 * part.length : utf8Encode(part).length;
-    if (typeof part !== "object" || part === null) return 1;
-    if (Array.isArray(part)) {
-      if (LISTS.has(name) && part.length > maxTxnOps) part.length = maxTxnOps + 1;
-      return part.reduce((sum: number, one) => sum + 1 + sizeOf(one, ""), 0);
-    }
-    // With their quotes, so that the operations of a body can be no more than its limit has room for as text.
-    return Object.entries(part).reduce((sum, [field, value]) => sum + field.length + 6 + sizeOf(value, field), 0);
+export function checkTxnsSize(json: unknown, bytes: number, maxRequestBytes: number): void {
+  if (bytes <= maxRequestBytes) return;
+  let size = 0;
+  const add = (part: unknown, name: string): void => {
+    if (typeof part === "string") size += name === "base64" ? 0.75 * part.length : utf8Encode(part).length;
+    else if (Array.isArray(part)) {
+      size += part.length;
+      for (const one of part) add(one, "");
+    } else if (isObject(part)) {
+      for (const field in part) {
+        size += field.length + 6; // with quotes, so that the operations of a body can be no more than its limit has room for as text
+        add(part[field], field);
+      }
+    } else size++;
+    if (size > maxRequestBytes) throw errRequestTooLarge();
   };
-  if (Math.min(bytes, sizeOf(json, "")) > maxRequestBytes) throw errRequestTooLarge();
+  add(json, "");
 }

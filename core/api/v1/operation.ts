@@ -27,6 +27,7 @@ import type { Member } from "../../replica/member.ts";
 import type { ApiReply, ApiRequest } from "../exchange.ts";
 import type { CommandSession } from "../../store/sessions.ts";
 import type { MemberStore } from "../member-store.ts";
+import type { Sliced } from "../../recipes/slices.ts";
 import type { V1Services } from "./services.ts";
 
 export type Method = "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
@@ -65,8 +66,11 @@ export interface OperationSpec<P extends z.ZodObject, Q extends z.ZodObject, H e
   readonly headers?: H;
   /** Schema of the JSON body, or `BYTES`. Without it, the body must be empty. */
   readonly body?: B;
-  /** Limits a JSON body before its schema is checked. Default: its text may be as long as a write, and its lists as long-lists.ts says. */
-  readonly limit?: (json: unknown, bytes: number, services: V1Services) => void;
+  /**
+   * Does for a long body what its schema does. Its text may then be longer than a write, as far as that is due to base64 and escapes. Default:
+   * it is checked at once, and its lists may be as long as long-lists.ts says.
+   */
+  readonly inSteps?: (json: unknown) => Sliced<BodyOf<B>>;
   readonly replies: Readonly<Record<number, ReplyDoc>>;
   readonly handle: (call: Call<z.output<P>, z.output<Q>, z.output<H>, BodyOf<B>>) => Promise<ApiReply> | ApiReply;
 }

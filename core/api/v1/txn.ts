@@ -14,13 +14,12 @@ import { inTurn } from "../read-turns.ts";
 import { type Conditions, conditionHeaders, conditionsOf, idempotencyKey } from "./conditions.ts";
 import { flagParam } from "./fields.ts";
 import { longJson } from "./long-json.ts";
-import { limitTxns } from "./long-txns.ts";
+import { BATCH_MAX, batchInSteps, txnInSteps } from "./long-txns.ts";
 import { type Call, type Operation, operation } from "./operation.ts";
 import { problemOf, problemSchema } from "./problem.ts";
 import { json } from "./reply.ts";
 import { txnIn, txnOut, txnToJson } from "./wire.ts";
 
-const BATCH_MAX = 128;
 /** Size of a batch from which its transactions begin in groups, between which other requests have their turn. */
 const GROUP_BYTES = 64 * 1024;
 
@@ -39,7 +38,7 @@ const txn = operation({
   }),
   headers: conditionHeaders.omit({ "if-match": true, "if-none-match": true }),
   body: txnIn,
-  limit: limitTxns,
+  inSteps: txnInSteps,
   replies: { 200: { description: "The results.", schema: txnOut } },
   handle: async (call) => {
     const { serializable } = call.query;
@@ -52,14 +51,16 @@ const txn = operation({
   },
 });
 
+const batchIn = z.strictObject({ txns: z.array(txnIn).min(1).max(BATCH_MAX) });
+
 const batch = operation({
   method: "POST",
   path: "/v1/batch",
   tag: "txn",
   summary: "Runs several transactions in one request. Each succeeds or fails by itself.",
   headers: z.object({ "idempotency-key": idempotencyKey }),
-  body: z.strictObject({ txns: z.array(txnIn).min(1).max(BATCH_MAX) }),
-  limit: limitTxns,
+  body: batchIn,
+  inSteps: (body) => batchInSteps(batchIn, body),
   replies: {
     200: {
       description: "The result of each transaction, in the order of the request, with `problem` for those that failed.",

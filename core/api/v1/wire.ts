@@ -111,7 +111,8 @@ export function rangeIn({ key, prefix, from, to }: Keys): KeyRange {
 
 const revision = z.int().min(0);
 
-const compareIn = z
+/** One comparison of a transaction. */
+export const compareIn = z
   .strictObject({
     ...keysShape,
     target: z.enum(["exists", "createRevision", "modRevision", "version", "value", "lease"]).default("exists"),
@@ -246,9 +247,14 @@ const TXN_NESTING_MAX = 100;
 const isNestedWithin = ({ success, failure }: TxnRequest, levels: number): boolean =>
   levels > 0 && [...success, ...failure].every((one) => one.op !== "txn" || isNestedWithin(one, levels - 1));
 
-export const txnIn: z.ZodType<TxnRequest, TxnIn> = z
-  .strictObject(txnShape)
-  .refine((txn) => isNestedWithin(txn, TXN_NESTING_MAX), `must not nest transactions deeper than ${TXN_NESTING_MAX}`);
+const nesting = z.refine<TxnRequest>(
+  (txn) => isNestedWithin(txn, TXN_NESTING_MAX),
+  `must not nest transactions deeper than ${TXN_NESTING_MAX}`,
+);
+
+export const txnIn: z.ZodType<TxnRequest, TxnIn> = z.strictObject(txnShape).check(nesting);
+/** What `txnIn` checks after the operations. */
+export const TXN_NESTING = z.custom<TxnRequest>().check(nesting);
 
 export const resultOut = z.looseObject({ op: z.enum(["get", "put", "append", "delete", "txn"]) });
 
