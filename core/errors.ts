@@ -317,6 +317,14 @@ export function errTooManyKeys(keys: number, keysMax: number): QuorateError {
   return new QuorateError("invalidArgument", "tooManyKeys", message, { keys, keysMax });
 }
 
+/** etcd has no such limit either. */
+export function errTooManyOldBytes(bytes: number, bytesMax: number): QuorateError {
+  const message = `etcdserver: the puts of the transaction return or keep ${bytes} bytes of previous values, but at most ${bytesMax} are allowed; use several transactions`;
+  return new QuorateError("invalidArgument", "requestTooLarge", message, { bytes, bytesMax });
+}
+
+export const errTooManyParts = make("invalidArgument", "requestTooLarge", "etcdserver: request has too many fields and list entries");
+
 /** The changes of a revision are never split. */
 export function errEventTooLarge(revision: number, bytes: number, bytesMax: number): QuorateError {
   const message = `the changes up to revision ${revision} have ${bytes} bytes, but a WebSocket carries at most ${bytesMax} here; read them as server-sent events`;

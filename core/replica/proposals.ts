@@ -182,7 +182,8 @@ export class Proposals {
   }
 
   #effortOf(body: Proposal): number {
-    return within(body).kind === "put" ? 0 : this.#options.effortOf(body);
+    const own = within(body);
+    return own.kind === "put" && !own.prevKv && !own.ignoreValue ? 0 : this.#options.effortOf(body);
   }
 
   /** Forwarding takes no turn: after a change of leader, two members would wait for each other. */

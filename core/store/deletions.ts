@@ -7,7 +7,7 @@ import { directoryKey } from "./v2-tree/v2-path.ts";
 /** Deleting a key takes as long as looking at so many. */
 export const DELETION_LOOKS = 3;
 /** Fewer keys count as none. */
-const MANY_KEYS = 256;
+export const MANY_KEYS = 256;
 
 const below = (key: Bytes): KeyRange => ({ key, end: prefixEnd(key) });
 

@@ -1,5 +1,6 @@
 /** Tells which results of commands and reads have so many keys, or so large ones, that handling them at once would take long. */
 import type { DeleteResult, KeyList, KeyValue, RangeResult, Result, Steps } from "./command.ts";
+import { ReadBudget } from "./mvcc/read-budget.ts";
 
 /** Below both limits, encoding a result takes a few milliseconds at most. */
 const KEYS_AT_ONCE = 1_000;
@@ -49,13 +50,8 @@ export function listsOf(result: Result): readonly KeyList[] {
   return lists ?? NO_LISTS;
 }
 
-/** Whether keys that are in memory as bytes are better read when somebody needs them. @param sizes that of each key with its value */
-export function areManyToRead(keys: number, sizes: Iterable<number>): boolean {
-  if (keys > KEYS_AT_ONCE) return true;
-  let bytes = 0;
-  for (const size of sizes) if ((bytes += size) > BYTES_AT_ONCE) return true;
-  return false;
-}
+/** For the keys that the deletions of one command return. Further ones are better read when somebody needs them. */
+export const fewEnough = (): ReadBudget => new ReadBudget(BYTES_AT_ONCE, KEYS_AT_ONCE);
 
 /** The result of a deletion whose keys are read when somebody needs them. */
 export function deletedResult(deleted: number, kept: KeyList): DeleteResult {

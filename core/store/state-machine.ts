@@ -59,6 +59,7 @@ import {
   openTxn,
 } from "./mvcc/transaction.ts";
 import { checkEffort, effortOf, isLight } from "./mvcc/txn-effort.ts";
+import { checkOldValues, oldValuesEffort } from "./old-values.ts";
 import { AUTHOR_RULES, FIRST_RULES, NAMESPACE_RULES, RELIEF_RULES, ROW_RULES } from "./rules.ts";
 import { readSnapshot, readable } from "./snapshot-reader.ts";
 import { writeSnapshot } from "./snapshot-writer.ts";
@@ -532,10 +533,12 @@ export class StateMachine implements StoreView {
     return this.#versions.range(request, budget);
   }
 
-  /** Refuses commands that would keep every member busy for too long. Called by proposers. @throws QuorateError tooManyKeys */
+  /** Refuses commands that would keep every member busy for too long. Called by proposers. @throws QuorateError tooManyKeys, requestTooLarge */
   checkEffort(command: CommandBody): void {
     if (command.kind === "namespace") this.namespace(command.name).checkEffort(command.command);
-    if (command.kind === "txn") checkEffort(command, true, this.#versions);
+    if (command.kind !== "txn") return;
+    checkEffort(command, true, this.#versions);
+    checkOldValues(command, this.#versions);
   }
 
   /**
@@ -554,7 +557,8 @@ export class StateMachine implements StoreView {
   /** About how many keys every member has to look at for a command. */
   effortOf(command: CommandBody): number {
     if (command.kind === "namespace") return this.namespace(command.name).effortOf(command.command);
-    return DELETION_LOOKS * deletionsOf(command, this.#context) + (command.kind === "txn" ? effortOf(command, this.#versions) : 0);
+    const looks = command.kind === "txn" ? effortOf(command, this.#versions) : 0;
+    return looks + DELETION_LOOKS * deletionsOf(command, this.#context) + oldValuesEffort(command, this.#versions);
   }
 
   /** Steps that change nothing, but make it quicker to apply a command. */

@@ -14,7 +14,7 @@
  * Initially `revision` is 1 and `compactedRevision` is -1. As in etcd, the first compaction may therefore be at 0.
  */
 import type { Bytes } from "../bytes/bytes.ts";
-import type { KeyList, KeyRange, KeyValue, LeaseId, RangeRequest, RangeResult } from "./command.ts";
+import type { Compare, KeyList, KeyRange, KeyValue, LeaseId, RangeRequest, RangeResult } from "./command.ts";
 import type { ReadBudget } from "./mvcc/read-budget.ts";
 import type { V2Note } from "./v2-tree/v2-command.ts";
 
@@ -139,13 +139,17 @@ export interface VersionStore {
    */
   scan(range: KeyRange, options?: ScanOptions): Iterable<KeyValue>;
 
-  /** Like `scan` of the latest state, without keys and values. Left out by stores in which that saves no time. */
-  heads?(range: KeyRange): Iterable<VersionHead>;
-  /** Whether a number of each key of the latest state passes a test; undefined if there is no key. Left out like `heads`. */
-  allPass?(range: KeyRange, field: "version" | "create" | "mod", test: (value: number) => boolean): boolean | undefined;
+  /**
+   * Whether the first keys of a comparison pass a test in the latest state; undefined if there is no key. Left out by stores in which that is
+   * no quicker than `scan`.
+   * @param test gets a number below, above or equal to 0, as the target of a key is to the operand
+   */
+  allPass?(compare: Compare, test: (order: number) => boolean, keysMax: number): boolean | undefined;
+  /** Size of the latest values of a range. Left out by stores that would have to read them. @param looks limits the keys of a range */
+  valueBytes?(range: KeyRange, looks?: ReadBudget): number;
 
-  /** The existing keys of a range as they are, whatever is written later. Many of them are read when somebody needs them. */
-  keep(range: KeyRange): KeyList;
+  /** The existing keys of a range as they are, whatever is written later. Those beyond `atOnce` may be read when somebody needs them. */
+  keep(range: KeyRange, atOnce?: ReadBudget): KeyList;
 
   /** Counts the existing keys in a range. O(log n) at the latest revision. @throws QuorateError compacted, futureRevision */
   count(range: KeyRange, revision?: number): number;

@@ -9,6 +9,7 @@ import { LIGHT_KEYS } from "../../replica/heavy-writes.ts";
 import type { Member } from "../../replica/member.ts";
 import { isReadOnly } from "../../store/mvcc/transaction.ts";
 import { hasRanges } from "../../store/mvcc/txn-effort.ts";
+import { readsOldValues } from "../../store/old-values.ts";
 import type { ApiReply } from "../exchange.ts";
 import { inTurn } from "../read-turns.ts";
 import { type Conditions, conditionHeaders, conditionsOf, idempotencyKey } from "./conditions.ts";
@@ -90,7 +91,7 @@ const batch = operation({
 /** Whether a transaction may have to wait for its turn. Only the leader knows how many keys the ranges of a write have. */
 function mayWait(member: Member, one: TxnRequest): boolean {
   const { store } = member;
-  if (!hasRanges(one) && !deletesRange(one)) return false;
+  if (!hasRanges(one) && !deletesRange(one) && !readsOldValues(one)) return false;
   if (!isReadOnly(one) && member.status().leaderId !== member.memberId) return true;
   return store.isLight?.(one) === false || (store.effortOf?.({ kind: "txn", ...one }) ?? 0) > LIGHT_KEYS;
 }

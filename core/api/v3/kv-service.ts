@@ -13,6 +13,7 @@ import {
   type Compare,
   type CompareOperator,
   type CompareTarget,
+  type KeyValue,
   type Operation,
   type OperationResult,
   type RangeRequest,
@@ -186,7 +187,7 @@ export class KvService {
 
   #txnReply(revision: number, result: TxnResult, isOfWrite = true): TxnResponseMessage | LongReply {
     const header = headerOf(this.#member, revision);
-    if (mayBeLong(listsOf(result))) return this.#long(executedTxn(header, result, responseOf), isOfWrite);
+    if (mayBeLong([...listsOf(result), replacedBy(result)])) return this.#long(executedTxn(header, result, responseOf), isOfWrite);
     return { header, succeeded: result.succeeded, responses: result.responses.map(responseOf) };
   }
 
@@ -196,6 +197,10 @@ export class KvService {
     return { header: headerOf(this.#member, applied.revision) };
   }
 }
+
+/** The previous keys that puts return. */
+const replacedBy = ({ responses }: TxnResult): KeyValue[] =>
+  responses.flatMap((one) => (one.op === "txn" ? replacedBy(one) : one.op === "put" && one.prev !== null ? one.prev : []));
 
 function txnBytes(reply: TxnResponseMessage | LongReply): number {
   if (reply instanceof LongReply) return TURN_BYTES;

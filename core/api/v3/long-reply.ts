@@ -270,6 +270,7 @@ class TxnMessage implements LongMessage {
 
   *prepare(): Steps {
     for (const response of this.#responses) yield* response.prepare();
+    if (this.#responses.length > 0) yield; // there may be thousands of transactions whose responses need no step
   }
 
   *json(): Generator<Bytes, void, void> {

@@ -83,7 +83,7 @@ export class KeptVersions implements KeyList {
   }
 
   #read(place: Place): KeyValue {
-    return versionAt(this.#blockOf(place), (place & POSITION_MASK) << 1);
+    return versionAt(this.#blockOf(place), (place & POSITION_MASK) << 1, undefined, this.#keysOnly);
   }
 
   #blockOf(place: Place): Block {

@@ -12,8 +12,17 @@
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { errCompacted, errFutureRevision } from "../../errors.ts";
 import { assert, must, verify } from "../../invariant.ts";
-import { type KeyList, type KeyRange, type KeyValue, type LeaseId, NO_LEASE, type RangeRequest, type RangeResult } from "../command.ts";
-import { areManyToRead } from "../long-result.ts";
+import {
+  type Compare,
+  type KeyList,
+  type KeyRange,
+  type KeyValue,
+  type LeaseId,
+  NO_LEASE,
+  type RangeRequest,
+  type RangeResult,
+} from "../command.ts";
+import { fewEnough } from "../long-result.ts";
 import type { StateVersions } from "../state-storage-port.ts";
 import type { V2Note } from "../v2-tree/v2-command.ts";
 import type {
@@ -34,6 +43,7 @@ import { CountedTree } from "./counted-tree.ts";
 import { type FrozenVersions, freezeParts, versionsFrom } from "./frozen-versions.ts";
 import { keptRange, placesFor } from "./kept-range.ts";
 import { KeyHistories } from "./key-histories.ts";
+import { allPass, valueBytesIn } from "./in-place.ts";
 import { type KeyBounds, boundsOf } from "./key-range.ts";
 import { PastCounts, type PendingPlaces } from "./past-counts.ts";
 import { lineEnd, wantsLineEnd } from "./line-end.ts";
@@ -184,27 +194,12 @@ export class MemoryVersionStore implements StateVersions {
     }
   }
 
-  *heads(range: KeyRange): Generator<VersionHead, void, void> {
-    const { blocks, tree } = this.#parts;
-    const { from, to } = boundsOf(range);
-    const cursor = tree.seek(from);
-    let last: VersionHead | undefined;
-    for (let place = cursor.step(true); place !== undefined && (to === null || cursor.key < to); place = cursor.step(true))
-      if (blocks.isLive(place)) yield (last = blocks.head(place, last?.lease));
+  allPass(compare: Compare, test: (order: number) => boolean, keysMax: number): boolean | undefined {
+    return allPass(compare, this.#parts, test, keysMax);
   }
 
-  allPass(range: KeyRange, field: "version" | "create" | "mod", test: (value: number) => boolean): boolean | undefined {
-    const { blocks, tree } = this.#parts;
-    const { from, to } = boundsOf(range);
-    const cursor = tree.seek(from);
-    let found: true | undefined;
-    for (let place = cursor.step(true); place !== undefined && (to === null || cursor.key < to); place = cursor.step(true)) {
-      if (!blocks.isLive(place)) continue;
-      const value = field === "mod" ? blocks.modRevision(place) : field === "create" ? blocks.createRevision(place) : blocks.version(place);
-      if (!test(value)) return false;
-      found = true;
-    }
-    return found;
+  valueBytes(range: KeyRange, looks?: ReadBudget): number {
+    return valueBytesIn(range, this.#parts, looks);
   }
 
   /** Like `scan` in ascending order, but returns an array of up to `max` keys. This is the most frequent case. */
@@ -222,14 +217,13 @@ export class MemoryVersionStore implements StateVersions {
     return found;
   }
 
-  keep(range: KeyRange): KeyList {
+  keep(range: KeyRange, atOnce = fewEnough()): KeyList {
     const { blocks, tree } = this.#parts;
     const { from, to } = boundsOf(range);
     const places = tree.countedBetween(from, to);
-    const sizes = function* (): Generator<number, void, void> {
-      for (const place of places) yield blocks.bytes(place) - VERSION_OVERHEAD_BYTES;
-    };
-    return areManyToRead(places.length, sizes()) ? blocks.keep(places) : places.map((place) => blocks.read(place));
+    const size = (): number => places.reduce((bytes, place) => bytes + blocks.bytes(place) - VERSION_OVERHEAD_BYTES, 0);
+    const areFew = places.length === 0 || (places.length <= atOnce.looksLeft && atOnce.takeAll(places.length, size()));
+    return areFew ? places.map((place) => blocks.read(place)) : blocks.keep(places);
   }
 
   count(range: KeyRange, revision?: number): number {

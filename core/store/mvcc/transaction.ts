@@ -20,15 +20,13 @@ import {
   errTooManyOps,
   errValueProvided,
 } from "../../errors.ts";
-import { assert, must } from "../../invariant.ts";
+import { assert } from "../../invariant.ts";
 import {
   type AppendRequest,
   type AppendResult,
-  type Compare,
   type DeleteRequest,
   type DeleteResult,
   type KeyRange,
-  type KeyValue,
   type LeaseId,
   NO_LEASE,
   type Operation,
@@ -41,9 +39,10 @@ import {
   type TxnResult,
 } from "../command.ts";
 import type { LeasedKeys } from "../lease/leased-keys.ts";
-import { deletedResult } from "../long-result.ts";
+import { deletedResult, fewEnough } from "../long-result.ts";
 import type { LeaseTable } from "../state-storage-port.ts";
-import type { VersionHead, VersionStore } from "../version-store-port.ts";
+import type { VersionStore } from "../version-store-port.ts";
+import { holds } from "./comparison.ts";
 import { LOOKS_AT_ONCE, LongRange, atOnce, looksOf } from "./long-range.ts";
 import { type ReadBudget, fewKeys } from "./read-budget.ts";
 
@@ -73,6 +72,14 @@ export function checkDelete(request: KeyRange): void {
   if (request.key === EMPTY) throw errEmptyKey();
 }
 
+/** A transaction may have so many times the operations and comparisons of one list, including those of nested ones. */
+const LISTS_MAX = 80;
+/** etcd's default. A lower limit for lists does not lower that for the whole. */
+const USUAL_TXN_OPS = 128;
+
+/** Maximum number of operations and comparisons in a whole transaction, which every member executes without a break. */
+export const allTxnOpsMax = (maxTxnOps = USUAL_TXN_OPS): number => LISTS_MAX * Math.max(maxTxnOps, USUAL_TXN_OPS);
+
 /**
  * Validates a transaction.
  * @param maxTxnOps maximum length of each list in a transaction; for nested transactions, the length of the longest list is subtracted
@@ -80,8 +87,15 @@ export function checkDelete(request: KeyRange): void {
  */
 export function checkTxn(request: TxnRequest, maxTxnOps: number): void {
   checkTxnForm(request, maxTxnOps);
+  if (operationsIn(request) > allTxnOpsMax(maxTxnOps)) throw errTooManyOps();
   // A single operation cannot write a key twice.
   for (const branch of [request.success, request.failure]) if (branch.length > 1 || branch[0]?.op === "txn") writesOf(branch);
+}
+
+function operationsIn({ compare, success, failure }: TxnRequest): number {
+  let count = compare.length + success.length + failure.length;
+  for (const branch of [success, failure]) for (const operation of branch) if (operation.op === "txn") count += operationsIn(operation);
+  return count;
 }
 
 function checkTxnForm(request: TxnRequest, maxTxnOps: number): void {
@@ -171,8 +185,8 @@ function checkLease(lease: LeaseId, { leases }: TransactionContext): void {
 
 function writePut(request: PutRequest, { store, keys }: TransactionContext): PutResult {
   const { key, prevKv } = request;
-  if (!prevKv && !request.ignoreValue && !request.ignoreLease) {
-    keys.put(key, request.value, request.lease, request.contentType);
+  if (!prevKv && !request.ignoreValue) {
+    keys.put(key, request.value, request.ignoreLease ? (store.head(key)?.lease ?? NO_LEASE) : request.lease, request.contentType);
     return { op: "put", prev: null };
   }
   // An earlier delete in the same transaction may have removed the key whose value `ignoreValue` should keep. The value is then empty.
@@ -199,13 +213,10 @@ function writeAppend(request: AppendRequest, earlier: number, { store, keys }: T
   return { op: "append", key };
 }
 
-export function executeDelete(request: DeleteRequest, { store, keys }: TransactionContext): DeleteResult {
-  if (request.end === EMPTY) {
-    const old = request.prevKv ? store.get(request.key) : undefined;
-    return { op: "delete", deleted: keys.delete(request.key) === undefined ? 0 : 1, prev: old === undefined ? [] : [old] };
-  }
-  const kept = request.prevKv ? store.keep(request) : [];
-  const deleted = keys.deleteAll(request);
+/** Executes a deletion. @param atOnce see `VersionStore.keep` */
+export function executeDelete(request: DeleteRequest, { store, keys }: TransactionContext, atOnce?: ReadBudget): DeleteResult {
+  const kept = request.prevKv ? store.keep(request, atOnce) : [];
+  const deleted = request.end === EMPTY ? Number(keys.delete(request.key) !== undefined) : keys.deleteAll(request);
   assert(!request.prevKv || kept.length === deleted, () => `${deleted} keys were deleted, but ${kept.length} were there`);
   return deletedResult(deleted, kept);
 }
@@ -310,6 +321,8 @@ interface Run {
   readonly budget?: ReadBudget;
   /** Without that: what is left of the keys that are read at once. null before the first range. */
   few: ReadBudget | null;
+  /** The same for the keys that deletions return. */
+  deleted?: ReadBudget;
 }
 
 function runPlan(plan: Plan, run: Run): TxnResult {
@@ -335,7 +348,7 @@ function runOperation(operation: Exclude<Operation, { op: "txn" }>, run: Run) {
     case "append":
       return writeAppend(operation, run.appends++, context);
     case "delete":
-      return executeDelete(operation, context);
+      return executeDelete(operation, context, operation.prevKv ? (run.deleted ??= fewEnough()) : undefined);
   }
 }
 
@@ -344,77 +357,4 @@ function runRange(request: RangeRequest, run: Run): RangeOpResult {
   if (run.budget !== undefined || store.keepRange === undefined) return { op: "range", ...store.range(request, run.budget) };
   const found = store.keepRange(request, (run.few ??= fewKeys()));
   return found.kept === undefined ? { op: "range", ...found } : (found as RangeOpResult);
-}
-
-// ---- comparisons
-
-/** The current version of a key, with its value only if that is compared. */
-type Compared = VersionHead & Partial<Pick<KeyValue, "value">>;
-
-/** Whether a comparison holds for every key in its range. For a missing key, all numbers are 0, and comparisons of the value are false. */
-function holds(compare: Compare, store: VersionStore): boolean {
-  if (compare.end === EMPTY) return holdsFor(compare, compare.target === "value" ? store.get(compare.key) : store.head(compare.key));
-  const { target, operator } = compare;
-  if (store.allPass !== undefined && (target === "version" || target === "create" || target === "mod")) {
-    const wanted = Number(compare.value);
-    return store.allPass(compare, target, (value) => isInOrder(operator, value - wanted)) ?? holdsFor(compare, undefined);
-  }
-  let found = false;
-  for (const kv of (compare.target === "value" ? undefined : store.heads?.(compare)) ?? store.scan(compare)) {
-    found = true;
-    if (!holdsFor(compare, kv)) return false;
-  }
-  return found || holdsFor(compare, undefined);
-}
-
-/** Whether a comparison holds for one key. @param kv undefined if it does not exist */
-export function holdsFor(compare: Compare, kv: Compared | undefined): boolean {
-  if (kv === undefined && compare.target === "value") return false;
-  return isInOrder(compare.operator, orderOf(compare, kv));
-}
-
-/** @param order see `orderOf` */
-function isInOrder(operator: Compare["operator"], order: number): boolean {
-  switch (operator) {
-    case "equal":
-      return order === 0;
-    case "notEqual":
-      return order !== 0;
-    case "greater":
-      return order > 0;
-    case "less":
-      return order < 0;
-    case null:
-      return true;
-  }
-}
-
-/**
- * Negative, 0 or positive if the key's field is less than, equal to or greater than the given value. An unknown target is always equal, as
- * in etcd.
- */
-function orderOf(compare: Compare, kv: Compared | undefined): number {
-  const wanted = compare.value;
-  switch (compare.target) {
-    case "version":
-      return (kv?.version ?? 0) - Number(wanted);
-    case "create":
-      return (kv?.createRevision ?? 0) - Number(wanted);
-    case "mod":
-      return (kv?.modRevision ?? 0) - Number(wanted);
-    case "value": {
-      const value = must(kv?.value, () => "cannot compare the value of a missing key");
-      return value < String(wanted) ? -1 : value > String(wanted) ? 1 : 0;
-    }
-    case "lease":
-      return compareLeases(kv?.lease ?? NO_LEASE, String(wanted));
-    case null:
-      return 0;
-  }
-}
-
-function compareLeases(a: LeaseId, b: LeaseId): number {
-  if (a === b) return 0;
-  const [left, right] = [BigInt(a), BigInt(b)];
-  return left < right ? -1 : left > right ? 1 : 0;
 }

@@ -65,3 +65,24 @@ test("a read is light if it looks at few keys with small values, and finding out
   const lightTxn = (success: Operation[]): boolean => isLight({ compare: [], success, failure: [] }, store);
   expect([lightTxn([some, some]), lightTxn([some, some, some])]).toEqual([true, false]);
 });
+
+test("short ranges count if there are more than a transaction has without nesting, and long operands count as several keys", () => {
+  const store = new MemoryVersionStore();
+  for (let at = 0; at < 2_000; at++) store.put(`${at < 1_000 ? "k" : "m"}${at}` as Bytes, "" as Bytes, "0");
+  store.commit(null, 0);
+  const check = (count: number, one: Compare | Operation) => (): void => {
+    const list = Array.from({ length: count }, () => one);
+    checkEffort({ compare: [], success: [], failure: [], ["op" in one ? "success" : "compare"]: list }, true, store);
+  };
+  const compare: Compare = { key: "k" as Bytes, end: "l" as Bytes, target: "value", operator: "notEqual", value: "v" as Bytes };
+  for (const one of [compare, { op: "range", ...rangeOf("k", "l") }, { op: "range", ...rangeOf("k", "z", { limit: 999 }) }] as const) {
+    expect(check(884, one)).not.toThrow();
+    expect(check(885, one)).toThrow("at most 500000");
+  }
+  // A limit that is not reached costs nothing.
+  expect(check(5_000, { op: "range", ...rangeOf("k10", "k11", { limit: 999 }) })).not.toThrow();
+  expect(check(10, { ...compare, value: "v".repeat(10_000) as Bytes })).toThrow("at most 500000");
+  const missing = (count: number): Operation[] => Array.from({ length: count }, () => ({ op: "range", ...rangeOf("missing") }));
+  const lightTxn = (count: number): boolean => isLight({ compare: [], success: missing(count), failure: [] }, store);
+  expect([lightTxn(128), lightTxn(129)]).toEqual([true, false]);
+});

@@ -7,14 +7,18 @@ import { errTooManyKeys } from "../../errors.ts";
 import type { Compare, KeyRange, Operation, RangeRequest, TxnRequest } from "../command.ts";
 import type { VersionStore } from "../version-store-port.ts";
 import { isFiltered, planOf } from "./range-request.ts";
-import { FEW_BYTES, ReadBudget, fewKeys } from "./read-budget.ts";
-import { holdsFor } from "./transaction.ts";
+import { FEW_BYTES, FEW_KEYS, ReadBudget, fewKeys } from "./read-budget.ts";
+import { holds } from "./comparison.ts";
 import { VERSION_OVERHEAD_BYTES } from "./version.ts";
 
 /** Takes about a twentieth of a second. Looking at all keys once is always allowed. */
 const KEYS_MAX = 500_000;
-/** Ranges up to this length are always allowed. Those that stop at such a limit need not be counted. */
+/** Ranges up to this length need not be counted if they stop at such a limit, and are allowed on top ... */
 const SHORT_KEYS = 1_000;
+/** ... up to this number, which is all that a transaction has without nesting or a higher `--max-txn-ops`. */
+const SHORT_RANGES = 3 * 128;
+/** Comparing so many bytes takes about as long as looking at a key. */
+const LOOK_BYTES = 128;
 /** A search is tried out with so many keys, to see how long it takes. If it has not ended, ... */
 const TRIAL_KEYS = 2_000;
 /** ... one of an earlier revision counts as this many at least. It also passes over keys that were deleted. */
@@ -36,12 +40,15 @@ export function checkEffort(request: TxnRequest, isExecuted: boolean, store: Ver
   // Counting takes time too, and is rarely necessary. There are at most this many versions.
   const isPast = looksIn(branches, (look) => Number(isRead(look) && look.revision > 0)) > 0;
   const versions = isPast ? store.sizeBytes() / VERSION_OVERHEAD_BYTES : store.keyCount;
-  if (looks * versions <= KEYS_MAX) return;
+  if (looksIn(branches, weightOf) * versions <= KEYS_MAX) return;
   const keysMax = Math.max(KEYS_MAX, store.keyCount);
   const searches = new ReadBudget(0, keysMax * branches.either.filter((branch) => branch.length > 0).length);
+  let shortOnes = 0;
   const keys = looksIn(branches, (look) => {
     const own = keysOf(look, store, searches);
-    return own <= SHORT_KEYS + 1 ? 0 : own;
+    if (own > SHORT_KEYS + 1) return own;
+    if (++shortOnes <= SHORT_RANGES) return 0;
+    return isRead(look) && !isSearch(look, store) ? Math.min(own, store.count(look)) : own;
   });
   if (keys > keysMax || searches.isTooLong) throw errTooManyKeys(Math.max(keys, keysMax + 1), keysMax);
 }
@@ -53,7 +60,7 @@ export function checkEffort(request: TxnRequest, isExecuted: boolean, store: Ver
 export function effortOf(request: TxnRequest, store: VersionStore): number {
   if (store.lookFor === undefined || !hasRanges(request)) return 0;
   return looksIn(looksOf(request, true), (look) => {
-    if (!isRead(look)) return goesOn(look, store) ? store.count(look) : 1;
+    if (!isRead(look)) return goesOn(look, store) ? keysOf(look, store) : 1;
     if (!isSearch(look, store)) return Math.min(keysOf(look, store), store.count(look));
     const trial = new ReadBudget(0, TRIAL_KEYS);
     store.lookFor!(look, trial);
@@ -65,10 +72,11 @@ export function effortOf(request: TxnRequest, store: VersionStore): number {
 /** Whether the reads of a request look at few keys, with small values. Finding out takes no longer than such reads. */
 export function isLight(request: TxnRequest | RangeRequest, store: VersionStore): boolean {
   const [budget, values] = [fewKeys(), fewKeys()];
-  let bytes = 0;
+  let [bytes, parts] = [0, 0];
   const fits = (one: TxnRequest | RangeRequest): boolean => {
     if ("compare" in one) {
-      const isFew = (compare: Compare): boolean => !isRange(compare) || !goesOn(compare, store) || budget.look(store.count(compare));
+      if ((parts += one.compare.length + one.success.length + one.failure.length) > FEW_KEYS) return false;
+      const isFew = (compare: Compare): boolean => !isRange(compare) || !goesOn(compare, store) || budget.look(keysOf(compare, store));
       const isFit = (operation: Operation): boolean => (operation.op !== "txn" && operation.op !== "range") || fits(operation);
       return one.compare.every(isFew) && one.success.every(isFit) && one.failure.every(isFit);
     }
@@ -85,10 +93,11 @@ export function isLight(request: TxnRequest | RangeRequest, store: VersionStore)
 }
 
 /** Whether a comparison looks beyond its first key. The usual one, whether a range is empty, does not. */
-function goesOn(compare: Compare, store: VersionStore): boolean {
-  for (const first of store.scan(compare)) return holdsFor(compare, first);
-  return false;
-}
+const goesOn = (compare: Compare, store: VersionStore): boolean => holds(compare, store, 1);
+
+/** Comparing a key with a long value takes as long as looking at several. */
+const weightOf = (look: Look): number =>
+  isRead(look) || look.target !== "value" ? 1 : 1 + Math.floor(String(look.value).length / LOOK_BYTES);
 
 /** Whether a transaction may look at more keys than it names. */
 export const hasRanges = ({ compare, success, failure }: TxnRequest): boolean =>
@@ -126,7 +135,7 @@ const isSearch = (read: RangeRequest, store: VersionStore): boolean => (read.rev
 
 /** @param searches limits the keys that are looked at to find out. Without it, the result holds for the latest state only */
 function keysOf(look: Look, store: VersionStore, searches?: ReadBudget): number {
-  if (!isRead(look)) return store.count(look);
+  if (!isRead(look)) return store.count(look) * weightOf(look);
   if (searches !== undefined && store.lookFor !== undefined && isSearch(look, store)) {
     const before = searches.looksLeft;
     if (!searches.isTooLong) store.lookFor(look, searches);

@@ -119,8 +119,8 @@ export function writeVersionHead({ words, bytes }: Block, word: number, kv: Vers
   writeBytes(contentType, bytes, at + TYPE_LENGTH_BYTES);
 }
 
-/** Reads the version that begins at this word. @param known its key, if the caller has it */
-export function versionAt(block: Block, word: number, known?: Bytes): KeyValue {
+/** Reads the version that begins at this word. @param known its key, if the caller has it @param keyOnly leaves the value empty */
+export function versionAt(block: Block, word: number, known?: Bytes, keyOnly = false): KeyValue {
   const { words, bytes } = block;
   const keyAt = (word + HEAD_WORDS) << 2;
   const valueAt = keyAt + (words[word + 8]! & KEY_LENGTH_MASK);
@@ -130,7 +130,7 @@ export function versionAt(block: Block, word: number, known?: Bytes): KeyValue {
   if (version === 0) return makeTombstone(key, modRevision);
   const createRevision = (words[word + 4]! & HIGH_MASK) * WORD + words[word + 1]!;
   const valueEnd = valueAt + words[word + 9]!;
-  const value = valueEnd === valueAt ? EMPTY : bytesFrom(bytes, valueAt, valueEnd);
+  const value = keyOnly || valueEnd === valueAt ? EMPTY : bytesFrom(bytes, valueAt, valueEnd);
   const lease = leaseAt(block, word);
   if ((words[word + 8]! & TYPED) === 0) return makeVersion(key, value, createRevision, modRevision, version, lease);
   const typeAt = valueEnd + (words[word + 3]! >>> HIGH_BITS) + TYPE_LENGTH_BYTES;
@@ -156,10 +156,14 @@ export function compareFieldAt(block: Block, word: number, field: SortTarget, ot
     const from = ((word + HEAD_WORDS) << 2) + (words[word + 8]! & KEY_LENGTH_MASK);
     const length = Math.min(words[word + 9]!, other.length, COMPARED_BYTES_MAX);
     for (let at = 0; at < length; at++) if (bytes[from + at] !== other.charCodeAt(at)) return bytes[from + at]! - other.charCodeAt(at);
+    if (length < COMPARED_BYTES_MAX) return words[word + 9]! - other.length;
+    // One byte more than the other has decides as well as all of them.
+    return textOrder(bytesFrom(bytes, from, from + Math.min(words[word + 9]!, other.length + 1)), other);
   }
-  const own = fieldAt(block, word, field);
-  return own < other ? -1 : own > other ? 1 : 0;
+  return textOrder(fieldAt(block, word, field) as Bytes, other);
 }
+
+const textOrder = (one: Bytes, other: Bytes): number => (one === other ? 0 : one < other ? -1 : 1);
 
 /** The same as `versionHash` of the version that begins at this word, which is not made for it. */
 export function hashAt(block: Block, word: number): number {

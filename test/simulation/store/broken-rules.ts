@@ -203,7 +203,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     find: "return runRange(operation, run);",
     replace: 'return { op: "range", ...new LongRange(context.store, operation) };',
   },
-  { says: "keys were deleted, but", file: TXN, find: "store.keep(request)", replace: "[...store.keep(request)].slice(1)" },
+  { says: "keys were deleted, but", file: TXN, find: "store.keep(request, atOnce)", replace: "[...store.keep(request)].slice(1)" },
   {
     says: "nested transactions were executed",
     file: TXN,
