@@ -183,9 +183,17 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
     const { heldBytes, http2, largeRequests } = this.#host;
     if (!heldBytes.hasRoom(message.length)) throw errTooManyRequests();
     http2.countHeld(message.length); // which slows the client down
-    this.#endTurn = await new Promise<() => void>((resolve) => largeRequests.run(message.length, resolve));
-    http2.countHeld(-message.length);
-    return this.#over ? this.#endTurn() : this.#handler!.message(message);
+    return new Promise((resolve, reject) =>
+      largeRequests.run(message.length, (end) => {
+        this.#endTurn = end;
+        http2.countHeld(-message.length);
+        try {
+          resolve(this.#over ? end() : this.#handler!.message(message));
+        } catch (error) {
+          reject(error as Error);
+        }
+      }),
+    );
   }
 
   #pause(wait: Promise<void>): void {

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { LargeRequests, TURN_MS_MAX, TURN_REQUEST_BYTES } from "./large-requests.ts";
+import { LargeRequests, TURN_MS, TURN_MS_MAX, TURN_REQUEST_BYTES } from "./large-requests.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -46,3 +46,24 @@ test("one that waits for something else loses its turn, and its end then frees n
   vi.advanceTimersByTime(3);
   expect(begun()).toBe("abcd");
 });
+
+test.each([true, false])(
+  "a short request that takes long to begin fills a turn, and frees it again (it ends at once: %s)",
+  (endsAtOnce) => {
+    const requests = new LargeRequests();
+    const now = vi.spyOn(performance, "now").mockReturnValue(0);
+    const ends: (() => void)[] = [];
+    for (let at = 1; at <= 3; at++) {
+      requests.run(10_000, (end) => {
+        now.mockReturnValue(at * TURN_MS);
+        ends.push(end);
+        if (endsAtOnce) end();
+      });
+    }
+    expect(ends).toHaveLength(1);
+    ends[0]!();
+    vi.runOnlyPendingTimers();
+    expect(ends).toHaveLength(2);
+    now.mockRestore();
+  },
+);

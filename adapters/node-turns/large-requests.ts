@@ -10,6 +10,9 @@ export const TURN_REQUEST_BYTES = 2 * 1024 * 1024;
 /** A request that takes longer is waiting for something else than this machine, such as a leader or room in a queue. Its turn ends. */
 export const TURN_MS_MAX = 100;
 
+/** A request that has many parts takes longer than its size says. One that takes so long to begin counts as a whole turn. */
+export const TURN_MS = 16;
+
 /** Work on a request. It must not throw. @param end to be called when the work is done. Further calls have no effect */
 export type TurnWork = (end: () => void) => void;
 
@@ -52,15 +55,21 @@ export class LargeRequests {
   #start({ bytes, work }: Waiting): void {
     this.#bytes += bytes;
     let hasEnded = false;
+    let counted = bytes;
     const end = (): void => {
       if (hasEnded) return;
       hasEnded = true;
       clearTimeout(overdue);
       if (this.#endedBytes === 0) setImmediate(this.#goOn);
-      this.#endedBytes += bytes;
+      this.#endedBytes += counted;
     };
     const overdue = setTimeout(end, TURN_MS_MAX);
+    const beganMs = performance.now();
     work(end);
+    const more = Math.max(0, Math.ceil(((performance.now() - beganMs) / TURN_MS) * TURN_REQUEST_BYTES) - bytes);
+    counted += more;
+    this.#bytes += more;
+    if (hasEnded) this.#endedBytes += more;
   }
 
   readonly #goOn = (): void => {
