@@ -210,7 +210,9 @@ const SETTINGS = {
     "max-request-bytes": whole(1, 512 * 1024 * 1024, "BYTES")
       .default(1_572_864)
       .describe("Bytes of a write."),
-    "max-txn-ops": whole(1, 1_000_000).default(128).describe("Operations in each branch of a transaction."),
+    "max-txn-ops": whole(1, 1_000_000)
+      .default(128)
+      .describe("Operations in each branch of a transaction. With nested ones, it may have 80 times as many."),
     "max-concurrent-streams": whole(1, 4_294_967_295)
       .default(100_000)
       .describe("Simultaneous calls on one HTTP/2 connection. Clients delay further ones."),

@@ -9,7 +9,9 @@ import { Cancellation } from "../../core/api/v3/cancellation.ts";
 import { LongReply } from "../../core/api/v3/long-reply.ts";
 import { MemoryReply } from "../../core/api/v3/memory-reply.ts";
 import { checkRequestSize } from "../../core/api/v3/message-size.ts";
-import { protobufDecoder, protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
+import type { MessageTable } from "../../core/api/v3/message-table.ts";
+import { type ProtobufDecoder, protobufDecoder, protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
+import { type PartsLimit, USUAL_PARTS } from "../../core/api/v3/request-parts.ts";
 import {
   type Call,
   type InTurnMethod,
@@ -56,8 +58,11 @@ export function starterOf(method: Method, deps: MethodDeps): CallStarter {
   }
 }
 
+const decoderOf = <Request>(method: { readonly request: MessageTable<Request>; readonly parts?: PartsLimit }): ProtobufDecoder<Request> =>
+  protobufDecoder(method.request, method.parts ?? USUAL_PARTS);
+
 function unary<Request, Reply>(method: UnaryMethod<Request, Reply>, deps: MethodDeps): CallStarter {
-  const decode = protobufDecoder(method.request);
+  const decode = decoderOf(method);
   const encode = protobufEncoder(method.reply);
   return (call) =>
     readOne(call, (text) => {
@@ -79,7 +84,7 @@ function replyInSlices(call: GrpcCall, reply: LongReply): Promise<void> {
 
 /** Errors of the method are reported as through the JSON gateway: see `waitingError`. */
 function waiting<Request, Reply>(method: WaitingMethod<Request, Reply>, deps: MethodDeps): CallStarter {
-  const decode = protobufDecoder(method.request);
+  const decode = decoderOf(method);
   const encode = protobufEncoder(method.reply);
   const answer = async (request: Request, call: GrpcCall, text: Bytes): Promise<void> => {
     const cancellation = cancellationOf(call);
@@ -95,7 +100,7 @@ function waiting<Request, Reply>(method: WaitingMethod<Request, Reply>, deps: Me
 
 /** Sends replies only as fast as the client reads them. */
 function serverStream<Request, Reply>(method: ServerStreamMethod<Request, Reply>, deps: MethodDeps): CallStarter {
-  const decode = protobufDecoder(method.request);
+  const decode = decoderOf(method);
   const encode = protobufEncoder(method.reply);
   const send = async (replies: AsyncIterable<Reply>, call: GrpcCall, cancellation: Cancellation): Promise<void> => {
     const writer = new SinkWriter(call);
@@ -116,7 +121,7 @@ function serverStream<Request, Reply>(method: ServerStreamMethod<Request, Reply>
 }
 
 function inTurn<Request, Reply>(method: InTurnMethod<Request, Reply>, deps: MethodDeps): CallStarter {
-  const decode = protobufDecoder(method.request);
+  const decode = decoderOf(method);
   const encode = protobufEncoder(method.reply);
   return (call) => {
     const writer = new SinkWriter(call);
@@ -134,7 +139,7 @@ function inTurn<Request, Reply>(method: InTurnMethod<Request, Reply>, deps: Meth
 
 /** A watch continues after the client has sent all its requests. It ends with the connection, or when the client cancels the call. */
 function watch(method: WatchMethod, { watch: service }: MethodDeps): CallStarter {
-  const decode = protobufDecoder(method.request);
+  const decode = decoderOf(method);
   return (call) => {
     try {
       service.checkServed();

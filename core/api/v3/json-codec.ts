@@ -10,16 +10,18 @@
  * Source: proto3 JSON mapping, https://protobuf.dev/programming-guides/json/, as in golang/protobuf 1.3.
  */
 import { decodeBase64, encodeBase64 } from "../../bytes/base64.ts";
-import type { Bytes } from "../../bytes/bytes.ts";
+import { type Bytes, fromUint8Array } from "../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
 import { unreachable } from "../../invariant.ts";
 import { type KeyValue, NO_LEASE } from "../../store/command.ts";
 import { readExactly } from "./json-exact.ts";
 import { type Field, MESSAGE_NESTING_MAX, type MessageTable, clearGroup, defaultOf, zeroOf } from "./message-table.ts";
 import { KEY_VALUE, RESPONSE_HEADER, type ResponseHeader } from "./messages.ts";
+import { ANY_PARTS, type PartsLimit, checkJsonParts } from "./request-parts.ts";
 
-/** @throws QuorateError badJson */
+/** @throws QuorateError badJson, and that of its limit */
 export type JsonDecoder<T> = (body: Bytes) => T;
+type LimitedDecoder<T> = (body: Bytes, limit: PartsLimit) => T;
 export type JsonEncoder<T> = (message: T) => Bytes;
 
 // ---- decoding
@@ -48,19 +50,20 @@ interface Slot {
 }
 
 /** Decoders and encoders by table. Each store that a process serves has the same messages. */
-const decoders = new WeakMap<object, JsonDecoder<unknown>>();
+const decoders = new WeakMap<object, LimitedDecoder<unknown>>();
 const encoders = new WeakMap<object, JsonEncoder<unknown>>();
 
-export function jsonDecoder<T>(table: MessageTable<T>): JsonDecoder<T> {
-  let decode = decoders.get(table) as JsonDecoder<T> | undefined;
-  if (decode === undefined) decoders.set(table, (decode = makeDecoder(table)));
-  return decode;
+export function jsonDecoder<T>(table: MessageTable<T>, limit = ANY_PARTS): JsonDecoder<T> {
+  const decode = (decoders.get(table) as LimitedDecoder<T> | undefined) ?? makeDecoder(table);
+  decoders.set(table, decode);
+  return (body) => decode(body, limit);
 }
 
-function makeDecoder<T>(table: MessageTable<T>): JsonDecoder<T> {
+function makeDecoder<T>(table: MessageTable<T>): LimitedDecoder<T> {
   const read = messageReader(table as MessageTable<unknown>, new Map());
   const hasText = containsText(table as MessageTable<unknown>, new Set());
-  return (body) => {
+  return (body, limit) => {
+    checkJsonParts(body, limit, false);
     try {
       const doubts: Doubts = { number: false, quoted: false };
       const message = read(JSON.parse(hasText ? utf8Decode(body) : body), doubts, 1) as T;
@@ -69,6 +72,7 @@ function makeDecoder<T>(table: MessageTable<T>): JsonDecoder<T> {
     } catch (error) {
       if (error !== IRREGULAR && !(error instanceof SyntaxError)) throw error;
     }
+    checkJsonParts(body, limit, true);
     return readExactly(table, body);
   };
 }
@@ -188,7 +192,17 @@ function valueReader(field: Field, made: Map<object, Read>): Read {
   }
 }
 
-function readBytes(json: unknown): Bytes {
+function readBytes(json: unknown, doubts: Doubts): Bytes {
+  if (Array.isArray(json)) {
+    const bytes = new Uint8Array(json.length);
+    for (let at = 0; at < json.length; at++) {
+      const byte: unknown = json[at];
+      if (typeof byte !== "number" || !Object.is(byte & 0xff, byte)) throw IRREGULAR;
+      bytes[at] = byte;
+    }
+    doubts.number = true;
+    return fromUint8Array(bytes);
+  }
   if (typeof json !== "string") throw IRREGULAR;
   if (json === "") return json as Bytes;
   const value = decodeBase64(json);

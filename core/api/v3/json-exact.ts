@@ -45,10 +45,14 @@ function readMessage(table: MessageTable<unknown>, tree: JsonTree, depth: number
 }
 
 /** Fields in groups come last. The order determines which of several errors is reported. */
-function inReadingOrder(table: MessageTable<unknown>): Field[] {
-  const { fields } = table;
-  return [...fields.filter((field) => field.oneOf === null), ...fields.filter((field) => field.oneOf !== null)];
+function inReadingOrder(table: MessageTable<unknown>): readonly Field[] {
+  let fields = readingOrders.get(table);
+  if (fields === undefined)
+    readingOrders.set(table, (fields = table.fields.toSorted((a, b) => Number(a.oneOf !== null) - Number(b.oneOf !== null))));
+  return fields;
 }
+
+const readingOrders = new WeakMap<object, readonly Field[]>();
 
 function readList(field: Field, tree: JsonTree, depth: number): unknown[] {
   if (tree === "null") return [];
@@ -194,14 +198,16 @@ function wrongType(tree: JsonTree, type: string) {
   return errBadJson(`json: cannot unmarshal ${kindOf(tree)} into Go value of type ${type}`);
 }
 
-const ALPHABET = /[A-Za-z0-9+/]/;
+const NOT_ALPHABET = /[^A-Za-z0-9+/]/;
 
 /**
  * The position at which Go's decoder for padded base64 fails. It reads groups of four characters and ignores line breaks.
  * @param text invalid base64
  */
 export function base64Fault(text: Bytes): number {
-  let at = 0;
+  // Whole groups at the begin are passed over at once.
+  const other = text.search(NOT_ALPHABET);
+  let at = (other < 0 ? text.length : other) & ~3;
   const skipBreaks = () => {
     while (text[at] === "\n" || text[at] === "\r") at++;
   };
@@ -210,7 +216,7 @@ export function base64Fault(text: Bytes): number {
       skipBreaks();
       if (at === text.length) return at - place;
       const char = text[at++]!;
-      if (ALPHABET.test(char)) continue;
+      if (!NOT_ALPHABET.test(char)) continue;
       if (char !== "=" || place < 2) return at - 1;
       skipBreaks();
       if (place === 2) {

@@ -51,8 +51,11 @@ export function jsonTree(text: Bytes): JsonTree {
   }
 }
 
+const NOT_PLAIN = /[\\\x80-\xff]/;
+
 /** Decodes a quoted scalar. Lone surrogates and invalid UTF-8 become U+FFFD, as in Go. */
 export function textOf(scalar: string): string {
+  if (!NOT_PLAIN.test(scalar)) return scalar.slice(1, -1);
   const text = JSON.parse(utf8Decode(scalar as Bytes)) as string;
   return text.replace(/\p{Surrogate}/gu, "\ufffd");
 }

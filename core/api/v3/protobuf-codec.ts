@@ -11,8 +11,9 @@ import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
 import { errBadProtobuf } from "../../errors.ts";
 import { unreachable } from "../../invariant.ts";
 import { type Field, MESSAGE_NESTING_MAX, type MessageTable, clearGroup, zeroOf } from "./message-table.ts";
+import { ANY_PARTS, type PartsLimit } from "./request-parts.ts";
 
-/** @throws QuorateError badProtobuf */
+/** @throws QuorateError badProtobuf, and that of its limit */
 export type ProtobufDecoder<T> = (body: Bytes) => T;
 export type ProtobufEncoder<T> = (message: T) => Bytes;
 
@@ -46,9 +47,9 @@ interface DecodePlan {
 
 const decodePlans = new WeakMap<object, DecodePlan>();
 
-export function protobufDecoder<T>(table: MessageTable<T>): ProtobufDecoder<T> {
+export function protobufDecoder<T>(table: MessageTable<T>, limit = ANY_PARTS): ProtobufDecoder<T> {
   const plan = decodePlanOf(table as MessageTable<unknown>);
-  return (body) => new Reader(body).message(plan, body.length, 1, null) as T;
+  return (body) => new Reader(body, limit).message(plan, body.length, 1, null) as T;
 }
 
 function decodePlanOf(table: MessageTable<unknown>): DecodePlan {
@@ -77,13 +78,20 @@ interface Open {
 
 class Reader {
   readonly #text: Bytes;
+  readonly #limit: PartsLimit;
+  #parts = 0;
   #at = 0;
   /** The lower and upper 32 bits of the last varint, unsigned. */
   #low = 0;
   #high = 0;
 
-  constructor(text: Bytes) {
+  constructor(text: Bytes, limit: PartsLimit) {
     this.#text = text;
+    this.#limit = limit;
+  }
+
+  #countPart(): void {
+    if (++this.#parts > this.#limit.messages) throw this.#limit.error();
   }
 
   /** @param into the message from an earlier value of the same field, to merge with */
@@ -126,6 +134,7 @@ class Reader {
     // The default list is shared and frozen, so the first element creates a new one.
     let list = out[property] as unknown[];
     if (list.length === 0) out[property] = list = [];
+    if (field.kind !== "message") this.#countPart();
     if (wireType === slot.wireType) {
       if (field.kind === "message") list.push(this.#embedded(slot, end, depth, null));
       else if (field.kind === "bytes") list.push(this.#bytes(end));
@@ -135,10 +144,11 @@ class Reader {
     }
     if (slot.wireType !== VARINT || wireType !== DELIMITED) throw wrongWireType(field, wireType);
     const packedEnd = this.#lengthEnd(end);
-    while (this.#at < packedEnd) list.push(this.#number(field, packedEnd));
+    for (; this.#at < packedEnd; this.#countPart()) list.push(this.#number(field, packedEnd));
   }
 
   #embedded(slot: Slot, end: number, depth: number, into: Values | null): Values {
+    this.#countPart();
     slot.plan ??= decodePlanOf(slot.field.message!() as MessageTable<unknown>);
     return this.message(slot.plan, this.#lengthEnd(end), depth + 1, into);
   }

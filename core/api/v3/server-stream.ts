@@ -10,7 +10,7 @@ import { type JsonOptions, requestDecoder } from "./unary.ts";
 
 export function serverStreamHandler<Request, Reply>(method: ServerStreamMethod<Request, Reply>, options: JsonOptions): Handler {
   const { onInternalError, authenticator } = options;
-  const decode = requestDecoder(method.request, options);
+  const decode = requestDecoder(method, options);
   const encode = jsonEncoder(method.reply);
   return (request: ApiRequest): ApiReply => {
     try {

@@ -32,6 +32,7 @@ import { MaintenanceService } from "./maintenance-service.ts";
 import { checkRequestSize } from "./message-size.ts";
 import type { MessageTable } from "./message-table.ts";
 import * as m from "./messages.ts";
+import { type PartsLimit, txnParts } from "./request-parts.ts";
 import * as recipe from "./recipe-messages.ts";
 import { snapshotFormatOf } from "./snapshot-format.ts";
 import type { Every } from "./watch.ts";
@@ -68,6 +69,8 @@ interface MethodBase<Request, Reply> {
   readonly paths: readonly string[];
   readonly request: MessageTable<Request>;
   readonly reply: MessageTable<Reply>;
+  /** Default: `USUAL_PARTS`. */
+  readonly parts?: PartsLimit;
 }
 
 /** One request, one reply, which may be made in slices. Throws or rejects with QuorateError for expected errors. */
@@ -192,7 +195,10 @@ function kvMethods(deps: ServiceDeps): Method[] {
     unary("DeleteRange", ["/kv/deleterange"], m.DELETE_RANGE_REQUEST, m.DELETE_RANGE_RESPONSE, (request, call) =>
       kv(call).deleteRange(request, call.bytesAtMost),
     ),
-    unary("Txn", ["/kv/txn"], m.TXN_REQUEST, m.TXN_RESPONSE, (request, call) => kv(call).txn(request, call.bytesAtMost, call.asker)),
+    {
+      ...unary("Txn", ["/kv/txn"], m.TXN_REQUEST, m.TXN_RESPONSE, (request, call) => kv(call).txn(request, call.bytesAtMost, call.asker)),
+      parts: txnParts(deps.limits.maxTxnOps),
+    },
     unary("Compact", ["/kv/compaction"], m.COMPACTION_REQUEST, m.COMPACTION_RESPONSE, (request, call) =>
       caughtUp(call, deps, (now) => kv(now).compact(request)),
     ),

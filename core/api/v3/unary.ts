@@ -14,6 +14,7 @@ import { type JsonEncoder, jsonDecoder, jsonEncoder } from "./json-codec.ts";
 import { LongReply } from "./long-reply.ts";
 import { checkMessageSize, checkRequestSize } from "./message-size.ts";
 import type { MessageTable } from "./message-table.ts";
+import { type PartsLimit, USUAL_PARTS } from "./request-parts.ts";
 import { type UnaryMethod, type WaitingMethod, waitingError } from "./services.ts";
 
 export interface JsonOptions {
@@ -28,7 +29,7 @@ const HEADERS = Object.freeze({ "content-type": "application/json" });
 
 export function unaryHandler<Request, Reply>(method: UnaryMethod<Request, Reply>, options: JsonOptions): Handler {
   const { onInternalError, authenticator, release = "3.4" } = options;
-  const decode = requestDecoder(method.request, options);
+  const decode = requestDecoder(method, options);
   const encode = jsonEncoder(inRelease(method.reply, release));
   return (request: ApiRequest) => {
     try {
@@ -52,7 +53,7 @@ export function unaryHandler<Request, Reply>(method: UnaryMethod<Request, Reply>
 /** Handles a request whose reply can take long. It is canceled if the client disconnects. See `waitingError`. */
 export function waitingHandler<Request, Reply>(method: WaitingMethod<Request, Reply>, options: JsonOptions): Handler {
   const { maxRequestBytes, onInternalError, authenticator } = options;
-  const decode = requestDecoder(method.request, options);
+  const decode = requestDecoder(method, options);
   const encode = jsonEncoder(method.reply);
   return async (request: ApiRequest): Promise<ApiReply> => {
     let message: Request;
@@ -76,10 +77,10 @@ export function waitingHandler<Request, Reply>(method: WaitingMethod<Request, Re
 
 /** Decodes a message and checks its size. @throws QuorateError badJson, messageTooLarge */
 export function requestDecoder<Request>(
-  table: MessageTable<Request>,
+  { request: table, parts = USUAL_PARTS }: { readonly request: MessageTable<Request>; readonly parts?: PartsLimit },
   { maxRequestBytes }: Pick<JsonOptions, "maxRequestBytes">,
 ): (request: ApiRequest) => Request {
-  const decode = jsonDecoder(table);
+  const decode = jsonDecoder(table, parts);
   return ({ body }) => {
     const message = decode(body);
     checkMessageSize(table, message, body.length, maxRequestBytes);

@@ -6,6 +6,7 @@ import type { OnInternalError } from "../error-table.ts";
 import type { ApiReply, ApiRequest, Handler, ReplySink } from "../exchange.ts";
 import { jsonDecoder } from "./json-codec.ts";
 import { WATCH_REQUEST, type WatchRequestMessage } from "./messages.ts";
+import { USUAL_PARTS } from "./request-parts.ts";
 import { StreamBody } from "./stream-body.ts";
 import { STREAM_HEADERS, refusedStream, streamError, unreadableStream } from "./stream.ts";
 import { JSON_WATCH } from "./watch-format.ts";
@@ -19,7 +20,7 @@ const HEADERS = Object.freeze({
   "x-accel-buffering": "no",
 });
 
-const decode = jsonDecoder(WATCH_REQUEST);
+const decode = jsonDecoder(WATCH_REQUEST, USUAL_PARTS);
 
 export function watchHandler(service: WatchService, onInternalError: OnInternalError, pause: () => Promise<void>): Handler {
   const open = (request: ApiRequest, body: StreamBody<WatchRequestMessage>, sink: ReplySink): void => {
