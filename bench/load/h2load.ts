@@ -21,10 +21,11 @@ export interface GrpcLoad {
   /** Number of connections, which share the concurrent calls equally. */
   readonly connections: number;
   readonly concurrency: number;
+  /** Duration, after a warm-up of a third of that, or a second at most. */
   readonly seconds: number;
 }
 
-const WARM_UP_SECONDS = 1;
+const WARM_UP_MS_MAX = 1_000;
 /** Time after the end of a load from which it is considered hung. */
 const GRACE_MS = 60_000;
 
@@ -47,7 +48,9 @@ export async function runH2load(load: GrpcLoad): Promise<LoadResult> {
   const [body, log] = [join(dir, "body"), join(dir, "log")];
   writeFileSync(body, grpcMessage(load.message), "latin1");
   const streams = Math.ceil(load.concurrency / load.connections);
-  const args = [`-c${load.connections}`, `-m${streams}`, "-t1", `-D${load.seconds}`, `--warm-up-time=${WARM_UP_SECONDS}`, "-d", body];
+  const ms = Math.round(load.seconds * 1_000);
+  const warmUpMs = Math.min(WARM_UP_MS_MAX, Math.round(ms / 3));
+  const args = [`-c${load.connections}`, `-m${streams}`, "-t1", `-D${ms}ms`, `--warm-up-time=${warmUpMs}ms`, "-d", body];
   args.push("--log-file", log, "-H", "content-type: application/grpc", "-H", "te: trailers", `http://127.0.0.1:${load.port}${load.path}`);
   try {
     const printed = await new Promise<string>((resolve, reject) => {

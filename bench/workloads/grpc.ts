@@ -18,6 +18,11 @@ const CONNECTIONS = 8;
 const CONCURRENCIES = [1, 64, 512] as const;
 /** Targets for 64 concurrent calls. */
 const JUDGED = 64;
+/**
+ * Single calls mostly wait for the disk and the scheduler, whose delays change several times over from one second to the next. Their rounds are
+ * cut into so many pieces, so that both servers meet the same.
+ */
+const SINGLE_PIECES = 6;
 const NO_WORSE: Target = { of: "ratio", atMost: 1 };
 
 export interface GrpcWorkload {
@@ -59,10 +64,11 @@ export async function grpcThroughput({ rounds, seconds, progress }: ThroughputOp
     for (const workload of GRPC_WORKLOADS) {
       for (const concurrency of CONCURRENCIES) {
         const results = list.map((): LoadResult[] => []);
-        for (let round = 0; round < rounds; round++) {
+        const pieces = concurrency === 1 ? SINGLE_PIECES : 1;
+        for (let round = 0; round < rounds * pieces; round++) {
           const order = list.map((_, n) => (round % 2 === 0 ? n : list.length - 1 - n));
           for (const n of order) {
-            const result = await load(servers[n]!, workload, concurrency, seconds);
+            const result = await load(servers[n]!, workload, concurrency, seconds / pieces);
             results[n]!.push(result);
             const rate = Math.round(result.replies / result.seconds);
             progress(`${workload.title} x${concurrency} round ${round} ${list[n]!.name}: ${rate}/s p99 ${result.p99.toFixed(2)} ms`);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { LazyList, Listing, jsonPieces } from "./long-json.ts";
+import { InParts, LazyList, Listing, jsonPieces } from "./long-json.ts";
 
 test("a long list is encoded in pieces, and to the same text as any other", () => {
   for (const length of [0, 3, 1_000, 1_001, 12_345]) {
@@ -16,6 +16,17 @@ test("a long list is encoded in pieces, and to the same text as any other", () =
 test("long lists may be anywhere in a value, also empty ones", () => {
   const value = { a: [1, { left: undefined, b: new LazyList(new Set([1, 2]), String), c: null }], d: new LazyList(new Set(), String) };
   expect([...jsonPieces(value)]).toEqual(['{"a":[1,{"b":["1","2"],"c":null}],"d":[]}']);
+});
+
+test("short entries that are long together are encoded in pieces", () => {
+  for (const length of [0, 1, 100]) {
+    const entries = Array.from({ length }, (_, at) => ({ at, keys: new LazyList(new Set([at]), String), text: "t".repeat(10_000) }));
+    for (const some of [entries, entries.map(({ text }) => ({ text }))]) {
+      const pieces = [...jsonPieces({ results: new InParts(some) })];
+      expect([pieces.join(""), JSON.stringify({ results: new InParts(some) })]).toEqual(Array(2).fill(JSON.stringify({ results: some })));
+      expect(Math.max(...pieces.map((piece) => piece.length))).toBeLessThan(80_000);
+    }
+  }
 });
 
 test("a listing is encoded in pieces, to the same text as its value, and nobody looks into its entries", () => {

@@ -61,6 +61,19 @@ export class LazyList<T> {
   }
 }
 
+/** A list whose entries are each short or have long lists, but may be long together. `JSON.stringify` accepts it like any other list. */
+export class InParts {
+  readonly entries: readonly object[];
+
+  constructor(entries: readonly object[]) {
+    this.entries = entries;
+  }
+
+  toJSON(): readonly object[] {
+    return this.entries;
+  }
+}
+
 /** An entry of a `Listing` that is JSON already, on a single line. */
 export class JsonText {
   readonly text: string;
@@ -121,7 +134,7 @@ const entriesOf = (value: object): Iterable<readonly [unknown, unknown]> =>
   Array.isArray(value) || value instanceof Map ? value.entries() : Object.entries(value);
 
 const hasLong = (value: unknown): value is object =>
-  value instanceof Listing
+  value instanceof Listing || value instanceof InParts
     ? true
     : value instanceof LazyList
       ? value.isLong
@@ -130,15 +143,16 @@ const hasLong = (value: unknown): value is object =>
 function* partsOf(value: unknown): Generator<string, void, void> {
   if (!hasLong(value)) return yield JSON.stringify(value);
   if (value instanceof LazyList || value instanceof Listing) return yield* value.slices();
-  const isArray = Array.isArray(value);
+  const whole = value instanceof InParts ? value.entries : value;
+  const isArray = Array.isArray(whole);
   let lead = isArray ? "[" : "{";
-  for (const [name, part] of Object.entries(value)) {
+  for (const [name, part] of Object.entries(whole)) {
     if (part === undefined) continue;
     yield isArray ? lead : `${lead}${JSON.stringify(name)}:`;
     yield* partsOf(part);
     lead = ",";
   }
-  yield isArray ? "]" : "}";
+  yield isArray ? (lead === "[" ? "[]" : "]") : "}";
 }
 
 /** Encodes a value. If there is a long `LazyList` or a `Listing` in it, the text may have several pieces. */

@@ -7,14 +7,14 @@ import type { KeyList, TxnRequest, TxnResult } from "../../store/command.ts";
 import { isUnread, listsOf, mayBeLong, prepareAll } from "../../store/long-result.ts";
 import { LIGHT_KEYS } from "../../replica/heavy-writes.ts";
 import type { Member } from "../../replica/member.ts";
-import { isReadOnly } from "../../store/mvcc/transaction.ts";
+import { isReadOnly, operationsIn } from "../../store/mvcc/transaction.ts";
 import { hasRanges } from "../../store/mvcc/txn-effort.ts";
 import { readsOldValues } from "../../store/old-values.ts";
 import type { ApiReply } from "../exchange.ts";
 import { inTurn } from "../read-turns.ts";
 import { type Conditions, conditionHeaders, conditionsOf, idempotencyKey } from "./conditions.ts";
 import { flagParam } from "./fields.ts";
-import { longJson } from "./long-json.ts";
+import { InParts, longJson } from "./long-json.ts";
 import { BATCH_MAX, batchInSteps, txnInSteps } from "./long-txns.ts";
 import { type Call, type Operation, operation } from "./operation.ts";
 import { problemOf, problemSchema } from "./problem.ts";
@@ -23,6 +23,8 @@ import { txnIn, txnOut, txnToJson } from "./wire.ts";
 
 /** Size of a batch from which its transactions begin in groups, between which other requests have their turn. */
 const GROUP_BYTES = 64 * 1024;
+/** The same for its number of operations. */
+const GROUP_OPERATIONS = 512;
 
 const txn = operation({
   method: "POST",
@@ -72,7 +74,8 @@ const batch = operation({
     const { once, body } = call;
     // Each transaction has its own session, so a repeated request only runs those that have not run yet.
     const session = (at: number): Call["once"] => once && { ...once, client: `${once.client}.${at}` };
-    const groups = Math.ceil(call.request.body.length / GROUP_BYTES);
+    const operations = body.txns.reduce((sum, one) => sum + operationsIn(one), 0);
+    const groups = Math.ceil(Math.max(call.request.body.length / GROUP_BYTES, operations / GROUP_OPERATIONS));
     const perGroup = Math.ceil(body.txns.length / groups);
     const results: Promise<object>[] = [];
     const lists: KeyList[] = [];
@@ -84,7 +87,7 @@ const batch = operation({
       // One that may have to wait for its turn would be overtaken.
       if (at < body.txns.length - 1 && mayWait(call.member, one)) await result;
     }
-    return replyWith(call, { results: await Promise.all(results) }, lists);
+    return replyWith(call, { results: new InParts(await Promise.all(results)) }, lists);
   },
 });
 

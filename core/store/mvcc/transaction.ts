@@ -92,7 +92,8 @@ export function checkTxn(request: TxnRequest, maxTxnOps: number): void {
   for (const branch of [request.success, request.failure]) if (branch.length > 1 || branch[0]?.op === "txn") writesOf(branch);
 }
 
-function operationsIn({ compare, success, failure }: TxnRequest): number {
+/** Number of all operations and comparisons of a transaction, in both branches and nested ones. */
+export function operationsIn({ compare, success, failure }: TxnRequest): number {
   let count = compare.length + success.length + failure.length;
   for (const branch of [success, failure]) for (const operation of branch) if (operation.op === "txn") count += operationsIn(operation);
   return count;

@@ -1,0 +1,51 @@
+/** A client sends the transactions that cost most for their size: they name large values, or have thousands of parts. */
+import type { ServerProcess } from "../../test/helpers/start-server.ts";
+import { base64, keyOf } from "../load/requests.ts";
+import { ALL, type Work, ask, atOnce, fill } from "./work.ts";
+
+const LARGE_KEYS = 100;
+const ALL_LARGE = { key: base64("large/"), range_end: base64("large0") };
+const OTHER_VALUE = { target: "VALUE", result: "NOT_EQUAL", value: base64("other") };
+const PUT = { request_put: { key: base64("written") } };
+
+const many = <T>(count: number, one: (n: number) => T): T[] => Array.from({ length: count }, (_, n) => one(n));
+const large = (n: number): string => base64(`large/${n}`);
+const txn = (name: string, request: object): Work => ({ name, do: (server) => ask(server, "/v3/kv/txn", JSON.stringify(request)) });
+/** The most that fit into one branch with one level of nesting. */
+const nested = (operation: (n: number) => object): object => ({
+  success: many(64, (outer) => ({ request_txn: { success: many(64, (inner) => operation(64 * outer + inner)) } })),
+});
+
+async function fillWithLarge(server: ServerProcess): Promise<void> {
+  await fill(server);
+  const value = base64("v".repeat(1_000_000));
+  for (let n = 0; n < LARGE_KEYS; n++) await ask(server, "/v3/kv/put", JSON.stringify({ key: large(n), value }));
+}
+
+export const TRANSACTION_WORKS: readonly Work[] = [
+  { ...txn("comparison of all values", { compare: [{ ...ALL, ...OTHER_VALUE }], success: [PUT] }), prepare: fillWithLarge },
+  txn("20 comparisons of 100 values of 1 MB", { compare: many(20, () => ({ ...ALL_LARGE, ...OTHER_VALUE })), success: [PUT] }),
+  txn(
+    "4,096 nested ranges",
+    nested((n) => ({ request_range: { key: base64(keyOf(n)), range_end: ALL.range_end, limit: 10 } })),
+  ),
+  txn(
+    "4,096 nested puts",
+    nested((n) => ({ request_put: { key: base64(`nested/${n}`) } })),
+  ),
+  {
+    name: "/v1/batch with 16,384 reads",
+    onlyOurs: true,
+    do: (server) => {
+      const success = many(128, (n) => ({ op: "get", key: keyOf(n) }));
+      return ask(server, "/v1/batch", JSON.stringify({ txns: many(128, () => ({ success })) }));
+    },
+  },
+  {
+    name: "50 puts at once that each return 1 MB",
+    do: (server) => atOnce(50, (n) => ask(server, "/v3/kv/put", JSON.stringify({ key: large(n), prev_kv: true }))),
+  },
+  txn("transaction that deletes and returns 50 values of 1 MB", {
+    success: many(50, (n) => ({ request_delete_range: { key: large(50 + n), prev_kv: true } })),
+  }),
+];
