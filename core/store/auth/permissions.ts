@@ -3,6 +3,7 @@
  * c), as in etcd (auth/range_perm_cache.go).
  */
 import { type Bytes, EMPTY, ZERO } from "../../bytes/bytes.ts";
+import { firstIndex } from "../../first-index.ts";
 import { assert, verify } from "../../invariant.ts";
 
 /** What a permission allows. */
@@ -57,13 +58,8 @@ export class RangeSet {
 
   /** The last interval that begins at this key or before. No other one can contain it. */
   #lastFrom(key: Bytes): Interval | undefined {
-    let [low, high] = [0, this.#intervals.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#intervals[middle]!.from <= key) low = middle + 1;
-      else high = middle;
-    }
-    return low === 0 ? undefined : this.#intervals[low - 1];
+    const after = firstIndex(this.#intervals.length, (at) => this.#intervals[at]!.from <= key);
+    return after === 0 ? undefined : this.#intervals[after - 1];
   }
 }
 

@@ -1,5 +1,6 @@
 /** A range request for keys that are not stored, but computed from others. That and the request are carried out in slices. */
 import type { Bytes } from "../../bytes/bytes.ts";
+import { firstIndex } from "../../first-index.ts";
 import type { KeyRange, KeyValue, RangeRequest, Steps } from "../command.ts";
 import type { HeldRevision } from "../version-store-port.ts";
 import { boundsOf } from "./key-range.ts";
@@ -70,12 +71,6 @@ class ComputedKeys implements HeldRevision {
   }
 
   #countBefore(key: Bytes): number {
-    let [low, high] = [0, this.#kvs.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#kvs[middle]!.key < key) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return firstIndex(this.#kvs.length, (at) => this.#kvs[at]!.key < key);
   }
 }

@@ -3,6 +3,7 @@
  * nearly all keys. Of the few that have hundreds of versions, the places are remembered in an array, which is searched.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
+import { firstIndex } from "../../first-index.ts";
 import { assert, verify } from "../../invariant.ts";
 import { NOWHERE, type Place } from "./version-block.ts";
 import type { VersionBlocks } from "./version-blocks.ts";
@@ -47,13 +48,7 @@ export class KeyHistories {
 
   /** Index of the first place with a later revision. */
   #indexAfter(places: readonly Place[], revision: number): number {
-    let [low, high] = [0, places.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#blocks.modRevision(places[middle]!) <= revision) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return firstIndex(places.length, (at) => this.#blocks.modRevision(places[at]!) <= revision);
   }
 
   /** All places of a key. Only those that were added since the last call are visited. */

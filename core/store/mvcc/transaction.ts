@@ -11,7 +11,6 @@
 import { type Bytes, EMPTY, ascii } from "../../bytes/bytes.ts";
 import {
   errCompacted,
-  errDuplicateKey,
   errEmptyKey,
   errFutureRevision,
   errKeyNotFound,
@@ -43,6 +42,7 @@ import { deletedResult, fewEnough } from "../long-result.ts";
 import type { LeaseTable } from "../state-storage-port.ts";
 import type { VersionStore } from "../version-store-port.ts";
 import { holds } from "./comparison.ts";
+import { checkDuplicates } from "./duplicate-keys.ts";
 import { LOOKS_AT_ONCE, LongRange, atOnce, looksOf } from "./long-range.ts";
 import { type ReadBudget, fewKeys } from "./read-budget.ts";
 
@@ -88,8 +88,7 @@ export const allTxnOpsMax = (maxTxnOps = USUAL_TXN_OPS): number => LISTS_MAX * M
 export function checkTxn(request: TxnRequest, maxTxnOps: number): void {
   checkTxnForm(request, maxTxnOps);
   if (operationsIn(request) > allTxnOpsMax(maxTxnOps)) throw errTooManyOps();
-  // A single operation cannot write a key twice.
-  for (const branch of [request.success, request.failure]) if (branch.length > 1 || branch[0]?.op === "txn") writesOf(branch);
+  checkDuplicates(request);
 }
 
 /** Number of all operations and comparisons of a transaction, in both branches and nested ones. */
@@ -120,49 +119,6 @@ function checkOperationForm(operation: Operation, maxTxnOps: number): void {
     case "append":
       return;
   }
-}
-
-interface Writes {
-  readonly puts: Set<Bytes>;
-  /** Keys that are deleted one by one. A set, because there may be thousands. */
-  readonly deletes: Set<Bytes>;
-  readonly ranges: DeleteRequest[];
-}
-
-/**
- * Whether etcd considers a put and the delete of a range in the same transaction to be duplicates. It does not interpret an end of one zero
- * byte here, so a delete of all keys from `key` on never conflicts with a put. Both are then executed in order.
- */
-const isDuplicate = (key: Bytes, range: DeleteRequest): boolean => key >= range.key && key < range.end;
-
-/** Collects the keys written and the ranges deleted by a list of operations, including nested ones. @throws QuorateError duplicateKey */
-function writesOf(operations: readonly Operation[]): Writes {
-  const puts = new Set<Bytes>();
-  const deletes = new Set<Bytes>();
-  const ranges: DeleteRequest[] = [];
-  for (const operation of operations) {
-    if (operation.op !== "delete") continue;
-    if (operation.end === EMPTY) deletes.add(operation.key);
-    else ranges.push(operation);
-  }
-  const add = (key: Bytes, allowed?: ReadonlySet<Bytes>) => {
-    if (puts.has(key) && !allowed?.has(key)) throw errDuplicateKey();
-    if (deletes.has(key) || ranges.some((range) => isDuplicate(key, range))) throw errDuplicateKey();
-    puts.add(key);
-  };
-  for (const operation of operations) {
-    if (operation.op !== "txn") continue;
-    const success = writesOf(operation.success);
-    const failure = writesOf(operation.failure);
-    for (const key of success.puts) add(key);
-    for (const key of failure.puts) add(key, success.puts); // only one of the two branches is executed
-    for (const branch of [success, failure]) {
-      for (const key of branch.deletes) deletes.add(key);
-      for (const range of branch.ranges) ranges.push(range);
-    }
-  }
-  for (const operation of operations) if (operation.op === "put") add(operation.key);
-  return { puts, deletes, ranges };
 }
 
 /** Whether a transaction cannot write in either branch, so that it need not be proposed. */

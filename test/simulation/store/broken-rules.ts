@@ -264,8 +264,8 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     says: "unlike the roles say",
     file: PERMISSIONS,
-    find: "!.from <= key) low = middle + 1;",
-    replace: "!.from < key) low = middle + 1;",
+    find: "[at]!.from <= key);",
+    replace: "[at]!.from < key);",
   },
   {
     says: "is not saved",
