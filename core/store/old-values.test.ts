@@ -53,3 +53,12 @@ test("the deletions of a transaction read few values together, and keep the othe
   expect(lists.filter((list) => Array.isArray(list))).toHaveLength(1);
   expect(lists.flatMap((list) => [...list].map(({ key, value }) => [key, value === LARGE]))).toEqual(keys(17).map((key) => [key, true]));
 });
+
+test("the repetition of a transaction is not refused, although its values have grown since", () => {
+  const { machine, apply } = filled();
+  const command = { ...txn(puts(17, { prevKv: true, value: LARGE })), session: { client: "c", sequence: 1 } };
+  expect(() => machine.checkEffort(command)).toThrow("previous values");
+  apply(command);
+  expect(() => machine.checkEffort(command)).not.toThrow();
+  expect(() => machine.checkEffort({ ...command, session: { client: "c", sequence: 2 } })).toThrow("previous values");
+});

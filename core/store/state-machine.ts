@@ -9,7 +9,7 @@
  *
  * Invariants: between two calls the version store has no pending writes, and the lease of every key exists.
  */
-import { EMPTY } from "../bytes/bytes.ts";
+import { type Bytes, EMPTY } from "../bytes/bytes.ts";
 import {
   isQuorateError,
   type QuorateError,
@@ -40,7 +40,8 @@ import {
 import { DELETION_LOOKS, deletionsOf } from "./deletions.ts";
 import { runningHash, stateHash } from "./hash.ts";
 import { WholeCheck, checkRevision, checkWritable, writableBy } from "./invariants.ts";
-import { LateLease, MANY_LEASED_KEYS, mayWriteSpan } from "./lease/lease-keys.ts";
+import type { Writer } from "./lease/key-set.ts";
+import { LateLease, MANY_LEASED_KEYS, writerOf } from "./lease/lease-keys.ts";
 import { LeasedKeys } from "./lease/leased-keys.ts";
 import { isSharedLease } from "./lease/shared-lease-ids.ts";
 import { MemoryStateStorage } from "./memory-state-storage.ts";
@@ -64,7 +65,7 @@ import { AUTHOR_RULES, FIRST_RULES, NAMESPACE_RULES, RELIEF_RULES, ROW_RULES } f
 import { readSnapshot, readable } from "./snapshot-reader.ts";
 import { writeSnapshot } from "./snapshot-writer.ts";
 import type { SnapshotHeader, SnapshotPlace, SnapshotSource, SnapshotState, StateWriter } from "./snapshot.ts";
-import type { SessionRow } from "./sessions.ts";
+import type { CommandSession, SessionRow } from "./sessions.ts";
 import { AuthStore } from "./auth/auth-store.ts";
 import { Alarms, mayGrow } from "./alarms.ts";
 import { HashMark, type HashMismatch } from "./hash-mark.ts";
@@ -370,9 +371,11 @@ export class StateMachine implements StoreView {
   }
 
   #checkAuth(command: OwnCommand): void {
-    this.auth.checkCommand(command, command.auth, (lease) =>
-      mayWriteSpan(this.auth, command.auth?.user ?? "", this.leaseTable.span?.(lease)) ? [] : this.leaseTable.keys(lease, false),
-    );
+    this.auth.checkCommand(command, command.auth, (lease) => this.#keysToCheck(lease, writerOf(this.auth, command.auth?.user ?? "")));
+  }
+
+  #keysToCheck(lease: LeaseId, writer: Writer): Bytes[] {
+    return this.leaseTable.keysToCheck?.(lease, writer) ?? this.leaseTable.keys(lease, false);
   }
 
   /** Notifies watchers of everything committed since the last call. Call after each batch. */
@@ -534,11 +537,25 @@ export class StateMachine implements StoreView {
   }
 
   /** Refuses commands that would keep every member busy for too long. Called by proposers. @throws QuorateError tooManyKeys, requestTooLarge */
-  checkEffort(command: CommandBody): void {
+  checkEffort(command: CommandBody & { readonly session?: CommandSession | undefined }): void {
     if (command.kind === "namespace") this.namespace(command.name).checkEffort(command.command);
     if (command.kind !== "txn") return;
-    checkEffort(command, true, this.#versions);
-    checkOldValues(command, this.#versions);
+    try {
+      checkEffort(command, true, this.#versions);
+      checkOldValues(command, this.#versions);
+    } catch (error) {
+      // A repetition is not executed, and a refusal would say that the first one had no effect.
+      if (command.session === undefined || !this.#isRepeated(command.session)) throw error;
+    }
+  }
+
+  #isRepeated(session: CommandSession): boolean {
+    try {
+      return this.#sessions.repeated(session) !== undefined;
+    } catch (error) {
+      if (isQuorateError(error)) return true; // it is told so when it is applied, after its permissions were checked
+      throw error;
+    }
   }
 
   /**
@@ -607,7 +624,7 @@ export class StateMachine implements StoreView {
     const count = this.leaseTable.keyCount(id);
     if (count > MANY_LEASED_KEYS) {
       const keys = () => (this.leaseTable.get(id) === undefined ? null : this.leaseTable.keys(id, false));
-      return new LateLease(lease, { count, keys, span: this.leaseTable.span?.(id) });
+      return new LateLease(lease, { count, keys, toCheck: (writer) => this.#keysToCheck(id, writer) });
     }
     return { id: lease.id, ttlSeconds: lease.ttlSeconds, keys: this.leaseTable.keys(id) };
   }

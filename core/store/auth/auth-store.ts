@@ -98,7 +98,7 @@ export class AuthStore implements AuthView {
   #roles = new Map<string, Role>();
   #tokenKey: TokenKey | null = null;
   #listener: AuthListener | null = null;
-  /** Merged permissions by user. Cleared after every change. */
+  /** Merged permissions by user. */
   readonly #ranges = new Map<string, { readonly read: RangeSet; readonly write: RangeSet }>();
 
   listen(listener: AuthListener): void {
@@ -140,13 +140,21 @@ export class AuthStore implements AuthView {
     const rights = (): string => JSON.stringify([...this.#users.values(), ...this.#roles.values()]);
     let before = "";
     verify(() => void (before = rights()));
+    const concerned = this.#concernedBy(change);
     if (this.#execute(change)) {
       this.#revision++;
-      this.#ranges.clear();
+      for (const name of concerned) this.#ranges.delete(name);
     } else {
       // Commands that were allowed before it would still be executed.
       verify(() => assert(rights() === before, () => `the change ${change.op} of users or roles has no revision`));
     }
+  }
+
+  /** The users whose merged permissions a change can make wrong. Merging thousands again takes milliseconds. */
+  #concernedBy(change: AuthChange): string[] {
+    if (change.op === "userDelete" || change.op === "userGrant" || change.op === "userRevoke") return [change.name];
+    if (change.op !== "roleDelete" && change.op !== "roleGrant" && change.op !== "roleRevoke") return [];
+    return [...this.#ranges.keys()].filter((name) => this.#users.get(name)?.roles.includes(change.name) === true);
   }
 
   /** @returns whether the change increases the revision. As in etcd, enabling authentication does not. */

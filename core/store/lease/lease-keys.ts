@@ -1,10 +1,10 @@
 /** The keys of a lease that has very many. Sorting them, and checking the right to read each, can take a tenth of a second. */
 import type { Bytes } from "../../bytes/bytes.ts";
-import { isQuorateError } from "../../errors.ts";
-import type { KeyRange, LeaseId, Steps } from "../command.ts";
+import type { LeaseId, Steps } from "../command.ts";
 import { sortInSlices } from "../mvcc/sliced-sort.ts";
 import type { AuthView } from "../auth/auth-store.ts";
 import type { LeaseView } from "../store-view.ts";
+import type { Writer } from "./key-set.ts";
 
 /** From this number on, the keys of a lease are listed in steps. */
 export const MANY_LEASED_KEYS = 1_000;
@@ -33,9 +33,9 @@ export class LateLease implements LeaseView {
     return this.#keys!;
   }
 
-  /** See `LeaseTable.span`. */
-  get span(): KeyRange | undefined {
-    return this.#source.span;
+  /** See `LeaseTable.keysToCheck`. */
+  toCheck(writer: Writer): readonly Bytes[] {
+    return this.#source.isShown === undefined ? this.#source.toCheck(writer) : this.unsorted;
   }
 
   /** The keys in any order, which is much quicker. */
@@ -77,7 +77,7 @@ interface LeaseSource {
   readonly count: number;
   /** Those that are attached when this is called, in any order; null if the lease has ended. */
   readonly keys: () => readonly Bytes[] | null;
-  readonly span: KeyRange | undefined;
+  readonly toCheck: (writer: Writer) => readonly Bytes[];
   readonly isShown?: (key: Bytes) => boolean;
 }
 
@@ -85,17 +85,12 @@ interface LeaseSource {
 export const keysInAnyOrder = (lease: LeaseView | undefined): readonly Bytes[] =>
   lease instanceof LateLease ? lease.unsorted : (lease?.keys ?? []);
 
-/**
- * Whether a user may write all keys of a range around those of a lease, so that they need not be checked one by one. That is done for each
- * write with the lease, and each renewal.
- */
-export function mayWriteSpan(auth: AuthView, user: string, span: KeyRange | undefined): boolean {
-  if (span === undefined) return false;
-  try {
-    auth.checkRange(user, "write", span);
-    return true;
-  } catch (error) {
-    if (isQuorateError(error)) return false;
-    throw error;
-  }
-}
+/** The keys of a lease that show whether a writer may write all of them; none if there is no such lease. */
+export const keysToCheck = (lease: LeaseView | undefined, writer: Writer): readonly Bytes[] =>
+  lease instanceof LateLease ? lease.toCheck(writer) : (lease?.keys ?? []);
+
+/** The right of a user to write, as long as users and roles do not change. */
+export const writerOf = (auth: AuthView, user: string): Writer => ({
+  name: `${auth.revision} ${user}`,
+  mayWrite: (range) => auth.permits(user, "write", range),
+});

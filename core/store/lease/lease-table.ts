@@ -2,22 +2,26 @@
  * Leases in memory: the replicated part, without clocks. Only the leader knows deadlines (Gray and Cheriton, "Leases", 1989; etcd separates
  * the two in the same way). TTLs of the v2 API are leases with a `v2` field, granted by the v2 tree with ids of its own.
  *
- * To save memory, a single attached key, which is the usual case, is stored as a string, and several keys as a Set.
+ * To save memory, a single attached key, which is the usual case, is stored as a string, and several keys as a `KeySet`.
  * Invariant: a key is attached to a lease if and only if its current version names that lease (maintained by `LeasedKeys`).
  */
-import { type Bytes, successor } from "../../bytes/bytes.ts";
+import type { Bytes } from "../../bytes/bytes.ts";
 import { errLeaseExists, errLeaseNotFound, errLeaseTtlTooLarge } from "../../errors.ts";
 import { assert, must } from "../../invariant.ts";
 import { type KeyRange, type LeaseId, NO_LEASE } from "../command.ts";
 import { leaseHash } from "../hash.ts";
 import { isInRange } from "../mvcc/key-range.ts";
 import type { LeaseTable } from "../state-storage-port.ts";
+import { KeySet, type Writer } from "./key-set.ts";
 
 /** The longest TTL in seconds, as in etcd. */
 export const LEASE_TTL_SECONDS_MAX = 9_000_000_000;
 
 /** First id of leases granted by the state machine itself (2^62). Clients rarely choose such ids. */
 export const OWN_IDS_FROM = 0x4000_0000_0000_0000n;
+
+/** For up to so many keys of a lease, checking a right again is as good as remembering it. */
+const CHECKED_EACH_TIME = 8;
 
 /** The expiry of a v2 TTL. */
 export interface V2Expiry {
@@ -50,23 +54,6 @@ export interface LeaseListener {
 /** Its `Lease` never changes, because a snapshot that is being written has it too. */
 interface Row extends Lease {
   keys: null | Bytes | KeySet;
-}
-
-/** Keys, and bounds that none of them is outside of. */
-class KeySet extends Set<Bytes> {
-  first: Bytes;
-  last: Bytes;
-
-  constructor(key: Bytes) {
-    super([key]);
-    this.first = this.last = key;
-  }
-
-  attach(key: Bytes): this {
-    if (key > this.last) this.last = key;
-    else if (key < this.first) this.first = key;
-    return this.add(key);
-  }
 }
 
 /** Implements `LeaseTable` in memory. */
@@ -158,16 +145,16 @@ export class MemoryLeaseTable implements LeaseTable {
       if (row.keys === key) row.keys = null;
       return;
     }
-    row.keys.delete(key);
+    row.keys.detach(key);
     assert(row.keys.size > 0, () => `the last key of lease ${id} was in a set`);
-    if (row.keys.size === 1) for (const last of row.keys) row.keys = last;
+    if (row.keys.size === 1) row.keys = row.keys.list()[0]!;
   }
 
   detachAll(id: LeaseId): Bytes[] {
     const row = this.#rows.get(id);
     const keys = row?.keys ?? null;
     if (row !== undefined) row.keys = null;
-    return keys === null ? [] : typeof keys === "string" ? [keys] : [...keys];
+    return keys === null ? [] : typeof keys === "string" ? [keys] : keys.list();
   }
 
   detachRange(range: KeyRange): void {
@@ -175,7 +162,7 @@ export class MemoryLeaseTable implements LeaseTable {
       const { keys } = row;
       if (keys === null) continue;
       if (typeof keys === "string" ? isInRange(keys, range) : isInRange(keys.first, range) && isInRange(keys.last, range)) row.keys = null;
-      else if (typeof keys !== "string") for (const key of keys) if (isInRange(key, range)) this.detach(row.id, key);
+      else if (typeof keys !== "string") for (const key of keys.list()) if (isInRange(key, range)) this.detach(row.id, key);
     }
   }
 
@@ -183,12 +170,14 @@ export class MemoryLeaseTable implements LeaseTable {
     const keys = this.#rows.get(id)?.keys ?? null;
     if (keys === null) return [];
     if (typeof keys === "string") return [keys];
-    return isSorted ? [...keys].sort() : [...keys];
+    return isSorted ? keys.list().sort() : keys.list();
   }
 
-  span(id: LeaseId): KeyRange | undefined {
+  keysToCheck(id: LeaseId, writer: Writer): Bytes[] {
     const keys = this.#rows.get(id)?.keys;
-    return keys instanceof KeySet ? { key: keys.first, end: successor(keys.last) } : undefined;
+    if (!(keys instanceof KeySet) || keys.size <= CHECKED_EACH_TIME) return this.keys(id, false);
+    const refused = keys.refusedTo(writer);
+    return refused === undefined ? [] : [refused];
   }
 
   isAttached(id: LeaseId, key: Bytes): boolean {

@@ -276,7 +276,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     says: "is judged by permissions that have changed",
     file: USERS,
-    find: "this.#revision++;\n      this.#ranges.clear();",
+    find: "this.#revision++;\n      for (const name of concerned) this.#ranges.delete(name);",
     replace: "this.#revision++;",
   },
   {
