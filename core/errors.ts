@@ -311,9 +311,10 @@ export function errMessageTooLarge(bytes: number, bytesMax: number): QuorateErro
   return new QuorateError("resourceExhausted", "messageTooLarge", message, { bytes, bytesMax });
 }
 
-/** etcd has no such limit: there, everybody waits until the transaction is done. */
-export function errTooManyKeys(keys: number, keysMax: number): QuorateError {
-  const message = `etcdserver: the ranges and comparisons of the transaction look at ${keys} keys, but at most ${keysMax} are allowed; read them in a transaction that does not write`;
+/** etcd has no such limit: there, everybody waits until the transaction is done. @param withRanges whether they count, or only comparisons */
+export function errTooManyKeys(keys: number, keysMax: number, withRanges: boolean): QuorateError {
+  const advice = withRanges ? "read them in a transaction that does not write" : "compare fewer";
+  const message = `etcdserver: the ranges and comparisons of the transaction look at ${keys} keys, but at most ${keysMax} are allowed; ${advice}`;
   return new QuorateError("invalidArgument", "tooManyKeys", message, { keys, keysMax });
 }
 

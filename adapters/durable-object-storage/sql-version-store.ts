@@ -362,7 +362,7 @@ export class SqlVersionStore implements StateVersions {
       return answerSingle(request, kv !== undefined && isLive(kv) ? kv : undefined, budget);
     }
     const bounds = boundsOf(request);
-    const isGranted = (kv: KeyValue): boolean => budget?.take(kv.value.length) !== false;
+    const isGranted = (kv: KeyValue): boolean => budget?.take(kv.key.length + kv.value.length) !== false;
     const source: RangeSource = {
       count: () => this.#countWithin(request, past, budget),
       first: (max) => (past === null ? this.#first(bounds, null, max) : this.#firstPast(bounds, past, max, budget)).filter(isGranted),

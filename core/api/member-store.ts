@@ -30,7 +30,7 @@ export interface MemberStoreOptions {
 }
 
 export interface MemberReadOptions extends ReadOptions {
-  /** Size of the values at which the result ends, with `more`. The first value may be larger. */
+  /** Size of the keys and values at which the result ends, with `more`. The first one may be larger. */
   readonly bytesMax?: number;
 }
 
@@ -142,7 +142,7 @@ export class MemberStore implements Store {
     const budget = new ReadBudget(bytesMax);
     const kvs: KeyValue[] = [];
     for (const slice of slices) {
-      for (const kv of slice) if (budget.take(kv.value.length)) kvs.push(kv);
+      for (const kv of slice) if (budget.take(kv.key.length + kv.value.length)) kvs.push(kv);
       if (budget.isSpent) break;
       await pause();
     }

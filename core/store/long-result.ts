@@ -1,5 +1,5 @@
 /** Tells which results of commands and reads have so many keys, or so large ones, that handling them at once would take long. */
-import type { DeleteResult, KeyList, KeyValue, RangeResult, Result, Steps } from "./command.ts";
+import type { DeleteResult, KeyList, KeyValue, RangeResult, Result, Steps, TxnResult } from "./command.ts";
 import { ReadBudget } from "./mvcc/read-budget.ts";
 
 /** Below both limits, encoding a result takes a few milliseconds at most. */
@@ -49,6 +49,10 @@ export function listsOf(result: Result): readonly KeyList[] {
   }
   return lists ?? NO_LISTS;
 }
+
+/** The previous keys that puts return. They are not among `listsOf`, by which sessions decide what they keep. */
+export const replacedBy = ({ responses }: TxnResult): KeyValue[] =>
+  responses.flatMap((one) => (one.op === "txn" ? replacedBy(one) : one.op === "put" && one.prev !== null ? one.prev : []));
 
 /** For the keys that the deletions of one command return. Further ones are better read when somebody needs them. */
 export const fewEnough = (): ReadBudget => new ReadBudget(BYTES_AT_ONCE, KEYS_AT_ONCE);

@@ -98,8 +98,8 @@ export interface HeldRevision {
    * @throws QuorateError compacted, only after `release`, or after the whole state was replaced
    */
   scan(range: KeyRange, options?: Omit<ScanOptions, "revision">): Iterable<KeyValue>;
-  /** Like `scan` of one key. Left out by stores in which that saves no time. */
-  get?(key: Bytes): KeyValue | undefined;
+  /** Like `scan` of one key. Left out by stores in which that saves no time. @param keyOnly the value is not needed */
+  get?(key: Bytes, keyOnly?: boolean): KeyValue | undefined;
   /** Counts the existing keys of a range in steps. Writes between them change nothing. */
   count(range: KeyRange): Generator<void, number, void>;
   /** Tells the store how many keys a range has, because the reader of the next page needs it. */

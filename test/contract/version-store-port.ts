@@ -142,9 +142,9 @@ function writes(setup: () => VersionStore): void {
     expect(store.get(b("a"))).toMatchObject({ createRevision: 5, modRevision: 5, version: 1 });
   });
 
-  test("range() ends before the values are larger than its budget, but after the first one at the earliest", () => {
+  test("range() ends before the keys and values are larger than its budget, but after the first one at the earliest", () => {
     const store = setup();
-    for (const key of ["a", "b", "c", "d"]) store.put(b(key), b("x".repeat(100)), "0");
+    for (const key of ["a", "b", "c", "d"]) store.put(b(key), b("x".repeat(99)), "0");
     store.commit(null, 0);
     const read = (bytes: number, more: Partial<RangeRequest> = {}): string => {
       const budget = new ReadBudget(bytes);
@@ -377,7 +377,7 @@ function requests(setup: () => VersionStore): void {
     expect(end("create", "descend", { maxCreateRevision: 3 })).toBe(" / 5");
     expect(end("create", "ascend", { revision: 8 })).toBe("e … / 7");
     expect(end("create", "ascend", { key: b("y") })).toBe(" / 0");
-    const budget = new ReadBudget(2);
+    const budget = new ReadBudget(4);
     store.range(rangeOf("a", "x", { sortTarget: "create", sortOrder: "ascend", limit: 1, maxCreateRevision: 4 }), budget);
     expect(budget.isSpent).toBe(false);
   });

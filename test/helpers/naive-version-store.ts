@@ -95,7 +95,7 @@ export class NaiveVersionStore implements VersionStore {
       ({ key: kv.key, version: kv.version, create: kv.createRevision, mod: kv.modRevision, value: kv.value })[request.sortTarget];
     const sign = request.sortOrder === "descend" ? -1 : 1;
     kvs = kvs.toSorted((a, b) => (field(a) < field(b) ? -sign : field(a) > field(b) ? sign : 0));
-    kvs = kvs.filter((kv) => budget?.take(kv.value.length) !== false);
+    kvs = kvs.filter((kv) => budget?.take(kv.key.length + kv.value.length) !== false);
     const more = kvs.length > limit || budget?.isSpent === true;
     kvs = kvs.slice(0, limit);
     return { kvs: request.keysOnly ? kvs.map((kv) => ({ ...kv, value: EMPTY })) : kvs, more, count: all.length };

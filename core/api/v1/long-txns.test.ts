@@ -4,6 +4,7 @@ import { LocalMember } from "../../../test/helpers/local-member.ts";
 import { localServices } from "../../../test/helpers/local-services.ts";
 import { unsliced } from "../../recipes/slices.ts";
 import type { ApiRequest } from "../exchange.ts";
+import { ReadTurns } from "../read-turns.ts";
 import { FIELD_MESSAGES, badField } from "./field-messages.ts";
 import { checkTxnsSize, txnInSteps } from "./long-txns.ts";
 import { v1Routes } from "./routes.ts";
@@ -70,6 +71,35 @@ test("in a long batch, only the transaction with too many operations fails, and 
   expect(results).toMatchObject([{ problem: { detail: expect.stringContaining("too many operations") } }, { succeeded: true }]);
   expect(await post("/v1/batch", { txns: many(129, { success: [GET] }) })).toMatchObject({ field: "txns" });
   expect(await post("/v1/batch", { txns: many(128, { success: [GET] }), more: 1 })).toMatchObject({ code: "bad_field" });
+});
+
+test("the previous values that the puts of a batch return are sent in pieces", async () => {
+  const { handle } = v1Routes(localServices(new LocalMember()))[0]!;
+  const put = (key: number): object => ({ success: [{ op: "put", key: String(key), value: "v".repeat(500_000), prev: true }] });
+  const post = (txns: object[]) =>
+    handle({
+      method: "POST",
+      path: "/v1/batch",
+      query: "",
+      body: JSON.stringify({ txns }),
+      header: () => undefined,
+    } as unknown as ApiRequest);
+  await post([put(1)]);
+  const { body } = await post(many(10, { success: [{ op: "put", key: "1", prev: true }] }));
+  const sizes: number[] = [];
+  for await (const piece of typeof body === "string" ? [body] : (body as AsyncIterable<string>)) sizes.push(piece.length);
+  expect([sizes.reduce((sum, size) => sum + size) > 5_000_000, Math.max(...sizes) < 600_000]).toEqual([true, true]);
+});
+
+test("a read of many keys does not see a later write of its batch, although it waits for its turn", async () => {
+  const pause = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+  let nowMs = 0;
+  const turns = new ReadTurns({ pause, after: (_, call) => setImmediate(call), monotonicMs: () => (nowMs += 10) });
+  const { handle } = v1Routes(localServices(new LocalMember(), { pause, turns }))[0]!;
+  const read = { success: many(70, GET), failure: many(70, GET) };
+  const body = JSON.stringify({ txns: [read, read, { success: [{ op: "put", key: "a", value: "later" }] }] });
+  const reply = await handle({ method: "POST", path: "/v1/batch", query: "", body, header: () => undefined } as unknown as ApiRequest);
+  expect([reply.status, (reply.body as string).includes("later")]).toEqual([200, false]);
 });
 
 test("operations get no more room than values, and base64 counts with its bytes", () => {

@@ -4,9 +4,10 @@ import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { errBadField, isQuorateError } from "../../errors.ts";
 import { txnOf } from "../../recipes/requests.ts";
 import type { KeyList, TxnRequest, TxnResult } from "../../store/command.ts";
-import { isUnread, listsOf, mayBeLong, prepareAll } from "../../store/long-result.ts";
+import { isUnread, listsOf, mayBeLong, prepareAll, replacedBy } from "../../store/long-result.ts";
 import { LIGHT_KEYS } from "../../replica/heavy-writes.ts";
 import type { Member } from "../../replica/member.ts";
+import { FEW_KEYS } from "../../store/mvcc/read-budget.ts";
 import { isReadOnly, operationsIn } from "../../store/mvcc/transaction.ts";
 import { hasRanges } from "../../store/mvcc/txn-effort.ts";
 import { readsOldValues } from "../../store/old-values.ts";
@@ -94,7 +95,8 @@ const batch = operation({
 /** Whether a transaction may have to wait for its turn. Only the leader knows how many keys the ranges of a write have. */
 function mayWait(member: Member, one: TxnRequest): boolean {
   const { store } = member;
-  if (!hasRanges(one) && !deletesRange(one) && !readsOldValues(one)) return false;
+  const isLongRead = operationsIn(one) > FEW_KEYS && isReadOnly(one);
+  if (!isLongRead && !hasRanges(one) && !deletesRange(one) && !readsOldValues(one)) return false;
   if (!isReadOnly(one) && member.status().leaderId !== member.memberId) return true;
   return store.isLight?.(one) === false || (store.effortOf?.({ kind: "txn", ...one }) ?? 0) > LIGHT_KEYS;
 }
@@ -113,7 +115,7 @@ async function guarded(call: Call<unknown, unknown, unknown, TxnRequest>, condit
   const { succeeded, responses, revision } = await store.txn(around, { signal, ...options, leavesUnread: true });
   if (!succeeded) throw conditions.why(responses);
   const result = responses[0] as TxnResult;
-  lists.push(...listsOf(result));
+  lists.push(...listsOf(result), replacedBy(result));
   const own = (result.succeeded ? body.success : body.failure).length;
   return { ...txnToJson({ ...result, responses: result.responses.slice(0, own) }, body), revision };
 }
@@ -131,7 +133,7 @@ async function run(
   { lists, ...options }: RunOptions,
 ): Promise<z.infer<typeof txnOut>> {
   const result = await store.txn(request, { signal, ...options, leavesUnread: true });
-  lists.push(...listsOf(result));
+  lists.push(...listsOf(result), replacedBy(result));
   return { ...txnToJson(result, request), revision: result.revision };
 }
 

@@ -13,7 +13,6 @@ import {
   type Compare,
   type CompareOperator,
   type CompareTarget,
-  type KeyValue,
   type Operation,
   type OperationResult,
   type RangeRequest,
@@ -24,7 +23,7 @@ import {
   type TxnResult,
 } from "../../store/command.ts";
 import { checkDelete, checkPut, checkRange, checkTxn, isReadOnly } from "../../store/mvcc/transaction.ts";
-import { isLong, isUnread, listsOf, mayBeLong } from "../../store/long-result.ts";
+import { isLong, isUnread, listsOf, mayBeLong, replacedBy } from "../../store/long-result.ts";
 import { LongRange } from "../../store/mvcc/long-range.ts";
 import { isFiltered } from "../../store/mvcc/range-request.ts";
 import { type LongMessage, LongReply, deletedKeys, executedTxn, foundKeys, longRange, longTxn } from "./long-reply.ts";
@@ -197,10 +196,6 @@ export class KvService {
     return { header: headerOf(this.#member, applied.revision) };
   }
 }
-
-/** The previous keys that puts return. */
-const replacedBy = ({ responses }: TxnResult): KeyValue[] =>
-  responses.flatMap((one) => (one.op === "txn" ? replacedBy(one) : one.op === "put" && one.prev !== null ? one.prev : []));
 
 function txnBytes(reply: TxnResponseMessage | LongReply): number {
   if (reply instanceof LongReply) return TURN_BYTES;

@@ -73,7 +73,7 @@ export class Compactor {
   /** Frees what a compacted version has made unreachable: all earlier versions of the key, and the version itself if it is a tombstone. */
   #free(place: Place): void {
     const { blocks, tree, histories } = this.#parts;
-    histories.forget();
+    histories.freeing(blocks.modRevision(place));
     for (let old = blocks.previous(place); old !== NOWHERE; old = blocks.previous(place)) {
       this.#host.onFree(old);
       blocks.unlink(old);

@@ -5,6 +5,7 @@
 import type { RangeRequest, RangeResult } from "../command.ts";
 import { keptResult } from "../long-result.ts";
 import { boundsOf } from "./key-range.ts";
+import { lineEnd, wantsLineEnd } from "./line-end.ts";
 import { isFiltered, limitOf, passesAt, planOf, withoutValue } from "./range-request.ts";
 import type { ReadBudget } from "./read-budget.ts";
 import type { StoreParts } from "./store-parts.ts";
@@ -21,9 +22,10 @@ export interface KeptSource extends Pick<StoreParts, "blocks" | "tree" | "histor
 export function keptRange(request: RangeRequest, source: KeptSource, atOnce: ReadBudget): RangeResult {
   const { blocks } = source;
   const { keysOnly, sortTarget, sortOrder } = request;
-  const { order } = planOf(request);
+  const isLineEnd = source.past === null && wantsLineEnd(request);
+  const order = isLineEnd ? null : planOf(request).order;
   const limit = limitOf(request);
-  const places = placesFor(request, source);
+  const places = isLineEnd ? lineEnd(source, request) : placesFor(request, source);
   const more = places.length > limit;
   const count = limit === Infinity && !isFiltered(request) ? places.length : source.count();
   if (more && order === null) places.length = limit;
@@ -33,7 +35,7 @@ export function keptRange(request: RangeRequest, source: KeptSource, atOnce: Rea
     keyBytes += blocks.keyBytes(place);
     valueBytes += blocks.valueBytes(place);
   }
-  if (places.length === 0 || atOnce.takeAll(places.length, valueBytes)) {
+  if (places.length === 0 || atOnce.takeAll(places.length, keyBytes + valueBytes)) {
     const kvs = places.map((place) => blocks.read(place));
     if (order !== null) kvs.sort(order).splice(limit);
     return { kvs: keysOnly ? kvs.map(withoutValue) : kvs, more, count };

@@ -1,6 +1,6 @@
 /**
  * Finds versions of a key by their revision. The versions of a key are a linked list that is followed from the newest one, which is quick for
- * nearly all keys. Of the few that have hundreds of versions, the places are remembered in an array, which is searched.
+ * nearly all keys. In a long list, every eighth version is marked when somebody first goes through it, and later searches begin at a mark.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { firstIndex } from "../../first-index.ts";
@@ -8,15 +8,25 @@ import { assert, verify } from "../../invariant.ts";
 import { NOWHERE, type Place } from "./version-block.ts";
 import type { VersionBlocks } from "./version-blocks.ts";
 
-/** Number of steps after which the places of a key are remembered. */
-const STEPS_MAX = 256;
-/** Maximum number of keys whose places are remembered. */
-const KEYS_MAX = 8;
+/** Number of steps after which a key gets marks. With that, all marks take a few bytes for each version at most. */
+const STEPS_MAX = 32;
+/** Number of versions from one mark to the next, or up to twice as many. */
+const STRIDE = 8;
+
+/** The marks of a key, oldest first. The newest version has none, since it may still be replaced within its revision. */
+interface Marks {
+  /** Those up to the revision that was compacted last may lead nowhere. */
+  readonly places: Place[];
+  readonly revisions: number[];
+}
 
 export class KeyHistories {
   readonly #blocks: VersionBlocks;
-  /** The places of long histories, oldest first. */
-  readonly #known = new Map<Bytes, Place[]>();
+  readonly #known = new Map<Bytes, Marks>();
+  /** Versions up to this revision may have been freed. */
+  #freedTo = -1;
+  /** When compaction reaches this revision, all marks are dropped, so that those of freed versions do not pile up. */
+  #dropAt = Infinity;
 
   constructor(blocks: VersionBlocks) {
     this.#blocks = blocks;
@@ -35,53 +45,65 @@ export class KeyHistories {
 
   /** The earliest version of a key after a revision; `NOWHERE` if there is none. */
   after(key: Bytes, newest: Place, revision: number): Place {
+    const blocks = this.#blocks;
     let found = NOWHERE;
-    let place = newest;
-    for (let steps = 0; steps < STEPS_MAX; steps++) {
-      if (place === NOWHERE || this.#blocks.modRevision(place) <= revision) return found;
+    let hasJumped = false;
+    for (let place = newest, steps = 0; place !== NOWHERE && blocks.modRevision(place) > revision; steps++) {
+      if (!hasJumped && (steps === STEPS_MAX || (steps === STRIDE && this.#known.has(key)))) {
+        hasJumped = true;
+        const { places, revisions } = this.#marksOf(key, newest);
+        const after = Math.max(revision, this.#freedTo);
+        place = places[firstIndex(places.length, (at) => revisions[at]! <= after)] ?? place;
+      }
       found = place;
-      place = this.#blocks.previous(place);
+      place = blocks.previous(place);
     }
-    const places = this.#placesOf(key, newest);
-    return places[this.#indexAfter(places, revision)] ?? NOWHERE;
+    return found;
   }
 
-  /** Index of the first place with a later revision. */
-  #indexAfter(places: readonly Place[], revision: number): number {
-    return firstIndex(places.length, (at) => this.#blocks.modRevision(places[at]!) <= revision);
-  }
-
-  /** All places of a key. Only those that were added since the last call are visited. */
-  #placesOf(key: Bytes, newest: Place): Place[] {
-    const known = this.#known.get(key) ?? [];
-    const last = known.at(-1) ?? NOWHERE;
+  /** Only the versions after the last mark are visited. */
+  #marksOf(key: Bytes, newest: Place): Marks {
+    const blocks = this.#blocks;
+    let marks = this.#known.get(key);
+    if (marks === undefined) {
+      if (this.#known.size === 0) this.#dropAt = blocks.modRevision(newest);
+      this.#known.set(key, (marks = { places: [], revisions: [] }));
+    }
+    const last = marks.revisions.at(-1) ?? -1;
     const added: Place[] = [];
-    for (let place = newest; place !== last && place !== NOWHERE; place = this.#blocks.previous(place)) added.push(place);
-    for (let at = added.length - 1; at >= 0; at--) known.push(added[at]!);
-    this.#known.delete(key);
-    this.#known.set(key, known);
-    if (this.#known.size > KEYS_MAX) this.#known.delete(this.#known.keys().next().value!);
-    return known;
+    let steps = 0;
+    for (let place = newest; place !== NOWHERE && blocks.modRevision(place) > last; place = blocks.previous(place))
+      if (++steps % STRIDE === 0) added.push(place);
+    added.pop(); // it may be right after the last one
+    for (const place of added.toReversed()) {
+      marks.places.push(place);
+      marks.revisions.push(blocks.modRevision(place));
+    }
+    return marks;
   }
 
-  /** Must be called whenever a version has moved, while its old place is still readable. */
+  /** Must be called whenever a version has moved. */
   moved(from: Place, to: Place): void {
-    if (this.#known.size === 0) return;
-    const places = this.#known.get(this.#blocks.key(to));
-    const at = places === undefined ? -1 : this.#indexAfter(places, this.#blocks.modRevision(to)) - 1;
-    if (places?.[at] === from) places[at] = to;
+    const marks = this.#known.size === 0 ? undefined : this.#known.get(this.#blocks.key(to));
+    if (marks === undefined) return;
+    const revision = this.#blocks.modRevision(to);
+    const at = firstIndex(marks.places.length, (one) => marks.revisions[one]! < revision);
+    if (marks.places[at] === from) marks.places[at] = to;
   }
 
-  /** Must be called whenever versions were removed. */
-  forget(): void {
-    if (this.#known.size > 0) this.#known.clear();
+  /** Must be called before the versions are freed that this revision has replaced or deleted. */
+  freeing(revision: number): void {
+    this.#freedTo = revision;
+    if (revision >= this.#dropAt && this.#known.size > 0) this.#known.clear();
   }
 
-  /** Each remembered history is the one in the blocks. O(n). @throws InvariantError */
+  /** Each mark is a version of its key. O(n). @throws InvariantError */
   check(): void {
-    for (const [key, places] of this.#known) {
-      const isWhole = places.every((place, at) => this.#blocks.previous(place) === (places[at - 1] ?? NOWHERE));
-      assert(isWhole, () => `the remembered history of ${JSON.stringify(key)} is not that of its versions`);
+    const blocks = this.#blocks;
+    for (const [key, { places, revisions }] of this.#known) {
+      const isRight = (place: Place, at: number): boolean =>
+        revisions[at]! <= this.#freedTo || (blocks.key(place) === key && blocks.modRevision(place) === revisions[at]);
+      assert(places.every(isRight), () => `the remembered history of ${JSON.stringify(key)} is not that of its versions`);
     }
   }
 }

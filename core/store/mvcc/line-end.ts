@@ -3,7 +3,7 @@
  * line can have thousands of keys. So they are compared where they are, and only the one that is found is read.
  */
 import type { KeyValue, RangeRequest } from "../command.ts";
-import type { KeyBounds } from "./key-range.ts";
+import { boundsOf } from "./key-range.ts";
 import { passesAt } from "./range-request.ts";
 import type { ReadBudget } from "./read-budget.ts";
 import type { StoreParts } from "./store-parts.ts";
@@ -18,12 +18,8 @@ export const wantsLineEnd = ({ limit, sortTarget, sortOrder }: RangeRequest): bo
  * @param budget is asked for each key that passes the filters, as if all were read
  * @returns that key, followed by any other one that passes the filters if there is one
  */
-export function lineEnd(
-  { blocks, tree }: Pick<StoreParts, "blocks" | "tree">,
-  { from, to }: KeyBounds,
-  request: RangeRequest,
-  budget: ReadBudget | undefined,
-): KeyValue[] {
+export function lineEnd({ blocks, tree }: Pick<StoreParts, "blocks" | "tree">, request: RangeRequest, budget?: ReadBudget): Place[] {
+  const { from, to } = boundsOf(request);
   const sign = request.sortOrder === "descend" ? -1 : 1;
   const byCreation = request.sortTarget === "create";
   let best: Place = NOWHERE;
@@ -35,7 +31,7 @@ export function lineEnd(
     const created = blocks.createRevision(place);
     const changed = blocks.modRevision(place);
     if (!passesAt(created, changed, request)) continue;
-    if (budget?.take(blocks.valueBytes(place)) === false) break;
+    if (budget?.take(blocks.keyBytes(place) + blocks.valueBytes(place)) === false) break;
     const rank = sign * (byCreation ? created : changed);
     if (rank >= bestRank) other = place;
     else {
@@ -44,5 +40,9 @@ export function lineEnd(
       bestRank = rank;
     }
   }
-  return [best, other].filter((place) => place !== NOWHERE).map((place) => blocks.read(place));
+  return [best, other].filter((place) => place !== NOWHERE);
 }
+
+/** Reads those keys. The second one only shows that there are more, and has no value. */
+export const readLineEnd = (parts: StoreParts, request: RangeRequest, budget: ReadBudget | undefined): KeyValue[] =>
+  lineEnd(parts, request, budget).map((place, at) => parts.blocks.read(place, undefined, at > 0));

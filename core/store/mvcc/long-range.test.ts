@@ -104,7 +104,7 @@ describe("a long range", () => {
   });
 
   test("has slices of limited size", () => {
-    const kvs = ["12345", "1", "1", "1", "1", "123", "123"].map((value) => ({ value }) as KeyValue);
+    const kvs = ["12345", "1", "1", "1", "1", "123", "123"].map((value) => ({ key: value.slice(0, 1), value: value.slice(1) }) as KeyValue);
     const slices = [...new KeptKeys(kvs, { keys: 3, bytes: 5, looks: 1, bytesSeen: 1 }).slices()].map((slice) => slice.length);
     expect(slices).toEqual([1, 3, 3]);
   });

@@ -137,7 +137,7 @@ export class LongRange implements LongList {
 
   /** Reads keys again that were found before. */
   *#read(names: readonly Bytes[]): Generator<KeyValue, void, void> {
-    for (const key of names) yield this.#shown(foundAgain(this.#held, key));
+    for (const key of names) yield this.#shown(foundAgain(this.#held, key, this.#request.keysOnly));
   }
 
   #found(keys: number): void {
@@ -192,7 +192,7 @@ export class LongRange implements LongList {
       for (const kv of this.#held.scan(range, { reverse, looksMax: this.#limits.looks })) {
         last = kv;
         if (!isLive(kv)) break; // it only shows how far the scan is
-        bytes += kv.value.length;
+        bytes += kv.key.length + kv.value.length;
         if (slice.push(kv) >= keysMax || bytes >= bytesMax) break;
       }
       if (last === undefined) return;
@@ -208,8 +208,8 @@ export class LongRange implements LongList {
 }
 
 /** Reads a key that was found at this revision before. @throws QuorateError compacted, only after its release */
-export function foundAgain(held: HeldRevision, key: Bytes): KeyValue {
-  const kv = held.get === undefined ? [...held.scan({ key, end: EMPTY })][0] : held.get(key);
+export function foundAgain(held: HeldRevision, key: Bytes, keyOnly = false): KeyValue {
+  const kv = held.get === undefined ? [...held.scan({ key, end: EMPTY })][0] : held.get(key, keyOnly);
   return must(kv, () => `${JSON.stringify(key)} has vanished from revision ${held.revision}`);
 }
 
@@ -217,7 +217,7 @@ export function foundAgain(held: HeldRevision, key: Bytes): KeyValue {
 function* slicesOf(kvs: KeyList, keysMax: number, bytesMax: number): Generator<readonly KeyValue[], void, void> {
   let [slice, bytes]: [KeyValue[], number] = [[], 0];
   for (const kv of kvs) {
-    bytes += kv.value.length;
+    bytes += kv.key.length + kv.value.length;
     if (slice.push(kv) < keysMax && bytes < bytesMax) continue;
     yield slice;
     [slice, bytes] = [[], 0];

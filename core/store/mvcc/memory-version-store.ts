@@ -46,8 +46,8 @@ import { KeyHistories } from "./key-histories.ts";
 import { allPass, valueBytesIn } from "./in-place.ts";
 import { type KeyBounds, boundsOf } from "./key-range.ts";
 import { PastCounts, type PendingPlaces } from "./past-counts.ts";
-import { lineEnd, wantsLineEnd } from "./line-end.ts";
-import { type RangeSource, answerRange, answerSingle, isFiltered, restOf } from "./range-request.ts";
+import { readLineEnd, wantsLineEnd } from "./line-end.ts";
+import { type RangeSource, answerRange, answerSingle, isFiltered, passesAt, restOf } from "./range-request.ts";
 import { LoggedRevision, entryOf, noteOf, placesOf } from "./logged-revision.ts";
 import { RevisionLog } from "./revision-log.ts";
 import type { LoadedVersions, StoreParts } from "./store-parts.ts";
@@ -57,6 +57,13 @@ import { VersionBlocks } from "./version-blocks.ts";
 
 /** A revision with more keys can be read in parts. Below that, it takes a millisecond or two. */
 const KEYS_AT_ONCE = 5_000;
+/** So can an earlier one that has replaced or deleted more bytes, which a watcher may want. */
+const REPLACED_AT_ONCE = 4 * 1024 * 1024;
+
+/** Whether a value is left out. For a request, it is if that would not return it. */
+type KeyOnly = boolean | RangeRequest;
+/** Those of the port, and the request whose filters the keys are for. */
+type OwnScanOptions = ScanOptions & { readonly request?: RangeRequest };
 
 /** About what the mark of a deletion takes in a block. */
 const TOMBSTONE_BYTES = 80;
@@ -154,16 +161,21 @@ export class MemoryVersionStore implements StateVersions {
     return place !== undefined && blocks.isLive(place) ? blocks.head(place) : undefined;
   }
 
-  #newestOrAt(key: Bytes, past: number | null): KeyValue | undefined {
+  #newestOrAt(key: Bytes, past: number | null, keyOnly?: KeyOnly): KeyValue | undefined {
     const newest = this.#parts.tree.find(key); // not `get`, because a write of the same key often follows
-    return newest === undefined ? undefined : this.#read(key, newest, past);
+    return newest === undefined ? undefined : this.#read(key, newest, past, keyOnly);
   }
 
   /** The version of a key at revision `past`, or the newest one if that is null. */
-  #read(key: Bytes, newest: Place, past: number | null): KeyValue | undefined {
-    const place = past === null ? newest : this.#parts.histories.at(key, newest, past);
+  #read(key: Bytes, newest: Place, past: number | null, keyOnly: KeyOnly = false): KeyValue | undefined {
+    const { blocks, histories } = this.#parts;
+    const place = past === null ? newest : histories.at(key, newest, past);
     if (place === NOWHERE) return undefined;
-    const kv = this.#parts.blocks.read(place, key);
+    const isLeftOut =
+      typeof keyOnly === "boolean"
+        ? keyOnly
+        : keyOnly.countOnly || (isFiltered(keyOnly) && !passesAt(blocks.createRevision(place), blocks.modRevision(place), keyOnly));
+    const kv = blocks.read(place, key, isLeftOut);
     return isLive(kv) ? kv : undefined;
   }
 
@@ -179,15 +191,15 @@ export class MemoryVersionStore implements StateVersions {
     return this.#scan(boundsOf(range), past, options);
   }
 
-  *#scan({ from, to }: KeyBounds, past: number | null, options: ScanOptions = {}, budget?: ReadBudget): Generator<KeyValue, void, void> {
-    const { reverse = false, looksMax = Infinity } = options;
+  *#scan({ from, to }: KeyBounds, past: number | null, options: OwnScanOptions = {}, budget?: ReadBudget): Generator<KeyValue, void, void> {
+    const { reverse = false, looksMax = Infinity, request } = options;
     if (to !== null && to <= from) return;
     const cursor = reverse ? this.#parts.tree.seekBefore(to) : this.#parts.tree.seek(from);
     let looks = 0;
     for (let entry = cursor.step(past === null); entry !== undefined; entry = cursor.step(past === null)) {
       if (reverse ? cursor.key < from : to !== null && cursor.key >= to) return;
       if (past !== null && budget?.look() === false) return;
-      const kv = this.#read(cursor.key, entry, past);
+      const kv = this.#read(cursor.key, entry, past, request);
       looks++;
       if (kv !== undefined) yield kv;
       else if (looks >= looksMax) yield makeTombstone(cursor.key, past ?? this.#revision);
@@ -212,7 +224,7 @@ export class MemoryVersionStore implements StateVersions {
       if (past !== null && budget?.look() === false) break;
       const kv = this.#read(cursor.key, entry, past);
       if (kv === undefined) continue;
-      if (budget?.take(kv.value.length) === false || found.push(kv) === max) break;
+      if (budget?.take(kv.key.length + kv.value.length) === false || found.push(kv) === max) break;
     }
     return found;
   }
@@ -249,13 +261,13 @@ export class MemoryVersionStore implements StateVersions {
 
   range(request: RangeRequest, budget?: ReadBudget): RangeResult {
     const past = request.revision > 0 ? this.#past(request.revision) : null;
-    if (request.end === EMPTY) return answerSingle(request, this.#newestOrAt(request.key, past), budget);
+    if (request.end === EMPTY) return answerSingle(request, this.#newestOrAt(request.key, past, request), budget);
     const bounds = boundsOf(request);
     const source: RangeSource = {
       count: () => this.#count(request, past, budget),
       first: (max) => this.#collect(bounds, past, max, budget),
-      scan: (reverse) => this.#scan(bounds, past, { reverse }, budget),
-      found: past === null && wantsLineEnd(request) ? () => lineEnd(this.#parts, bounds, request, budget) : undefined,
+      scan: (reverse) => this.#scan(bounds, past, { reverse, request }, budget),
+      found: past === null && wantsLineEnd(request) ? () => readLineEnd(this.#parts, request, budget) : undefined,
     };
     const result = answerRange(request, source, budget);
     const rest = past === null || budget?.isTooLong === true ? null : restOf(request, result.kvs.at(-1), result.more);
@@ -265,7 +277,7 @@ export class MemoryVersionStore implements StateVersions {
 
   keepRange(request: RangeRequest, atOnce: ReadBudget): RangeResult {
     const past = request.revision > 0 ? this.#past(request.revision) : null;
-    if (request.countOnly || (past === null && wantsLineEnd(request))) return this.range(request);
+    if (request.countOnly) return this.range(request);
     const { blocks, tree, histories } = this.#parts;
     return keptRange(request, { blocks, tree, histories, past, count: () => this.#count(request, past)! }, atOnce);
   }
@@ -389,7 +401,6 @@ export class MemoryVersionStore implements StateVersions {
     assert(at >= 0, () => `a version of the open revision ${this.#revision + 1} is not among its writes`);
     [this.#pending[at], this.#pendingPlaces[at]] = [kv, place];
     this.#parts.blocks.remove(old);
-    this.#parts.histories.forget();
   }
 
   commit(note: V2Note | null, time: number, author = EMPTY): CommittedRecord | null {
@@ -477,7 +488,8 @@ export class MemoryVersionStore implements StateVersions {
       for (const place of places) if (all || blocks.isLive(place)) kvs.push(blocks.read(place));
       return kvs;
     };
-    if (!all || places.length <= this.#keysAtOnce) return { revision, kvs: read(), note, time };
+    const isShort = places.length === 1 || (places.length <= this.#keysAtOnce && log.freedBetween(revision, revision) <= REPLACED_AT_ONCE);
+    if (!all || isShort) return { revision, kvs: read(), note, time };
     return readLater({ revision, note, time, parts: this.#partsOf(places, false) }, read);
   }
 
@@ -551,9 +563,9 @@ export class MemoryVersionStore implements StateVersions {
         if (!this.#held.has(held)) this.#past(revision); // may be compacted
         return this.#scan(boundsOf(range), isNewest() ? null : revision, options);
       },
-      get: (key) => {
+      get: (key, keyOnly) => {
         if (!this.#held.has(held)) this.#past(revision);
-        return this.#newestOrAt(key, isNewest() ? null : revision);
+        return this.#newestOrAt(key, isNewest() ? null : revision, keyOnly);
       },
       count: (range) => this.#countInSteps(range, isNewest() ? null : revision),
       // Whoever has released the revision may have counted keys of a state that was replaced since.

@@ -80,7 +80,7 @@ export function planOf(request: RangeRequest): RangePlan {
 export function answerSingle(request: RangeRequest, kv: KeyValue | undefined, budget?: ReadBudget): RangeResult {
   if (kv === undefined) return { kvs: [], more: false, count: 0 };
   if (request.countOnly || !passes(kv, request)) return { kvs: [], more: false, count: 1 };
-  if (budget?.take(kv.value.length) === false) return { kvs: [], more: true, count: 1 };
+  if (budget?.take(kv.key.length + kv.value.length) === false) return { kvs: [], more: true, count: 1 };
   return { kvs: [request.keysOnly ? withoutValue(kv) : kv], more: false, count: 1 };
 }
 
@@ -89,7 +89,7 @@ function filtered(request: RangeRequest, source: RangeSource, { reverse, wanted 
   const found: KeyValue[] = [];
   for (const kv of source.scan(reverse)) {
     if (!passes(kv, request)) continue;
-    if (budget?.take(kv.value.length) === false || found.push(kv) >= wanted) break;
+    if (budget?.take(kv.key.length + kv.value.length) === false || found.push(kv) >= wanted) break;
   }
   return found;
 }

@@ -11,7 +11,7 @@ export class ReadBudget {
   /** Whether it has looked at too many keys. The result is then useless, and `LongRange` can find it in slices. */
   isTooLong = false;
 
-  /** @param bytes size of the values @param looks number of keys and changes to look at */
+  /** @param bytes size of the keys and values @param looks number of keys and changes to look at */
   constructor(bytes: number, looks = Infinity) {
     this.#bytesLeft = bytes;
     this.#looksLeft = looks;

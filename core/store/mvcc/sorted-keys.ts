@@ -61,7 +61,7 @@ export function* firstInOrder<T>(
     if (limit <= FEW && ranked.length === limit) onBar?.(ranked.at(-1)!.rank);
     yield bytes - before;
   }
-  const items = (yield* sortInSlices(ranked, order)).slice(0, limit).map(({ item }) => item);
+  const items = (yield* sortInSlices(ranked, order, bytes / Math.max(1, ranked.length))).slice(0, limit).map(({ item }) => item);
   yield items.length * LISTED_BYTES - bytes;
   return items;
 }

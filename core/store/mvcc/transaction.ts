@@ -311,6 +311,7 @@ function runOperation(operation: Exclude<Operation, { op: "txn" }>, run: Run) {
 
 function runRange(request: RangeRequest, run: Run): RangeOpResult {
   const { store } = run.context;
+  if (run.budget?.isSpent === true) return { op: "range", kvs: [], more: true, count: 0 }; // all are read again, in slices
   if (run.budget !== undefined || store.keepRange === undefined) return { op: "range", ...store.range(request, run.budget) };
   const found = store.keepRange(request, (run.few ??= fewKeys()));
   return found.kept === undefined ? { op: "range", ...found } : (found as RangeOpResult);

@@ -81,7 +81,11 @@ test("short ranges count if there are more than a transaction has without nestin
   }
   // A limit that is not reached costs nothing.
   expect(check(5_000, { op: "range", ...rangeOf("k10", "k11", { limit: 999 }) })).not.toThrow();
-  expect(check(10, { ...compare, value: "v".repeat(10_000) as Bytes })).toThrow("at most 500000");
+  const long = { ...compare, value: "v".repeat(10_000) as Bytes };
+  expect(check(10, long)).not.toThrow();
+  for (let at = 0; at < 1_000; at++) store.put(`k${at}` as Bytes, long.value, "0");
+  store.commit(null, 0);
+  expect(check(10, long)).toThrow("at most 500000");
   const missing = (count: number): Operation[] => Array.from({ length: count }, () => ({ op: "range", ...rangeOf("missing") }));
   const lightTxn = (count: number): boolean => isLight({ compare: [], success: missing(count), failure: [] }, store);
   expect([lightTxn(128), lightTxn(129)]).toEqual([true, false]);

@@ -43,14 +43,15 @@ export function checkEffort(request: TxnRequest, isExecuted: boolean, store: Ver
   if (looksIn(branches, weightOf) * versions <= KEYS_MAX) return;
   const keysMax = Math.max(KEYS_MAX, store.keyCount);
   const searches = new ReadBudget(0, keysMax * branches.either.filter((branch) => branch.length > 0).length);
+  const measured = new ReadBudget(0, keysMax);
   let shortOnes = 0;
   const keys = looksIn(branches, (look) => {
-    const own = keysOf(look, store, searches);
+    const own = isRead(look) ? keysOf(look, store, searches) : comparedKeys(look, store, measured);
     if (own > SHORT_KEYS + 1) return own;
     if (++shortOnes <= SHORT_RANGES) return 0;
     return isRead(look) && !isSearch(look, store) ? Math.min(own, store.count(look)) : own;
   });
-  if (keys > keysMax || searches.isTooLong) throw errTooManyKeys(Math.max(keys, keysMax + 1), keysMax);
+  if (keys > keysMax || searches.isTooLong) throw errTooManyKeys(Math.max(keys, keysMax + 1), keysMax, isExecuted);
 }
 
 /**
@@ -98,6 +99,13 @@ const goesOn = (compare: Compare, store: VersionStore): boolean => holds(compare
 /** Comparing a key with a long value takes as long as looking at several. */
 const weightOf = (look: Look): number =>
   isRead(look) || look.target !== "value" ? 1 : 1 + Math.floor(String(look.value).length / LOOK_BYTES);
+
+/** Like `keysOf`, but short values count as such, whatever they are compared with. @param measured limits the keys to find that out */
+function comparedKeys(compare: Compare, store: VersionStore, measured: ReadBudget): number {
+  const [count, weight] = [store.count(compare), weightOf(compare)];
+  if (weight === 1 || store.valueBytes === undefined) return count;
+  return Math.min(count * weight, count + Math.floor(store.valueBytes(compare, measured) / LOOK_BYTES));
+}
 
 /** Whether a transaction may look at more keys than it names. */
 export const hasRanges = ({ compare, success, failure }: TxnRequest): boolean =>

@@ -52,6 +52,7 @@ export const REMOVED = 0x8000_0000;
 
 /** Beyond so many equal bytes, it is quicker to compare strings. */
 const COMPARED_BYTES_MAX = 16;
+const PIECE_BYTES = 32 * 1024;
 
 /** A part of the memory. Nothing in it is written twice, except for the links, the hash and the mark that a version was removed. */
 export class Block {
@@ -157,8 +158,14 @@ export function compareFieldAt(block: Block, word: number, field: SortTarget, ot
     const length = Math.min(words[word + 9]!, other.length, COMPARED_BYTES_MAX);
     for (let at = 0; at < length; at++) if (bytes[from + at] !== other.charCodeAt(at)) return bytes[from + at]! - other.charCodeAt(at);
     if (length < COMPARED_BYTES_MAX) return words[word + 9]! - other.length;
-    // One byte more than the other has decides as well as all of them.
-    return textOrder(bytesFrom(bytes, from, from + Math.min(words[word + 9]!, other.length + 1)), other);
+    // In pieces, because large strings need new memory.
+    const common = Math.min(words[word + 9]!, other.length);
+    for (let at = 0; at < common; at += PIECE_BYTES) {
+      const end = Math.min(at + PIECE_BYTES, common);
+      const order = textOrder(bytesFrom(bytes, from + at, from + end), other.slice(at, end) as Bytes);
+      if (order !== 0) return order;
+    }
+    return words[word + 9]! - other.length;
   }
   return textOrder(fieldAt(block, word, field) as Bytes, other);
 }

@@ -433,12 +433,12 @@ export class VersionBlocks {
     return { createRevision: this.createRevision(place), modRevision: this.modRevision(place), version: this.version(place), lease };
   }
 
-  /** @param known the key, if the caller has it */
-  read(place: Place, known?: Bytes): KeyValue {
+  /** @param known the key, if the caller has it @param keyOnly leaves the value empty */
+  read(place: Place, known?: Bytes, keyOnly = false): KeyValue {
     const block = this.#blockOf(place);
     const word = (place & POSITION_MASK) << 1;
     assert((block.words[word + 8]! & REMOVED) === 0, () => "a version is read after it was removed");
-    return versionAt(block, word, known);
+    return versionAt(block, word, known, keyOnly);
   }
 
   /** Keeps versions readable as long as somebody has the result, also after they were removed. */

@@ -7,7 +7,7 @@ import type { RevisionRecord, VersionStore } from "../version-store-port.ts";
 import { Backlog, type Telling } from "./backlog.ts";
 import { LongRevision, type SortedKeys, sortedKeysOf } from "./long-revision.ts";
 import type { RangeIndex } from "./range-index.ts";
-import { NO_DELETE, PREV_KV, RecordEvents } from "./record-events.ts";
+import { NO_DELETE, PREV_KV, RecordEvents, looksFor } from "./record-events.ts";
 import { ToldRevision } from "./told-revision.ts";
 import type { Place, WatchGroup, WatchLimits } from "./watch-group.ts";
 import type { WatchEvent } from "./watcher.ts";
@@ -137,18 +137,20 @@ export class Distributor<P extends Place> {
     const lists = new Map<WatchGroup<P>, WatchEvent[]>();
     let pairsLeft = PAIRS_PER_LOOK * limits.historyLooksMax + OVERLAP_USUAL * events.length;
     for (let at = 0; at < events.length; at++) {
+      let previousBytes = 0;
       for (const first of ranges.containing(events.key(at))) {
         if (--pairsLeft < 0) return null;
         for (let group: WatchGroup<P> | null = first; group !== null; group = group.sibling) {
           const event = events.event(at, group.flags);
           if (event === undefined) continue;
+          previousBytes ||= event.prev?.value.length ?? 0;
           const list = lists.get(group);
           if (list === undefined) lists.set(group, [event]);
           else list.push(event);
         }
         yield 1;
       }
-      yield 1;
+      yield 1 + looksFor(previousBytes);
     }
     return lists;
   }

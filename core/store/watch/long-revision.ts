@@ -7,7 +7,7 @@ import { assert, verify } from "../../invariant.ts";
 import type { KeyRange } from "../command.ts";
 import { boundsOf, isInRange } from "../mvcc/key-range.ts";
 import { sortInSlices } from "../mvcc/sliced-sort.ts";
-import { PREV_KV, type RecordEvents, eventBytes } from "./record-events.ts";
+import { PREV_KV, type RecordEvents, eventBytes, looksFor } from "./record-events.ts";
 import type { WatchEvent } from "./watcher.ts";
 
 /** The part of a revision that a group of watchers gets. */
@@ -83,12 +83,14 @@ export class LongEvents {
   /** Makes further events. @param looks maximum number of keys to look at @returns whether all are there */
   step(looks: number): boolean {
     const { flags } = this.#watched;
-    for (const end = Math.min(this.#next + looks, this.#end); this.#next < end; this.#next++) {
+    for (let left = looks; this.#next < this.#end && left-- > 0; this.#next++) {
       if (!isInRange(this.#record.key(this.#next), this.#watched)) continue;
       const event = this.#record.event(this.#next, flags);
       if (event === undefined) continue;
       this.events.push(event);
-      this.bytes += eventBytes(event);
+      const bytes = eventBytes(event);
+      this.bytes += bytes;
+      left -= looksFor(bytes);
     }
     if (this.isWhole) this.drop();
     return this.isWhole;

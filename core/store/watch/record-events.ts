@@ -51,6 +51,11 @@ export class RecordEvents {
     return this.#parts?.length ?? this.#record.kvs.length;
   }
 
+  /** Size of the values that were read for it, whether or not somebody gets them. */
+  get readBytes(): number {
+    return this.#parts === undefined ? this.#record.kvs.reduce((bytes, { value }) => bytes + value.length, 0) : 0;
+  }
+
   key(at: number): Bytes {
     return this.#parts === undefined ? this.#record.kvs[at]!.key : this.#parts.key(at);
   }
@@ -92,6 +97,11 @@ export function eventBytes(event: WatchEvent): number {
   const { kv, prev } = event;
   return kv.key.length + kv.value.length + (prev === null ? 0 : prev.key.length + prev.value.length);
 }
+
+/** Reading so many bytes takes as long as looking at a key. */
+const LOOK_BYTES = 512;
+/** As how many more keys so many bytes count in a slice of work. */
+export const looksFor = (bytes: number): number => Math.floor(bytes / LOOK_BYTES);
 
 export function eventsBytes(events: readonly WatchEvent[]): number {
   let bytes = 0;

@@ -14,7 +14,7 @@ import type { RevisionRecord, VersionStore } from "../version-store-port.ts";
 import { Distributor } from "./distributor.ts";
 import { LongEvents } from "./long-revision.ts";
 import { RangeIndex } from "./range-index.ts";
-import { type Before, NO_DELETE, NO_PUT, PREV_KV, RecordEvents, eventBytes } from "./record-events.ts";
+import { type Before, NO_DELETE, NO_PUT, PREV_KV, RecordEvents, eventBytes, looksFor } from "./record-events.ts";
 import { type Tally, WATCH_LIMITS, WatchGroup, type WatchLimits } from "./watch-group.ts";
 import type { WatchEvent, WatchOptions, WatchTake, Watcher } from "./watcher.ts";
 
@@ -353,7 +353,7 @@ export class WatchHub {
           return this.#takeLong(watcher, group, record);
         }
         bytes += appendEvents(record, group, events);
-        examined += record.length;
+        examined += record.length + looksFor(record.readBytes);
         watcher.next = record.revision + 1;
       }
       if (!enough()) watcher.next = end;
