@@ -64,6 +64,12 @@ test.each([true, false])(
     ends[0]!();
     vi.runOnlyPendingTimers();
     expect(ends).toHaveLength(2);
+    for (const at of [1, 2]) {
+      ends[at]!();
+      vi.runOnlyPendingTimers();
+    }
+    for (let at = 0; at < 3; at++) requests.run(TURN_REQUEST_BYTES / 3, (end) => ends.push(end));
+    expect(ends).toHaveLength(6);
     now.mockRestore();
   },
 );

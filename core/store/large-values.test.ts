@@ -81,8 +81,7 @@ test("a watch reads few of them at a time, whether it drops them or wants the pr
   const watch = (startRevision: number) =>
     machine.watch({ ...ALL, startRevision, prevKv: true, noPut: true, noDelete: false, onReady: () => {} });
   const live = watch(0);
-  apply({ kind: "delete", ...ALL, prevKv: false });
-  const reads: number[] = [];
+  const reads = [readBy(() => apply({ kind: "delete", ...ALL, prevKv: false }))];
   for (let isDone = false; !isDone;) reads.push(readBy(() => (isDone = machine.flushSlice())));
   for (const watcher of [live, watch(2)]) {
     let events = 0;

@@ -1,7 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ascii } from "../../bytes/bytes.ts";
-import type { CommandBody } from "../command.ts";
+import { putOp } from "../../recipes/requests.ts";
+import type { Command, CommandBody } from "../command.ts";
 import { StateMachine } from "../state-machine.ts";
 import type { AuthChange } from "./auth-change.ts";
 import { AuthStore } from "./auth-store.ts";
@@ -189,4 +190,26 @@ describe("AuthStore", () => {
     expect(restored.auth.role("r")?.permissions).toEqual(machine.auth.role("r")?.permissions);
     expect(restored.auth.userNames()).toEqual(["ü"]);
   });
+});
+
+test.each<AuthChange>([
+  { op: "roleRevoke", name: "r", key: ascii("c/"), end: ascii("c0") },
+  { op: "roleGrant", name: "r", permission: { type: "read", key: ascii("c/"), end: ascii("c0") } },
+  { op: "roleDelete", name: "r" },
+  { op: "userRevoke", name: "u", role: "r" },
+  { op: "userDelete", name: "u" },
+])("$op ends the right to use a lease with many keys, although it was remembered", (change) => {
+  const machine = new StateMachine({ quotaBytes: 1e9 });
+  const grants = ["a", "c"].map((name): AuthChange => {
+    return { op: "roleGrant", name: "r", permission: { type: "write", key: ascii(`${name}/`), end: ascii(`${name}0`) } };
+  });
+  machine.auth.load(store(...grants).dump());
+  let index = 0;
+  const apply = (user: string, body: object): boolean =>
+    machine.apply({ time: 1, auth: { user, revision: machine.auth.revision }, ...body } as Command, { index: ++index, term: 1 }).ok;
+  const put = (key: string): boolean => apply("u", { ...putOp(ascii(key), ascii("v"), "7"), kind: "put" });
+  apply("u", { kind: "leaseGrant", id: "7", ttlSeconds: 60 });
+  expect(Array.from({ length: 20 }, (_, at) => put(`${at % 2 === 0 ? "a" : "c"}/${at}`))).not.toContain(false);
+  expect(apply("root", { kind: "auth", change })).toBe(true);
+  expect(put("a/new")).toBe(false);
 });
