@@ -1,6 +1,7 @@
-/** A client sends the transactions that cost most for their size: they name large values, or have thousands of parts. */
+/** A client sends the transactions that cost most for their size: they name large values or long histories, or have thousands of parts. */
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
 import { base64, keyOf } from "../load/requests.ts";
+import { runLoad } from "../load/run-load.ts";
 import { ALL, type Work, ask, atOnce, fill } from "./work.ts";
 
 const LARGE_KEYS = 100;
@@ -33,6 +34,17 @@ export const TRANSACTION_WORKS: readonly Work[] = [
     "4,096 nested puts",
     nested((n) => ({ request_put: { key: base64(`nested/${n}`) } })),
   ),
+  txn("127 counts of a key of 1 MB", { success: [PUT, ...many(127, () => ({ request_range: { key: large(0), count_only: true } }))] }),
+  {
+    ...txn("127 old ranges of 20 keys with 10,000 versions", {
+      success: [PUT, ...many(127, () => ({ request_range: { key: base64("often/"), range_end: base64("often0"), revision: 3_000 } }))],
+    }),
+    prepare: async ({ port }) => {
+      const body = JSON.stringify({ success: many(20, (n) => ({ request_put: { key: base64(`often/${n}`) } })) });
+      const requests = many(10_000, () => ({ method: "POST", path: "/v3/kv/txn", contentType: "application/json", body }));
+      await runLoad({ port, connections: 8, requests, once: true }, "node");
+    },
+  },
   {
     name: "/v1/batch with 16,384 reads",
     onlyOurs: true,
