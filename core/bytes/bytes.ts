@@ -138,3 +138,6 @@ export function writeBytes(text: Bytes, data: Uint8Array, at: number): void {
   if (text.length >= LONG) write(text, data, at);
   else for (let index = 0; index < text.length; index++) data[at + index] = text.charCodeAt(index);
 }
+
+/** @internal V8 hashes a longer string by its length alone, so that a map or set compares it with all others of that length. */
+export const HASHED_MAX = 16_383;

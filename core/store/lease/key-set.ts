@@ -1,5 +1,5 @@
 /** The keys of a lease that has several. Each write with the lease, and each renewal, needs the right to write all of them. */
-import { type Bytes, EMPTY, successor } from "../../bytes/bytes.ts";
+import { type Bytes, EMPTY, HASHED_MAX, successor } from "../../bytes/bytes.ts";
 import type { KeyRange } from "../command.ts";
 import { hashBytes } from "../mvcc/version.ts";
 
@@ -10,8 +10,6 @@ export interface Writer {
   mayWrite(range: KeyRange): boolean;
 }
 
-/** V8 hashes a longer string by its length alone, so that a set would compare it with all others of that length. */
-const HASHED_MAX = 16_383;
 /** Maximum number of writers whose verdict is remembered. */
 const VERDICTS_MAX = 16;
 

@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from "vitest";
-import type { Bytes } from "../../bytes/bytes.ts";
+import { type Bytes, HASHED_MAX } from "../../bytes/bytes.ts";
 import { MemoryVersionStore } from "./memory-version-store.ts";
 import { VersionBlocks } from "./version-blocks.ts";
 
@@ -29,6 +29,19 @@ test("a version is found in a few steps, however many keys have long histories",
   const steps = vi.spyOn(VersionBlocks.prototype, "previous");
   for (const revision of [2, 500, 900]) for (const key of KEYS) expect(store.get(key, revision)?.value).toBe(String(revision));
   expect(steps.mock.calls.length / (3 * KEYS.length)).toBeLessThan(50);
+});
+
+test("keys that are too long for a map get no marks while their histories are short", () => {
+  const store = new MemoryVersionStore();
+  const key = "k".repeat(HASHED_MAX + 1) as Bytes;
+  for (let revision = 2; revision < 100; revision++) {
+    store.put(key, String(revision) as Bytes, "0");
+    store.commit(null, 0);
+  }
+  store.get(key, 2);
+  const steps = vi.spyOn(VersionBlocks.prototype, "previous");
+  expect(store.get(key, 2)?.value).toBe("2");
+  expect(steps.mock.calls.length).toBeGreaterThan(90);
 });
 
 test("each version is found while others are written, replaced, freed and moved", () => {

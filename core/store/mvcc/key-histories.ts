@@ -2,7 +2,7 @@
  * Finds versions of a key by their revision. The versions of a key are a linked list that is followed from the newest one, which is quick for
  * nearly all keys. In a long list, every eighth version is marked when somebody first goes through it, and later searches begin at a mark.
  */
-import type { Bytes } from "../../bytes/bytes.ts";
+import { type Bytes, HASHED_MAX } from "../../bytes/bytes.ts";
 import { firstIndex } from "../../first-index.ts";
 import { assert, verify } from "../../invariant.ts";
 import { NOWHERE, type Place } from "./version-block.ts";
@@ -43,13 +43,18 @@ export class KeyHistories {
     return found;
   }
 
-  /** The earliest version of a key after a revision; `NOWHERE` if there is none. */
+  /**
+   * The earliest version of a key after a revision; `NOWHERE` if there is none. A very long key gets marks so late that few can have them, and
+   * finding its own takes no longer than the steps before.
+   */
   after(key: Bytes, newest: Place, revision: number): Place {
     const blocks = this.#blocks;
     let found = NOWHERE;
     let hasJumped = false;
+    const soon = key.length <= HASHED_MAX ? STRIDE : -1;
+    const late = key.length <= HASHED_MAX ? STEPS_MAX : key.length >>> 3;
     for (let place = newest, steps = 0; place !== NOWHERE && blocks.modRevision(place) > revision; steps++) {
-      if (!hasJumped && (steps === STEPS_MAX || (steps === STRIDE && this.#known.has(key)))) {
+      if (!hasJumped && (steps === late || (steps === soon && this.#known.has(key)))) {
         hasJumped = true;
         const { places, revisions } = this.#marksOf(key, newest);
         const after = Math.max(revision, this.#freedTo);
