@@ -1,4 +1,4 @@
-/** A request of the allowed size can have a million parts, or name a gigabyte. It is refused by name before the work, in JSON and in gRPC. */
+/** A request of the allowed size can have a million parts, or name a gigabyte. It is answered in slices, or refused by name before the work. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Bytes } from "../core/bytes/bytes.ts";
 import { GrpcClient } from "../test/helpers/grpc-client.ts";
@@ -75,4 +75,16 @@ test("the previous values of many puts come in slices, and more than 16 MiB of t
   expect(reply.headers.get("transfer-encoding")).toBe("chunked");
   const { responses } = (await reply.json()) as Reply;
   expect(responses!.map((one) => one.response_put!.prev_kv.value === value)).toEqual(many(16, () => true));
+});
+
+test("a poll that does not wait gets changes that take long to read, and large ones in pieces", async () => {
+  const value = btoa("v".repeat(1_000_000));
+  for (let at = 0; at < 40; at++) await ask("kv/put", { key: btoa(`polled/${at}`), value });
+  const deleted = await send("kv/deleterange", { key: btoa("polled/"), range_end: btoa("polled0") });
+  const { header } = (await deleted.json()) as { header: { revision: string } };
+  const poll = (after: number): Promise<Response> => fetch(`${server.url}/v1/watch?prefix=polled/&prev=true&after=${after}`);
+  const reply = await poll(Number(header.revision) - 1);
+  expect([reply.status, reply.headers.get("transfer-encoding")]).toEqual([200, "chunked"]);
+  expect(((await reply.json()) as { events: unknown[] }).events).toHaveLength(40);
+  expect((await poll(Number(header.revision))).status).toBe(204);
 });

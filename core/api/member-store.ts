@@ -175,7 +175,12 @@ export class MemberStore implements Store {
   }
 
   watch(request: WatchRequest): AsyncIterable<WatchBatch> {
-    return { [Symbol.asyncIterator]: () => new WatchBatches(this.#member, request, this.#options.pause) };
+    return { [Symbol.asyncIterator]: () => this.batches(request) };
+  }
+
+  /** Opens a watch at once. Its caller must end it. */
+  batches(request: WatchRequest): WatchBatches {
+    return new WatchBatches(this.#member, request, this.#options.pause);
   }
 
   /** Creates a lease. If the ID exists with the same TTL, renews it, so that a repeated request counts from the repetition. */
@@ -244,6 +249,8 @@ class WatchBatches implements AsyncIterator<WatchBatch, undefined> {
   readonly #signal: AbortSignal | undefined;
   /** Whether the last batch was large. There may be many more at once if the watch begins in the past. */
   #wasLarge = false;
+  /** Whether it is in the middle of changes that have happened already, and does not wait for new ones. */
+  isBusy = false;
 
   constructor(member: Member, { signal, ...options }: WatchRequest, pause: () => Promise<void>) {
     const { key, end } = options;
@@ -262,7 +269,9 @@ class WatchBatches implements AsyncIterator<WatchBatch, undefined> {
       if (step.kind === "events") {
         this.#wasLarge = eventsBytes(step.events) >= LARGE_BYTES;
         if (step.events.length > 0) return { done: false, value: step };
+        this.isBusy = true;
         await this.#pause();
+        this.isBusy = false;
         continue;
       }
       this.#signal?.removeEventListener("abort", this.#close);

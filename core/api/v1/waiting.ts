@@ -19,6 +19,7 @@ const PINGS_TOGETHER_MS = 1_000;
 
 /**
  * Runs `work` with a time limit. Its signal fires when the time is over, or when the client disconnects.
+ * @param isBusy while this holds, the time is not over
  * @returns undefined if the time is over
  * @throws what `work` throws
  */
@@ -27,12 +28,14 @@ export async function within<T>(
   ms: number,
   signal: AbortSignal,
   work: (signal: AbortSignal) => Promise<T>,
+  isBusy = (): boolean => false,
 ): Promise<T | undefined> {
   const over = new AbortController();
   const timedOut = Symbol("the time is over");
   const hungUp = (): void => over.abort(signal.reason);
   signal.addEventListener("abort", hungUp);
-  const end = after(ms, () => over.abort(timedOut));
+  const look = (): void => (isBusy() ? void (end = after(1, look)) : over.abort(timedOut));
+  let end = after(ms, look);
   try {
     return await work(over.signal);
   } catch (error) {

@@ -23,7 +23,7 @@ test.each(["ping", "nonsense"])("a client that sends %s again and again without 
 });
 
 test("changes that the host's sockets cannot carry end the watch with an error", async () => {
-  const events = [{ type: "delete", kv: { key: utf8Encode("é".repeat(400)), modRevision: 7 }, prev: null }];
+  const events = [{ type: "delete", kv: { key: utf8Encode("é".repeat(400)), value: EMPTY, modRevision: 7 }, prev: null }];
   const store = {
     watch: async function* () {
       yield { revision: 6, events: [] };
@@ -50,7 +50,7 @@ test("changes that the host's sockets cannot carry end the watch with an error",
 
 test("watches that read the history take no events for a client that does not read, and then take turns", async () => {
   let taken = 0;
-  const events = [{ type: "delete", kv: { key: utf8Encode("k".repeat(20_000)), modRevision: 2 }, prev: null }];
+  const events = [{ type: "delete", kv: { key: utf8Encode("k".repeat(20_000)), value: EMPTY, modRevision: 2 }, prev: null }];
   const store = {
     watch: async function* () {
       for (let revision = 2; revision < 100; revision++) yield (taken++, { revision, events });

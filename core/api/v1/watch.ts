@@ -4,9 +4,11 @@ import { EMPTY } from "../../bytes/bytes.ts";
 import { errBadField, isQuorateError } from "../../errors.ts";
 import type { WatchBatch, WatchRequest } from "../../recipes/client-port.ts";
 import type { KeyRange } from "../../store/command.ts";
+import { eventBytes } from "../../store/watch/record-events.ts";
 import type { WatchEvent } from "../../store/watch/watcher.ts";
 import { readOf } from "../../recipes/requests.ts";
 import type { ApiReply } from "../exchange.ts";
+import type { MemberStore } from "../member-store.ts";
 import { flagParam, optionalBytesParam, waitParam } from "./fields.ts";
 import { LazyList, longJson } from "./long-json.ts";
 import { type Call, type Operation, operation } from "./operation.ts";
@@ -139,21 +141,24 @@ async function poll(call: WatchCall): Promise<ApiReply> {
   // A client that does not wait must get what was written before it asked.
   const queued = call.member.store.untilEventsQueued?.();
   if (queued !== undefined) await queued;
-  const batch = await within(call.services, call.query.wait ?? 0, call.signal, (signal) => firstOf(call, after, signal));
+  let batches: ReturnType<MemberStore["batches"]> | undefined;
+  const first = (signal: AbortSignal) => firstOf((batches = call.store.batches(requestOf(call.query, after + 1, signal))), signal);
+  // Changes that take longer to read than the client waits are still there.
+  const batch = await within(call.services, call.query.wait ?? 0, call.signal, first, () => batches?.isBusy === true);
   if (batch === undefined) return empty(204, after);
   const changes = changesToJson(batch);
   return changes.events.isLong ? longJson(call, { value: () => changes }, batch.revision) : json(200, changes, batch.revision);
 }
 
-async function firstOf(call: WatchCall, after: number, signal: AbortSignal): Promise<WatchBatch | undefined> {
-  for await (const batch of call.store.watch(requestOf(call.query, after + 1, signal))) return batch;
+async function firstOf(batches: AsyncIterator<WatchBatch, undefined>, signal: AbortSignal): Promise<WatchBatch | undefined> {
+  for await (const batch of { [Symbol.asyncIterator]: () => batches }) return batch;
   signal.throwIfAborted();
   return undefined;
 }
 
 /** As `changesOut`. A revision with many changes is never split, so it may take long to encode. */
 function changesToJson({ events: changes, revision }: WatchBatch): { events: LazyList<WatchEvent>; revision: number } {
-  return { events: new LazyList(changes, changeToJson), revision };
+  return { events: new LazyList(changes, changeToJson, eventBytes), revision };
 }
 
 function changeToJson({ type, kv, prev }: WatchEvent): z.infer<typeof changeOut> {
