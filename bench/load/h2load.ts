@@ -54,7 +54,7 @@ export async function runH2load(load: GrpcLoad): Promise<LoadResult> {
   args.push("--log-file", log, "-H", "content-type: application/grpc", "-H", "te: trailers", `http://127.0.0.1:${load.port}${load.path}`);
   try {
     const printed = await new Promise<string>((resolve, reject) => {
-      execFile("h2load", args, { timeout: load.seconds * 1_000 + GRACE_MS }, (error, stdout, stderr) =>
+      execFile("h2load", args, { timeout: ms + GRACE_MS }, (error, stdout, stderr) =>
         error === null ? resolve(stdout) : reject(new Error(`h2load failed: ${stderr || stdout}`, { cause: error })),
       );
     });
