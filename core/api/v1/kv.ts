@@ -36,8 +36,8 @@ function typeOf(headers: { "content-type"?: string | undefined }): { contentType
 }
 const PAGE_MAX = 10_000;
 const PAGE = 1_000;
-/** A page with more bytes of keys and values ends early, so that it takes a few milliseconds at most. */
-const PAGE_BYTES = 4 * 1024 * 1024;
+/** A page with more bytes of keys and values ends early, so that it takes a few milliseconds at most. Four values of 1 MiB fit. */
+const PAGE_BYTES = (4 * 1024 + 64) * 1024;
 
 const listOut = z.object({
   kvs: z.array(keyValueOut),
