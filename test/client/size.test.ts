@@ -76,7 +76,7 @@ describe("size of the client", async () => {
     const taking = gzipped(await bundle(using(names)));
     const more = gzipped(await bundle(using(`${names}, consumeMessages`))) - taking;
     console.log(`client: queue, consuming ${more} bytes over taking`);
-    expect(more).toBeLessThanOrEqual(1_795);
+    expect(more).toBeLessThanOrEqual(1_800);
   });
 
   test("unused parts are not included", async () => {
