@@ -8,9 +8,9 @@ import { removeTempDir, tempDir } from "../../helpers/temp-dir.ts";
 import { BROKEN_RULES, type BrokenRule } from "./broken-rules.ts";
 import { STORE_MODULES, type StoreBuild, useWholeStore } from "./whole-store.ts";
 
-const SEEDS = 4;
+const SEEDS = 12;
 /** What the store imports. */
-const SOURCES = ["bytes", "store", "errors.ts", "invariant.ts"];
+const SOURCES = ["bytes", "store", "errors.ts", "first-index.ts", "invariant.ts"];
 
 /** Loads the store from a copy of its sources. */
 async function load(directory: string): Promise<StoreBuild> {
