@@ -44,6 +44,11 @@ export interface RevisionRecord {
   readonly parts?: RecordParts;
 }
 
+/** Which keys a revision has changed. */
+export interface RevisionOutline extends Pick<RecordParts, "length" | "key"> {
+  readonly hasNote: boolean;
+}
+
 /** Where a revision comes from. */
 export interface Origin {
   /** As in `RevisionRecord`. */
@@ -210,6 +215,8 @@ export interface VersionStore {
    * @throws QuorateError compacted if `from` is before `compactedRevision`
    */
   revisions(from: number, bytesMax: number): RevisionRecord[];
+  /** A revision after `compactedRevision`, without reading its values. Left out by stores in which that is no quicker than `revisions`. */
+  outline?(revision: number): RevisionOutline;
 
   /** The version of the key just before `kv`; undefined if it did not exist or is compacted. */
   before(kv: KeyValue): KeyValue | undefined;

@@ -20,6 +20,13 @@ describe("jsonString()", () => {
     expect(jsonString("\xc0\xaf\xf5\xff\xf0\x80\x80\x80" as Bytes)).toBe(`"${"\\ufffd".repeat(8)}"`);
   });
 
+  test("escapes long text, wherever its characters meet the ends of chunks", () => {
+    for (let lead = 0; lead < 7; lead++) {
+      const text = "a".repeat(lead) + "\u0001😀<".repeat(5_000);
+      expect(JSON.parse(utf8Decode(jsonString(utf8Encode(text)) as Bytes))).toBe(text);
+    }
+  });
+
   test("can be parsed back, for all pairs of bytes", () => {
     for (let high = 0; high < 256; high++) {
       for (let low = 0; low < 256; low++) {

@@ -1,10 +1,11 @@
 import { localAuthenticator } from "../../../test/helpers/local-authenticator.ts";
 import { errMemberNotFound, errMemberRemoved, errPeerUrlExists } from "../../errors.ts";
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { errNoLeader } from "../../errors.ts";
 import type { Member } from "../../replica/member.ts";
 import type { Command, CommandBody } from "../../store/command.ts";
+import { MemoryVersionStore } from "../../store/mvcc/memory-version-store.ts";
 import { StateMachine } from "../../store/state-machine.ts";
 import type { ApiReply, ApiRequest, ReplySink } from "../exchange.ts";
 import { v2Routes } from "./routes.ts";
@@ -115,10 +116,11 @@ class Client implements ReplySink {
   }
 }
 
-async function open(url: string): Promise<Client> {
+async function open(url: string, isSlow = false): Promise<Client> {
   const reply = await ask("GET", `/v2/keys${url}`);
   if (typeof reply.body !== "function") throw new Error(`no stream but ${reply.status} ${String(reply.body)}`);
   const client = new Client();
+  client.slow = isSlow;
   reply.body(client);
   return client;
 }
@@ -341,6 +343,42 @@ describe("wait", () => {
     for (let n = 0; n < 2002; n++) await put("/a", "value=x");
     expect(slow.ended).toBe(true);
     expect(machine.v2.watcherCount).toBe(0);
+  });
+
+  test("reads the past only as fast as the client, and sends new events after it", async () => {
+    for (let n = 0; n < 20; n++) await put("/a", `value=${"v".repeat(200_000)}`);
+    const read = vi.spyOn(MemoryVersionStore.prototype, "revisions");
+    const slow = await open("/a?wait=true&stream=true&waitIndex=2", true);
+    await put("/a", "value=new");
+    expect([slow.events, read.mock.calls.length < 4]).toEqual([["set 2"], true]);
+    read.mockRestore();
+    slow.slow = false;
+    slow.drain();
+    expect(slow.events).toEqual(Array.from({ length: 21 }, (_, n) => `set ${n + 2}`));
+  });
+
+  test("ends without a gap if a compaction overtakes the client", async () => {
+    for (let n = 0; n < 5; n++) await put("/a", `value=${"v".repeat(300_000)}`);
+    const slow = await open("/a?wait=true&stream=true&waitIndex=2", true);
+    await put("/a", "value=new");
+    machine.apply({ kind: "compact", revision: 3, time: now }, { index: 7, term: 3 });
+    slow.slow = false;
+    slow.drain();
+    expect([slow.events, slow.ended, machine.v2.watcherCount]).toEqual([["set 2"], true, 0]);
+  });
+
+  test("disconnects those who are far behind when all waiting events are too large, and counts each event once", async () => {
+    const stalled = await Promise.all([1, 2, 3].map(() => open("/a?wait=true&stream=true", true)));
+    const other = await open("/b?wait=true&stream=true", true);
+    const write = async (count: number): Promise<boolean[]> => {
+      for (let n = 0; n < count; n++) await put("/a", `value=${"v".repeat(1_000_000)}`);
+      for (let n = 0; n < 2; n++) await put("/b", "value=1");
+      return [...stalled, other].map(({ ended }) => ended);
+    };
+    expect(await write(34)).toEqual([false, false, false, false]);
+    expect(await write(2)).toEqual([true, true, true, false]);
+    stalled[0] = await open("/a?wait=true&stream=true", true);
+    expect((await write(5))[0]).toBe(false);
   });
 
   test("reports that the history has been deleted", async () => {

@@ -21,9 +21,10 @@ import { TURN_BYTES, hasLeft, inTurn } from "../read-turns.ts";
 import { SlicedReply, type SlicingHost } from "../sliced-reply.ts";
 import { encodeEvent, encodeGet } from "./json.ts";
 import { type KeyRequest, checkKeyRequest, commandOf } from "./key-request.ts";
-import { watchReply } from "./key-watch.ts";
+import { watchBody } from "./key-watch.ts";
 import { CORS, faultReply, methodNotAllowed, refusalReply, textReply } from "./replies.ts";
 import type { StoreCounters } from "./store-counters.ts";
+import type { UnsentEvents } from "./unsent-events.ts";
 
 const METHODS = "HEAD,GET,PUT,POST,DELETE";
 
@@ -37,6 +38,7 @@ export interface KeysDeps {
   /** See `V2Deps`. */
   readonly maxRequestBytes: number;
   readonly host: SlicingHost;
+  readonly unsent: UnsentEvents;
 }
 
 /** A read whose reply is made in slices. */
@@ -69,6 +71,7 @@ export class KeysHandler {
   readonly #counters: StoreCounters;
   readonly #maxRequestBytes: number;
   readonly #host: SlicingHost;
+  readonly #unsent: UnsentEvents;
 
   constructor(deps: KeysDeps) {
     this.#member = deps.member;
@@ -77,6 +80,7 @@ export class KeysHandler {
     this.#counters = deps.counters;
     this.#maxRequestBytes = deps.maxRequestBytes;
     this.#host = deps.host;
+    this.#unsent = deps.unsent;
   }
 
   /** In hexadecimal. */
@@ -197,7 +201,8 @@ export class KeysHandler {
       const isAllowed = (): boolean =>
         // Nobody was asked for a user before authentication was enabled.
         this.#isRestricted ? this.#denial(path, recursive) === undefined : wasEnabled || !auth.enabled;
-      return watchReply({ tree, isAllowed, path, recursive, sinceIndex: waitIndex, stream, headers: this.#headers(tree.index) });
+      const body = watchBody({ tree, isAllowed, path, recursive, sinceIndex: waitIndex, stream }, this.#host, this.#unsent);
+      return { status: 200, headers: this.#headers(tree.index), body };
     } catch (error) {
       return refusalReply(error, this.#clusterId);
     }

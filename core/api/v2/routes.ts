@@ -19,6 +19,7 @@ import { handleMachines, handleMembers } from "./members.ts";
 import { CORS, notFoundPage, preflight, refusalReply, textReply } from "./replies.ts";
 import { handleStats } from "./stats.ts";
 import { StoreCounters } from "./store-counters.ts";
+import { UnsentEvents } from "./unsent-events.ts";
 import { decodePath, redirectUnclean } from "../url-path.ts";
 
 export interface V2Deps extends Partial<SlicingHost> {
@@ -48,7 +49,8 @@ export function v2Routes(deps: V2Deps): Route[] {
     replyMemory,
   };
   const { counters = new StoreCounters() } = deps;
-  const shared = new KeysHandler({ member: deps.member, isRestricted: false, now, counters, maxRequestBytes, host });
+  const unsent = new UnsentEvents();
+  const shared = new KeysHandler({ member: deps.member, isRestricted: false, now, counters, maxRequestBytes, host, unsent });
 
   const handle = (request: ApiRequest): ApiReply | Promise<ApiReply> => {
     if (deps.member.store.auth.enabled && aboutMembers(request)) return forUsers(request);
@@ -80,7 +82,7 @@ export function v2Routes(deps: V2Deps): Route[] {
     const { method } = request;
     const isRestricted = withoutAuthor(member) !== deps.member;
     const isShared = !isRestricted && method === "GET"; // what changes something is signed by the client
-    const keys = isShared ? shared : new KeysHandler({ member, isRestricted, now, counters, maxRequestBytes, host });
+    const keys = isShared ? shared : new KeysHandler({ member, isRestricted, now, counters, maxRequestBytes, host, unsent });
     if (method === "OPTIONS") return preflight();
     const path = decodePath(request.path);
     if (path === undefined) return textReply(400, "400 Bad Request");

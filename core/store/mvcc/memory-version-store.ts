@@ -33,6 +33,7 @@ import type {
   Origin,
   Reclaimable,
   RecordParts,
+  RevisionOutline,
   RevisionRecord,
   ScanOptions,
   VersionHead,
@@ -473,6 +474,13 @@ export class MemoryVersionStore implements StateVersions {
       for (const kv of record.kvs) bytes += kv.key.length + kv.value.length;
     }
     return records;
+  }
+
+  outline(revision: number): RevisionOutline {
+    const { blocks, log } = this.#parts;
+    const entry = log.entry(revision);
+    const places = placesOf(entry);
+    return { length: places.length, key: (at) => blocks.key(places[at]!), hasNote: entry instanceof LoggedRevision && entry.note !== null };
   }
 
   /** @param compacted revision at which only the values that are still visible are returned */

@@ -5,9 +5,10 @@
  * `delete`. Only the revisions of the latest 1,000 events are kept here, as numbers, to know the limit of etcd's v2 history without keeping
  * values in memory. They are counted from the log on first use, so the history survives a restart.
  */
+import { errCompacted } from "../../errors.ts";
 import { assert } from "../../invariant.ts";
 import type { KeyValue } from "../command.ts";
-import type { RevisionRecord } from "../version-store-port.ts";
+import type { RevisionOutline, RevisionRecord } from "../version-store-port.ts";
 import { type V2Node, type V2Note, isRemoval } from "./v2-command.ts";
 import { errV2EventIndexCleared } from "./v2-errors.ts";
 import { type NodeSource, expiryOf } from "./v2-nodes.ts";
@@ -17,12 +18,16 @@ import type { Bytes } from "../../bytes/bytes.ts";
 /** Number of events in the history, as in etcd. */
 export const V2_HISTORY_EVENTS = 1000;
 
-/** Maximum number of revisions examined when counting the events. Anything earlier counts as cleared. */
-const COUNT_BACK_REVISIONS_MAX = 100_000;
-
-/** Number of revisions per step when counting, and of bytes per step when reading. */
+/** Maximum number of keys examined when counting the events. Further ones count as none, so that more than 1,000 events may be read. */
+const COUNTED_KEYS_MAX = 20_000;
+/** Number of revisions per step when counting in a store without outlines. */
 const COUNT_BACK_STEP = 1000;
-const READ_BYTES = 1 << 20;
+
+/** Number of bytes that are read at a time, and that make a slice of the past. Takes about a millisecond. */
+const READ_BYTES = 64 * 1024;
+const SLICE_BYTES = 256 * 1024;
+/** Looking at a key takes as long as reading so many bytes. */
+const EVENT_BYTES = 256;
 
 /** An event and its position in the history. */
 export interface V2Event {
@@ -31,17 +36,42 @@ export interface V2Event {
   readonly time: number;
 }
 
+/**
+ * Earlier events, in slices that may be empty. The last one is returned. The store may go on between two of them.
+ * @throws QuorateError compacted, while iterating
+ */
+export type V2Past = Generator<readonly V2Event[], readonly V2Event[], void>;
+
+interface PastWanted {
+  readonly path: Bytes;
+  readonly recursive: boolean;
+  readonly since: number;
+  /** Only the first event. */
+  readonly once: boolean;
+}
+
+/** Size of the paths and values in an event. */
+export const bytesOfNote = ({ path, node, prev }: V2Note): number =>
+  2 * path.length + (node.value?.length ?? 0) + (prev?.value?.length ?? 0);
+
 function inTree(key: Bytes): boolean {
   return afterFaulty(key) === undefined;
 }
 
-/** The number of events of a revision, as far as the history has room for them. */
-function countEvents(record: RevisionRecord): number {
-  if (record.note !== null) return 1;
-  const { parts } = record;
-  const length = parts?.length ?? record.kvs.length;
-  let count = 0;
-  for (let at = 0; at < length && count < V2_HISTORY_EVENTS; at++) if (inTree(parts?.key(at) ?? record.kvs[at]!.key)) count++;
+function outlineOf(record: RevisionRecord): RevisionOutline {
+  const hasNote = record.note !== null;
+  if (record.parts !== undefined) return { length: record.parts.length, key: record.parts.key, hasNote };
+  return { length: record.kvs.length, key: (at) => record.kvs[at]!.key, hasNote };
+}
+
+/** The number of events of a revision, as far as the history has room for them. @param effort gets the keys that were examined */
+function countEvents({ length, key, hasNote }: RevisionOutline, effort = { keys: 0 }): number {
+  let count = Number(hasNote);
+  for (let at = 0; !hasNote && at < length && count < V2_HISTORY_EVENTS && effort.keys < COUNTED_KEYS_MAX; at++) {
+    const name = key(at);
+    effort.keys += Math.max(1, name.length / EVENT_BYTES);
+    if (inTree(name)) count++;
+  }
   return count;
 }
 
@@ -68,17 +98,18 @@ export function* keysOf(record: RevisionRecord): Generator<Bytes, void, void> {
   else for (let at = 0; at < parts.length; at++) yield parts.key(at);
 }
 
-/** Yields the events of a revision, in order, and null for each key that is none. */
+/** Yields the events of a revision, in order, and for each key that is none, the size of what was read. */
 export function* eventsOf(
   source: NodeSource,
   record: RevisionRecord,
   before = (kv: KeyValue) => source.store.before(kv),
-): Generator<V2Event | null, void, void> {
+): Generator<V2Event | number, void, void> {
   const { revision: index, time, parts } = record;
   if (record.note !== null) return yield { note: record.note, index, time };
   for (let at = 0; at < (parts ?? record.kvs).length; at++) {
     const kv = parts?.kv(at) ?? record.kvs[at]!;
-    yield inTree(kv.key) ? { note: eventOfKey(source, kv, parts === undefined ? before(kv) : parts.before(at, kv)), index, time } : null;
+    if (!inTree(kv.key)) yield kv.key.length + kv.value.length;
+    else yield { note: eventOfKey(source, kv, parts === undefined ? before(kv) : parts.before(at, kv)), index, time };
   }
 }
 
@@ -100,8 +131,6 @@ export class V2History {
   #ring: Float64Array | null = null;
   #next = 0;
   #count = 0;
-  /** The ring contains all events from this revision on, up to its capacity. */
-  #countedFrom = 0;
 
   constructor(source: NodeSource) {
     this.#source = source;
@@ -110,7 +139,7 @@ export class V2History {
   /** Adds a new revision. Must be called for every revision, in order. */
   add(record: RevisionRecord): void {
     if (this.#ring === null) return;
-    for (let left = countEvents(record); left > 0; left--) this.#push(record.revision);
+    for (let left = countEvents(outlineOf(record)); left > 0; left--) this.#push(record.revision);
   }
 
   #push(revision: number): void {
@@ -129,24 +158,27 @@ export class V2History {
 
   #countBack(): void {
     const { store } = this.#source;
-    const floor = Math.max(store.compactedRevision + 1, store.revision - COUNT_BACK_REVISIONS_MAX + 1, 2);
-    const newest: number[] = [];
+    const newestFirst: number[] = [];
+    const effort = { keys: 0 };
     let from = store.revision + 1;
-    while (from > floor && newest.length < V2_HISTORY_EVENTS) {
-      const to = from;
-      from = Math.max(floor, from - COUNT_BACK_STEP);
-      const counted: number[] = [];
-      for (const record of this.#records(from, to)) {
-        for (let left = countEvents(record); left > 0; left--) counted.push(record.revision);
-      }
-      newest.unshift(...counted);
+    for (const outline of this.#outlinesBack(Math.max(store.compactedRevision + 1, 2))) {
+      from--;
+      for (let left = countEvents(outline, effort); left > 0; left--) newestFirst.push(from);
+      if (newestFirst.length >= V2_HISTORY_EVENTS || effort.keys >= COUNTED_KEYS_MAX) break;
     }
     this.#ring = new Float64Array(V2_HISTORY_EVENTS);
     this.#next = 0;
     this.#count = 0;
-    for (const revision of newest.slice(-V2_HISTORY_EVENTS)) this.#push(revision);
-    // There is nothing before the first revision, so a history that begins there is complete from index 1 on.
-    this.#countedFrom = from <= 2 ? 1 : from;
+    for (const revision of newestFirst.slice(0, V2_HISTORY_EVENTS).toReversed()) this.#push(revision);
+  }
+
+  /** All revisions from the latest back to `floor`. */
+  *#outlinesBack(floor: number): Generator<RevisionOutline, void, void> {
+    const { store } = this.#source;
+    if (store.outline !== undefined) for (let at = store.revision; at >= floor; at--) yield store.outline(at);
+    else
+      for (let to = store.revision + 1; to > floor; to -= COUNT_BACK_STEP)
+        yield* Array.from(this.#records(Math.max(floor, to - COUNT_BACK_STEP), to), outlineOf).toReversed();
   }
 
   /** The changes of the revisions [from, to). */
@@ -166,33 +198,34 @@ export class V2History {
   #start(): number {
     const { store } = this.#source;
     if (this.#ring === null) this.#countBack();
-    const oldest = this.#count < V2_HISTORY_EVENTS ? this.#countedFrom : (this.#ring?.[this.#next] ?? this.#countedFrom);
+    const oldest = this.#count < V2_HISTORY_EVENTS ? 1 : this.#ring![this.#next]!;
     return store.compactedRevision < 2 ? oldest : Math.max(oldest, store.compactedRevision + 1);
   }
 
   /**
-   * Returns the events from `since` on that concern a path, oldest first. Revisions that take long to read stand for their events.
-   * @param max maximum number of events
+   * Returns the events that concern a path, from `since` up to now, oldest first.
    * @throws QuorateError eventIndexCleared
    */
-  read(options: { path: Bytes; recursive: boolean; since: number; max: number }): (V2Event | RevisionRecord)[] {
-    const { path, recursive, since, max } = options;
-    const { store } = this.#source;
+  read(wanted: PastWanted): V2Past {
+    const { revision } = this.#source.store;
     const start = this.#start();
-    if (since < start) {
-      throw errV2EventIndexCleared(`the requested history has been cleared [${start}/${since}]` as Bytes, store.revision);
-    }
-    const found: (V2Event | RevisionRecord)[] = [];
-    let events = 0;
-    for (const record of this.#records(since, store.revision + 1)) {
-      if (record.note === null && record.parts !== undefined) {
-        found.push(record);
-        continue;
-      }
+    if (wanted.since < start)
+      throw errV2EventIndexCleared(`the requested history has been cleared [${start}/${wanted.since}]` as Bytes, revision);
+    return this.#slices(wanted, revision);
+  }
+
+  *#slices({ path, recursive, since, once }: PastWanted, last: number): V2Past {
+    const { store } = this.#source;
+    let [found, left]: [V2Event[], number] = [[], SLICE_BYTES];
+    for (const record of this.#records(since, last + 1)) {
       for (const event of eventsOf(this.#source, record)) {
-        if (event === null || !concerns(event.note, path, recursive)) continue;
-        found.push(event);
-        if (++events === max) return found;
+        const isEvent = typeof event !== "number";
+        if (isEvent && concerns(event.note, path, recursive) && found.push(event) === 1 && once) return found;
+        if ((left -= EVENT_BYTES + (isEvent ? bytesOfNote(event.note) : event)) > 0) continue;
+        yield found;
+        // No history is held for a client that may never read on.
+        if (record.revision <= store.compactedRevision) throw errCompacted({ wanted: since, compactRevision: store.compactedRevision });
+        [found, left] = [[], SLICE_BYTES];
       }
     }
     return found;

@@ -11,7 +11,7 @@ import type { HeldRevision } from "../version-store-port.ts";
 import type { V2Node } from "./v2-command.ts";
 import { type ListedSource, type NodeSource, fileNode, readChildren } from "./v2-nodes.ts";
 
-/** A slice has this many keys, and a value of this size counts as another one. Takes about a millisecond. */
+/** A slice has this many keys, and so many bytes of them count as another one. Takes about a millisecond. */
 const SLICE_KEYS = 1_000;
 const BYTES_LIKE_A_KEY = 1_024;
 /** Memory for a node without its value. */
@@ -45,7 +45,7 @@ interface Asked {
 function* collect(source: ListedSource, { top, recursive, show }: Asked, found: Children): Generator<void, void, void> {
   let spent = 0;
   const spend = (kv: KeyValue): boolean => {
-    spent += 1 + kv.value.length / BYTES_LIKE_A_KEY;
+    spent += 1 + (kv.key.length + kv.value.length) / BYTES_LIKE_A_KEY;
     if (spent < SLICE_KEYS) return false;
     spent = 0;
     return true;

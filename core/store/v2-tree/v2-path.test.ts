@@ -12,9 +12,11 @@ test("afterFaulty() skips all keys with the same invalid part", () => {
   expect(afterFaulty(ascii("/a/../b"))).toBe("/a/..0");
   expect(afterFaulty(ascii("/a/./"))).toBe("/a/.0");
   expect(afterFaulty(ascii("/a/."))).toBe("/a/.\0");
-  for (const key of ["", "/", "a", "a/b", "/" + "x".repeat(IN_TREE_BYTES_MAX)]) {
+  for (const key of ["", "/", "a", "a/b"]) {
     expect(afterFaulty(ascii(key))).toBe(successor(ascii(key)));
   }
+  const longest = "/".padEnd(IN_TREE_BYTES_MAX, "x");
+  expect(["", "a", "ab/c"].map((more) => afterFaulty(ascii(longest + more))?.slice(longest.length))).toEqual([undefined, "b", "b"]);
 });
 
 test("functions on paths return the expected values", () => {

@@ -67,7 +67,8 @@ function isDots(key: Bytes, start: number, end: number): boolean {
  * @returns undefined if the key belongs to the tree; otherwise the first key after the group of invalid keys to which it belongs
  */
 export function afterFaulty(key: Bytes): Bytes | undefined {
-  if (key.length < 2 || key.length > IN_TREE_BYTES_MAX || key.charCodeAt(0) !== SLASH) return successor(key);
+  if (key.length < 2 || key.charCodeAt(0) !== SLASH) return successor(key);
+  if (key.length > IN_TREE_BYTES_MAX) return prefixEnd(key.slice(0, IN_TREE_BYTES_MAX + 1) as Bytes);
   if (!MAY_BE_FAULTY.test(key)) return undefined; // much quicker than the loop
   for (let start = 1; start < key.length;) {
     const slash = key.indexOf("/", start);

@@ -1,5 +1,5 @@
 import { childrenOf } from "../../../test/helpers/v2-children.ts";
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { isQuorateError } from "../../errors.ts";
 import { withoutVerify } from "../../invariant.ts";
@@ -8,7 +8,6 @@ import { type Command, type CommandBody, NO_LEASE } from "../command.ts";
 import { MemoryLeaseTable } from "../lease/lease-table.ts";
 import { LeasedKeys } from "../lease/leased-keys.ts";
 import { MemoryVersionStore } from "../mvcc/memory-version-store.ts";
-import { NAMESPACE_RULES } from "../rules.ts";
 import { StateMachine } from "../state-machine.ts";
 import type { V2Command } from "./v2-command.ts";
 import { V2_HISTORY_EVENTS } from "./v2-history.ts";
@@ -51,6 +50,8 @@ const delete3 = (key: string, end = "") => apply({ kind: "delete", key: ascii(ke
 interface Heard {
   /** Each as "index action path". */
   readonly events: string[];
+  /** In how many its past was read. */
+  readonly slices: number;
   close(): void;
 }
 
@@ -58,12 +59,16 @@ function watch(path: string, options: { recursive?: boolean; since?: number; onc
   const events: string[] = [];
   const { recursive = false, since = 0, once = false } = options;
   const onEvent = (note: { action: string; path: string }, at: number) => void events.push(`${at} ${note.action} ${note.path}`);
-  const { close } = machine.v2.watch({ path: ascii(path), recursive, sinceIndex: since, once, onEvent });
-  return { events, close };
+  const { close, past } = machine.v2.watch({ path: ascii(path), recursive, sinceIndex: since, once, onEvent });
+  let slices = 0;
+  for (let isDone = past === null; !isDone; slices++) {
+    const { done = false, value } = past!.next();
+    for (const { note, index: at } of value) onEvent(note, at);
+    isDone = done;
+  }
+  if (once && events.length > 0) close();
+  return { events, slices, close };
 }
-
-/** Waits until events from the history were delivered. */
-const settled = () => Promise.resolve();
 
 describe("a revision with thousands of keys", () => {
   const KEYS = 6_000;
@@ -99,22 +104,11 @@ describe("a revision with thousands of keys", () => {
     expect(notes).toMatchObject([{ action: "delete", prev: { value: "old" } }]);
   });
 
-  test("is read from the history of a namespace without a further write", () => {
-    apply({ kind: "rules", rules: NAMESPACE_RULES });
-    const success = Array.from({ length: KEYS }, (_, n) => putOp(ascii(`/d/${n}`), ascii("v")));
-    withoutVerify(() => apply({ kind: "namespace", name: "a", command: { kind: "txn", compare: [], success, failure: [] } }));
-    const { v2: tree, revision } = machine.namespace("a");
-    const paths: string[] = [];
-    tree.watch({ path: ascii("/d/7"), recursive: false, sinceIndex: revision, once: true, onEvent: ({ path }) => void paths.push(path) });
-    machine.flush();
-    expect(paths).toEqual(["/d/7"]);
-  });
-
   test("is read from the history in slices", () => {
     const since = remove();
     withoutVerify(() => apply(deleteAll));
     const [one, stream] = [watch("/d/5000", { since, once: true }), watch("/d/5001", { since })];
-    expect([machine.flushSlice(), one.events]).toEqual([false, []]);
+    expect(one.slices).toBeGreaterThan(4);
     put3("/d/5001");
     expect([one.events, stream.events]).toEqual([[`${since} delete /d/5000`], [`${since} delete /d/5001`, `${since + 1} set /d/5001`]]);
   });
@@ -210,14 +204,12 @@ describe("watch", () => {
 });
 
 describe("history", () => {
-  test("returns the first event at or after an earlier index, or all of them", async () => {
+  test("returns the first event at or after an earlier index, or all of them", () => {
     put("/a", "1");
     put("/b");
     put("/a", "2");
     const once = watch("/a", { since: 3, once: true });
     const all = watch("/a", { since: 2 });
-    expect(once.events).toEqual([]); // never from within the call
-    await settled();
     expect(once.events).toEqual(["4 set /a"]);
     expect(all.events).toEqual(["2 set /a", "4 set /a"]);
     put("/a", "3");
@@ -225,21 +217,13 @@ describe("history", () => {
     expect(once.events).toEqual(["4 set /a"]);
   });
 
-  test("is delivered before new events", () => {
-    put("/a", "1");
-    const all = watch("/a", { since: 2 });
-    put("/a", "2");
-    expect(all.events).toEqual(["2 set /a", "3 set /a"]);
-  });
-
-  test("includes hidden names and removed directories, but no refreshes", async () => {
+  test("includes hidden names and removed directories, but no refreshes", () => {
     put("/d/_h", "1", { ttlSeconds: 10 });
     put("/d/_h", "", { ttlSeconds: 20, refresh: true });
     v2("delete", "/d", { recursive: true });
     const above = watch("/d", { recursive: true, since: 2 });
     const below = watch("/d/_h", { since: 3 });
     const beside = watch("/dd", { since: 2 });
-    await settled();
     expect(above.events).toEqual(["2 set /d/_h", "4 delete /d"]);
     expect(below.events).toEqual(["4 delete /d"]);
     expect(beside.events).toEqual([]);
@@ -277,6 +261,34 @@ describe("history", () => {
     put("/a");
     for (let n = 0; n < 3 * V2_HISTORY_EVENTS; n++) put3("outside");
     expect(cleared(2)).toBe("kept");
+    machine.v2.reset();
+    expect(cleared(2)).toBe("kept");
+  });
+
+  test.each(["/large", "outside"])("is read in slices if the values of %s are large", (key) => {
+    for (let n = 0; n < 10; n++) put3(key, "v".repeat(300_000));
+    put("/a");
+    expect(watch("/a", { since: 2 })).toMatchObject({ events: ["12 set /a"], slices: 11 });
+  });
+
+  test("ends where the watch has begun, and where a compaction overtakes it", () => {
+    for (let n = 0; n < 3; n++) put3("/a", "v".repeat(300_000));
+    const open = () => machine.v2.watch({ path: ascii("/a"), recursive: false, sinceIndex: 2, onEvent: () => {} }).past!;
+    const [whole, overtaken] = [open(), open()];
+    put3("/a");
+    expect([...whole].flat().map((event) => event.index)).toEqual([2, 3, 4]);
+    overtaken.next();
+    apply({ kind: "compact", revision: 2 });
+    expect(() => overtaken.next()).toThrow("compacted");
+  });
+
+  test("is counted without its values, and only as far back as is quick", () => {
+    for (let n = 0; n <= V2_HISTORY_EVENTS; n++) put("/a");
+    const read = vi.spyOn(MemoryVersionStore.prototype, "revisions");
+    expect(cleared(2)).toContain("[3/2]");
+    expect(read).not.toHaveBeenCalled();
+    read.mockRestore();
+    for (let n = 0; n < 6; n++) put3("outside".padEnd(1_000_000, "."));
     machine.v2.reset();
     expect(cleared(2)).toBe("kept");
   });

@@ -19,24 +19,21 @@ import { ToldRevision } from "../watch/told-revision.ts";
 import { WATCH_LIMITS } from "../watch/watch-group.ts";
 import { type V2Node, isRemoval } from "./v2-command.ts";
 import type { V2Context } from "./v2-context.ts";
-import { type V2Event, V2History, concerns, eventsOf, keysOf } from "./v2-history.ts";
+import { type V2Event, V2History, bytesOfNote, eventsOf, keysOf } from "./v2-history.ts";
 import { type LongListing, type V2Listing, listNodes } from "./v2-listing.ts";
 import { findNode, whyNotFound } from "./v2-nodes.ts";
 import { ROOT, afterFaulty, ancestors, isBelow, isHiddenBelow, pathOfKey } from "./v2-path.ts";
-import type { V2TreeView, V2WatchOptions } from "./v2-tree-view.ts";
+import type { V2TreeView, V2Watch, V2WatchOptions } from "./v2-tree-view.ts";
 
 /** Sizes of steps, see `Telling`: making an event, and sending it to a client. */
 const EVENT_SIZE = 16;
 const DELIVERY_SIZE = 40;
-
-const isEvent = (part: V2Event | RevisionRecord): part is V2Event => "index" in part;
+const BYTES_LIKE_A_STEP = 1_024;
 
 interface Watch {
   readonly options: V2WatchOptions;
   /** Ignore events before this index. */
-  next: number;
-  /** Events from the history that are not delivered yet. */
-  backlog: V2Event[];
+  readonly next: number;
   closed: boolean;
 }
 
@@ -52,9 +49,6 @@ export class V2Tree implements V2TreeView {
   readonly #backlog: Backlog;
   /** The last revision that was passed to `committed`, or that existed before. */
   #known: number;
-
-  /** Called when `flushSlice` has work although nothing was committed. */
-  onLongPast = (): void => {};
 
   /** @param slice see `Backlog` */
   constructor(context: V2Context, slice = WATCH_LIMITS.historyLooksMax) {
@@ -124,43 +118,26 @@ export class V2Tree implements V2TreeView {
     this.#known = this.index;
   }
 
-  watch(options: V2WatchOptions): { close(): void } {
-    const { path, recursive, sinceIndex } = options;
+  watch(options: V2WatchOptions): V2Watch {
+    const { path, recursive, sinceIndex: since, once = false } = options;
     const now = this.index;
-    const past = sinceIndex > 0 && sinceIndex <= now;
-    const earlier = past
-      ? this.#history.read({ path, recursive, since: sinceIndex, max: options.once === true ? 1 : Number.MAX_SAFE_INTEGER })
-      : [];
-    const long = earlier.find((part): part is RevisionRecord => !isEvent(part));
-    const backlog = long === undefined ? earlier.filter(isEvent) : [];
-    const watch: Watch = { options, next: Math.max(now + 1, sinceIndex), backlog, closed: false };
-    if (long !== undefined) {
-      this.#backlog.addLater(this.#tellPast(watch, earlier), { size: 0, release: new ToldRevision(this.#context.store, long).keep() });
-      this.onLongPast();
-    }
+    const past = since > 0 && since <= now ? this.#history.read({ path, recursive, since, once }) : null;
+    const watch: Watch = { options, next: Math.max(now + 1, since), closed: false };
     let watches = this.#watches.get(path);
     if (watches === undefined) this.#watches.set(path, (watches = new Set()));
     watches.add(watch);
     this.#watchCount++;
-    if (backlog.length > 0) queueMicrotask(() => this.#deliverBacklog(watch));
-    return { close: () => this.#close(watch) };
+    return { past, close: () => this.#close(watch) };
   }
 
   #close(watch: Watch): void {
     if (watch.closed) return;
     watch.closed = true;
-    watch.backlog = [];
     this.#watchCount--;
     const { path } = watch.options;
     const watches = this.#watches.get(path);
     watches?.delete(watch);
     if (watches?.size === 0) this.#watches.delete(path);
-  }
-
-  #deliverBacklog(watch: Watch): void {
-    const backlog = watch.backlog;
-    watch.backlog = [];
-    for (const event of backlog) this.#deliver(watch, event);
   }
 
   #deliver(watch: Watch, event: V2Event): void {
@@ -196,21 +173,8 @@ export class V2Tree implements V2TreeView {
   *#tellAll({ record, before }: ToldRevision): Telling {
     for (const event of eventsOf(this.#context, record, before)) {
       if (this.#watchCount === 0) break;
-      if (event !== null && !event.note.silent) yield* this.#tell(event, record);
-      yield EVENT_SIZE;
-    }
-  }
-
-  /** Delivers a past with long revisions. Later events come after it in the backlog. */
-  *#tellPast(watch: Watch, past: readonly (V2Event | RevisionRecord)[]): Telling {
-    const { path, recursive } = watch.options;
-    for (const part of past) {
-      for (const event of isEvent(part) ? [part] : eventsOf(this.#context, part)) {
-        if (watch.closed) return;
-        const isWanted = event !== null && concerns(event.note, path, recursive);
-        if (isWanted) this.#deliver(watch, event);
-        yield isWanted ? DELIVERY_SIZE : EVENT_SIZE;
-      }
+      if (typeof event !== "number" && !event.note.silent) yield* this.#tell(event, record);
+      yield EVENT_SIZE + (typeof event === "number" ? event : bytesOfNote(event.note)) / BYTES_LIKE_A_STEP;
     }
   }
 
@@ -228,7 +192,6 @@ export class V2Tree implements V2TreeView {
     if (!own && isHiddenBelow(event.note.path, path)) return;
     for (const watch of watches) {
       if (event.index < watch.next || !(watch.options.recursive || own || removed)) continue;
-      if (watch.backlog.length > 0) this.#deliverBacklog(watch);
       this.#deliver(watch, event);
       yield DELIVERY_SIZE;
     }

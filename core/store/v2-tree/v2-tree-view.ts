@@ -2,6 +2,7 @@
 import type { Bytes } from "../../bytes/bytes.ts";
 import type { QuorateError } from "../../errors.ts";
 import type { V2Node, V2Note } from "./v2-command.ts";
+import type { V2Past } from "./v2-history.ts";
 import type { LongListing, V2Listing } from "./v2-listing.ts";
 
 /** Options of a watch on a v2 node. */
@@ -12,14 +13,20 @@ export interface V2WatchOptions {
   readonly recursive: boolean;
   /** First index to receive, which may be in the future; 0 to start with the next event. */
   readonly sinceIndex: number;
-  /** Close the watch after the first event. */
+  /** Close the watch after the first new event, and end its past with the first one. */
   readonly once?: boolean;
   /**
-   * Called with each event, in order, but never during the call of `watch`.
+   * Called with each new event, in order, but never during the call of `watch`.
    * @param index the revision that created the event
    * @param time timestamp of that revision in milliseconds since 1970, from which the TTL in the event counts
    */
   readonly onEvent: (note: V2Note, index: number, time: number) => void;
+}
+
+export interface V2Watch {
+  /** The events before those of `onEvent`, which are read as fast as they are wanted; null if the watch does not begin in the past. */
+  readonly past: V2Past | null;
+  close(): void;
 }
 
 /** The nodes of the v2 tree. */
@@ -47,5 +54,5 @@ export interface V2TreeView {
    * @throws QuorateError `eventIndexCleared` if `sinceIndex` is before the start of the history, which has 1,000 events and ends at the
    *   last compaction
    */
-  watch(options: V2WatchOptions): { close(): void };
+  watch(options: V2WatchOptions): V2Watch;
 }

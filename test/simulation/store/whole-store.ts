@@ -22,6 +22,7 @@ import { Chance } from "../../helpers/chance.ts";
 import { RandomLog } from "../../upgrade/random-log.ts";
 import { rangeOf as plainRange } from "../s2/clients.ts";
 import { FULL_QUEUES } from "../s2/swarm.ts";
+import type { V2Watch } from "../../../core/store/v2-tree/v2-tree-view.ts";
 
 /** The modules of a build of the store. */
 export type StoreBuild = typeof errorsModule &
@@ -80,7 +81,7 @@ class WholeStore {
   readonly #state: StateMachine;
   readonly #versions: VersionStore;
   readonly #watchers = new Set<Watcher>();
-  #v2Watch = { close: (): void => {} };
+  #v2Watch: V2Watch = { past: null, close: () => {} };
   #reading: { readonly range: LongRange; readonly steps: Generator<unknown, void, void> } | null = null;
   #index = 0;
 
@@ -227,6 +228,7 @@ class WholeStore {
     this.#v2Watch.close();
     const path = chance.pick(["/", "/d", "/d/x"] as Bytes[]);
     this.#v2Watch = state.v2.watch({ path, recursive: true, sinceIndex: chance.pick([0, startRevision]), onEvent: () => {} });
+    for (const _ of this.#v2Watch.past ?? []);
     const node = state.v2.node(path);
     if (node !== undefined) state.v2.list(node, true);
   }
