@@ -9,7 +9,7 @@
  *
  * Invariants: between two calls the version store has no pending writes, and the lease of every key exists.
  */
-import { type Bytes, EMPTY } from "../bytes/bytes.ts";
+import { EMPTY } from "../bytes/bytes.ts";
 import {
   isQuorateError,
   type QuorateError,
@@ -40,8 +40,7 @@ import {
 import { DELETION_LOOKS, deletionsOf } from "./deletions.ts";
 import { runningHash, stateHash } from "./hash.ts";
 import { WholeCheck, checkRevision, checkWritable, writableBy } from "./invariants.ts";
-import type { Writer } from "./lease/key-set.ts";
-import { LateLease, MANY_LEASED_KEYS, writerOf } from "./lease/lease-keys.ts";
+import { fewKeysOf, viewOfLease, writerOf } from "./lease/lease-keys.ts";
 import { LeasedKeys } from "./lease/leased-keys.ts";
 import { isSharedLease } from "./lease/shared-lease-ids.ts";
 import { MemoryStateStorage } from "./memory-state-storage.ts";
@@ -176,7 +175,6 @@ export class StateMachine implements StoreView {
   readonly #namespaces: Namespaces<StateMachine> = new Namespaces(() => {
     const made = new StateMachine(this.#options);
     made.#rules = this.#rules;
-    made.v2.onLongPast = () => this.#namespaces.mustFlush(made);
     return made;
   });
 
@@ -371,11 +369,9 @@ export class StateMachine implements StoreView {
   }
 
   #checkAuth(command: OwnCommand): void {
-    this.auth.checkCommand(command, command.auth, (lease) => this.#keysToCheck(lease, writerOf(this.auth, command.auth?.user ?? "")));
-  }
-
-  #keysToCheck(lease: LeaseId, writer: Writer): Bytes[] {
-    return this.leaseTable.keysToCheck?.(lease, writer) ?? this.leaseTable.keys(lease, false);
+    this.auth.checkCommand(command, command.auth, (lease) =>
+      fewKeysOf(this.leaseTable, lease, writerOf(this.auth, command.auth?.user ?? "")),
+    );
   }
 
   /** Notifies watchers of everything committed since the last call. Call after each batch. */
@@ -619,14 +615,7 @@ export class StateMachine implements StoreView {
   }
 
   lease(id: LeaseId): LeaseView | undefined {
-    const lease = this.leaseTable.get(id);
-    if (lease === undefined) return undefined;
-    const count = this.leaseTable.keyCount(id);
-    if (count > MANY_LEASED_KEYS) {
-      const keys = () => (this.leaseTable.get(id) === undefined ? null : this.leaseTable.keys(id, false));
-      return new LateLease(lease, { count, keys, toCheck: (writer) => this.#keysToCheck(id, writer) });
-    }
-    return { id: lease.id, ttlSeconds: lease.ttlSeconds, keys: this.leaseTable.keys(id) };
+    return viewOfLease(this.leaseTable, id);
   }
 
   origin(revision: number): RevisionOrigin {

@@ -7,7 +7,7 @@
  */
 import type { Bytes } from "../bytes/bytes.ts";
 import type { KeyRange, Alarm, LeaseId } from "./command.ts";
-import type { Writer } from "./lease/key-set.ts";
+import type { Right } from "./lease/key-set.ts";
 import type { Lease, LeaseListener, MemoryLeaseTable, V2Expiry } from "./lease/lease-table.ts";
 import type { FrozenVersions } from "./mvcc/frozen-versions.ts";
 import type { LoadedVersions } from "./mvcc/store-parts.ts";
@@ -65,8 +65,12 @@ export interface LeaseTable {
   detachRange?(range: KeyRange): void;
   /** A new array of the attached keys, in byte order. Empty if there is no such lease. @param isSorted false if any order will do */
   keys(id: LeaseId, isSorted?: boolean): Bytes[];
-  /** Few of the attached keys, such that a writer may write all if it may write these. Which they are may differ between members. */
-  keysToCheck?(id: LeaseId, writer: Writer): Bytes[];
+  /** Few of the attached keys, such that a right covers all if it covers these. Which they are may differ between members. */
+  keysToCheck?(id: LeaseId, right: Right): Bytes[];
+  /** Up to `max` of the attached keys, at least one, in any order. Left out, as is `keyBytes`, by tables that have to read all for that. */
+  someKeys?(id: LeaseId, max: number): Bytes[];
+  /** Length of the attached keys together. */
+  keyBytes?(id: LeaseId): number;
   isAttached(id: LeaseId, key: Bytes): boolean;
   keyCount(id: LeaseId): number;
   /** Replaces all content with that of a snapshot, and notifies the listener. `read` must not be used afterwards. */

@@ -9,7 +9,7 @@ import type { Member, PeerInfo, ProposalAttributes } from "../../replica/member.
 import { touchCommand } from "../../store/auth/touched-keys.ts";
 import type { Applied, CommandBody, KeyRange, ResultOf } from "../../store/command.ts";
 import type { StateWriter } from "../../store/snapshot.ts";
-import { keysInAnyOrder } from "../../store/lease/lease-keys.ts";
+import { someKeysOf } from "../../store/lease/lease-keys.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import type { RequestSource } from "../exchange.ts";
 import { RelayedMember } from "./relayed-member.ts";
@@ -40,8 +40,9 @@ export type Audit = (record: AuditRecord) => void;
 /** The client of a request. */
 export type Whose = Pick<AuditRecord, "user" | "scoped" | "identity"> & RequestSource;
 
-/** Maximum number of keys in a record. Further ones are left out. */
+/** Maximum number of keys in a record, and the length together at which they end. Further ones are left out. */
 const KEYS_MAX = 200;
+const KEY_BYTES_MAX = 1024 * 1024;
 
 export class AuditedMember extends RelayedMember {
   readonly #member: Member;
@@ -78,11 +79,14 @@ export class AuditedMember extends RelayedMember {
     if (body.kind === "alarm") return { operation, subject: `${body.action} ${body.alarm.alarm}` };
     const subject = body.kind === "leaseGrant" || body.kind === "leaseRevoke" ? { subject: body.id } : {};
     const keys: (string | readonly [string, string])[] = [];
+    let bytes = 0;
     touchCommand(
       branchOf(body, result),
-      (lease) => keysInAnyOrder(this.#everything.lease(lease)),
+      (lease) => someKeysOf(this.#everything.lease(lease), KEYS_MAX),
       (need, range) => {
-        if (need === "write" && keys.length < KEYS_MAX) keys.push(textOf(range));
+        if (need !== "write" || keys.length >= KEYS_MAX || bytes >= KEY_BYTES_MAX) return;
+        keys.push(textOf(range));
+        bytes += range.key.length + range.end.length;
       },
     );
     if (body.kind === "txn" && keys.length === 0) return undefined;

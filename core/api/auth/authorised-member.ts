@@ -11,13 +11,14 @@ import type { StoreTime } from "../../replica/store-clock.ts";
 import type { AuthView } from "../../store/auth/auth-store.ts";
 import type { Applied, CommandBody, KeyRange, LeaseId, RangeRequest, ResultOf, TxnRequest } from "../../store/command.ts";
 import type { StateWriter } from "../../store/snapshot.ts";
-import { LateLease, keysInAnyOrder } from "../../store/lease/lease-keys.ts";
+import { LateLease, keysToCheck } from "../../store/lease/lease-keys.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import type { Watcher } from "../../store/watch/watcher.ts";
 import { type KeysOf, touchCommand, touchTxn } from "../../store/auth/touched-keys.ts";
 import type { Need, Scope } from "../../tokens/scope.ts";
 import { type Caller, nameOf } from "./caller.ts";
 import { canRead, checkLease, checkProposal, checkUser, isAdministrator, leasesUsed } from "./before-proposing.ts";
+import { changerIn, readerOf, writerIn } from "./lease-rights.ts";
 import { LastingRight } from "./lasting-right.ts";
 import { changesRevoked } from "./revoked-tokens.ts";
 import { withAuthor } from "./schedule-author.ts";
@@ -115,9 +116,10 @@ export class AuthorisedMember implements Member {
     const { scope } = this.#caller;
     if (scope === undefined) return;
     if (!OF_SCOPES.has(body.kind)) throw errPermissionDenied();
-    const keysOf: KeysOf = (lease) => keysInAnyOrder(this.#member.store.lease(lease));
+    const { store } = this.#member;
+    const keysOf: KeysOf = (lease) => keysToCheck(store.lease(lease), changerIn(scope, store));
     touchCommand(body, keysOf, (need, range, by, compare) => {
-      if (need === "write" && changesRevoked(this.#member.store, range)) throw errPermissionDenied();
+      if (need === "write" && changesRevoked(store, range)) throw errPermissionDenied();
       for (const one of need === "read" ? ONLY_READ : changesOf(by, compare)) checkScope(scope, one, range);
     });
     for (const lease of leasesUsed(body)) this.#checkScopeOfLease(scope, lease);
@@ -143,7 +145,7 @@ export class AuthorisedMember implements Member {
 
   #checkScopeOfLease(scope: Scope, id: LeaseId): void {
     if (isSharedLease(id)) return;
-    for (const key of keysInAnyOrder(this.#member.store.lease(id))) checkScope(scope, "write", { key, end: EMPTY });
+    for (const key of keysToCheck(this.#member.store.lease(id), writerIn(scope))) checkScope(scope, "write", { key, end: EMPTY });
   }
 
   async leaseRemainingSeconds(id: LeaseId): Promise<number> {
@@ -315,7 +317,8 @@ function authorisedStore(store: StoreView, caller: Caller): StoreView {
       const user = nameOf(caller);
       checkUser(store.auth, user);
       if (isAdministrator(store.auth, user)) return store.leaseIds();
-      return store.leaseIds().filter((id) => keysInAnyOrder(store.lease(id)).every(isReadable));
+      const reader = readerOf(store.auth, user);
+      return store.leaseIds().filter((id) => keysToCheck(store.lease(id), reader).every(isReadable));
     },
   };
   return overlay(store, checked); // nothing else reads keys

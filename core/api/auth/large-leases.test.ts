@@ -4,7 +4,10 @@ import { EMPTY, ascii } from "../../bytes/bytes.ts";
 import { putOp, txnOf } from "../../recipes/requests.ts";
 import type { AuthChange } from "../../store/auth/auth-change.ts";
 import type { Operation } from "../../store/command.ts";
+import { type LateLease, slicesOfKeys } from "../../store/lease/lease-keys.ts";
 import { MemoryLeaseTable } from "../../store/lease/lease-table.ts";
+import { Scope } from "../../tokens/scope.ts";
+import { type AuditRecord, AuditedMember } from "./audited-member.ts";
 import { AuthorisedMember } from "./authorised-member.ts";
 
 const put = (key: string) => putOp(ascii(key), EMPTY, "7") as Extract<Operation, { op: "put" }>;
@@ -55,4 +58,46 @@ test("a lease with many keys is used without listing them, and only by those who
     await root.propose({ kind: "delete", key: ascii(foreign), end: EMPTY, prevKv: false });
     expect(await uses()).toEqual(["ok", "ok", "ok"]);
   }
+});
+
+async function memberWith(keys: readonly string[]): Promise<LocalMember> {
+  const member = new LocalMember();
+  await member.propose({ kind: "leaseGrant", id: "7", ttlSeconds: 60 });
+  await member.propose({ kind: "txn", ...txnOf([], keys.map(put)) });
+  return member;
+}
+
+const IN_TWO_PLACES = Array.from({ length: 2_000 }, (_, at) => `${at % 2 === 0 ? "a" : "c"}${at}`);
+
+test("each scoped token goes through the keys of a large lease once", async () => {
+  const member = await memberWith(IN_TWO_PLACES);
+  const [both, one] = [["kv:a*:write", "kv:c*:write"], ["kv:a*:write"]].map(
+    (allow) => new AuthorisedMember(member, { user: "", tokenId: "same", scope: new Scope({ restrictions: [{ allow }] }) }),
+  ) as [AuthorisedMember, AuthorisedMember];
+  const uses = async (holder: AuthorisedMember): Promise<string[]> =>
+    (await Promise.allSettled([holder.propose({ ...put("a"), kind: "put" }), holder.keepAlive("7")])).map(({ status }) => status);
+  expect([await uses(both), await uses(one)]).toEqual([Array(2).fill("fulfilled"), Array(2).fill("rejected")]);
+  const checked = vi.spyOn(Scope.prototype, "permits");
+  await uses(both);
+  expect(checked.mock.calls.length).toBeLessThan(20);
+  checked.mockRestore();
+  await member.propose({ ...put("b"), kind: "put" });
+  expect(await uses(both)).toEqual(Array(2).fill("rejected"));
+});
+
+test.each([
+  [200, IN_TWO_PLACES],
+  [5, Array.from({ length: 9 }, (_, at) => `${at}`.padEnd(400_000))],
+])("a record of the audit log names %i keys of a large lease", async (count, keys) => {
+  const records: AuditRecord[] = [];
+  const audited = new AuditedMember(await memberWith(keys), (record) => void records.push(record), { user: "", request: "put" });
+  await audited.propose({ ...put("new"), kind: "put" });
+  expect([records[0]?.keys?.[0], records[0]?.keys?.length]).toEqual(["new", count]);
+});
+
+test("few keys of a lease are sorted and listed in steps if they are long", async () => {
+  const keys = Array.from({ length: 9 }, (_, at) => `${(at * 4) % 9}`.padStart(1_000_000));
+  const lease = (await memberWith(keys)).store.lease("7") as LateLease;
+  expect([...lease.list()].length).toBeGreaterThan(5);
+  expect([...slicesOfKeys(lease.keys)].map((slice) => slice.map((key) => key.trim()).join())).toEqual([..."012345678"]);
 });

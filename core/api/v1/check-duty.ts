@@ -7,6 +7,7 @@ import { isQuorateError } from "../../errors.ts";
 import { keysUnder, oneKey, readOf } from "../../recipes/requests.ts";
 import { ServiceChecks } from "../../recipes/service-check.ts";
 import { ROOT } from "../../store/auth/auth-store.ts";
+import { someKeysOf } from "../../store/lease/lease-keys.ts";
 import { LongRange } from "../../store/mvcc/long-range.ts";
 import { contextAs } from "./duty-context.ts";
 import type { V1Services } from "./services.ts";
@@ -26,7 +27,7 @@ export class CheckDuty {
     this.#checks = new ServiceChecks(contextAs(services, ROOT), {
       prober,
       leaseOf: (key) => member.store.range(readOf(oneKey(key))).kvs[0]?.lease,
-      isOwnLease: (lease) => member.store.lease(lease)?.keys.length === 1,
+      isOwnLease: (lease) => someKeysOf(member.store.lease(lease), 2).length === 1,
     });
   }
 

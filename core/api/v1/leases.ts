@@ -8,7 +8,7 @@ import type { Compare, LeaseId, Steps } from "../../store/command.ts";
 import { LateLease } from "../../store/lease/lease-keys.ts";
 import { conditionHeaders, conditionsOf } from "./conditions.ts";
 import { durationField, leaseParam } from "./fields.ts";
-import { LazyList, longJson } from "./long-json.ts";
+import { LazyList, lazyJson, longJson } from "./long-json.ts";
 import { type Call, type Operation, operation } from "./operation.ts";
 import { pastChanges } from "./past-changes.ts";
 import { empty, json } from "./reply.ts";
@@ -68,8 +68,13 @@ const look = operation({
     const remaining = await store.remaining(lease, { signal });
     const known = member.store.lease(lease);
     if (known === undefined) throw errLeaseNotFound(); // revoked a moment ago
-    const value = (): object => ({ lease, ttl: known.ttlSeconds, remaining, keys: new LazyList(known.keys, bytesToJson) });
-    if (!(known instanceof LateLease)) return json(200, value());
+    const value = (): object => ({
+      lease,
+      ttl: known.ttlSeconds,
+      remaining,
+      keys: new LazyList(known.keys, bytesToJson, (key) => key.length),
+    });
+    if (!(known instanceof LateLease)) return lazyJson(call, value());
     const prepare = function* (): Steps {
       yield* known.list();
       if (known.hasEnded) throw errLeaseNotFound();

@@ -17,6 +17,7 @@ import {
   type Steps,
   type TxnResult,
 } from "../../store/command.ts";
+import { slicesOfKeys } from "../../store/lease/lease-keys.ts";
 import { KeptKeys, type LongList, type LongRange, SLICE_LIMITS } from "../../store/mvcc/long-range.ts";
 import type { LongRangeOp, LongTxn } from "../../store/mvcc/transaction.ts";
 import { type HeldContent, SlicedReply, type SlicingHost } from "../sliced-reply.ts";
@@ -84,14 +85,20 @@ interface Elements<Element> extends Pick<LongList, "size" | "release"> {
   slices(): Iterable<readonly Element[]>;
 }
 
-/** A list of short elements. */
+function* inSlices<Element>(all: readonly Element[]): Generator<readonly Element[], void, void> {
+  for (let at = 0; at < all.length; at += SLICE_LIMITS.keys) yield all.slice(at, at + SLICE_LIMITS.keys);
+}
+
+/** A list whose elements are in memory. */
 class Names<Element> implements Elements<Element> {
   size = 0;
   readonly #find: () => Steps<readonly Element[]>;
+  readonly #cut: typeof inSlices<Element>;
   #all: readonly Element[] = [];
 
-  constructor(find: () => Steps<readonly Element[]>) {
+  constructor(find: () => Steps<readonly Element[]>, cut = inSlices<Element>) {
     this.#find = find;
+    this.#cut = cut;
   }
 
   *prepare(sizeOf: (element: Element) => number): Steps {
@@ -102,8 +109,8 @@ class Names<Element> implements Elements<Element> {
     }
   }
 
-  *slices(): Generator<readonly Element[], void, void> {
-    for (let at = 0; at < this.#all.length; at += SLICE_LIMITS.keys) yield this.#all.slice(at, at + SLICE_LIMITS.keys);
+  slices(): Iterable<readonly Element[]> {
+    return this.#cut(this.#all);
   }
 
   release(): void {}
@@ -314,7 +321,7 @@ export function deletedKeys(header: ResponseHeader, result: DeleteResult): LongM
 
 /** The reply about a lease with many keys. */
 export function leasedKeys(before: () => Omit<LeaseTimeToLiveResponseMessage, "keys">, keys: Steps<readonly Bytes[]>): LongMessage {
-  return new ListMessage(LEASED, new Names(() => keys), before);
+  return new ListMessage(LEASED, new Names(() => keys, slicesOfKeys), before);
 }
 
 /** The reply with many leases. */

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Bytes } from "../../bytes/bytes.ts";
-import { KeySet, type Writer } from "./key-set.ts";
+import { KeySet, type Right } from "./key-set.ts";
 
 test.each([1, 20_000])("a set has each key of %i bytes once", (bytes) => {
   const [a, b, c] = ["a", "b", "c"].map((name) => name.padStart(bytes, "k") as Bytes) as [Bytes, Bytes, Bytes];
@@ -12,18 +12,19 @@ test.each([1, 20_000])("a set has each key of %i bytes once", (bytes) => {
   keys.detach(a);
   keys.detach(c);
   expect([keys.size, keys.list().toSorted(), [a, b, c].map((key) => keys.has(key))]).toEqual([2, [b, "short"], [false, true, false]]);
+  expect([keys.bytes, keys.some(1).length, keys.some(3).length]).toEqual([bytes + 5, 1, 2]);
 });
 
 test("the right to write all keys is checked once, and then follows the keys that come and go", () => {
   const keys = new KeySet("a/0" as Bytes);
   for (let at = 0; at < 1_000; at++) keys.attach(`${at % 2 === 0 ? "a" : "c"}/${at}` as Bytes);
   let checks = 0;
-  const writer = (name: string, allowed: RegExp): Writer => ({
+  const right = (name: string, allowed: RegExp): Right => ({
     name,
-    mayWrite: ({ key, end }) => (checks++, end === "" && allowed.test(key)),
+    covers: ({ key, end }) => (checks++, end === "" && allowed.test(key)),
   });
-  const both = writer("both", /^[ac]/);
-  expect([keys.refusedTo(both), keys.refusedTo(writer("one", /^a/))]).toEqual([undefined, "c/1"]);
+  const both = right("both", /^[ac]/);
+  expect([keys.refusedTo(both), keys.refusedTo(right("one", /^a/))]).toEqual([undefined, "c/1"]);
   checks = 0;
   expect(keys.attach("c/new" as Bytes).refusedTo(both)).toBeUndefined();
   expect(
@@ -37,5 +38,5 @@ test("the right to write all keys is checked once, and then follows the keys tha
   expect(keys.refusedTo(both)).toBe("b/2");
   keys.detach("b/2" as Bytes);
   expect(keys.refusedTo(both)).toBeUndefined();
-  expect(keys.refusedTo(writer("both, after a change of roles", /^c/))).toBe("a/0");
+  expect(keys.refusedTo(right("both, after a change of roles", /^c/))).toBe("a/0");
 });

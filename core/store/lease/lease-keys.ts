@@ -1,15 +1,29 @@
-/** The keys of a lease that has very many. Sorting them, and checking the right to read each, can take a tenth of a second. */
+/** The keys of a lease that has very many, or very long ones. Sorting them, and checking the right to read each, can take a tenth of a second. */
 import type { Bytes } from "../../bytes/bytes.ts";
 import type { LeaseId, Steps } from "../command.ts";
 import { sortInSlices } from "../mvcc/sliced-sort.ts";
 import type { AuthView } from "../auth/auth-store.ts";
+import type { LeaseTable } from "../state-storage-port.ts";
 import type { LeaseView } from "../store-view.ts";
-import type { Writer } from "./key-set.ts";
+import type { Right } from "./key-set.ts";
 
 /** From this number on, the keys of a lease are listed in steps. */
 export const MANY_LEASED_KEYS = 1_000;
+/** The same for their length together. */
+const MANY_BYTES = 256 * 1024;
 /** Memory for a key while the list is sorted. The store has the name itself anyway. */
 const KEY_BYTES = 32;
+
+/** See `StoreView.lease`. */
+export function viewOfLease(table: LeaseTable, id: LeaseId): LeaseView | undefined {
+  const lease = table.get(id);
+  if (lease === undefined) return undefined;
+  if (table.keyCount(id) > MANY_LEASED_KEYS || (table.keyBytes?.(id) ?? 0) > MANY_BYTES) return new LateLease(lease, table);
+  return { id: lease.id, ttlSeconds: lease.ttlSeconds, keys: table.keys(id) };
+}
+
+/** See `LeaseTable.keysToCheck`. */
+export const fewKeysOf = (table: LeaseTable, id: LeaseId, right: Right): Bytes[] => table.keysToCheck?.(id, right) ?? table.keys(id, false);
 
 /** A lease whose keys are only listed if somebody wants them. */
 export class LateLease implements LeaseView {
@@ -19,13 +33,16 @@ export class LateLease implements LeaseView {
   isPartial = false;
   /** Whether the lease had ended by then. It has no keys in that case. */
   hasEnded = false;
-  readonly #source: LeaseSource;
+  readonly #table: LeaseTable;
+  readonly #isShown: ((key: Bytes) => boolean) | undefined;
   #keys: readonly Bytes[] | undefined;
 
-  constructor({ id, ttlSeconds }: Omit<LeaseView, "keys">, source: LeaseSource) {
+  /** @param isShown default: all keys */
+  constructor({ id, ttlSeconds }: Omit<LeaseView, "keys">, table: LeaseTable, isShown?: (key: Bytes) => boolean) {
     this.id = id;
     this.ttlSeconds = ttlSeconds;
-    this.#source = source;
+    this.#table = table;
+    this.#isShown = isShown;
   }
 
   get keys(): readonly Bytes[] {
@@ -34,63 +51,60 @@ export class LateLease implements LeaseView {
   }
 
   /** See `LeaseTable.keysToCheck`. */
-  toCheck(writer: Writer): readonly Bytes[] {
-    return this.#source.isShown === undefined ? this.#source.toCheck(writer) : this.unsorted;
+  toCheck(right: Right): readonly Bytes[] {
+    return this.#isShown === undefined ? fewKeysOf(this.#table, this.id, right) : this.some();
   }
 
-  /** The keys in any order, which is much quicker. */
-  get unsorted(): readonly Bytes[] {
-    const { keys, isShown } = this.#source;
-    const all = keys() ?? [];
-    return isShown === undefined ? all : all.filter(isShown);
+  /** Up to `max` of the keys in any order, which is much quicker. */
+  some(max = Infinity): readonly Bytes[] {
+    if (this.#isShown !== undefined) return this.#table.keys(this.id, false).filter(this.#isShown).slice(0, max);
+    return this.#table.someKeys?.(this.id, max) ?? this.#table.keys(this.id, false).slice(0, max);
   }
 
   /** The same lease with some of its keys. */
   withKeys(isShown: (key: Bytes) => boolean): LateLease {
-    const { isShown: before } = this.#source;
-    return new LateLease(this, { ...this.#source, isShown: (key) => before?.(key) !== false && isShown(key) });
+    return new LateLease(this, this.#table, (key) => this.#isShown?.(key) !== false && isShown(key));
   }
 
   /** Does in steps what reading `keys` would do at once. */
   *list(): Steps {
     if (this.#keys !== undefined) return;
-    const { count, keys, isShown } = this.#source;
-    yield count * KEY_BYTES;
-    const attached = keys();
-    this.hasEnded = attached === null;
-    let all = attached ?? [];
+    const [table, isShown] = [this.#table, this.#isShown];
+    yield table.keyCount(this.id) * KEY_BYTES;
+    this.hasEnded = table.get(this.id) === undefined;
+    let all = table.keys(this.id, false);
+    const bytesEach = (table.keyBytes?.(this.id) ?? 0) / Math.max(1, all.length);
     if (isShown !== undefined) {
       const shown: Bytes[] = [];
-      for (const [at, key] of all.entries()) {
-        if (isShown(key)) shown.push(key);
-        if (at % MANY_LEASED_KEYS === 0) yield;
+      for (const slice of slicesOfKeys(all)) {
+        shown.push(...slice.filter(isShown));
+        yield;
       }
       this.isPartial = shown.length < all.length;
       all = shown;
     }
-    this.#keys = yield* sortInSlices(all, (a, b) => (a < b ? -1 : 1));
+    this.#keys = yield* sortInSlices(all, (a, b) => (a < b ? -1 : 1), bytesEach);
   }
 }
 
-interface LeaseSource {
-  /** Number of keys. */
-  readonly count: number;
-  /** Those that are attached when this is called, in any order; null if the lease has ended. */
-  readonly keys: () => readonly Bytes[] | null;
-  readonly toCheck: (writer: Writer) => readonly Bytes[];
-  readonly isShown?: (key: Bytes) => boolean;
+/** Cuts a list into parts of which each takes about a millisecond to check or to encode. */
+export function* slicesOfKeys(keys: readonly Bytes[]): Generator<readonly Bytes[], void, void> {
+  for (let [from, to] = [0, 0]; from < keys.length; from = to) {
+    for (let bytes = 0; to < keys.length && to - from < MANY_LEASED_KEYS && bytes < MANY_BYTES; to++) bytes += keys[to]!.length;
+    yield keys.slice(from, to);
+  }
 }
 
-/** The keys of a lease in any order; none if there is no such lease. */
-export const keysInAnyOrder = (lease: LeaseView | undefined): readonly Bytes[] =>
-  lease instanceof LateLease ? lease.unsorted : (lease?.keys ?? []);
+/** Up to `max` keys of a lease in any order; none if there is no such lease. */
+export const someKeysOf = (lease: LeaseView | undefined, max: number): readonly Bytes[] =>
+  lease instanceof LateLease ? lease.some(max) : (lease?.keys.slice(0, max) ?? []);
 
-/** The keys of a lease that show whether a writer may write all of them; none if there is no such lease. */
-export const keysToCheck = (lease: LeaseView | undefined, writer: Writer): readonly Bytes[] =>
-  lease instanceof LateLease ? lease.toCheck(writer) : (lease?.keys ?? []);
+/** The keys of a lease that show whether a right covers all of them; none if there is no such lease. */
+export const keysToCheck = (lease: LeaseView | undefined, right: Right): readonly Bytes[] =>
+  lease instanceof LateLease ? lease.toCheck(right) : (lease?.keys ?? []);
 
 /** The right of a user to write, as long as users and roles do not change. */
-export const writerOf = (auth: AuthView, user: string): Writer => ({
+export const writerOf = (auth: AuthView, user: string): Right => ({
   name: `${auth.revision} ${user}`,
-  mayWrite: (range) => auth.permits(user, "write", range),
+  covers: (range) => auth.permits(user, "write", range),
 });

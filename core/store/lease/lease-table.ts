@@ -12,7 +12,7 @@ import { type KeyRange, type LeaseId, NO_LEASE } from "../command.ts";
 import { leaseHash } from "../hash.ts";
 import { isInRange } from "../mvcc/key-range.ts";
 import type { LeaseTable } from "../state-storage-port.ts";
-import { KeySet, type Writer } from "./key-set.ts";
+import { KeySet, type Right } from "./key-set.ts";
 
 /** The longest TTL in seconds, as in etcd. */
 export const LEASE_TTL_SECONDS_MAX = 9_000_000_000;
@@ -173,11 +173,21 @@ export class MemoryLeaseTable implements LeaseTable {
     return isSorted ? keys.list().sort() : keys.list();
   }
 
-  keysToCheck(id: LeaseId, writer: Writer): Bytes[] {
+  keysToCheck(id: LeaseId, right: Right): Bytes[] {
     const keys = this.#rows.get(id)?.keys;
     if (!(keys instanceof KeySet) || keys.size <= CHECKED_EACH_TIME) return this.keys(id, false);
-    const refused = keys.refusedTo(writer);
+    const refused = keys.refusedTo(right);
     return refused === undefined ? [] : [refused];
+  }
+
+  someKeys(id: LeaseId, max: number): Bytes[] {
+    const keys = this.#rows.get(id)?.keys;
+    return keys instanceof KeySet ? keys.some(max) : this.keys(id);
+  }
+
+  keyBytes(id: LeaseId): number {
+    const keys = this.#rows.get(id)?.keys ?? null;
+    return keys === null ? 0 : typeof keys === "string" ? keys.length : keys.bytes;
   }
 
   isAttached(id: LeaseId, key: Bytes): boolean {

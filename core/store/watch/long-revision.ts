@@ -84,9 +84,12 @@ export class LongEvents {
   step(looks: number): boolean {
     const { flags } = this.#watched;
     for (let left = looks; this.#next < this.#end && left-- > 0; this.#next++) {
-      if (!isInRange(this.#record.key(this.#next), this.#watched)) continue;
-      const event = this.#record.event(this.#next, flags);
-      if (event === undefined) continue;
+      const key = this.#record.key(this.#next);
+      const event = isInRange(key, this.#watched) ? this.#record.event(this.#next, flags) : undefined;
+      if (event === undefined) {
+        left -= looksFor(key.length);
+        continue;
+      }
       this.events.push(event);
       const bytes = eventBytes(event);
       this.bytes += bytes;

@@ -51,9 +51,9 @@ export class RecordEvents {
     return this.#parts?.length ?? this.#record.kvs.length;
   }
 
-  /** Size of the values that were read for it, whether or not somebody gets them. */
+  /** Size of the keys and values that were read for it, whether or not somebody gets them. */
   get readBytes(): number {
-    return this.#parts === undefined ? this.#record.kvs.reduce((bytes, { value }) => bytes + value.length, 0) : 0;
+    return this.#parts === undefined ? this.#record.kvs.reduce((bytes, { key, value }) => bytes + key.length + value.length, 0) : 0;
   }
 
   key(at: number): Bytes {

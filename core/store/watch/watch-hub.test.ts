@@ -124,6 +124,13 @@ describe("take()", () => {
     expect(watcher.isSynced()).toBe(true);
   });
 
+  it("counts the length of keys that do not match, also in a revision with thousands", () => {
+    for (let n = 0; n < 12; n++) put(`other${n}`.padEnd(1_000_000));
+    const revision = put(...Array.from({ length: 6_000 }, (_, n) => `other${n}`.padEnd(2_000)));
+    expect(open("a", { startRevision: 2 }).take(MUCH)).toMatchObject({ events: [], revision: 7 });
+    expect(open("a", { startRevision: revision }).take(MUCH)).toMatchObject({ events: [], isUnfinished: true });
+  });
+
   it("returns the revision up to which the history was read, even after the last event", () => {
     put("a");
     put("b");
