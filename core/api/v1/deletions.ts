@@ -7,9 +7,9 @@ import { isPlain } from "../../recipes/names.ts";
 import { oneKey, readOf } from "../../recipes/requests.ts";
 import { flagParam, optionalBytesParam } from "./fields.ts";
 import { changeOut, changesToJson } from "./history.ts";
+import { lazyJson } from "./long-json.ts";
 import { type Operation, operation } from "./operation.ts";
 import { pastChanges, plainParam } from "./past-changes.ts";
-import { json } from "./reply.ts";
 import { isOne, rangeIn } from "./wire.ts";
 
 /** The newest ones are returned. */
@@ -34,7 +34,7 @@ const deletions = operation({
     200: {
       description: "The deletions.",
       schema: z.object({
-        deletions: z.array(deletionOut).describe(`Newest first, up to ${DELETIONS_MAX}.`),
+        deletions: z.array(deletionOut).describe(`Newest first, up to ${DELETIONS_MAX} or 8 MiB of keys.`),
         compactRevision: z.int().describe("Deletions up to this revision are no longer known."),
         revision: z.int(),
       }),
@@ -53,8 +53,8 @@ const deletions = operation({
         (!plain || isPlain(key)) && (wanted === "" || utf8Decode(key).toLowerCase().includes(wanted)) && !(gone && isThere(key)),
     });
     const { store } = call.member;
-    const found = changesToJson(store, changes).map(({ type: _, ...deletion }) => deletion);
-    return json(200, { deletions: found, compactRevision: Math.max(compactRevision, store.compactedRevision), revision }, revision);
+    const found = changesToJson(store, changes, { hasType: false });
+    return lazyJson(call, { deletions: found, compactRevision: Math.max(compactRevision, store.compactedRevision), revision }, revision);
   },
 });
 

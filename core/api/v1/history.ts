@@ -3,12 +3,12 @@ import * as z from "zod";
 import { EMPTY } from "../../bytes/bytes.ts";
 import { errBadField } from "../../errors.ts";
 import type { Author } from "../../store/author.ts";
-import type { StoreView } from "../../store/store-view.ts";
+import type { RevisionOrigin, StoreView } from "../../store/store-view.ts";
 import type { WatchEvent } from "../../store/watch/watcher.ts";
 import { optionalBytesParam } from "./fields.ts";
+import { LazyList, lazyJson } from "./long-json.ts";
 import { type Operation, operation } from "./operation.ts";
 import { pastChanges } from "./past-changes.ts";
-import { json } from "./reply.ts";
 import { bytesOut, bytesToJson, isOne, rangeIn } from "./wire.ts";
 
 const CHANGES_MAX = 1_000;
@@ -52,7 +52,7 @@ const history = operation({
     200: {
       description: "The changes.",
       schema: z.object({
-        changes: z.array(changeOut).describe("Newest first."),
+        changes: z.array(changeOut).describe("Newest first. The list ends early at 8 MiB of keys."),
         compactRevision: z.int().describe("Changes up to this revision are no longer known."),
         revision: z.int(),
       }),
@@ -65,19 +65,26 @@ const history = operation({
     const { changes, compactRevision, revision } = await pastChanges(call, rangeIn(keys), { max: limit });
     const { store } = call.member;
     const found = changesToJson(store, changes);
-    return json(200, { changes: found, compactRevision: Math.max(compactRevision, store.compactedRevision), revision }, revision);
+    return lazyJson(call, { changes: found, compactRevision: Math.max(compactRevision, store.compactedRevision), revision }, revision);
   },
 });
 
 /** What each change was, when, and who has made it. Changes that were compacted in the meantime are left out. */
-export function changesToJson(store: StoreView, changes: readonly WatchEvent[]): readonly z.infer<typeof changeOut>[] {
-  return changes
+export function changesToJson(store: StoreView, changes: readonly WatchEvent[], { hasType = true } = {}): LazyList<Change> {
+  const known = changes
     .filter(({ kv }) => kv.modRevision > store.compactedRevision)
-    .map(({ type, kv }) => {
-      const { time, author } = store.origin(kv.modRevision);
-      return { type, key: bytesToJson(kv.key), revision: kv.modRevision, time, ...(author === null ? {} : { by: authorToJson(author) }) };
-    });
+    .map((change): Change => ({ ...change, ...store.origin(change.kv.modRevision) }));
+  const convert = ({ type, kv, time, author }: Change): Partial<z.infer<typeof changeOut>> => ({
+    ...(hasType && { type }),
+    key: bytesToJson(kv.key),
+    revision: kv.modRevision,
+    time,
+    ...(author !== null && { by: authorToJson(author) }),
+  });
+  return new LazyList(known, convert, ({ kv }) => kv.key.length);
 }
+
+type Change = WatchEvent & RevisionOrigin;
 
 /** See `GET /v1/history`. */
 export function authorToJson({ user, token, address, request }: Author): z.infer<typeof authorOut> {

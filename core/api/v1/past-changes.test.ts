@@ -6,7 +6,11 @@ import type { Call } from "./operation.ts";
 import { pastChanges } from "./past-changes.ts";
 
 /** A store with some changes, in which more happens in each pause of a reader. */
-function storeWith(changes: number, inPause: (store: { readonly put: () => void; readonly compact: () => void }) => void) {
+function storeWith(
+  changes: number,
+  inPause: (store: { readonly put: () => void; readonly compact: () => void }) => void,
+  key = ascii("a"),
+) {
   const machine = new StateMachine({ quotaBytes: 100_000_000 });
   let index = 0;
   const apply = (body: CommandBody): void => {
@@ -14,7 +18,7 @@ function storeWith(changes: number, inPause: (store: { readonly put: () => void;
     machine.apply({ ...body, time: 1_000 }, { index, term: 1 });
   };
   const value = ascii("v".repeat(1_000));
-  const put = (): void => apply({ kind: "put", key: ascii("a"), value, lease: "0", prevKv: false, ignoreValue: false, ignoreLease: false });
+  const put = (): void => apply({ kind: "put", key, value, lease: "0", prevKv: false, ignoreValue: false, ignoreLease: false });
   const compact = (): void => apply({ kind: "compact", revision: machine.revision });
   for (let count = 0; count < changes; count++) put();
   const call = {
@@ -23,7 +27,7 @@ function storeWith(changes: number, inPause: (store: { readonly put: () => void;
     services: { pause: () => Promise.resolve(inPause({ put, compact })) },
     signal: new AbortController().signal,
   } as unknown as Call;
-  const range = { key: ascii("a"), end: successor(ascii("a")) };
+  const range = { key, end: successor(key) };
   return { call, range };
 }
 
@@ -37,6 +41,12 @@ test("the changes end with the revision of the reply, although others are made m
   });
   const found = await pastChanges(call, range, { max: 3 });
   expect([found.revision, revisions(found)]).toEqual([201, [201, 200, 199]]);
+});
+
+test("neither values nor more than 8 MiB of keys are kept", async () => {
+  const { call, range } = storeWith(12, () => {}, ascii("k".repeat(1024 * 1024)));
+  const found = await pastChanges(call, range, { max: 100 });
+  expect([revisions(found), found.changes.map(({ kv }) => kv.value.length)]).toEqual([[13, 12, 11, 10, 9, 8, 7, 6], Array(8).fill(0)]);
 });
 
 test("a compaction while the changes are read hides none that came after it", async () => {

@@ -1,8 +1,9 @@
 /** Changes of keys since the last compaction. */
+import { EMPTY } from "../../bytes/bytes.ts";
 import type { KeyRange } from "../../store/command.ts";
 import type { WatchEvent } from "../../store/watch/watcher.ts";
 import { readOf } from "../../recipes/requests.ts";
-import { flagParam } from "./fields.ts";
+import { PAGE_BYTES_MAX, flagParam } from "./fields.ts";
 import type { Call } from "./operation.ts";
 
 const STEP_BYTES_MAX = 64 * 1024;
@@ -10,7 +11,7 @@ const STEP_BYTES_MAX = 64 * 1024;
 export const plainParam = flagParam.describe("Leave out the keys of recipes, which begin with `/quorate/`, except for configuration.");
 
 export interface PastChanges {
-  /** Newest first. */
+  /** Newest first, without values. */
   readonly changes: readonly WatchEvent[];
   /** Changes up to this revision are no longer known. */
   readonly compactRevision: number;
@@ -27,7 +28,7 @@ interface PastWanted {
 export type Reader = Pick<Call, "member" | "store" | "services" | "signal">;
 
 /**
- * Reads the latest changes of a range, at most `max`. They are as recent as any other read, and end with `revision`, however many are written
+ * Reads the latest changes of a range, at most `max`, or as many as have `PAGE_BYTES_MAX` of keys. They are as recent as any other read, and end with `revision`, however many are written
  * meanwhile.
  * @param wanted.after only changes after this revision @param wanted.isWanted only these changes
  * @throws QuorateError permissionDenied
@@ -45,11 +46,20 @@ export async function pastChanges(
     let changes: WatchEvent[] = [];
     const wanted = { ...range, noPut, after: Math.max(after, compactRevision), revision };
     const isWhole = await eachStep(call, wanted, (events) => {
-      changes = [...events.filter(isWanted).slice(-max).toReversed(), ...changes].slice(0, max);
+      changes = firstOf([...events.filter(isWanted).slice(-max).toReversed().map(withoutValue), ...changes], max);
     });
     if (isWhole) return { changes, compactRevision, revision };
     await call.services.pause();
   }
+}
+
+/** A thousand values can be larger than the heap. */
+const withoutValue = (event: WatchEvent): WatchEvent => ({ ...event, kv: { ...event.kv, value: EMPTY } });
+
+function firstOf(changes: readonly WatchEvent[], max: number): WatchEvent[] {
+  let bytes = 0;
+  const last = changes.findIndex(({ kv }, at) => (bytes += kv.key.length) >= PAGE_BYTES_MAX || at + 1 === max);
+  return changes.slice(0, last < 0 ? max : last + 1);
 }
 
 /** Waits until this member knows everything that was committed. @throws QuorateError permissionDenied for keys that the caller may not read */
