@@ -1,6 +1,6 @@
 /** Tests the rules that a whole server never gets to see: order, windows, tables and the end of a connection. */
 import { type AddressInfo, type Server, type Socket, connect, createServer } from "node:net";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, onTestFinished, vi } from "vitest";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import {
   FLAG,
@@ -146,6 +146,23 @@ test("others have their turn between thousands of requests that come at once, wh
   await client.until(isEndOf(ids.at(-1)!), "the last reply");
   expect(seen).toEqual(ids);
   expect(turns.most).toBeLessThanOrEqual(3 * FRAMES_AT_ONCE);
+});
+
+test("and between few, if these take long", async () => {
+  const turns = new TurnCounter();
+  let nowMs = performance.now();
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  onTestFinished(() => clock.mockRestore());
+  handle = (stream) => {
+    turns.count();
+    nowMs++;
+    echo(stream);
+  };
+  const ids = Array.from({ length: 400 }, (_, n) => 2 * n + 1);
+  const client = open();
+  client.send(...ids.map((id) => request(id, "/")));
+  await client.until(isEndOf(ids.at(-1)!), "the last reply");
+  expect(turns.most).toBeLessThanOrEqual(100);
 });
 
 describe("header tables", () => {

@@ -84,6 +84,9 @@ const OUT_BYTES_MAX = 64 * 1024;
 const PART_BYTES_MAX = 256 * 1024;
 /** Number of frames that are read without a break. */
 export const FRAMES_AT_ONCE = 512;
+/** Fewer if they take longer, as large ones do, and all before their code is optimized. The clock is read after each group. */
+const READING_MS = 3;
+const FRAMES_IN_GROUP = 32;
 /** Answers to pings and settings, which no window limits, for a client that does not read. */
 const UNREAD_BYTES_MAX = 4 * 1024 * 1024;
 /** Resets and other frames that make work and carry nothing: at once, and a second. Clients that cancel many calls stay far below. */
@@ -122,6 +125,8 @@ export class Http2Connection implements StreamOwner {
   readonly #greeting: NodeJS.Timeout;
   /** Bytes of an incomplete frame. */
   #rest: Buffer | null = null;
+  /** Time taken for frames since the last break. */
+  #readMs = 0;
   #hasPreface = false;
   #hasSettings = false;
   #block: Block | null = null;
@@ -356,8 +361,10 @@ export class Http2Connection implements StreamOwner {
       this.#hasPreface = begin.length === PREFACE.length;
       at = this.#hasPreface ? PREFACE.length : 0;
     }
+    const beganMs = performance.now() - this.#readMs;
     for (let frames = 0; this.#hasPreface && bytes.length - at >= FRAME_HEAD_BYTES; frames++) {
-      if (frames === FRAMES_AT_ONCE) return this.#readLater(bytes.subarray(at));
+      const isLate = frames % FRAMES_IN_GROUP === 0 && (frames === 0 ? this.#readMs : performance.now() - beganMs) >= READING_MS;
+      if (isLate || frames === FRAMES_AT_ONCE) return this.#readLater(bytes.subarray(at));
       const length = bytes.readUIntBE(at, 3);
       if (length > FRAME_BYTES_MAX) return this.fail(CODE.frameSize);
       const from = at + FRAME_HEAD_BYTES;
@@ -368,12 +375,14 @@ export class Http2Connection implements StreamOwner {
       if (this.#isOver) return;
       at = to;
     }
+    this.#readMs = performance.now() - beganMs;
     this.#rest = at === bytes.length ? null : Buffer.from(bytes.subarray(at)); // a copy, because the chunk may be large
   }
 
   /** Lets other connections have their turn. Node would read up to 32 chunks of this one first, each with thousands of requests. */
   #readLater(rest: Buffer): void {
     this.#rest = rest;
+    this.#readMs = 0;
     if (this.socket.isPaused()) return; // a chunk that was held back
     this.socket.pause();
     setImmediate(() => {
