@@ -73,8 +73,8 @@ async function measure(server: ServerProcess, hasLoopDelay: boolean): Promise<Fi
     await grant(clients, ending, (n) => ({ id: RENEWED + n + 1, ttl: ttlFor(Math.floor(n / ENDING_A_SECOND)) }));
     const grantMs = performance.now() - granting;
     if (grantMs > SHORT_TTL * 1_000) throw new Error(`granting took ${Math.round(grantMs)} ms: the first leases have already expired`);
+    let page = await readMetrics(server.url); // the first time, this process loads `fetch`, and reads no answers meanwhile
     const renewing = new Renewing(clients);
-    let page = await readMetrics(server.url);
     const ended = (): number => metric(page, "etcd_debugging_server_lease_expired_total");
     const before = ended();
     let [first, last, seen, stall] = [0, 0, before, 0];
@@ -109,7 +109,7 @@ async function grant(clients: readonly GrpcClient[], count: number, lease: (n: n
 class Renewing {
   readonly #streams: readonly RenewalStream[];
   readonly #portions: readonly Buffer[];
-  readonly #begun = performance.now();
+  readonly #begun: number;
   readonly #timer: NodeJS.Timeout;
   #sent = 0;
 
@@ -120,6 +120,7 @@ class Renewing {
     );
     this.#portions = Array.from({ length: RENEWED / PORTION }, (_, n) => Buffer.concat(all.slice(n * PORTION, (n + 1) * PORTION)));
     this.#streams = clients.map((client) => new RenewalStream(client));
+    this.#begun = performance.now();
     this.#timer = setInterval(() => this.#send(), PORTION_MS);
   }
 
