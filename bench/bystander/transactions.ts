@@ -16,6 +16,12 @@ const txn = (name: string, request: object): Work => ({ name, do: (server) => as
 const nested = (operation: (n: number) => object): object => ({
   success: many(64, (outer) => ({ request_txn: { success: many(64, (inner) => operation(64 * outer + inner)) } })),
 });
+/** With two levels, almost the most that a transaction may have. */
+const deeplyNested = (operation: (n: number) => object): object => ({
+  success: many(14, (a) => ({
+    request_txn: { success: many(14, (b) => ({ request_txn: { success: many(50, (c) => operation(50 * (14 * a + b) + c)) } })) },
+  })),
+});
 
 async function fillWithLarge(server: ServerProcess): Promise<void> {
   await fill(server);
@@ -33,6 +39,14 @@ export const TRANSACTION_WORKS: readonly Work[] = [
   txn(
     "4,096 nested puts",
     nested((n) => ({ request_put: { key: base64(`nested/${n}`) } })),
+  ),
+  txn(
+    "9,800 nested ranges",
+    deeplyNested((n) => ({ request_range: { key: base64(keyOf(n)), range_end: ALL.range_end, limit: 10 } })),
+  ),
+  txn(
+    "9,800 nested puts",
+    deeplyNested((n) => ({ request_put: { key: base64(`nested/${n}`) } })),
   ),
   txn("127 counts of a key of 1 MB", { success: [PUT, ...many(127, () => ({ request_range: { key: large(0), count_only: true } }))] }),
   {

@@ -62,6 +62,12 @@ export class ReadTurns {
     return (this.#spentMs < BUSY_MS && this.#rest === null) || read.isLight() ? this.#now(read) : this.#later(read);
   }
 
+  /** Resolves when the writes that wait now have had the time to be done. For work of which each step takes long. */
+  async letOthersWork(): Promise<void> {
+    await this.#host.pause(); // the caller of a read works with its result first
+    await new Promise<void>((resolve) => this.#host.after(REST_MS, resolve));
+  }
+
   async #later<T>(read: Read<T>): Promise<T> {
     for (;;) {
       await this.#host.pause();
@@ -83,7 +89,7 @@ export class ReadTurns {
       const tookMs = this.#host.monotonicMs() - began;
       this.#spend(tookMs + bytes / BYTES_PER_MS);
       // A light read takes so long only if the machine has done something else meanwhile.
-      if (tookMs >= HEAVY_MS && !isLight()) this.#rest ??= this.#letOthersWork();
+      if (tookMs >= HEAVY_MS && !isLight()) this.#rest ??= this.#takeRest();
     }
   }
 
@@ -93,9 +99,8 @@ export class ReadTurns {
     if (!wasBusy && this.#spentMs >= BUSY_MS) void this.#host.pause().then(() => (this.#spentMs = 0));
   }
 
-  async #letOthersWork(): Promise<void> {
-    await this.#host.pause(); // the caller of the read works with its result first
-    await new Promise<void>((resolve) => this.#host.after(REST_MS, resolve));
+  async #takeRest(): Promise<void> {
+    await this.letOthersWork();
     this.#rest = null;
   }
 }

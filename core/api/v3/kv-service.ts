@@ -22,13 +22,13 @@ import {
   type TxnRequest,
   type TxnResult,
 } from "../../store/command.ts";
-import { checkDelete, checkPut, checkRange, checkTxn, isReadOnly } from "../../store/mvcc/transaction.ts";
+import { checkDelete, checkPut, checkRange, checkTxn, isReadOnly, operationsIn } from "../../store/mvcc/transaction.ts";
 import { isLong, isUnread, listsOf, mayBeLong, replacedBy } from "../../store/long-result.ts";
 import { LongRange } from "../../store/mvcc/long-range.ts";
 import { isFiltered } from "../../store/mvcc/range-request.ts";
 import { type LongMessage, LongReply, deletedKeys, executedTxn, foundKeys, longRange, longTxn } from "./long-reply.ts";
 import { checkPrevious } from "../auth/previous-values.ts";
-import { type Asker, TURN_BYTES, inTurn, replyBytes } from "../read-turns.ts";
+import { type Asker, type ReadTurns, TURN_BYTES, inTurn, replyBytes } from "../read-turns.ts";
 import type { SlicingHost } from "../sliced-reply.ts";
 import { rangeParts } from "./range-stream.ts";
 import { checkRequestSize } from "./message-size.ts";
@@ -62,6 +62,9 @@ export interface RequestLimits {
 }
 
 type Answer<Reply> = Reply | LongReply | Promise<Reply | LongReply>;
+
+/** A transaction with more operations and comparisons lets others work between its steps. */
+const PARTS_AT_ONCE = 2_000;
 
 const SORT_ORDERS: readonly SortOrder[] = ["none", "ascend", "descend"];
 const SORT_TARGETS: readonly SortTarget[] = ["key", "version", "create", "mod", "value"];
@@ -147,8 +150,20 @@ export class KvService {
   }
 
   txn(message: TxnRequestMessage, bytesAtMost: number, asker?: Asker): Answer<TxnResponseMessage> {
-    const request = this.#txnOf(message);
-    checkTxn(request, this.#limits.maxTxnOps);
+    const { turns } = this.#host;
+    if (turns !== undefined && partsOf(message) > PARTS_AT_ONCE) return this.#txnInSteps(message, bytesAtMost, turns, asker);
+    return this.#runTxn(message, this.#checkedTxn(message), bytesAtMost, asker);
+  }
+
+  /** Decoding, checking and executing thousands of operations take tens of milliseconds each. */
+  async #txnInSteps(message: TxnRequestMessage, bytesAtMost: number, turns: ReadTurns, asker: Asker | undefined) {
+    await turns.letOthersWork();
+    const request = this.#checkedTxn(message);
+    await turns.letOthersWork();
+    return this.#runTxn(message, request, bytesAtMost, asker);
+  }
+
+  #runTxn(message: TxnRequestMessage, request: TxnRequest, bytesAtMost: number, asker: Asker | undefined): Answer<TxnResponseMessage> {
     if (isReadOnly(request)) {
       const barrier = isSerializable(message) ? undefined : this.#member.readBarrier();
       return barrier === undefined ? this.#readTxn(request, asker) : barrier.then(() => this.#readTxn(request, asker));
@@ -157,13 +172,16 @@ export class KvService {
     return this.#writeTxn(request, asker);
   }
 
-  #txnOf(message: TxnRequestMessage): TxnRequest {
+  #checkedTxn(message: TxnRequestMessage): TxnRequest {
+    let request: TxnRequest;
     try {
-      return txnOf(message);
+      request = txnOf(message);
     } catch (error) {
       checkInOrder(message, this.#limits.maxTxnOps);
       throw error;
     }
+    checkTxn(request, this.#limits.maxTxnOps);
+    return request;
   }
 
   #readTxn(request: TxnRequest, asker: Asker | undefined): Answer<TxnResponseMessage> {
@@ -180,6 +198,7 @@ export class KvService {
   async #writeTxn(request: TxnRequest, asker: Asker | undefined): Promise<TxnResponseMessage | LongReply> {
     checkPrevious(this.#member.store, request);
     const { revision, result } = await this.#member.propose({ ...request, kind: "txn" });
+    if (operationsIn(request) > PARTS_AT_ONCE) await this.#host.turns?.letOthersWork();
     if (!isUnread(listsOf(result))) return this.#txnReply(revision, result);
     return inTurn(this.#host.turns, { read: () => this.#txnReply(revision, result), isLight: () => false, bytesOf: txnBytes, asker });
   }
@@ -195,6 +214,13 @@ export class KvService {
     const applied = await this.#member.propose({ kind: "compact", revision });
     return { header: headerOf(this.#member, applied.revision) };
   }
+}
+
+function partsOf({ compare, success, failure }: TxnRequestMessage): number {
+  let parts = compare.length;
+  for (const { requestTxn } of success) parts += 1 + (requestTxn === null ? 0 : partsOf(requestTxn));
+  for (const { requestTxn } of failure) parts += 1 + (requestTxn === null ? 0 : partsOf(requestTxn));
+  return parts;
 }
 
 function txnBytes(reply: TxnResponseMessage | LongReply): number {
