@@ -28,7 +28,7 @@ interface Holder {
 }
 
 export class ReplyMemory {
-  readonly #bytesMax: number;
+  readonly bytesMax: number;
   /** Those that may need more, the oldest first. */
   readonly #growing = new Set<Holder>();
   readonly #late = new Set<Holder>();
@@ -37,7 +37,7 @@ export class ReplyMemory {
   #completeBytes = 0;
 
   constructor(bytesMax = REPLY_MEMORY_BYTES) {
-    this.#bytesMax = bytesMax;
+    this.bytesMax = bytesMax;
   }
 
   /** What all replies keep now. It can exceed the limit by about two of them. */
@@ -87,9 +87,9 @@ export class ReplyMemory {
 
   /** The oldest one goes beyond the limit, since all would otherwise wait for each other. Unless complete replies have all the memory. */
   #mayGoOn(holder: Holder): boolean {
-    if (holder.bytes <= FREE_BYTES || this.#bytes <= this.#bytesMax) return true;
+    if (holder.bytes <= FREE_BYTES || this.#bytes <= this.bytesMax) return true;
     const [oldest] = this.#growing;
-    return holder === oldest && this.#completeBytes <= this.#bytesMax;
+    return holder === oldest && this.#completeBytes <= this.bytesMax;
   }
 
   #wake(): void {

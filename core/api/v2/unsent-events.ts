@@ -2,10 +2,8 @@
 import type { Bytes } from "../../bytes/bytes.ts";
 import type { V2Note } from "../../store/v2-tree/v2-command.ts";
 import { bytesOfNote } from "../../store/v2-tree/v2-history.ts";
+import { REPLY_MEMORY_BYTES } from "../reply-memory.ts";
 import { encodeEvent } from "./json.ts";
-
-/** Maximum size of the paths and values of all waiting events. */
-export const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
 
 export class UnsentEvent {
   /** Size of its paths and values. */
@@ -29,10 +27,16 @@ export class UnsentEvent {
 
 export class UnsentEvents {
   readonly #known = new WeakMap<V2Note, UnsentEvent>();
+  readonly #bytesMax: number;
   #bytes = 0;
 
+  /** @param bytesMax maximum size of the paths and values of all waiting events */
+  constructor(bytesMax = REPLY_MEMORY_BYTES) {
+    this.#bytesMax = bytesMax;
+  }
+
   get isFull(): boolean {
-    return this.#bytes > UNSENT_BYTES_MAX;
+    return this.#bytes > this.#bytesMax;
   }
 
   /** Counts an event until `release` is called as often. */

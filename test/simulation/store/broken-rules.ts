@@ -294,7 +294,12 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
 
   // ---- watches
   { says: "a watch gets", file: "watch/long-revision.ts", find: "? this.#parts.length :", replace: "? this.#parts.length - 1 :" },
-  { says: "but a watch would be told", file: VERSIONS, find: "length: places.length,", replace: "length: places.length - 1," },
+  {
+    says: "but a watch would be told",
+    file: VERSIONS,
+    find: "length: places.length,\n      isSorted",
+    replace: "length: places.length - 1, isSorted",
+  },
   {
     says: "is queued for others",
     file: "watch/interval-tree.ts",

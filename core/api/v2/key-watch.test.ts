@@ -1,0 +1,50 @@
+import { expect, test } from "vitest";
+import { LocalMember } from "../../../test/helpers/local-member.ts";
+import { settle } from "../../../test/helpers/stream-call.ts";
+import { ascii } from "../../bytes/bytes.ts";
+import { putOp, txnOf } from "../../recipes/requests.ts";
+import { ReadTurns, TURN_BYTES } from "../read-turns.ts";
+import { type WatchWanted, watchBody } from "./key-watch.ts";
+import { UnsentEvents } from "./unsent-events.ts";
+
+/** A member whose event loop the test moves on. */
+function watched() {
+  const member = new LocalMember();
+  const pauses: (() => void)[] = [];
+  const pause = (): Promise<void> => new Promise((resolve) => pauses.push(resolve));
+  const host = { pause, every: () => () => {}, turns: new ReadTurns({ pause, after: () => {}, monotonicMs: () => 0 }) };
+  const unsent = new UnsentEvents();
+  const put = (key: string, bytes: number) => member.propose({ kind: "txn", ...txnOf([], [putOp(ascii(key), ascii("v".repeat(bytes)))]) });
+  const watch = (path: string, more: Partial<WatchWanted> = {}) => {
+    const client = { events: 0, hasEnded: false };
+    const wanted = { tree: member.store.v2, isAllowed: () => true, path: ascii(path), recursive: false, sinceIndex: 0, stream: true };
+    const open = watchBody({ ...wanted, ...more }, host, unsent);
+    open({ write: () => ++client.events > 0, onDrain: () => {}, onClose: () => {}, end: () => (client.hasEnded = true) });
+    return client;
+  };
+  const idle = async (): Promise<void> => {
+    for (await settle(); pauses.length > 0; await settle()) pauses.shift()!();
+  };
+  return { put, watch, idle };
+}
+
+test("a large event goes to its watchers in turns, and small ones pass", async () => {
+  const { put, watch, idle } = watched();
+  const clients = ["/large", "/large", "/large", "/small"].map((path) => watch(path));
+  await put("/large", TURN_BYTES);
+  await put("/small", 1);
+  await settle();
+  expect(clients.map(({ events }) => events)).toEqual([1, 0, 0, 1]);
+  await idle();
+  expect(clients.map(({ events }) => events)).toEqual([1, 1, 1, 1]);
+});
+
+test("the past ends with the right to read it", async () => {
+  const { put, watch, idle } = watched();
+  for (let n = 0; n < 5; n++) await put("/a", TURN_BYTES);
+  let isAllowed = true;
+  const client = watch("/a", { sinceIndex: 2, isAllowed: () => isAllowed });
+  isAllowed = false;
+  await idle();
+  expect(client).toEqual({ events: 1, hasEnded: true });
+});
