@@ -44,6 +44,8 @@ export class HttpExchange implements ApiRequest {
   #endTurn: (() => void) | null = null;
   /** Lets the pipelined requests behind it begin. Not called if the connection ends with this one. */
   #letOthersOn: (() => void) | null = null;
+  /** Whether they wait for its reply. */
+  #keepsOrder = false;
   /** When the wait for the body began, in ticks of the listener's timeout check. */
   waitingSince = 0;
 
@@ -164,7 +166,6 @@ export class HttpExchange implements ApiRequest {
   }
 
   #handle(): void {
-    this.#letOthersOn?.();
     try {
       const reply = this.#route.handle(this);
       if (reply instanceof Promise) {
@@ -176,6 +177,16 @@ export class HttpExchange implements ApiRequest {
     } catch (error) {
       this.#fail(error);
     }
+    if (!this.#keepsOrder) this.#letOthersBegin();
+  }
+
+  keepOrder(): void {
+    this.#keepsOrder = true;
+  }
+
+  #letOthersBegin(): void {
+    this.#letOthersOn?.();
+    this.#letOthersOn = null;
   }
 
   #fail(error: unknown): void {
@@ -203,6 +214,7 @@ export class HttpExchange implements ApiRequest {
   #send(reply: ApiReply): void {
     const { status, body } = reply;
     this.#endTurn?.();
+    if (this.#keepsOrder) this.#letOthersBegin();
     countReply(this.#route, this, reply, this.#dispatchedMs === 0 ? undefined : (performance.now() - this.#dispatchedMs) / 1_000);
     const response = this.#response;
     if (response.destroyed || this.#request.socket.destroyed) {

@@ -53,6 +53,7 @@ class Fixture {
       }),
       route("/v2/keys/rejects", () => Promise.reject(new Error("planted too"))),
       route("/later", async (request) => {
+        if (request.query === "ordered") request.keepOrder?.();
         await new Promise<void>((resolve) => this.release.push(resolve));
         return { status: 200, headers: TEXT, body: ascii(`later ${request.query}`) };
       }),
@@ -576,6 +577,17 @@ describe("bounds", () => {
       await once(client.socket, "end");
       expect(client.received.match(/HTTP\/1.1 200/g)).toHaveLength(5);
     });
+  });
+
+  test("pipelined requests wait for the reply to a large one whose handler asks for that", async () => {
+    await fixture.start({ bodyBytesMax: TURN_REQUEST_BYTES });
+    const large = `POST /later?ordered HTTP/1.1\r\n${HEAD}Content-Length: 70000\r\n\r\n${"v".repeat(70_000)}`;
+    const client = open().send(`${large}GET /echo?behind HTTP/1.1\r\n${HEAD}\r\n`);
+    await client.until(() => fixture.release.length === 1, "the large request");
+    await open().send(`GET /echo?other HTTP/1.1\r\n${HEAD}\r\n`).receive("GET other");
+    expect(fixture.seen.map(({ query }) => query)).toEqual(["other"]);
+    fixture.release[0]!();
+    await client.receive("GET behind");
   });
 
   test("others have their turn between thousands of pipelined requests, which are answered in order", async () => {

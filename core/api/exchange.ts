@@ -82,6 +82,8 @@ export interface ApiRequest extends Credentials {
   isGone?(): boolean;
   /** Like `isGone`, but also true if that is only likely. Left out if the host knows no more. */
   hasLeft?(): boolean;
+  /** Lets pipelined requests wait for the reply to a large one whose handler pauses before it acts. Left out if they always wait. */
+  keepOrder?(): void;
 }
 
 /** Receives a streaming reply. */

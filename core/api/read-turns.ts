@@ -31,6 +31,7 @@ export interface Asker {
   isGone?(): boolean;
   /** See `ApiRequest`. */
   hasLeft?(): boolean;
+  keepOrder?(): void;
   /** If the client has not read its earlier replies: resolves when it has, and never if it is gone before. */
   whenReading?(): Promise<void> | undefined;
 }

@@ -110,12 +110,13 @@ export class Dispatcher {
     if (entry === undefined) return methodNotAllowed(request, found);
     const { operation } = entry;
     if (request.body.length > this.#services.maxRequestBytes && operation.inSteps === undefined) throw errRequestTooLarge();
+    const isLong = operation.inSteps !== undefined && request.body.length > Math.min(SHORT_BODY_BYTES, this.#services.maxRequestBytes);
+    if (isLong) request.keepOrder?.();
     const allowed = await memberFor(this.#services, request);
     const member = entry.readsLocally ? readAsAsked(allowed, request) : allowed;
     const params = check(operation.params, paramsOf(entry, segments), "path");
     const query = checkedQuery(entry, request);
     const headers = check(operation.headers, headersOf(operation, request), "header");
-    const isLong = operation.inSteps !== undefined && request.body.length > Math.min(SHORT_BODY_BYTES, this.#services.maxRequestBytes);
     const body = isLong ? await this.#longBodyOf(operation.inSteps, request) : bodyOf(operation, request);
     await this.#catchUp(request);
     const store = this.#storeFor(operation, request, member);

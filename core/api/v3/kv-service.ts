@@ -157,6 +157,7 @@ export class KvService {
 
   /** Decoding, checking and executing thousands of operations take tens of milliseconds each. */
   async #txnInSteps(message: TxnRequestMessage, bytesAtMost: number, turns: ReadTurns, asker: Asker | undefined) {
+    asker?.keepOrder?.();
     await turns.letOthersWork();
     const request = this.#checkedTxn(message);
     await turns.letOthersWork();
