@@ -342,6 +342,16 @@ describe("the end of a connection", () => {
     expect(paths).toEqual(["/last"]);
   });
 
+  test("waits for requests that are read after a break", async () => {
+    let requests = 0;
+    handle = (stream) => (requests++, stream.respond(replyHeaders("200", []), true));
+    const client = open();
+    client.send(...Array.from({ length: 3 * FRAMES_AT_ONCE }, (_, n) => request(2 * n + 1, "/")));
+    client.end();
+    await untilTrue(() => requests > 0 && connection?.socket.destroyed === true, { what: () => "the end of the connection" });
+    expect(requests).toBe(3 * FRAMES_AT_ONCE);
+  });
+
   test("tells the client its error before the connection is closed", async () => {
     const client = open();
     client.send(frame(FRAME.data, 0, 0, Buffer.alloc(1)));

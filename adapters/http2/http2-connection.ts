@@ -127,6 +127,8 @@ export class Http2Connection implements StreamOwner {
   #rest: Buffer | null = null;
   /** Time taken for frames since the last break. */
   #readMs = 0;
+  /** Whether the rest is read after a break. */
+  #willRead = false;
   #hasPreface = false;
   #hasSettings = false;
   #block: Block | null = null;
@@ -178,7 +180,9 @@ export class Http2Connection implements StreamOwner {
       this.#sendWaiting();
     });
     // A client that has closed its side can neither open windows nor acknowledge, so its connection is over, as in Go's servers.
-    socket.once("end", () => (arrivals?.areComing ? arrivals.holdBack(() => socket.destroy()) : socket.destroy()));
+    // What it has sent is read first.
+    const end = (): void => void (this.#willRead ? setImmediate(end) : socket.destroy());
+    socket.once("end", () => (arrivals?.areComing ? arrivals.holdBack(end) : end()));
     socket.on("error", () => {}); // `close` follows
     socket.once("close", () => this.#closed());
   }
@@ -383,9 +387,11 @@ export class Http2Connection implements StreamOwner {
   #readLater(rest: Buffer): void {
     this.#rest = rest;
     this.#readMs = 0;
-    if (this.socket.isPaused()) return; // a chunk that was held back
+    if (this.#willRead) return; // a chunk that was held back
+    this.#willRead = true;
     this.socket.pause();
     setImmediate(() => {
+      this.#willRead = false;
       const kept = this.#rest;
       this.#rest = null;
       this.socket.resume(); // takes effect only after this function
