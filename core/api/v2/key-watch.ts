@@ -1,13 +1,12 @@
 /**
  * Replies to `wait=true`. The headers are sent immediately, and then the event, or with `stream=true` all events until the client
- * disconnects. The past is read only as fast as the client reads. A client that does not read is disconnected when too many new events are
- * pending, as in etcd when its watch channel is full.
+ * disconnects. The past is read only as fast as the client reads. So are new events when too many are pending: etcd disconnects its client
+ * then, but here that could be in the middle of a revision, whose rest the client would miss.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { isQuorateError } from "../../errors.ts";
-import type { V2Note } from "../../store/v2-tree/v2-command.ts";
-import type { V2Past } from "../../store/v2-tree/v2-history.ts";
-import type { V2TreeView, V2Watch } from "../../store/v2-tree/v2-tree-view.ts";
+import type { V2Event, V2Past } from "../../store/v2-tree/v2-history.ts";
+import type { V2TreeView, V2Watch, V2WatchOptions } from "../../store/v2-tree/v2-tree-view.ts";
 import type { ReplySink } from "../exchange.ts";
 import { inTurn } from "../read-turns.ts";
 import type { SlicingHost } from "../sliced-reply.ts";
@@ -40,51 +39,62 @@ class WatchReply {
   readonly #wanted: WatchWanted;
   readonly #host: SlicingHost;
   readonly #unsent: UnsentEvents;
-  readonly #watch: V2Watch;
+  #watch: V2Watch;
   /** null when all of it was read. */
   #past: V2Past | null;
   /** What was read of it, and is not sent yet. */
   #earlier: UnsentEvent[] = [];
   #waiting: UnsentEvent[] = [];
   #waitingBytes = 0;
+  /** The first event that is not sent, while the client is so far behind that there is no watch for it. */
+  #missed: Pick<UnsentEvent, "index" | "path"> | null = null;
   #sink: ReplySink | null = null;
   /** Whether it waits for the client, or for its turn. */
   #isHeld = false;
   #hasEnded = false;
 
   constructor(wanted: WatchWanted, host: SlicingHost, unsent: UnsentEvents) {
-    const { tree, path, recursive, sinceIndex, stream } = wanted;
     this.#wanted = wanted;
     this.#host = host;
     this.#unsent = unsent;
-    this.#watch = tree.watch({ path, recursive, sinceIndex, once: !stream, onEvent: (note, _, time) => this.#add(note, time) });
+    this.#watch = this.#begin({ sinceIndex: wanted.sinceIndex });
     this.#past = this.#watch.past;
+  }
+
+  #begin(at: Pick<V2WatchOptions, "sinceIndex" | "resumeAt">): V2Watch {
+    const { tree, path, recursive, stream } = this.#wanted;
+    return tree.watch({ path, recursive, once: !stream, onEvent: (note, index, time) => this.#add({ note, index, time }), ...at });
   }
 
   open(sink: ReplySink): void {
     this.#sink = sink;
-    if (this.#hasEnded) return sink.end(); // too many events were pending before the stream opened
+    if (this.#hasEnded) return sink.end(); // the right was lost before the stream opened
     sink.onClose(() => this.#close());
     this.#goOn();
   }
 
-  #add(note: V2Note, time: number): void {
+  #add(event: V2Event): void {
+    if (!this.#wanted.isAllowed()) return this.#end();
     const isBehind = this.#waiting.length >= WAITING_EVENTS_MAX || (this.#waitingBytes > WAITING_BYTES_MIN && this.#unsent.isFull);
-    if (isBehind || !this.#wanted.isAllowed()) return this.#end();
-    const event = this.#unsent.hold(note, time);
-    this.#waiting.push(event);
-    this.#waitingBytes += event.bytes;
+    if (isBehind) {
+      const { index, path } = this.#waiting[0]!;
+      this.#missed = { index, path };
+      return this.#stopWatching();
+    }
+    const held = this.#unsent.hold(event);
+    this.#waiting.push(held);
+    this.#waitingBytes += held.bytes;
     this.#goOn();
   }
 
   /** Sends what can be sent now. */
   #goOn(): void {
     while (this.#sink !== null && !this.#isHeld && !this.#hasEnded) {
-      const next = this.#earlier[0] ?? this.#past ?? this.#waiting[0];
-      if (next === undefined) return;
-      if (!(next instanceof UnsentEvent)) this.#inTurn(() => this.#read(next));
-      else if (next.bytes > LIGHT_BYTES) this.#inTurn(() => this.#send(next));
-      else this.#send(next);
+      const next = this.#earlier[0] ?? (this.#past === null ? this.#waiting[0] : undefined);
+      if (next === undefined && this.#past === null && this.#missed === null) return;
+      if (next === undefined) this.#inTurn(() => this.#read());
+      else if (next.bytes > LIGHT_BYTES) this.#inTurn(() => this.#send());
+      else this.#send();
     }
   }
 
@@ -99,11 +109,17 @@ class WatchReply {
     if (done instanceof Promise) void done.then(() => this.#goOn());
   }
 
-  #read(past: V2Past): number {
+  /** Reads a slice of the past, or of what was missed. */
+  #read(): number {
     try {
-      const { done, value } = past.next();
+      if (this.#past === null) {
+        const { index, path } = this.#missed!;
+        this.#watch = this.#begin({ sinceIndex: index, resumeAt: path });
+        [this.#past, this.#missed] = [this.#watch.past, null];
+      }
+      const { done, value } = this.#past!.next();
       if (done === true) this.#past = null;
-      this.#earlier = value.map(({ note, time }) => new UnsentEvent(note, time));
+      this.#earlier = value.map((event) => new UnsentEvent(event));
       if (value.length > 0 && !this.#wanted.isAllowed()) this.#end();
     } catch (error) {
       this.#end(); // the client asks again, and is told that the history was cleared
@@ -112,14 +128,19 @@ class WatchReply {
     return 0;
   }
 
-  /** @param event the next one */
-  #send(event: UnsentEvent): number {
+  #takeWaiting(): UnsentEvent | undefined {
+    const event = this.#waiting.shift();
+    if (event === undefined) return undefined; // dropped while it waited for its turn
+    this.#unsent.release(event);
+    this.#waitingBytes -= event.bytes;
+    return event;
+  }
+
+  /** Sends the next event. */
+  #send(): number {
     const sink = this.#sink!;
-    if (this.#earlier.shift() === undefined) {
-      this.#unsent.release(this.#waiting.shift()!);
-      this.#waitingBytes -= event.bytes;
-    }
-    const text = event.text();
+    const text = (this.#earlier.shift() ?? this.#takeWaiting())?.text();
+    if (text === undefined) return 0;
     const hasRoom = sink.write(text);
     if (!this.#wanted.stream) this.#end();
     else if (!hasRoom) {
@@ -140,8 +161,13 @@ class WatchReply {
 
   #close(): void {
     this.#hasEnded = true;
+    this.#earlier = [];
+    this.#stopWatching();
+  }
+
+  #stopWatching(): void {
     this.#watch.close();
     for (const event of this.#waiting) this.#unsent.release(event);
-    [this.#waiting, this.#earlier] = [[], []];
+    [this.#waiting, this.#waitingBytes] = [[], 0];
   }
 }

@@ -3,6 +3,8 @@ import { errMemberNotFound, errMemberRemoved, errPeerUrlExists } from "../../err
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { errNoLeader } from "../../errors.ts";
+import { withoutVerify } from "../../invariant.ts";
+import { putOp, txnOf } from "../../recipes/requests.ts";
 import type { Member } from "../../replica/member.ts";
 import type { Command, CommandBody } from "../../store/command.ts";
 import { MemoryVersionStore } from "../../store/mvcc/memory-version-store.ts";
@@ -330,7 +332,7 @@ describe("wait", () => {
     expect(client.text).toContain('"ttl":100,');
   });
 
-  test("waits for a slow client, and disconnects one that does not read", async () => {
+  test("waits for a slow client, and reads the history for one that is far behind", async () => {
     const slow = await open("/a?wait=true&stream=true");
     slow.slow = true;
     await put("/a", "value=1");
@@ -341,8 +343,11 @@ describe("wait", () => {
     expect(slow.events).toEqual(["set 2", "set 3"]);
     slow.slow = true;
     for (let n = 0; n < 2002; n++) await put("/a", "value=x");
-    expect(slow.ended).toBe(true);
-    expect(machine.v2.watcherCount).toBe(0);
+    expect([slow.ended, machine.v2.watcherCount]).toEqual([false, 0]);
+    slow.slow = false;
+    slow.drain();
+    await put("/a", "value=y");
+    expect(slow.events).toEqual(Array.from({ length: 2_005 }, (_, n) => `set ${n + 2}`));
   });
 
   test("reads the past only as fast as the client, and sends new events after it", async () => {
@@ -367,18 +372,30 @@ describe("wait", () => {
     expect([slow.events, slow.ended, machine.v2.watcherCount]).toEqual([["set 2"], true, 0]);
   });
 
-  test("disconnects those who are far behind when all waiting events are too large, and counts each event once", async () => {
+  test("keeps nothing for those who are far behind when all waiting events are too large, and counts each event once", async () => {
     const stalled = await Promise.all([1, 2, 3].map(() => open("/a?wait=true&stream=true", true)));
-    const other = await open("/b?wait=true&stream=true", true);
-    const write = async (count: number): Promise<boolean[]> => {
+    await open("/b?wait=true&stream=true", true);
+    const write = async (count: number): Promise<number> => {
       for (let n = 0; n < count; n++) await put("/a", `value=${"v".repeat(1_000_000)}`);
       for (let n = 0; n < 2; n++) await put("/b", "value=1");
-      return [...stalled, other].map(({ ended }) => ended);
+      return machine.v2.watcherCount;
     };
-    expect(await write(34)).toEqual([false, false, false, false]);
-    expect(await write(2)).toEqual([true, true, true, false]);
-    stalled[0] = await open("/a?wait=true&stream=true", true);
-    expect((await write(5))[0]).toBe(false);
+    expect([await write(34), await write(2)]).toEqual([4, 1]);
+    await open("/a?wait=true&stream=true", true);
+    expect([await write(5), stalled.some(({ ended }) => ended)]).toEqual([2, false]);
+  });
+
+  test("goes on in the middle of a revision, without hidden names, when a client has fallen behind", async () => {
+    const slow = await open("/d?wait=true&stream=true&recursive=true", true);
+    const names = Array.from({ length: 2_500 }, (_, n) => `/d/${n % 100 === 50 ? "_" : ""}${n}`);
+    const success = names.map((name) => putOp(ascii(name), ascii("v")));
+    withoutVerify(() => machine.apply({ kind: "txn", ...txnOf([], success), time: now }, { index: 1, term: 3 }));
+    machine.flush();
+    expect([slow.events.length, machine.v2.watcherCount]).toEqual([1, 0]);
+    slow.slow = false;
+    slow.drain();
+    expect(slow.text.match(/\/d\/\w+/g)).toEqual(names.filter((name) => !name.includes("_")));
+    expect(machine.v2.watcherCount).toBe(1);
   });
 
   test("reports that the history has been deleted", async () => {

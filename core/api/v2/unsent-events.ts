@@ -1,21 +1,24 @@
 /** The events that wait for clients of v2 watches. One that many wait for is encoded once, and needs its memory once. */
 import type { Bytes } from "../../bytes/bytes.ts";
 import type { V2Note } from "../../store/v2-tree/v2-command.ts";
-import { bytesOfNote } from "../../store/v2-tree/v2-history.ts";
+import { type V2Event, bytesOfNote } from "../../store/v2-tree/v2-history.ts";
 import { REPLY_MEMORY_BYTES } from "../reply-memory.ts";
 import { encodeEvent } from "./json.ts";
 
 export class UnsentEvent {
+  readonly index: number;
+  readonly path: Bytes;
   /** Size of its paths and values. */
   readonly bytes: number;
   /** Number of replies that wait for it. */
   holders = 0;
-  #content: Bytes | { readonly note: V2Note; readonly time: number };
+  #content: Bytes | V2Event;
 
-  /** @param time see `V2WatchOptions.onEvent` */
-  constructor(note: V2Note, time: number) {
-    this.bytes = bytesOfNote(note);
-    this.#content = { note, time };
+  constructor(event: V2Event) {
+    this.index = event.index;
+    this.path = event.note.path;
+    this.bytes = bytesOfNote(event.note);
+    this.#content = event;
   }
 
   /** Its line in a reply. */
@@ -40,9 +43,9 @@ export class UnsentEvents {
   }
 
   /** Counts an event until `release` is called as often. */
-  hold(note: V2Note, time: number): UnsentEvent {
-    let event = this.#known.get(note);
-    if (event === undefined) this.#known.set(note, (event = new UnsentEvent(note, time)));
+  hold(told: V2Event): UnsentEvent {
+    let event = this.#known.get(told.note);
+    if (event === undefined) this.#known.set(told.note, (event = new UnsentEvent(told)));
     if (event.holders++ === 0) this.#bytes += event.bytes;
     return event;
   }

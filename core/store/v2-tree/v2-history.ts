@@ -12,7 +12,7 @@ import type { RevisionOutline, RevisionRecord } from "../version-store-port.ts";
 import { type V2Node, type V2Note, isRemoval } from "./v2-command.ts";
 import { errV2EventIndexCleared } from "./v2-errors.ts";
 import { type NodeSource, expiryOf } from "./v2-nodes.ts";
-import { ROOT, afterFaulty, isBelow, isMarker, pathOfKey } from "./v2-path.ts";
+import { ROOT, afterFaulty, isBelow, isHiddenBelow, isMarker, pathOfKey } from "./v2-path.ts";
 import type { Bytes } from "../../bytes/bytes.ts";
 
 /** Number of events in the history, as in etcd. */
@@ -48,6 +48,8 @@ interface PastWanted {
   readonly since: number;
   /** Only the first event. */
   readonly once: boolean;
+  /** See `V2WatchOptions`. */
+  readonly resumeAt: Bytes | undefined;
 }
 
 /** Size of the paths and values in an event. */
@@ -207,20 +209,27 @@ export class V2History {
    * @throws QuorateError eventIndexCleared
    */
   read(wanted: PastWanted): V2Past {
-    const { revision } = this.#source.store;
-    const start = this.#start();
+    const { revision, compactedRevision } = this.#source.store;
+    const start = wanted.resumeAt === undefined ? this.#start() : compactedRevision + 1;
     if (wanted.since < start)
       throw errV2EventIndexCleared(`the requested history has been cleared [${start}/${wanted.since}]` as Bytes, revision);
     return this.#slices(wanted, revision);
   }
 
-  *#slices({ path, recursive, since, once }: PastWanted, last: number): V2Past {
+  *#slices({ path, recursive, since, once, resumeAt }: PastWanted, last: number): V2Past {
     const { store } = this.#source;
     let [found, left]: [V2Event[], number] = [[], SLICE_BYTES];
+    let hasBegun = resumeAt === undefined;
+    const isWanted = ({ note, index }: V2Event): boolean => {
+      hasBegun ||= index > since || note.path === resumeAt;
+      return (
+        hasBegun && concerns(note, path, recursive) && (resumeAt === undefined || note.path === path || !isHiddenBelow(note.path, path))
+      );
+    };
     for (const record of this.#records(since, last + 1)) {
       for (const event of eventsOf(this.#source, record)) {
         const isEvent = typeof event !== "number";
-        if (isEvent && concerns(event.note, path, recursive) && found.push(event) === 1 && once) return found;
+        if (isEvent && isWanted(event) && found.push(event) === 1 && once) return found;
         if ((left -= EVENT_BYTES + (isEvent ? bytesOfNote(event.note) : event)) > 0) continue;
         yield found;
         // No history is held for a client that may never read on.

@@ -119,9 +119,9 @@ export class V2Tree implements V2TreeView {
   }
 
   watch(options: V2WatchOptions): V2Watch {
-    const { path, recursive, sinceIndex: since, once = false } = options;
+    const { path, recursive, sinceIndex: since, once = false, resumeAt } = options;
     const now = this.index;
-    const past = since > 0 && since <= now ? this.#history.read({ path, recursive, since, once }) : null;
+    const past = since > 0 && since <= now ? this.#history.read({ path, recursive, since, once, resumeAt }) : null;
     const watch: Watch = { options, next: Math.max(now + 1, since), closed: false };
     let watches = this.#watches.get(path);
     if (watches === undefined) this.#watches.set(path, (watches = new Set()));

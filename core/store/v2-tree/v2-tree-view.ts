@@ -13,6 +13,11 @@ export interface V2WatchOptions {
   readonly recursive: boolean;
   /** First index to receive, which may be in the future; 0 to start with the next event. */
   readonly sinceIndex: number;
+  /**
+   * Continues an earlier watch with the event of this path at `sinceIndex`. Its past then has no hidden names, and may have more than 1,000
+   * events.
+   */
+  readonly resumeAt?: Bytes;
   /** Close the watch after the first new event, and end its past with the first one. */
   readonly once?: boolean;
   /**
