@@ -3,7 +3,6 @@ import { type Bytes, EMPTY, ZERO, ascii } from "../bytes/bytes.ts";
 import { withoutVerify } from "../invariant.ts";
 import { deleteOp, putOp, txnOf } from "../recipes/requests.ts";
 import type { Command, CommandBody } from "./command.ts";
-import { DELETION_LOOKS } from "./deletions.ts";
 import { StateMachine } from "./state-machine.ts";
 
 const KEYS = 12_000;
@@ -33,14 +32,14 @@ function filled(): { machine: StateMachine; apply: (body: CommandBody) => void }
 }
 
 test.each<[CommandBody, number]>([
-  [{ kind: "delete", ...ALL, prevKv: false }, KEYS],
+  [{ kind: "delete", ...ALL, prevKv: false }, 3 * KEYS],
   [{ kind: "delete", key: name(0), end: name(100), prevKv: false }, 0],
   [{ kind: "delete", key: name(0), end: EMPTY, prevKv: false }, 0],
-  [{ kind: "txn", ...txnOf([], [], [{ op: "txn", ...txnOf([], [deleteOp(ALL)]) }]) }, KEYS],
-  [{ kind: "leaseRevoke", id: "7", term: 0 }, 1_000],
+  [{ kind: "txn", ...txnOf([], [], [{ op: "txn", ...txnOf([], [deleteOp(ALL)]) }]) }, 3 * KEYS],
+  [{ kind: "leaseRevoke", id: "7", term: 0 }, 20_000],
   [{ kind: "leaseRevoke", id: "8", term: 0 }, 0],
-])("%j counts as %d deletions", (command, keys) => {
-  expect(filled().machine.effortOf(command)).toBe(DELETION_LOOKS * keys);
+])("%j takes as long as looking at %d keys", (command, keys) => {
+  expect(filled().machine.effortOf(command)).toBe(keys);
 });
 
 test("a range is deleted as its keys would be one by one, also if it was prepared while others wrote", () => {

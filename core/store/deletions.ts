@@ -5,11 +5,20 @@ import type { TransactionContext } from "./mvcc/transaction.ts";
 import { directoryKey } from "./v2-tree/v2-path.ts";
 
 /** Deleting a key takes as long as looking at so many. */
-export const DELETION_LOOKS = 3;
+const DELETION_LOOKS = 3;
+/** The same for those of a lease, up to this effort in all. They may be scattered, and are then sorted and found one by one. */
+const LEASED_LOOKS = 20;
+const LEASED_LOOKS_MAX = 90_000;
 /** Fewer keys count as none. */
 export const MANY_KEYS = 256;
 
 const below = (key: Bytes): KeyRange => ({ key, end: prefixEnd(key) });
+
+/** Looking at how many keys takes as long as the deletions of a command. */
+export function deletionEffort(command: CommandBody, context: TransactionContext): number {
+  const keys = deletionsOf(command, context);
+  return Math.max(DELETION_LOOKS * keys, command.kind === "leaseRevoke" ? Math.min(LEASED_LOOKS * keys, LEASED_LOOKS_MAX) : 0);
+}
 
 /** At most how many keys a command deletes by their range or their lease. 0 in a database, where counting takes as long as deleting. */
 export function deletionsOf(command: CommandBody, { store, leases }: TransactionContext): number {

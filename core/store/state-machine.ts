@@ -37,7 +37,7 @@ import {
   type TxnResult,
   commandWithin,
 } from "./command.ts";
-import { DELETION_LOOKS, deletionsOf } from "./deletions.ts";
+import { deletionEffort, deletionsOf } from "./deletions.ts";
 import { runningHash, stateHash } from "./hash.ts";
 import { WholeCheck, checkRevision, checkWritable, writableBy } from "./invariants.ts";
 import { fewKeysOf, viewOfLease, writerOf } from "./lease/lease-keys.ts";
@@ -571,7 +571,7 @@ export class StateMachine implements StoreView {
   effortOf(command: CommandBody): number {
     if (command.kind === "namespace") return this.namespace(command.name).effortOf(command.command);
     const looks = command.kind === "txn" ? effortOf(command, this.#versions) : 0;
-    return looks + DELETION_LOOKS * deletionsOf(command, this.#context) + oldValuesEffort(command, this.#versions);
+    return looks + deletionEffort(command, this.#context) + oldValuesEffort(command, this.#versions);
   }
 
   /** Steps that change nothing, but make it quicker to apply a command. */
