@@ -1,20 +1,22 @@
-/** WebSockets on Node with the library `ws`: access control, backpressure, and the timeout of silent clients. */
+/** WebSockets on Node with the library `ws`: access control, and the timeout of silent clients. */
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { WebSocket, WebSocketServer } from "ws";
 import type { Access } from "../core/api/access.ts";
 import type { ApiReply, ApiRequest } from "../core/api/exchange.ts";
+import { FairShare } from "../core/api/fair-share.ts";
 import type { TextSocket } from "../core/api/v1/watch-socket.ts";
 import { EMPTY } from "../core/bytes/bytes.ts";
 import { InvariantError } from "../core/invariant.ts";
 import type { ServedNamespaces } from "./namespaces.ts";
 import { headerOf, pageRequestOf } from "./http-exchange.ts";
 import { STATUS_CODES } from "./node-http.ts";
+import { NodeTextSocket } from "./text-socket.ts";
 
 /** Maximum size of a client's message. */
 const MESSAGE_BYTES_MAX = 64 * 1024;
-/** With more unsent bytes than this, nothing is written until the client has read. */
-const BUFFERED_BYTES_MAX = 256 * 1024;
+/** Number of messages of all sockets that are handled without a break. Each may open a watch. */
+const MESSAGES_AT_ONCE = 128;
 /** Interval of pings. A client that has not answered by the next ping is disconnected. */
 const PING_MS = 30_000;
 /** Source: RFC 6455 section 7.4.1. */
@@ -42,6 +44,7 @@ export class WebSockets {
   #server: Promise<WebSocketServer> | null = null;
   /** Open sockets, and whether each has answered the last ping. */
   readonly #open = new Map<WebSocket, boolean>();
+  readonly #share = new FairShare(() => new Promise((resolve) => setImmediate(resolve)), MESSAGES_AT_ONCE);
   readonly #endPings: () => void;
 
   constructor(options: WebSocketsOptions) {
@@ -85,7 +88,7 @@ export class WebSockets {
       made.on("pong", () => this.#open.set(made, true));
       made.on("close", () => this.#open.delete(made));
       made.on("error", () => {}); // `ws` closes the socket itself, and first tells the client the code, such as 1009 for a large message
-      opened(textSocket(made));
+      opened(new NodeTextSocket(made, this.#share));
     });
   }
 
@@ -123,27 +126,4 @@ function refuse(socket: Duplex, { status, headers, body }: ApiReply): void {
   const head = Object.entries({ ...headers, "content-length": String(text.length), connection: "close" });
   const lines = [`HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ""}`, ...head.map(([name, value]) => `${name}: ${value}`), "", text];
   socket.end(lines.join("\r\n"), "latin1");
-}
-
-function textSocket(socket: WebSocket): TextSocket {
-  return {
-    send: (text) =>
-      new Promise((resolve) => {
-        if (socket.readyState !== socket.OPEN) return resolve();
-        // The callback runs when the data was passed to the kernel, or with an error. Then the socket is closing, which is reported separately.
-        socket.send(text, () => resolve());
-        if (socket.bufferedAmount < BUFFERED_BYTES_MAX) resolve();
-      }),
-    close: (code, reason) => socket.close(code, reason),
-    onMessage: (listener) => socket.on("message", (data, isBinary) => listener(isBinary ? "" : textOf(data))),
-    hold: (isHeld) => (isHeld ? socket.pause() : socket.resume()),
-    onClose: (listener) => {
-      if (socket.readyState === socket.CLOSED) listener();
-      else socket.once("close", listener);
-    },
-  };
-}
-
-function textOf(data: Buffer | ArrayBuffer | Buffer[]): string {
-  return (Array.isArray(data) ? Buffer.concat(data) : Buffer.from(data as Buffer)).toString("utf8");
 }

@@ -74,3 +74,35 @@ test("watches that read the history take no events for a client that does not re
   }
   expect(sent.join("")).toBe("abcab");
 });
+
+test("a long message is sent in parts, as fast as the client reads", async () => {
+  const events = Array.from({ length: 4 }, () => ({
+    type: "delete",
+    kv: { key: utf8Encode("é".repeat(70_000)), value: EMPTY },
+    prev: null,
+  }));
+  const store = {
+    watch: async function* () {
+      yield { revision: 6, events };
+      await new Promise(() => {});
+    },
+  };
+  const parts: string[] = [];
+  let [read, isWhole] = [(): void => {}, false];
+  const socket: TextSocket = {
+    send: () => Promise.reject(new Error("not in parts")),
+    sendPart: (text, isLast) => new Promise((resolve) => (parts.push(text), (isWhole = isLast), (read = resolve))),
+    close: () => {},
+    onMessage: () => {},
+    onClose: () => {},
+  };
+  const watching = { store, member: { store: { revision: 5 } } } as unknown as Watching;
+  const asked = { prefix: EMPTY, after: 5, noPut: false, noDelete: false, prev: false };
+  new WatchSocket(socket, watching, { onInternalError: () => {}, pause: () => Promise.resolve() }).resume([{ id: "x", asked }]);
+  for (let count = 1; count <= 5; count++) {
+    await settle();
+    expect([parts.length, isWhole]).toEqual([count, count === 5]);
+    read();
+  }
+  expect(JSON.parse(parts.join(""))).toMatchObject({ id: "x", event: "change", data: { events: { length: 4 }, revision: 6 } });
+});

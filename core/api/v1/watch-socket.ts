@@ -14,7 +14,7 @@
  */
 import * as z from "zod";
 import { utf8Encode } from "../../bytes/utf8.ts";
-import { errBadField, errEventTooLarge, errInternal, errPermissionDenied, isQuorateError } from "../../errors.ts";
+import { errBadField, errEventTooLarge, errInternal, errPermissionDenied, errWaitCanceled, isQuorateError } from "../../errors.ts";
 import type { V1Services } from "./services.ts";
 import { FIELD_MESSAGES, badField } from "./field-messages.ts";
 import { jsonPieces } from "./long-json.ts";
@@ -29,6 +29,10 @@ export interface TextSocket {
   readonly messageBytesMax?: number;
   /** Resolves when the client is ready for more, or gone. Does nothing on a closed socket. */
   send(text: string): Promise<void>;
+  /**
+   * Like `send`, for a part of a message (RFC 6455 section 5.4). Whole messages wait for its last part. Left out if the host cannot do that.
+   */
+  sendPart?(text: string, isLast: boolean): Promise<void>;
   /** @param code as in RFC 6455 section 7.4.1 */
   close(code: number, reason: string): void;
   /** Sets the only listener. */
@@ -62,6 +66,8 @@ type Sent = "sent" | "behind" | "end";
 const LARGE_CHARS = 16 * 1024;
 /** Maximum number of watches of a socket. Each can have one batch of changes in progress. */
 export const SOCKET_WATCHES_MAX = 100;
+/** A socket with more watches ends them in its turn, since hundreds of sockets may close together. */
+const ENDED_AT_ONCE = 4;
 const ID_CHARS_MAX = 128;
 /** In UTF-8, of a character in a JavaScript string. */
 const BYTES_PER_CHAR_MAX = 3;
@@ -89,6 +95,7 @@ export class WatchSocket {
   readonly #services: Pick<V1Services, "onInternalError" | "pause">;
   readonly #isLink: boolean;
   readonly #watches = new Map<string, OpenWatch>();
+  #isClosed = false;
   #answersWaiting = 0;
   #last: Promise<unknown> = Promise.resolve();
 
@@ -118,8 +125,15 @@ export class WatchSocket {
   }
 
   #closed(): void {
-    for (const { canceled } of this.#watches.values()) canceled.abort();
+    this.#isClosed = true;
+    const watches = [...this.#watches.values()];
     this.#watches.clear();
+    const end = (): void => {
+      const why = errWaitCanceled(); // without a reason, each would get one with its own stack
+      for (const { canceled } of watches) canceled.abort(why);
+    };
+    if (watches.length <= ENDED_AT_ONCE) end();
+    else void this.#services.pause().then(end);
   }
 
   #message(text: string): void {
@@ -189,14 +203,12 @@ export class WatchSocket {
       // Even one revision can be long.
       if (event === "open" && !beginsInPast && revision! < this.#watching.member.store.revision) await this.#services.pause();
       if (resumed && event === "open") return beginsInPast ? "behind" : "sent";
-      const text = await this.#textOf({ id: name, event }, data);
-      this.#checkSize(text, revision!);
-      await this.#socket.send(text);
+      const chars = await this.#send({ id: name, event }, data, revision!);
       const open = this.#watches.get(name);
       if (open === undefined) return "end"; // the socket is closed
       open.asked = { ...asked, after: revision };
       this.#keep();
-      return beginsInPast || text.length >= LARGE_CHARS ? "behind" : "sent";
+      return beginsInPast || chars >= LARGE_CHARS ? "behind" : "sent";
     };
     try {
       for (let isBehind = false; ;) {
@@ -247,16 +259,25 @@ export class WatchSocket {
     if (bytes > max) throw errEventTooLarge(revision, bytes, max);
   }
 
-  /** Encodes a message, in slices if its data has a long list. */
-  async #textOf(message: object, data: unknown): Promise<string> {
+  /** Sends a message, in slices if its data has a long list. @returns its length @throws QuorateError replyTooLarge */
+  async #send(message: object, data: unknown, revision: number): Promise<number> {
+    const socket = this.#socket;
     let text = `${JSON.stringify(message).slice(0, -1)},"data":`;
-    let isFirst = true;
+    let [isFirst, sent] = [true, 0];
     for (const piece of jsonPieces(data)) {
+      if (!isFirst && socket.sendPart !== undefined) {
+        await socket.sendPart(text, false);
+        [text, sent] = ["", sent + text.length];
+      }
       if (!isFirst) await this.#services.pause();
+      if (this.#isClosed) return sent;
       isFirst = false;
       text += piece;
     }
-    return `${text}}`;
+    text += "}";
+    this.#checkSize(text, revision);
+    await (sent === 0 ? socket.send(text) : socket.sendPart!(text, true));
+    return sent + text.length;
   }
 
   #refuse(name: string, error: unknown): void {

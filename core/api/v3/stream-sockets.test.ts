@@ -1,8 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { type LocalV3, localV3 } from "../../../test/helpers/local-v3.ts";
 import { LocalMember } from "../../../test/helpers/local-member.ts";
+import { settle } from "../../../test/helpers/stream-call.ts";
 import { untilTrue } from "../../../test/helpers/until-ready.ts";
-import { ascii } from "../../bytes/bytes.ts";
+import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import type { ApiRequest, Route } from "../exchange.ts";
 import { RouteTable } from "../route-table.ts";
 import type { TextSocket } from "../v1/watch-socket.ts";
@@ -18,6 +19,7 @@ class FakeSocket implements TextSocket {
   close = (code: number): void => void (this.closedWith = code);
   onMessage = (listener: (text: string) => void): void => void (this.say = listener);
   onClose = (listener: () => void): void => void (this.leave = listener);
+  sendPart?: NonNullable<TextSocket["sendPart"]>;
   isHeld = false;
   hold = (isHeld: boolean): void => void (this.isHeld = isHeld);
 }
@@ -136,4 +138,28 @@ test("a client that does not read its answers is not read from either", async ()
   read();
   await untilTrue(() => socket.received.length === sent, { what: () => `${socket.received.length} of ${sent} answers` });
   expect(socket.isHeld).toBe(false);
+});
+
+test("a long line is sent in parts that end between characters, as fast as the client reads", async () => {
+  const text = "a".repeat(70_000);
+  const pieces = [text, `${text}\xc3`, `\xa9${text}`, 'end\n{"short":1}\n'] as Bytes[];
+  const body = async function* (): AsyncGenerator<Bytes> {
+    await settle();
+    yield* pieces;
+  };
+  const { socket } = await open({ handle: () => ({ status: 200, headers: {}, body: body() }) });
+  const parts: [string, boolean][] = [];
+  let read = (): void => {};
+  socket.sendPart = (part, isLast) => new Promise((resolve) => (parts.push([part.replaceAll(text, "…"), isLast]), (read = resolve)));
+  for (let count = 1; count <= 3; count++) {
+    await untilTrue(() => parts.length > count - 1, { what: () => `part ${count}` });
+    expect(parts).toHaveLength(count);
+    read();
+  }
+  expect(parts).toEqual([
+    ["…", false],
+    ["…é…", false],
+    ["end", true],
+  ]);
+  expect(socket.received).toEqual([{ short: 1 }]);
 });

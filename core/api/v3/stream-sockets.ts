@@ -17,6 +17,8 @@ const NORMAL = 1000;
 const INTERNAL_ERROR = 1011;
 /** If more characters than this wait for earlier messages to be handled, no further ones are read from the client. */
 const WAITING_CHARS_MAX = 64 * 1024;
+/** A longer line is sent in parts, as fast as the client reads. */
+const PART_BYTES = 64 * 1024;
 /** Browsers cannot send headers, so they send their token as a subprotocol. */
 const TOKEN = /^Bearer, *(\S+)$/;
 
@@ -118,7 +120,9 @@ async function* messagesOf(socket: TextSocket, closed: () => void): AsyncGenerat
 class LineSink implements ReplySink {
   readonly #socket: TextSocket;
   #isOpen = true;
+  /** What is not sent of the current line, and whether a part of it is. */
   #begun = "";
+  #isInParts = false;
   /** Number of messages that the client is not ready for. */
   #unsent = 0;
   #onDrain: (() => void) | null = null;
@@ -130,15 +134,28 @@ class LineSink implements ReplySink {
 
   write(chunk: Bytes): boolean {
     if (!this.#isOpen) return false;
-    const lines = (this.#begun + chunk).split("\n");
-    this.#begun = lines.pop()!;
-    for (const line of lines) if (line !== "") this.#send(utf8Decode(line as Bytes));
+    const lines = chunk.split("\n");
+    const rest = lines.pop()!;
+    for (const line of lines) this.#endLine(line);
+    this.#begun += rest;
+    // A part must not end within a character.
+    if (this.#begun.length >= PART_BYTES && this.#socket.sendPart !== undefined && rest.charCodeAt(rest.length - 1) < 0x80) {
+      this.#count(this.#socket.sendPart(utf8Decode(this.#begun as Bytes), false));
+      [this.#begun, this.#isInParts] = ["", true];
+    }
     return this.#unsent === 0;
   }
 
-  #send(text: string): void {
+  #endLine(last: string): void {
+    const text = utf8Decode((this.#begun + last) as Bytes);
+    if (this.#isInParts) this.#count(this.#socket.sendPart!(text, true));
+    else if (text !== "") this.#count(this.#socket.send(text));
+    [this.#begun, this.#isInParts] = ["", false];
+  }
+
+  #count(sending: Promise<void>): void {
     this.#unsent++;
-    void this.#socket.send(text).then(() => {
+    void sending.then(() => {
       if (--this.#unsent > 0) return;
       const resume = this.#onDrain;
       this.#onDrain = null;
@@ -157,7 +174,7 @@ class LineSink implements ReplySink {
   }
 
   end(): void {
-    if (this.#begun !== "") this.#send(utf8Decode(this.#begun as Bytes));
+    this.#endLine("");
     this.#socket.close(NORMAL, "");
     this.closed();
   }
