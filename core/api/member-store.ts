@@ -247,7 +247,7 @@ class WatchBatches implements AsyncIterator<WatchBatch, undefined> {
   readonly #pause: () => Promise<void>;
   readonly #close = (): void => this.#reader.close();
   readonly #signal: AbortSignal | undefined;
-  /** Whether the last batch was large. There may be many more at once if the watch begins in the past. */
+  /** Whether the last batch was large, or took long to find. There may be many more at once if the watch begins in the past. */
   #wasLarge = false;
   /** Whether it is in the middle of changes that have happened already, and does not wait for new ones. */
   isBusy = false;
@@ -267,7 +267,7 @@ class WatchBatches implements AsyncIterator<WatchBatch, undefined> {
     for (;;) {
       const step = await this.#reader.next();
       if (step.kind === "events") {
-        this.#wasLarge = eventsBytes(step.events) >= LARGE_BYTES;
+        this.#wasLarge = step.looks !== undefined || eventsBytes(step.events) >= LARGE_BYTES;
         if (step.events.length > 0) return { done: false, value: step };
         this.isBusy = true;
         await this.#pause();

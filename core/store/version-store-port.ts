@@ -217,6 +217,11 @@ export interface VersionStore {
   revisions(from: number, bytesMax: number): RevisionRecord[];
   /** A revision after `compactedRevision`, without reading its values. Left out by stores in which that is no quicker than `revisions`. */
   outline?(revision: number): RevisionOutline;
+  /**
+   * The revisions from `since` on in which keys of a range have changed, in ascending order. Left out by stores in which that is no quicker
+   * than `revisions`. @returns undefined if the budget has too few looks
+   */
+  changedIn?(range: KeyRange, since: number, budget: ReadBudget): readonly number[] | undefined;
 
   /** The version of the key just before `kv`; undefined if it did not exist or is compacted. */
   before(kv: KeyValue): KeyValue | undefined;

@@ -65,6 +65,18 @@ describe("watches from before authentication was enabled", () => {
     expect(call.chunks.join("")).not.toContain(btoa("secret"));
   });
 
+  test("of v3 are canceled in turns if a stream has thousands, and none gets an event meanwhile", async () => {
+    const creates = [...Array<string>(2_000).fill("L2I="), "L2E="].map((key) => `{"create_request":{"key":"${key}"}}`);
+    const call = new StreamCall(localV3(member).handler("/v3/watch"), creates.join(""));
+    await call.until(creates.length);
+    await enable();
+    await put("secret");
+    await call.until(2 * creates.length);
+    expect(call.chunks.join("")).not.toContain(btoa("secret"));
+    expect(Math.max(...call.chunks.map((chunk) => chunk.split("user name is empty").length - 1))).toBeLessThan(300);
+    expect(member.store.watchStats().watchers).toBe(0);
+  });
+
   test("of v1, locks and elections fail before the next event", async () => {
     const reader = new WatchReader(member.store, { range: { key: ascii("/a"), end: EMPTY }, startRevision: 0 });
     await put("open");

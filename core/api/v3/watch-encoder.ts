@@ -19,8 +19,10 @@ const KEPT_BYTES_MAX = 1024 * 1024;
 const OVERHEAD_BYTES_MAX = 160;
 
 /** Number of events, and bytes of their keys and values, that are encoded in one slice. Takes a few milliseconds at most. */
-const EVENTS_AT_ONCE = 3_000;
+const EVENTS_AT_ONCE = 1_500;
 const BYTES_AT_ONCE = 1024 * 1024;
+/** Of a longer text, only the length is kept. The rest is encoded again as fast as each client reads. */
+const LONG_KEPT_BYTES_MAX = 8 * 1024 * 1024;
 
 /** Fields of a reply without events. */
 export type WatchNotice = Partial<Omit<WatchResponseMessage, "header" | "events" | "fragment">>;
@@ -33,7 +35,8 @@ export type Encoded = Bytes | Generator<Bytes, void, void>;
 
 /** The events of a long batch, which are encoded in slices and once for all watchers that read them at the same time. */
 class LongText {
-  readonly pieces: Bytes[] = [];
+  /** Where each slice begins, and its text if that is kept. */
+  readonly #slices: { readonly from: number; readonly text: Bytes | undefined }[] = [];
   bytes = 0;
   readers = 0;
   readonly #events: readonly WatchEvent[];
@@ -48,13 +51,26 @@ class LongText {
   /** Encodes a slice. @returns false if there was nothing left */
   encodeMore(): boolean {
     if (this.#next === this.#events.length) return false;
-    let text = "";
-    for (const end = Math.min(this.#next + EVENTS_AT_ONCE, this.#events.length); this.#next < end && text.length < BYTES_AT_ONCE;) {
-      text += (this.#next === 0 ? "" : this.#format.separator) + this.#format.event(this.#events[this.#next++]!);
-    }
-    this.pieces.push(text as Bytes);
+    const { text, end } = this.#encode(this.#next);
     this.bytes += text.length;
+    this.#slices.push({ from: this.#next, text: this.bytes <= LONG_KEPT_BYTES_MAX ? text : undefined });
+    this.#next = end;
     return true;
+  }
+
+  /** The whole text, after `encodeMore` has ended. */
+  *pieces(): Generator<Bytes, void, void> {
+    for (const { from, text } of this.#slices) yield text ?? this.#encode(from).text;
+  }
+
+  #encode(from: number): { readonly text: Bytes; readonly end: number } {
+    const last = Math.min(from + EVENTS_AT_ONCE, this.#events.length);
+    // Joined at once, so that the garbage collector does not have to move thousands of short strings.
+    const texts = from === 0 ? [] : [""];
+    let end = from;
+    for (let bytes = 0; end < last && bytes < BYTES_AT_ONCE; bytes += texts.at(-1)!.length)
+      texts.push(this.#format.event(this.#events[end++]!));
+    return { text: texts.join(this.#format.separator) as Bytes, end };
   }
 }
 
@@ -115,7 +131,7 @@ export class WatchEncoder {
       while (text.encodeMore()) yield EMPTY;
       const [before, after] = this.#format.around(response, text.bytes);
       yield before;
-      yield* text.pieces;
+      yield* text.pieces();
       yield after;
     } finally {
       if (--text.readers === 0) this.#long.delete(events);
@@ -142,7 +158,9 @@ export class WatchEncoder {
     for (let from = 0, to = 0; from < events.length; from = to) {
       size = emptySize + sizes[to++]!;
       while (to < events.length && size + sizes[to]! < this.#fragmentBytesMax) size += sizes[to++]!;
-      yield this.#answer(watchId, revision, to < events.length, events.slice(from, to));
+      const [part, fragment] = [events.slice(from, to), to < events.length];
+      if (part.length <= EVENTS_AT_ONCE) yield this.#answer(watchId, revision, fragment, part);
+      else yield* this.#longAnswer({ ...whole, fragment }, part);
     }
   }
 

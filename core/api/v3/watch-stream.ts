@@ -27,6 +27,9 @@ export const ROUND_BYTES_MAX = 1024 * 1024;
 const TURN_BYTES = 1024;
 /** Cost of a turn that read history without finding events. It takes about as long as sending this amount. */
 const EMPTY_TURN_BYTES = 256 * 1024;
+/** Cost of each key that a turn has looked at in vain, and of checking the right to a watch again. */
+const LOOK_BYTES = 64;
+const CHECK_BYTES = 2 * 1024;
 /** Maximum number of notices for a slow client. Beyond it, its requests are no longer read. */
 const NOTICES_MAX = 1000;
 /** Number of watches that are closed when their stream ends, and in each turn after that. All streams of a connection may end together. */
@@ -53,6 +56,8 @@ interface Watch {
   /** Whether it keeps its turn, so that the events of a long revision are made for one watch at a time. */
   isUnfinished: boolean;
   isCompacted: boolean;
+  /** The number of doubts about the client's right when it was last checked. */
+  checked: number;
   /** Whether no event has been sent since the last progress interval began. */
   quiet: boolean;
 }
@@ -90,6 +95,9 @@ export class WatchStream {
   #known = 0;
   /** Whether progress waits until the events up to there are queued. */
   #awaitsEvents = false;
+  /** How often the client's right may have changed, and the watches that were not checked since; null if there are none. */
+  #doubts = 0;
+  #unchecked: Iterator<Watch> | null = null;
   #notifying = 0;
   #nextId = 0;
   /** Cost of the current round so far, and its limit. */
@@ -162,6 +170,7 @@ export class WatchStream {
       inRow: false,
       isUnfinished: false,
       isCompacted: false,
+      checked: this.#doubts,
       quiet: true,
     };
     this.#watches.set(watch.id, watch);
@@ -204,12 +213,22 @@ export class WatchStream {
     this.#notice({ watchId: NO_WATCH, created: true, canceled: true, cancelReason }, revision);
   }
 
-  /** Cancels watches whose keys the client may no longer read. */
-  #checkAgain(): void {
-    for (const { id, range } of this.#watches.values()) {
-      const denial = denialBy(() => this.#deps.right.check(range));
-      if (denial !== null) this.#cancel(id, denial);
+  /** Checks further watches, with half of the budget. One that has events is checked in its turn, so these need not wait. */
+  #checkSome(): void {
+    while (this.#unchecked !== null && this.#spent <= this.#budget / 2) {
+      const next = this.#unchecked.next();
+      if (next.done === true) this.#unchecked = null;
+      else this.#checkAgain(next.value);
     }
+  }
+
+  /** Cancels a watch whose keys the client may no longer read. */
+  #checkAgain(watch: Watch): void {
+    if (watch.checked === this.#doubts) return;
+    watch.checked = this.#doubts;
+    this.#spent += CHECK_BYTES;
+    const denial = denialBy(() => this.#deps.right.check(watch.range));
+    if (denial !== null && this.#watches.get(watch.id) === watch) this.#cancel(watch.id, denial);
   }
 
   #cancel(watchId: string, cancelReason?: string): void {
@@ -267,13 +286,17 @@ export class WatchStream {
   send(budget: number): number {
     this.#spent = 0;
     this.#budget = budget;
-    if (this.#deps.right.isInDoubt()) this.#checkAgain();
+    if (this.#deps.right.isInDoubt()) {
+      this.#doubts++;
+      this.#unchecked = this.#watches.values();
+    }
+    this.#checkSome();
     while (!this.#closed && !this.#blocked && this.#spent < budget) {
       const text = this.#gather();
       if (text === EMPTY) break;
       if (!this.#sink.write(text)) this.#block();
     }
-    if (this.#row.length > 0 || this.#notices.length > 0 || this.#rest !== null) this.#wake();
+    if (this.#row.length > 0 || this.#notices.length > 0 || this.#rest !== null || this.#unchecked !== null) this.#wake();
     return this.#spent;
   }
 
@@ -289,7 +312,7 @@ export class WatchStream {
   #gather(): Bytes {
     const next = this.#rest?.next();
     if (next?.done === false) {
-      this.#spent += next.value === EMPTY ? EMPTY_TURN_BYTES : next.value.length;
+      this.#spent += next.value === EMPTY ? ROUND_BYTES_MAX : next.value.length;
       return next.value;
     }
     this.#rest = null;
@@ -310,7 +333,14 @@ export class WatchStream {
         text = (text + added) as Bytes;
       }
     }
-    if (this.#row.length === 0 && this.#rest === null && this.#starting === 0 && this.#progressAsked > 0 && this.#areAllSynced())
+    if (
+      this.#row.length === 0 &&
+      this.#rest === null &&
+      this.#starting === 0 &&
+      this.#unchecked === null &&
+      this.#progressAsked > 0 &&
+      this.#areAllSynced()
+    )
       text = (text + this.#answerProgress()) as Bytes;
     return text;
   }
@@ -327,6 +357,7 @@ export class WatchStream {
   /** Takes and encodes the events of one watch, as part of a round. */
   #turn(watch: Watch): Bytes {
     const { encoder, fragmentTurnBytes } = this.#deps;
+    this.#checkAgain(watch);
     const taken = watch.watcher.take(watch.fragment ? fragmentTurnBytes : TURN_BYTES_MAX);
     watch.isUnfinished = taken?.kind === "events" && taken.isUnfinished === true;
     if (taken === undefined) {
@@ -343,6 +374,7 @@ export class WatchStream {
       this.#spent += EMPTY_TURN_BYTES;
       return EMPTY;
     }
+    this.#spent += (taken.looks ?? 0) * LOOK_BYTES;
     watch.quiet = false;
     this.#known = Math.max(this.#known, taken.revision);
     const encoded = encoder[watch.fragment ? "fragments" : "events"](watch.id, taken.revision, taken.events);

@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { LocalMember } from "../../../test/helpers/local-member.ts";
 import { type LocalV3, localV3 } from "../../../test/helpers/local-v3.ts";
 import { StreamCall, settle } from "../../../test/helpers/stream-call.ts";
@@ -6,6 +6,7 @@ import { encodeBase64 } from "../../bytes/base64.ts";
 import { type Bytes, EMPTY, ascii, prefixEnd } from "../../bytes/bytes.ts";
 import { withoutVerify } from "../../invariant.ts";
 import { putOp, txnOf } from "../../recipes/requests.ts";
+import { MemoryVersionStore } from "../../store/mvcc/memory-version-store.ts";
 import type { ReplySink } from "../exchange.ts";
 import { WATCH_CREATE_REQUEST, WATCH_REQUEST } from "./messages.ts";
 import { JSON_WATCH } from "./watch-format.ts";
@@ -438,6 +439,31 @@ describe("a slow client", () => {
       { at: String(revision), watch_id: "-1" },
       { at: String(revision + 1), watch_id: "1", events: [`a@${revision + 1}`] },
     ]);
+  });
+
+  it("lets others take their turn while many watches find little in a long history", async () => {
+    const search = vi.spyOn(MemoryVersionStore.prototype, "changedIn").mockReturnValue(undefined);
+    onTestFinished(() => search.mockRestore());
+    const success = Array.from({ length: 4_000 }, (_, at) => putOp(ascii(`k${at}`), EMPTY));
+    await withoutVerify(() => member.propose({ kind: "txn", ...txnOf([], success) }));
+    const call = open(...Array.from({ length: 60 }, () => create("k7", { start_revision: 2 })));
+    await call.until(2 * 60);
+    expect(Math.max(...call.chunks.map((chunk) => chunk.split('"events"').length - 1))).toBeLessThan(10);
+  });
+
+  it("encodes the end of a very long revision only as fast as the client reads", async () => {
+    const value = "v".repeat(1_000_000);
+    for (let n = 0; n < 12; n++) await put(`k${n}`, value);
+    const call = open(createPrefix("k", { prev_kv: true }));
+    await call.until(1);
+    call.slow = true;
+    await member.propose({ kind: "delete", key: ascii("k"), end: ascii("l"), prevKv: false });
+    while (call.chunks.length < 2) await settle();
+    const encoded = vi.spyOn(JSON_WATCH, "event");
+    onTestFinished(() => encoded.mockRestore());
+    call.drain();
+    const { events } = (await call.until(2))[1]!["result"] as { events: { prev_kv: { value: string } }[] };
+    expect([events.filter((event) => atob(event.prev_kv.value) === value).length, encoded.mock.calls.length]).toEqual([12, 6]);
   });
 
   it("lets others take their turn while it notifies many watches, on one stream or on several", async () => {

@@ -39,6 +39,7 @@ import type {
   VersionHead,
 } from "../version-store-port.ts";
 import type { ReadBudget } from "./read-budget.ts";
+import { changedRevisions } from "./changed-revisions.ts";
 import { Compactor } from "./compactor.ts";
 import { CountedTree } from "./counted-tree.ts";
 import { type FrozenVersions, freezeParts, versionsFrom } from "./frozen-versions.ts";
@@ -474,6 +475,10 @@ export class MemoryVersionStore implements StateVersions {
       for (const kv of record.kvs) bytes += kv.key.length + kv.value.length;
     }
     return records;
+  }
+
+  changedIn(range: KeyRange, since: number, budget: ReadBudget): number[] | undefined {
+    return changedRevisions(range, since, this.#parts, budget);
   }
 
   outline(revision: number): RevisionOutline {

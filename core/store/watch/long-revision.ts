@@ -30,6 +30,9 @@ const NARROW_KEYS_MAX = 16;
 /** Number of keys that are read, or sorted, in one step. */
 const STEP_KEYS = 4_096;
 
+/** Making an event, and the work of the garbage collector for keeping it, take as long as looking at so many more keys. */
+const EVENT_LOOKS = 7;
+
 /** Sorts in steps, each of which yields its size. */
 export function* sortedKeysOf(record: RecordEvents): Generator<number, SortedKeys, void> {
   const keys: Bytes[] = [];
@@ -93,7 +96,7 @@ export class LongEvents {
       this.events.push(event);
       const bytes = eventBytes(event);
       this.bytes += bytes;
-      left -= looksFor(bytes);
+      left -= EVENT_LOOKS + looksFor(bytes);
     }
     if (this.isWhole) this.drop();
     return this.isWhole;

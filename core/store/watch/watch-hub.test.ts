@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it, vi } from "vitest";
 import { type Bytes, EMPTY, ascii, prefixEnd } from "../../bytes/bytes.ts";
 import { MemoryVersionStore } from "../mvcc/memory-version-store.ts";
 import { WATCH_LIMITS } from "./watch-group.ts";
@@ -22,6 +22,9 @@ function put(...keys: string[]): number {
   hub.committed(record);
   return record.revision;
 }
+
+/** As for a range with many keys or changes, and in a database. */
+const withoutSearch = (): void => void vi.spyOn(store, "changedIn").mockReturnValue(undefined);
 
 function open(key: string, options: Partial<WatchOptions> = {}): Watcher {
   const always = { startRevision: 0, noPut: false, noDelete: false, prevKv: false, onReady: () => {} };
@@ -114,6 +117,7 @@ describe("take()", () => {
   });
 
   it("reads a history without matching events in several steps, so that it delays nobody", () => {
+    withoutSearch();
     for (let n = 0; n < HISTORY_LOOKS_MAX * 2; n++) put("other");
     const revision = put("a");
     const watcher = open("a", { startRevision: 2 });
@@ -125,10 +129,35 @@ describe("take()", () => {
   });
 
   it("counts the length of keys that do not match, also in a revision with thousands", () => {
+    withoutSearch();
     for (let n = 0; n < 12; n++) put(`other${n}`.padEnd(1_000_000));
     const revision = put(...Array.from({ length: 6_000 }, (_, n) => `other${n}`.padEnd(2_000)));
     expect(open("a", { startRevision: 2 }).take(MUCH)).toMatchObject({ events: [], revision: 7 });
     expect(open("a", { startRevision: revision }).take(MUCH)).toMatchObject({ events: [], isUnfinished: true });
+  });
+
+  it("says how much it has read in vain to find an event", () => {
+    withoutSearch();
+    const revision = put("a");
+    for (let n = 0; n < 1_000; n++) put("other");
+    expect(open("a", { startRevision: 2 }).take(MUCH)).toMatchObject({ events: [{ kv: { modRevision: revision } }], looks: 1_000 });
+    expect(open("other", { startRevision: 2 }).take(MUCH)).not.toHaveProperty("looks");
+  });
+
+  it("reads only the revisions in which a few keys have changed, also of those that are deleted", () => {
+    const changed: number[] = [];
+    for (const key of ["a1", "a2", "a1"]) {
+      for (let n = 0; n < 500; n++) put("a", "b");
+      changed.push(put("b", key));
+    }
+    store.delete(ascii("a2"));
+    hub.committed(store.commit(null, 0)!);
+    changed.push(store.revision);
+    put("b");
+    const read = vi.spyOn(store, "revisions");
+    expect(drain(open("a1", { end: ascii("b"), startRevision: changed[1]! }))).toEqual(changed.slice(1));
+    expect(drain(open("a2", { startRevision: 2 }))).toEqual([changed[1], changed[3]]);
+    expect(read.mock.results.flatMap(({ value }) => value as unknown[])).toHaveLength(5);
   });
 
   it("returns the revision up to which the history was read, even after the last event", () => {
@@ -283,7 +312,7 @@ describe("a deletion of many keys", () => {
     expect(prefix.take(MUCH)).toMatchObject({ events: [], revision: deleted - 1 });
     put("a1");
     compact();
-    expect([takeAll(prefix), takeAll(other)]).toEqual([[0, 0, 36], []]);
+    expect([takeAll(prefix), takeAll(other)]).toEqual([[...Array<number>(16).fill(0), 36], []]);
     while (!store.compactStep(LOOKS));
     expect(store.sizeBytes()).toBe(store.sizeInUseBytes());
   });

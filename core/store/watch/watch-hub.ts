@@ -10,6 +10,7 @@ import type { Bytes } from "../../bytes/bytes.ts";
 import { errTooManyWatches } from "../../errors.ts";
 import { assert, must, verify } from "../../invariant.ts";
 import { isInRange } from "../mvcc/key-range.ts";
+import { FEW_KEYS, ReadBudget } from "../mvcc/read-budget.ts";
 import type { RevisionRecord, VersionStore } from "../version-store-port.ts";
 import { Distributor } from "./distributor.ts";
 import { LongEvents } from "./long-revision.ts";
@@ -20,6 +21,10 @@ import type { WatchEvent, WatchOptions, WatchTake, Watcher } from "./watcher.ts"
 
 /** Notifying a watcher takes as long as looking at so many keys. */
 const LISTENER_SIZE = 20;
+/** Following so many versions of a key takes as long as looking at one in the history. */
+const SEARCH_STEPS = 4;
+/** After so many events, with one for every so many revisions, all of them are read. */
+const DENSE = 8;
 
 /** Statistics of a hub. */
 export interface WatchStats {
@@ -52,6 +57,8 @@ class HubWatcher implements Watcher {
   readonly onReady: () => void;
   /** The events of a long revision in the history that is being read. */
   long: LongEvents | null = null;
+  /** Whether it had events in many of the last revisions that it has read from the history, so that looking for them first saves nothing. */
+  isDense = false;
   /** null after the watcher was closed. */
   group: WatchGroup<HubWatcher> | null = null;
   readonly #hub: WatchHub;
@@ -341,15 +348,27 @@ export class WatchHub {
     const before = watcher.next;
     const events: WatchEvent[] = [];
     let bytes = 0;
-    let examined = 0;
-    const { historyLooksMax } = this.#tally.limits;
+    const { historyLooksMax, historySliceBytes } = this.#tally.limits;
+    const search = new ReadBudget(0, historyLooksMax / 2);
+    const changed = watcher.isDense || watcher.long !== null ? undefined : this.#store.changedIn?.(group, before, search);
+    let examined = Math.floor((historyLooksMax / 2 - search.looksLeft) / SEARCH_STEPS);
     const enough = () => examined >= historyLooksMax || (events.length > 0 && bytes >= bytesMax);
-    while (watcher.next < group.from && !enough()) {
-      const { records, end } = this.#history(watcher.next);
+    const batch = (): WatchTake => {
+      watcher.isDense = events.length >= Math.max(DENSE, (watcher.next - before) / DENSE);
+      const looks = examined - events.length - looksFor(bytes);
+      return { kind: "events", events, revision: watcher.next - 1, ...(events.length > 0 && looks >= FEW_KEYS && { looks }) };
+    };
+    for (let passed = 0; watcher.next < group.from && !(enough() && watcher.next > before);) {
+      if (changed !== undefined) {
+        while ((changed[passed] ?? Infinity) < watcher.next) passed++;
+        watcher.next = Math.min(changed[passed] ?? Infinity, group.from);
+        if (watcher.next === group.from) break;
+      }
+      const { records, end } = this.#history(watcher.next, changed === undefined ? historySliceBytes : 0);
       for (let at = firstAtOrAfter(records, watcher.next); at < records.length && !enough(); at++) {
         const record = records[at]!;
         if (record.isLong) {
-          if (events.length > 0) return { kind: "events", events, revision: watcher.next - 1 };
+          if (events.length > 0) return batch();
           return this.#takeLong(watcher, group, record);
         }
         bytes += appendEvents(record, group, events);
@@ -363,8 +382,7 @@ export class WatchHub {
       watcher.next <= this.#store.revision + 1,
       () => `a watcher has read the history up to ${watcher.next}, which does not exist yet`,
     );
-    if (events.length === 0 && watcher.next >= group.from) return undefined;
-    return { kind: "events", events, revision: watcher.next - 1 };
+    return events.length === 0 && watcher.next >= group.from ? undefined : batch();
   }
 
   /** Makes further events of a long revision, and returns them when all are there. */
@@ -380,12 +398,10 @@ export class WatchHub {
   }
 
   /** Returns a slice of the history that contains `revision`, which must not be after the store's. */
-  #history(revision: number): HistorySlice {
+  #history(revision: number, bytesMax: number): HistorySlice {
     const kept = this.#slice;
     if (kept !== null && kept.from <= revision && revision < kept.end) return kept;
-    const records = this.#store
-      .revisions(revision, this.#tally.limits.historySliceBytes)
-      .map((record) => new RecordEvents(record, this.#before, record.parts));
+    const records = this.#store.revisions(revision, bytesMax).map((record) => new RecordEvents(record, this.#before, record.parts));
     const first = records[0]?.revision ?? revision;
     const end = (records.at(-1)?.revision ?? this.#store.revision) + 1;
     // Only the first revision and the compacted one can have no changes.

@@ -43,6 +43,8 @@ export type WatchTake =
       readonly revision: number;
       /** The events of the next revision are being made, and take memory until they are all there: go on with this watcher before others. */
       readonly isUnfinished?: true;
+      /** Number of keys in the history that were looked at in vain to find the events, if they are many: yield to other work then too. */
+      readonly looks?: number;
     }
   /** The next events were compacted before they were taken. The watcher is closed. */
   | { readonly kind: "compacted"; readonly compactRevision: number };

@@ -1,0 +1,23 @@
+/** Finds the revisions in which a few keys have changed by following their versions, instead of going through the whole history. */
+import type { KeyRange } from "../command.ts";
+import { boundsOf } from "./key-range.ts";
+import type { ReadBudget } from "./read-budget.ts";
+import type { StoreParts } from "./store-parts.ts";
+import { NOWHERE } from "./version-block.ts";
+
+/** See `VersionStore.changedIn`. Deleted keys stay in the tree until their deletion is compacted, so none is missed. */
+export function changedRevisions(range: KeyRange, since: number, { blocks, tree }: StoreParts, budget: ReadBudget): number[] | undefined {
+  const { from, to } = boundsOf(range);
+  if (to !== null && to <= from) return [];
+  if (tree.countBetween(from, to) > budget.looksLeft / 2) return undefined;
+  const found = new Set<number>();
+  const cursor = tree.seek(from);
+  for (let newest = cursor.step(false); newest !== undefined && (to === null || cursor.key < to); newest = cursor.step(false)) {
+    if (!budget.look(1 + (cursor.key.length >>> 9))) return undefined;
+    for (let place = newest; place !== NOWHERE && blocks.modRevision(place) >= since; place = blocks.previous(place)) {
+      if (!budget.look()) return undefined;
+      found.add(blocks.modRevision(place));
+    }
+  }
+  return [...found].toSorted((a, b) => a - b);
+}
