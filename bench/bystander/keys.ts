@@ -12,7 +12,7 @@ import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
 import { GrpcClient } from "../../test/helpers/grpc-client.ts";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
 import { base64 } from "../load/requests.ts";
-import { ALL, GRPC_HEADERS, KEYS, WATCHES, type Work, ask, atOnce, fill, newWatch, sendBurst } from "./work.ts";
+import { ALL, GRPC_HEADERS, KEYS, WATCHES, type Work, ask, atOnce, fill, newWatch, revisionOf, sendBurst } from "./work.ts";
 
 const LEASES = 100_000;
 const LEASE_SECONDS = 30;
@@ -131,9 +131,7 @@ function readEvents(options: http.RequestOptions, body?: string): Promise<void> 
 
 /** Deletes the history of all keys, which were written twice. */
 async function compactAll(server: ServerProcess): Promise<void> {
-  const reply = await fetch(`${server.url}/v3/kv/range`, { method: "POST", body: JSON.stringify({ key: base64("a") }) });
-  const { header } = (await reply.json()) as { header: { revision: string } };
-  await ask(server, "/v3/kv/compaction", JSON.stringify({ revision: header.revision, physical: true }));
+  await ask(server, "/v3/kv/compaction", JSON.stringify({ revision: await revisionOf(server), physical: true }));
 }
 
 const encodeRenewal = protobufEncoder(m.LEASE_KEEP_ALIVE_REQUEST);

@@ -2,7 +2,7 @@
 import http from "node:http";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
 import { base64, putRequest } from "../load/requests.ts";
-import { type Work, ask, atOnce } from "./work.ts";
+import { type Work, ask, atOnce, revisionOf } from "./work.ts";
 
 const MB = 1_000_000;
 const KEYS = 200;
@@ -17,11 +17,6 @@ async function fillWithNames(server: ServerProcess): Promise<void> {
   await ask(server, "/v3/lease/grant", JSON.stringify({ ID: 1, TTL: 3_600 }));
   for (let n = 0; n < KEYS; n++)
     await ask(server, "/v3/kv/put", JSON.stringify({ key: base64(`${"/names/".padEnd(MB, "n")}${(n * 7) % KEYS}`), lease: 1 }));
-}
-
-async function revisionOf({ url }: ServerProcess): Promise<number> {
-  const reply = await fetch(`${url}/v3/kv/range`, { method: "POST", body: JSON.stringify({ key: base64("a") }) });
-  return Number(((await reply.json()) as { header: { revision: string } }).header.revision);
 }
 
 /** Work on the history of a value that was written many times. The bystander's key is none of v2, and adds no events to it. */

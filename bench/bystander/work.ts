@@ -58,11 +58,17 @@ export function ask({ port }: ServerProcess, path: string, body?: string | Buffe
   });
 }
 
+/** The store's latest revision. */
+export async function revisionOf({ url }: ServerProcess): Promise<number> {
+  const reply = await fetch(`${url}/v3/kv/range`, { method: "POST", body: JSON.stringify({ key: base64("a") }) });
+  return Number(((await reply.json()) as { header: { revision: string } }).header.revision);
+}
+
 const encodeWatch = protobufEncoder(m.WATCH_REQUEST);
-export const newWatch = (key: string, end?: string): Bytes =>
+export const newWatch = (key: string, end?: string, startRevision = 0): Bytes =>
   encodeWatch({
     ...m.WATCH_REQUEST.defaults,
-    createRequest: { ...m.WATCH_CREATE_REQUEST.defaults, key: ascii(key), rangeEnd: end === undefined ? EMPTY : ascii(end) },
+    createRequest: { ...m.WATCH_CREATE_REQUEST.defaults, key: ascii(key), rangeEnd: end === undefined ? EMPTY : ascii(end), startRevision },
   });
 
 /** Streams of gRPC on which many messages were sent. */

@@ -1,0 +1,80 @@
+/** A client comes back with thousands of watches from the past, or lets leases with many keys expire. */
+import { once } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
+import { WebSocket } from "ws";
+import type { ServerProcess } from "../../test/helpers/start-server.ts";
+import { keyOf, valueOf } from "../load/requests.ts";
+import { ALL, KEYS, WATCHES, type Work, ask, atOnce, newWatch, putAll, revisionOf, sendBurst } from "./work.ts";
+
+/** Each is written 40 times. */
+const REWRITTEN = 5_000;
+const LEASES = 200;
+const LEASE_SECONDS = 15;
+
+/** Opens sockets that each send their messages, and closes them when each has received so many. */
+const onSockets = (
+  { port }: ServerProcess,
+  path: string,
+  sockets: number,
+  messages: (socket: number) => readonly object[],
+  replies: number,
+) =>
+  atOnce(sockets, async (n) => {
+    const socket = new WebSocket(`ws://127.0.0.1:${port}${path}`, { maxPayload: 0 });
+    await once(socket, "open");
+    let left = replies;
+    await new Promise<void>((resolve, reject) => {
+      socket.on("message", () => --left === 0 && resolve()).on("error", reject);
+      socket.on("close", () => reject(new Error(`${path} has ended ${left} messages early`)));
+      for (const message of messages(n)) socket.send(JSON.stringify(message));
+    }).finally(() => socket.terminate());
+  });
+
+function expiring(): Work {
+  let endMs = 0;
+  return {
+    name: "200 leases with 1,000 keys each that expire at once",
+    prepare: async (server) => {
+      endMs = performance.now() + LEASE_SECONDS * 1_000;
+      await atOnce(LEASES, (n) => ask(server, "/v3/lease/grant", JSON.stringify({ ID: n + 1, TTL: LEASE_SECONDS })));
+      await putAll(server, KEYS, (n) => ({ key: keyOf(n), value: valueOf(n), lease: String(1 + (n % LEASES)) }));
+    },
+    do: () => sleep(endMs + 3_000 - performance.now()),
+  };
+}
+
+function ofDeletion(): Work {
+  let revision = 0;
+  return {
+    name: "watch of an earlier delete of all keys, with their values, WebSocket",
+    onlyOurs: true,
+    prepare: async (server) => {
+      await putAll(server, KEYS, (n) => ({ key: keyOf(n), value: valueOf(n) }));
+      await ask(server, "/v3/kv/deleterange", JSON.stringify(ALL));
+      revision = await revisionOf(server);
+    },
+    do: (server) => onSockets(server, "/v3/watch", 1, () => [{ create_request: { ...ALL, start_revision: revision, prev_kv: true } }], 2),
+  };
+}
+
+export const WATCH_WORKS: readonly Work[] = [
+  {
+    name: "5,000 watches of single keys from the past",
+    prepare: (server) => putAll(server, KEYS, (n) => ({ key: keyOf(n % REWRITTEN), value: valueOf(n) })),
+    do: async (server) => {
+      const watches = sendBurst(server, WATCHES, REWRITTEN, (n) => newWatch(keyOf(n), undefined, 2 + (n % 1_000)));
+      await watches.untilReplies(2).finally(watches.close);
+    },
+  },
+  {
+    name: "5,000 such watches on 50 WebSockets of v1",
+    onlyOurs: true,
+    do: (server) => {
+      const messages = (socket: number) =>
+        Array.from({ length: 100 }, (_, n) => ({ id: `w${n}`, watch: { key: keyOf(100 * socket + n), after: 1 } }));
+      return onSockets(server, "/v1/watch", 50, messages, 200);
+    },
+  },
+  expiring(),
+  ofDeletion(),
+];
