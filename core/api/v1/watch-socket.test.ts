@@ -88,12 +88,12 @@ test("a long message is sent in parts, as fast as the client reads", async () =>
     },
   };
   const parts: string[] = [];
-  let [read, isWhole] = [(): void => {}, false];
+  let [read, say, isWhole] = [(): void => {}, (_: string): void => {}, false];
   const socket: TextSocket = {
-    send: () => Promise.reject(new Error("not in parts")),
+    send: () => new Promise(() => {}),
     sendPart: (text, isLast) => new Promise((resolve) => (parts.push(text), (isWhole = isLast), (read = resolve))),
-    close: () => {},
-    onMessage: () => {},
+    close: () => expect.unreachable("answers that wait for the message were counted as unread"),
+    onMessage: (listener) => (say = listener),
     onClose: () => {},
   };
   const watching = { store, member: { store: { revision: 5 } } } as unknown as Watching;
@@ -102,6 +102,7 @@ test("a long message is sent in parts, as fast as the client reads", async () =>
   for (let count = 1; count <= 5; count++) {
     await settle();
     expect([parts.length, isWhole]).toEqual([count, count === 5]);
+    for (let n = 0; n < 50; n++) say("ping");
     read();
   }
   expect(JSON.parse(parts.join(""))).toMatchObject({ id: "x", event: "change", data: { events: { length: 4 }, revision: 6 } });

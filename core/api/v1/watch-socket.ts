@@ -75,6 +75,8 @@ const BYTES_PER_CHAR_MAX = 3;
 const POLICY = 1008;
 /** Maximum number of unsent errors and pongs, for clients that do not read them. */
 const ANSWERS_WAITING_MAX = 100;
+/** The same for those that wait for the end of a long message, which is not the client's fault. */
+const ANSWERS_BEHIND_MAX = 10_000;
 
 const watchIn = z.strictObject({
   key: bytesField.optional(),
@@ -96,7 +98,9 @@ export class WatchSocket {
   readonly #isLink: boolean;
   readonly #watches = new Map<string, OpenWatch>();
   #isClosed = false;
-  #answersWaiting = 0;
+  /** Whether a part of a message was sent, but not the last one. */
+  #isInParts = false;
+  readonly #answersLeft = { waiting: ANSWERS_WAITING_MAX, behind: ANSWERS_BEHIND_MAX };
   #last: Promise<unknown> = Promise.resolve();
 
   /** @param isLink whether a presigned link opened the socket, so that only the watch in its query is allowed */
@@ -266,6 +270,7 @@ export class WatchSocket {
     let [isFirst, sent] = [true, 0];
     for (const piece of jsonPieces(data)) {
       if (!isFirst && socket.sendPart !== undefined) {
+        this.#isInParts = true;
         await socket.sendPart(text, false);
         [text, sent] = ["", sent + text.length];
       }
@@ -275,6 +280,7 @@ export class WatchSocket {
       text += piece;
     }
     text += "}";
+    this.#isInParts = false;
     this.#checkSize(text, revision);
     await (sent === 0 ? socket.send(text) : socket.sendPart!(text, true));
     return sent + text.length;
@@ -288,9 +294,10 @@ export class WatchSocket {
 
   /** Sends an answer to a message of the client, who is disconnected if too many of them are unread. */
   #answer(text: string): void {
-    if (this.#answersWaiting >= ANSWERS_WAITING_MAX) return this.#socket.close(POLICY, "too many answers have not been read");
-    this.#answersWaiting++;
-    void this.#socket.send(text).finally(() => this.#answersWaiting--);
+    const kind = this.#isInParts ? "behind" : "waiting";
+    if (this.#answersLeft[kind] === 0) return this.#socket.close(POLICY, "too many answers have not been read");
+    this.#answersLeft[kind]--;
+    void this.#socket.send(text).finally(() => this.#answersLeft[kind]++);
   }
 }
 

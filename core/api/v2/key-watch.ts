@@ -10,6 +10,7 @@ import type { V2TreeView, V2Watch, V2WatchOptions } from "../../store/v2-tree/v2
 import type { ReplySink } from "../exchange.ts";
 import { inTurn } from "../read-turns.ts";
 import type { SlicingHost } from "../sliced-reply.ts";
+import { refusalReply } from "./replies.ts";
 import { UnsentEvent, type UnsentEvents } from "./unsent-events.ts";
 
 /** Maximum number of new events that wait for a slow client. */
@@ -122,7 +123,9 @@ class WatchReply {
       this.#earlier = value.map((event) => new UnsentEvent(event));
       if (value.length > 0 && !this.#wanted.isAllowed()) this.#end();
     } catch (error) {
-      this.#end(); // the client asks again, and is told that the history was cleared
+      // Others ask again with the same index, and are told then. A stream may be in the middle of a revision.
+      if (this.#wanted.stream && isQuorateError(error)) this.#sink!.write(refusalReply(error, "").body as Bytes);
+      this.#end();
       if (!isQuorateError(error)) throw error;
     }
     return 0;

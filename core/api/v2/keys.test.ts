@@ -362,14 +362,15 @@ describe("wait", () => {
     expect(slow.events).toEqual(Array.from({ length: 21 }, (_, n) => `set ${n + 2}`));
   });
 
-  test("ends without a gap if a compaction overtakes the client", async () => {
+  test("ends with an error, and without a gap, if a compaction overtakes the client", async () => {
     for (let n = 0; n < 5; n++) await put("/a", `value=${"v".repeat(300_000)}`);
     const slow = await open("/a?wait=true&stream=true&waitIndex=2", true);
     await put("/a", "value=new");
     machine.apply({ kind: "compact", revision: 3, time: now }, { index: 7, term: 3 });
     slow.slow = false;
     slow.drain();
-    expect([slow.events, slow.ended, machine.v2.watcherCount]).toEqual([["set 2"], true, 0]);
+    expect(slow.text.replace(/v{9,}/, "")).toMatch(/^.*"modifiedIndex":2,.*\n\{"errorCode":401,.*\[4\/2\]".*\n$/);
+    expect([slow.ended, machine.v2.watcherCount]).toEqual([true, 0]);
   });
 
   test("keeps nothing for those who are far behind when all waiting events are too large, and counts each event once", async () => {

@@ -448,7 +448,7 @@ describe("a slow client", () => {
     await withoutVerify(() => member.propose({ kind: "txn", ...txnOf([], success) }));
     const call = open(...Array.from({ length: 60 }, () => create("k7", { start_revision: 2 })));
     await call.until(2 * 60);
-    expect(Math.max(...call.chunks.map((chunk) => chunk.split('"events"').length - 1))).toBeLessThan(10);
+    expect(pauses - 60).toBeGreaterThan(10); // each has one before it begins
   });
 
   it("encodes the end of a very long revision only as fast as the client reads", async () => {

@@ -5,7 +5,6 @@
  * `delete`. Only the revisions of the latest 1,000 events are kept here, as numbers, to know the limit of etcd's v2 history without keeping
  * values in memory. They are counted from the log on first use, so the history survives a restart.
  */
-import { errCompacted } from "../../errors.ts";
 import { assert } from "../../invariant.ts";
 import type { KeyValue } from "../command.ts";
 import type { RevisionOutline, RevisionRecord } from "../version-store-port.ts";
@@ -38,7 +37,7 @@ export interface V2Event {
 
 /**
  * Earlier events, in slices that may be empty. The last one is returned. The store may go on between two of them.
- * @throws QuorateError compacted, while iterating
+ * @throws QuorateError eventIndexCleared, while iterating
  */
 export type V2Past = Generator<readonly V2Event[], readonly V2Event[], void>;
 
@@ -55,6 +54,9 @@ interface PastWanted {
 /** Size of the paths and values in an event. */
 export const bytesOfNote = ({ path, node, prev }: V2Note): number =>
   2 * path.length + (node.value?.length ?? 0) + (prev?.value?.length ?? 0);
+
+const errCleared = (start: number, wanted: number, index: number): Error =>
+  errV2EventIndexCleared(`the requested history has been cleared [${start}/${wanted}]` as Bytes, index);
 
 function inTree(key: Bytes): boolean {
   return afterFaulty(key) === undefined;
@@ -211,8 +213,7 @@ export class V2History {
   read(wanted: PastWanted): V2Past {
     const { revision, compactedRevision } = this.#source.store;
     const start = wanted.resumeAt === undefined ? this.#start() : compactedRevision + 1;
-    if (wanted.since < start)
-      throw errV2EventIndexCleared(`the requested history has been cleared [${start}/${wanted.since}]` as Bytes, revision);
+    if (wanted.since < start) throw errCleared(start, wanted.since, revision);
     return this.#slices(wanted, revision);
   }
 
@@ -233,7 +234,7 @@ export class V2History {
         if ((left -= EVENT_BYTES + (isEvent ? bytesOfNote(event.note) : event)) > 0) continue;
         yield found;
         // No history is held for a client that may never read on.
-        if (record.revision <= store.compactedRevision) throw errCompacted({ wanted: since, compactRevision: store.compactedRevision });
+        if (record.revision <= store.compactedRevision) throw errCleared(store.compactedRevision + 1, record.revision, store.revision);
         [found, left] = [[], SLICE_BYTES];
       }
     }

@@ -279,7 +279,7 @@ describe("history", () => {
     expect([...whole].flat().map((event) => event.index)).toEqual([2, 3, 4]);
     overtaken.next();
     apply({ kind: "compact", revision: 2 });
-    expect(() => overtaken.next()).toThrow("compacted");
+    expect(() => overtaken.next()).toThrow(expect.objectContaining({ reason: "eventIndexCleared" }));
   });
 
   test("is counted without its values, and only as far back as is quick", () => {
