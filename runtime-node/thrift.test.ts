@@ -37,6 +37,7 @@ beThrifty(Number(process.argv[2]));
 expectData(Number(process.argv[3]));
 const busy = (n) => { let sum = 0; for (let i = 0; i < n; i++) sum += i % 7; return sum; };
 const work = () => { for (let turn = 0; turn < 5_000; turn++) busy(1_000); };
+%NeverOptimizeFunction(work); // it could take in a copy of the other, which would then never be called again
 const BY_TURBOFAN = 1 << 6; // in V8's OptimizationStatus
 const isOptimized = () => (%GetOptimizationStatus(busy) & BY_TURBOFAN) !== 0;
 work();
