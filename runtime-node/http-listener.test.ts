@@ -579,6 +579,17 @@ describe("bounds", () => {
     });
   });
 
+  test("only clients that do not read are disconnected when the heap is nearly used up", async () => {
+    await fixture.start();
+    const [idle, stalled] = [open(), open()];
+    await idle.send(`GET /echo?first HTTP/1.1\r\n${HEAD}\r\n`).receive("GET first");
+    stalled.send(`GET /pieces?100000 HTTP/1.1\r\n${HEAD}\r\n`).socket.pause();
+    await stalled.until(() => fixture.listener.shed() === 1, "a full connection");
+    await idle.until(() => fixture.pieces.ended, "the end of the reply");
+    await idle.send(`GET /echo?second HTTP/1.1\r\n${HEAD}\r\n`).receive("GET second");
+    expect(fixture.pieces.made).toBeLessThan(100_000);
+  });
+
   test("pipelined requests wait for the reply to a large one whose handler asks for that", async () => {
     await fixture.start({ bodyBytesMax: TURN_REQUEST_BYTES });
     const large = `POST /later?ordered HTTP/1.1\r\n${HEAD}Content-Length: 70000\r\n\r\n${"v".repeat(70_000)}`;

@@ -137,6 +137,8 @@ export class HttpListener implements DirectPath {
   readonly #looking: NodeJS.Timeout;
   /** All connections, including those whose protocol is not known yet or whose handshake is in progress. Node's own list lacks these. */
   readonly #incoming = new Set<Socket>();
+  /** Those with TLS, as which they are written to. */
+  readonly #secure = new Set<Socket>();
   /** Closes the connections that have sent nothing yet. */
   #closeUnknown = (): void => {};
   #closing = false;
@@ -189,6 +191,10 @@ export class HttpListener implements DirectPath {
       arrivals.arrived();
       this.#incoming.add(socket);
       socket.once("close", () => this.#incoming.delete(socket));
+    });
+    server.prependListener("secureConnection", (socket: Socket) => {
+      this.#secure.add(socket);
+      socket.once("close", () => this.#secure.delete(socket));
     });
     this.#server = server;
     this.#looking = setInterval(() => this.#look(), this.#times.check).unref();
@@ -307,6 +313,13 @@ export class HttpListener implements DirectPath {
       clearInterval(sweep);
       clearTimeout(cut);
     });
+  }
+
+  /** Closes the connections whose clients have not read what was sent, because the heap is nearly used up. @returns their number */
+  shed(): number {
+    const behind = [...this.#incoming, ...this.#secure].filter((socket) => socket.writableNeedDrain);
+    for (const socket of behind) socket.destroy();
+    return behind.length;
   }
 
   #incomingGone(): Promise<void> {

@@ -3,12 +3,12 @@
  * than the memory can hold. History then gives way and writes are refused as in any full store, while reads and deletes go on. Otherwise the
  * system would kill the member, and could kill it again after each start.
  *
- * Only what survives a full collection counts, since the rest of the heap is garbage.
+ * Readers can need more heap than the data has left. Those with long or unread replies are then ended. Only what survives a full collection counts, since the rest of the heap is garbage.
  */
 import { type PerformanceEntry, PerformanceObserver, constants } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
 import { HISTORY_QUOTA_PART } from "../core/replica/limits.ts";
-import { type LiveMemory, type Memory, dataBytesMax } from "./memory.ts";
+import { HEAP_PART_MAX, type LiveMemory, type Memory, dataBytesMax } from "./memory.ts";
 
 /** The quota is never lowered below this part of the data, because commands that free space need some themselves. */
 const DATA_PART_MIN = 0.9;
@@ -19,6 +19,8 @@ export interface MemoryGuardOptions {
   readonly quotaBytes: number;
   /** Its quota is changed. */
   readonly replica: { quotaBytes: number; readonly store: { sizeInUseBytes(): number; keyCount(): number } };
+  /** Ends the readers that keep much in the heap. @returns their number */
+  readonly shed: () => number;
   readonly onNotice: (level: "info" | "warn", message: string, details: Record<string, unknown>) => void;
 }
 
@@ -52,7 +54,14 @@ export class MemoryGuard {
 
   /** Called after a full collection. */
   collected(live: LiveMemory): void {
-    const { memory, quotaBytes, replica, onNotice } = this.#options;
+    const { memory, quotaBytes, replica, shed, onNotice } = this.#options;
+    const ended = live.heapBytes > memory.heapBytes * HEAP_PART_MAX ? shed() : 0;
+    // The quota stays, since what they have kept is garbage now.
+    if (ended > 0)
+      return onNotice("warn", "the heap is nearly used up: long replies and watches are ended, and clients that do not read", {
+        ended,
+        ...memory,
+      });
     const dataBytes = replica.store.sizeInUseBytes();
     const quota = Math.min(
       quotaBytes,

@@ -30,7 +30,7 @@ const COPIES = 2;
 const HEAP_PART = 0.7;
 const TOTAL_PART = 0.9;
 /** What a larger quota can fill, before writes are refused all the same. */
-const HEAP_PART_MAX = 0.8;
+export const HEAP_PART_MAX = 0.8;
 /** Part of the memory for the log since the last snapshot. */
 const LOG_PART = 1 / 8;
 /** There may be one lease, one watch, and one event that a slow watcher has not taken yet, for each of these. */
@@ -97,7 +97,7 @@ export function sharesOf({ totalBytes, heapBytes }: Memory): MemoryShares {
     logBytes,
     items: Math.floor(totalBytes / ITEM_BYTES),
     calls: Math.min(CALLS_MAX, Math.floor(totalBytes / CALL_BYTES)),
-    bufferedBytes: Math.floor(totalBytes * BUFFERED_PART),
+    bufferedBytes: Math.floor(Math.min(totalBytes, 2 * heapBytes) * BUFFERED_PART),
     keptBytes: Math.min(REPLY_MEMORY_BYTES, Math.floor(Math.min(totalBytes, heapBytes) * KEPT_PART)),
   };
 }

@@ -200,8 +200,11 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
     logReserve: () => storage.reserve(),
   });
   await replica.start();
+  const listeners: HttpListener[] = [];
+  const replyMemory = new ReplyMemory(shares.keptBytes);
   const guard = new MemoryGuard({
     memory,
+    shed: () => listeners.reduce((ended, listener) => ended + listener.shed(), replyMemory.shed() + (replica.store.shedWatchers?.() ?? 0)),
     ...(settings.namespaces === undefined ? { quotaBytes: quota, replica } : allStores(replica, quota, namespaceQuota)),
     onNotice,
   });
@@ -211,7 +214,6 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
   const tickMs = Math.min(BEAT_MS, settings["heartbeat-interval"]);
   const endTicks = (tickMs < BEAT_MS ? every : onBeat)(tickMs, () => replica.tick());
   const staying = setInterval(() => {}, DAY_MS); // the process lives until this member is closed
-  const listeners: HttpListener[] = [];
   let grpc: GrpcServer | null = null;
   let webSockets: WebSockets | null = null;
   let namespaces: ServedNamespaces | undefined;
@@ -237,7 +239,6 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
   });
   const endNotes = onBeat(CHRONICLE_LOOK_MS, () => chronicle.look());
   const ask: V1Deps["factsOf"] = (id) => askFacts(id, { own: facts, ownId: replica.memberId, clock, transport });
-  const replyMemory = new ReplyMemory(shares.keptBytes);
   const viewed = { replyMemory, settings, quotaBytes: quota, member, authenticator, measures, links, factsOf: ask, chronicle, onNotice };
   const v1 = v1DepsOf(viewed);
   const views = tracing.views(viewsOf(viewed, v1));

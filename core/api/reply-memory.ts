@@ -1,7 +1,7 @@
 /**
  * Limits the memory of replies that have to keep something of each key: sorted ranges, listings of v2 directories, and lists of leases or their
- * keys. A few dozen of them at once would fill the heap. They ask for memory slice by slice, and wait when it is used up. None is refused, since
- * it may be the answer to a write. But nobody waits for a client that does not read: its reply is broken off.
+ * keys. A few dozen of them at once would fill the heap. They ask for memory slice by slice, and wait when it is used up. None is refused while
+ * the heap has room, since it may be the answer to a write. But nobody waits for a client that does not read: its reply is broken off.
  */
 
 /** Default of the limit. Enough for two listings of 200,000 keys. */
@@ -32,6 +32,8 @@ export class ReplyMemory {
   /** Those that may need more, the oldest first. */
   readonly #growing = new Set<Holder>();
   readonly #late = new Set<Holder>();
+  /** Breaks off each reply that is made in slices, whether or not it has a claim. */
+  readonly #open = new Set<() => void>();
   #bytes = 0;
   /** The part of those that are complete. */
   #completeBytes = 0;
@@ -43,6 +45,19 @@ export class ReplyMemory {
   /** What all replies keep now. It can exceed the limit by about two of them. */
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** Makes a reply known to `shed`. @returns a function to call at its end */
+  opened(breakOff: () => void): () => void {
+    this.#open.add(breakOff);
+    return () => void this.#open.delete(breakOff);
+  }
+
+  /** Breaks off all replies that are made in slices, because the heap is nearly used up. @returns their number */
+  shed(): number {
+    const all = [...this.#open];
+    for (const breakOff of all) breakOff();
+    return all.length;
   }
 
   /** Begins the account of a reply. @param breakOff must let go of all that the reply keeps */
@@ -67,6 +82,7 @@ export class ReplyMemory {
         this.#wake();
       },
       end: () => {
+        holder.wake?.();
         this.#remove(holder);
         this.#wake();
       },

@@ -39,6 +39,7 @@ export class SlicedReply {
   #encoded: Iterator<Bytes> | null = null;
   readonly #host: SlicingHost;
   readonly #letGo: () => void;
+  readonly #closed: (() => void) | undefined;
   #claim: Claim | undefined;
   #endWatching = (): void => {};
   /** Whether the client is being waited for, and whether it has taken a piece since the last look. */
@@ -49,9 +50,10 @@ export class SlicedReply {
     this.#content = content;
     this.#host = host;
     this.#letGo = host.every(HOLD_MS_MAX, () => this.#content?.release());
+    this.#closed = host.replyMemory?.opened(() => this.#breakOff());
   }
 
-  /** @param isWanted whether the client still waits for the reply @throws QuorateError compacted, waitCanceled */
+  /** @param isWanted whether the client still waits for the reply @throws QuorateError compacted, waitCanceled, tooManyRequests */
   async prepare(isWanted: () => boolean): Promise<void> {
     const { pause, replyMemory } = this.#host;
     try {
@@ -59,7 +61,9 @@ export class SlicedReply {
         if (typeof bytes === "number") await (this.#claim ??= replyMemory?.claim(() => this.#breakOff()))?.add(bytes);
         await pause();
         if (!isWanted()) throw errWaitCanceled();
+        if (this.#content === null) break;
       }
+      if (this.#content === null) throw errTooManyRequests();
     } catch (error) {
       this.end();
       throw error;
@@ -115,6 +119,7 @@ export class SlicedReply {
     const content = this.#content;
     this.#content = this.#encoded = null;
     this.#letGo();
+    this.#closed?.();
     this.#endWatching();
     this.#claim?.end();
     content?.release();

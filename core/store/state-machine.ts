@@ -649,6 +649,10 @@ export class StateMachine implements StoreView {
     return this.#hub.open(options);
   }
 
+  shedWatchers(): number {
+    return [...this.#namespaces.all()].reduce((ended, [, store]) => ended + store.shedWatchers(), this.#hub.shed());
+  }
+
   untilEventsQueued(): Promise<void> | undefined {
     return this.#hub.untilQueued();
   }

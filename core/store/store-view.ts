@@ -78,6 +78,8 @@ export interface StoreView {
    * although there are events. @returns undefined if none are on their way; otherwise resolves when those have arrived
    */
   untilEventsQueued?(): Promise<void> | undefined;
+  /** For a host whose heap is nearly used up: see `WatchHub.shed`. Includes all namespaces. */
+  shedWatchers?(): number;
   /** The revision up to which all events have reached their watchers. Default: `revision`. */
   readonly queuedRevision?: number;
   readonly v2: V2TreeView;

@@ -219,7 +219,7 @@ export interface VersionStore {
   outline?(revision: number): RevisionOutline;
   /**
    * The revisions from `since` on in which keys of a range have changed, in ascending order. Left out by stores in which that is no quicker
-   * than `revisions`. @returns undefined if the budget has too few looks
+   * than `revisions`. @returns undefined if they are thousands, or the budget has too few looks
    */
   changedIn?(range: KeyRange, since: number, budget: ReadBudget): readonly number[] | undefined;
 

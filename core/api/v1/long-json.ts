@@ -18,7 +18,7 @@ const SLICE_CHARS = 64 * 1024;
 
 /** A list whose elements are converted only when they are encoded. `JSON.stringify` accepts it like any other list. */
 export class LazyList<T> {
-  readonly #items: Iterable<T>;
+  #items: Iterable<T>;
   readonly #convert: (item: T) => unknown;
   readonly #bytesOf: (item: T) => number;
 
@@ -41,6 +41,11 @@ export class LazyList<T> {
   #exceeds(entries: number, bytes: number): boolean {
     const items = this.#items;
     return !Array.isArray(items) || items.length > entries || (items as T[]).reduce((sum, item) => sum + this.#bytesOf(item), 0) > bytes;
+  }
+
+  /** Lets go of the elements, for a list that is encoded but still referred to. */
+  drop(): void {
+    this.#items = [];
   }
 
   toJSON(): unknown[] {

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { ascii, successor } from "../../bytes/bytes.ts";
 import type { CommandBody } from "../../store/command.ts";
 import { StateMachine } from "../../store/state-machine.ts";
+import { ReplyMemory } from "../reply-memory.ts";
 import type { Call } from "./operation.ts";
 import { pastChanges } from "./past-changes.ts";
 
@@ -28,7 +29,7 @@ function storeWith(
     signal: new AbortController().signal,
   } as unknown as Call;
   const range = { key, end: successor(key) };
-  return { call, range };
+  return { call, range, machine };
 }
 
 const revisions = ({ changes }: Awaited<ReturnType<typeof pastChanges>>) => changes.map(({ kv }) => kv.modRevision);
@@ -60,4 +61,16 @@ test("a compaction while the changes are read hides none that came after it", as
   });
   const found = await pastChanges(call, range, { max: 3 });
   expect([found.compactRevision, revisions(found)]).toEqual([201, [203, 202]]);
+});
+
+test("readers of a long history begin in their turn, and only as many as there is memory for", async () => {
+  let [pauses, most] = [0, 0];
+  const { call, range, machine } = storeWith(200, () => {
+    if (pauses++ === 0) expect(machine.watchStats().historyReads).toBe(0);
+    most = Math.max(most, machine.watchStats().watchers);
+  });
+  const replyMemory = new ReplyMemory(1024 * 1024);
+  Object.assign(call.services, { replyMemory });
+  const found = await Promise.all(Array.from({ length: 10 }, () => pastChanges(call, range, { max: 1 })));
+  expect([found.flatMap(revisions), most <= 3, replyMemory.bytes]).toEqual([Array(10).fill(201), true, 0]);
 });

@@ -1,12 +1,15 @@
 /** Changes of keys since the last compaction. */
 import { EMPTY } from "../../bytes/bytes.ts";
 import type { KeyRange } from "../../store/command.ts";
-import type { WatchEvent } from "../../store/watch/watcher.ts";
+import type { WatchEvent, Watcher } from "../../store/watch/watcher.ts";
 import { readOf } from "../../recipes/requests.ts";
 import { PAGE_BYTES_MAX, flagParam } from "./fields.ts";
 import type { Call } from "./operation.ts";
 
 const STEP_BYTES_MAX = 64 * 1024;
+/** A reader of more revisions waits for its turn before the first step too, and for about the memory that it will keep. */
+const FEW_REVISIONS = 16;
+const READER_BYTES = 512 * 1024;
 
 export const plainParam = flagParam.describe("Leave out the keys of recipes, which begin with `/quorate/`, except for configuration.");
 
@@ -84,8 +87,15 @@ export async function eachStep(
 ): Promise<boolean> {
   if (after >= revision) return true;
   await member.store.untilEventsQueued?.(); // otherwise the last changes might seem not to exist
-  const watcher = member.store.watch({ ...range, startRevision: after + 1, noDelete: false, prevKv: false, onReady: () => {} });
+  const claim = revision - after > FEW_REVISIONS ? services.replyMemory?.claim(() => {}) : undefined;
+  let watcher: Watcher | undefined;
   try {
+    if (claim !== undefined) {
+      await claim.add(READER_BYTES);
+      await services.pause();
+      signal.throwIfAborted();
+    }
+    watcher = member.store.watch({ ...range, startRevision: after + 1, noDelete: false, prevKv: false, onReady: () => {} });
     for (let step = watcher.take(STEP_BYTES_MAX); step !== undefined; step = watcher.take(STEP_BYTES_MAX)) {
       if (step.kind !== "events") return false;
       take(step.events.filter(({ kv }) => kv.modRevision <= revision));
@@ -94,7 +104,8 @@ export async function eachStep(
       signal.throwIfAborted();
     }
   } finally {
-    watcher.close();
+    watcher?.close();
+    claim?.end();
   }
   return true;
 }

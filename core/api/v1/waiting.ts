@@ -12,6 +12,8 @@ import type { V1Services } from "./services.ts";
 
 /** Length from which an event with a long list is written in several pieces. */
 const PIECE_CHARS = 64 * 1024;
+/** A usual part of the history is written without a pause, in which thousands of streams would each keep theirs. */
+const UNBROKEN_CHARS = 256 * 1024;
 /** Interval of comments on an idle stream, so that proxies do not close it. */
 const PING_MS = 15_000;
 /** Those of all streams are written at the same moments, so that a member with a thousand of them does not wake up for each. */
@@ -96,10 +98,11 @@ async function send(services: V1Services, sink: ReplySink, source: (signal: Abor
   const write = async (event: ServerEvent): Promise<void> => {
     isBusy = true;
     const pieces = formatEvent(event);
-    for (let next = pieces.next(); next.done !== true && !writer.isClosed;) {
+    for (let [next, chars] = [pieces.next(), 0]; next.done !== true && !writer.isClosed;) {
+      chars += next.value.length;
       await writer.write(utf8Encode(next.value));
       next = pieces.next();
-      if (next.done !== true) await services.pause();
+      if (next.done !== true && chars > UNBROKEN_CHARS) await services.pause();
     }
     isBusy = false;
   };

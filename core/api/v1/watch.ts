@@ -97,23 +97,34 @@ export function checkWatch({ member }: Pick<Watching, "member">, asked: WatchAsk
   member.store.range(readOf(rangeOf(asked), { limit: 1, countOnly: true }));
 }
 
-/** Yields `open`, `change` and `reset` events until the signal fires. */
+/** Yields `open`, `change` and `reset` events until the signal fires. Each has to be encoded before the next one is asked for. */
 export async function* changesOf({ member, store }: Watching, asked: WatchAsked, signal: AbortSignal): AsyncGenerator<ServerEvent> {
   let after = asked.after ?? member.store.revision;
   yield { event: "open", id: after, data: { revision: after } };
   while (!signal.aborted) {
+    let batches: AsyncIterator<WatchBatch> | undefined;
     try {
-      for await (const batch of store.watch(requestOf(asked, after + 1, signal))) {
-        after = batch.revision;
-        yield { event: "change", id: after, data: changesToJson(batch) };
+      batches = store.watch(requestOf(asked, after + 1, signal))[Symbol.asyncIterator]();
+      for (let data = await nextChanges(batches); data !== undefined; data = await nextChanges(batches)) {
+        after = data.revision;
+        yield { event: "change", id: after, data };
+        data.events.drop();
       }
     } catch (error) {
       if (!isQuorateError(error) || error.reason !== "compacted") throw error;
       const { revision } = member.store;
       yield { event: "reset", id: revision, data: { compactRevision: error.details["compactRevision"], revision } };
       after = revision;
+    } finally {
+      await batches?.return?.();
     }
   }
+}
+
+/** Not `for await`, which would keep the last batch of each of thousands of streams until its next one. */
+async function nextChanges(batches: AsyncIterator<WatchBatch>): Promise<ReturnType<typeof changesToJson> | undefined> {
+  const next = await batches.next();
+  return next.done === true ? undefined : changesToJson(next.value);
 }
 
 async function stream(call: WatchCall): Promise<ApiReply> {

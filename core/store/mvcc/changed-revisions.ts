@@ -5,6 +5,9 @@ import type { ReadBudget } from "./read-budget.ts";
 import type { StoreParts } from "./store-parts.ts";
 import { NOWHERE } from "./version-block.ts";
 
+/** With more, sorting them for each part that is read takes longer than reading all. */
+const REVISIONS_MAX = 4_000;
+
 /** See `VersionStore.changedIn`. Deleted keys stay in the tree until their deletion is compacted, so none is missed. */
 export function changedRevisions(range: KeyRange, since: number, { blocks, tree }: StoreParts, budget: ReadBudget): number[] | undefined {
   const { from, to } = boundsOf(range);
@@ -15,8 +18,7 @@ export function changedRevisions(range: KeyRange, since: number, { blocks, tree 
   for (let newest = cursor.step(false); newest !== undefined && (to === null || cursor.key < to); newest = cursor.step(false)) {
     if (!budget.look(1 + (cursor.key.length >>> 9))) return undefined;
     for (let place = newest; place !== NOWHERE && blocks.modRevision(place) >= since; place = blocks.previous(place)) {
-      if (!budget.look()) return undefined;
-      found.add(blocks.modRevision(place));
+      if (!budget.look() || found.add(blocks.modRevision(place)).size > REVISIONS_MAX) return undefined;
     }
   }
   return [...found].toSorted((a, b) => a - b);

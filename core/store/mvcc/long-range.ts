@@ -111,6 +111,7 @@ export class LongRange implements LongList {
         last = kv;
         this.size += sizeOf(this.#shown(kv));
       }
+      slice.length = 0;
       yield;
     }
     if (findsAll) this.count = found;
@@ -122,10 +123,10 @@ export class LongRange implements LongList {
   *#sort(sizeOf: SizeOf): Steps {
     const { sortTarget, sortOrder } = this.#request;
     let found = 0;
-    const named = function* (slices: Iterable<readonly KeyValue[]>): Generator<Ranked<Bytes>[], void, void> {
+    const named = function* (slices: Iterable<KeyValue[]>): Generator<Ranked<Bytes>[], void, void> {
       for (const slice of slices) {
         found += slice.length;
-        yield slice.map((kv) => ({ rank: RANKS[sortTarget](kv), item: kv.key }));
+        yield slice.splice(0).map((kv) => ({ rank: RANKS[sortTarget](kv), item: kv.key }));
       }
     };
     const names = yield* firstInOrder(named(this.#passing()), { sortOrder, limit: limitOf(this.#request) });
@@ -148,15 +149,17 @@ export class LongRange implements LongList {
     assert(this.count >= this.#length, () => `a long read has found ${this.#length} keys, but only ${this.count} are counted`);
   }
 
-  /** As many keys that pass the filters as are wanted, in slices. */
-  *#passing(): Generator<readonly KeyValue[], void, void> {
+  /** As many keys that pass the filters as are wanted, in slices. The caller empties each before it pauses: hundreds may do so at once. */
+  *#passing(): Generator<KeyValue[], void, void> {
     const request = this.#request;
     const hasFilter = isFiltered(request);
     let left = this.#plan.wanted;
     for (const visited of this.#visit(Math.min(this.#limits.looks, hasFilter ? Infinity : left), this.#limits.bytesSeen)) {
       const slice = (hasFilter ? visited.filter((kv) => passes(kv, request)) : visited).slice(0, left);
+      visited.length = 0;
+      left -= slice.length;
       yield slice;
-      if ((left -= slice.length) === 0) return;
+      if (left === 0) return;
     }
   }
 
@@ -182,7 +185,7 @@ export class LongRange implements LongList {
   }
 
   /** All keys of the range, in slices. */
-  *#visit(keysMax: number, bytesMax: number): Generator<readonly KeyValue[], void, void> {
+  *#visit(keysMax: number, bytesMax: number): Generator<KeyValue[], void, void> {
     const { reverse } = this.#plan;
     let range: KeyRange | null = this.#request;
     while (range !== null) {

@@ -199,6 +199,11 @@ export class Distributor<P extends Place> {
     }
   }
 
+  /** Lets go of the events that were made for some groups, and are kept in case that others want them. */
+  forgetEvents(): void {
+    for (const { long } of this.#unread) long.forgetEvents();
+  }
+
   /** Must be called when all queues were discarded. */
   reset(): void {
     this.#unread = [];

@@ -127,7 +127,7 @@ export class LongRevision {
     this.revision = record.revision;
     this.#record = record;
     this.#parts = parts;
-    this.#release = release;
+    this.#release = () => (this.forgetEvents(), release());
     // oxlint-disable-next-line unicorn/no-new-array -- filling it would take ten times as long
     this.#keys = new Array<Bytes | undefined>(parts.length);
   }
@@ -155,6 +155,11 @@ export class LongRevision {
     if (first >= end) return undefined;
     this.#readers++;
     return new LongEvents(this.#record, watched, this.#ended, this.#parts.partOf?.(first, end) ?? [first, end]);
+  }
+
+  /** See `RecordEvents.forget`. */
+  forgetEvents(): void {
+    this.#record.forget();
   }
 
   /** Reads the previous versions at once. A record without parts could not find them after a compaction. */

@@ -68,6 +68,11 @@ export class RecordEvents {
     return (made[at] ??= this.#make(at, kv, (flags & PREV_KV) !== 0));
   }
 
+  /** Lets go of the events of a long revision, which can be made again. */
+  forget(): void {
+    if (this.isLong) this.#plain = this.#withPrev = null;
+  }
+
   #make(at: number, kv: KeyValue, withPrev: boolean): WatchEvent {
     const prev = withPrev ? ((this.#parts === undefined ? this.#before(kv) : this.#parts.before(at, kv)) ?? null) : null;
     const { revision } = this;

@@ -191,6 +191,11 @@ export class WatchGroup<P extends Place> implements KeyRange {
     if (queue !== null) this.#drop(queue, queue.batches.filter((batch) => batch.revision <= revision).length);
   }
 
+  /** The last long revision in the queue of which events were made; 0 if there is none. */
+  get lastBegun(): number {
+    return this.#queue?.batches.findLast(({ long }) => long !== undefined && long.events.length > 0)?.revision ?? 0;
+  }
+
   /** Whether the events of this revision are not all there yet. */
   isReading(revision: number): boolean {
     return this.#queue?.batches.some((batch) => batch.revision === revision && !isWhole(batch)) === true;

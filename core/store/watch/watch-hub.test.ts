@@ -317,6 +317,23 @@ describe("a deletion of many keys", () => {
     expect(store.sizeBytes()).toBe(store.sizeInUseBytes());
   });
 
+  it("ends those who have begun to read it if memory runs out, and no others", () => {
+    const [past, later] = [deleted, deleted].map((startRevision) => openPrefix("a1", { startRevision })) as [Watcher, Watcher];
+    for (const watcher of [prefix, past]) watcher.take(MUCH);
+    expect(hub.shed()).toBe(2);
+    hub.check();
+    const revision = put("a1", "c");
+    hub.flush();
+    expect([prefix, past, later, other].map((watcher) => [...new Set(drain(watcher))])).toEqual([
+      [-revision],
+      [-revision],
+      [deleted, revision],
+      [revision],
+    ]);
+    compact();
+    expect([hub.stats().watchers, store.sizeBytes()]).toEqual([2, store.sizeInUseBytes()]);
+  });
+
   it("has the previous values, also for those who read the history", () => {
     const late = openPrefix("a", { prevKv: true, startRevision: deleted });
     for (const watcher of [prefix, late]) {

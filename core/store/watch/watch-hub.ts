@@ -59,6 +59,8 @@ class HubWatcher implements Watcher {
   long: LongEvents | null = null;
   /** Whether it had events in many of the last revisions that it has read from the history, so that looking for them first saves nothing. */
   isDense = false;
+  /** The first revision after those that it will not get, because the memory ran out; 0 if it gets all. */
+  lostBefore = 0;
   /** null after the watcher was closed. */
   group: WatchGroup<HubWatcher> | null = null;
   readonly #hub: WatchHub;
@@ -167,6 +169,29 @@ export class WatchHub {
   compacted(revision: number): void {
     this.#slice = null; // do not keep versions in memory that the store has dropped
     this.#distributor.compacted(revision);
+  }
+
+  /**
+   * Frees the events of long revisions. The watchers that have begun to read one end as after a compaction, which their clients know how to
+   * handle. O(n). @returns their number
+   */
+  shed(): number {
+    this.#slice = null;
+    let ended = 0;
+    for (const first of this.#ranges.items()) {
+      for (let group: WatchGroup<HubWatcher> | null = first; group !== null; group = group.sibling) {
+        const begun = group.lastBegun;
+        for (const watcher of group.places) {
+          const revision = Math.max(watcher.long?.revision ?? 0, watcher.next <= begun ? begun : 0);
+          if (revision === 0) continue;
+          [watcher.lostBefore, watcher.long] = [revision + 1, null];
+          ended++;
+        }
+        if (begun > 0) group.dropUpTo(begun);
+      }
+    }
+    this.#distributor.forgetEvents();
+    return ended;
   }
 
   /**
@@ -325,6 +350,10 @@ export class WatchHub {
 
   /** Returns the next events for a watcher. Only for `HubWatcher`. */
   takeFor(watcher: HubWatcher, group: WatchGroup<HubWatcher>, bytesMax: number): WatchTake | undefined {
+    if (watcher.lostBefore > 0) {
+      watcher.close();
+      return { kind: "compacted", compactRevision: watcher.lostBefore };
+    }
     if (watcher.next < group.from) {
       const taken = this.#takeHistory(watcher, group, bytesMax);
       if (taken !== undefined) return taken;
@@ -349,9 +378,9 @@ export class WatchHub {
     const events: WatchEvent[] = [];
     let bytes = 0;
     const { historyLooksMax, historySliceBytes } = this.#tally.limits;
-    const search = new ReadBudget(0, historyLooksMax / 2);
+    const search = new ReadBudget(0, 2 * historyLooksMax);
     const changed = watcher.isDense || watcher.long !== null ? undefined : this.#store.changedIn?.(group, before, search);
-    let examined = Math.floor((historyLooksMax / 2 - search.looksLeft) / SEARCH_STEPS);
+    let examined = Math.floor((2 * historyLooksMax - search.looksLeft) / SEARCH_STEPS);
     const enough = () => examined >= historyLooksMax || (events.length > 0 && bytes >= bytesMax);
     const batch = (): WatchTake => {
       watcher.isDense = events.length >= Math.max(DENSE, (watcher.next - before) / DENSE);

@@ -196,7 +196,12 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   { says: "elements were sorted", file: "mvcc/sliced-sort.ts", find: "right.slice(b));", replace: "right.slice(b + 1));" },
   { says: "of a sorted list", file: "mvcc/sliced-sort.ts", find: "left[a]!) < 0 ?", replace: "left[a]!) > 0 ?" },
-  { says: "a long read lacks", file: LONG, find: "left -= slice.length;", replace: "left -= slice.length / 2;" },
+  {
+    says: "a long read lacks",
+    file: LONG,
+    find: "left -= slice.length;\n      yield show",
+    replace: "left -= slice.length / 2; yield show",
+  },
   {
     says: "a long read begins while writes are pending",
     file: TXN,
