@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { pause } from "./timing.ts";
 
 test("tasks that work in slices take turns, with one slice in each round of the event loop", async () => {
@@ -20,4 +20,18 @@ test("tasks that work in slices take turns, with one slice in each round of the 
   counting = false;
   expect(slices.map(([task]) => task).join("")).toBe("abcabcabc");
   expect(new Set(slices.map(([, at]) => at)).size).toBe(9);
+});
+
+test("after a long slice, others have several rounds", async () => {
+  const real = performance.now.bind(performance);
+  let addedMs = 0;
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => real() + addedMs);
+  onTestFinished(() => clock.mockRestore());
+  await pause();
+  addedMs += 50;
+  let rounds = 0;
+  setImmediate(() => (rounds++, setImmediate(() => rounds++)));
+  setTimeout(() => rounds++, 1);
+  await pause();
+  expect(rounds).toBe(3);
 });

@@ -1,5 +1,6 @@
 /** What the core needs from its host, on Node: clocks, timers, random numbers, and yielding to the event loop. */
 import { randomBytes, webcrypto } from "node:crypto";
+import * as timers from "node:timers";
 import type { Clock } from "../core/replica/clock-port.ts";
 
 export const clock: Clock = {
@@ -9,6 +10,11 @@ export const clock: Clock = {
 
 /** Those who wait for their next slice of work, the longest first. */
 const waiting: (() => void)[] = [];
+/** Whether the next turn is planned. */
+let hasTurns = false;
+/** A write needs several rounds of the event loop. After one that took so long, as with the garbage collector, it gets the time for all. */
+const LONG_ROUND_MS = 8;
+const REST_MS = 4;
 
 /**
  * Yields until the event loop has handled sockets and timers, and nobody else who works in slices has an earlier turn. There is one slice in
@@ -16,13 +22,20 @@ const waiting: (() => void)[] = [];
  */
 export function pause(): Promise<void> {
   return new Promise((resolve) => {
-    if (waiting.push(resolve) === 1) setImmediate(nextTurn);
+    waiting.push(resolve);
+    if (!hasTurns) setImmediate(nextTurn);
+    hasTurns = true;
   });
 }
 
 function nextTurn(): void {
+  const beganMs = performance.now();
   waiting.shift()!();
-  if (waiting.length > 0) setImmediate(nextTurn);
+  setImmediate(() => {
+    if (waiting.length === 0) hasTurns = false;
+    else if (performance.now() - beganMs < LONG_ROUND_MS) nextTurn();
+    else timers.setTimeout(() => setImmediate(nextTurn), REST_MS); // not the global one, which tests of programs stop
+  });
 }
 
 /** Calls a function repeatedly, without keeping the process alive. @returns a function that stops it */
