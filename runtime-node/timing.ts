@@ -12,8 +12,8 @@ export const clock: Clock = {
 const waiting: (() => void)[] = [];
 /** Whether the next turn is planned. */
 let hasTurns = false;
-/** A write needs several rounds of the event loop. After one that took so long, as with the garbage collector, it gets the time for all. */
-const LONG_ROUND_MS = 8;
+/** A write needs several rounds of the event loop. After a slice that took so long, as with the garbage collector, it gets the time for all. */
+const LONG_SLICE_MS = 8;
 const REST_MS = 4;
 
 /**
@@ -23,18 +23,22 @@ const REST_MS = 4;
 export function pause(): Promise<void> {
   return new Promise((resolve) => {
     waiting.push(resolve);
-    if (!hasTurns) setImmediate(nextTurn);
+    if (!hasTurns) planTurn();
     hasTurns = true;
   });
 }
 
-function nextTurn(): void {
-  const beganMs = performance.now();
-  waiting.shift()!();
+function planTurn(): void {
+  let beganMs = 0;
+  setImmediate(() => {
+    beganMs = performance.now();
+    waiting.shift()!();
+  });
+  // Runs in the same round, when the slice has ended.
   setImmediate(() => {
     if (waiting.length === 0) hasTurns = false;
-    else if (performance.now() - beganMs < LONG_ROUND_MS) nextTurn();
-    else timers.setTimeout(() => setImmediate(nextTurn), REST_MS); // not the global one, which tests of programs stop
+    else if (performance.now() - beganMs < LONG_SLICE_MS) planTurn();
+    else timers.setTimeout(planTurn, REST_MS); // not the global one, which tests of programs stop
   });
 }
 
