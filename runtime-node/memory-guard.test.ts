@@ -49,6 +49,9 @@ test("readers are ended when the heap is nearly used up, and writers keep their 
   expect(readers).toHaveLength(2);
   collected(410);
   expect([readers, replica.quotaBytes, notices.at(-1)]).toEqual([[], quota, expect.stringContaining("long replies and watches")]);
+  readers.push("c");
+  collected(410);
+  expect(replica.quotaBytes).toBeLessThan(quota);
 });
 
 test("what frees space keeps some room, however full the memory is", () => {

@@ -3,7 +3,9 @@
  * than the memory can hold. History then gives way and writes are refused as in any full store, while reads and deletes go on. Otherwise the
  * system would kill the member, and could kill it again after each start.
  *
- * Readers can need more heap than the data has left. Those with long or unread replies are then ended. Only what survives a full collection counts, since the rest of the heap is garbage.
+ * Readers can need more heap than the data has left. Those with long or unread replies are then ended.
+ *
+ * Only what survives a full collection counts, since the rest of the heap is garbage.
  */
 import { type PerformanceEntry, PerformanceObserver, constants } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
@@ -40,6 +42,8 @@ export class MemoryGuard {
   readonly #observer: PerformanceObserver | null = null;
   /** Whether the lower quota has an effect. */
   #isShort = false;
+  /** Whether the last collection has left the quota as it was. */
+  #hasWaited = false;
 
   constructor(options: MemoryGuardOptions) {
     this.#options = options;
@@ -56,12 +60,14 @@ export class MemoryGuard {
   collected(live: LiveMemory): void {
     const { memory, quotaBytes, replica, shed, onNotice } = this.#options;
     const ended = live.heapBytes > memory.heapBytes * HEAP_PART_MAX ? shed() : 0;
-    // The quota stays, since what they have kept is garbage now.
     if (ended > 0)
-      return onNotice("warn", "the heap is nearly used up: long replies and watches are ended, and clients that do not read", {
+      onNotice("warn", "the heap is nearly used up: long replies and watches are ended, and clients that do not read", {
         ended,
         ...memory,
       });
+    // What they have kept is garbage now, so the quota waits for the next collection. Never twice, since the data may be what grows.
+    this.#hasWaited = ended > 0 && !this.#hasWaited;
+    if (this.#hasWaited) return;
     const dataBytes = replica.store.sizeInUseBytes();
     const quota = Math.min(
       quotaBytes,
