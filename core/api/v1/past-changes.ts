@@ -31,8 +31,8 @@ interface PastWanted {
 export type Reader = Pick<Call, "member" | "store" | "services" | "signal">;
 
 /**
- * Reads the latest changes of a range, at most `max`, or as many as have `PAGE_BYTES_MAX` of keys. They are as recent as any other read, and end with `revision`, however many are written
- * meanwhile.
+ * Reads the latest changes of a range, at most `max`, or as many as have `PAGE_BYTES_MAX` of keys. They are as recent as any
+ * other read, and end with `revision`, however many are written meanwhile.
  * @param wanted.after only changes after this revision @param wanted.isWanted only these changes
  * @throws QuorateError permissionDenied
  */

@@ -15,7 +15,7 @@ export interface V2WatchOptions {
   readonly sinceIndex: number;
   /**
    * Continues an earlier watch with the event of this path at `sinceIndex`. Its past then has no hidden names, and may have more than 1,000
-   * events.
+   * events. As any past, it has the removal of a directory above whether or not the node existed.
    */
   readonly resumeAt?: Bytes;
   /** Close the watch after the first new event, and end its past with the first one. */

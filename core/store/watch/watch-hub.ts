@@ -380,14 +380,14 @@ export class WatchHub {
     const { historyLooksMax, historySliceBytes } = this.#tally.limits;
     const search = new ReadBudget(0, 2 * historyLooksMax);
     const changed = watcher.isDense || watcher.long !== null ? undefined : this.#store.changedIn?.(group, before, search);
-    let examined = Math.floor((2 * historyLooksMax - search.looksLeft) / SEARCH_STEPS);
+    let examined = Math.floor((2 * historyLooksMax - Math.max(0, search.looksLeft)) / SEARCH_STEPS); // half at most
     const enough = () => examined >= historyLooksMax || (events.length > 0 && bytes >= bytesMax);
     const batch = (): WatchTake => {
       watcher.isDense = events.length >= Math.max(DENSE, (watcher.next - before) / DENSE);
       const looks = examined - events.length - looksFor(bytes);
       return { kind: "events", events, revision: watcher.next - 1, ...(events.length > 0 && looks >= FEW_KEYS && { looks }) };
     };
-    for (let passed = 0; watcher.next < group.from && !(enough() && watcher.next > before);) {
+    for (let passed = 0; watcher.next < group.from && !enough();) {
       if (changed !== undefined) {
         while ((changed[passed] ?? Infinity) < watcher.next) passed++;
         watcher.next = Math.min(changed[passed] ?? Infinity, group.from);
