@@ -20,7 +20,7 @@ describe("jsonString()", () => {
     expect(jsonString("\xc0\xaf\xf5\xff\xf0\x80\x80\x80" as Bytes)).toBe(`"${"\\ufffd".repeat(8)}"`);
   });
 
-  test("escapes long text, wherever its characters meet the ends of chunks", () => {
+  test("escapes long text with thousands of escapes", () => {
     for (let lead = 0; lead < 7; lead++) {
       const text = "a".repeat(lead) + "\u0001😀<".repeat(5_000);
       expect(JSON.parse(utf8Decode(jsonString(utf8Encode(text)) as Bytes))).toBe(text);

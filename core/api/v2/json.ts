@@ -3,7 +3,7 @@
  * encoder (`<`, `>`, `&`, U+2028 and U+2029 are escaped, and invalid UTF-8 becomes U+FFFD). Input and output are byte strings, and are
  * never converted to UTF-16.
  */
-import { type Bytes, EMPTY, bytesFrom, viewOf } from "../../bytes/bytes.ts";
+import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { type V2Action, type V2Node, isRemoval } from "../../store/v2-tree/v2-command.ts";
 import type { V2Listing } from "../../store/v2-tree/v2-listing.ts";
 import { ROOT } from "../../store/v2-tree/v2-path.ts";
@@ -17,34 +17,36 @@ export function jsonString(text: Bytes): string {
   return NEEDS_CARE.test(text) ? `"${escaped(text)}"` : `"${text}"`;
 }
 
-/** Text is collected here, since joining a million short strings keeps the garbage collector busy for a tenth of a second. */
-const chunk = viewOf(new ArrayBuffer(16 * 1024));
-/** The most that a character becomes. */
-const ESCAPE_BYTES = 6;
+/** So many parts of a text are copied into one. A million that are only linked keep the garbage collector busy for a tenth of a second. */
+const PARTS_MAX = 2_048;
 const ASCII_ESCAPES = Array.from({ length: 0x80 }, (_, code) => asciiEscape(code));
 
 function escaped(text: Bytes): string {
   let out = "";
-  let end = 0;
+  let parts: string[] = [];
+  let from = 0; // [from, at) is copied unchanged
   for (let at = 0; at < text.length;) {
     const code = text.charCodeAt(at);
-    const width = code < 0x80 ? 1 : utf8Width(text, at, code);
-    const replacement = code < 0x80 ? ASCII_ESCAPES[code] : width === 0 ? "\\ufffd" : code === 0xe2 ? separatorEscape(text, at) : undefined;
-    if (replacement === undefined) for (let n = 0; n < width; n++) chunk[end++] = text.charCodeAt(at + n);
-    else for (let n = 0; n < replacement.length; n++) chunk[end++] = replacement.charCodeAt(n);
-    at += width || 1;
-    if (end + ESCAPE_BYTES <= chunk.length) continue;
-    out += bytesFrom(chunk, 0, end);
-    end = 0;
+    let width = 1;
+    let replacement: string | undefined;
+    if (code < 0x80) {
+      replacement = ASCII_ESCAPES[code];
+    } else {
+      width = utf8Width(text, at, code);
+      if (width === 0) {
+        width = 1;
+        replacement = "\\ufffd";
+      } else if (code === 0xe2 && text.charCodeAt(at + 1) === 0x80 && (text.charCodeAt(at + 2) | 1) === 0xa9) {
+        replacement = text.charCodeAt(at + 2) === 0xa8 ? "\\u2028" : "\\u2029";
+      }
+    }
+    if (replacement !== undefined) {
+      if (parts.push(text.slice(from, at), replacement) >= PARTS_MAX) [out, parts] = [out + parts.join(""), []];
+      from = at + width;
+    }
+    at += width;
   }
-  return out + bytesFrom(chunk, 0, end);
-}
-
-/** For U+2028 and U+2029, whose first byte is at `at`. */
-function separatorEscape(text: Bytes, at: number): string | undefined {
-  if (text.charCodeAt(at + 1) !== 0x80) return undefined;
-  const last = text.charCodeAt(at + 2);
-  return last === 0xa8 ? "\\u2028" : last === 0xa9 ? "\\u2029" : undefined;
+  return out + parts.join("") + text.slice(from);
 }
 
 function asciiEscape(code: number): string | undefined {
