@@ -17,7 +17,7 @@ test("when the heap is nearly used up, replies are refused or broken off, howeve
       },
       { pause: settle, every: () => () => {}, replyMemory },
     );
-  const [ended, sending, waiting, queued] = [0, 1e6, 1e6, 0].map(replyOf) as [SlicedReply, SlicedReply, SlicedReply, SlicedReply];
+  const [ended, waiting, sending, queued] = [0, 1e6, 1e6, 0].map(replyOf) as [SlicedReply, SlicedReply, SlicedReply, SlicedReply];
   ended.end();
   await sending.prepare(() => true);
   const pieces = sending.pieces([ascii("a"), ascii("b")]);
