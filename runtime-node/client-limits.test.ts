@@ -74,23 +74,51 @@ describe("requests beyond a limit are refused, and leave no stack trace in the l
 });
 
 test("leases and watches beyond their limits are refused in each API, and the limits are among the metrics", async () => {
-  server = await startQuorate({ flags: ["--max-leases", "1", "--max-watches", "1"] });
+  server = await startQuorate({ flags: ["--max-leases", "1", "--max-watches", "1", "--namespaces", "other"] });
   const grant = () => statusOf({ path: "/v3/lease/grant", body: '{"TTL":60}' });
   expect([await grant(), await grant()]).toEqual([200, 429]);
   expect(await statusOf({ path: "/v1/leases", body: '{"ttl":"1m"}' })).toBe(429);
   const expiring = await fetch(`${server.url}/v2/keys/a`, { method: "PUT", headers: FORM, body: "value=1&ttl=60" });
-  expect(await expiring.text()).toContain('"cause":"etcdserver: too many leases"');
+  expect([expiring.status, await expiring.text()]).toEqual([429, expect.stringContaining('"cause":"etcdserver: too many leases"')]);
+  expect(await statusOf({ path: "/ns/other/v3/lease/grant", body: '{"TTL":60}' })).toBe(429);
 
   const ending = new AbortController();
   expect(await openWatch(ending)).not.toContain("canceled");
   expect(await openWatch()).toContain(
     '"canceled":true,"cancel_reason":"rpc error: code = ResourceExhausted desc = etcdserver: too many watches"',
   );
-  expect(await statusOf({ method: "GET", path: "/v1/watch?key=a" })).toBe(429);
+  for (const path of ["/v1/watch?key=a", "/v2/keys/a?wait=true", "/ns/other/v1/watch?key=a", "/ns/other/v2/keys/a?wait=true"])
+    expect((await fetch(server.url + path)).status, path).toBe(429);
   const metrics = await (await fetch(`${server.url}/metrics`)).text();
-  expect(metrics).toMatch(/^quorate_limit\{of="watches"\} 1$/m);
+  expect(metrics.split("\n")).toEqual(
+    expect.arrayContaining([
+      'quorate_limit{of="watches"} 1',
+      'quorate_limit_used{of="watches"} 1',
+      'quorate_limit_used{of="leases"} 1',
+      'quorate_limit_refused_total{of="watches"} 5',
+      'quorate_limit_refused_total{of="leases"} 4',
+    ]),
+  );
+  const kindsOf = (name: string): string[] =>
+    [...metrics.matchAll(new RegExp(`^${name}\\{of="(\\w+)"`, "gm"))].map(([, of]) => of!).toSorted();
+  expect(kindsOf("quorate_limit_used")).toEqual(kindsOf("quorate_limit"));
   ending.abort();
   await untilTrue(async () => !(await openWatch()).includes("canceled"), { what: () => "room for a watch" });
+});
+
+test("a watch of v2 and a lease in a namespace leave no room for others, until they end", async () => {
+  server = await startQuorate({ flags: ["--max-leases", "1", "--max-watches", "1", "--namespaces", "other"] });
+  const waiting = await fetch(`${server.url}/ns/other/v2/keys/a?wait=true`);
+  expect(await openWatch()).toContain("too many watches");
+  expect(await statusOf({ method: "PUT", path: "/ns/other/v2/keys/a", body: "value=1&ttl=60", headers: FORM })).toBe(201);
+  expect(await waiting.json()).toMatchObject({ action: "set" });
+  const ending = new AbortController();
+  expect(await openWatch(ending)).not.toContain("canceled");
+  ending.abort();
+  const grant = () => statusOf({ path: "/v3/lease/grant", body: '{"TTL":60}' });
+  expect(await grant()).toBe(429);
+  expect(await statusOf({ method: "DELETE", path: "/ns/other/v2/keys/a" })).toBe(200);
+  expect(await grant()).toBe(200);
 });
 
 /** Opens a watch. @returns its first message */

@@ -40,6 +40,7 @@ const CALL_BYTES = 16 * 1024;
 /** Above it, other resources are used up first. */
 const CALLS_MAX = 1_000_000;
 const BUFFERED_PART = 1 / 8;
+const BUFFERED_BYTES_MAX = 1024 * MIB;
 const KEPT_PART = 1 / 32;
 
 /** What the process may use, in bytes. */
@@ -97,7 +98,7 @@ export function sharesOf({ totalBytes, heapBytes }: Memory): MemoryShares {
     logBytes,
     items: Math.floor(totalBytes / ITEM_BYTES),
     calls: Math.min(CALLS_MAX, Math.floor(totalBytes / CALL_BYTES)),
-    bufferedBytes: Math.floor(Math.min(totalBytes, 2 * heapBytes) * BUFFERED_PART),
+    bufferedBytes: Math.min(BUFFERED_BYTES_MAX, Math.floor(Math.min(totalBytes, 2 * heapBytes) * BUFFERED_PART)),
     keptBytes: Math.min(REPLY_MEMORY_BYTES, Math.floor(Math.min(totalBytes, heapBytes) * KEPT_PART)),
   };
 }

@@ -76,6 +76,7 @@ import { clientTls, memberTls } from "./tls/tls-settings.ts";
 import { openTracing } from "./tracing.ts";
 import { identitiesOf } from "./trusted-issuers.ts";
 import { clock, every, pause, pauseMs, randomBytes } from "./timing.ts";
+import { usageOf } from "./usage.ts";
 import { dutiesOf, socketsOf, v1DepsOf, viewsOf } from "./views.ts";
 
 const SERVING_POLL_MS = 100;
@@ -338,6 +339,7 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
       table: app.table,
       health: app.healthCounts,
       limits,
+      usage: () => usageOf({ replica, grpc: grpc!, listeners, replyMemory }),
       version,
       etcdVersion: ETCD_VERSION,
       listeners: () => sumOf(listeners),

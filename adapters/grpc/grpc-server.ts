@@ -197,6 +197,7 @@ export class GrpcServer {
   readonly #clients = new Map<string, Map<MethodCounts["type"], number>>();
   /** Number of current calls on all connections. */
   #calls = 0;
+  #callsRefused = 0;
   /** Number of incomplete requests other than gRPC. */
   #bodies = 0;
   #leaderless = 0;
@@ -240,6 +241,18 @@ export class GrpcServer {
   /** Returns the counts of all methods. */
   counts(): MethodCounts[] {
     return [...this.#methods.values()];
+  }
+
+  /** What all connections use of `callsMax` and `bufferedBytesMax`. */
+  get usage(): { readonly calls: number; readonly callsRefused: number; readonly unsentBytes: number } {
+    return { calls: this.#calls, callsRefused: this.#callsRefused, unsentBytes: this.#unsentBytes.bytes };
+  }
+
+  /** @param calls their number with the new one */
+  #refusesCall(calls: number): boolean {
+    const isBeyond = calls > (this.#options.callsMax ?? CALLS_MAX);
+    if (isBeyond) this.#callsRefused++;
+    return isBeyond;
   }
 
   /** Counts of calls by the labels that etcd has for them. */
@@ -293,7 +306,7 @@ export class GrpcServer {
     method.started++;
     this.#countClient(head.get("client-api-version") ?? UNKNOWN_VERSION, method.type);
     if (this.#closing) return call.finish(STOPPED);
-    if (this.#calls > (this.#options.callsMax ?? CALLS_MAX)) return call.fail(errTooManyRequests());
+    if (this.#refusesCall(this.#calls)) return call.fail(errTooManyRequests());
     if (!this.#admit(call)) return;
     const store = this.#options.storeOf?.(head);
     if (isQuorateError(store)) return call.fail(store);
@@ -338,7 +351,7 @@ export class GrpcServer {
   /** Requests beyond the limits are refused in a way that lets the client repeat them (RFC 9113 section 8.7). */
   #other(stream: Http2Stream, connection: Connection): void {
     const isEndless = !stream.hasAll && this.#options.isEndless(stream.head);
-    if (isEndless && this.#calls >= (this.#options.callsMax ?? CALLS_MAX)) return stream.reset(CODE.refusedStream);
+    if (isEndless && this.#refusesCall(this.#calls + 1)) return stream.reset(CODE.refusedStream);
     const isHeld = !stream.hasAll && !isEndless;
     if (isHeld && (connection.bodies >= BODIES_MAX || this.#bodies >= ALL_BODIES_MAX)) return stream.reset(CODE.refusedStream);
     this.#options.onOther(stream, connection.http2.socket);

@@ -10,6 +10,10 @@ export class HeldBytes {
     this.#whole = whole;
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   /** Whether so many more are within the limits. */
   hasRoom(bytes: number): boolean {
     return this.#bytes + bytes <= this.#bytesMax && this.#whole?.hasRoom(bytes) !== false;

@@ -4,6 +4,8 @@ import type { Histogram } from "../../core/api/histogram.ts";
 
 export type Labels = Readonly<Record<string, string | number>>;
 
+type Samples = Iterable<readonly [labels: Record<string, string | number>, value: number]>;
+
 export class Page {
   readonly #registers: Registry[];
   readonly #registry: Registry;
@@ -54,13 +56,7 @@ export class Page {
     });
   }
 
-  labelled(
-    kind: "counter" | "gauge",
-    name: string,
-    help: string,
-    labelNames: string[],
-    read: () => Iterable<readonly [labels: Record<string, string | number>, value: number]>,
-  ): void {
+  labelled(kind: "counter" | "gauge", name: string, help: string, labelNames: string[], read: () => Samples | Promise<Samples>): void {
     const registers = this.#registers;
     if (kind === "counter") {
       new Counter({
@@ -68,9 +64,10 @@ export class Page {
         help,
         registers,
         labelNames,
-        collect() {
+        async collect() {
+          const samples = await read();
           this.reset();
-          for (const [labels, value] of read()) this.inc(labels, value);
+          for (const [labels, value] of samples) this.inc(labels, value);
         },
       });
       return;
@@ -80,9 +77,10 @@ export class Page {
       help,
       registers,
       labelNames,
-      collect() {
+      async collect() {
+        const samples = await read();
         this.reset();
-        for (const [labels, value] of read()) this.set(labels, value);
+        for (const [labels, value] of samples) this.set(labels, value);
       },
     });
   }

@@ -87,6 +87,7 @@ test("the page shows the current values of a member", async () => {
     table,
     health: { success: 2, failures: 1, checks: [{ type: "livez", name: "serializable_read", passed: 3, failed: 1, isPassed: true }] },
     limits: { leases: 5 },
+    usage: async () => ({ leases: { used: 1 } }),
     version: "9.9.9",
     etcdVersion: { server: "3.4.23", cluster: "3.4.0" },
     grpc: () => [{ ...users, handled: new Map([[0, 3]]) }],

@@ -22,19 +22,18 @@ import type { Histogram } from "../../core/api/histogram.ts";
 import { addDebuggingNames } from "./debugging-names.ts";
 import { addEtcdNames } from "./etcd-names.ts";
 import { PROM_CLIENT_RESOLUTION_MS, addEventLoop } from "./event-loop.ts";
+import { type LimitSources, addLimits } from "./limit-metrics.ts";
 import type { Measures } from "./measures.ts";
 import { type MethodCalls, callsOf } from "./method-calls.ts";
 import { sharedPage } from "./shared-scrapes.ts";
 import { Page } from "./page.ts";
 import { addProcess } from "./process-usage.ts";
 
-export interface MetricsSources {
+export interface MetricsSources extends LimitSources {
   readonly replica: Replica;
   readonly measures: Measures;
   readonly table: RouteTable;
   readonly health: HealthCounts;
-  /** The largest number of each kind of resource. */
-  readonly limits: Readonly<Record<string, number>>;
   /** Version of Quorate. */
   readonly version: string;
   /** Version of the etcd API that it provides. */
@@ -73,6 +72,7 @@ export function prometheusMetrics(sources: MetricsSources): Metrics {
   const page = new Page(registry);
   collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: PROM_CLIENT_RESOLUTION_MS });
   addServer(page, sources);
+  addLimits(page, sources);
   addStore(page, sources);
   addNamespaces(page, sources.replica);
   addDisk(page, sources.measures);
@@ -91,7 +91,7 @@ export function prometheusMetrics(sources: MetricsSources): Metrics {
   return { contentType: registry.contentType, render: sharedPage(() => registry.metrics()) };
 }
 
-function addServer(page: Page, { replica, health, limits, version, etcdVersion }: MetricsSources): void {
+function addServer(page: Page, { replica, health, version, etcdVersion }: MetricsSources): void {
   const leads = (): boolean => replica.status().leaderId === replica.memberId;
   page.gauge("etcd_server_has_leader", "1 if a leader is known, otherwise 0.", () => (replica.status().leaderId === "0" ? 0 : 1));
   page.gauge("etcd_server_is_leader", "1 if this member is the leader, otherwise 0.", () => (leads() ? 1 : 0));
@@ -114,13 +114,6 @@ function addServer(page: Page, { replica, health, limits, version, etcdVersion }
     etcdVersion.cluster.replace(/\.0$/, ""),
   );
   page.info("quorate_build_info", "Version of Quorate.", "version", () => version);
-  page.labelled(
-    "gauge",
-    "quorate_limit",
-    "Largest number of leases, watches, calls over HTTP/2, connections to each address, bytes of their unread replies, and bytes that long replies keep.",
-    ["of"],
-    () => Object.entries(limits).map(([of, limit]) => [{ of }, limit] as const),
-  );
   page.gauge("quorate_raft_term", "Current Raft term.", () => replica.status().term);
   page.labelled("gauge", "quorate_alarm", "1 for each raised alarm.", ["alarm", "member"], () =>
     replica.store.alarms().map(({ alarm, memberId }) => [{ alarm, member: BigInt(memberId).toString(16) }, 1] as const),

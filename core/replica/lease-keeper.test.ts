@@ -64,7 +64,7 @@ class Leader {
     this.keeper = new LeaseKeeper({
       table: this.state.leaseTable,
       v2: this.state.v2,
-      leasesMax: world.leasesMax,
+      isFull: () => this.state.leaseTable.size >= world.leasesMax,
       deadlines: new LeaseClock(),
       clock: { wallMs: () => world.now, monotonicMs: () => world.now },
       randomBytes: (count) => new Uint8Array(count).fill(1),
@@ -75,7 +75,7 @@ class Leader {
         new Promise((resolve) => void this.#barriers.push({ index: Math.max(inherited, this.state.appliedIndex), resolve })),
       askLeader: (_request, here) => here(),
       background: (_what, duty) => void duty().catch(() => {}), // the member logs it
-      stats: { leasesExpired: 0, leasesGranted: 0, leasesRevoked: 0, leasesRenewed: 0 },
+      stats: { leasesExpired: 0, leasesGranted: 0, leasesRevoked: 0, leasesRenewed: 0, leasesRefused: 0 },
       onNotice: () => {},
     });
     this.#advance(applied);
@@ -284,7 +284,7 @@ describe("LeaseKeeper", () => {
     const keeper = new LeaseKeeper({
       table: state.leaseTable,
       v2: state.v2,
-      leasesMax: Infinity,
+      isFull: () => false,
       deadlines: new LeaseClock(),
       clock: { wallMs: () => 0, monotonicMs: () => 0 },
       randomBytes: (count) => new Uint8Array(count),
@@ -293,7 +293,7 @@ describe("LeaseKeeper", () => {
       readBarrier: async () => void state.apply({ kind: "leaseGrant", id: "9", ttlSeconds: TTL, time: 1 }, { index: 1, term: 1 }),
       askLeader: () => Promise.resolve(7),
       background: () => {},
-      stats: { leasesExpired: 0, leasesGranted: 0, leasesRevoked: 0, leasesRenewed: 0 },
+      stats: { leasesExpired: 0, leasesGranted: 0, leasesRevoked: 0, leasesRenewed: 0, leasesRefused: 0 },
       onNotice: () => {},
     });
     expect([await keeper.remainingSeconds("9"), state.lease("9")?.ttlSeconds]).toEqual([7, TTL]);

@@ -25,8 +25,8 @@ import type { ReplicaStats } from "./replica-options.ts";
 
 export interface LeaseKeeperOptions {
   readonly table: LeaseTable;
-  /** Maximum number of leases that clients can have. */
-  readonly leasesMax: number;
+  /** Whether clients can have no more leases. Those of all namespaces count. */
+  readonly isFull: () => boolean;
   readonly v2: Pick<V2TreeView, "node">;
   readonly deadlines: LeaseDeadlines;
   readonly clock: Clock;
@@ -40,7 +40,7 @@ export interface LeaseKeeperOptions {
   /** Runs a task in the background. Its errors are logged. */
   readonly background: (what: string, duty: () => Promise<unknown>) => void;
   /** Counts what happens to leases. */
-  readonly stats: Pick<ReplicaStats, "leasesExpired" | "leasesGranted" | "leasesRevoked" | "leasesRenewed">;
+  readonly stats: Pick<ReplicaStats, "leasesExpired" | "leasesGranted" | "leasesRevoked" | "leasesRenewed" | "leasesRefused">;
   readonly onNotice: (level: "info" | "warn", message: string, details?: Record<string, unknown>) => void;
 }
 
@@ -122,8 +122,10 @@ export class LeaseKeeper {
    * @throws QuorateError tooManyLeases
    */
   admit(command: StoreCommand): void {
-    const { termLed, leasesMax } = this.#options;
-    if (this.#table.size >= leasesMax && termLed() !== null && this.#needsLease(command)) throw errTooManyLeases();
+    const { termLed, isFull, stats } = this.#options;
+    if (termLed() === null || !this.#needsLease(command) || !isFull()) return;
+    stats.leasesRefused++;
+    throw errTooManyLeases();
   }
 
   /** Leases that clients share do not count: they are few, and some are needed to free space. */

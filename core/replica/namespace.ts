@@ -18,7 +18,7 @@ import type { StoreTime } from "./store-clock.ts";
 
 export interface NamespaceOptions
   extends
-    Pick<LeaseKeeperOptions, "leasesMax" | "clock" | "randomBytes" | "termLed" | "askLeader" | "background" | "stats" | "onNotice">,
+    Pick<LeaseKeeperOptions, "isFull" | "clock" | "randomBytes" | "termLed" | "askLeader" | "background" | "stats" | "onNotice">,
     Pick<SpaceKeeperOptions, "appliedIndex" | "hasReplayed" | "logReserve"> {
   readonly name: string;
   readonly store: StateMachine;

@@ -77,6 +77,8 @@ export interface ReplicaStats {
   leasesRevoked: number;
   /** Number of renewals that this member has confirmed as leader. */
   leasesRenewed: number;
+  /** Number of leases that it has refused as leader, because there were too many. */
+  leasesRefused: number;
   leaderChanges: number;
   /** Number of keys written and deleted, by any command. */
   puts: number;

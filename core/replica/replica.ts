@@ -59,6 +59,7 @@ export class Replica implements Member {
     leasesGranted: 0,
     leasesRevoked: 0,
     leasesRenewed: 0,
+    leasesRefused: 0,
     leaderChanges: 0,
     puts: 0,
     deletes: 0,
@@ -181,7 +182,7 @@ export class Replica implements Member {
     });
     this.#leases = new LeaseKeeper({
       table: this.#store.leaseTable,
-      leasesMax: options.leasesMax ?? LEASES_MAX,
+      isFull: () => this.#hasAllLeases,
       v2: this.#store.v2,
       deadlines,
       clock,
@@ -245,7 +246,7 @@ export class Replica implements Member {
       name,
       store,
       member: this,
-      leasesMax: options.leasesMax ?? LEASES_MAX,
+      isFull: () => this.#hasAllLeases,
       termLed: () => (this.#leadership.leading ? this.#leadership.term : null),
       askLeader: (request, here) => this.#leadership.ask(request, here),
       background: (what, duty) => this.#background(what, duty),
@@ -334,6 +335,17 @@ export class Replica implements Member {
 
   watchStats(): WatchStats {
     return this.#store.watchStats();
+  }
+
+  /** Leases and watches of all namespaces and APIs, as their limits count them. */
+  get usage(): Record<"leases" | "watches", { readonly used: number; readonly refused: number }> {
+    let leases = this.#store.leaseTable.size;
+    for (const { store } of this.#namespaces.values()) leases += store.leaseTable.size;
+    return { leases: { used: leases, refused: this.stats.leasesRefused }, watches: this.#store.watchCount.usage };
+  }
+
+  get #hasAllLeases(): boolean {
+    return this.usage.leases.used >= (this.#options.leasesMax ?? LEASES_MAX);
   }
 
   /** Maximum space for keys and values in bytes. Can be changed at any time, which hosts with separate limits for each namespace need. */

@@ -75,7 +75,8 @@ import type { V2Context } from "./v2-tree/v2-context.ts";
 import { V2Tree } from "./v2-tree/v2-tree-reader.ts";
 import { applyV2, expireV2 } from "./v2-tree/v2-tree.ts";
 import type { CommittedRecord, Reclaimable } from "./version-store-port.ts";
-import type { WatchLimits } from "./watch/watch-group.ts";
+import { WatchCount } from "./watch/watch-count.ts";
+import { WATCH_LIMITS, type WatchLimits } from "./watch/watch-group.ts";
 import { WatchHub, type WatchStats } from "./watch/watch-hub.ts";
 import type { WatchOptions, Watcher } from "./watch/watcher.ts";
 
@@ -144,6 +145,7 @@ export class StateMachine implements StoreView {
   readonly #sessions: SessionTable;
   readonly #keys: LeasedKeys;
   readonly #hub: WatchHub;
+  readonly watchCount: WatchCount;
   readonly #context: TransactionContext;
   readonly #v2Context: V2Context;
   readonly v2: V2Tree;
@@ -173,13 +175,15 @@ export class StateMachine implements StoreView {
   #held: CommittedRecord[] | null = null;
   readonly #options: StateMachineOptions;
   readonly #namespaces: Namespaces<StateMachine> = new Namespaces(() => {
-    const made = new StateMachine(this.#options);
+    const made = new StateMachine(this.#options, this.watchCount);
     made.#rules = this.#rules;
     return made;
   });
 
-  constructor(options: StateMachineOptions) {
-    const { quotaBytes, storage = new MemoryStateStorage(), watchLimits } = options;
+  /** @param watchCount for a namespace, that of the default store */
+  constructor(options: StateMachineOptions, watchCount?: WatchCount) {
+    const { quotaBytes, storage = new MemoryStateStorage(), watchLimits = WATCH_LIMITS } = options;
+    this.watchCount = watchCount ?? new WatchCount(watchLimits.watchersMax);
     this.#options = options;
     this.quotaBytes = quotaBytes;
     this.#storage = storage;
@@ -189,7 +193,7 @@ export class StateMachine implements StoreView {
     this.#sessions = storage.sessions;
     this.#load();
     this.#keys = new LeasedKeys(versions, leases);
-    this.#hub = new WatchHub(versions, watchLimits);
+    this.#hub = new WatchHub(versions, watchLimits, this.watchCount);
     this.#context = { store: versions, leases, keys: this.#keys };
     this.#v2Context = {
       store: versions,
@@ -202,7 +206,7 @@ export class StateMachine implements StoreView {
         return versions.revision;
       },
     };
-    this.v2 = new V2Tree(this.#v2Context, watchLimits?.historyLooksMax);
+    this.v2 = new V2Tree(this.#v2Context, watchLimits.historyLooksMax, this.watchCount);
   }
 
   #load(): void {

@@ -30,7 +30,7 @@ export interface WatchWanted {
   readonly stream: boolean;
 }
 
-/** Begins to watch at once. @returns the body of the reply @throws QuorateError eventIndexCleared */
+/** Begins to watch at once. @returns the body of the reply @throws QuorateError eventIndexCleared, tooManyWatches */
 export function watchBody(wanted: WatchWanted, host: SlicingHost, unsent: UnsentEvents): (sink: ReplySink) => void {
   const reply = new WatchReply(wanted, host, unsent);
   return (sink) => reply.open(sink);

@@ -44,6 +44,10 @@ const row = (code: number, message: string, status = 400): V2ErrorRow => ({ code
 
 const RAFT_INTERNAL = row(300, "Raft Internal Error", 500);
 
+/** Limits that etcd does not have. With status 500, clients and alerts would take the member for broken. */
+const AT_LIMIT = { ...RAFT_INTERNAL, status: 429 };
+const LIMITS: ReadonlySet<string> = new Set(["tooManyLeases", "tooManyWatches"]);
+
 const UNAUTHORISED = row(110, "The request requires user authentication", 401);
 const UNAUTHORISED_CAUSE = utf8Encode("Insufficient credentials");
 
@@ -99,7 +103,7 @@ export function faultReply(fault: FieldFault, clusterId: string): ApiReply {
 export function refusalReply(error: unknown, clusterId: string): ApiReply {
   if (!isQuorateError(error)) throw error;
   const found = ROWS[error.reason];
-  if (found === undefined) return errorReply(RAFT_INTERNAL, utf8Encode(error.message), 0, clusterId);
+  if (found === undefined) return errorReply(LIMITS.has(error.reason) ? AT_LIMIT : RAFT_INTERNAL, utf8Encode(error.message), 0, clusterId);
   if (found === UNAUTHORISED) return errorReply(found, UNAUTHORISED_CAUSE, 0, clusterId);
   const { cause, index } = error.details;
   return errorReply(found, (typeof cause === "string" ? cause : "") as Bytes, typeof index === "number" ? index : 0, clusterId);

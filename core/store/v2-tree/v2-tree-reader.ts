@@ -16,6 +16,7 @@ import { assert } from "../../invariant.ts";
 import type { RevisionRecord } from "../version-store-port.ts";
 import { Backlog, type Telling, type Waiting } from "../watch/backlog.ts";
 import { ToldRevision } from "../watch/told-revision.ts";
+import { WatchCount } from "../watch/watch-count.ts";
 import { WATCH_LIMITS } from "../watch/watch-group.ts";
 import { type V2Node, isRemoval } from "./v2-command.ts";
 import type { V2Context } from "./v2-context.ts";
@@ -43,6 +44,7 @@ export class V2Tree implements V2TreeView {
   readonly #history: V2History;
   readonly #watches = new Map<Bytes, Set<Watch>>();
   #watchCount = 0;
+  readonly #ofMember: WatchCount;
   #expired = 0;
   /** Committed revisions that watches were not notified of yet. Only filled while there are watches. */
   #untold: { readonly told: ToldRevision; readonly release: (() => void) | undefined }[] = [];
@@ -51,7 +53,8 @@ export class V2Tree implements V2TreeView {
   #known: number;
 
   /** @param slice see `Backlog` */
-  constructor(context: V2Context, slice = WATCH_LIMITS.historyLooksMax) {
+  constructor(context: V2Context, slice = WATCH_LIMITS.historyLooksMax, ofMember = new WatchCount(WATCH_LIMITS.watchersMax)) {
+    this.#ofMember = ofMember;
     this.#backlog = new Backlog(slice);
     this.#context = context;
     this.#known = context.store.revision;
@@ -120,6 +123,7 @@ export class V2Tree implements V2TreeView {
 
   watch(options: V2WatchOptions): V2Watch {
     const { path, recursive, sinceIndex: since, once = false, resumeAt } = options;
+    if (resumeAt === undefined) this.#ofMember.admit();
     const now = this.index;
     const past = since > 0 && since <= now ? this.#history.read({ path, recursive, since, once, resumeAt }) : null;
     const watch: Watch = { options, next: Math.max(now + 1, since), closed: false };
@@ -127,6 +131,7 @@ export class V2Tree implements V2TreeView {
     if (watches === undefined) this.#watches.set(path, (watches = new Set()));
     watches.add(watch);
     this.#watchCount++;
+    this.#ofMember.opened();
     return { past, close: () => this.#close(watch) };
   }
 
@@ -134,6 +139,7 @@ export class V2Tree implements V2TreeView {
     if (watch.closed) return;
     watch.closed = true;
     this.#watchCount--;
+    this.#ofMember.closed();
     const { path } = watch.options;
     const watches = this.#watches.get(path);
     watches?.delete(watch);

@@ -57,7 +57,7 @@ export interface V2TreeView {
    * Delivers all events that concern `path`, from `sinceIndex` on. As in etcd, a watch that is not `once` receives the removal of its own
    * node twice, and events from the history include hidden names.
    * @throws QuorateError `eventIndexCleared` if `sinceIndex` is before the start of the history, which has 1,000 events and ends at the
-   *   last compaction
+   *   last compaction; `tooManyWatches`, unless it continues an earlier watch
    */
   watch(options: V2WatchOptions): V2Watch;
 }

@@ -17,7 +17,7 @@ import { type EventBatch, eventsBytes } from "./record-events.ts";
 
 /** Limits of the hub. The defaults are `WATCH_LIMITS`; tests use smaller ones. */
 export interface WatchLimits {
-  /** Maximum number of watchers. */
+  /** Maximum number of watchers, together with those of v2 and of namespaces. */
   readonly watchersMax: number;
   /**
    * Maximum number of events in a queue, except that a revision is never split. Above it, the older half is dropped, and slow watchers read

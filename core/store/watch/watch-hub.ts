@@ -7,7 +7,6 @@
  * store until it has caught up. There is no transition in which events could be lost or repeated, and a slow watcher affects no other one.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
-import { errTooManyWatches } from "../../errors.ts";
 import { assert, must, verify } from "../../invariant.ts";
 import { isInRange } from "../mvcc/key-range.ts";
 import { FEW_KEYS, ReadBudget } from "../mvcc/read-budget.ts";
@@ -16,6 +15,7 @@ import { Distributor } from "./distributor.ts";
 import { LongEvents } from "./long-revision.ts";
 import { RangeIndex } from "./range-index.ts";
 import { type Before, NO_DELETE, NO_PUT, PREV_KV, RecordEvents, eventBytes, looksFor } from "./record-events.ts";
+import { WatchCount } from "./watch-count.ts";
 import { type Tally, WATCH_LIMITS, WatchGroup, type WatchLimits } from "./watch-group.ts";
 import type { WatchEvent, WatchOptions, WatchTake, Watcher } from "./watcher.ts";
 
@@ -113,6 +113,7 @@ export class WatchHub {
   /** The groups of each range, linked by `sibling`. */
   readonly #ranges = new RangeIndex<WatchGroup<HubWatcher>>();
   readonly #tally: Tally;
+  readonly #count: WatchCount;
   #watchers = 0;
   #groups = 0;
   #eventsQueued = 0;
@@ -127,7 +128,8 @@ export class WatchHub {
   #slice: HistorySlice | null = null;
   readonly #before: Before = (kv) => this.#store.before(kv);
 
-  constructor(store: VersionStore, limits: WatchLimits = WATCH_LIMITS) {
+  constructor(store: VersionStore, limits: WatchLimits = WATCH_LIMITS, count = new WatchCount(limits.watchersMax)) {
+    this.#count = count;
     this.#store = store;
     this.#tally = { limits, queuedEvents: 0, unread: 0 };
     this.#known = store.revision;
@@ -313,7 +315,7 @@ export class WatchHub {
    * @throws QuorateError tooManyWatches
    */
   open(options: WatchOptions): Watcher {
-    if (this.#watchers >= this.#tally.limits.watchersMax) throw errTooManyWatches();
+    this.#count.admit();
     const { revision } = this.#store;
     const next = options.startRevision > 0 ? options.startRevision : revision + 1;
     const flags = (options.noPut ? NO_PUT : 0) | (options.noDelete ? NO_DELETE : 0) | (options.prevKv ? PREV_KV : 0);
@@ -330,12 +332,14 @@ export class WatchHub {
     }
     watcher.group = group;
     this.#watchers++;
+    this.#count.opened();
     return watcher;
   }
 
   /** Removes a closed watcher. Only for `HubWatcher`. */
   leave(watcher: HubWatcher, group: WatchGroup<HubWatcher>): void {
     this.#watchers--;
+    this.#count.closed();
     group.remove(watcher);
     if (group.places.length > 0) return;
     this.#groups--;

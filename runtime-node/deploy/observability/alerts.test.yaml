@@ -157,3 +157,19 @@ tests:
               summary: a is slow
               description: One request in a hundred takes 2.038s or longer.
               runbook: Requests are slow or fail
+  - name: near a limit
+    interval: 1m
+    input_series:
+      - { series: 'quorate_limit{job="quorate",instance="a",of="watches"}', values: "100x10" }
+      - { series: 'quorate_limit_used{job="quorate",instance="a",of="watches"}', values: "81x10" }
+      - { series: 'quorate_limit{job="quorate",instance="a",of="leases"}', values: "100x10" }
+      - { series: 'quorate_limit_used{job="quorate",instance="a",of="leases"}', values: "80x10" }
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: QuorateNearLimit
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate, instance: a, of: watches }
+            exp_annotations:
+              summary: a is close to its limit of watches
+              description: Beyond it, clients are refused. Find the client that uses so much, or give the member more memory.
+              runbook: Requests are slow or fail

@@ -132,6 +132,14 @@ groups:
           summary: "{{ $labels.instance }} is overloaded"
           description: "Its event loop is delayed by {{ $value }} s, because of too little CPU or too many requests."
           runbook: Requests are slow or fail
+      - alert: QuorateNearLimit
+        expr: quorate_limit_used{job="quorate",of!="kept_reply_bytes"} / quorate_limit{job="quorate"} > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is close to its limit of {{ $labels.of }}"
+          description: Beyond it, clients are refused. Find the client that uses so much, or give the member more memory.
+          runbook: Requests are slow or fail
       - alert: QuorateFilesLow
         expr: process_open_fds{job="quorate"} / process_max_fds{job="quorate"} > 0.8
         for: 5m

@@ -1,0 +1,36 @@
+/** The limits of a member, how much of each is used, and what they have refused. */
+import type { Page } from "./page.ts";
+
+export interface Usage {
+  readonly used: number;
+  /** Since the start. Missing if clients wait at this limit, or are not always refused. */
+  readonly refused?: number;
+}
+
+export interface LimitSources {
+  /** The largest number of each kind of resource. */
+  readonly limits: Readonly<Record<string, number>>;
+  /** By the same names. */
+  readonly usage: () => Promise<Readonly<Record<string, Usage>>>;
+}
+
+/** Adds three metrics with the same label, so that a query can divide them. */
+export function addLimits(page: Page, { limits, usage }: LimitSources): void {
+  page.labelled(
+    "gauge",
+    "quorate_limit",
+    "Largest number of leases, watches, calls over HTTP/2, connections to each address, bytes of their unread replies, and bytes that long replies keep.",
+    ["of"],
+    () => Object.entries(limits).map(([of, limit]) => [{ of }, limit] as const),
+  );
+  const each = (field: keyof Usage) => async () =>
+    Object.entries(await usage()).flatMap(([of, { [field]: value }]) => (value === undefined ? [] : [[{ of }, value] as const]));
+  page.labelled("gauge", "quorate_limit_used", "How much of each quorate_limit is used, in all namespaces and APIs.", ["of"], each("used"));
+  page.labelled(
+    "counter",
+    "quorate_limit_refused_total",
+    "Leases, watches, calls and connections refused at their limit.",
+    ["of"],
+    each("refused"),
+  );
+}
