@@ -92,7 +92,7 @@ export const LARGE_WORKS: readonly Work[] = [
   {
     name: "10 reads of v2 at once, 1 MB of control characters",
     onlyOurs: true,
-    prepare: (server) => put(server, "/values/odd", "\u0001".repeat(MB)),
+    prepare: (server) => put(server, "/values/odd", "\b".repeat(MB)),
     do: (server) => atOnce(10, () => ask(server, "/v2/keys/values/odd")),
   },
 ];

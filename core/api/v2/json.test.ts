@@ -11,6 +11,13 @@ describe("jsonString()", () => {
     expect(jsonString(utf8Encode("x\u2028y\u2029\u202a"))).toBe(`"x\\u2028y\\u2029${utf8Encode("\u202a")}"`);
   });
 
+  test("escapes each character in the same way, whatever else the text has", () => {
+    for (let code = 0; code < 256; code++) {
+      const text = `"${String.fromCharCode(code)}`;
+      expect(jsonString(text as Bytes)).toBe(jsonString(`${text}<` as Bytes).replace(/\\u003c"$/, '"'));
+    }
+  });
+
   test("keeps valid UTF-8 and replaces each invalid byte", () => {
     for (const text of ["é", "日本", "😀", "\u{10ffff}", "\ud7ff", "\ue000"])
       expect(jsonString(utf8Encode(text))).toBe(`"${utf8Encode(text)}"`);

@@ -14,9 +14,13 @@ const NEEDS_CARE = /["\\<>&\x00-\x1f\x80-\xff]/;
 
 /** Encodes a JSON string literal, including its quotes. */
 export function jsonString(text: Bytes): string {
-  return NEEDS_CARE.test(text) ? `"${escaped(text)}"` : `"${text}"`;
+  if (!NEEDS_CARE.test(text)) return `"${text}"`;
+  return ESCAPED_AS_IN_GO.test(text) ? `"${escaped(text)}"` : JSON.stringify(text);
 }
 
+/** What `JSON.stringify`, which is much quicker, would write differently. */
+// oxlint-disable-next-line no-control-regex -- as above
+const ESCAPED_AS_IN_GO = /[<>&\x08\f\x80-\xff]/;
 /** So many parts of a text are copied into one. A million that are only linked keep the garbage collector busy for a tenth of a second. */
 const PARTS_MAX = 2_048;
 const ASCII_ESCAPES = Array.from({ length: 0x80 }, (_, code) => asciiEscape(code));
@@ -41,7 +45,8 @@ function escaped(text: Bytes): string {
       }
     }
     if (replacement !== undefined) {
-      if (parts.push(text.slice(from, at), replacement) >= PARTS_MAX) [out, parts] = [out + parts.join(""), []];
+      if (at > from) parts.push(text.slice(from, at));
+      if (parts.push(replacement) >= PARTS_MAX) [out, parts] = [out + parts.join(""), []];
       from = at + width;
     }
     at += width;

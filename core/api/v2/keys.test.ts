@@ -282,6 +282,15 @@ describe("/v2/keys", () => {
     expect(await line("GET", "/v2/%6beys/nope")).toContain('"cause":"/nope"');
   });
 
+  test("a path whose directories have more than 16 MiB together is refused, unless they exist", async () => {
+    const path = `/v2/keys${`/${"x".repeat(6)}`.repeat(2_189)}`;
+    expect(await line("PUT", `${path}/a/b`)).toContain("414 - URI Too Long: the paths of its directories");
+    expect((await ask("GET", "/v2/keys/xxxxxx")).status).toBe(404);
+    expect((await ask("PUT", `${path}?dir=true`)).status).toBe(201);
+    expect((await ask("PUT", `${path}/a?dir=true`)).status).toBe(201);
+    expect((await ask("PUT", `${path}/a/b`)).status).toBe(201);
+  });
+
   test.each([
     ["/v2/keys/a//b", "/v2/keys/a/b"],
     ["/v2/keys/a/../b?x=%20&y", "/v2/keys/b?x=%20&y"],

@@ -11,7 +11,7 @@ import { readOf } from "../../recipes/requests.ts";
 import type { Member } from "../../replica/member.ts";
 import type { V2Result } from "../../store/v2-tree/v2-command.ts";
 import { LongListing } from "../../store/v2-tree/v2-listing.ts";
-import { IN_TREE_BYTES_MAX, directoryKey } from "../../store/v2-tree/v2-path.ts";
+import { IN_TREE_BYTES_MAX, ancestors, directoryKey, parentPath } from "../../store/v2-tree/v2-path.ts";
 import type { ApiReply, ApiRequest } from "../exchange.ts";
 import { hexId } from "../../bytes/hex-id.ts";
 import { NOTHING_OF } from "../auth/previous-values.ts";
@@ -58,6 +58,10 @@ const sizeOf = ({ reply }: Read): number => (reply instanceof Promise || typeof 
 /** Maximum length of a path in bytes. It leaves room for the name of an in-order key and for the slash of a directory. */
 const PATH_BYTES_MAX = IN_TREE_BYTES_MAX - 32;
 
+/** Each directory is a key with its whole path, so a few kilobytes of slashes can become tens of megabytes. */
+const DIRECTORIES_BYTES_MAX = 16 * 1024 * 1024;
+const TOO_DEEP = "URI Too Long: the paths of its directories have more than 16 MiB together; create them one by one\n";
+
 /** Actions whose replies `noValueOnSuccess` shortens. */
 const SHORTENED: ReadonlySet<string> = new Set(["set", "create", "update", "compareAndSwap"]);
 
@@ -102,6 +106,7 @@ export class KeysHandler {
     if (!checked.ok) return withoutBody(faultReply(checked.fault, this.#clusterId), method);
     const asked = checked.request;
     if (path.length + (asked.value?.length ?? 0) > this.#maxRequestBytes) return bodyTooLargeReply(request.path);
+    if ((method === "PUT" || method === "POST") && this.#makesTooManyDirectories(path)) return textReply(414, TOO_DEEP);
     if (method === "PUT") return this.#write("put", asked);
     if (method === "POST") return this.#write("post", asked);
     if (method === "DELETE") return this.#write("delete", asked);
@@ -206,6 +211,12 @@ export class KeysHandler {
     } catch (error) {
       return refusalReply(error, this.#clusterId);
     }
+  }
+
+  #makesTooManyDirectories(path: Bytes): boolean {
+    if (path.length ** 2 <= DIRECTORIES_BYTES_MAX) return false;
+    if (ancestors(path).reduce((bytes, { length }) => bytes + length, 0) <= DIRECTORIES_BYTES_MAX) return false;
+    return this.#member.store.v2.node(parentPath(path)) === undefined;
   }
 
   async #write(method: "put" | "post" | "delete", asked: KeyRequest): Promise<ApiReply> {

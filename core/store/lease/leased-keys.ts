@@ -10,7 +10,7 @@ import type { LeaseTable } from "../state-storage-port.ts";
 /** From this number on, the keys of a lease are deleted as a range, ... */
 const MANY_KEYS = 1_000;
 /** ... unless there are more than this number of others for each of them. Passing over so many takes as long as sorting and finding one. */
-const OTHERS_MAX = 30;
+const OTHERS_MAX = 8;
 
 /** If there are no more keys and leases for each key of a range, it is quicker to look at all leases than for that of each key. */
 const LARGE_PART = 8;
