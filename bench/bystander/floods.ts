@@ -51,6 +51,9 @@ function putsInGrpc(count: number, bytes: number): Work {
 /** With numbers that would change if they were parsed and written again. */
 const manyFields = (): string => `{${Array.from({ length: FIELDS }, (_, n) => `"field${n}":${n}.10`).join(",")}}`;
 
+/** Each has a name of its own, which is the worst for a parser. */
+const manyObjects = (count: number): string => `[${Array.from({ length: count }, (_, n) => `{"${n.toString(36)}k":0}`).join(",")}]`;
+
 export const FLOOD_WORKS: readonly Work[] = [
   putsInJson(40, 1_000_000),
   putsInGrpc(40, 1_000_000),
@@ -62,5 +65,15 @@ export const FLOOD_WORKS: readonly Work[] = [
     onlyOurs: true,
     do: (server) => ask(server, "/v1/config/wide", `{"set":{"all":${manyFields()}}}`, { method: "PATCH" }),
   },
-  { name: "GET /v1/config, that value", onlyOurs: true, do: (server) => ask(server, "/v1/config/wide") },
+  {
+    name: "5 such with 100,000 objects at once",
+    onlyOurs: true,
+    do: (server) => atOnce(5, (n) => ask(server, "/v1/config/wide", `{"set":{"${n}":${manyObjects(100_000)}}}`, { method: "PATCH" })),
+  },
+  { name: "GET /v1/config, these values", onlyOurs: true, do: (server) => ask(server, "/v1/config/wide") },
+  {
+    name: "POST /v1/txn, a value with 100,000 objects",
+    onlyOurs: true,
+    do: (server) => ask(server, "/v1/txn", `{"success":[{"op":"put","key":"wide","value":{"json":${manyObjects(100_000)}}}]}`),
+  },
 ];

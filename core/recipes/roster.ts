@@ -143,7 +143,8 @@ export async function enroll(
     const compare = there === undefined ? createdAt(key, 0) : modifiedAt(key, there.modRevision);
     const result = await putForSession(context, session, txnOf([compare], [putOp(key, bytes, session.id), look], [look]));
     const [kv] = foundAt(result, result.succeeded ? 1 : 0);
-    const present = kv && objectIn(kv.value);
+    const entry = kv && entryIn(prefix, kv);
+    const present = entry?.value;
     const isOwn = present?.["owner"] === owner;
     there = kv;
     if (kv === undefined) {
@@ -153,8 +154,8 @@ export async function enroll(
       there = undefined;
       bytes = textOf(value);
     } else if (isOwn && (onlyOn === undefined || onlyOn.includes(kv.lease))) {
-      bytes = textOf(merge(value, present));
-      if (result.succeeded || (kv.value === bytes && kv.lease === session.id)) return { ...entryIn(prefix, kv)!, asOf: result.revision };
+      if (!result.succeeded) bytes = textOf(merge(value, present));
+      if (result.succeeded || (kv.value === bytes && kv.lease === session.id)) return { ...entry!, asOf: result.revision };
     } else if (replaces && present?.["replaceable"] === true) {
       former = kv.createRevision;
       // If the incarnation is to end, its value stays as it was until then.

@@ -58,7 +58,7 @@ function* valuesOf<T>(entries: ReadonlyMap<string, T>, valueOf: (entry: T) => By
     const value = valueOf(entry);
     if (value === null) continue;
     const text = utf8Decode(value);
-    if (isJson(text)) values.set(key, new JsonText(text));
+    if (yield* isJson(text)) values.set(key, new JsonText(text));
     else others.set(key, btoa(value));
     yield;
   }

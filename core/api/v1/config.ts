@@ -80,7 +80,8 @@ const put = operation({
       headers,
       body,
     } = call;
-    const { revision } = await publish(call, [{ key, value: withoutMark(body), ifRevision: conditionIn(headers) }]);
+    const value = await inSlices(call.context.host, 1, withoutMark(body));
+    const { revision } = await publish(call, [{ key, value, ifRevision: conditionIn(headers) }]);
     return json(200, { revision }, revision, { etag: etagOf(revision) });
   },
 });
@@ -153,7 +154,8 @@ const get = operation({
     const { entries, revision } = await readConfig(context, namespace, { revision: query.revision, signal });
     const entry = entries.get(key);
     if (entry === undefined) throw errKeyAbsent();
-    const type = isJson(utf8Decode(entry.value)) ? "application/json" : "application/octet-stream";
+    const isInJson = await inSlices(context.host, entry.value.length / ENTRY_BYTES, isJson(utf8Decode(entry.value)));
+    const type = isInJson ? "application/json" : "application/octet-stream";
     return bytes(200, entry.value, type, revision, { etag: etagOf(entry.revision), "cache-control": "no-cache" });
   },
 });

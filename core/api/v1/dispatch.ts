@@ -23,7 +23,7 @@ import type { Sliced } from "../../recipes/slices.ts";
 import { ReadTurns } from "../read-turns.ts";
 import { workInTurns } from "../work-in-turns.ts";
 import { FIELD_MESSAGES, badField } from "./field-messages.ts";
-import { parseJson } from "./json-body.ts";
+import { parseJson, parseJsonInSteps } from "./json-body.ts";
 import { limitLists } from "./long-lists.ts";
 import { checkTxnsSize } from "./long-txns.ts";
 import { decodeBytes } from "./percent.ts";
@@ -110,14 +110,14 @@ export class Dispatcher {
     if (entry === undefined) return methodNotAllowed(request, found);
     const { operation } = entry;
     if (request.body.length > this.#services.maxRequestBytes && operation.inSteps === undefined) throw errRequestTooLarge();
-    const isLong = operation.inSteps !== undefined && request.body.length > Math.min(SHORT_BODY_BYTES, this.#services.maxRequestBytes);
+    const isLong = request.body.length > shortBytesOf(operation, this.#services.maxRequestBytes);
     if (isLong) request.keepOrder?.();
     const allowed = await memberFor(this.#services, request);
     const member = entry.readsLocally ? readAsAsked(allowed, request) : allowed;
     const params = check(operation.params, paramsOf(entry, segments), "path");
     const query = checkedQuery(entry, request);
     const headers = check(operation.headers, headersOf(operation, request), "header");
-    const body = isLong ? await this.#longBodyOf(operation.inSteps, request) : bodyOf(operation, request);
+    const body = isLong ? await this.#checkInTurns(Infinity, this.#longBodyOf(operation, request)) : bodyOf(operation, request);
     await this.#catchUp(request);
     const store = this.#storeFor(operation, request, member);
     const once = await onceOf(request, this.#services);
@@ -126,10 +126,13 @@ export class Dispatcher {
     return entry.hasEvents ? { ...reply, headers: { ...reply.headers, vary: "accept" } } : reply;
   }
 
-  #longBodyOf(inSteps: (json: unknown) => Sliced<unknown>, { body }: ApiRequest): Promise<unknown> {
-    const json = parseJson(body, "body");
+  *#longBodyOf({ body: schema, inSteps }: Operation, { body }: ApiRequest): Sliced<unknown> {
+    const json = yield* parseJsonInSteps(body, "body");
+    yield;
+    if (inSteps === undefined) return checkedBody(schema as z.ZodType, json, body.length);
     checkTxnsSize(json, body.length, this.#services.maxRequestBytes);
-    return this.#checkInTurns(Infinity, inSteps(json));
+    yield;
+    return yield* inSteps(json);
   }
 
   /**
@@ -324,8 +327,15 @@ function headersOf({ headers }: Operation, request: ApiRequest): Record<string, 
   return found;
 }
 
-/** A body up to this size is checked within a few milliseconds, whatever it has. */
-const SHORT_BODY_BYTES = 1_024;
+/** A body up to this size is checked within a few milliseconds, whatever it has: one with transactions, and any other. */
+const SHORT_TXN_BYTES = 1_024;
+const SHORT_BODY_BYTES = 64 * 1_024;
+
+/** The size of the largest body that is read without a break. */
+function shortBytesOf({ body, inSteps }: Operation, maxRequestBytes: number): number {
+  if (inSteps !== undefined) return Math.min(SHORT_TXN_BYTES, maxRequestBytes);
+  return body === undefined || body === BYTES ? Infinity : SHORT_BODY_BYTES;
+}
 
 function bodyOf({ body }: Operation, request: ApiRequest): unknown {
   if (body === BYTES) return request.body;
@@ -333,9 +343,12 @@ function bodyOf({ body }: Operation, request: ApiRequest): unknown {
     if (request.body !== EMPTY) throw errBadField("body", "body: must be empty for this request");
     return undefined;
   }
-  const json = parseJson(request.body, "body");
-  limitLists(body, json, request.body.length);
-  const result = body.safeParse(json, FIELD_MESSAGES);
+  return checkedBody(body, parseJson(request.body, "body"), request.body.length);
+}
+
+function checkedBody(schema: z.ZodType, json: unknown, bytes: number): unknown {
+  limitLists(schema, json, bytes);
+  const result = schema.safeParse(json, FIELD_MESSAGES);
   if (!result.success) throw badField(result.error, "body");
   return result.data;
 }

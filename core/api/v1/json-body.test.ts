@@ -1,6 +1,8 @@
 import { expect, test } from "vitest";
 import { type Bytes, EMPTY, ascii } from "../../bytes/bytes.ts";
-import { NESTING_MAX, isNestedDeeper, parseJson, withoutMark } from "./json-body.ts";
+import { NESTING_MAX, isNestedDeeper } from "../../json-text.ts";
+import { unsliced } from "../../recipes/slices.ts";
+import { isJson, parseJson, parseJsonInSteps, withoutMark } from "./json-body.ts";
 
 const lists = (depth: number, inside = ""): string => "[".repeat(depth) + inside + "]".repeat(depth);
 
@@ -39,6 +41,26 @@ test("a value that is JSON loses the mark of the program that saved it, and any 
   const marked = `\ufeff${json}`;
   const bigEndian = Buffer.from(marked, "utf16le").swap16().toString("latin1") as Bytes;
   for (const saved of [bytesOf(json, "utf8"), bytesOf(marked, "utf8"), bytesOf(marked, "utf16le"), bigEndian])
-    expect(withoutMark(saved)).toBe(bytesOf(json, "utf8"));
-  for (const other of ["\xef\xbb\xbftext", "\xff\xfe\0", "\xfe\xff", "\xff"]) expect(withoutMark(other as Bytes)).toBe(other);
+    expect(unsliced(withoutMark(saved))).toBe(bytesOf(json, "utf8"));
+  for (const other of ["\xef\xbb\xbftext", "\xff\xfe\0", "\xfe\xff", "\xff"]) expect(unsliced(withoutMark(other as Bytes))).toBe(other);
+});
+
+const dense = `[${Array(100_000).fill("{}").join()}]`;
+
+test("a text with many entries is parsed and checked in many steps, and one with a long string in none", () => {
+  expect(unsliced(parseJsonInSteps(ascii(dense), "body"))).toEqual(JSON.parse(dense));
+  expect([...parseJsonInSteps(ascii(dense), "body")].length).toBeGreaterThan(50);
+  expect(unsliced(isJson(dense))).toBe(true);
+  expect([...isJson(dense)].length).toBeGreaterThan(30);
+  expect([...parseJsonInSteps(ascii(`["${"v".repeat(1e6)}"]`), "body")]).toEqual([]);
+});
+
+test.each([
+  ["a comma too many", dense.replace(/]$/, ",]"), "must be valid JSON: invalid character ']' looking for beginning of value"],
+  ["no end", dense.slice(0, -1), "must be valid JSON: it ends too early"],
+  ["a second value", `${dense} 1`, "must be valid JSON: there is more after position 300001"],
+  ["too many levels", lists(NESTING_MAX - 1, dense), "must not be nested deeper than 500"],
+])("such a text with %s is refused", (_, text, message) => {
+  expect(() => unsliced(parseJsonInSteps(ascii(text), "body"))).toThrow(`body: ${message}`);
+  expect(unsliced(isJson(text))).toBe(false);
 });

@@ -1,29 +1,46 @@
-/**
- * Parses JSON that a client sent. Nesting is limited, because schemas and encoders follow a value level by level, and a few kilobytes of
- * brackets would exhaust the stack.
- */
+/** Parses JSON that a client sent, in UTF-8 and with limited nesting. */
 import { type Bytes, EMPTY, toUint8Array } from "../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
-import { errBadField } from "../../errors.ts";
+import { type QuorateError, errBadField } from "../../errors.ts";
+import { NESTING_MAX, isNestedDeeper } from "../../json-text.ts";
+import type { Sliced } from "../../recipes/slices.ts";
+import { STEP_CHARS, faultOf, parseInRuns, shapeOf } from "./dense-json.ts";
 
-/** Maximum nesting of objects and lists. */
-export const NESTING_MAX = 500;
+const errTooDeep = (place: string): QuorateError => errBadField(place, `${place}: must not be nested deeper than ${NESTING_MAX}`);
+const errInvalid = (place: string, why: string): QuorateError => errBadField(place, `${place}: must be valid JSON: ${why}`);
 
 /** @param place names the text in errors @returns undefined for an empty text @throws QuorateError badField */
 export function parseJson(text: Bytes, place: string): unknown {
   if (text === EMPTY) return undefined;
   const decoded = textOf(text, place);
-  if (isNestedDeeper(decoded, NESTING_MAX)) throw errBadField(place, `${place}: must not be nested deeper than ${NESTING_MAX}`);
+  if (isNestedDeeper(decoded, NESTING_MAX)) throw errTooDeep(place);
+  return parsed(decoded, place);
+}
+
+/** The same in steps, for a long text. */
+export function* parseJsonInSteps(text: Bytes, place: string): Sliced<unknown> {
+  const decoded = textOf(text, place);
+  const { depth, isDense, long } = yield* shapeOf(decoded, NESTING_MAX);
+  if (depth > NESTING_MAX) throw errTooDeep(place);
+  if (!isDense) return parsed(decoded, place);
+  const fault = yield* faultOf(decoded);
+  if (fault !== undefined) throw errInvalid(place, fault);
+  return yield* parseInRuns(decoded, long);
+}
+
+function parsed(text: string, place: string): unknown {
   try {
-    return JSON.parse(decoded);
+    return JSON.parse(text);
   } catch (error) {
-    throw errBadField(place, `${place}: must be valid JSON: ${(error as Error).message}`);
+    throw errInvalid(place, (error as Error).message);
   }
 }
 
 /** Whether a text is JSON that can be a part of a reply. */
-export function isJson(text: string): boolean {
-  if (isNestedDeeper(text, NESTING_MAX)) return false;
+export function* isJson(text: string): Sliced<boolean> {
+  const shape = text.length > STEP_CHARS ? yield* shapeOf(text, NESTING_MAX) : undefined;
+  if (shape === undefined ? isNestedDeeper(text, NESTING_MAX) : shape.depth > NESTING_MAX) return false;
+  if (shape?.isDense === true) return (yield* faultOf(text)) === undefined;
   try {
     JSON.parse(text);
     return true;
@@ -54,40 +71,9 @@ const MARKS = [
  * For values that are any bytes, but usually JSON: programs that save text may add a byte order mark, which JSON must not have.
  * @returns JSON in UTF-8 without a mark; anything else as it is
  */
-export function withoutMark(value: Bytes): Bytes {
+export function* withoutMark(value: Bytes): Sliced<Bytes> {
   const encoding = MARKS.find(([mark]) => value.startsWith(mark))?.[1];
   if (encoding === undefined) return value;
   const text = new TextDecoder(encoding).decode(toUint8Array(value));
-  return isJson(text) ? utf8Encode(text) : value;
-}
-
-/** Whether a JSON text has more levels than `max`. The result for invalid JSON has no meaning. */
-export function isNestedDeeper(text: string, max: number): boolean {
-  if (text.length <= 2 * max) return false; // each level takes two brackets
-  let depth = 0;
-  for (let at = 0; at < text.length; at++) {
-    const code = text.charCodeAt(at);
-    if (code === QUOTE) at = endOfString(text, at);
-    else if (code === OPEN_LIST || code === OPEN_OBJECT) {
-      if (++depth > max) return true;
-    } else if (code === CLOSE_LIST || code === CLOSE_OBJECT) depth--;
-  }
-  return false;
-}
-
-const QUOTE = 0x22;
-const BACKSLASH = 0x5c;
-const OPEN_LIST = 0x5b;
-const CLOSE_LIST = 0x5d;
-const OPEN_OBJECT = 0x7b;
-const CLOSE_OBJECT = 0x7d;
-
-/** @param from index of the opening quote @returns the index of the closing one, or of the end of the text */
-export function endOfString(text: string, from: number): number {
-  for (let at = text.indexOf('"', from + 1); at >= 0; at = text.indexOf('"', at + 1)) {
-    let escapes = at;
-    while (text.charCodeAt(escapes - 1) === BACKSLASH) escapes--;
-    if ((at - escapes) % 2 === 0) return at;
-  }
-  return text.length;
+  return (yield* isJson(text)) ? utf8Encode(text) : value;
 }

@@ -1,6 +1,6 @@
 /** Cuts values out of a JSON text, so that they are stored as they were written: a parser would round numbers, and reorder names. */
+import { endOfString } from "../../json-text.ts";
 import type { Sliced } from "../../recipes/slices.ts";
-import { endOfString } from "./json-body.ts";
 
 /** Number of characters that are looked at without a break. */
 const STEP_CHARS = 4_096;

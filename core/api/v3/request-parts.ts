@@ -3,8 +3,8 @@
  * second to decode, and more memory than a small member has.
  */
 import { type QuorateError, errTooManyOps, errTooManyParts } from "../../errors.ts";
+import { QUOTE, endOfString, isOpening } from "../../json-text.ts";
 import { allTxnOpsMax } from "../../store/mvcc/transaction.ts";
-import { endOfString } from "../v1/json-body.ts";
 
 export interface PartsLimit {
   /** In protobuf: embedded messages and entries of lists. */
@@ -40,13 +40,10 @@ export function checkJsonParts(text: string, limit: PartsLimit, withEntries: boo
     const code = text.charCodeAt(at);
     if (code === QUOTE) at = endOfString(text, at);
     else if (code === COMMA) commas++;
-    else if ((code === COLON || code === OPEN_OBJECT || code === OPEN_LIST) && ++parts > limit.fields) throw limit.error();
+    else if ((code === COLON || isOpening(code)) && ++parts > limit.fields) throw limit.error();
   }
   if (withEntries && commas > limit.fields) throw limit.error();
 }
 
-const QUOTE = 0x22;
 const COMMA = 0x2c;
 const COLON = 0x3a;
-const OPEN_LIST = 0x5b;
-const OPEN_OBJECT = 0x7b;

@@ -1,0 +1,45 @@
+import { expect, test } from "vitest";
+import { Random } from "../../../test/differential/random.ts";
+import { unsliced } from "../../recipes/slices.ts";
+import { faultOf, parseInRuns, shapeOf } from "./dense-json.ts";
+
+const NAMES = ['"a"', '"b"', '"7"', '"3"', '"__proto__"', '"toString"', '":,"', '"\\u0061"', '""', '"\\"]"'];
+const SCALARS = ["0", "-1.5e3", "1e999", "null", "true", '"é"', '"[{,:"', '"\\\\"', '"\\"}"'];
+
+function textOf(random: Random, depth: number): string {
+  const spaced = (text: string): string => random.pick(["", "", " ", "\r\n\t"]) + text + random.pick(["", "", " "]);
+  const entries = (each: () => string): string => Array.from({ length: random.pick([0, 1, 2, 6]) }, each).join() || spaced("");
+  const kind = depth === 0 ? "scalar" : random.pick(["scalar", "list", "object"]);
+  if (kind === "scalar") return spaced(random.pick(SCALARS));
+  if (kind === "list") return spaced(`[${entries(() => textOf(random, depth - 1))}]`);
+  return spaced(`{${entries(() => `${spaced(random.pick(NAMES))}:${textOf(random, depth - 1)}`)}}`);
+}
+
+function isValid(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+test("the result is that of JSON.parse, with names in the same order, wherever the text is cut", () => {
+  const random = new Random(1);
+  for (let round = 0; round < 3_000; round++) {
+    const [text, step] = [textOf(random, 4), random.pick([1, 3, 10, 40])];
+    const { long } = unsliced(shapeOf(text, Infinity, step));
+    expect(JSON.stringify(unsliced(parseInRuns(text, long, step))), text).toBe(JSON.stringify(JSON.parse(text)));
+  }
+});
+
+test("a fault is found in exactly the texts that JSON.parse refuses", () => {
+  const random = new Random(2);
+  for (let round = 0; round < 5_000; round++) {
+    const valid = textOf(random, 2);
+    const at = random.pick([...Array(valid.length + 1).keys()]);
+    const text =
+      valid.slice(0, at) + random.pick(["", ",", "]", '"', "0", "\u00a0", "\u0122", "\n"]) + valid.slice(at + random.pick([0, 1]));
+    expect(unsliced(faultOf(text, random.pick([1, 3, 40]))) === undefined, text).toBe(isValid(text));
+  }
+});
