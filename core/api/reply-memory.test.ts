@@ -54,7 +54,7 @@ test("a client that does not read loses its reply, but only if a large one needs
   expect(isReady).toBe(false);
   await fire();
   expect([isReady, replyMemory.bytes]).toEqual([true, 2 * MIB + 1_000]);
-  await expect(pieces.next()).rejects.toMatchObject({ reason: "tooManyRequests" });
+  await expect(pieces.next()).rejects.toMatchObject({ reason: "timeout" });
 });
 
 test("nothing is kept for a client that leaves before the first piece", async () => {

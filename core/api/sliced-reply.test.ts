@@ -26,5 +26,5 @@ test("when the heap is nearly used up, replies are refused or broken off, howeve
   await settle();
   expect([replyMemory.shed(), replyMemory.bytes, released]).toEqual([3, 0, 4]);
   const outcomes = await Promise.allSettled([pieces.next(), prepared, queued.prepare(() => true)]);
-  expect(outcomes).toMatchObject(Array(3).fill({ reason: { reason: "tooManyRequests" } }));
+  expect(outcomes).toMatchObject(Array(3).fill({ reason: { reason: "timeout" } }));
 });

@@ -1,6 +1,6 @@
 /** Replies that take too long to be made at once, and are read from a state that the store keeps for them. */
 import { type Bytes, EMPTY } from "../bytes/bytes.ts";
-import { errTooManyRequests, errWaitCanceled } from "../errors.ts";
+import { QuorateError, errWaitCanceled } from "../errors.ts";
 import type { Steps } from "../store/command.ts";
 import type { ReadTurns } from "./read-turns.ts";
 import type { Claim, ReplyMemory } from "./reply-memory.ts";
@@ -9,6 +9,10 @@ import type { Claim, ReplyMemory } from "./reply-memory.ts";
 export const HOLD_MS_MAX = 60_000;
 /** A client that takes no piece for so long, or is behind for `HOLD_MS_MAX` in all, loses its reply if others need the memory. */
 export const STALL_MS = 3_000;
+
+/** Not "too many requests", after which a client may write again: this may be the reply to a write that was done. */
+const errBrokenOff = (): QuorateError =>
+  new QuorateError("unavailable", "timeout", "etcdserver: the reply was broken off for lack of memory; a write has taken effect");
 
 /** What the host provides for work in slices. */
 export interface SlicingHost {
@@ -53,7 +57,7 @@ export class SlicedReply {
     this.#closed = host.replyMemory?.opened(() => this.#breakOff());
   }
 
-  /** @param isWanted whether the client still waits for the reply @throws QuorateError compacted, waitCanceled, tooManyRequests */
+  /** @param isWanted whether the client still waits for the reply @throws QuorateError compacted, waitCanceled, timeout */
   async prepare(isWanted: () => boolean): Promise<void> {
     const { pause, replyMemory } = this.#host;
     try {
@@ -63,7 +67,7 @@ export class SlicedReply {
         if (!isWanted()) throw errWaitCanceled();
         if (this.#content === null) break;
       }
-      if (this.#content === null) throw errTooManyRequests();
+      if (this.#content === null) throw errBrokenOff();
     } catch (error) {
       this.end();
       throw error;
@@ -88,7 +92,7 @@ export class SlicedReply {
     this.end();
   }
 
-  /** The encoded reply, only as fast as the client reads. @throws QuorateError tooManyRequests while iterating, if it was broken off */
+  /** The encoded reply, only as fast as the client reads. @throws QuorateError timeout while iterating, if it was broken off */
   pieces(encoded: Iterable<Bytes>): AsyncGenerator<Bytes, void, void> {
     this.#encoded = encoded[Symbol.iterator]();
     const pieces = this.#pieces();
@@ -102,7 +106,7 @@ export class SlicedReply {
     try {
       for (;;) {
         const next = this.#encoded?.next();
-        if (next === undefined) throw errTooManyRequests();
+        if (next === undefined) throw errBrokenOff();
         if (next.done === true) return;
         this.#isWaiting = true;
         if (next.value !== EMPTY) yield next.value;
