@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { MemoryGuard } from "./memory-guard.ts";
 
 const MIB = 2 ** 20;
@@ -7,12 +7,14 @@ const QUOTA = 1000 * MIB;
 let dataBytes: number;
 let notices: string[];
 const readers: string[] = [];
+let forced: number;
 let guard: MemoryGuard;
 const replica = { quotaBytes: QUOTA, store: { sizeInUseBytes: () => dataBytes, keyCount: () => 0 } };
 const collected = (heap: number): void => guard.collected({ heapBytes: heap * MIB, externalBytes: 0 });
 
 beforeEach(() => {
-  notices = [];
+  vi.useFakeTimers();
+  [notices, forced] = [[], 0];
   replica.quotaBytes = QUOTA;
   const memory = { totalBytes: 4000 * MIB, heapBytes: 500 * MIB };
   guard = new MemoryGuard({
@@ -20,11 +22,15 @@ beforeEach(() => {
     quotaBytes: QUOTA,
     replica,
     shed: () => readers.splice(0).length,
+    collect: () => void forced++,
     onNotice: (level, message) => void notices.push(`${level}: ${message}`),
   });
   guard.close(); // only the collections below count
 });
-afterEach(() => guard.close());
+afterEach(() => {
+  guard.close();
+  vi.useRealTimers();
+});
 
 test("the quota follows what the memory can hold, and returns when there is enough again", () => {
   dataBytes = 0;
@@ -58,4 +64,30 @@ test("what frees space keeps some room, however full the memory is", () => {
   dataBytes = 300 * MIB;
   collected(499);
   expect(replica.quotaBytes).toBe(270 * MIB);
+});
+
+test("memory that is taken for less than half a minute does not lower the quota, unless it is the last", () => {
+  dataBytes = 300 * MIB;
+  collected(100);
+  const quota = replica.quotaBytes;
+  for (const heap of [390, 390, 100, 390, 390]) {
+    collected(heap);
+    vi.advanceTimersByTime(20_000);
+    expect(replica.quotaBytes).toBe(quota);
+  }
+  collected(390);
+  expect(replica.quotaBytes).toBeLessThan(320 * MIB);
+  collected(100);
+  guard.collected({ heapBytes: 100 * MIB, externalBytes: 3_600 * MIB });
+  expect(replica.quotaBytes).toBeLessThan(300 * MIB);
+});
+
+test("while the quota is too low, garbage is collected to see whether it still is, ever more rarely", () => {
+  dataBytes = 300 * MIB;
+  collected(499);
+  vi.advanceTimersByTime(2_000 + 4_000 + 8_000);
+  expect(forced).toBe(3);
+  collected(100);
+  vi.advanceTimersByTime(3_600_000);
+  expect(forced).toBe(3);
 });

@@ -3,17 +3,24 @@
  * than the memory can hold. History then gives way and writes are refused as in any full store, while reads and deletes go on. Otherwise the
  * system would kill the member, and could kill it again after each start.
  *
- * Readers can need more heap than the data has left. Those with long or unread replies are then ended.
+ * Readers take memory only for a while, which must not cost writers their space, or the store its history. So the quota goes down late,
+ * unless the memory is used up. Those with long or unread replies are ended first then.
  *
  * Only what survives a full collection counts, since the rest of the heap is garbage.
  */
 import { type PerformanceEntry, PerformanceObserver, constants } from "node:perf_hooks";
-import { getHeapStatistics } from "node:v8";
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { HISTORY_QUOTA_PART } from "../core/replica/limits.ts";
-import { HEAP_PART_MAX, type LiveMemory, type Memory, dataBytesMax } from "./memory.ts";
+import { HEAP_PART_MAX, type LiveMemory, type Memory, dataBytesMax, isUsedUp } from "./memory.ts";
 
 /** The quota is never lowered below this part of the data, because commands that free space need some themselves. */
 const DATA_PART_MIN = 0.9;
+/** Memory that is taken for longer is not expected back. */
+const PASSING_MS = 30_000;
+/** While the quota is too low, a collection is forced after this time, and then ever more rarely. Refused writes leave little garbage. */
+const FIRST_LOOK_MS = 2_000;
+const LOOK_MS_MAX = 600_000;
 
 export interface MemoryGuardOptions {
   readonly memory: Memory;
@@ -23,6 +30,8 @@ export interface MemoryGuardOptions {
   readonly replica: { quotaBytes: number; readonly store: { sizeInUseBytes(): number; keyCount(): number } };
   /** Ends the readers that keep much in the heap. @returns their number */
   readonly shed: () => number;
+  /** Starts a full collection. Default: that of V8. */
+  readonly collect?: () => void;
   readonly onNotice: (level: "info" | "warn", message: string, details: Record<string, unknown>) => void;
 }
 
@@ -36,12 +45,21 @@ function isFull(collection: PerformanceEntry): boolean {
   return (collection as { detail?: { kind?: number } }).detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR;
 }
 
+function collectGarbage(): void {
+  setFlagsFromString("--expose-gc");
+  (runInNewContext("gc") as () => void)();
+}
+
 /** Adapts the quota of a member to its memory. */
 export class MemoryGuard {
   readonly #options: MemoryGuardOptions;
   readonly #observer: PerformanceObserver | null = null;
-  /** Whether the lower quota has an effect. */
-  #isShort = false;
+  /** The quota after the last collection; null before the first one. */
+  #quota: number | null = null;
+  /** Since when all collections have called for a lower one. */
+  #lowSinceMs: number | null = null;
+  /** Set while the lower quota has an effect. */
+  #nextLook: NodeJS.Timeout | null = null;
   /** Whether the last collection has left the quota as it was. */
   #hasWaited = false;
 
@@ -69,19 +87,39 @@ export class MemoryGuard {
     this.#hasWaited = ended > 0 && !this.#hasWaited;
     if (this.#hasWaited) return;
     const dataBytes = replica.store.sizeInUseBytes();
-    const quota = Math.min(
-      quotaBytes,
-      Math.max(dataBytesMax(memory, live, { bytes: dataBytes, keys: replica.store.keyCount() }), Math.floor(dataBytes * DATA_PART_MIN)),
-    );
-    replica.quotaBytes = quota;
+    const fitting = dataBytesMax(memory, live, { bytes: dataBytes, keys: replica.store.keyCount() });
+    const wanted = Math.min(quotaBytes, Math.max(fitting, Math.floor(dataBytes * DATA_PART_MIN)));
+    const quota = this.#mayPass(wanted) && !isUsedUp(memory, live) ? this.#quota! : wanted;
+    replica.quotaBytes = this.#quota = quota;
     const isShort = quota < quotaBytes && dataBytes > quota * HISTORY_QUOTA_PART;
-    if (isShort === this.#isShort) return;
-    this.#isShort = isShort;
+    if (isShort === (this.#nextLook !== null)) return;
+    this.#lookAgain(isShort ? FIRST_LOOK_MS : null);
     if (isShort) onNotice("warn", "the memory is nearly used up: the space quota is lowered", { quotaBytes: quota, ...memory });
     else onNotice("info", "there is enough memory again", { quotaBytes: quota });
   }
 
+  /** Whether this quota is lower than the present one, for a reason that may be over soon. */
+  #mayPass(quota: number): boolean {
+    const now = performance.now();
+    this.#lowSinceMs = this.#quota !== null && quota < this.#quota ? (this.#lowSinceMs ?? now) : null;
+    if (this.#lowSinceMs === null) return false;
+    if (now - this.#lowSinceMs < PASSING_MS) return true;
+    this.#lowSinceMs = null;
+    return false;
+  }
+
+  /** @param ms null: not at all */
+  #lookAgain(ms: number | null): void {
+    clearTimeout(this.#nextLook ?? undefined);
+    const look = (next: number): void => {
+      this.#lookAgain(Math.min(next, LOOK_MS_MAX));
+      (this.#options.collect ?? collectGarbage)();
+    };
+    this.#nextLook = ms === null ? null : setTimeout(look, ms, 2 * ms).unref();
+  }
+
   close(): void {
+    this.#lookAgain(null);
     this.#observer?.disconnect();
   }
 }

@@ -110,6 +110,11 @@ export interface LiveMemory {
   readonly externalBytes: number;
 }
 
+/** Whether there is no room for more data, even without a reserve for deleting it. */
+export function isUsedUp(memory: Memory, live: LiveMemory): boolean {
+  return dataBytesMax(memory, live, { bytes: 0, keys: 0 }) < 0;
+}
+
 /**
  * How much data the member can have with what else it has in memory, such as leases, watches and connections.
  * @param data what it has now
