@@ -78,7 +78,7 @@ export async function answerFetch(
   try {
     const { signal } = request;
     const onHangUp = (listener: (why?: QuorateError) => void): void =>
-      signal.addEventListener("abort", () => listener(isQuorateError(signal.reason) ? signal.reason : undefined), { once: true });
+      onAbort(signal, () => listener(isQuorateError(signal.reason) ? signal.reason : undefined));
     reply = await answer(
       route,
       request,
@@ -174,16 +174,20 @@ export function toResponse(reply: ApiReply, request: Request, binding: FetchBind
     const bare = request.method === "HEAD" || status === 204 || status === 304 || body === EMPTY;
     return new Response(bare ? null : toUint8Array(body), { status, headers });
   }
-  return new Response(typeof body === "function" ? streamOf(body, request.signal) : streamOfPieces(body, request.signal), {
-    status,
-    headers,
-  });
+  const hungUp = request.method === "HEAD" ? AbortSignal.abort() : request.signal; // Hono drops that body without cancelling it
+  return new Response(typeof body === "function" ? streamOf(body, hungUp) : streamOfPieces(body, hungUp), { status, headers });
+}
+
+/** Also if the signal has fired already, as when a client cancels its request right after sending it. */
+function onAbort(signal: AbortSignal, listener: () => void): void {
+  if (signal.aborted) queueMicrotask(listener);
+  else signal.addEventListener("abort", listener, { once: true });
 }
 
 /** Reads the next piece when the client has room for it. @param hungUp see `streamOf` */
 function streamOfPieces(pieces: AsyncIterable<Bytes>, hungUp: AbortSignal): ReadableStream<Uint8Array> {
   const reading = pieces[Symbol.asyncIterator]();
-  hungUp.addEventListener("abort", () => void reading.return?.(), { once: true });
+  onAbort(hungUp, () => void reading.return?.());
   return new ReadableStream<Uint8Array>({
     async pull(controller) {
       const { done, value } = await reading.next();
@@ -213,7 +217,7 @@ function streamOf(write: (sink: ReplySink) => void, hungUp: AbortSignal): Readab
           controller.close();
           close();
         };
-        hungUp.addEventListener("abort", end, { once: true });
+        onAbort(hungUp, end);
         write({
           write(chunk) {
             if (!open) return false;
@@ -221,7 +225,7 @@ function streamOf(write: (sink: ReplySink) => void, hungUp: AbortSignal): Readab
             return (controller.desiredSize ?? 0) > 0;
           },
           onDrain: (then) => void (resume = then),
-          onClose: (then) => void (closed = then),
+          onClose: (then) => (open ? void (closed = then) : queueMicrotask(then)),
           end,
         });
       },
