@@ -1,6 +1,7 @@
 /** The limits for requests hold in every API, and no client can exhaust what the member itself needs. */
 import { once } from "node:events";
 import { Agent, request as httpRequest } from "node:http";
+import { connect as connectHttp2, constants } from "node:http2";
 import { type Socket, connect } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
 import * as m from "../core/api/v3/messages.ts";
@@ -82,6 +83,7 @@ test("leases and watches beyond their limits are refused in each API, and the li
   expect([expiring.status, await expiring.text()]).toEqual([429, expect.stringContaining('"cause":"etcdserver: too many leases"')]);
   expect(await statusOf({ path: "/ns/other/v3/lease/grant", body: '{"TTL":60}' })).toBe(429);
 
+  expect(await statusOf({ method: "PUT", path: "/v1/kv/a", body: "1" })).toBe(201);
   const ending = new AbortController();
   expect(await openWatch(ending)).not.toContain("canceled");
   expect(await openWatch()).toContain(
@@ -89,6 +91,7 @@ test("leases and watches beyond their limits are refused in each API, and the li
   );
   for (const path of ["/v1/watch?key=a", "/v2/keys/a?wait=true", "/ns/other/v1/watch?key=a", "/ns/other/v2/keys/a?wait=true"])
     expect((await fetch(server.url + path)).status, path).toBe(429);
+  for (const path of ["/v1/history?key=a", "/v1/deletions?prefix=a"]) expect((await fetch(server.url + path)).status, path).toBe(200);
   const metrics = await (await fetch(`${server.url}/metrics`)).text();
   expect(metrics.split("\n")).toEqual(
     expect.arrayContaining([
@@ -119,6 +122,27 @@ test("a watch of v2 and a lease in a namespace leave no room for others, until t
   expect(await grant()).toBe(429);
   expect(await statusOf({ method: "DELETE", path: "/ns/other/v2/keys/a" })).toBe(200);
   expect(await grant()).toBe(200);
+});
+
+test("a watch over HTTP/2 that is cancelled as soon as it is sent is not kept", async () => {
+  server = await startQuorate();
+  const session = connectHttp2(server.url);
+  await once(session, "connect");
+  const sent = [
+    ["GET", "/v2/keys/a?wait=true"],
+    ["GET", "/v1/watch?key=a"],
+    ["HEAD", "/v1/watch?key=a"],
+    ["GET", "/v1/topics/a"],
+  ];
+  for (const [method, path] of [...sent, ...sent, ...sent]) {
+    const stream = session.request({ ":method": method, ":path": path, accept: "text/event-stream" }).on("error", () => {});
+    stream.close(constants.NGHTTP2_CANCEL);
+    await once(session.request({ ":path": "/version" }).resume(), "end");
+  }
+  session.close();
+  const watches = async () => /^quorate_limit_used\{of="watches"\} (\d+)$/m.exec(await (await fetch(`${server.url}/metrics`)).text())?.[1];
+  await untilTrue(async () => (await watches()) === "0", { what: () => "the end of all watches" });
+  expect(server.output()).not.toContain('"stack"');
 });
 
 /** Opens a watch. @returns its first message */

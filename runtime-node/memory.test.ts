@@ -37,3 +37,11 @@ test("there is room for more data until the heap or the memory is nearly full", 
   expect([room(290, 0), room(400, 0), room(420, 0), room(100, 740)]).toEqual([113, 50, 39, 50]);
   expect(room(100, 0, 1_966_080)).toBe(50); // deleting them all takes the rest of the heap
 });
+
+test.each([
+  [512, 259, [131_072, 131_072, 32_768]],
+  [16_384, 128, [262_144, 65_536, 16_384]],
+])("with %d MiB and a heap of %d, the limits of leases, watches and calls are %j", (total, heap, expected) => {
+  const { leases, items, calls } = sharesOf({ totalBytes: total * MIB, heapBytes: heap * MIB });
+  expect([leases, items, calls]).toEqual(expected);
+});

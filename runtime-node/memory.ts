@@ -35,6 +35,8 @@ export const HEAP_PART_MAX = 0.8;
 const LOG_PART = 1 / 8;
 /** There may be one lease, one watch, and one event that a slow watcher has not taken yet, for each of these. */
 const ITEM_BYTES = 4096;
+/** Leases are smaller than the others, so a heap that was made small has room for more of them. */
+const LEASE_HEAP_BYTES = 512;
 /** The same for calls over HTTP/2. */
 const CALL_BYTES = 16 * 1024;
 /** Above it, other resources are used up first. */
@@ -57,7 +59,8 @@ export interface MemoryShares {
   readonly dataBytes: number;
   /** The log since the last snapshot. */
   readonly logBytes: number;
-  /** Number of leases, of watches, and of events that slow watchers have not taken yet. */
+  readonly leases: number;
+  /** Number of watches, and of events that slow watchers have not taken yet. */
   readonly items: number;
   /** Number of simultaneous calls over HTTP/2. */
   readonly calls: number;
@@ -93,12 +96,14 @@ export function sharesOf({ totalBytes, heapBytes }: Memory): MemoryShares {
   const inHeap = (heapBytes * HEAP_PART - OWN_HEAP_BYTES) / HEAP_PER_BYTE;
   const inAll = (totalBytes * TOTAL_PART - OWN_BYTES - logBytes) / BYTES_PER_BYTE / COPIES;
   const dataBytes = Math.floor(Math.min(inHeap, inAll));
+  const forClients = Math.min(totalBytes, 2 * heapBytes); // by default, the heap is half of a small machine
   return {
     dataBytes: Math.max(DATA_BYTES_MIN, Math.min(DATA_BYTES_MAX, dataBytes)),
     logBytes,
-    items: Math.floor(totalBytes / ITEM_BYTES),
-    calls: Math.min(CALLS_MAX, Math.floor(totalBytes / CALL_BYTES)),
-    bufferedBytes: Math.min(BUFFERED_BYTES_MAX, Math.floor(Math.min(totalBytes, 2 * heapBytes) * BUFFERED_PART)),
+    leases: Math.floor(Math.min(totalBytes / ITEM_BYTES, heapBytes / LEASE_HEAP_BYTES)),
+    items: Math.floor(forClients / ITEM_BYTES),
+    calls: Math.min(CALLS_MAX, Math.floor(forClients / CALL_BYTES)),
+    bufferedBytes: Math.min(BUFFERED_BYTES_MAX, Math.floor(forClients * BUFFERED_PART)),
     keptBytes: Math.min(REPLY_MEMORY_BYTES, Math.floor(Math.min(totalBytes, heapBytes) * KEPT_PART)),
   };
 }

@@ -13,6 +13,7 @@ import type { MetricsSources } from "../adapters/prometheus/prometheus-metrics.t
 import { matchesBcrypt } from "../adapters/node-crypto/bcrypt-thread.ts";
 import { passwords, randomToken } from "../adapters/node-crypto/passwords.ts";
 import { Authenticator, type AuthenticatorOptions } from "../core/api/auth/authenticator.ts";
+import { DenseBodies } from "../core/api/v1/dense-bodies.ts";
 import { ReplyMemory } from "../core/api/reply-memory.ts";
 import { withBcrypt } from "../core/api/auth/bcrypt-hashes.ts";
 import { NamespaceAuthenticator } from "../core/api/auth/namespace-authenticator.ts";
@@ -75,7 +76,7 @@ import { BEAT_MS, onBeat } from "./beat.ts";
 import { clientTls, memberTls } from "./tls/tls-settings.ts";
 import { openTracing } from "./tracing.ts";
 import { identitiesOf } from "./trusted-issuers.ts";
-import { clock, every, pause, pauseMs, randomBytes } from "./timing.ts";
+import { after, clock, every, pause, pauseMs, randomBytes } from "./timing.ts";
 import { usageOf } from "./usage.ts";
 import { dutiesOf, socketsOf, v1DepsOf, viewsOf } from "./views.ts";
 
@@ -155,7 +156,7 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
   const quota = quotaBytes(settings, shares.dataBytes);
   if (quota > shares.dataBytes) logger.warn({ ...memory, fittingBytes: shares.dataBytes }, TOO_LARGE_QUOTA);
   const limits = {
-    leases: Math.min(settings["max-leases"], shares.items),
+    leases: Math.min(settings["max-leases"], shares.leases),
     watches: Math.min(settings["max-watches"], shares.items),
     connections: connectionsMaxOf(settings, descriptors.clients),
     calls: shares.calls,
@@ -240,7 +241,20 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
   });
   const endNotes = onBeat(CHRONICLE_LOOK_MS, () => chronicle.look());
   const ask: V1Deps["factsOf"] = (id) => askFacts(id, { own: facts, ownId: replica.memberId, clock, transport });
-  const viewed = { replyMemory, settings, quotaBytes: quota, member, authenticator, measures, links, factsOf: ask, chronicle, onNotice };
+  const denseBodies = new DenseBodies(after);
+  const viewed = {
+    replyMemory,
+    denseBodies,
+    settings,
+    quotaBytes: quota,
+    member,
+    authenticator,
+    measures,
+    links,
+    factsOf: ask,
+    chronicle,
+    onNotice,
+  };
   const v1 = v1DepsOf(viewed);
   const views = tracing.views(viewsOf(viewed, v1));
   const doDuties = dutiesOf(v1);

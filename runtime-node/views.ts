@@ -30,8 +30,9 @@ export interface ViewsOptions {
   readonly links: V1Deps["links"];
   readonly chronicle: Chronicle;
   readonly factsOf: V1Deps["factsOf"];
-  /** One for all stores of a process. */
+  /** One of each for all stores of a process. */
   readonly replyMemory: V1Deps["replyMemory"];
+  readonly denseBodies: V1Deps["denseBodies"];
   readonly onNotice: (level: "info" | "warn" | "error", message: string, details: Record<string, unknown>) => void;
 }
 
@@ -45,6 +46,7 @@ export function v1DepsOf({
   factsOf,
   chronicle,
   replyMemory,
+  denseBodies,
   onNotice,
 }: ViewsOptions): V1Deps {
   return {
@@ -72,6 +74,7 @@ export function v1DepsOf({
     chronicle: () => chronicle.notes,
     factsOf,
     replyMemory,
+    denseBodies,
   };
 }
 

@@ -11,8 +11,12 @@ export const HOLD_MS_MAX = 60_000;
 export const STALL_MS = 3_000;
 
 /** Not "too many requests", after which a client may write again: this may be the reply to a write that was done. */
-const errBrokenOff = (): QuorateError =>
-  new QuorateError("unavailable", "timeout", "etcdserver: the reply was broken off for lack of memory; a write has taken effect");
+export const errBrokenOff = (): QuorateError =>
+  new QuorateError(
+    "unavailable",
+    "timeout",
+    "etcdserver: the reply was broken off for lack of memory; if it answers a write, that was done",
+  );
 
 /** What the host provides for work in slices. */
 export interface SlicingHost {

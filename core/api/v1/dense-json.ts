@@ -44,7 +44,7 @@ export function* faultOf(text: string, stepChars = STEP_CHARS): Sliced<string | 
   const scanner = new JsonScanner();
   for (let from = 0; from < text.length; from += stepChars) {
     const end = scanner.scan(text.slice(from, from + stepChars) as Bytes, 0); // only ASCII has a meaning to it
-    if (end === "failed") return scanner.error;
+    if (end === "failed") return `${scanner.error} at position ${from + scanner.failedAt}`;
     if (end !== "more") return /^[ \t\r\n]*$/.test(text.slice(from + end)) ? undefined : `there is more after position ${from + end}`;
     yield;
   }

@@ -22,8 +22,9 @@ import { CheckedCall } from "./checked-call.ts";
 import type { Sliced } from "../../recipes/slices.ts";
 import { ReadTurns } from "../read-turns.ts";
 import { workInTurns } from "../work-in-turns.ts";
+import { DenseBodies } from "./dense-bodies.ts";
 import { FIELD_MESSAGES, badField } from "./field-messages.ts";
-import { parseJson, parseJsonInSteps } from "./json-body.ts";
+import { isDense, parseJson, parseJsonInSteps } from "./json-body.ts";
 import { limitLists } from "./long-lists.ts";
 import { checkTxnsSize } from "./long-txns.ts";
 import { decodeBytes } from "./percent.ts";
@@ -50,10 +51,20 @@ export interface Entry {
 
 type Segment = { readonly is: "text"; readonly text: string } | { readonly is: "param" | "rest"; readonly name: string };
 
+/** All of a request that is checked before its body. */
+interface Head {
+  readonly params: object;
+  readonly query: object;
+  readonly headers: object;
+  readonly request: ApiRequest;
+  readonly member: Member;
+}
+
 export class Dispatcher {
   readonly #services: V1Services;
   /** With turns of its own, so that a write does not stand behind the long reads of others. */
   readonly #checkInTurns: ReturnType<typeof workInTurns>;
+  readonly #denseBodies: DenseBodies;
   readonly #recipeOptions: MemberStoreOptions;
   /** By the first segment after `/v1`, which is never a parameter. */
   readonly #entries = new Map<string, Entry[]>();
@@ -62,6 +73,7 @@ export class Dispatcher {
     this.#services = services;
     const { maxTxnOps, minLeaseTtlSeconds, pause, turns } = services;
     this.#checkInTurns = workInTurns(new ReadTurns(services), services.monotonicMs);
+    this.#denseBodies = services.denseBodies ?? new DenseBodies(services.after);
     this.#recipeOptions = { maxTxnOps: Math.max(maxTxnOps, RECIPE_OPS_MAX), minLeaseTtlSeconds, pause, turns };
     // Literal segments take precedence over parameters.
     for (const entry of operations.map(entryOf).sort(bySpeciality)) {
@@ -117,13 +129,20 @@ export class Dispatcher {
     const params = check(operation.params, paramsOf(entry, segments), "path");
     const query = checkedQuery(entry, request);
     const headers = check(operation.headers, headersOf(operation, request), "header");
-    const body = isLong ? await this.#checkInTurns(Infinity, this.#longBodyOf(operation, request)) : bodyOf(operation, request);
+    const head = { params, query, headers, request, member };
+    if (!isLong) return await this.#call(entry, head, bodyOf(operation, request));
+    const read = (): Promise<unknown> => this.#checkInTurns(Infinity, this.#longBodyOf(operation, request));
+    const use = (body: unknown): Promise<ApiReply> => this.#call(entry, head, body);
+    return (await this.#checkInTurns(1, isDense(request.body))) ? this.#denseBodies.run(read, use) : use(await read());
+  }
+
+  async #call({ operation, hasEvents }: Entry, { params, query, headers, request, member }: Head, body: unknown): Promise<ApiReply> {
     await this.#catchUp(request);
     const store = this.#storeFor(operation, request, member);
     const once = await onceOf(request, this.#services);
     const services = this.#services;
     const reply = await operation.handle(new CheckedCall({ params, query, headers, body, request, member, store, once, services }));
-    return entry.hasEvents ? { ...reply, headers: { ...reply.headers, vary: "accept" } } : reply;
+    return hasEvents ? { ...reply, headers: { ...reply.headers, vary: "accept" } } : reply;
   }
 
   *#longBodyOf({ body: schema, inSteps }: Operation, { body }: ApiRequest): Sliced<unknown> {

@@ -56,7 +56,11 @@ test("a text with many entries is parsed and checked in many steps, and one with
 });
 
 test.each([
-  ["a comma too many", dense.replace(/]$/, ",]"), "must be valid JSON: invalid character ']' looking for beginning of value"],
+  [
+    "a comma too many",
+    dense.replace(/]$/, ",]"),
+    "must be valid JSON: invalid character ']' looking for beginning of value at position 300001",
+  ],
   ["no end", dense.slice(0, -1), "must be valid JSON: it ends too early"],
   ["a second value", `${dense} 1`, "must be valid JSON: there is more after position 300001"],
   ["too many levels", lists(NESTING_MAX - 1, dense), "must not be nested deeper than 500"],

@@ -20,12 +20,17 @@ export function parseJson(text: Bytes, place: string): unknown {
 /** The same in steps, for a long text. */
 export function* parseJsonInSteps(text: Bytes, place: string): Sliced<unknown> {
   const decoded = textOf(text, place);
-  const { depth, isDense, long } = yield* shapeOf(decoded, NESTING_MAX);
-  if (depth > NESTING_MAX) throw errTooDeep(place);
-  if (!isDense) return parsed(decoded, place);
+  const shape = yield* shapeOf(decoded, NESTING_MAX);
+  if (shape.depth > NESTING_MAX) throw errTooDeep(place);
+  if (!shape.isDense) return parsed(decoded, place);
   const fault = yield* faultOf(decoded);
   if (fault !== undefined) throw errInvalid(place, fault);
-  return yield* parseInRuns(decoded, long);
+  return yield* parseInRuns(decoded, shape.long);
+}
+
+/** Whether a text has so many entries that it takes long to parse, and much memory. */
+export function* isDense(text: Bytes): Sliced<boolean> {
+  return text.length > STEP_CHARS && (yield* shapeOf(text, NESTING_MAX)).isDense;
 }
 
 function parsed(text: string, place: string): unknown {

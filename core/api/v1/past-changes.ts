@@ -3,6 +3,7 @@ import { EMPTY } from "../../bytes/bytes.ts";
 import type { KeyRange } from "../../store/command.ts";
 import type { WatchEvent, Watcher } from "../../store/watch/watcher.ts";
 import { readOf } from "../../recipes/requests.ts";
+import { errBrokenOff } from "../sliced-reply.ts";
 import { PAGE_BYTES_MAX, flagParam } from "./fields.ts";
 import type { Call } from "./operation.ts";
 
@@ -79,6 +80,7 @@ interface Wanted extends KeyRange {
 /**
  * Reads all changes after one revision up to another, the oldest first, and lets others work in between.
  * @returns false if a compaction has overtaken the reader, which has to begin again
+ * @throws QuorateError timeout if the reader was ended for lack of memory
  */
 export async function eachStep(
   { member, services, signal }: Reader,
@@ -95,8 +97,9 @@ export async function eachStep(
       await services.pause();
       signal.throwIfAborted();
     }
-    watcher = member.store.watch({ ...range, startRevision: after + 1, noDelete: false, prevKv: false, onReady: () => {} });
+    watcher = member.store.watch({ ...range, startRevision: after + 1, noDelete: false, prevKv: false, isBrief: true, onReady: () => {} });
     for (let step = watcher.take(STEP_BYTES_MAX); step !== undefined; step = watcher.take(STEP_BYTES_MAX)) {
+      if (step.kind !== "events" && step.compactRevision > member.store.compactedRevision) throw errBrokenOff();
       if (step.kind !== "events") return false;
       take(step.events.filter(({ kv }) => kv.modRevision <= revision));
       if (step.revision >= revision) break;

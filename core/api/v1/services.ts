@@ -9,6 +9,7 @@ import type { Authenticator } from "../auth/authenticator.ts";
 import type { OnInternalError } from "../error-table.ts";
 import { FairShare } from "../fair-share.ts";
 import { workInTurns } from "../work-in-turns.ts";
+import type { DenseBodies } from "./dense-bodies.ts";
 import type { Note } from "./chronicle.ts";
 import type { DutyRefusal } from "./duty-context.ts";
 import type { SchemaHost } from "./schema-checks.ts";
@@ -44,6 +45,8 @@ export interface V1Deps extends MemberStoreOptions {
   readonly factsOf?: ((memberId: string) => Promise<SeenFacts | undefined>) | undefined;
   /** Default: replies keep as much as they need. */
   readonly replyMemory?: ReplyMemory | undefined;
+  /** For stores that share a heap. Default: one of its own. */
+  readonly denseBodies?: DenseBodies | undefined;
   /** Limits the time that checking values against a schema may take. Default: no limit. */
   readonly schemas?: SchemaHost | undefined;
 }

@@ -41,6 +41,8 @@ type State =
   | "failed";
 
 export class JsonScanner {
+  /** Where in its text `scan` has failed. */
+  failedAt = 0;
   #state: State = "value";
   #open: number[] = [];
   #started = false;
@@ -69,7 +71,10 @@ export class JsonScanner {
       const code = text.charCodeAt(at);
       this.#step(code);
       const state: State = this.#state;
-      if (state === "failed") return state;
+      if (state === "failed") {
+        this.failedAt = at;
+        return state;
+      }
       if (state === "closed") return at + 1;
       if (state === "passed") return at;
     }

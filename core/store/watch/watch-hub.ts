@@ -315,7 +315,7 @@ export class WatchHub {
    * @throws QuorateError tooManyWatches
    */
   open(options: WatchOptions): Watcher {
-    this.#count.admit();
+    if (options.isBrief !== true) this.#count.admit();
     const { revision } = this.#store;
     const next = options.startRevision > 0 ? options.startRevision : revision + 1;
     const flags = (options.noPut ? NO_PUT : 0) | (options.noDelete ? NO_DELETE : 0) | (options.prevKv ? PREV_KV : 0);

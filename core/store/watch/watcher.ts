@@ -12,6 +12,8 @@ export interface WatchOptions extends KeyRange {
   readonly noPut: boolean;
   readonly noDelete: boolean;
   readonly prevKv: boolean;
+  /** Set by a reader that only reads the history, and does not wait for events. It is not refused at the limit of watches. */
+  readonly isBrief?: true;
   /**
    * Called when `take` has events again after it had returned undefined, or for the first time. Never called during `watch` or `take`. Not
    * called for events that already exist when the watch is opened: call `take` once at the beginning.
