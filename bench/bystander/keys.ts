@@ -12,6 +12,7 @@ import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
 import { GrpcClient } from "../../test/helpers/grpc-client.ts";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
 import { base64 } from "../load/requests.ts";
+import { runLoad } from "../load/run-load.ts";
 import { ALL, GRPC_HEADERS, KEYS, WATCHES, type Work, ask, atOnce, fill, newWatch, revisionOf, sendBurst } from "./work.ts";
 
 const LEASES = 100_000;
@@ -87,6 +88,14 @@ export const KEY_WORKS: readonly Work[] = [
     do: (server) => burst(server, WATCHES, (n) => newWatch(`/watched/${n}`)),
   },
   { name: `${LEASES.toLocaleString("en-US")} leases that expire at once`, do: expireLeases },
+  {
+    name: "10 snapshots and 10 hashes of as many leases at once",
+    prepare: async ({ port }) => {
+      const grant = { method: "POST", path: "/v3/lease/grant", contentType: "application/json", body: '{"TTL":3600}' };
+      await runLoad({ port, connections: 64, requests: Array.from({ length: LEASES }, () => grant), once: true }, "node");
+    },
+    do: (server) => atOnce(20, (n) => ask(server, `/v3/maintenance/${n % 2 === 0 ? "snapshot" : "hash"}`, "{}")),
+  },
 ];
 
 /** Drops the reply as it arrives, which `GrpcClient` would collect. */

@@ -5,7 +5,7 @@
 import { ZERO } from "../../bytes/bytes.ts";
 import { errBadDowngradeTarget, errBadDowngradeVersion, errBadField, errCompacted, errUnsupported, errWaitCanceled } from "../../errors.ts";
 import { LongRange } from "../../store/mvcc/long-range.ts";
-import { type Asker, hasLeft } from "../read-turns.ts";
+import { type Asker, type ReadTurns, TURN_BYTES, hasLeft, inTurn } from "../read-turns.ts";
 import type { Member } from "../../replica/member.ts";
 import type { Alarm, AlarmType, RangeRequest } from "../../store/command.ts";
 import type {
@@ -23,6 +23,7 @@ import type {
 } from "./cluster-messages.ts";
 import { ALARM_TYPE, DOWNGRADE_ACTION } from "./cluster-messages.ts";
 import { type Hasher, hashed, sealed } from "../../store/snapshot-seal.ts";
+import type { StateWriter } from "../../store/snapshot.ts";
 import { passwordsOnlyHere } from "../auth/bcrypt-hashes.ts";
 import { writeEtcdSnapshot } from "../etcd-file/etcd-snapshot.ts";
 import { historyHash } from "../etcd-file/history-hash.ts";
@@ -44,6 +45,8 @@ export interface MaintenanceDeps {
   readonly quotaBytes?: number | undefined;
   /** Yields to the event loop of the host. */
   readonly pause: () => Promise<void>;
+  /** For work that looks at all leases at once. Default: it never waits. */
+  readonly turns?: ReadTurns | undefined;
   readonly sha256: () => Hasher;
   /** For the log. */
   readonly onNotice?: ((message: string, details: Record<string, unknown>) => void) | undefined;
@@ -107,8 +110,9 @@ export class MaintenanceService {
     return `${releaseOf(this.#deps.version)}.0`;
   }
 
-  hash(): HashResponseMessage {
-    return { header: headerOf(this.#member), hash: this.#member.store.hash() };
+  hash(): HashResponseMessage | Promise<HashResponseMessage> {
+    const read = (): HashResponseMessage => ({ header: headerOf(this.#member), hash: this.#member.store.hash() });
+    return inTurn(this.#deps.turns, { read, isLight: () => false, bytesOf: () => 0 });
   }
 
   /**
@@ -155,11 +159,16 @@ export class MaintenanceService {
   /** Errors are thrown while iterating. */
   snapshot(format: SnapshotFormat): AsyncIterable<SnapshotResponseMessage> {
     const hasher = this.#deps.sha256();
-    if (format === "quorate") return snapshotMessages(sealed(this.#member.snapshot(), hasher), "");
+    if (format === "quorate") return snapshotMessages(sealed(this.#chunks(), hasher), "");
     const users = passwordsOnlyHere(this.#member.store.auth);
     if (users.length > 0)
       this.#deps.onNotice?.("an etcd cannot verify all passwords in this snapshot: set those of these users anew there", { users });
-    return snapshotMessages(hashed(this.#member.snapshot(writeEtcdSnapshot), hasher), this.#storageVersion);
+    return snapshotMessages(hashed(this.#chunks(writeEtcdSnapshot), hasher), this.#storageVersion);
+  }
+
+  async *#chunks(write?: StateWriter): AsyncIterable<Uint8Array> {
+    await inTurn(this.#deps.turns, { read: () => {}, isLight: () => false, bytesOf: () => TURN_BYTES });
+    yield* this.#member.snapshot(write);
   }
 
   /** @throws QuorateError badLeaderTransferee, notLeader, leaderTransferTimeout */
