@@ -35,10 +35,10 @@ export const HEAP_PART_MAX = 0.8;
 const LOG_PART = 1 / 8;
 /** There may be one lease, one watch, and one event that a slow watcher has not taken yet, for each of these. */
 const ITEM_BYTES = 4096;
-/** Leases are smaller than the others, so a heap that was made small has room for more of them. */
-const LEASE_HEAP_BYTES = 512;
 /** The same for calls over HTTP/2. */
 const CALL_BYTES = 16 * 1024;
+/** Leases are smaller than watches, so a heap that was made small has room for more of them. */
+const LEASE_HEAP_BYTES = 512;
 /** Above it, other resources are used up first. */
 const CALLS_MAX = 1_000_000;
 const BUFFERED_PART = 1 / 8;

@@ -6,6 +6,7 @@
  */
 import { type Bytes, EMPTY, fromUint8Array, toUint8Array } from "../bytes/bytes.ts";
 import { type QuorateError, isQuorateError } from "../errors.ts";
+import { whenAborted } from "../recipes/when-aborted.ts";
 import type { Access } from "./access.ts";
 import {
   type ApiReply,
@@ -78,7 +79,7 @@ export async function answerFetch(
   try {
     const { signal } = request;
     const onHangUp = (listener: (why?: QuorateError) => void): void =>
-      onAbort(signal, () => listener(isQuorateError(signal.reason) ? signal.reason : undefined));
+      void whenAborted(signal, () => listener(isQuorateError(signal.reason) ? signal.reason : undefined));
     reply = await answer(
       route,
       request,
@@ -178,16 +179,10 @@ export function toResponse(reply: ApiReply, request: Request, binding: FetchBind
   return new Response(typeof body === "function" ? streamOf(body, hungUp) : streamOfPieces(body, hungUp), { status, headers });
 }
 
-/** Also if the signal has fired already, as when a client cancels its request right after sending it. */
-function onAbort(signal: AbortSignal, listener: () => void): void {
-  if (signal.aborted) queueMicrotask(listener);
-  else signal.addEventListener("abort", listener, { once: true });
-}
-
 /** Reads the next piece when the client has room for it. @param hungUp see `streamOf` */
 function streamOfPieces(pieces: AsyncIterable<Bytes>, hungUp: AbortSignal): ReadableStream<Uint8Array> {
   const reading = pieces[Symbol.asyncIterator]();
-  onAbort(hungUp, () => void reading.return?.());
+  whenAborted(hungUp, () => void reading.return?.());
   return new ReadableStream<Uint8Array>({
     async pull(controller) {
       const { done, value } = await reading.next();
@@ -217,7 +212,7 @@ function streamOf(write: (sink: ReplySink) => void, hungUp: AbortSignal): Readab
           controller.close();
           close();
         };
-        onAbort(hungUp, end);
+        whenAborted(hungUp, end);
         write({
           write(chunk) {
             if (!open) return false;

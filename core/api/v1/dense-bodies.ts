@@ -1,11 +1,11 @@
 /**
- * Lets requests whose JSON has very many entries run one after another. Parsed, such a body takes twenty times its size, so that a dozen of them
+ * Lets requests whose JSON has very many entries run one after another. Parsed, such a body takes up to twenty times its size, so that a dozen of them
  * would fill a small heap.
  */
 import { InOrder } from "./in-order.ts";
 
 /** A request that takes longer after it was read waits for something else than this machine, such as room in a queue. Its turn ends. */
-export const DENSE_TURN_MS = 2_000;
+const DENSE_TURN_MS = 2_000;
 
 export class DenseBodies {
   readonly #line = new InOrder();
@@ -21,7 +21,10 @@ export class DenseBodies {
     return new Promise((resolve, reject) => {
       const turn = async (): Promise<void> => {
         const reply = use(await read()).then(resolve, reject);
-        await new Promise<void>((end) => void reply.then(this.#after(DENSE_TURN_MS, end)).then(end));
+        await new Promise<void>((end) => {
+          const cancelTimer = this.#after(DENSE_TURN_MS, end);
+          void reply.then(cancelTimer).then(end);
+        });
       };
       this.#line.run("", turn).catch(reject);
     });
