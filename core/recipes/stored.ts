@@ -5,14 +5,19 @@
 import type { Bytes } from "../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../bytes/utf8.ts";
 import { type QuorateError, errConflict } from "../errors.ts";
-import { NESTING_MAX, isNestedDeeper } from "../json-text.ts";
+import { NESTING_MAX } from "../json-text.ts";
 import type { KeyValue } from "../store/command.ts";
 import type { RecipeContext } from "./client-port.ts";
+
+/** `isNestedDeeper` would be quicker, but this is part of the client, where it costs too many bytes. */
+const isDeeper = (value: unknown, max: number): boolean =>
+  typeof value === "object" && value !== null && (max === 0 || Object.values(value).some((one) => isDeeper(one, max - 1)));
 
 /** undefined if the value is not JSON, or nested too deeply to be sent as a part of a reply. */
 export function jsonOf(value: Bytes): { readonly json: unknown } | undefined {
   try {
-    return isNestedDeeper(value, NESTING_MAX) ? undefined : { json: JSON.parse(utf8Decode(value)) as unknown };
+    const json = JSON.parse(utf8Decode(value)) as unknown;
+    return isDeeper(json, NESTING_MAX) ? undefined : { json };
   } catch {
     return undefined;
   }
