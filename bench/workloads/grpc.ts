@@ -12,11 +12,11 @@ import { runH2load } from "../load/h2load.ts";
 import { type LoadResult, median } from "../load/load-result.ts";
 import { keyOf, valueOf } from "../load/requests.ts";
 import type { Row, Target } from "../row.ts";
-import type { ThroughputOptions } from "./throughput.ts";
+import { type ThroughputOptions, WARM_UP_SECONDS } from "./throughput.ts";
 
 const CONNECTIONS = 8;
 const CONCURRENCIES = [1, 64, 512] as const;
-/** Targets for 64 concurrent calls. */
+/** Rates have targets for 64 concurrent calls. */
 const JUDGED = 64;
 /**
  * Single calls mostly wait for the disk and the scheduler, whose delays change several times over from one second to the next. Their rounds are
@@ -62,6 +62,7 @@ export async function grpcThroughput({ rounds, seconds, progress }: ThroughputOp
   return withServers(list, [], async (servers) => {
     const rows: Row[] = [];
     for (const workload of GRPC_WORKLOADS) {
+      for (const server of servers) await load(server, workload, JUDGED, WARM_UP_SECONDS);
       for (const concurrency of CONCURRENCIES) {
         const results = list.map((): LoadResult[] => []);
         const pieces = concurrency === 1 ? SINGLE_PIECES : 1;
@@ -77,9 +78,9 @@ export async function grpcThroughput({ rounds, seconds, progress }: ThroughputOp
         const compare = (measure: string, of: (result: LoadResult) => number, target?: Target): void => {
           const [ours, etcd] = results.map((some) => median(some.map(of)));
           const row = { workload: `${workload.title}, ${concurrency} at a time`, measure, ours: ours!, etcd };
-          rows.push(concurrency === JUDGED && target !== undefined ? { ...row, target } : row);
+          rows.push(target === undefined ? row : { ...row, target });
         };
-        const { rate } = workload;
+        const rate = concurrency === JUDGED ? workload.rate : undefined;
         compare("requests/s", (result) => result.replies / result.seconds, rate === undefined ? undefined : { of: "ratio", atLeast: rate });
         compare("p50 ms", (result) => result.p50);
         compare("p99 ms", (result) => result.p99, NO_WORSE);

@@ -22,7 +22,7 @@ export interface ThroughputOptions {
 
 const CONNECTIONS = 64;
 /** Warm-up of each workload and server, which is not counted: compilers, caches, first growth of files. */
-const WARM_UP_SECONDS = 1;
+export const WARM_UP_SECONDS = 1;
 
 const TITLES: Record<UnaryWorkload, string> = {
   put: "v3 put",
