@@ -10,6 +10,9 @@ import type { Lease } from "./lease/lease-table.ts";
 import { FIRST_RULES } from "./rules.ts";
 import { finishHash, hashBytes, hashNumber } from "./mvcc/version.ts";
 
+/** Number of leases that are hashed at once. Takes about a millisecond. */
+const SLICE_LEASES = 10_000;
+
 /** What the hash covers. */
 export interface HashedState {
   /** `VersionStore.hash()`. */
@@ -40,11 +43,47 @@ export function namespacesHash(hashes: Iterable<readonly [name: string, hash: nu
 
 /** Returns the hash stored in snapshots, an unsigned 32-bit number. O(leases). */
 export function stateHash(state: HashedState): number {
+  let h = beforeLeases(state);
+  for (const lease of state.leases) h = hashLease(h, lease);
+  return afterLeases(h, state);
+}
+
+/** The hash of a state that no longer changes. A function yields between slices of the work, and may be called again. */
+export type FrozenHash = number | (() => Generator<undefined, number, void>);
+
+/** What a `FrozenHash` covers. None of it may change. */
+export interface FrozenHashedState extends Omit<HashedState, "leases" | "namespaces"> {
+  readonly leases: readonly Lease[];
+  readonly namespaces: readonly (readonly [name: string, hash: FrozenHash])[];
+}
+
+/** The result of `stateHash`, which is computed only when it is asked for. */
+export const frozenHash = (state: FrozenHashedState): FrozenHash =>
+  function* () {
+    let h = beforeLeases(state);
+    for (const [at, lease] of state.leases.entries()) {
+      if (at % SLICE_LEASES === SLICE_LEASES - 1) yield undefined;
+      h = hashLease(h, lease);
+    }
+    const hashes: [string, number][] = [];
+    for (const [name, hash] of state.namespaces) hashes.push([name, yield* hashInSlices(hash)]);
+    return afterLeases(h, { ...state, namespaces: namespacesHash(hashes) });
+  };
+
+/** Computes a hash, and yields between slices. */
+export function* hashInSlices(hash: FrozenHash): Generator<undefined, number, void> {
+  return typeof hash === "number" ? hash : yield* hash();
+}
+
+function beforeLeases(state: Pick<HashedState, "versions" | "revision" | "compactedRevision" | "clockMs">): number {
   let h = hashNumber(0x9e3779b9, state.versions);
   h = hashNumber(h, state.revision);
   h = hashNumber(h, state.compactedRevision);
-  h = hashNumber(h, state.clockMs);
-  for (const lease of state.leases) h = hashLease(h, lease);
+  return hashNumber(h, state.clockMs);
+}
+
+function afterLeases(hash: number, state: Omit<HashedState, "leases">): number {
+  let h = hash;
   for (const { memberId, alarm } of state.alarms) h = hashBytes(hashBytes(h, alarm), memberId);
   return finishHash(withLater(h, state));
 }
@@ -70,9 +109,7 @@ export function runningHash(state: Omit<HashedState, "leases"> & { readonly leas
   h = hashNumber(h, state.revision);
   h = hashNumber(h, state.compactedRevision);
   h = hashNumber(h, state.clockMs);
-  h = hashNumber(hashNumber(h, state.leases), state.leaseCount);
-  for (const { memberId, alarm } of state.alarms) h = hashBytes(hashBytes(h, alarm), memberId);
-  return finishHash(withLater(h, state));
+  return afterLeases(hashNumber(hashNumber(h, state.leases), state.leaseCount), state);
 }
 
 /** Hash of one lease. The hash of a table is the sum of these, modulo 2^32. */

@@ -27,7 +27,12 @@ export interface SavedRows {
  * @param place the first entry of the new log
  * @param bump how much higher the revisions are, after which the history is compacted; 0 keeps revisions and history
  */
-export function renewedSnapshot(saved: SavedTotals, rows: SavedRows, place: SnapshotPlace, bump: number): SnapshotContent {
+export function renewedSnapshot(
+  saved: SavedTotals,
+  rows: SavedRows,
+  place: SnapshotPlace,
+  bump: number,
+): SnapshotContent & { readonly hash: number } {
   const { versions: totals, leases, sessions, auth, namespaces } = saved;
   const revision = saved.header.revision + bump;
   const isWhole = bump === 0;

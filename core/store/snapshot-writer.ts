@@ -5,6 +5,7 @@ import { MsgpackWriter } from "../bytes/msgpack.ts";
 import { utf8Encode } from "../bytes/utf8.ts";
 import { assert, verify } from "../invariant.ts";
 import type { KeyValue } from "./command.ts";
+import { hashInSlices } from "./hash.ts";
 import type { Lease } from "./lease/lease-table.ts";
 import { writesCopies } from "./mvcc/copied-versions.ts";
 import type { FrozenRecord, SnapshotVersions } from "./mvcc/frozen-versions.ts";
@@ -94,6 +95,7 @@ function joined(parts: readonly Uint8Array[], bytes: number): Uint8Array {
 }
 
 function* frames(source: SnapshotContent, withCopies: boolean, counts: Counts): Generator<Uint8Array, void, void> {
+  const stateHash = yield* withPauses(hashInSlices(source.hash));
   const header = startFrame();
   header.bytes(MAGIC);
   header.number(formatFor(source));
@@ -104,7 +106,7 @@ function* frames(source: SnapshotContent, withCopies: boolean, counts: Counts): 
   header.number(source.versions.compactedRevision);
   header.number(source.versions.firstRecord);
   header.number(source.clockMs);
-  header.number(source.hash);
+  header.number(stateHash);
   if (source.rules !== FIRST_RULES) header.number(source.rules);
   yield endFrame(HEADER, header, counts);
   yield* leaseFrames(source.leases, counts);
@@ -330,8 +332,12 @@ function* orderOf(record: FrozenRecord): Generator<Uint8Array, readonly number[]
     if (at % STEP_KEYS === STEP_KEYS - 1) yield PAUSE;
     keys.push(record.key(at));
   }
-  const sorting = sortInSlices([...keys.keys()], (a, b) => (keys[a]! < keys[b]! ? -1 : 1));
-  for (let step = sorting.next(); ; step = sorting.next()) {
+  return yield* withPauses(sortInSlices([...keys.keys()], (a, b) => (keys[a]! < keys[b]! ? -1 : 1)));
+}
+
+/** Does work in slices, with a pause after each. */
+function* withPauses<T>(slices: Generator<undefined, T, void>): Generator<Uint8Array, T, void> {
+  for (let step = slices.next(); ; step = slices.next()) {
     if (step.done === true) return step.value;
     yield PAUSE;
   }

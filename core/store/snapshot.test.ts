@@ -146,6 +146,23 @@ describe("a snapshot", () => {
     state.check();
   });
 
+  test("hashes many leases in slices, as they were at the moment of freezing", async () => {
+    const state = withoutVerify(() =>
+      run(Array.from({ length: 25_000 }, (_, at) => ({ kind: "leaseGrant", id: `${at + 1}`, ttlSeconds: 60 }))),
+    );
+    const hash = state.hash();
+    const frozen = state.freeze({ clusterId: "1", index: state.appliedIndex, term: 2 });
+    const chunks: Uint8Array[] = [];
+    for (const chunk of frozen.chunks()) {
+      const session = { client: `client ${chunks.length}`, sequence: 1 };
+      run([{ kind: "leaseRevoke", id: `${25_000 - chunks.length}`, term: 0, session } as CommandBody], state);
+      chunks.push(chunk);
+    }
+    frozen.release();
+    expect(chunks.findIndex(({ length }) => length > 0)).toBe(2);
+    expect((await read(Buffer.concat(chunks))).hash()).toBe(hash);
+  });
+
   test("ends with an error if another state takes the place of the one that is written", async () => {
     const state = run([{ kind: "put", key: b("a"), value: b("x".repeat(3 * SNAPSHOT_CHUNK_BYTES)), ...PLAIN }]);
     const frozen = state.freeze({ clusterId: "1", index: state.appliedIndex, term: 2 });

@@ -11,6 +11,7 @@
  */
 import { ascii } from "../bytes/bytes.ts";
 import type { Alarm } from "./command.ts";
+import type { FrozenHash } from "./hash.ts";
 import type { Lease, MemoryLeaseTable } from "./lease/lease-table.ts";
 import type { FrozenVersions, SnapshotVersions } from "./mvcc/frozen-versions.ts";
 import type { LoadedVersions } from "./mvcc/store-parts.ts";
@@ -81,7 +82,7 @@ export interface SnapshotContent {
   readonly clockMs: number;
   /** See rules.ts. */
   readonly rules: number;
-  readonly hash: number;
+  readonly hash: FrozenHash;
   /** The state of each namespace, in the order of their names. */
   readonly namespaces: readonly (readonly [name: string, state: SnapshotContent])[];
 }

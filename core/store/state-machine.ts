@@ -38,7 +38,7 @@ import {
   commandWithin,
 } from "./command.ts";
 import { deletionEffort, deletionsOf } from "./deletions.ts";
-import { runningHash, stateHash } from "./hash.ts";
+import { type FrozenHash, type HashedState, frozenHash, runningHash, stateHash } from "./hash.ts";
 import { WholeCheck, checkRevision, checkWritable, writableBy } from "./invariants.ts";
 import { fewKeysOf, viewOfLease, writerOf } from "./lease/lease-keys.ts";
 import { LeasedKeys } from "./lease/leased-keys.ts";
@@ -476,21 +476,7 @@ export class StateMachine implements StoreView {
 
   #runningHash(): number {
     const { hash: leases, size: leaseCount } = this.leaseTable;
-    const { revision, compactedRevision } = this.#versions;
-    const versions = this.#versions.hash();
-    return runningHash({
-      versions,
-      revision,
-      compactedRevision,
-      clockMs: this.#clockMs,
-      leases,
-      leaseCount,
-      alarms: this.#alarms.all,
-      sessions: this.#sessions,
-      auth: this.auth.hash(),
-      rules: this.#rules,
-      namespaces: this.#namespaces.hash((store) => store.#runningHash()),
-    });
+    return runningHash({ ...this.#hashed(), leases, leaseCount, namespaces: this.#namespaces.hash((store) => store.#runningHash()) });
   }
 
   /** Whether a command may add data, and is therefore refused while the alarm NOSPACE is active. */
@@ -670,18 +656,27 @@ export class StateMachine implements StoreView {
   }
 
   hash(): number {
-    return stateHash({
+    return stateHash({ ...this.#hashed(), leases: this.leaseTable.all(), namespaces: this.#namespaces.hash((store) => store.hash()) });
+  }
+
+  freezeHash(): FrozenHash {
+    const namespaces = this.namespaces().map(([name, store]) => [name, store.freezeHash()] as const);
+    return frozenHash({ ...this.#hashed(), leases: [...this.leaseTable.all()], namespaces });
+  }
+
+  /** The parts of all hashes that take no time. Later commands leave them as they are. */
+  #hashed(): Omit<HashedState, "leases" | "namespaces"> {
+    const { revision, compactedRevision } = this.#versions;
+    return {
       versions: this.#versions.hash(),
-      revision: this.#versions.revision,
-      compactedRevision: this.#versions.compactedRevision,
+      revision,
+      compactedRevision,
       clockMs: this.#clockMs,
-      leases: this.leaseTable.all(),
       alarms: this.#alarms.all,
-      sessions: this.#sessions,
+      sessions: { size: this.#sessions.size, hash: this.#sessions.hash },
       auth: this.auth.hash(),
       rules: this.#rules,
-      namespaces: this.#namespaces.hash((store) => store.hash()),
-    });
+    };
   }
 
   // ---- maintenance
@@ -728,17 +723,21 @@ export class StateMachine implements StoreView {
   #sourceOf(place: SnapshotPlace, frozen: FrozenVersions[]): SnapshotSource {
     const versions: FrozenVersions = this.#versions.freeze();
     frozen.push(versions);
+    const leases = [...this.leaseTable.all()];
+    const namespaces = this.namespaces().map(
+      ([name, store]) => [name, store.#sourceOf({ ...place, index: store.appliedIndex }, frozen)] as const,
+    );
     return {
       place,
       versions,
-      leases: [...this.leaseTable.all()],
+      leases,
       alarms: this.#alarms.all,
       sessions: [...this.#sessions.rows()],
       auth: this.auth.dump(),
       clockMs: this.#clockMs,
       rules: this.#rules,
-      hash: this.hash(),
-      namespaces: this.namespaces().map(([name, store]) => [name, store.#sourceOf({ ...place, index: store.appliedIndex }, frozen)]),
+      hash: frozenHash({ ...this.#hashed(), leases, namespaces: namespaces.map(([name, { hash }]) => [name, hash]) }),
+      namespaces,
     };
   }
 

@@ -5,6 +5,7 @@
 import type { AuthView } from "./auth/auth-store.ts";
 import type { Author } from "./author.ts";
 import type { Alarm, CommandBody, KeyValue, LeaseId, RangeRequest, RangeResult, TxnRequest, TxnResult } from "./command.ts";
+import type { FrozenHash } from "./hash.ts";
 import type { ReadBudget } from "./mvcc/read-budget.ts";
 import type { LongRange } from "./mvcc/long-range.ts";
 import type { FrozenVersions } from "./mvcc/frozen-versions.ts";
@@ -66,6 +67,8 @@ export interface StoreView {
   alarms(): readonly Alarm[];
   /** 32-bit hash of the whole replicated state at the current revision. Equal states have equal hashes on every runtime. */
   hash(): number;
+  /** The same for the state as it is now, to be computed in slices while it changes. */
+  freezeHash?(): FrozenHash;
   /** Size of all keys and values with their kept history and overhead, in bytes. The space quota limits this size. */
   sizeBytes(): number;
   /** Like `sizeBytes`, without compacted data that is not freed yet. */

@@ -7,6 +7,7 @@ import { StateMachine } from "../../core/store/state-machine.ts";
 import { rangeOf } from "../../test/contract/version-store-port.ts";
 import { sampleState } from "../../test/helpers/sample-backup.ts";
 import { RandomLog } from "../../test/upgrade/random-log.ts";
+import { BoltFile } from "./bolt-file.ts";
 import { EtcdFile } from "./etcd-file.ts";
 import { readEtcdState } from "./etcd-state.ts";
 import { InputFile } from "./input-file.ts";
@@ -57,6 +58,14 @@ describe("an etcd's state", () => {
       copy.raiseRevision(copy.revision + 10);
       copy.check();
     }
+  });
+
+  test("has its leases in the order in which etcd searches them", () => {
+    const ids = ["-1", "10", "9", "-9223372036854775808", "-10", "9223372036854775807", "-9", "255", "256", "-11", "11"];
+    const state = new StateMachine({ quotaBytes: 1e9 });
+    ids.forEach((id, at) => state.apply({ kind: "leaseGrant", id, ttlSeconds: 60, time: 1 }, { index: at + 1, term: 1 }));
+    const keys = Array.from(new BoltFile(InputFile.of("it", fileOf(state))).elements("lease"), ({ key }) => key.toString("hex"));
+    expect(keys).toEqual(ids.map((id) => BigInt.asUintN(64, BigInt(id)).toString(16).padStart(16, "0")).toSorted());
   });
 
   test("has no lease for keys whose lease is gone, and no alarm", async () => {

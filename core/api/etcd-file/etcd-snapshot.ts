@@ -28,8 +28,6 @@ const PAUSE = new Uint8Array(0);
 const SLICE_BYTES = 1024 * 1024;
 /** What an element costs besides the bytes of its value. */
 const ELEMENT_COST = 1_000;
-/** Number of leases that are visited at once. */
-const SLICE_LEASES = 5_000;
 
 const PERMISSION_TYPES = ["read", "write", "readwrite"];
 
@@ -121,13 +119,18 @@ export function* versionsOf(
 }
 
 function* leasesOf(leases: readonly Lease[]): Generator<BoltElement | undefined> {
-  const found: { key: Bytes; lease: Lease }[] = [];
-  for (const lease of leases) {
-    found.push({ key: uint64(lease.id), lease });
-    if (found.length % SLICE_LEASES === 0) yield undefined;
-  }
-  const sorted = yield* sortInSlices(found, (a, b) => (a.key < b.key ? -1 : 1));
-  for (const { key, lease } of sorted) yield { key, value: encodeLease(leaseOf(lease)) };
+  for (const lease of yield* sortInSlices(leases, byStoredId)) yield { key: uint64(lease.id), value: encodeLease(leaseOf(lease)) };
+}
+
+/**
+ * The order of the eight bytes of the IDs, in which negative ones come last. It is read from their text: a key for each of a million leases
+ * would live long enough to cause long collections.
+ */
+function byStoredId({ id: a }: Lease, { id: b }: Lease): number {
+  const isNegative = a[0] === "-";
+  if (isNegative !== (b[0] === "-")) return isNegative ? 1 : -1;
+  const byDigits = a.length - b.length || (a < b ? -1 : 1);
+  return isNegative ? -byDigits : byDigits;
 }
 
 function* piecesOf(own: SnapshotSource): Generator<BoltElement | undefined> {

@@ -4,7 +4,7 @@
  * through etcd's tools can be restored here whole.
  */
 import { AuthStore, type AuthState } from "../../store/auth/auth-store.ts";
-import { namespacesHash, stateHash } from "../../store/hash.ts";
+import { frozenHash } from "../../store/hash.ts";
 import { MemoryVersionStore } from "../../store/mvcc/memory-version-store.ts";
 import { MemorySessionTable } from "../../store/sessions.ts";
 import type { SnapshotSource } from "../../store/snapshot.ts";
@@ -25,7 +25,7 @@ export function ownPartOf(source: SnapshotSource): SnapshotSource | null {
   store.load(auth);
   const versions = new MemoryVersionStore().freeze();
   const { revision, compactedRevision } = versions;
-  const hash = stateHash({
+  const hash = frozenHash({
     versions: 0,
     revision,
     compactedRevision,
@@ -35,7 +35,7 @@ export function ownPartOf(source: SnapshotSource): SnapshotSource | null {
     sessions: table,
     auth: store.hash(),
     rules,
-    namespaces: namespacesHash(namespaces.map(([name, within]) => [name, within.hash])),
+    namespaces: namespaces.map(([name, within]) => [name, within.hash]),
   });
   return { ...source, versions, leases: [], alarms: [], auth, hash };
 }

@@ -4,6 +4,7 @@
  */
 import { ZERO } from "../../bytes/bytes.ts";
 import { errBadDowngradeTarget, errBadDowngradeVersion, errBadField, errCompacted, errUnsupported, errWaitCanceled } from "../../errors.ts";
+import { hashInSlices } from "../../store/hash.ts";
 import { LongRange } from "../../store/mvcc/long-range.ts";
 import { type Asker, type ReadTurns, TURN_BYTES, hasLeft, inTurn } from "../read-turns.ts";
 import type { Member } from "../../replica/member.ts";
@@ -110,9 +111,17 @@ export class MaintenanceService {
     return `${releaseOf(this.#deps.version)}.0`;
   }
 
-  hash(): HashResponseMessage | Promise<HashResponseMessage> {
-    const read = (): HashResponseMessage => ({ header: headerOf(this.#member), hash: this.#member.store.hash() });
-    return inTurn(this.#deps.turns, { read, isLight: () => false, bytesOf: () => 0 });
+  /** A hash of the whole state. @throws QuorateError waitCanceled */
+  async hash(asker?: Asker): Promise<HashResponseMessage> {
+    const { store } = this.#member;
+    const read = () => ({ header: headerOf(this.#member), slices: hashInSlices(store.freezeHash?.() ?? store.hash()) });
+    const { header, slices } = await inTurn(this.#deps.turns, { read, isLight: () => false, bytesOf: () => 0, asker });
+    for (;;) {
+      const step = slices.next();
+      if (step.done === true) return { header, hash: step.value };
+      await this.#deps.pause();
+      if (hasLeft(asker)) throw errWaitCanceled();
+    }
   }
 
   /**

@@ -293,6 +293,14 @@ describe("/v3/maintenance and /v3/cluster", () => {
     expect((await call("/v3/maintenance/hashkv", { revision: 99_999 })).status).toBe(400);
   });
 
+  it("lets others write while it hashes many leases, and returns the hash of the revision in its header", async () => {
+    for (let id = 1; id <= 25_000; id++) member.store.leaseTable.grant(`${id}`, 60, null);
+    const hash = member.store.hash();
+    v3 = localV3(member, { pause: async () => void (await put("k", "v")) });
+    expect((await call("/v3/maintenance/hash")).json).toEqual({ header: header(1), hash });
+    expect(member.store.revision).toBe(3);
+  });
+
   it("streams a snapshot that can be restored, only as fast as it is read", async () => {
     for (let n = 0; n < 200; n++) await put(`k${n}`, "v".repeat(5_000));
     const reply = await handle("/v3/maintenance/snapshot", "", "POST", { "quorate-snapshot-format": "quorate" });

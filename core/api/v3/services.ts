@@ -284,7 +284,7 @@ function maintenanceMethods(deps: ServiceDeps): Method[] {
     unary("Defragment", paths("defragment"), cluster.DEFRAGMENT_REQUEST, cluster.DEFRAGMENT_RESPONSE, (_, call) =>
       admin(call).defragment(),
     ),
-    unary("Hash", paths("hash"), cluster.HASH_REQUEST, cluster.HASH_RESPONSE, (_, call) => admin(call).hash()),
+    unary("Hash", paths("hash"), cluster.HASH_REQUEST, cluster.HASH_RESPONSE, (_, call) => admin(call).hash(call.asker)),
     unary("HashKV", paths("hashkv"), cluster.HASH_KV_REQUEST, cluster.HASH_KV_RESPONSE, (request, call) =>
       admin(call).hashKv(request, call.asker),
     ),
