@@ -56,8 +56,8 @@ async function measure(server: ServerProcess, sideOf: (post: Post) => Side): Pro
     const times: number[] = [];
     let holder = 1;
     for (let n = 0; n < RELEASES; n++) {
-      const begun = performance.now();
       const next = Promise.race([...turns].map(([id, turn]) => turn.then(() => id)));
+      const begun = performance.now();
       await side.release(holder);
       holder = await next;
       times.push(performance.now() - begun);
