@@ -9,6 +9,7 @@ import { hashInSlices } from "./hash.ts";
 import type { Lease } from "./lease/lease-table.ts";
 import { writesCopies } from "./mvcc/copied-versions.ts";
 import type { FrozenRecord, SnapshotVersions } from "./mvcc/frozen-versions.ts";
+import { KeySlices } from "./mvcc/read-budget.ts";
 import { sortInSlices } from "./mvcc/sliced-sort.ts";
 import type { VersionCopier } from "./mvcc/version-copier.ts";
 import type { VersionStream } from "./mvcc/version-stream.ts";
@@ -311,28 +312,26 @@ function* packedCopyFrames(versions: Iterable<PackedVersion>, counts: Counts): G
 
 const ONE_KEY: readonly number[] = [0];
 
-/** What `orderOf` returns, for the usual revisions: those with one key, and those with a few that were written in order. */
-function orderIfSorted(record: FrozenRecord): readonly number[] | undefined {
-  if (record.length === 1) return ONE_KEY;
-  if (record.length > STEP_KEYS) return undefined;
-  const order: number[] = [];
-  for (let at = 0, last = EMPTY; at < record.length; at++) {
-    const key = record.key(at);
-    if (key <= last) return undefined;
-    last = key;
-    order.push(at);
-  }
-  return order;
-}
-
 /** The positions of the changed keys in the order of their names. */
-function* orderOf(record: FrozenRecord): Generator<Uint8Array, readonly number[], void> {
-  const keys: Bytes[] = [];
-  for (let at = 0; at < record.length; at++) {
-    if (at % STEP_KEYS === STEP_KEYS - 1) yield PAUSE;
-    keys.push(record.key(at));
+function* orderOf(record: FrozenRecord, slices: KeySlices): Generator<Uint8Array, readonly number[], void> {
+  // Most are in order already, also those of the largest deletions, and then no key has to be kept.
+  const order: number[] = [];
+  for (let last = EMPTY; order.length < record.length; order.push(order.length)) {
+    const key = record.key(order.length);
+    if (slices.endsWith(key.length)) yield PAUSE;
+    if (key <= last) break;
+    last = key;
   }
-  return yield* withPauses(sortInSlices([...keys.keys()], (a, b) => (keys[a]! < keys[b]! ? -1 : 1)));
+  if (order.length === record.length) return order;
+  const keys: Bytes[] = [];
+  let bytes = 0;
+  while (keys.length < record.length) {
+    const key = record.key(keys.length);
+    keys.push(key);
+    bytes += key.length;
+    if (slices.endsWith(key.length)) yield PAUSE;
+  }
+  return yield* withPauses(sortInSlices([...keys.keys()], (a, b) => (keys[a]! < keys[b]! ? -1 : 1), bytes / keys.length));
 }
 
 /** Does work in slices, with a pause after each. */
@@ -346,7 +345,7 @@ function* withPauses<T>(slices: Generator<undefined, T, void>): Generator<Uint8A
 function* revisionFrames(versions: SnapshotVersions | VersionStream, counts: Counts): Generator<Uint8Array, void, void> {
   let time = 0;
   let author = EMPTY;
-  let keys = 0;
+  const slices = new KeySlices(STEP_KEYS);
   const frame = startFrame();
   for (let revision = versions.firstRecord; revision <= versions.revision;) {
     for (let left = FRAME_REVISIONS; left > 0 && revision <= versions.revision && frame.length < FRAME_BYTES; left--) {
@@ -364,12 +363,7 @@ function* revisionFrames(versions: SnapshotVersions | VersionStream, counts: Cou
       frame.number(record.time - time);
       time = record.time;
       if (plain) continue;
-      const order = "order" in record ? record.order : (orderIfSorted(record) ?? (yield* orderOf(record)));
-      keys += order.length;
-      if (keys >= STEP_KEYS) {
-        keys = 0;
-        yield PAUSE;
-      }
+      const order = "order" in record ? record.order : record.length === 1 ? ONE_KEY : yield* orderOf(record, slices);
       frame.array(order.length);
       for (const place of order) frame.number(place);
       if (record.note === null) frame.nil();

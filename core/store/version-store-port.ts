@@ -234,7 +234,7 @@ export interface VersionStore {
 
   /**
    * Frees the memory of compacted versions.
-   * @param budget maximum number of versions to examine
+   * @param budget maximum number of versions to examine. A large one may count as several
    * @returns true if nothing more can be freed now, possibly because of a `pin`
    */
   compactStep(budget: number): boolean;

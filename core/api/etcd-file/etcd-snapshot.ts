@@ -11,6 +11,7 @@ import { utf8Encode } from "../../bytes/utf8.ts";
 import { AuthStore, type Role, type User } from "../../store/auth/auth-store.ts";
 import type { Lease } from "../../store/lease/lease-table.ts";
 import type { FrozenVersions } from "../../store/mvcc/frozen-versions.ts";
+import { KeySlices } from "../../store/mvcc/read-budget.ts";
 import { sortInSlices } from "../../store/mvcc/sliced-sort.ts";
 import { writeSnapshot } from "../../store/snapshot-writer.ts";
 import type { SnapshotSource } from "../../store/snapshot.ts";
@@ -28,6 +29,8 @@ const PAUSE = new Uint8Array(0);
 const SLICE_BYTES = 1024 * 1024;
 /** What an element costs besides the bytes of its value. */
 const ELEMENT_COST = 1_000;
+/** Number of unwanted versions that are passed over at once. */
+const SLICE_KEYS = 5_000;
 
 const PERMISSION_TYPES = ["read", "write", "readwrite"];
 
@@ -106,6 +109,7 @@ export function* versionsOf(
   counts: (version: HistoryVersion) => boolean = () => true,
 ): Generator<VersionElement | undefined> {
   let [main, sub] = [0, 0];
+  const passedOver = new KeySlices(SLICE_KEYS);
   for (const kv of versions.history()) {
     if (kv === undefined) {
       yield undefined;
@@ -113,8 +117,8 @@ export function* versionsOf(
     }
     sub = kv.modRevision === main ? sub + 1 : 0;
     main = kv.modRevision;
-    if (!counts(kv)) continue;
-    yield { key: new RevisionName(main, sub, !isLive(kv)), value: new VersionMessage(kv) };
+    if (counts(kv)) yield { key: new RevisionName(main, sub, !isLive(kv)), value: new VersionMessage(kv) };
+    else if (passedOver.endsWith(kv.keyEnd - kv.keyAt)) yield undefined;
   }
 }
 

@@ -6,9 +6,11 @@
  * newest of their keys at that revision count, because etcd deletes the others later, each member in its own time.
  * Source: etcd, server/storage/mvcc/hash.go.
  */
-import { type Bytes, ascii, toUint8Array } from "../../bytes/bytes.ts";
+import { ascii, toUint8Array } from "../../bytes/bytes.ts";
 import { crc32c } from "../../bytes/crc32.ts";
 import type { FrozenVersions } from "../../store/mvcc/frozen-versions.ts";
+import { KeyMap } from "../../store/mvcc/key-map.ts";
+import { KeySlices } from "../../store/mvcc/read-budget.ts";
 import type { HistoryVersion } from "../../store/mvcc/version-in-block.ts";
 import type { Unwritten } from "./bolt-writer.ts";
 import { versionsOf } from "./etcd-snapshot.ts";
@@ -27,15 +29,16 @@ const SLICE_KEYS = 5_000;
  */
 export function* historyHash(versions: FrozenVersions, revision: number, isEmpty: boolean): Generator<undefined, number, void> {
   const { compactedRevision } = versions;
-  const replaced = new Set<Bytes>();
-  let visited = 0;
+  const replaced = new KeyMap<null>();
+  const slices = new KeySlices(SLICE_KEYS);
   // Without a compaction, all versions count.
   const isAll = isEmpty || compactedRevision < 1;
   for (let at = Math.max(compactedRevision + 1, versions.firstRecord); at <= revision && !isAll; at++) {
     const record = versions.record(at);
     for (let place = 0; place < record.length; place++) {
-      replaced.add(record.key(place));
-      if (++visited % SLICE_KEYS === 0) yield undefined;
+      const key = record.key(place);
+      replaced.set(key, null);
+      if (slices.endsWith(key.length)) yield undefined;
     }
   }
   const counts = (version: HistoryVersion): boolean =>

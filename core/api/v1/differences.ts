@@ -3,12 +3,17 @@ import type { Bytes } from "../../bytes/bytes.ts";
 import { errBadField, errCompacted } from "../../errors.ts";
 import { oneKey, readOf } from "../../recipes/requests.ts";
 import type { KeyRange, KeyValue } from "../../store/command.ts";
+import { KeyMap } from "../../store/mvcc/key-map.ts";
+import { KeySlices } from "../../store/mvcc/read-budget.ts";
+import { sortInSlices } from "../../store/mvcc/sliced-sort.ts";
 import { type Reader, eachStep, mayRead } from "./past-changes.ts";
 import { type PastState, stateAt } from "./since.ts";
 
 /** Maximum number of keys that are compared. */
 export const KEYS_MAX = 10_000;
-/** Keys, and bytes of their values, that are read without a pause. */
+/** Number of changed keys that are noted without a pause. One revision can have all keys. */
+const NOTED_KEYS = 10_000;
+/** Keys, and bytes of them and their values, that are read without a pause. */
 const STEP = { keys: 64, bytes: 1024 * 1024 };
 
 /** A key that is not as it was. */
@@ -58,13 +63,19 @@ export async function differences<T>(
   const state = stateAt(store, since, nowMs);
   const revision = until === undefined ? store.revision : stateAt(store, until, nowMs, "until").revision;
   if (revision < state.revision) throw errBadField("until", "until: must not be before since");
-  let changed = new Map<Bytes, number>();
+  const letOthersWork = async (): Promise<void> => {
+    await call.services.pause();
+    call.signal.throwIfAborted();
+  };
+  const slices = new KeySlices(NOTED_KEYS);
+  const changed = new KeyMap<number>();
   let isCompared = isWanted;
-  const isWhole = await eachStep(call, { ...range, noPut: false, after: state.revision, revision }, (events) => {
+  const isWhole = await eachStep(call, { ...range, noPut: false, after: state.revision, revision }, async (events) => {
     for (const { kv } of events) {
+      if (slices.endsWith(kv.key.length)) await letOthersWork();
       if (!isCompared(kv.key) || changed.set(kv.key, kv.modRevision).size <= KEYS_MAX) continue;
       isCompared = (key) => isWanted(key) && isNeeded(key);
-      changed = new Map([...changed].filter(([key]) => isCompared(key)));
+      for (const key of changed.keys()) if (!isCompared(key)) changed.delete(key);
       if (changed.size > KEYS_MAX)
         throw errBadField("prefix", `prefix: more than ${KEYS_MAX} keys have changed since then; choose a longer prefix or a later time`);
     }
@@ -73,14 +84,18 @@ export async function differences<T>(
   const keys: T[] = [];
   const at = (key: Bytes, when: number): KeyValue | undefined => store.range(readOf(oneKey(key), { revision: when })).kvs[0];
   let read = { keys: 0, bytes: 0 };
-  for (const [key, last] of [...changed].toSorted(([a], [b]) => (a < b ? -1 : 1))) {
+  const entries = [...changed];
+  const bytesEach = entries.reduce((bytes, [key]) => bytes + key.length, 0) / Math.max(1, entries.length);
+  const sorting = sortInSlices(entries, ([a], [b]) => (a < b ? -1 : 1), bytesEach);
+  let sorted = sorting.next();
+  for (; sorted.done !== true; sorted = sorting.next()) await letOthersWork();
+  for (const [key, last] of sorted.value) {
     const [before, after] = [at(key, state.revision), at(key, revision)];
     if (!isSame(before, after)) keys.push(show({ key, before, after, revision: last }));
-    read = { keys: read.keys + 1, bytes: read.bytes + lengthOf(before) + lengthOf(after) };
+    read = { keys: read.keys + 1, bytes: read.bytes + key.length + lengthOf(before) + lengthOf(after) };
     if (read.keys < STEP.keys && read.bytes < STEP.bytes) continue;
     read = { keys: 0, bytes: 0 };
-    await call.services.pause();
-    call.signal.throwIfAborted();
+    await letOthersWork();
   }
   return { since: state, keys, revision };
 }

@@ -79,13 +79,14 @@ interface Wanted extends KeyRange {
 
 /**
  * Reads all changes after one revision up to another, the oldest first, and lets others work in between.
+ * @param take is waited for
  * @returns false if a compaction has overtaken the reader, which has to begin again
  * @throws QuorateError timeout if the reader was ended for lack of memory
  */
 export async function eachStep(
   { member, services, signal }: Reader,
   { after, revision, ...range }: Wanted,
-  take: (events: readonly WatchEvent[]) => void,
+  take: (events: readonly WatchEvent[]) => unknown,
 ): Promise<boolean> {
   if (after >= revision) return true;
   await member.store.untilEventsQueued?.(); // otherwise the last changes might seem not to exist
@@ -101,7 +102,7 @@ export async function eachStep(
     for (let step = watcher.take(STEP_BYTES_MAX); step !== undefined; step = watcher.take(STEP_BYTES_MAX)) {
       if (step.kind !== "events" && step.compactRevision > member.store.compactedRevision) throw errBrokenOff();
       if (step.kind !== "events") return false;
-      take(step.events.filter(({ kv }) => kv.modRevision <= revision));
+      await take(step.events.filter(({ kv }) => kv.modRevision <= revision));
       if (step.revision >= revision) break;
       await services.pause();
       signal.throwIfAborted();

@@ -20,7 +20,7 @@ import { flagParam, optionalBytesParam } from "./fields.ts";
 import { mayRead, plainParam } from "./past-changes.ts";
 import { authorOut, authorToJson } from "./history.ts";
 import { type Call, type Operation, operation } from "./operation.ts";
-import { json } from "./reply.ts";
+import { LazyList, lazyJson } from "./long-json.ts";
 import { type PastState, STATE, stateAt } from "./since.ts";
 import { type Keys, bytesField, bytesOut, bytesToJson, isOne, rangeIn } from "./wire.ts";
 
@@ -91,7 +91,7 @@ const diff = operation({
         throw errBadField("keysOnly", `keysOnly: is required, because the values have more than ${VALUES_BYTES_MAX} bytes`);
       const { time, author } = store.origin(revision);
       return {
-        key: bytesToJson(key),
+        key,
         change: changeOf(one),
         ...(keysOnly || before === undefined ? {} : { before: bytesToJson(before.value) }),
         ...(keysOnly || after === undefined ? {} : { after: bytesToJson(after.value) }),
@@ -100,9 +100,17 @@ const diff = operation({
         ...(author === null ? {} : { by: authorToJson(author) }),
       };
     });
-    return json(200, { since: sinceOf(found.since), changes: found.keys, revision: found.revision }, found.revision);
+    return lazyJson(call, { since: sinceOf(found.since), changes: listOf(found.keys), revision: found.revision }, found.revision);
   },
 });
+
+/** Nothing limits the length of all keys together. */
+const listOf = <T extends { readonly key: Bytes }>(items: readonly T[]): LazyList<T> =>
+  new LazyList(
+    items,
+    (one) => ({ ...one, key: bytesToJson(one.key) }),
+    ({ key }) => key.length,
+  );
 
 const sinceOf = ({ revision, isOldest }: PastState): z.infer<typeof sinceOut> => ({ revision, oldest: isOldest });
 
@@ -198,8 +206,8 @@ const undo = operation({
       if (body.revision !== undefined && due.some(({ changedAt }) => changedAt > body.revision!)) throw errChangedSince(body.revision);
       const revision = body.dryRun || due.length === 0 ? found.revision : await bringBack(call, due, session);
       if (revision === undefined) continue; // somebody else was quicker
-      const keys = found.keys.map(({ key, action }) => ({ key: bytesToJson(key), action }));
-      return json(200, { since: sinceOf(since), keys, revision }, revision);
+      const keys = listOf(found.keys.map(({ key, action }) => ({ key, action })));
+      return lazyJson(call, { since: sinceOf(since), keys, revision }, revision);
     }
   },
 });

@@ -1,7 +1,7 @@
 /** The keys of a lease that has several. Each write with the lease, and each renewal, needs the right to write all of them. */
 import { type Bytes, EMPTY, HASHED_MAX, successor } from "../../bytes/bytes.ts";
 import type { KeyRange } from "../command.ts";
-import { hashBytes } from "../mvcc/version.ts";
+import { KeyMap } from "../mvcc/key-map.ts";
 
 /** A right of a user or a token. */
 export interface Right {
@@ -29,8 +29,8 @@ export class KeySet {
   /** Length of all keys together. */
   bytes = 0;
   readonly #short = new Set<Bytes>();
-  /** By a hash of their own. */
-  #long: Map<number, Bytes[]> | null = null;
+  /** Apart from the others, because most leases have none, and a set is smaller than a map. */
+  #long: KeyMap<null> | null = null;
   #verdicts: Verdict[] | null = null;
 
   constructor(key: Bytes) {
@@ -39,7 +39,7 @@ export class KeySet {
   }
 
   has(key: Bytes): boolean {
-    return key.length <= HASHED_MAX ? this.#short.has(key) : this.#long?.get(hashBytes(0, key))?.includes(key) === true;
+    return key.length <= HASHED_MAX ? this.#short.has(key) : this.#long?.has(key) === true;
   }
 
   attach(key: Bytes): this {
@@ -49,37 +49,28 @@ export class KeySet {
     this.size++;
     this.bytes += key.length;
     if (key.length <= HASHED_MAX) this.#short.add(key);
-    else this.#changeLong(key, (keys) => [...keys, key]);
+    else (this.#long ??= new KeyMap()).set(key, null);
     if (this.#verdicts !== null)
       for (const one of this.#verdicts) if (one.refused === undefined && refuses(one.right, key)) one.refused = key;
     return this;
   }
 
   detach(key: Bytes): void {
-    const isShort = key.length <= HASHED_MAX;
-    if (!(isShort ? this.#short.delete(key) : this.has(key))) return;
+    if ((key.length <= HASHED_MAX ? this.#short : this.#long)?.delete(key) !== true) return;
     this.size--;
     this.bytes -= key.length;
-    if (!isShort) this.#changeLong(key, (keys) => keys.filter((one) => one !== key));
-  }
-
-  #changeLong(key: Bytes, change: (keys: readonly Bytes[]) => Bytes[]): void {
-    const hash = hashBytes(0, key);
-    const keys = change((this.#long ??= new Map()).get(hash) ?? []);
-    if (keys.length === 0) this.#long.delete(hash);
-    else this.#long.set(hash, keys);
   }
 
   /** A new array, in any order. */
   list(): Bytes[] {
-    return this.#long === null ? [...this.#short] : [...this.#short].concat([...this.#long.values()].flat());
+    return this.#long === null ? [...this.#short] : [...this.#short, ...this.#long.keys()];
   }
 
   /** Up to `max` of the keys, in the order of `list`. */
   some(max: number): Bytes[] {
     const found: Bytes[] = [];
     for (const key of this.#short) if (found.push(key) >= max) return found;
-    return found.concat([...(this.#long?.values() ?? [])].flat()).slice(0, max);
+    return found.concat([...(this.#long?.keys() ?? [])]).slice(0, max);
   }
 
   /** Any key that a right does not cover. All are only looked at the first time, and not even then if one permission covers them. */

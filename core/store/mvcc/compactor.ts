@@ -6,8 +6,12 @@
  */
 import { assert } from "../../invariant.ts";
 import { LoggedRevision, placesOf } from "./logged-revision.ts";
+import { looksFor } from "./read-budget.ts";
 import type { StoreParts } from "./store-parts.ts";
 import { NOWHERE, type Place } from "./version-block.ts";
+
+/** Giving so many bytes back to the system takes as long as freeing a small version. */
+const FREED_BYTES = 16 * 1024;
 
 /** What the store has to know. */
 export interface CompactorHost {
@@ -55,12 +59,12 @@ export class Compactor {
       const revision = this.#freedTo + 1;
       const places = placesOf(log.entry(revision));
       for (; this.#freedPart < places.length; this.#freedPart++) {
-        if (left-- <= 0) return false;
+        if (left <= 0) return false;
         const place = places[this.#freedPart]!;
         const written = blocks.modRevision(place);
         // Those before a later version can still be read.
         assert(written === revision, () => `a version of revision ${written} is compacted with revision ${revision}`);
-        this.#free(place);
+        left -= this.#free(place);
         (blocks.isLive(place) ? this.#kept : this.#dead).push(place);
       }
       this.#freedPart = 0;
@@ -70,16 +74,21 @@ export class Compactor {
     return blocks.moveStep(left, (from, to) => this.#moved(from, to));
   }
 
-  /** Frees what a compacted version has made unreachable: all earlier versions of the key, and the version itself if it is a tombstone. */
-  #free(place: Place): void {
+  /**
+   * Frees what a compacted version has made unreachable: all earlier versions of the key, and the version itself if it is a tombstone.
+   * @returns as how many versions that counts in a budget
+   */
+  #free(place: Place): number {
     const { blocks, tree, histories } = this.#parts;
     histories.freeing(blocks.modRevision(place));
+    let cost = 1;
     for (let old = blocks.previous(place); old !== NOWHERE; old = blocks.previous(place)) {
+      cost += this.#costOfFreeing(old);
       this.#host.onFree(old);
       blocks.unlink(old);
       blocks.remove(old);
     }
-    if (blocks.isLive(place)) return;
+    if (blocks.isLive(place)) return cost;
     this.#host.onFree(place);
     if (blocks.next(place) === NOWHERE) {
       const newest = tree.find(blocks.key(place));
@@ -87,6 +96,11 @@ export class Compactor {
       tree.removeFound();
     }
     blocks.unlink(place); // `#removeDead` frees it, because the log still refers to it
+    return cost + looksFor(blocks.keyBytes(place));
+  }
+
+  #costOfFreeing(place: Place): number {
+    return Math.floor(this.#parts.blocks.bytes(place) / FREED_BYTES);
   }
 
   /** Drops the revisions before this one. What is left of it remains readable. */
@@ -100,9 +114,13 @@ export class Compactor {
 
   /** Frees deletions to which the log no longer refers. @returns the rest of the budget */
   #removeDead(budget: number): number {
-    const count = Math.min(budget, this.#dead.length);
-    for (let left = count; left > 0; left--) this.#parts.blocks.remove(this.#dead.pop()!);
-    return budget - count;
+    let left = budget;
+    while (left > 0 && this.#dead.length > 0) {
+      const place = this.#dead.pop()!;
+      left -= 1 + this.#costOfFreeing(place);
+      this.#parts.blocks.remove(place);
+    }
+    return left;
   }
 
   /** Updates all that refers to a version. */

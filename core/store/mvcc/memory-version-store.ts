@@ -426,8 +426,15 @@ export class MemoryVersionStore implements StateVersions {
     });
     const deletes = places.length - puts;
     if (known === places.length) return { revision, kvs: kvs as KeyValue[], note, time, puts, deletes };
-    const parts = places.length > this.#keysAtOnce ? { parts: this.#partsOf(places, this.#pendingSorted) } : {};
+    const parts = this.#isShort(places, revision) ? {} : { parts: this.#partsOf(places, this.#pendingSorted) };
     return readLater({ revision, note, time, puts, deletes, ...parts }, () => places.map((place, at) => kvs[at] ?? blocks.read(place)));
+  }
+
+  /** Whether all changes of a revision can be read at once. */
+  #isShort(places: readonly Place[], revision: number): boolean {
+    return (
+      places.length === 1 || (places.length <= this.#keysAtOnce && this.#parts.log.freedBetween(revision, revision) <= REPLACED_AT_ONCE)
+    );
   }
 
   /** See `RevisionRecord.parts`. @param places those of the log, where they are replaced when versions move */
@@ -501,8 +508,7 @@ export class MemoryVersionStore implements StateVersions {
       for (const place of places) if (all || blocks.isLive(place)) kvs.push(blocks.read(place));
       return kvs;
     };
-    const isShort = places.length === 1 || (places.length <= this.#keysAtOnce && log.freedBetween(revision, revision) <= REPLACED_AT_ONCE);
-    if (!all || isShort) return { revision, kvs: read(), note, time };
+    if (!all || this.#isShort(places, revision)) return { revision, kvs: read(), note, time };
     return readLater({ revision, note, time, parts: this.#partsOf(places, false) }, read);
   }
 

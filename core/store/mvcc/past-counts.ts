@@ -10,7 +10,7 @@ import { type KeyBounds, boundsOf, isInRange } from "./key-range.ts";
 import { LoggedRevision, placesOf } from "./logged-revision.ts";
 import type { StoreParts } from "./store-parts.ts";
 import { KnownCounts } from "./known-counts.ts";
-import { ReadBudget } from "./read-budget.ts";
+import { ReadBudget, looksFor } from "./read-budget.ts";
 import { NOWHERE, type Place } from "./version-block.ts";
 
 /** Number of keys that are counted in one step. It takes less than a millisecond. */
@@ -110,7 +110,9 @@ export class PastCounts {
       this.visited += places.length;
       for (const place of places) {
         const version = blocks.version(place);
-        if (version > 1 || !isInRange(blocks.key(place), range)) continue;
+        if (version > 1) continue;
+        if (budget?.look(looksFor(blocks.keyBytes(place))) === false) return;
+        if (!isInRange(blocks.key(place), range)) continue;
         const previous = twice ? blocks.previous(place) : NOWHERE;
         if (!twice) change += version === 1 ? 1 : -1;
         else change += (version > 0 ? 1 : 0) - (previous !== NOWHERE && blocks.isLive(previous) ? 1 : 0);

@@ -53,3 +53,27 @@ export class ReadBudget {
 export const FEW_KEYS = 128;
 export const FEW_BYTES = 32 * 1024;
 export const fewKeys = (): ReadBudget => new ReadBudget(FEW_BYTES, FEW_KEYS);
+
+/** Reading so many bytes takes as long as looking at a key. */
+const LOOK_BYTES = 512;
+/** As how many more keys so many bytes count in a slice of work. */
+export const looksFor = (bytes: number): number => Math.floor(bytes / LOOK_BYTES);
+
+/** Cuts work on keys into slices, in which a long key counts as several. */
+export class KeySlices {
+  readonly #looks: number;
+  #spent = 0;
+
+  /** @param looks number of short keys in a slice */
+  constructor(looks: number) {
+    this.#looks = looks;
+  }
+
+  /** Counts a key of this length. @returns whether the slice ends with it */
+  endsWith(bytes: number): boolean {
+    this.#spent += 1 + looksFor(bytes);
+    if (this.#spent < this.#looks) return false;
+    this.#spent = 0;
+    return true;
+  }
+}

@@ -18,6 +18,7 @@ import type { VersionHead } from "../version-store-port.ts";
 import { isSameContent } from "../same-content.ts";
 import { readCopy } from "./copied-versions.ts";
 import { type KeptForm, KeptVersions } from "./kept-versions.ts";
+import { looksFor } from "./read-budget.ts";
 import { HASH_SEED, type ReadVersion, VERSION_OVERHEAD_BYTES, hashPart } from "./version.ts";
 import type { VersionRow } from "./version-row.ts";
 import {
@@ -59,6 +60,9 @@ const SHARED_PART = 0.25;
 const GAPS_BLOCKS_MIN = 4;
 /** ... and than this part of what was written. */
 const GAPS_PART = 0.25;
+
+/** A longer key is copied more quickly by the runtime than by a loop. */
+const LONG_KEY_BYTES = 512;
 
 const PAGE_BYTES = 4_096;
 const TOUCHED_AT_ONCE = 64 * PAGE_BYTES;
@@ -218,7 +222,7 @@ export class VersionBlocks {
       const { words } = blocks[places[at]! >>> PLACE_BITS]!;
       const word = (places[at]! & POSITION_MASK) << 1;
       const keyLength = words[word + 8]!;
-      if (keyLength > KEY_LENGTH_MASK || words[word] === low || (!withLeased && words[word + 3]! >>> HIGH_BITS > 0)) return null;
+      if (keyLength > LONG_KEY_BYTES || words[word] === low || (!withLeased && words[word + 3]! >>> HIGH_BITS > 0)) return null;
       size += (HEAD_BYTES + keyLength + UNIT_BYTES - 1) & -UNIT_BYTES;
       hash = (hash + words[word + 5]!) | 0;
       keyBytes += keyLength;
@@ -260,7 +264,9 @@ export class VersionBlocks {
     words[word + 6] = previous;
     words[word + 8] = keyLength;
     // Whole words: what follows the key belongs to nothing.
-    for (let at = HEAD_WORDS, end = at + ((keyLength + 3) >>> 2); at < end; at++) words[word + at] = from[fromWord + at]!;
+    const end = HEAD_WORDS + ((keyLength + 3) >>> 2);
+    if (keyLength > LONG_KEY_BYTES) words.set(from.subarray(fromWord + HEAD_WORDS, fromWord + end), word + HEAD_WORDS);
+    else for (let at = HEAD_WORDS; at < end; at++) words[word + at] = from[fromWord + at]!;
     if (previous === of) from[fromWord + 7] = place;
     else if (previous !== NOWHERE) this.#follow(previous, place);
     return place;
@@ -494,7 +500,7 @@ export class VersionBlocks {
 
   /**
    * Moves versions together, so that the memory between them can be freed.
-   * @param budget maximum number of versions to visit
+   * @param budget maximum number of versions to visit. A large one that moves counts as several
    * @returns whether there is nothing more to move
    */
   moveStep(budget: number, moved: Moved): boolean {
@@ -517,7 +523,7 @@ export class VersionBlocks {
     return chosen !== 0;
   }
 
-  /** @returns the number of versions visited */
+  /** @returns the number of versions visited, as `moveStep` counts them */
   #moveFrom(number: number, budget: number, moved: Moved): number {
     const block = this.#blocks[number]!;
     let visited = 0;
@@ -527,7 +533,9 @@ export class VersionBlocks {
       const size = sizeAt(block, word);
       this.#emptiedTo += size;
       visited++;
-      if ((block.words[word + 8]! & REMOVED) === 0) this.#move(number * POSITIONS + (word >>> 1), size, moved);
+      if ((block.words[word + 8]! & REMOVED) !== 0) continue;
+      this.#move(number * POSITIONS + (word >>> 1), size, moved);
+      visited += looksFor(size);
     }
     return visited;
   }

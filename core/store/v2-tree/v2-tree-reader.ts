@@ -13,6 +13,8 @@
 import type { Bytes } from "../../bytes/bytes.ts";
 import type { QuorateError } from "../../errors.ts";
 import { assert } from "../../invariant.ts";
+import { KeyMap } from "../mvcc/key-map.ts";
+import { looksFor } from "../mvcc/read-budget.ts";
 import type { RevisionRecord } from "../version-store-port.ts";
 import { Backlog, type Telling, type Waiting } from "../watch/backlog.ts";
 import { ToldRevision } from "../watch/told-revision.ts";
@@ -42,7 +44,7 @@ interface Watch {
 export class V2Tree implements V2TreeView {
   readonly #context: V2Context;
   readonly #history: V2History;
-  readonly #watches = new Map<Bytes, Set<Watch>>();
+  readonly #watches = new KeyMap<Set<Watch>>();
   #watchCount = 0;
   readonly #ofMember: WatchCount;
   #expired = 0;
@@ -209,7 +211,7 @@ export class V2Tree implements V2TreeView {
     const removed = new Set<Bytes>();
     if (record.note !== null) {
       for (const key of keysOf(record)) {
-        yield 1;
+        yield 1 + looksFor(key.length);
         const gone = pathOfKey(key);
         if (!isBelow(gone, path)) continue;
         if (this.#watches.has(gone)) removed.add(gone);

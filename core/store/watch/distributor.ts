@@ -3,11 +3,12 @@
  * their watchers take events. So each group gets all its events of a revision in one step.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
+import { looksFor } from "../mvcc/read-budget.ts";
 import type { RevisionRecord, VersionStore } from "../version-store-port.ts";
 import { Backlog, type Telling } from "./backlog.ts";
 import { LongRevision, type SortedKeys, sortedKeysOf } from "./long-revision.ts";
 import type { RangeIndex } from "./range-index.ts";
-import { NO_DELETE, PREV_KV, RecordEvents, looksFor } from "./record-events.ts";
+import { NO_DELETE, PREV_KV, RecordEvents } from "./record-events.ts";
 import { ToldRevision } from "./told-revision.ts";
 import type { Place, WatchGroup, WatchLimits } from "./watch-group.ts";
 import type { WatchEvent } from "./watcher.ts";
@@ -138,7 +139,8 @@ export class Distributor<P extends Place> {
     let pairsLeft = PAIRS_PER_LOOK * limits.historyLooksMax + OVERLAP_USUAL * events.length;
     for (let at = 0; at < events.length; at++) {
       let previousBytes = 0;
-      for (const first of ranges.containing(events.key(at))) {
+      const key = events.key(at);
+      for (const first of ranges.containing(key)) {
         if (--pairsLeft < 0) return null;
         for (let group: WatchGroup<P> | null = first; group !== null; group = group.sibling) {
           const event = events.event(at, group.flags);
@@ -150,7 +152,7 @@ export class Distributor<P extends Place> {
         }
         yield 1;
       }
-      yield 1 + looksFor(previousBytes);
+      yield 1 + looksFor(key.length + previousBytes);
     }
     return lists;
   }

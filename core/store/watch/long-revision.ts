@@ -6,8 +6,9 @@ import type { Bytes } from "../../bytes/bytes.ts";
 import { assert, verify } from "../../invariant.ts";
 import type { KeyRange } from "../command.ts";
 import { boundsOf, isInRange } from "../mvcc/key-range.ts";
+import { KeySlices, looksFor } from "../mvcc/read-budget.ts";
 import { sortInSlices } from "../mvcc/sliced-sort.ts";
-import { PREV_KV, type RecordEvents, eventBytes, looksFor } from "./record-events.ts";
+import { PREV_KV, type RecordEvents, eventBytes } from "./record-events.ts";
 import type { WatchEvent } from "./watcher.ts";
 
 /** The part of a revision that a group of watchers gets. */
@@ -36,8 +37,15 @@ const EVENT_LOOKS = 7;
 /** Sorts in steps, each of which yields its size. */
 export function* sortedKeysOf(record: RecordEvents): Generator<number, SortedKeys, void> {
   const keys: Bytes[] = [];
-  while (keys.length < record.length) if (keys.push(record.key(keys.length)) % STEP_KEYS === 0) yield STEP_KEYS;
-  const sorting = sortInSlices([...keys.keys()], (a, b) => (keys[a]! < keys[b]! ? -1 : 1));
+  const slices = new KeySlices(STEP_KEYS);
+  let bytes = 0;
+  while (keys.length < record.length) {
+    const key = record.key(keys.length);
+    keys.push(key);
+    bytes += key.length;
+    if (slices.endsWith(key.length)) yield STEP_KEYS;
+  }
+  const sorting = sortInSlices([...keys.keys()], (a, b) => (keys[a]! < keys[b]! ? -1 : 1), bytes / Math.max(1, keys.length));
   let step = sorting.next();
   for (; step.done !== true; step = sorting.next()) yield STEP_KEYS;
   const order = step.value;

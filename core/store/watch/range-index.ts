@@ -6,12 +6,13 @@
 import { type Bytes, EMPTY, ZERO, prefixEnd, successor } from "../../bytes/bytes.ts";
 import { assert } from "../../invariant.ts";
 import type { KeyRange } from "../command.ts";
+import { KeyMap } from "../mvcc/key-map.ts";
 import { IntervalTree } from "./interval-tree.ts";
 
 /** Maps ranges to items, at most one per range. Different encodings of the same range may be treated as equal. */
 export class RangeIndex<T extends object> {
-  readonly #keys = new Map<Bytes, T>();
-  readonly #prefixes = new Map<Bytes, T>();
+  readonly #keys = new KeyMap<T>();
+  readonly #prefixes = new KeyMap<T>();
   /** Number of prefixes by length, and the sorted lengths. */
   readonly #prefixesOfLength = new Map<number, number>();
   #lengths: number[] = [];

@@ -103,11 +103,6 @@ export function eventBytes(event: WatchEvent): number {
   return kv.key.length + kv.value.length + (prev === null ? 0 : prev.key.length + prev.value.length);
 }
 
-/** Reading so many bytes takes as long as looking at a key. */
-const LOOK_BYTES = 512;
-/** As how many more keys so many bytes count in a slice of work. */
-export const looksFor = (bytes: number): number => Math.floor(bytes / LOOK_BYTES);
-
 export function eventsBytes(events: readonly WatchEvent[]): number {
   let bytes = 0;
   for (const event of events) bytes += eventBytes(event);

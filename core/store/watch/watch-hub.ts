@@ -9,12 +9,12 @@
 import type { Bytes } from "../../bytes/bytes.ts";
 import { assert, must, verify } from "../../invariant.ts";
 import { isInRange } from "../mvcc/key-range.ts";
-import { FEW_KEYS, ReadBudget } from "../mvcc/read-budget.ts";
+import { FEW_KEYS, ReadBudget, looksFor } from "../mvcc/read-budget.ts";
 import type { RevisionRecord, VersionStore } from "../version-store-port.ts";
 import { Distributor } from "./distributor.ts";
 import { LongEvents } from "./long-revision.ts";
 import { RangeIndex } from "./range-index.ts";
-import { type Before, NO_DELETE, NO_PUT, PREV_KV, RecordEvents, eventBytes, looksFor } from "./record-events.ts";
+import { type Before, NO_DELETE, NO_PUT, PREV_KV, RecordEvents, eventBytes } from "./record-events.ts";
 import { WatchCount } from "./watch-count.ts";
 import { type Tally, WATCH_LIMITS, WatchGroup, type WatchLimits } from "./watch-group.ts";
 import type { WatchEvent, WatchOptions, WatchTake, Watcher } from "./watcher.ts";
