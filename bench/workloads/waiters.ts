@@ -21,52 +21,63 @@ interface Side {
   release(id: number): Promise<void>;
 }
 
-export async function waiters({ progress }: { readonly progress: Progress }): Promise<Row[]> {
-  const figures: { kilobytes: number; handover: number }[] = [];
-  for (const contender of contenders()) {
-    const found = await withServers([contender], [], ([server]) => measure(server!, contender.api === "quorate" ? v1 : gateway));
-    progress(`${contender.name}: ${JSON.stringify(found)}`);
-    figures.push(found);
-  }
-  const [ours, etcd] = figures as [(typeof figures)[0], (typeof figures)[0]?];
-  const workload = `${WAITERS.toLocaleString("en-US")} wait for one lock`;
-  return [
-    { workload, measure: "memory kB per waiter", ours: ours.kilobytes, etcd: etcd?.kilobytes },
-    { workload, measure: "release to next p50 ms", ours: ours.handover, etcd: etcd?.handover },
-  ];
+/** Clients that wait at one server. */
+interface Line {
+  readonly kilobytes: number;
+  /** Releases the lock. @returns the milliseconds until the next client has it */
+  handOver(): Promise<number>;
 }
 
-async function measure(server: ServerProcess, sideOf: (post: Post) => Side): Promise<{ kilobytes: number; handover: number }> {
+export async function waiters({ progress }: { readonly progress: Progress }): Promise<Row[]> {
+  const list = contenders();
   const agent = new Agent({ keepAlive: true, maxSockets: Infinity });
-  try {
-    const side = sideOf(poster(server, agent));
-    await side.acquire(1);
-    await sleep(SETTLE_MS);
-    const before = residentMegabytes(server.pid);
-    const turns = new Map<number, Promise<void>>();
-    // Started one after another, so that their order is known.
-    for (let id = 2; id < WAITERS + 2; id++) {
-      const turn = side.acquire(id);
-      turn.catch(() => {}); // disconnected at the end
-      turns.set(id, turn);
-      if (id % 20 === 0) await sleep(20);
+  return withServers(list, [], async (servers) => {
+    try {
+      const lines: Line[] = [];
+      for (const [n, server] of servers.entries()) {
+        lines.push(await lineUp(server, (list[n]!.api === "quorate" ? v1 : gateway)(poster(server, agent))));
+        progress(`${list[n]!.name}: all clients wait`);
+      }
+      // In turns, because this process gets quicker as it runs.
+      const times = lines.map((): number[] => []);
+      for (let round = 0; round < RELEASES; round++) for (const [n, line] of lines.entries()) times[n]!.push(await line.handOver());
+      const [ours, etcd] = times.map(median);
+      const workload = `${WAITERS.toLocaleString("en-US")} wait for one lock`;
+      return [
+        { workload, measure: "memory kB per waiter", ours: lines[0]!.kilobytes, etcd: lines[1]?.kilobytes },
+        { workload, measure: "release to next p50 ms", ours: ours!, etcd },
+      ];
+    } finally {
+      agent.destroy();
     }
-    await sleep(SETTLE_MS);
-    const kilobytes = ((residentMegabytes(server.pid) - before) * 1024) / WAITERS;
-    const times: number[] = [];
-    let holder = 1;
-    for (let n = 0; n < RELEASES; n++) {
+  });
+}
+
+async function lineUp(server: ServerProcess, side: Side): Promise<Line> {
+  await side.acquire(1);
+  await sleep(SETTLE_MS);
+  const before = residentMegabytes(server.pid);
+  const turns = new Map<number, Promise<void>>();
+  // Started one after another, so that their order is known.
+  for (let id = 2; id < WAITERS + 2; id++) {
+    const turn = side.acquire(id);
+    turn.catch(() => {}); // disconnected at the end
+    turns.set(id, turn);
+    if (id % 20 === 0) await sleep(20);
+  }
+  await sleep(SETTLE_MS);
+  let holder = 1;
+  return {
+    kilobytes: ((residentMegabytes(server.pid) - before) * 1024) / WAITERS,
+    handOver: async () => {
       const next = Promise.race([...turns].map(([id, turn]) => turn.then(() => id)));
       const begun = performance.now();
       await side.release(holder);
       holder = await next;
-      times.push(performance.now() - begun);
       turns.delete(holder);
-    }
-    return { kilobytes, handover: median(times) };
-  } finally {
-    agent.destroy();
-  }
+      return performance.now() - begun;
+    },
+  };
 }
 
 type Post = (method: string, path: string, body?: object) => Promise<void>;
