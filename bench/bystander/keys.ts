@@ -13,7 +13,7 @@ import { GrpcClient } from "../../test/helpers/grpc-client.ts";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
 import { base64 } from "../load/requests.ts";
 import { runLoad } from "../load/run-load.ts";
-import { ALL, GRPC_HEADERS, KEYS, WATCHES, type Work, ask, atOnce, fill, newWatch, revisionOf, sendBurst } from "./work.ts";
+import { ALL, GRPC_HEADERS, KEYS, WATCHES, type Work, ask, atOnce, compactAll, fill, newWatch, sendBurst } from "./work.ts";
 
 const LEASES = 100_000;
 const LEASE_SECONDS = 30;
@@ -139,10 +139,6 @@ function readEvents(options: http.RequestOptions, body?: string): Promise<void> 
 }
 
 /** Deletes the history of all keys, which were written twice. */
-async function compactAll(server: ServerProcess): Promise<void> {
-  await ask(server, "/v3/kv/compaction", JSON.stringify({ revision: await revisionOf(server), physical: true }));
-}
-
 const encodeRenewal = protobufEncoder(m.LEASE_KEEP_ALIVE_REQUEST);
 const renewal = (n: number): Bytes => encodeRenewal({ id: String(n + 1) });
 

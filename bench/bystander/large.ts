@@ -2,7 +2,7 @@
 import http from "node:http";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
 import { base64, putRequest } from "../load/requests.ts";
-import { type Work, ask, atOnce, revisionOf } from "./work.ts";
+import { type Work, ask, atOnce, compactAll, revisionOf } from "./work.ts";
 
 const MB = 1_000_000;
 const KEYS = 200;
@@ -69,10 +69,11 @@ export const LARGE_WORKS: readonly Work[] = [
   },
   reading("GET /v1/leases/1, the same", "/v1/leases/1"),
   reading("GET /v2/keys of their directory", "/v2/keys/?recursive=true"),
-  {
-    ...reading("GET /v1/deletions, these keys", "/v1/deletions?prefix=/names/"),
-    prepare: (server) => ask(server, "/v3/kv/deleterange", JSON.stringify(NAMES)),
-  },
+  reading("GET /v1/diff, these keys", "/v1/diff?prefix=/names/&since=1"),
+  { name: "delete of these keys", prepare: compactAll, do: (server) => ask(server, "/v3/kv/deleterange", JSON.stringify(NAMES)) },
+  reading("GET /v1/deletions, these keys", "/v1/deletions?prefix=/names/"),
+  { name: "hash of their history", do: (server) => ask(server, "/v3/maintenance/hashkv", "{}") },
+  { name: "their compaction", do: compactAll },
   inPast("50 watches of v2 from before 100 values of 1 MB", true, (server, since) =>
     atOnce(50, () => ask(server, `/v2/keys/values/last?wait=true&waitIndex=${since}`)),
   ),
@@ -94,5 +95,12 @@ export const LARGE_WORKS: readonly Work[] = [
     onlyOurs: true,
     prepare: (server) => put(server, "/values/odd", "\b".repeat(MB)),
     do: (server) => atOnce(10, () => ask(server, "/v2/keys/values/odd")),
+  },
+  {
+    name: "compaction of every other one of 2,000 values of 100 kB",
+    prepare: async (server) => {
+      for (let n = 0; n < 2_000; n++) await put(server, n % 2 === 0 ? "/gaps/again" : `/gaps/${n}`, "v".repeat(MB / 10));
+    },
+    do: compactAll,
   },
 ];

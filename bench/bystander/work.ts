@@ -105,3 +105,8 @@ export function sendBurst({ url }: ServerProcess, path: string, total: number, m
     });
   return { untilReplies, close: () => session.destroy() };
 }
+
+/** Compacts the whole history, and waits until its memory is freed. */
+export async function compactAll(server: ServerProcess): Promise<void> {
+  await ask(server, "/v3/kv/compaction", JSON.stringify({ revision: await revisionOf(server), physical: true }));
+}

@@ -108,6 +108,18 @@ test("undo does not bring back what a directory with a TTL contained", async () 
   ]);
 });
 
+test("long keys are all listed in their order, and the reply is sent in pieces", async () => {
+  const keys = [3, 1, 2, 0].map((n) => `app/${String(n).padStart(300_000, "k")}`);
+  await ask("POST", "/v1/txn", { body: { success: keys.map((key) => ({ op: "put", key, value: "" })) } });
+  for (const [reply, list] of [
+    [await ask("GET", `/v1/diff?prefix=app/&since=${since}`), "changes"],
+    [await undo({ prefix: "app/", since, dryRun: true }), "keys"],
+  ] as const) {
+    expect(reply.headers.get("transfer-encoding")).toBe("chunked");
+    expect((reply.json![list] as { key: string }[]).map(({ key }) => keys.indexOf(key))).toEqual([3, 1, 2, 0]);
+  }
+});
+
 test("values of any size can be compared by their keys, and too many are refused before they are in memory", async () => {
   for (const key of ["a", "b", "c", "d", "e"]) await put(`app/${key}`, "x".repeat(1_000_000));
   const path = `/v1/diff?prefix=app/&since=${since}`;

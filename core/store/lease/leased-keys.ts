@@ -4,6 +4,7 @@
 import { type Bytes, ZERO, successor } from "../../bytes/bytes.ts";
 import { type KeyRange, type KeyValue, type LeaseId, NO_LEASE } from "../command.ts";
 import { assert, verify } from "../../invariant.ts";
+import { looksFor } from "../mvcc/read-budget.ts";
 import type { DeletedKeys, VersionHead, VersionStore } from "../version-store-port.ts";
 import type { LeaseTable } from "../state-storage-port.ts";
 
@@ -14,6 +15,8 @@ const OTHERS_MAX = 8;
 
 /** If there are no more keys and leases for each key of a range, it is quicker to look at all leases than for that of each key. */
 const LARGE_PART = 8;
+
+const areMany = (keys: number, bytes: number): boolean => keys + looksFor(bytes) >= MANY_KEYS;
 
 interface NewVersion {
   readonly key: Bytes;
@@ -82,11 +85,17 @@ export class LeasedKeys {
   /** Detaches the keys of leases that lose many keys, and all of them, which is much quicker than one by one. @returns these leases */
   #emptyLeases(leased: DeletedKeys["leased"]): ReadonlySet<LeaseId> {
     const emptied = new Set<LeaseId>();
-    if (leased.length < MANY_KEYS) return emptied;
+    if (
+      !areMany(
+        leased.length,
+        leased.reduce((bytes, { key }) => bytes + key.length, 0),
+      )
+    )
+      return emptied;
     const counts = new Map<LeaseId, number>();
     for (const { lease } of leased) counts.set(lease, (counts.get(lease) ?? 0) + 1);
     for (const [lease, count] of counts) {
-      if (count < MANY_KEYS || this.#leases.keyCount(lease) !== count) continue;
+      if (this.#leases.keyCount(lease) !== count || !areMany(count, this.#leases.keyBytes?.(lease) ?? 0)) continue;
       this.#leases.detachAll(lease);
       emptied.add(lease);
     }
@@ -95,8 +104,9 @@ export class LeasedKeys {
 
   /** Deletes all keys of a lease, in byte order. */
   deleteOf(lease: LeaseId): void {
+    const bytes = this.#leases.keyBytes?.(lease) ?? 0;
     const keys = this.#leases.detachAll(lease);
-    const range = keys.length < MANY_KEYS ? null : rangeAround(keys);
+    const range = areMany(keys.length, bytes) ? rangeAround(keys) : null;
     const found = range === null ? Infinity : this.#store.count(range);
     if (range !== null && found <= keys.length * (1 + OTHERS_MAX)) {
       let own: ReadonlySet<Bytes> | undefined;

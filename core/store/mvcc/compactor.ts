@@ -82,6 +82,8 @@ export class Compactor {
     const { blocks, tree, histories } = this.#parts;
     histories.freeing(blocks.modRevision(place));
     let cost = 1;
+    // A deletion loses its key with the version before it.
+    const lastKey = blocks.isLive(place) || blocks.next(place) !== NOWHERE ? null : blocks.key(place);
     for (let old = blocks.previous(place); old !== NOWHERE; old = blocks.previous(place)) {
       cost += this.#costOfFreeing(old);
       this.#host.onFree(old);
@@ -90,9 +92,9 @@ export class Compactor {
     }
     if (blocks.isLive(place)) return cost;
     this.#host.onFree(place);
-    if (blocks.next(place) === NOWHERE) {
-      const newest = tree.find(blocks.key(place));
-      assert(newest === place, () => `the index has another version of ${JSON.stringify(blocks.key(place))} than its last one`);
+    if (lastKey !== null) {
+      const newest = tree.find(lastKey);
+      assert(newest === place, () => `the index has another version of ${JSON.stringify(lastKey)} than its last one`);
       tree.removeFound();
     }
     blocks.unlink(place); // `#removeDead` frees it, because the log still refers to it

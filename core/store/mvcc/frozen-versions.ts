@@ -124,7 +124,9 @@ function* historyOf(parts: StoreParts, { revision, compactedRevision }: HistoryB
   }
   for (let at = Math.max(compactedRevision + 1, log.first); at <= revision; at++) {
     for (const place of placesOf(log.entry(at))) {
-      version.read(blocks.blockAt(place), place);
+      const withKey = blocks.withKey(place);
+      version.read(blocks.blockAt(withKey), withKey);
+      if (withKey !== place) version.delete(blocks.modRevision(place));
       assert(version.modRevision === at, () => `the history has a version of revision ${version.modRevision} at revision ${at}`);
       const replaced = version.version === 1 ? blocks.previous(place) : NOWHERE;
       if (replaced !== NOWHERE && blocks.isLive(replaced)) {

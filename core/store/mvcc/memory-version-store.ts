@@ -54,7 +54,7 @@ import { LoggedRevision, entryOf, noteOf, placesOf } from "./logged-revision.ts"
 import { RevisionLog } from "./revision-log.ts";
 import type { LoadedVersions, StoreParts } from "./store-parts.ts";
 import { VERSION_OVERHEAD_BYTES, isLive, makeTombstone, makeVersion, versionBytes, versionHash } from "./version.ts";
-import { NOWHERE, type Place } from "./version-block.ts";
+import { HEAD_BYTES, NOWHERE, type Place } from "./version-block.ts";
 import { VersionBlocks } from "./version-blocks.ts";
 
 /** A revision with more keys can be read in parts. Below that, it takes a millisecond or two. */
@@ -66,9 +66,6 @@ const REPLACED_AT_ONCE = 4 * 1024 * 1024;
 type KeyOnly = boolean | RangeRequest;
 /** Those of the port, and the request whose filters the keys are for. */
 type OwnScanOptions = ScanOptions & { readonly request?: RangeRequest };
-
-/** About what the mark of a deletion takes in a block. */
-const TOMBSTONE_BYTES = 80;
 
 /** Adds the changes of a revision, which are read when somebody needs them. */
 function readLater<R extends Omit<RevisionRecord, "kvs">>(record: R, read: () => readonly KeyValue[]): R & RevisionRecord {
@@ -335,7 +332,7 @@ export class MemoryVersionStore implements StateVersions {
   }
 
   prepareDeletion(keys: number): Iterable<void> {
-    return this.#parts.blocks.touchAhead(keys * TOMBSTONE_BYTES);
+    return this.#parts.blocks.touchAhead(keys * HEAD_BYTES);
   }
 
   /** Like `#bury` of each. See `VersionBlocks.addTombstones`. */
@@ -354,7 +351,7 @@ export class MemoryVersionStore implements StateVersions {
     const { blocks } = this.#parts;
     const open = this.#revision + 1;
     const again = blocks.modRevision(old) === open;
-    const place = blocks.addTombstone(old, open, again ? blocks.previous(old) : old);
+    const place = again ? blocks.add(makeTombstone(blocks.key(old), open), blocks.previous(old)) : blocks.addTombstone(old, open);
     const bytes = blocks.bytes(old);
     const ownBytes = blocks.bytes(place);
     this.#hash = (this.#hash - blocks.hash(old)) | 0;
@@ -379,7 +376,8 @@ export class MemoryVersionStore implements StateVersions {
     const { blocks, tree } = this.#parts;
     this.#pendingSorted = false;
     const again = old !== undefined && blocks.modRevision(old) === kv.modRevision;
-    const place = blocks.add(kv, old === undefined ? NOWHERE : again ? blocks.previous(old) : old);
+    const previous = old === undefined ? NOWHERE : again ? blocks.previous(old) : old;
+    const place = isLive(kv) || again ? blocks.add(kv, previous) : blocks.addTombstone(previous, kv.modRevision);
     tree.setFound(kv.key, place);
     if (old !== undefined) {
       const [wasLive, bytes] = [blocks.isLive(old), blocks.bytes(old)];

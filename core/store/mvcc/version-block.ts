@@ -9,6 +9,9 @@
  *     then the key, the value, the lease, and the content type after its length
  *
  * Snapshots of members contain versions in this form too (copied-versions.ts), so it cannot change without a new one there.
+ *
+ * One command can delete all keys, and copying their names would take seconds. So in memory, but never in a snapshot, the mark of a deletion
+ * may *borrow* the key of the previous version, which compaction frees together with it. Its own key is then empty, and word 5 has the length.
  */
 import { type Bytes, EMPTY, bytesFrom, viewOf, writeBytes } from "../../bytes/bytes.ts";
 import { freeMemory } from "../../bytes/free-memory.ts";
@@ -49,6 +52,8 @@ export const VERSION_MAX = 2 ** (64 - HIGH_BITS) - 1;
 export const KEY_LENGTH_MASK = 0x3fff_ffff;
 export const TYPED = 0x4000_0000;
 export const REMOVED = 0x8000_0000;
+/** The word with the length of a borrowed key. */
+export const BORROWED_LENGTH = 5;
 
 /** Beyond so many equal bytes, it is quicker to compare strings. */
 const COMPARED_BYTES_MAX = 16;
@@ -120,7 +125,13 @@ export function writeVersionHead({ words, bytes }: Block, word: number, kv: Vers
   writeBytes(contentType, bytes, at + TYPE_LENGTH_BYTES);
 }
 
-/** Reads the version that begins at this word. @param known its key, if the caller has it @param keyOnly leaves the value empty */
+/** Length of the key that the version at this word borrows; 0 if it has its own. */
+export function borrowedAt({ words }: Block, word: number): number {
+  const isBare = (words[word + 8]! & KEY_LENGTH_MASK) === 0 && words[word + 2] === 0 && words[word + 4] === 0;
+  return isBare ? words[word + BORROWED_LENGTH]! : 0;
+}
+
+/** Reads the version that begins at this word. @param known its key, if the caller has it. Required if that is borrowed @param keyOnly leaves the value empty */
 export function versionAt(block: Block, word: number, known?: Bytes, keyOnly = false): KeyValue {
   const { words, bytes } = block;
   const keyAt = (word + HEAD_WORDS) << 2;

@@ -23,6 +23,7 @@ import { HASH_SEED, type ReadVersion, VERSION_OVERHEAD_BYTES, hashPart } from ".
 import type { VersionRow } from "./version-row.ts";
 import {
   BLOCK_BYTES_MAX,
+  BORROWED_LENGTH,
   Block,
   HEAD_BYTES,
   HEAD_WORDS,
@@ -38,6 +39,7 @@ import {
   UNIT_BITS,
   UNIT_BYTES,
   WORD,
+  borrowedAt,
   hashAfter,
   hashAt,
   leaseAt,
@@ -60,9 +62,6 @@ const SHARED_PART = 0.25;
 const GAPS_BLOCKS_MIN = 4;
 /** ... and than this part of what was written. */
 const GAPS_PART = 0.25;
-
-/** A longer key is copied more quickly by the runtime than by a loop. */
-const LONG_KEY_BYTES = 512;
 
 const PAGE_BYTES = 4_096;
 const TOUCHED_AT_ONCE = 64 * PAGE_BYTES;
@@ -217,17 +216,17 @@ export class VersionBlocks {
   addTombstones(places: Place[], modRevision: number, withLeased: boolean): { hash: number; bytes: number; ownBytes: number } | null {
     const blocks = this.#blocks;
     const low = modRevision >>> 0;
-    let [size, hash, keyBytes, valueBytes] = [0, 0, 0, 0];
+    let [hash, keyBytes, valueBytes] = [0, 0, 0];
     for (let at = 0; at < places.length; at++) {
       const { words } = blocks[places[at]! >>> PLACE_BITS]!;
       const word = (places[at]! & POSITION_MASK) << 1;
       const keyLength = words[word + 8]!;
-      if (keyLength > LONG_KEY_BYTES || words[word] === low || (!withLeased && words[word + 3]! >>> HIGH_BITS > 0)) return null;
-      size += (HEAD_BYTES + keyLength + UNIT_BYTES - 1) & -UNIT_BYTES;
+      if (keyLength > KEY_LENGTH_MASK || words[word] === low || (!withLeased && words[word + 3]! >>> HIGH_BITS > 0)) return null;
       hash = (hash + words[word + 5]!) | 0;
       keyBytes += keyLength;
       valueBytes += words[word + 9]!;
     }
+    const size = places.length * HEAD_BYTES;
     const block = blocks[this.#newest];
     if (block === undefined || block.end + size > block.bytes.length) return null;
     const high = Math.floor(modRevision / WORD);
@@ -236,40 +235,38 @@ export class VersionBlocks {
       const from = blocks[places[at]! >>> PLACE_BITS]!.words;
       const fromWord = (places[at]! & POSITION_MASK) << 1;
       const word = (place & POSITION_MASK) << 1;
-      const keyLength = from[fromWord + 8]!;
       words[word] = low;
       words[word + 3] = high;
+      words[word + BORROWED_LENGTH] = from[fromWord + 8]!;
       words[word + 6] = places[at]!;
-      words[word + 8] = keyLength;
-      for (let part = HEAD_WORDS, end = part + ((keyLength + 3) >>> 2); part < end; part++) words[word + part] = from[fromWord + part]!;
       places[at] = from[fromWord + 7] = place;
-      place += (HEAD_BYTES + keyLength + UNIT_BYTES - 1) >>> UNIT_BITS;
+      place += HEAD_BYTES >>> UNIT_BITS;
     }
     const ownBytes = keyBytes + places.length * VERSION_OVERHEAD_BYTES;
     return { hash, bytes: ownBytes + valueBytes, ownBytes };
   }
 
-  /** Adds the mark that the key of a version was deleted, like `add` of a tombstone, but much quicker. */
-  addTombstone(of: Place, modRevision: number, previous: Place): Place {
+  /** Adds the mark that the key of a version was deleted at a later revision. It borrows that key: see version-block.ts. */
+  addTombstone(of: Place, modRevision: number): Place {
     assert(this.isLive(of), () => "a key is deleted twice");
-    const from = this.#blockOf(of).words;
-    const fromWord = (of & POSITION_MASK) << 1;
-    const keyLength = from[fromWord + 8]! & KEY_LENGTH_MASK;
-    const place = this.#reserve(HEAD_BYTES + keyLength);
+    const place = this.#reserve(HEAD_BYTES);
     const { words } = this.#blockOf(place);
     const word = (place & POSITION_MASK) << 1;
     // All other words are 0, because no part of a block is written twice.
     words[word] = modRevision;
     words[word + 3] = Math.floor(modRevision / WORD);
-    words[word + 6] = previous;
-    words[word + 8] = keyLength;
-    // Whole words: what follows the key belongs to nothing.
-    const end = HEAD_WORDS + ((keyLength + 3) >>> 2);
-    if (keyLength > LONG_KEY_BYTES) words.set(from.subarray(fromWord + HEAD_WORDS, fromWord + end), word + HEAD_WORDS);
-    else for (let at = HEAD_WORDS; at < end; at++) words[word + at] = from[fromWord + at]!;
-    if (previous === of) from[fromWord + 7] = place;
-    else if (previous !== NOWHERE) this.#follow(previous, place);
+    words[word + BORROWED_LENGTH] = this.#keyLength(of);
+    words[word + 6] = of;
+    this.#follow(of, place);
     return place;
+  }
+
+  /** The version that has the bytes of the key of this one. */
+  withKey(place: Place): Place {
+    if (borrowedAt(this.#blockOf(place), (place & POSITION_MASK) << 1) === 0) return place;
+    const previous = this.previous(place);
+    assert(previous !== NOWHERE, () => `the key that revision ${this.modRevision(place)} has deleted is read after it was freed`);
+    return previous;
   }
 
   /** Links a new version to the one before it. */
@@ -404,8 +401,7 @@ export class VersionBlocks {
   bytes(place: Place): number {
     const block = this.#blockOf(place);
     const word = (place & POSITION_MASK) << 1;
-    const keyLength = block.words[word + 8]! & KEY_LENGTH_MASK;
-    return keyLength + block.words[word + 9]! + typeLengthAt(block, word) + VERSION_OVERHEAD_BYTES;
+    return this.keyBytes(place) + block.words[word + 9]! + typeLengthAt(block, word) + VERSION_OVERHEAD_BYTES;
   }
 
   valueBytes(place: Place): number {
@@ -413,15 +409,15 @@ export class VersionBlocks {
   }
 
   keyBytes(place: Place): number {
-    return this.#blockOf(place).words[((place & POSITION_MASK) << 1) + 8]! & KEY_LENGTH_MASK;
+    return this.#keyLength(place) || borrowedAt(this.#blockOf(place), (place & POSITION_MASK) << 1);
   }
 
   key(place: Place): Bytes {
     const { words, bytes } = this.#blockOf(place);
     const word = (place & POSITION_MASK) << 1;
     assert((words[word + 8]! & REMOVED) === 0, () => "the key of a version is read after it was removed");
-    const at = (word + HEAD_WORDS) << 2;
-    return bytesFrom(bytes, at, at + (words[word + 8]! & KEY_LENGTH_MASK));
+    const [at, length] = [(word + HEAD_WORDS) << 2, words[word + 8]! & KEY_LENGTH_MASK];
+    return length === 0 && this.keyBytes(place) > 0 ? this.key(this.withKey(place)) : bytesFrom(bytes, at, at + length);
   }
 
   hasLease(place: Place): boolean {
@@ -444,10 +440,10 @@ export class VersionBlocks {
     const block = this.#blockOf(place);
     const word = (place & POSITION_MASK) << 1;
     assert((block.words[word + 8]! & REMOVED) === 0, () => "a version is read after it was removed");
-    return versionAt(block, word, known, keyOnly);
+    return versionAt(block, word, known ?? (borrowedAt(block, word) > 0 ? this.key(place) : undefined), keyOnly);
   }
 
-  /** Keeps versions readable as long as somebody has the result, also after they were removed. */
+  /** Keeps values readable as long as somebody has the result, also after they were removed. */
   keep(places: readonly Place[], form?: KeptForm): KeptVersions {
     const blocks = new Map<number, Block>();
     let last = 0;
@@ -581,6 +577,7 @@ export class VersionBlocks {
     const areThere = [previous, next].every((one) => one === NOWHERE || isThere(one));
     assert(areThere, () => `${name()} is linked with a version that was removed`);
     if (next === NOWHERE) return;
+    assert(this.keyBytes(next) === this.keyBytes(place), () => `${name()} is followed by a version with a key of another length`);
     assert(this.previous(next) === place, () => `${name()} is followed by one that follows another one`);
     assert(this.key(next) === this.key(place), () => `${name()} is followed by a version of another key`);
   }

@@ -7,12 +7,25 @@ import type { MsgpackWriter } from "../../bytes/msgpack.ts";
 import { assert } from "../../invariant.ts";
 import { LINKS_AT } from "./copied-versions.ts";
 import type { StoreParts } from "./store-parts.ts";
-import { HEAD_BYTES, KEY_LENGTH_MASK, NOWHERE, POSITION_MASK, type Place, sizeAt } from "./version-block.ts";
+import {
+  BORROWED_LENGTH,
+  type Block,
+  HEAD_BYTES,
+  KEY_LENGTH_MASK,
+  NOWHERE,
+  POSITION_MASK,
+  type Place,
+  UNIT_BYTES,
+  sizeAt,
+} from "./version-block.ts";
 
 /** Number of keys that are taken from the index at once. */
 const LISTED_KEYS = 1_000;
 /** Number of versions that one step visits at most, whether it copies them or not. */
 const STEP_VERSIONS = 10_000;
+/** Where the length of the key of a version is, in bytes. */
+const KEY_LENGTH_AT = 32;
+const ZEROS = new DataView(new ArrayBuffer(UNIT_BYTES));
 
 /** The part of the history that a view has. */
 export interface HistoryBounds {
@@ -94,12 +107,21 @@ export class VersionCopier {
     const word = (place & POSITION_MASK) << 1;
     const at = frame.length;
     frame.copy(block.view, word << 2, (word << 2) + sizeAt(block, word));
+    const withKey = blocks.withKey(place);
+    if (withKey !== place) addKey(frame, at, blocks.blockAt(withKey), withKey);
     const { view } = frame;
     view.setUint32(at + LINKS_AT, this.#copied < 0 ? 0 : 1, true);
     view.setUint32(at + LINKS_AT + 4, 0);
     this.#copied = modRevision;
-    if (blocks.isLive(place)) return;
-    // What `addTombstone` has copied behind the key belongs to a value that was deleted.
-    for (let byte = at + HEAD_BYTES + (block.words[word + 8]! & KEY_LENGTH_MASK); byte < frame.length; byte++) view.setUint8(byte, 0);
   }
+}
+
+/** Gives the last copy in a frame the key that it has borrowed from a version. @param head where the copy begins */
+function addKey(frame: MsgpackWriter, head: number, block: Block, place: Place): void {
+  const word = (place & POSITION_MASK) << 1;
+  const [keyAt, length] = [(word << 2) + HEAD_BYTES, block.words[word + 8]! & KEY_LENGTH_MASK];
+  frame.copy(block.view, keyAt, keyAt + length);
+  frame.copy(ZEROS, 0, -length & (UNIT_BYTES - 1));
+  frame.view.setUint32(head + 4 * BORROWED_LENGTH, 0);
+  frame.view.setUint32(head + KEY_LENGTH_AT, length, true);
 }

@@ -58,8 +58,9 @@ export class VersionInBlock implements HistoryVersion {
     this.lease = leaseAt(block, word, this.lease);
   }
 
-  /** Makes it the deletion of its key at the same revision. */
-  delete(): void {
+  /** Makes it the deletion of its key. */
+  delete(modRevision = this.modRevision): void {
+    this.modRevision = modRevision;
     this.version = this.createRevision = 0;
     this.valueEnd = this.keyEnd;
     this.lease = NO_LEASE;

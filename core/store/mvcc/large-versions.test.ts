@@ -1,0 +1,148 @@
+/** A slice of work has to end after so many bytes too, since a few long keys or large values take as long as thousands of others. */
+import { Readable } from "node:stream";
+import { afterEach, expect, test, vi } from "vitest";
+import { rangeOf } from "../../../test/contract/version-store-port.ts";
+import { historyHash } from "../../api/etcd-file/history-hash.ts";
+import { type Bytes, ZERO } from "../../bytes/bytes.ts";
+import { withoutVerify } from "../../invariant.ts";
+import { deleteOp, putOp, txnOf } from "../../recipes/requests.ts";
+import type { Command, CommandBody } from "../command.ts";
+import { writeSnapshot } from "../snapshot-writer.ts";
+import { StateMachine } from "../state-machine.ts";
+import { sortedKeysOf } from "../watch/long-revision.ts";
+import { RecordEvents } from "../watch/record-events.ts";
+import { MemoryVersionStore } from "./memory-version-store.ts";
+import { ReadBudget } from "./read-budget.ts";
+import { VersionBlocks } from "./version-blocks.ts";
+
+const KEYS = 100;
+const LENGTH = 200_001;
+/** A fifth of all keys. */
+const SLICE_BYTES_MAX = 4_000_000;
+const ALL = { key: ZERO, end: ZERO };
+const name = (at: number) => String(at).padStart(LENGTH, "0") as Bytes;
+const V = "v" as Bytes;
+
+afterEach(() => void vi.restoreAllMocks());
+
+function apply(state: StateMachine, body: CommandBody): void {
+  withoutVerify(() => expect(state.apply({ ...body, time: 1 } as Command, { index: state.appliedIndex + 1, term: 1 }).ok).toBe(true));
+}
+
+function withLongKeys(): StateMachine {
+  const state = new StateMachine({ quotaBytes: 1e9 });
+  for (let at = 0; at < KEYS; at++) apply(state, { kind: "txn", ...txnOf([], [putOp(name(at), V)]) });
+  return state;
+}
+
+function filledStore(blocks = new VersionBlocks()): MemoryVersionStore {
+  const store = new MemoryVersionStore(blocks);
+  for (let at = 0; at < KEYS; at++) store.put(name(at), V, "0");
+  store.commit(null, 1);
+  return store;
+}
+
+/** The most bytes of keys that are read in one of the steps. */
+function mostRead(steps: Iterable<unknown>): number {
+  const { key } = VersionBlocks.prototype;
+  let [most, read] = [0, 0];
+  vi.spyOn(VersionBlocks.prototype, "key").mockImplementation(function (this: VersionBlocks, place) {
+    const found = key.call(this, this.withKey(place));
+    read += found.length;
+    return found;
+  });
+  withoutVerify(() => {
+    for (const _ of steps) [most, read] = [Math.max(most, read), 0];
+  });
+  expect(Math.max(most, read)).toBeGreaterThanOrEqual(LENGTH);
+  return Math.max(most, read);
+}
+
+function* until(step: () => boolean): Generator<void, void, void> {
+  while (!step()) yield;
+}
+
+test("a deletion copies no key, and its keys can be read one by one", () => {
+  const blocks = new VersionBlocks();
+  const store = filledStore(blocks);
+  const [used, size] = [blocks.usedBytes, store.sizeBytes()];
+  store.delete(name(0));
+  store.deleteRange(ALL);
+  const record = store.commit(null, 2)!;
+  expect(blocks.usedBytes - used).toBeLessThan(100 * KEYS);
+  expect(store.sizeBytes() - size, "the quota counts them all the same").toBeGreaterThan(KEYS * LENGTH);
+  expect(record.parts?.key(7)).toBe(name(7));
+  store.check();
+});
+
+test("a snapshot has the same bytes, whether its deletions were executed or loaded", async () => {
+  const state = withLongKeys();
+  apply(state, { kind: "delete", key: name(90), end: ZERO, prevKv: false });
+  const write = (of: StateMachine, withCopies = true): Buffer => {
+    const frozen = of.freeze({ clusterId: "1", index: of.appliedIndex, term: 1 });
+    return Buffer.concat([...frozen.chunks((source) => writeSnapshot(source, withCopies))]);
+  };
+  const copy = new StateMachine({ quotaBytes: 1e9 });
+  await copy.restore(Readable.from([write(state, false)]));
+  expect(write(copy).equals(write(state))).toBe(true);
+  const frozen = [state, copy].map((one) => one.freezeVersions());
+  const [own, loaded] = frozen.map((versions) =>
+    Array.from(versions.history(), (kv) => kv && `${kv.modRevision} ${kv.version} ${kv.key.slice(-3)}`),
+  );
+  expect(own).toEqual(loaded);
+});
+
+test.each([
+  ["in order", [deleteOp(ALL)]],
+  ["out of order", [deleteOp({ key: name(50), end: ZERO }), deleteOp({ key: ZERO, end: name(50) })]],
+])("long keys that one revision has deleted %s are read in slices", (_, deletions) => {
+  const state = withLongKeys();
+  apply(state, { kind: "compact", revision: state.revision });
+  apply(state, { kind: "txn", ...txnOf([], deletions) });
+  const frozen = state.freeze({ clusterId: "1", index: state.appliedIndex, term: 1 });
+  expect(mostRead(frozen.chunks()), "for a snapshot").toBeLessThan(SLICE_BYTES_MAX);
+  vi.restoreAllMocks();
+  expect(mostRead(historyHash(state.freezeVersions(), state.revision, false)), "for a hash").toBeLessThan(SLICE_BYTES_MAX);
+});
+
+test("long keys that are sorted for watches are read in slices", () => {
+  const store = filledStore();
+  store.deleteRange(ALL);
+  const record = store.commit(null, 2)!;
+  expect(mostRead(sortedKeysOf(new RecordEvents(record, () => undefined, record.parts)))).toBeLessThan(SLICE_BYTES_MAX);
+});
+
+test("a count at an earlier revision gives up before it has read many long keys", () => {
+  const store = filledStore();
+  store.deleteRange({ key: name(50), end: ZERO });
+  store.commit(null, 2);
+  const count = () => store.range({ ...rangeOf(ZERO, ZERO), revision: 2, countOnly: true }, new ReadBudget(0, 2_000));
+  expect(mostRead(until(() => count() !== undefined))).toBeLessThan(SLICE_BYTES_MAX);
+});
+
+test("long keys are freed in slices", () => {
+  const store = filledStore();
+  store.deleteRange(ALL);
+  store.commit(null, 2);
+  store.compact(store.revision);
+  expect(mostRead(until(() => store.compactStep(2_000)))).toBeLessThan(SLICE_BYTES_MAX);
+  expect(store.sizeBytes()).toBe(0);
+});
+
+test("large values are freed, and moved together, in slices", () => {
+  const blocks = new VersionBlocks();
+  const store = new MemoryVersionStore(blocks);
+  for (let at = 0; at < 2 * KEYS; at++) {
+    store.put((at % 2 === 0 ? "again" : `once ${at}`) as Bytes, name(at), "0");
+    store.commit(null, 1);
+  }
+  store.compact(store.revision);
+  const removals = vi.spyOn(blocks, "remove");
+  let most = 0;
+  for (let isDone = false; !isDone; removals.mockClear()) {
+    isDone = store.compactStep(100);
+    most = Math.max(most, removals.mock.calls.length);
+  }
+  expect(most * LENGTH).toBeLessThan(SLICE_BYTES_MAX);
+  store.check();
+});
