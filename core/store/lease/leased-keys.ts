@@ -8,7 +8,7 @@ import { looksFor } from "../mvcc/read-budget.ts";
 import type { DeletedKeys, VersionHead, VersionStore } from "../version-store-port.ts";
 import type { LeaseTable } from "../state-storage-port.ts";
 
-/** From this number on, the keys of a lease are deleted as a range, ... */
+/** From this number on, in which long ones count as several, the keys of a lease are deleted as a range, ... */
 const MANY_KEYS = 1_000;
 /** ... unless there are more than this number of others for each of them. Passing over so many takes as long as sorting and finding one. */
 const OTHERS_MAX = 8;
@@ -85,13 +85,8 @@ export class LeasedKeys {
   /** Detaches the keys of leases that lose many keys, and all of them, which is much quicker than one by one. @returns these leases */
   #emptyLeases(leased: DeletedKeys["leased"]): ReadonlySet<LeaseId> {
     const emptied = new Set<LeaseId>();
-    if (
-      !areMany(
-        leased.length,
-        leased.reduce((bytes, { key }) => bytes + key.length, 0),
-      )
-    )
-      return emptied;
+    const bytes = leased.reduce((sum, { key }) => sum + key.length, 0);
+    if (!areMany(leased.length, bytes)) return emptied;
     const counts = new Map<LeaseId, number>();
     for (const { lease } of leased) counts.set(lease, (counts.get(lease) ?? 0) + 1);
     for (const [lease, count] of counts) {
