@@ -124,10 +124,11 @@ function* historyOf(parts: StoreParts, { revision, compactedRevision }: HistoryB
   }
   for (let at = Math.max(compactedRevision + 1, log.first); at <= revision; at++) {
     for (const place of placesOf(log.entry(at))) {
+      const written = blocks.modRevision(place);
+      assert(written === at, () => `the history has a version of revision ${written} at revision ${at}`);
       const withKey = blocks.withKey(place);
       version.read(blocks.blockAt(withKey), withKey);
-      if (withKey !== place) version.delete(blocks.modRevision(place));
-      assert(version.modRevision === at, () => `the history has a version of revision ${version.modRevision} at revision ${at}`);
+      if (withKey !== place) version.delete(at);
       const replaced = version.version === 1 ? blocks.previous(place) : NOWHERE;
       if (replaced !== NOWHERE && blocks.isLive(replaced)) {
         version.delete();
