@@ -11,6 +11,7 @@
  * Listing a directory skips the content of each subdirectory with a single seek.
  */
 import { type Bytes, prefixEnd, successor } from "../../bytes/bytes.ts";
+import { firstIndex } from "../../first-index.ts";
 import { assert, verify } from "../../invariant.ts";
 import { type KeyValue, NO_LEASE } from "../command.ts";
 import type { LeaseTable } from "../state-storage-port.ts";
@@ -126,12 +127,14 @@ export function findNode(source: NodeSource, path: Bytes): V2Node | undefined {
 /** The error for a missing node. It names the first directory above it that is missing or a file, or otherwise the node itself. */
 export function whyNotFound(source: NodeSource, path: Bytes): QuorateError {
   const index = source.store.revision;
-  for (const above of ancestors(path)) {
-    const node = findNode(source, above);
-    if (node === undefined) return errV2KeyNotFound(above, index);
-    if (node.value !== null) return errV2NotDirectory(above, index);
-  }
-  return errV2KeyNotFound(path, index);
+  const [first = path] = nonDirectoriesAbove(source, path);
+  return first === path || findNode(source, first) === undefined ? errV2KeyNotFound(first, index) : errV2NotDirectory(first, index);
+}
+
+/** The paths above a node from the first one on that is missing or a file. There can be thousands, so it is searched by halves. */
+export function nonDirectoriesAbove(source: NodeSource, path: Bytes): Bytes[] {
+  const above = ancestors(path);
+  return above.slice(firstIndex(above.length, (at) => findNode(source, above[at]!)?.value === null));
 }
 
 /** Whether a directory contains anything, including hidden nodes. */

@@ -367,3 +367,35 @@ describe("effort", () => {
     ]);
   });
 });
+
+describe("below thousands of directories", () => {
+  const DEEP = "/a".repeat(4_000);
+
+  test("watches above a key are found without a lookup for each directory", () => {
+    const heard = ["/a", "/a".repeat(2_000), DEEP, "/a/b"].map((path) => watch(path, { recursive: true }));
+    const lookups = vi.spyOn(Map.prototype, "get");
+    withoutVerify(() => {
+      put3(`${DEEP}/k`);
+      v2("delete", "/a/a", { recursive: true });
+    });
+    const { length: count } = lookups.mock.calls;
+    lookups.mockRestore();
+    expect(heard.map(({ events }) => events.map((event) => event.split(" ")[1]).join())).toEqual([
+      "set,delete",
+      "set,delete",
+      "set,delete",
+      "",
+    ]);
+    expect(count).toBeLessThan(200);
+  });
+
+  test("the first path that is no directory is found by a few seeks", () => {
+    put3(`${DEEP}/file`);
+    const seeks = vi.spyOn(MemoryVersionStore.prototype, "scan");
+    const why = (path: string) => machine.v2.whyMissing(ascii(DEEP + path));
+    expect([why("/file/b/c").reason, why("/other/b/c").reason]).toEqual(["v2NotDirectory", "v2KeyNotFound"]);
+    expect(() => put(`${DEEP}/file/b/c`)).toThrow("Not a directory");
+    expect(seeks.mock.calls.length).toBeLessThan(200);
+    seeks.mockRestore();
+  });
+});

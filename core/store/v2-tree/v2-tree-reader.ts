@@ -10,13 +10,14 @@
  * As in etcd, a watch that is not `once` receives the removal of its own node twice: etcd first notifies watches of all removed nodes, and
  * then those of the path.
  */
-import type { Bytes } from "../../bytes/bytes.ts";
+import { type Bytes, prefixEnd } from "../../bytes/bytes.ts";
 import type { QuorateError } from "../../errors.ts";
 import { assert } from "../../invariant.ts";
-import { KeyMap } from "../mvcc/key-map.ts";
+import type { KeyRange } from "../command.ts";
 import { looksFor } from "../mvcc/read-budget.ts";
 import type { RevisionRecord } from "../version-store-port.ts";
 import { Backlog, type Telling, type Waiting } from "../watch/backlog.ts";
+import { RangeIndex } from "../watch/range-index.ts";
 import { ToldRevision } from "../watch/told-revision.ts";
 import { WatchCount } from "../watch/watch-count.ts";
 import { WATCH_LIMITS } from "../watch/watch-group.ts";
@@ -25,7 +26,7 @@ import type { V2Context } from "./v2-context.ts";
 import { type V2Event, V2History, bytesOfNote, eventsOf, keysOf } from "./v2-history.ts";
 import { type LongListing, type V2Listing, listNodes } from "./v2-listing.ts";
 import { findNode, whyNotFound } from "./v2-nodes.ts";
-import { ROOT, afterFaulty, ancestors, isBelow, isHiddenBelow, pathOfKey } from "./v2-path.ts";
+import { ROOT, afterFaulty, directoryKey, isBelow, isHiddenBelow, pathOfKey } from "./v2-path.ts";
 import type { V2TreeView, V2Watch, V2WatchOptions } from "./v2-tree-view.ts";
 
 /** Sizes of steps, see `Telling`: making an event, and sending it to a client. */
@@ -40,11 +41,20 @@ interface Watch {
   closed: boolean;
 }
 
+/** The watches of one path. */
+interface Watched {
+  readonly path: Bytes;
+  readonly watches: Set<Watch>;
+}
+
+const rangeBelow = (path: Bytes): KeyRange => ({ key: directoryKey(path), end: prefixEnd(directoryKey(path)) });
+
 /** Implements `V2TreeView`. */
 export class V2Tree implements V2TreeView {
   readonly #context: V2Context;
   readonly #history: V2History;
-  readonly #watches = new KeyMap<Set<Watch>>();
+  /** By the keys below their path. A key can have thousands of directories above it, which would take too long to look up one by one. */
+  readonly #watches = new RangeIndex<Watched>();
   #watchCount = 0;
   readonly #ofMember: WatchCount;
   #expired = 0;
@@ -129,9 +139,10 @@ export class V2Tree implements V2TreeView {
     const now = this.index;
     const past = since > 0 && since <= now ? this.#history.read({ path, recursive, since, once, resumeAt }) : null;
     const watch: Watch = { options, next: Math.max(now + 1, since), closed: false };
-    let watches = this.#watches.get(path);
-    if (watches === undefined) this.#watches.set(path, (watches = new Set()));
-    watches.add(watch);
+    const range = rangeBelow(path);
+    let watched = this.#watches.get(range);
+    if (watched === undefined) this.#watches.set(range, (watched = { path, watches: new Set() }));
+    watched.watches.add(watch);
     this.#watchCount++;
     this.#ofMember.opened();
     return { past, close: () => this.#close(watch) };
@@ -142,10 +153,10 @@ export class V2Tree implements V2TreeView {
     watch.closed = true;
     this.#watchCount--;
     this.#ofMember.closed();
-    const { path } = watch.options;
-    const watches = this.#watches.get(path);
+    const range = rangeBelow(watch.options.path);
+    const watches = this.#watches.get(range)?.watches;
     watches?.delete(watch);
-    if (watches?.size === 0) this.#watches.delete(path);
+    if (watches?.size === 0) this.#watches.delete(range);
   }
 
   #deliver(watch: Watch, event: V2Event): void {
@@ -157,7 +168,8 @@ export class V2Tree implements V2TreeView {
   /** Checks that each watch is found by its path and counted. O(n). @throws InvariantError */
   check(): void {
     let count = 0;
-    for (const [path, watches] of this.#watches) {
+    this.#watches.check();
+    for (const { path, watches } of this.#watches.items()) {
       assert(watches.size > 0, () => `there is a list of watches of ${path}, but no watch`);
       for (const { options, closed } of watches)
         assert(!closed && options.path === path, () => `a watch of ${options.path} is listed at ${path}`);
@@ -171,9 +183,9 @@ export class V2Tree implements V2TreeView {
   /** Estimates the work for a revision by its first key. */
   #sizeOf(record: RevisionRecord): number {
     const [key] = keysOf(record);
-    // One outside of the tree may have hundreds of thousands of ancestors.
     const path = record.note?.path ?? (afterFaulty(key!) === undefined ? pathOfKey(key!) : ROOT);
-    const watches = [ROOT, ...ancestors(path), path].reduce((sum, one) => sum + (this.#watches.get(one)?.size ?? 0), 0);
+    let watches = 0;
+    for (const watched of this.#atAndAbove(path)) watches += watched.watches.size;
     const { length } = record.parts ?? record.kvs;
     return EVENT_SIZE * length + DELIVERY_SIZE * watches * (record.note === null && record.parts === undefined ? length : 1);
   }
@@ -186,40 +198,47 @@ export class V2Tree implements V2TreeView {
     }
   }
 
+  /** The outermost first. */
+  #atAndAbove(path: Bytes): Iterable<Watched> {
+    return this.#watches.containing(directoryKey(path));
+  }
+
   *#tell(event: V2Event, record: RevisionRecord): Telling {
     const { note } = event;
-    if (isRemoval(note.action)) for (const path of yield* this.#removedPaths(event, record)) yield* this.#tellAt(path, event, true);
-    for (const path of note.path === ROOT ? [ROOT] : [ROOT, ...ancestors(note.path), note.path])
-      if (this.#watches.has(path)) yield* this.#tellAt(path, event, false);
+    if (isRemoval(note.action)) for (const watched of yield* this.#removed(event, record)) yield* this.#tellAt(watched, event, true);
+    for (const watched of this.#atAndAbove(note.path)) yield* this.#tellAt(watched, event, false);
   }
 
-  *#tellAt(path: Bytes, event: V2Event, removed: boolean): Telling {
-    const watches = this.#watches.get(path);
-    if (watches === undefined) return;
+  *#tellAt({ path, watches }: Watched, event: V2Event, removed: boolean): Telling {
     const own = path === event.note.path;
-    if (!own && isHiddenBelow(event.note.path, path)) return;
-    for (const watch of watches) {
-      if (event.index < watch.next || !(watch.options.recursive || own || removed)) continue;
-      this.#deliver(watch, event);
-      yield DELIVERY_SIZE;
-    }
-  }
-
-  /** The paths removed together with the event's node, including the node itself, for which there may be watches. */
-  *#removedPaths(event: V2Event, record: RevisionRecord): Generator<number, Set<Bytes>, void> {
-    const { path } = event.note;
-    const removed = new Set<Bytes>();
-    if (record.note !== null) {
-      for (const key of keysOf(record)) {
-        yield 1 + looksFor(key.length);
-        const gone = pathOfKey(key);
-        if (!isBelow(gone, path)) continue;
-        if (this.#watches.has(gone)) removed.add(gone);
-        // Directories in between without a marker are also removed.
-        for (const above of ancestors(gone)) if (isBelow(above, path) && this.#watches.has(above)) removed.add(above);
+    if (own || !isHiddenBelow(event.note.path, path)) {
+      for (const watch of watches) {
+        if (event.index < watch.next || !(watch.options.recursive || own || removed)) continue;
+        this.#deliver(watch, event);
+        yield DELIVERY_SIZE;
       }
     }
-    removed.add(path);
-    return removed;
+    yield 1 + looksFor(event.note.path.length);
+  }
+
+  /** The watches of the paths that are removed together with the event's node, including the node itself. */
+  *#removed(event: V2Event, record: RevisionRecord): Generator<number, Set<Watched>, void> {
+    const { path } = event.note;
+    const removed = new Set<Watched>();
+    if (record.note !== null) {
+      for (const key of keysOf(record)) {
+        const size = 1 + looksFor(key.length);
+        yield size;
+        const gone = pathOfKey(key);
+        if (!isBelow(gone, path)) continue;
+        // Directories in between without a marker are also removed.
+        for (const watched of this.#atAndAbove(gone)) {
+          if (watched.path.length > path.length) removed.add(watched);
+          yield size;
+        }
+      }
+    }
+    const own = this.#watches.get(rangeBelow(path));
+    return own === undefined ? removed : removed.add(own);
   }
 }

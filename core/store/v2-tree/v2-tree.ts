@@ -27,8 +27,8 @@ import {
   errV2NotFile,
   errV2RootReadOnly,
 } from "./v2-errors.ts";
-import { findNode, hasChildren, whyNotFound } from "./v2-nodes.ts";
-import { ROOT, afterFaulty, ancestors, directoryKey, parentPath } from "./v2-path.ts";
+import { findNode, hasChildren, nonDirectoriesAbove, whyNotFound } from "./v2-nodes.ts";
+import { ROOT, afterFaulty, directoryKey, parentPath } from "./v2-path.ts";
 
 /** Length of the name of a key created by `post`. */
 const IN_ORDER_DIGITS = 20;
@@ -145,12 +145,9 @@ function missingParents(path: Bytes, context: V2Context): Bytes[] {
   const parent = parentPath(path);
   // If the direct parent has a marker, all directories above it also exist.
   if (parent === ROOT || context.store.get(directoryKey(parent)) !== undefined) return [];
-  const missing: Bytes[] = [];
-  for (const above of ancestors(path)) {
-    const node = missing.length > 0 ? undefined : findNode(context, above);
-    if (node === undefined) missing.push(above);
-    else if (node.value !== null) throw errV2NotDirectory(above, context.store.revision);
-  }
+  const missing = nonDirectoriesAbove(context, path);
+  const [first] = missing;
+  if (first !== undefined && findNode(context, first) !== undefined) throw errV2NotDirectory(first, context.store.revision);
   return missing;
 }
 

@@ -9,10 +9,13 @@ import type { KeyRange } from "../command.ts";
 import { KeyMap } from "../mvcc/key-map.ts";
 import { IntervalTree } from "./interval-tree.ts";
 
+/** Longer prefixes count as other ranges. A search hashes the key once for each length, so its time grows with the square of this. */
+const PREFIX_BYTES_MAX = 128;
+
 /** Maps ranges to items, at most one per range. Different encodings of the same range may be treated as equal. */
 export class RangeIndex<T extends object> {
   readonly #keys = new KeyMap<T>();
-  readonly #prefixes = new KeyMap<T>();
+  readonly #prefixes = new Map<Bytes, T>();
   /** Number of prefixes by length, and the sorted lengths. */
   readonly #prefixesOfLength = new Map<number, number>();
   #lengths: number[] = [];
@@ -102,6 +105,6 @@ const isSingle = (range: KeyRange): boolean =>
   range.end === EMPTY || (range.end !== ZERO && range.end.length === range.key.length + 1 && range.end === successor(range.key));
 
 const isPrefix = (range: KeyRange): boolean =>
-  range.end !== ZERO && range.end.length <= range.key.length && range.end === prefixEnd(range.key);
+  range.key.length <= PREFIX_BYTES_MAX && range.end !== ZERO && range.end.length <= range.key.length && range.end === prefixEnd(range.key);
 
 const endOf = (range: KeyRange): Bytes | null => (range.end === ZERO ? null : range.end);
