@@ -40,7 +40,9 @@ export function keptRange(request: RangeRequest, source: KeptSource, atOnce: Rea
     if (order !== null) kvs.sort(order).splice(limit);
     return { kvs: keysOnly ? kvs.map(withoutValue) : kvs, more, count };
   }
-  const bytes = places.length > limit ? undefined : keyBytes + (keysOnly ? 0 : valueBytes);
+  // With a size that says little about the work, the list would be taken for a short one, and sorted at once.
+  const sortsUnseen = keysOnly && order !== null && sortTarget === "value";
+  const bytes = places.length > limit || sortsUnseen ? undefined : keyBytes + (keysOnly ? 0 : valueBytes);
   const sorted = order === null ? {} : { sorting: { sortTarget, sortOrder, limit } };
   return keptResult(blocks.keep(places, { keysOnly, bytes, ...sorted }), more, count);
 }

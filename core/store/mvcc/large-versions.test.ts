@@ -7,6 +7,7 @@ import { type Bytes, ZERO } from "../../bytes/bytes.ts";
 import { withoutVerify } from "../../invariant.ts";
 import { deleteOp, putOp, txnOf } from "../../recipes/requests.ts";
 import type { Command, CommandBody } from "../command.ts";
+import { fewEnough, mayBeLong } from "../long-result.ts";
 import { writeSnapshot } from "../snapshot-writer.ts";
 import { StateMachine } from "../state-machine.ts";
 import { sortedKeysOf } from "../watch/long-revision.ts";
@@ -112,12 +113,24 @@ test("long keys that are sorted for watches are read in slices", () => {
   expect(mostRead(sortedKeysOf(new RecordEvents(record, () => undefined, record.parts)))).toBeLessThan(SLICE_BYTES_MAX);
 });
 
-test("a count at an earlier revision gives up before it has read many long keys", () => {
+test("a count at an earlier revision reads only as much of the keys as its bounds have, and gives up if that is much", () => {
   const store = filledStore();
   store.deleteRange({ key: name(50), end: ZERO });
   store.commit(null, 2);
-  const count = () => store.range({ ...rangeOf(ZERO, ZERO), revision: 2, countOnly: true }, new ReadBudget(0, 2_000));
-  expect(mostRead(until(() => count() !== undefined))).toBeLessThan(SLICE_BYTES_MAX);
+  const counted = (from: Bytes): number | null => {
+    const budget = new ReadBudget(0, 2_000);
+    const { count } = store.range({ ...rangeOf(from, ZERO), revision: 2, countOnly: true }, budget);
+    return budget.isTooLong ? null : count;
+  };
+  expect([counted(ZERO), counted("000" as Bytes), counted(name(1))]).toEqual([KEYS, KEYS, null]);
+});
+
+test("keys that are sorted by large values count as a long list, also without these values", () => {
+  const store = new MemoryVersionStore();
+  for (let at = 0; at < KEYS; at++) store.put(`${at}` as Bytes, name(at), "0");
+  store.commit(null, 1);
+  const { kept } = store.keepRange({ ...rangeOf(ZERO, ZERO), keysOnly: true, sortTarget: "value", sortOrder: "descend" }, fewEnough());
+  expect([mayBeLong([kept!]), [...kept!][0]?.key]).toEqual([true, "99"]);
 });
 
 test("long keys are freed in slices", () => {

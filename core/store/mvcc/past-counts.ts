@@ -104,6 +104,8 @@ export class PastCounts {
   /** The number of keys by which a range has grown since revision `past`. Meaningless if the budget does not suffice. */
   #changeSince(past: number, range: KeyRange, revision: number, pending: PendingPlaces, budget?: ReadBudget): number {
     const { blocks, log } = this.#parts;
+    // The rest of a longer key does not change its order with the bounds.
+    const decisive = Math.max(range.key.length, range.end.length) + 1;
     let change = 0;
     const add = (places: readonly Place[], twice: boolean) => {
       if (budget?.look(places.length) === false) return;
@@ -111,8 +113,9 @@ export class PastCounts {
       for (const place of places) {
         const version = blocks.version(place);
         if (version > 1) continue;
-        if (budget?.look(looksFor(blocks.keyBytes(place))) === false) return;
-        if (!isInRange(blocks.key(place), range)) continue;
+        const key = blocks.key(place, decisive);
+        if (budget?.look(looksFor(key.length)) === false) return;
+        if (!isInRange(key, range)) continue;
         const previous = twice ? blocks.previous(place) : NOWHERE;
         if (!twice) change += version === 1 ? 1 : -1;
         else change += (version > 0 ? 1 : 0) - (previous !== NOWHERE && blocks.isLive(previous) ? 1 : 0);

@@ -412,12 +412,15 @@ export class VersionBlocks {
     return this.#keyLength(place) || borrowedAt(this.#blockOf(place), (place & POSITION_MASK) << 1);
   }
 
-  key(place: Place): Bytes {
+  /** @param bytesMax cuts off the rest */
+  key(place: Place, bytesMax = Infinity): Bytes {
     const { words, bytes } = this.#blockOf(place);
     const word = (place & POSITION_MASK) << 1;
     assert((words[word + 8]! & REMOVED) === 0, () => "the key of a version is read after it was removed");
     const [at, length] = [(word + HEAD_WORDS) << 2, words[word + 8]! & KEY_LENGTH_MASK];
-    return length === 0 && this.keyBytes(place) > 0 ? this.key(this.withKey(place)) : bytesFrom(bytes, at, at + length);
+    return length === 0 && this.keyBytes(place) > 0
+      ? this.key(this.withKey(place), bytesMax)
+      : bytesFrom(bytes, at, at + Math.min(length, bytesMax));
   }
 
   hasLease(place: Place): boolean {
