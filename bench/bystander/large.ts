@@ -91,6 +91,15 @@ export const LARGE_WORKS: readonly Work[] = [
   reading("GET /v1/history of 300 such values", "/v1/history?prefix=/values/&limit=1000"),
   watchedInV2(),
   {
+    name: "80 keys below 8,000 directories, with a watch of v2",
+    onlyOurs: true,
+    prepare: async (server) => void (await open(server, "/v2/keys/other?wait=true&stream=true", 1)).read.catch(() => {}),
+    do: (server) => {
+      const success = Array.from({ length: 80 }, (_, n) => ({ request_put: { key: base64(`/deep/${n}${"/a".repeat(8_000)}`) } }));
+      return ask(server, "/v3/kv/txn", JSON.stringify({ success }));
+    },
+  },
+  {
     name: "10 reads of v2 at once, 1 MB of control characters",
     onlyOurs: true,
     prepare: (server) => put(server, "/values/odd", "\b".repeat(MB)),

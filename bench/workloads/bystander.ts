@@ -10,6 +10,7 @@ import { FLOOD_WORKS } from "../bystander/floods.ts";
 import { KEY_WORKS } from "../bystander/keys.ts";
 import { LARGE_WORKS } from "../bystander/large.ts";
 import { RECIPE_FLAGS, RECIPE_WORKS } from "../bystander/recipes.ts";
+import { TENANT_WORKS } from "../bystander/tenants.ts";
 import { TRANSACTION_WORKS } from "../bystander/transactions.ts";
 import { WATCH_WORKS } from "../bystander/watches.ts";
 import { ALL, type Work, ask, fill } from "../bystander/work.ts";
@@ -24,7 +25,7 @@ const WAIT_MS_MAX = 100;
 const IN_CLUSTER = "three members: range of all keys at the leader";
 
 /** Each has a new server. */
-const SERIES = [KEY_WORKS, CROWD_WORKS, WATCH_WORKS, TRANSACTION_WORKS, LARGE_WORKS, RECIPE_WORKS, FLOOD_WORKS];
+const SERIES = [KEY_WORKS, CROWD_WORKS, WATCH_WORKS, TRANSACTION_WORKS, LARGE_WORKS, RECIPE_WORKS, FLOOD_WORKS, TENANT_WORKS];
 
 export async function bystander({ progress }: { readonly progress: Progress }): Promise<Row[]> {
   const figures: Map<string, number>[] = [];

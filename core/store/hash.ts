@@ -5,6 +5,7 @@
  *
  * It uses the mixing function of MurmurHash3, which detects differences but does not protect against an attacker.
  */
+import { type AuthState, hashAuth } from "./auth/auth-state.ts";
 import type { Alarm } from "./command.ts";
 import type { Lease } from "./lease/lease-table.ts";
 import { FIRST_RULES } from "./rules.ts";
@@ -52,8 +53,9 @@ export function stateHash(state: HashedState): number {
 export type FrozenHash = number | (() => Generator<undefined, number, void>);
 
 /** What a `FrozenHash` covers. None of it may change. */
-export interface FrozenHashedState extends Omit<HashedState, "leases" | "namespaces"> {
+export interface FrozenHashedState extends Omit<HashedState, "leases" | "auth" | "namespaces"> {
   readonly leases: readonly Lease[];
+  readonly auth: AuthState | null;
   readonly namespaces: readonly (readonly [name: string, hash: FrozenHash])[];
 }
 
@@ -67,7 +69,7 @@ export const frozenHash = (state: FrozenHashedState): FrozenHash =>
     }
     const hashes: [string, number][] = [];
     for (const [name, hash] of state.namespaces) hashes.push([name, yield* hashInSlices(hash)]);
-    return afterLeases(h, { ...state, namespaces: namespacesHash(hashes) });
+    return afterLeases(h, { ...state, auth: yield* hashAuth(state.auth), namespaces: namespacesHash(hashes) });
   };
 
 /** Computes a hash, and yields between slices. */

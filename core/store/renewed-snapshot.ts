@@ -2,6 +2,7 @@
  * Makes the snapshot with which a new cluster begins from the saved state of an old one, without having all of it in memory: the state is read
  * twice, first for its totals, and then piece by piece while the new snapshot is written.
  */
+import type { AuthState } from "./auth/auth-state.ts";
 import type { FrozenRecord, OrderedRecord } from "./mvcc/frozen-versions.ts";
 import { VersionStream } from "./mvcc/version-stream.ts";
 import type { VersionTotals } from "./mvcc/version-totals.ts";
@@ -54,7 +55,7 @@ export function renewedSnapshot(
     leases: [...leases.all()],
     alarms: [],
     sessions: [...sessions.rows()],
-    auth,
+    auth: auth === null ? null : (JSON.parse(auth) as AuthState),
     clockMs,
     rules,
     hash: snapshotHash({ header, versions: totals, leases, alarms: [], sessions, auth, namespaces: hashes }),

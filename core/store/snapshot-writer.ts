@@ -1,9 +1,10 @@
 /** Writes snapshots, in steps of a few milliseconds. See snapshot.ts for the format. */
-import { type Bytes, EMPTY, ascii, fromUint8Array } from "../bytes/bytes.ts";
+import { type Bytes, EMPTY, ascii, fromUint8Array, toUint8Array } from "../bytes/bytes.ts";
 import { crc32 } from "../bytes/crc32.ts";
 import { MsgpackWriter } from "../bytes/msgpack.ts";
 import { utf8Encode } from "../bytes/utf8.ts";
 import { assert, verify } from "../invariant.ts";
+import { type AuthState, authPieces } from "./auth/auth-state.ts";
 import type { KeyValue } from "./command.ts";
 import { hashInSlices } from "./hash.ts";
 import type { Lease } from "./lease/lease-table.ts";
@@ -125,11 +126,7 @@ function* frames(source: SnapshotContent, withCopies: boolean, counts: Counts): 
   else yield* versionFrames(all, counts);
   yield* revisionFrames(source.versions, counts);
   yield* sessionFrames(source.sessions, counts);
-  if (source.auth !== null) {
-    const auth = startFrame();
-    auth.bytes(utf8Encode(source.auth));
-    yield endFrame(AUTH, auth, counts);
-  }
+  if (source.auth !== null) yield* authFrame(source.auth, counts);
   for (const [name, state] of source.namespaces) {
     for (const chunk of writeSnapshot(state, withCopies)) {
       if (chunk === PAUSE) {
@@ -227,6 +224,22 @@ function* sessionFrames(sessions: readonly SessionRow[], counts: Counts): Genera
     }
     yield endFrame(SESSIONS, frame, counts);
   }
+}
+
+function* authFrame(auth: AuthState, counts: Counts): Generator<Uint8Array, void, void> {
+  const pieces: DataView[] = [];
+  for (const text of authPieces(auth)) {
+    if (pieces.length > 0) yield PAUSE;
+    const { buffer, byteOffset, length } = toUint8Array(utf8Encode(text));
+    pieces.push(new DataView(buffer, byteOffset, length));
+  }
+  const frame = startFrame();
+  frame.bytesHead(pieces.reduce((bytes, { byteLength }) => bytes + byteLength, 0));
+  for (const [at, piece] of pieces.entries()) {
+    if (at > 0) yield PAUSE;
+    frame.copy(piece, 0, piece.byteLength);
+  }
+  yield endFrame(AUTH, frame, counts);
 }
 
 function* versionFrames(versions: SnapshotVersions, counts: Counts): Generator<Uint8Array, void, void> {

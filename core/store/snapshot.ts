@@ -11,6 +11,7 @@
  */
 import { ascii } from "../bytes/bytes.ts";
 import type { Alarm } from "./command.ts";
+import type { AuthState } from "./auth/auth-state.ts";
 import type { FrozenHash } from "./hash.ts";
 import type { Lease, MemoryLeaseTable } from "./lease/lease-table.ts";
 import type { FrozenVersions, SnapshotVersions } from "./mvcc/frozen-versions.ts";
@@ -77,8 +78,8 @@ export interface SnapshotContent {
   readonly alarms: readonly Alarm[];
   /** Least recently used first. */
   readonly sessions: readonly SessionRow[];
-  /** The result of `AuthStore.dump`. */
-  readonly auth: string | null;
+  /** The result of `AuthStore.freeze`. */
+  readonly auth: AuthState | null;
   readonly clockMs: number;
   /** See rules.ts. */
   readonly rules: number;

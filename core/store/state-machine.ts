@@ -476,7 +476,13 @@ export class StateMachine implements StoreView {
 
   #runningHash(): number {
     const { hash: leases, size: leaseCount } = this.leaseTable;
-    return runningHash({ ...this.#hashed(), leases, leaseCount, namespaces: this.#namespaces.hash((store) => store.#runningHash()) });
+    return runningHash({
+      ...this.#hashed(),
+      auth: this.auth.hash(),
+      leases,
+      leaseCount,
+      namespaces: this.#namespaces.hash((store) => store.#runningHash()),
+    });
   }
 
   /** Whether a command may add data, and is therefore refused while the alarm NOSPACE is active. */
@@ -560,6 +566,7 @@ export class StateMachine implements StoreView {
   /** About how many keys every member has to look at for a command. */
   effortOf(command: CommandBody): number {
     if (command.kind === "namespace") return this.namespace(command.name).effortOf(command.command);
+    if (command.kind === "auth") return this.auth.effortOf(command.change);
     const looks = command.kind === "txn" ? effortOf(command, this.#versions) : 0;
     return looks + deletionEffort(command, this.#context) + oldValuesEffort(command, this.#versions);
   }
@@ -656,16 +663,21 @@ export class StateMachine implements StoreView {
   }
 
   hash(): number {
-    return stateHash({ ...this.#hashed(), leases: this.leaseTable.all(), namespaces: this.#namespaces.hash((store) => store.hash()) });
+    return stateHash({
+      ...this.#hashed(),
+      auth: this.auth.hash(),
+      leases: this.leaseTable.all(),
+      namespaces: this.#namespaces.hash((store) => store.hash()),
+    });
   }
 
   freezeHash(): FrozenHash {
     const namespaces = this.namespaces().map(([name, store]) => [name, store.freezeHash()] as const);
-    return frozenHash({ ...this.#hashed(), leases: [...this.leaseTable.all()], namespaces });
+    return frozenHash({ ...this.#hashed(), auth: this.auth.freeze(), leases: [...this.leaseTable.all()], namespaces });
   }
 
   /** The parts of all hashes that take no time. Later commands leave them as they are. */
-  #hashed(): Omit<HashedState, "leases" | "namespaces"> {
+  #hashed(): Omit<HashedState, "leases" | "auth" | "namespaces"> {
     const { revision, compactedRevision } = this.#versions;
     return {
       versions: this.#versions.hash(),
@@ -674,7 +686,6 @@ export class StateMachine implements StoreView {
       clockMs: this.#clockMs,
       alarms: this.#alarms.all,
       sessions: { size: this.#sessions.size, hash: this.#sessions.hash },
-      auth: this.auth.hash(),
       rules: this.#rules,
     };
   }
@@ -724,6 +735,7 @@ export class StateMachine implements StoreView {
     const versions: FrozenVersions = this.#versions.freeze();
     frozen.push(versions);
     const leases = [...this.leaseTable.all()];
+    const auth = this.auth.freeze();
     const namespaces = this.namespaces().map(
       ([name, store]) => [name, store.#sourceOf({ ...place, index: store.appliedIndex }, frozen)] as const,
     );
@@ -733,10 +745,10 @@ export class StateMachine implements StoreView {
       leases,
       alarms: this.#alarms.all,
       sessions: [...this.#sessions.rows()],
-      auth: this.auth.dump(),
+      auth,
       clockMs: this.#clockMs,
       rules: this.#rules,
-      hash: frozenHash({ ...this.#hashed(), leases, namespaces: namespaces.map(([name, { hash }]) => [name, hash]) }),
+      hash: frozenHash({ ...this.#hashed(), auth, leases, namespaces: namespaces.map(([name, { hash }]) => [name, hash]) }),
       namespaces,
     };
   }

@@ -5,7 +5,7 @@
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { PermissionMessage } from "../../core/api/v3/auth-messages.ts";
-import type { AuthState, Role, User } from "../../core/store/auth/auth-store.ts";
+import type { AuthState, Role, User } from "../../core/store/auth/auth-state.ts";
 import type { Permission, PermissionType } from "../../core/store/auth/permissions.ts";
 import { LEASE_TTL_SECONDS_MAX, MemoryLeaseTable } from "../../core/store/lease/lease-table.ts";
 import { HistoryLoader } from "../../core/store/mvcc/history-loader.ts";

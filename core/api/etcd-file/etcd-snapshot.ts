@@ -8,7 +8,7 @@
  */
 import { type Bytes, ascii, fromUint8Array } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
-import { AuthStore, type Role, type User } from "../../store/auth/auth-store.ts";
+import type { Role, User } from "../../store/auth/auth-state.ts";
 import type { Lease } from "../../store/lease/lease-table.ts";
 import type { FrozenVersions } from "../../store/mvcc/frozen-versions.ts";
 import { KeySlices } from "../../store/mvcc/read-budget.ts";
@@ -76,21 +76,20 @@ function* writeBuckets(source: SnapshotSource, pages: Pages, taken: () => readon
 }
 
 /** All buckets in the order of their names. etcd expects the empty ones too. */
-function bucketsOf({ leases, auth, ...source }: SnapshotSource): Record<string, Elements> {
-  const users = new AuthStore();
-  users.load(auth);
-  const own = ownPartOf({ leases, auth, ...source });
+function bucketsOf(source: SnapshotSource): Record<string, Elements> {
+  const { enabled = false, revision = 1, users = [], roles = [] } = source.auth ?? {};
+  const own = ownPartOf(source);
   return {
     alarm: [],
     auth: [
-      { key: ascii("authEnabled"), value: ascii(users.enabled ? "\x01" : "\0") },
-      { key: ascii("authRevision"), value: uint64(users.revision) },
+      { key: ascii("authEnabled"), value: ascii(enabled ? "\x01" : "\0") },
+      { key: ascii("authRevision"), value: uint64(revision) },
     ],
-    authRoles: inOrder(users.roleNames().map((name) => ({ key: utf8Encode(name), value: encodeRole(roleOf(users.role(name)!)) }))),
-    authUsers: inOrder(users.userNames().map((name) => ({ key: utf8Encode(name), value: encodeUser(userOf(users.user(name)!)) }))),
+    authRoles: byName(roles, (role) => encodeRole(roleOf(role))),
+    authUsers: byName(users, (user) => encodeUser(userOf(user))),
     cluster: [],
     key: versionsOf(source.versions),
-    lease: leasesOf(leases),
+    lease: leasesOf(source.leases),
     members: [],
     members_removed: [],
     meta: compactionsOf(source.versions.compactedRevision),
@@ -142,7 +141,11 @@ function* piecesOf(own: SnapshotSource): Generator<BoltElement | undefined> {
   for (const chunk of writeSnapshot(own)) yield chunk.length === 0 ? undefined : { key: uint64(count++), value: fromUint8Array(chunk) };
 }
 
-const inOrder = <E extends { readonly key: Bytes }>(elements: E[]): E[] => elements.sort((a, b) => (a.key < b.key ? -1 : 1));
+/** In the order of the bytes of their names, which is not that of JavaScript's strings. */
+function* byName<T extends User | Role>(all: readonly T[], encode: (one: T) => Bytes): Generator<BoltElement | undefined> {
+  const named = all.map((one) => ({ key: utf8Encode(one.name), one }));
+  for (const { key, one } of yield* sortInSlices(named, (a, b) => (a.key < b.key ? -1 : 1))) yield { key, value: encode(one) };
+}
 
 const userOf = ({ name, hash, roles }: User): StoredUser => ({
   name,

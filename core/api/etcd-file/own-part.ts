@@ -3,7 +3,7 @@
  * buckets that it does not know. So they are in a bucket of their own, as a snapshot without keys in Quorate's format, and a file that went
  * through etcd's tools can be restored here whole.
  */
-import { AuthStore, type AuthState } from "../../store/auth/auth-store.ts";
+import type { AuthState } from "../../store/auth/auth-state.ts";
 import { frozenHash } from "../../store/hash.ts";
 import { MemoryVersionStore } from "../../store/mvcc/memory-version-store.ts";
 import { MemorySessionTable } from "../../store/sessions.ts";
@@ -15,14 +15,11 @@ export const OWN_BUCKET = "quorate";
 /** @returns null if there is nothing that etcd lacks */
 export function ownPartOf(source: SnapshotSource): SnapshotSource | null {
   const { sessions, namespaces, clockMs, rules } = source;
-  const { tokenKey } = source.auth === null ? {} : (JSON.parse(source.auth) as Partial<AuthState>);
+  const tokenKey = source.auth?.tokenKey;
   if (sessions.length === 0 && namespaces.length === 0 && tokenKey === undefined) return null;
-  const users: AuthState | null = tokenKey === undefined ? null : { enabled: false, revision: 1, users: [], roles: [], tokenKey };
-  const auth = users === null ? null : JSON.stringify(users);
+  const auth: AuthState | null = tokenKey === undefined ? null : { enabled: false, revision: 1, users: [], roles: [], tokenKey };
   const table = new MemorySessionTable();
   for (const row of sessions) table.add(row);
-  const store = new AuthStore();
-  store.load(auth);
   const versions = new MemoryVersionStore().freeze();
   const { revision, compactedRevision } = versions;
   const hash = frozenHash({
@@ -33,7 +30,7 @@ export function ownPartOf(source: SnapshotSource): SnapshotSource | null {
     leases: [],
     alarms: [],
     sessions: table,
-    auth: store.hash(),
+    auth,
     rules,
     namespaces: namespaces.map(([name, within]) => [name, within.hash]),
   });

@@ -213,3 +213,12 @@ test.each<AuthChange>([
   expect(apply("root", { kind: "auth", change })).toBe(true);
   expect(put("a/new")).toBe(false);
 });
+
+test("changes that go through all users, or all permissions of a role, say so beforehand, so that they take turns", () => {
+  const state = new StateMachine({ quotaBytes: 1e9 });
+  const changes: AuthChange[] = [{ op: "roleAdd", name: "r" }, grant("read", "a"), grant("read", "b")];
+  for (const name of ["u", "v", "w"]) changes.push({ op: "userAdd", name, hash: null });
+  for (const change of changes) state.auth.apply(change);
+  const asked: AuthChange[] = [{ op: "roleDelete", name: "r" }, grant("read", "c"), { op: "userDelete", name: "u" }];
+  expect(asked.map((change) => state.effortOf({ kind: "auth", change }))).toEqual([3, 2, 0]);
+});

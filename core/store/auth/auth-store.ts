@@ -25,29 +25,15 @@ import {
 import { assert, must, verify } from "../../invariant.ts";
 import type { CommandBody, KeyRange, TxnRequest } from "../command.ts";
 import { isInRange } from "../mvcc/key-range.ts";
-import { finishHash, hashBytes, hashNumber } from "../mvcc/version.ts";
 import type { AuthChange, CommandAuth, TokenKey } from "./auth-change.ts";
+import { type AuthState, type Role, type User, hashAuth } from "./auth-state.ts";
 import { type Permission, RangeSet } from "./permissions.ts";
 import { type KeysOf, touchCommand, touchTxn } from "./touched-keys.ts";
 
+export type { Role, User };
+
 /** Name of the administrator and of the administrator's role. */
 export const ROOT = "root";
-
-/** A user and its roles. */
-export interface User {
-  readonly name: string;
-  /** Hash of the password; null if the user has none. */
-  readonly hash: string | null;
-  /** Sorted. */
-  readonly roles: readonly string[];
-}
-
-/** A role and its permissions. */
-export interface Role {
-  readonly name: string;
-  /** Sorted by key. Each range occurs only once. */
-  readonly permissions: readonly Permission[];
-}
 
 /** Read access to users and roles, and permission checks. */
 export interface AuthView {
@@ -79,15 +65,6 @@ export interface AuthListener {
   token(token: string, user: string): void;
   /** All tokens of this user are revoked; null for all users. */
   voided(user: string | null): void;
-}
-
-/** Users and roles as a snapshot has them, in JSON. */
-export interface AuthState {
-  readonly enabled: boolean;
-  readonly revision: number;
-  readonly users: readonly User[];
-  readonly roles: readonly Role[];
-  readonly tokenKey?: TokenKey;
 }
 
 /** Users and roles of the store. */
@@ -148,6 +125,13 @@ export class AuthStore implements AuthView {
       // Commands that were allowed before it would still be executed.
       verify(() => assert(rights() === before, () => `the change ${change.op} of users or roles has no revision`));
     }
+  }
+
+  /** About how many users and permissions are looked at for a change. */
+  effortOf(change: AuthChange): number {
+    if (change.op === "roleDelete") return this.#users.size;
+    if (change.op !== "roleGrant" && change.op !== "roleRevoke") return 0;
+    return this.#ranges.size + (this.#roles.get(change.name)?.permissions.length ?? 0);
   }
 
   /** The users whose merged permissions a change can make wrong. Merging thousands again takes milliseconds. */
@@ -374,33 +358,28 @@ export class AuthStore implements AuthView {
     return this.#revision === 1 && this.#tokenKey === null;
   }
 
-  /** Hash of users and roles; 0 if there never were any. */
-  hash(): number {
-    if (this.#isNew) return 0;
-    let h = hashNumber(this.#enabled ? 1 : 2, this.#revision);
-    if (this.#tokenKey !== null) h = hashBytes(hashBytes(h, this.#tokenKey.id), this.#tokenKey.secret);
-    for (const name of this.userNames()) {
-      const { hash, roles } = this.#users.get(name)!;
-      h = hashBytes(hashBytes(hashBytes(h, name), hash ?? ""), roles.join("\n"));
-    }
-    for (const name of this.roleNames()) {
-      h = hashBytes(h, name);
-      for (const { type, key, end } of this.#roles.get(name)!.permissions) h = hashBytes(hashBytes(hashBytes(h, type), key), end);
-    }
-    return finishHash(h);
-  }
-
-  /** Users and roles as JSON; null if there never were any. */
-  dump(): string | null {
+  /** Users and roles as they are now; null if there never were any. */
+  freeze(): AuthState | null {
     if (this.#isNew) return null;
-    const state: AuthState = {
+    return {
       enabled: this.#enabled,
       revision: this.#revision,
       users: this.userNames().map((name) => this.#users.get(name)!),
       roles: this.roleNames().map((name) => this.#roles.get(name)!),
       ...(this.#tokenKey === null ? {} : { tokenKey: this.#tokenKey }),
     };
-    return JSON.stringify(state);
+  }
+
+  /** Hash of users and roles; 0 if there never were any. */
+  hash(): number {
+    if (this.#isNew) return 0;
+    const slices = hashAuth(this.freeze());
+    for (let step = slices.next(); ; step = slices.next()) if (step.done === true) return step.value;
+  }
+
+  /** Users and roles as JSON; null if there never were any. */
+  dump(): string | null {
+    return this.#isNew ? null : JSON.stringify(this.freeze());
   }
 
   /** Replaces all users and roles. @param text a result of `dump` */

@@ -406,8 +406,8 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     says: "of a snapshot is out of order",
     file: "snapshot-writer.ts",
-    find: "yield endFrame(AUTH, auth, counts);",
-    replace: "yield endFrame(LEASES, auth, counts);",
+    find: "yield endFrame(AUTH, frame, counts);",
+    replace: "yield endFrame(LEASES, frame, counts);",
   },
   {
     says: "that nobody can read",
@@ -456,7 +456,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     find: "this.v2.committed(record);",
     replace: "if (record.puts > 0) this.v2.committed(record);",
   },
-  { says: "there is a list of watches", file: V2_WATCHES, find: "if (watches?.size === 0) this.#watches.delete(path);", replace: "" },
+  { says: "there is a list of watches", file: V2_WATCHES, find: "if (watches?.size === 0) this.#watches.delete(range);", replace: "" },
   { says: "is listed at", file: V2_WATCHES, find: "    watches?.delete(watch);\n", replace: "" },
   { says: "v2 watches, but", file: V2_WATCHES, find: "this.#watchCount--;", replace: "" },
 
