@@ -162,6 +162,11 @@ function* partsOf(value: unknown): Generator<string, void, void> {
 
 /** Encodes a value. If there is a long `LazyList` or a `Listing` in it, the text may have several pieces. */
 export function* jsonPieces(value: unknown): Generator<string, void, void> {
+  yield yield* jsonSteps(value);
+}
+
+/** The same, but the last piece is returned. */
+export function* jsonSteps(value: unknown): Generator<string, string, void> {
   let text = "";
   for (const part of partsOf(value)) {
     if (text.length >= SLICE_CHARS) {
@@ -170,7 +175,7 @@ export function* jsonPieces(value: unknown): Generator<string, void, void> {
     }
     text += part;
   }
-  yield text;
+  return text;
 }
 
 /** A value that is made in steps. */

@@ -15,6 +15,7 @@ import type { DutyRefusal } from "./duty-context.ts";
 import type { SchemaHost } from "./schema-checks.ts";
 import type { ReplyMemory } from "../reply-memory.ts";
 import type { MemberStoreOptions } from "../member-store.ts";
+import { EventShare } from "./event-share.ts";
 
 export interface V1Deps extends MemberStoreOptions {
   readonly member: Member;
@@ -55,7 +56,7 @@ export interface V1Services extends V1Deps {
   /** Clock and random numbers for recipes on this member. */
   readonly host: Host;
   /** For what begins or ends a wait, and for events: thousands of them can be due at once. */
-  readonly shares: { readonly waits: FairShare; readonly events: FairShare };
+  readonly shares: { readonly waits: FairShare; readonly events: EventShare };
 }
 
 /** Waits that begin or end without a break. Each takes several writes. */
@@ -69,7 +70,7 @@ export function v1Services(deps: V1Deps): V1Services {
       const end = after(1, resolve);
       void pause().then(() => (end(), resolve()));
     });
-  const shares = { waits: new FairShare(nextTurn, WAITS_AT_ONCE), events: new FairShare(nextTurn) };
+  const shares = { waits: new FairShare(nextTurn, WAITS_AT_ONCE), events: new EventShare(nextTurn) };
   const host: Host = {
     monotonicMs,
     clockMs: () => member.time().dueMs,

@@ -111,7 +111,8 @@ async function stream({ params: { name }, query, request, context, services, sig
   const after = lastEventId(request) ?? query.after ?? revision;
   return eventStream(services, async function* (until): AsyncGenerator<ServerEvent> {
     for await (const step of subscribe(context, name, { after, signal: until })) {
-      if (step.kind === "event") yield { event: "event", id: step.revision, data: eventToJson(step) };
+      // Converted only in the turn of this stream.
+      if (step.kind === "event") yield { event: "event", id: step.revision, data: { toJSON: () => eventToJson(step) } };
       else yield { event: "reset", id: step.revision, data: { revision: step.revision } };
     }
   });

@@ -1,16 +1,16 @@
 import { expect, test } from "vitest";
 import type { Bytes } from "../../bytes/bytes.ts";
-import { FairShare } from "../fair-share.ts";
 import type { ReplySink } from "../exchange.ts";
+import { EventShare } from "./event-share.ts";
 import { eventStream } from "./waiting.ts";
 import type { V1Services } from "./services.ts";
 
 test("sends a comment every 15 s on an idle stream, together with other streams, until the client disconnects", async () => {
   let now = 5_300;
   let due: { readonly ms: number; readonly act: () => void } | null = null;
-  const share = new FairShare(() => Promise.resolve());
+  const share = new EventShare(() => Promise.resolve());
   const services = {
-    shares: { waits: share, events: share },
+    shares: { events: share },
     after: (ms: number, act: () => void) => {
       due = { ms, act };
       return () => (due = null);

@@ -6,14 +6,10 @@ import { utf8Encode } from "../../bytes/utf8.ts";
 import { errInternal, errWaitCanceled, isQuorateError } from "../../errors.ts";
 import type { ApiReply, ApiRequest, ReplySink } from "../exchange.ts";
 import { SinkWriter } from "../sink-writer.ts";
-import { jsonPieces } from "./long-json.ts";
+import { jsonSteps } from "./long-json.ts";
 import { problemOf } from "./problem.ts";
 import type { V1Services } from "./services.ts";
 
-/** Length from which an event with a long list is written in several pieces. */
-const PIECE_CHARS = 64 * 1024;
-/** A usual part of the history is written without a pause, in which thousands of streams would each keep theirs. */
-const UNBROKEN_CHARS = 256 * 1024;
 /** Interval of comments on an idle stream, so that proxies do not close it. */
 const PING_MS = 15_000;
 /** Those of all streams are written at the same moments, so that a member with a thousand of them does not wake up for each. */
@@ -96,20 +92,18 @@ async function send(services: V1Services, sink: ReplySink, source: (signal: Abor
     });
   };
   const write = async (event: ServerEvent): Promise<void> => {
-    isBusy = true;
     const pieces = formatEvent(event);
-    for (let [next, chars] = [pieces.next(), 0]; next.done !== true && !writer.isClosed;) {
-      chars += next.value.length;
+    for (let isLast = false; !isLast && !writer.isClosed;) {
+      const next = await services.shares.events.next(pieces);
+      isLast = next.done === true;
+      isBusy = true;
       await writer.write(utf8Encode(next.value));
-      next = pieces.next();
-      if (next.done !== true && chars > UNBROKEN_CHARS) await services.pause();
     }
     isBusy = false;
   };
   ping();
   try {
     for await (const event of source(hungUp.signal)) {
-      if (!services.shares.events.take()) await services.shares.events.wait();
       if (writer.isClosed) break;
       await write(event);
     }
@@ -123,15 +117,12 @@ async function send(services: V1Services, sink: ReplySink, source: (signal: Abor
   }
 }
 
-/** Nearly always a single piece. */
-function* formatEvent({ event, id, data }: ServerEvent): Generator<string, void, void> {
-  let text = `${event === undefined ? "" : `event: ${event}\n`}${id === undefined ? "" : `id: ${id}\n`}data: `;
-  for (const piece of jsonPieces(data)) {
-    if (text.length + piece.length > PIECE_CHARS) {
-      yield text;
-      text = "";
-    }
-    text += piece;
+/** Nearly always a single piece. The last one is returned. */
+function* formatEvent({ event, id, data }: ServerEvent): Generator<string, string, void> {
+  let head = `${event === undefined ? "" : `event: ${event}\n`}${id === undefined ? "" : `id: ${id}\n`}data: `;
+  for (const pieces = jsonSteps(data); ; head = "") {
+    const { done, value } = pieces.next();
+    if (done === true) return `${head}${value}\n\n`;
+    yield head + value;
   }
-  yield `${text}\n\n`;
 }

@@ -17,7 +17,7 @@ import { utf8Encode } from "../../bytes/utf8.ts";
 import { errBadField, errEventTooLarge, errInternal, errPermissionDenied, errWaitCanceled, isQuorateError } from "../../errors.ts";
 import type { V1Services } from "./services.ts";
 import { FIELD_MESSAGES, badField } from "./field-messages.ts";
-import { jsonPieces } from "./long-json.ts";
+import { jsonSteps } from "./long-json.ts";
 import { problemOf } from "./problem.ts";
 import type { ServerEvent } from "./waiting.ts";
 import { type WatchAsked, type Watching, changesOf, checkWatch, isLongAgo } from "./watch.ts";
@@ -53,6 +53,8 @@ export interface KeptWatch {
   readonly id: string;
   readonly asked: WatchAsked;
 }
+
+type SocketServices = Pick<V1Services, "onInternalError" | "pause"> & { readonly shares: Pick<V1Services["shares"], "events"> };
 
 interface OpenWatch {
   asked: WatchAsked;
@@ -94,7 +96,7 @@ const messageIn = z.union([z.strictObject({ id, watch: watchIn }), z.strictObjec
 export class WatchSocket {
   readonly #socket: TextSocket;
   readonly #watching: Watching;
-  readonly #services: Pick<V1Services, "onInternalError" | "pause">;
+  readonly #services: SocketServices;
   readonly #isLink: boolean;
   readonly #watches = new Map<string, OpenWatch>();
   #isClosed = false;
@@ -104,7 +106,7 @@ export class WatchSocket {
   #last: Promise<unknown> = Promise.resolve();
 
   /** @param isLink whether a presigned link opened the socket, so that only the watch in its query is allowed */
-  constructor(socket: TextSocket, watching: Watching, services: Pick<V1Services, "onInternalError" | "pause">, isLink = false) {
+  constructor(socket: TextSocket, watching: Watching, services: SocketServices, isLink = false) {
     this.#isLink = isLink;
     this.#socket = socket;
     this.#watching = watching;
@@ -267,17 +269,19 @@ export class WatchSocket {
   async #send(message: object, data: unknown, revision: number): Promise<number> {
     const socket = this.#socket;
     let text = `${JSON.stringify(message).slice(0, -1)},"data":`;
-    let [isFirst, sent] = [true, 0];
-    for (const piece of jsonPieces(data)) {
-      if (!isFirst && socket.sendPart !== undefined) {
+    let sent = 0;
+    for (const pieces = jsonSteps(data); ;) {
+      const next = await this.#services.shares.events.next(pieces);
+      if (this.#isClosed) return sent;
+      text += next.value;
+      if (next.done === true) break;
+      if (socket.sendPart !== undefined) {
         this.#isInParts = true;
         await socket.sendPart(text, false);
         [text, sent] = ["", sent + text.length];
       }
-      if (!isFirst) await this.#services.pause();
+      await this.#services.pause();
       if (this.#isClosed) return sent;
-      isFirst = false;
-      text += piece;
     }
     text += "}";
     this.#isInParts = false;

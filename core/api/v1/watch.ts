@@ -158,7 +158,14 @@ async function poll(call: WatchCall): Promise<ApiReply> {
   const batch = await within(call.services, call.query.wait ?? 0, call.signal, first, () => batches?.isBusy === true);
   if (batch === undefined) return empty(204, after);
   const changes = changesToJson(batch);
-  return changes.events.isLong ? longJson(call, { value: () => changes }, batch.revision) : json(200, changes, batch.revision);
+  // Thousands may have waited for the same write.
+  if (!changes.events.isLong)
+    return call.services.shares.events.run(
+      () => json(200, changes, batch.revision),
+      ({ body }) => (typeof body === "string" ? body.length : 0),
+    );
+  await call.services.pause();
+  return longJson(call, { value: () => changes }, batch.revision);
 }
 
 async function firstOf(batches: AsyncIterator<WatchBatch, undefined>, signal: AbortSignal): Promise<WatchBatch | undefined> {

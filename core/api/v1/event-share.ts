@@ -1,0 +1,54 @@
+/**
+ * Lets others work between the events of watchers. One write can be due for thousands of them at once, each encodes it for itself, and only
+ * then is its size known.
+ */
+
+/** Characters that are encoded without a break. They take a few milliseconds, with sending them. */
+export const SHARE_CHARS = 512 * 1024;
+/** What a piece costs besides its characters. */
+const PIECE_CHARS = 2 * 1024;
+
+export class EventShare {
+  readonly #pause: () => Promise<void>;
+  #left = SHARE_CHARS;
+  /** The longest first. */
+  readonly #waiting: (() => void)[] = [];
+
+  /** @param pause resolves when others have had their turn */
+  constructor(pause: () => Promise<void>) {
+    this.#pause = pause;
+  }
+
+  /** Encodes something now, or in its turn. @throws what `encode` throws */
+  run<T>(encode: () => T, charsOf: (encoded: T) => number): T | Promise<T> {
+    const now = (): T => {
+      this.#left -= PIECE_CHARS;
+      const encoded = encode();
+      this.#left -= charsOf(encoded);
+      return encoded;
+    };
+    if (this.#left > 0) return now();
+    return new Promise((resolve) => {
+      // The executor turns an exception into a rejection.
+      if (this.#waiting.push(() => resolve(new Promise<T>((done) => done(now())))) === 1) void this.#renew();
+    });
+  }
+
+  /** The same for the next piece of a text, of which the last one is returned. */
+  next(pieces: Iterator<string, string, void>): IteratorResult<string, string> | Promise<IteratorResult<string, string>> {
+    return this.run(
+      () => pieces.next(),
+      ({ value }) => value.length,
+    );
+  }
+
+  async #renew(): Promise<void> {
+    do {
+      await this.#pause();
+      this.#left = SHARE_CHARS;
+      let served = 0;
+      while (this.#left > 0 && served < this.#waiting.length) this.#waiting[served++]!();
+      this.#waiting.splice(0, served);
+    } while (this.#waiting.length > 0);
+  }
+}
