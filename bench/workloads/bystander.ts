@@ -5,6 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster } from "../../test/helpers/start-cluster.ts";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
+import { AUDIENCE_WORKS } from "../bystander/audiences.ts";
 import { CROWD_WORKS } from "../bystander/crowds.ts";
 import { FLOOD_WORKS } from "../bystander/floods.ts";
 import { KEY_WORKS } from "../bystander/keys.ts";
@@ -25,7 +26,17 @@ const WAIT_MS_MAX = 100;
 const IN_CLUSTER = "three members: range of all keys at the leader";
 
 /** Each has a new server. */
-const SERIES = [KEY_WORKS, CROWD_WORKS, WATCH_WORKS, TRANSACTION_WORKS, LARGE_WORKS, RECIPE_WORKS, FLOOD_WORKS, TENANT_WORKS];
+const SERIES = [
+  KEY_WORKS,
+  CROWD_WORKS,
+  WATCH_WORKS,
+  TRANSACTION_WORKS,
+  LARGE_WORKS,
+  RECIPE_WORKS,
+  FLOOD_WORKS,
+  TENANT_WORKS,
+  AUDIENCE_WORKS,
+];
 
 export async function bystander({ progress }: { readonly progress: Progress }): Promise<Row[]> {
   const figures: Map<string, number>[] = [];

@@ -33,6 +33,19 @@ test.each([{ ms: 5 }, { bytes: 0.6 * TURN_BYTES }])("after reads of %j, others g
   expect(done.slice(3)).toEqual(["c", "d", "e"]);
 });
 
+test("reads that only seem light pass the others for a while, and again in the next turn", async () => {
+  const { read, idle, timers, done } = host();
+  void read("first", { bytes: TURN_BYTES });
+  for (let count = 0; count < 1_000; count++) void read("light", { ms: 0.05, isLight: true });
+  expect(done.splice(0)).toHaveLength(1_001);
+  for (const name of "abcd") void read(name, { ms: 5, isLight: true });
+  expect(done).toEqual(["a", "b"]);
+  timers.shift()!();
+  void read("later", { isLight: true });
+  await idle();
+  expect(done).toEqual(["a", "b", "later", "c", "d"]);
+});
+
 test("after a heavy read, the next one waits until writes have had time to become durable", async () => {
   const { read, idle, timers, done } = host();
   await read("light", { ms: 50, isLight: true }).then(idle);

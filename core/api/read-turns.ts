@@ -1,7 +1,7 @@
 /**
  * Lets reads take turns that are too short to be cut into slices. Each takes milliseconds, but one client can ask for hundreds at once, which
  * would stop a member for seconds and cost a leader its office. When reads have used up their time, further ones get one turn of the event
- * loop each. Light ones never wait.
+ * loop each. Light ones pass them, unless those that have passed in the same turn were not light after all.
  */
 import { errWaitCanceled } from "../errors.ts";
 import type { KeyList } from "../store/command.ts";
@@ -11,6 +11,8 @@ const BUSY_MS = 8;
 /** After a read that took so long, a turn of the event loop is not enough: a write needs several, and the time to become durable. */
 const HEAVY_MS = 15;
 const REST_MS = 20;
+/** A read that takes longer was mistaken for a light one, such as that of a list with a single large entry. */
+const LIGHT_MS = 0.1;
 /** A reply is encoded and sent after its read, at about this speed. */
 const BYTES_PER_MS = 64 * 1024;
 /** What a key takes in a reply besides its name and value. */
@@ -52,6 +54,8 @@ export interface Read<T> {
 export class ReadTurns {
   readonly #host: TurnsHost;
   #spentMs = 0;
+  /** Time of the reads that were mistaken for light ones, and have passed others lately. */
+  #mistakenMs = 0;
   #rest: Promise<void> | null = null;
 
   constructor(host: TurnsHost) {
@@ -60,7 +64,19 @@ export class ReadTurns {
 
   /** Does a read now, or in its turn. @throws QuorateError waitCanceled, and what the read throws */
   run<T>(read: Read<T>): T | Promise<T> {
-    return (this.#spentMs < BUSY_MS && this.#rest === null) || read.isLight() ? this.#now(read) : this.#later(read);
+    if (this.#spentMs < BUSY_MS && this.#rest === null) return this.#now(read);
+    return this.#mistakenMs < BUSY_MS && read.isLight() ? this.#pass(read) : this.#later(read);
+  }
+
+  #pass<T>(read: Read<T>): T {
+    const before = this.#spentMs;
+    const result = this.#now(read);
+    const tookMs = this.#spentMs - before;
+    if (tookMs <= LIGHT_MS) return result;
+    // Not with a pause, which ends after those of all who wait.
+    if (this.#mistakenMs === 0) this.#host.after(1, () => (this.#mistakenMs = 0));
+    this.#mistakenMs += tookMs;
+    return result;
   }
 
   /** Resolves when the writes that wait now have had the time to be done. For work of which each step takes long. */
