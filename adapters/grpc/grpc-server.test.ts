@@ -33,6 +33,7 @@ import { type LocalV3, MAX_REQUEST_BYTES, localV3 } from "../../test/helpers/loc
 import { TurnCounter } from "../../test/helpers/turn-counter.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
 import { headerBlock as replyHeaders } from "../http2/header-encoder.ts";
+import { FRAMES_AT_ONCE } from "../http2/http2-connection.ts";
 import { TURN_REQUEST_BYTES } from "../node-turns/large-requests.ts";
 import { GrpcServer, type GrpcServerOptions } from "./grpc-server.ts";
 
@@ -564,8 +565,12 @@ describe("a connection", () => {
     const ahead = 9; // the first after which more than 8 MiB are waiting
     await untilTrue(() => reads === ahead, { what: () => `${reads} reads` });
     expect(await connection.probe()).toBe("alive");
-    connection.send(...ids.slice(0, -1).map((id) => frame(FRAME.rstStream, 0, id, Buffer.from([0, 0, 0, 8]))));
-    await untilTrue(() => reads === ahead + 1, { what: () => `${reads} reads` }); // the last one, which is still wanted
+    const cancel = (id: number): Buffer => frame(FRAME.rstStream, 0, id, Buffer.from([0, 0, 0, 8]));
+    // So many that the last ones are read in a later turn.
+    const again = Array.from({ length: FRAMES_AT_ONCE }, () => cancel(1));
+    connection.send(...ids.slice(0, ahead).map(cancel), ...again, ...ids.slice(ahead, -1).map(cancel));
+    await untilTrue(() => reads > ahead, { what: () => `${reads} reads` });
+    expect([await connection.probe(), reads]).toEqual(["alive", ahead + 1]); // the last one, which is still wanted
     connection.destroy();
   });
 

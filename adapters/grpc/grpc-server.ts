@@ -541,6 +541,7 @@ class Connection implements CallHost, ConnectionHost {
   /** Starts waiting calls, for a short time. Then the client can cancel further ones. */
   startLater(): void {
     this.#isStarting = false;
+    if (this.http2.isCancelling) return this.sent();
     const all = this.#later;
     const until = performance.now() + READING_MS;
     let at = 0;

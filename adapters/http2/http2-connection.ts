@@ -355,6 +355,11 @@ export class Http2Connection implements StreamOwner {
 
   // ---- receiving
 
+  /** Whether the next of the frames that have arrived, but were left for a later turn, cancels a stream. */
+  get isCancelling(): boolean {
+    return this.#willRead && this.#rest?.[3] === FRAME.resetStream;
+  }
+
   #read(chunk: Buffer): void {
     if (this.#isOver) return;
     const bytes = this.#rest === null ? chunk : Buffer.concat([this.#rest, chunk]);
