@@ -66,7 +66,7 @@ test("users, roles and tokens are valid on every member, in the v2 API, and afte
   expect(
     (await call(a, "auth/role/grant", { name: "r", perm: { permType: "READ", key: base64("/leaf") } }, await tokenOf(a, "root"))).status,
   ).toBe(200);
-  expect(await v2("/leaf", basic("u", "pw"))).toBe(404);
+  expect(await v2("/leaf?quorum=true", basic("u", "pw"))).toBe(404); // a plain read may not know the permission yet
   expect(await v2("/leaf?wait=true&recursive=true", basic("u", "pw"))).toBe(401);
   const change = async (headers: Record<string, string>) => (await fetch(`${b}/v2/members/99`, { method: "DELETE", headers })).status;
   expect([await change({}), await change(basic("u", "pw")), await change(basic("root", "pw"))]).toEqual([401, 401, 404]);
