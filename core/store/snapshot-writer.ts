@@ -1,5 +1,5 @@
 /** Writes snapshots, in steps of a few milliseconds. See snapshot.ts for the format. */
-import { type Bytes, EMPTY, ascii, fromUint8Array, toUint8Array } from "../bytes/bytes.ts";
+import { EMPTY, ascii, fromUint8Array, toUint8Array } from "../bytes/bytes.ts";
 import { crc32 } from "../bytes/crc32.ts";
 import { MsgpackWriter } from "../bytes/msgpack.ts";
 import { utf8Encode } from "../bytes/utf8.ts";
@@ -11,7 +11,7 @@ import type { Lease } from "./lease/lease-table.ts";
 import { writesCopies } from "./mvcc/copied-versions.ts";
 import type { FrozenRecord, SnapshotVersions } from "./mvcc/frozen-versions.ts";
 import { KeySlices } from "./mvcc/read-budget.ts";
-import { sortInSlices } from "./mvcc/sliced-sort.ts";
+import { sortKeysOf } from "./mvcc/sliced-sort.ts";
 import type { VersionCopier } from "./mvcc/version-copier.ts";
 import type { VersionStream } from "./mvcc/version-stream.ts";
 import { writeNote } from "./note-codec.ts";
@@ -335,16 +335,7 @@ function* orderOf(record: FrozenRecord, slices: KeySlices): Generator<Uint8Array
     if (key <= last) break;
     last = key;
   }
-  if (order.length === record.length) return order;
-  const keys: Bytes[] = [];
-  let bytes = 0;
-  while (keys.length < record.length) {
-    const key = record.key(keys.length);
-    keys.push(key);
-    bytes += key.length;
-    if (slices.endsWith(key.length)) yield PAUSE;
-  }
-  return yield* withPauses(sortInSlices([...keys.keys()], (a, b) => (keys[a]! < keys[b]! ? -1 : 1), bytes / keys.length));
+  return order.length === record.length ? order : (yield* withPauses(sortKeysOf(record, slices))).order;
 }
 
 /** Does work in slices, with a pause after each. */

@@ -1,6 +1,8 @@
 /** Sorting in slices: a merge sort that can be interrupted, for lists that take too long to sort at once. */
 
+import type { Bytes } from "../../bytes/bytes.ts";
 import { assert, verify } from "../../invariant.ts";
+import type { KeySlices } from "./read-budget.ts";
 
 /** Number of elements that are sorted or merged in one slice. Takes about a millisecond. */
 const SLICE = 4_096;
@@ -28,6 +30,23 @@ export function* sortInSlices<T>(
     runs = merged;
   }
   return runs[0] ?? [];
+}
+
+/** Reads the keys of a revision and sorts them, both in slices. @returns them as they were written, and their positions in byte order */
+export function* sortKeysOf(
+  record: { readonly length: number; key(at: number): Bytes },
+  slices: KeySlices,
+): Generator<undefined, { readonly keys: readonly Bytes[]; readonly order: readonly number[] }, void> {
+  const keys: Bytes[] = [];
+  let bytes = 0;
+  while (keys.length < record.length) {
+    const key = record.key(keys.length);
+    keys.push(key);
+    bytes += key.length;
+    if (slices.endsWith(key.length)) yield undefined;
+  }
+  const order = yield* sortInSlices([...keys.keys()], (a, b) => (keys[a]! < keys[b]! ? -1 : 1), bytes / Math.max(1, keys.length));
+  return { keys, order };
 }
 
 /** Of equal elements, those on the left come first, so that the sort is stable. */

@@ -7,7 +7,7 @@ import { assert, verify } from "../../invariant.ts";
 import type { KeyRange } from "../command.ts";
 import { boundsOf, isInRange } from "../mvcc/key-range.ts";
 import { KeySlices, looksFor } from "../mvcc/read-budget.ts";
-import { sortInSlices } from "../mvcc/sliced-sort.ts";
+import { sortKeysOf } from "../mvcc/sliced-sort.ts";
 import { PREV_KV, type RecordEvents, eventBytes } from "./record-events.ts";
 import type { WatchEvent } from "./watcher.ts";
 
@@ -36,19 +36,10 @@ const EVENT_LOOKS = 7;
 
 /** Sorts in steps, each of which yields its size. */
 export function* sortedKeysOf(record: RecordEvents): Generator<number, SortedKeys, void> {
-  const keys: Bytes[] = [];
-  const slices = new KeySlices(STEP_KEYS);
-  let bytes = 0;
-  while (keys.length < record.length) {
-    const key = record.key(keys.length);
-    keys.push(key);
-    bytes += key.length;
-    if (slices.endsWith(key.length)) yield STEP_KEYS;
-  }
-  const sorting = sortInSlices([...keys.keys()], (a, b) => (keys[a]! < keys[b]! ? -1 : 1), bytes / Math.max(1, keys.length));
+  const sorting = sortKeysOf(record, new KeySlices(STEP_KEYS));
   let step = sorting.next();
   for (; step.done !== true; step = sorting.next()) yield STEP_KEYS;
-  const order = step.value;
+  const { keys, order } = step.value;
   const sorted = { length: order.length, key: (at: number) => keys[order[at]!]! };
   if (order.every((place, at) => place === at)) return sorted;
   const partOf = (first: number, end: number): [number, number] => {
