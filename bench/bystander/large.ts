@@ -93,6 +93,7 @@ export const LARGE_WORKS: readonly Work[] = [
   {
     name: "80 keys below 8,000 directories, with a watch of v2",
     onlyOurs: true,
+    // The watch gets no event, and fails when the server stops.
     prepare: async (server) => void (await open(server, "/v2/keys/other?wait=true&stream=true", 1)).read.catch(() => {}),
     do: (server) => {
       const success = Array.from({ length: 80 }, (_, n) => ({ request_put: { key: base64(`/deep/${n}${"/a".repeat(8_000)}`) } }));

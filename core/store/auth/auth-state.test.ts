@@ -21,7 +21,7 @@ test("the pieces are the JSON of the state", () => {
   );
   fc.assert(
     fc.property(state, (one) => {
-      expect(JSON.parse([...authPieces(one)].join(""))).toEqual(one);
+      expect([...authPieces(one)].join("")).toBe(JSON.stringify(one));
     }),
   );
 });
