@@ -92,7 +92,7 @@ export class HttpExchange implements ApiRequest {
     this.#letOthersOn = this.#direct.pipelines.hold(this.#request.socket);
     if (announced === undefined) return this.#read(); // it may turn out to be small
     // This turn is only for what has arrived, so that a slow sender delays nobody.
-    this.#direct.largeRequests.run(this.#length, (end) => {
+    this.#direct.largeRequests.run(this.#request.socket, this.#length, (end) => {
       end();
       this.#read();
     });
@@ -159,7 +159,7 @@ export class HttpExchange implements ApiRequest {
     this.#dispatchedMs = performance.now();
     if (this.#length !== 0) this.#direct.bodyDone(this);
     if (this.body.length <= SMALL_REQUEST_BYTES) return this.#handle();
-    this.#direct.largeRequests.resume(this.body.length, (end) => {
+    this.#direct.largeRequests.resume(this.#request.socket, this.body.length, (end) => {
       this.#endTurn = end;
       this.#handle();
     });

@@ -5,6 +5,7 @@ import { setImmediate as turnOfLoop } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { TURN_REQUEST_BYTES } from "../adapters/node-turns/large-requests.ts";
+import { TURN_REQUESTS } from "../adapters/node-turns/request-turns.ts";
 import { Access } from "../core/api/access.ts";
 import { tempDir } from "../test/helpers/temp-dir.ts";
 import { TurnCounter } from "../test/helpers/turn-counter.ts";
@@ -14,7 +15,6 @@ import { ListenerTls } from "./tls/listener-tls.ts";
 import { selfSigned } from "./tls/self-signed.ts";
 import { TlsSource } from "./tls/tls-source.ts";
 import type { ApiRequest, ReplySink, Route } from "../core/api/exchange.ts";
-import { SHARE_MESSAGES } from "../core/api/fair-share.ts";
 import { RouteTable } from "../core/api/route-table.ts";
 import { type Bytes, ascii } from "../core/bytes/bytes.ts";
 import { HttpListener, type HttpListenerOptions } from "./http-listener.ts";
@@ -607,7 +607,34 @@ describe("bounds", () => {
     const client = open().send(numbers.map((n) => `GET /echo?${n} HTTP/1.1\r\n${HEAD}\r\n`).join(""));
     await client.receive("GET 4999 ");
     expect(client.received.match(/(?<=GET )\d+/g)?.map(Number)).toEqual(numbers);
-    expect(fixture.turns.most).toBeLessThanOrEqual(3 * SHARE_MESSAGES);
+    expect(fixture.turns.most).toBeLessThanOrEqual(3 * TURN_REQUESTS);
+  });
+
+  test.each([
+    ["regular", ""],
+    ["other", UNUSUAL],
+  ])("and between %s requests of many connections, each of which keeps its order", async (_, unusual) => {
+    await fixture.start();
+    const crowd = Array.from({ length: 80 }, open);
+    const numbers = Array.from({ length: 30 }, (__, n) => n);
+    const requests = (from: number): string =>
+      numbers.map((n) => `PUT /echo?${from} HTTP/1.1\r\n${HEAD}${unusual}Content-Length: 60\r\n\r\n${String(n).padEnd(60)}`).join("");
+    await Promise.all(crowd.map((client) => client.send(`GET /echo HTTP/1.1\r\n${HEAD}\r\n`).receive("GET")));
+    await Promise.all(crowd.map((client, at) => client.send(requests(at)).receive(`PUT ${at} 29 `)));
+    const handled = crowd.map((__, at) => fixture.seen.filter(({ query }) => query === String(at)).map(({ body }) => Number(body)));
+    expect(handled).toEqual(crowd.map(() => numbers));
+    expect(fixture.turns.most).toBeLessThanOrEqual(6 * TURN_REQUESTS);
+  });
+
+  test("large requests that wait to be read are answered, also if their clients have closed their side", async () => {
+    await fixture.start();
+    const crowd = Array.from({ length: 90 }, open);
+    const body = "b".repeat(BODY_MAX);
+    await Promise.all(crowd.map((client) => client.send(`GET /echo HTTP/1.1\r\n${HEAD}\r\n`).receive("GET")));
+    for (const [at, { socket }] of crowd.entries())
+      socket.end(`PUT /echo?${at} HTTP/1.1\r\n${HEAD}${at % 2 === 0 ? "" : UNUSUAL}Content-Length: ${BODY_MAX}\r\n\r\n${body}`);
+    await Promise.all(crowd.map((client) => client.untilEnded()));
+    expect(crowd.map(({ received }, at) => received.endsWith(`PUT ${at} ${body}`))).not.toContain(false);
   });
 
   test("all requests are answered that were sent before the client closed its side", async () => {

@@ -8,6 +8,7 @@ import type { ListenOptions, Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { guardCertificates } from "../adapters/node-tls/certificate-guard.ts";
 import { LargeRequests } from "../adapters/node-turns/large-requests.ts";
+import { RequestTurns } from "../adapters/node-turns/request-turns.ts";
 import type { Access } from "../core/api/access.ts";
 import type { ApiReply, ApiRequest, ReplySink } from "../core/api/exchange.ts";
 import { stoppingReply } from "../core/api/pages.ts";
@@ -121,6 +122,7 @@ export class HttpListener implements DirectPath {
   readonly counts: ListenerCounts = { connectionsDropped: 0, clientErrors: 0, openStreams: 0 };
   readonly largeRequests = new LargeRequests();
   readonly pipelines = new PipelineOrder();
+  readonly #turns = new RequestTurns();
   readonly #options: HttpListenerOptions;
   readonly #times: ListenerTimes;
   readonly #server: HttpServer | HttpsServer;
@@ -152,6 +154,7 @@ export class HttpListener implements DirectPath {
     const arrivals = new Arrivals(() => performance.now());
     this.#regular = new RegularServer({
       arrivals,
+      turns: this.#turns,
       largeRequests: this.largeRequests,
       table,
       access,
@@ -340,8 +343,16 @@ export class HttpListener implements DirectPath {
   }
 
   #handle(request: IncomingMessage, response: ServerResponse): void {
-    if (response.socket !== null) return this.#route(request, response);
-    if (this.#countQueued(request.socket, response)) this.pipelines.enter(request.socket, () => this.#route(request, response));
+    if (response.socket !== null) return this.#inTurn(request, response);
+    if (this.#countQueued(request.socket, response)) this.pipelines.enter(request.socket, () => this.#inTurn(request, response));
+  }
+
+  #inTurn(request: IncomingMessage, response: ServerResponse): void {
+    if (this.#turns.take()) return this.#route(request, response);
+    const { socket, method = "", url = "" } = request;
+    const route = this.#options.table.find(method, url.split("?", 1)[0]!);
+    const begin = (): void => void (socket.destroyed || this.#route(request, response));
+    this.#turns.wait(socket, route === undefined ? "other" : method + route.path, this.pipelines.postpone(socket, begin));
   }
 
   #route(request: IncomingMessage, response: ServerResponse): void {

@@ -4,6 +4,7 @@ import { type AddressInfo, type Server, createServer } from "node:net";
 import { text } from "node:stream/consumers";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { HeldBytes } from "../adapters/http2/held-bytes.ts";
+import { RequestTurns } from "../adapters/node-turns/request-turns.ts";
 import { Http2Connection } from "../adapters/http2/http2-connection.ts";
 import { untilTrue } from "../test/helpers/until-ready.ts";
 import { type FetchHandler, answerHttp2 } from "./http2-requests.ts";
@@ -20,7 +21,13 @@ beforeEach(async () => {
       (request, from) => handler(request, from),
       (error) => errors.push(error),
     );
-    const limits = { streamsMax: 100, greetingMs: 60_000, unsentBytes: new HeldBytes(Infinity), heldBytes: new HeldBytes(Infinity) };
+    const limits = {
+      streamsMax: 100,
+      turns: new RequestTurns(),
+      greetingMs: 60_000,
+      unsentBytes: new HeldBytes(Infinity),
+      heldBytes: new HeldBytes(Infinity),
+    };
     const host = {
       request: (stream: Parameters<typeof take>[0]) => take(stream, socket),
       pinged: () => {},

@@ -1,5 +1,5 @@
 /**
- * Keeps the order of a connection's requests. Node's server passes on pipelined ones as they arrive, so they would overtake a large one that
+ * Keeps the order of a connection's requests. Node's server passes on pipelined ones as they arrive, so they would overtake one that
  * waits for its turn.
  */
 
@@ -22,18 +22,33 @@ export class PipelineOrder {
 
   /** Lets later requests wait. @returns a function to call once, when they may go on */
   hold(connection: object): () => void {
+    const line = this.#held(connection);
+    return () => this.#goOn(connection, line);
+  }
+
+  /** The same for a request that has not begun. @returns a function to call once, which begins it */
+  postpone(connection: object, begin: () => void): () => void {
+    const line = this.#held(connection);
+    return () => this.#begin(connection, line, begin);
+  }
+
+  #held(connection: object): Line {
     const line = this.#lines.get(connection) ?? { isHeld: true, behind: [] };
     line.isHeld = true;
     this.#lines.set(connection, line);
-    const goOn = (): void => {
-      line.isHeld = false;
-      if (line.behind.length === 0) return void this.#lines.delete(connection);
-      // One in each turn, because a request that has a body is only handled after it was read.
-      setImmediate(() => {
-        line.behind.shift()!();
-        if (!line.isHeld) goOn();
-      });
-    };
-    return goOn;
+    return line;
+  }
+
+  #begin(connection: object, line: Line, begin: () => void): void {
+    line.isHeld = false;
+    begin(); // may hold the line again
+    if (!line.isHeld) this.#goOn(connection, line);
+  }
+
+  #goOn(connection: object, line: Line): void {
+    line.isHeld = false;
+    if (line.behind.length === 0) this.#lines.delete(connection);
+    // One in each turn, because a request that has a body is only handled after it was read.
+    else setImmediate(() => this.#begin(connection, line, line.behind.shift()!));
   }
 }

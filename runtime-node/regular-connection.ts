@@ -9,6 +9,7 @@ import { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { type LargeRequests, SMALL_REQUEST_BYTES, TURN_REQUEST_BYTES } from "../adapters/node-turns/large-requests.ts";
+import type { RequestTurns } from "../adapters/node-turns/request-turns.ts";
 import {
   type ApiReply,
   type ApiRequest,
@@ -18,7 +19,6 @@ import {
   addressOf,
   traceIdOf,
 } from "../core/api/exchange.ts";
-import { SHARE_MESSAGES } from "../core/api/fair-share.ts";
 import { internalErrorReply } from "../core/api/pages.ts";
 import { type TableRoute, countReply, isWait } from "../core/api/route-table.ts";
 import { type Bytes, EMPTY } from "../core/bytes/bytes.ts";
@@ -32,8 +32,12 @@ import { type RegularRequest, readRegular, withLineEnds } from "./regular-reques
 
 /** Longer heads are left to Node, which has limits and timeouts for them. */
 const HEAD_BYTES_MAX = 16 * 1024;
-/** The memory of larger pieces that arrive is freed at once. */
+/** Larger pieces that arrive are taken in turns, and their memory is freed at once. */
 const SMALL_BYTES = 4 * 1024;
+/** About the speed at which text gets into the heap, where the garbage collector copies it twice while its request waits. */
+const BYTES_PER_MS = 128 * 1024;
+/** So many requests of a connection that have others behind them begin without a turn. */
+const PIPELINED_AT_ONCE = 4;
 /** More is handed to the socket at once, to learn whether the client reads it. */
 const OUT_BYTES_MAX = 64 * 1024;
 /** A request that is prepared to wait counts as so large while it begins, since thousands come at once after a restart. */
@@ -53,6 +57,7 @@ export interface RegularHost {
   certificateNameOf(socket: Socket): string | undefined;
   onError(error: unknown, request: Pick<ApiRequest, "method" | "path" | "source">): void;
   readonly arrivals: Arrivals;
+  readonly turns: RequestTurns;
   readonly largeRequests: LargeRequests;
   /** For small requests that are prepared to wait, which must not stand behind large ones. */
   readonly waits: LargeRequests;
@@ -79,12 +84,15 @@ export class RegularConnection {
   #isBlocked = false;
   /** The client has closed its side. */
   #hasEnded = false;
-  /** Number of requests that had others behind them. After some of these, other connections have their turn. */
+  /** Number of requests that had others behind them. */
   #pipelined = 0;
+  /** Whether a large piece waits in the socket for its turn, or has got it. */
+  #piece: "none" | "waiting" | "due" = "none";
   #from: string | undefined;
   /** Ends the turn of a large request. */
   #endTurn: () => void = ignore;
   readonly #data = (chunk: Buffer): void => {
+    if (chunk.length > SMALL_BYTES && !this.#mayTake(chunk)) return;
     this.#text += chunk.toString("latin1");
     // Otherwise they fill the memory until the next collection, and the C library keeps it for small things.
     if (chunk.length > SMALL_BYTES && chunk.length === chunk.buffer.byteLength) freeMemory(chunk.buffer);
@@ -118,11 +126,29 @@ export class RegularConnection {
 
   /** Whether nothing is being answered, and no part of a request has arrived. */
   get isIdle(): boolean {
-    return !this.#isBusy && this.#text === "";
+    return !this.isBusy && this.#text === "";
   }
 
   get isBusy(): boolean {
-    return this.#isBusy;
+    return this.#isBusy || this.#piece !== "none";
+  }
+
+  /** Whether it is the turn of a large piece. Otherwise it is put back, and arrives again. */
+  #mayTake(chunk: Buffer): boolean {
+    const { socket } = this;
+    const { turns } = this.#host;
+    if (this.#piece === "due") this.#piece = "none";
+    else if (this.#isBusy || this.#isBlocked || turns.take()) turns.spend(chunk.length / BYTES_PER_MS);
+    else {
+      this.#piece = "waiting";
+      socket.pause().unshift(chunk);
+      turns.wait(socket, "large", () => {
+        turns.spend(chunk.length / BYTES_PER_MS);
+        this.#piece = "due";
+        socket.resume();
+      });
+    }
+    return this.#piece === "none";
   }
 
   /** Handles the requests that have arrived completely. */
@@ -150,12 +176,7 @@ export class RegularConnection {
       this.#text = text.slice(to);
       const query = mark < 0 ? "" : request.target.slice(mark + 1);
       const exchange = new RegularExchange(request, path, query, text.slice(from, to) as Bytes, this);
-      if (request.length > SMALL_REQUEST_BYTES || (this.#text === "" && isWait(route, exchange))) this.#inTurn(exchange, route);
-      // Not with another request behind it, which may be one for Node's server: that takes no connection whose client has closed its side.
-      else if (this.#host.arrivals.areComing && this.#text === "")
-        this.#later(exchange, route, (work) => this.#host.arrivals.holdBack(work));
-      else if (this.#text !== "" && ++this.#pipelined % SHARE_MESSAGES === 0) this.#later(exchange, route, setImmediate);
-      else this.#handle(exchange, route);
+      this.#begin(exchange, route);
     }
     this.#flush();
     if (this.#hasEnded && !this.#isBusy && !this.#isBlocked) this.socket.end();
@@ -177,13 +198,25 @@ export class RegularConnection {
     socket.resume();
   }
 
+  /** Handles a request, now or in its turn. */
+  #begin(exchange: RegularExchange, route: TableRoute): void {
+    const { arrivals, turns } = this.#host;
+    const isLast = this.#text === "";
+    if (exchange.body.length > SMALL_REQUEST_BYTES || (isLast && isWait(route, exchange))) this.#inTurn(exchange, route);
+    // The next request may be one for Node's server, which takes no connection whose client has closed its side meanwhile.
+    else if (!isLast && ++this.#pipelined <= PIPELINED_AT_ONCE) this.#handle(exchange, route);
+    else if (!turns.take()) this.#later(exchange, route, (work) => turns.wait(this.socket, exchange.method + route.path, work));
+    else if (arrivals.areComing && isLast) this.#later(exchange, route, (work) => arrivals.holdBack(work));
+    else this.#handle(exchange, route);
+  }
+
   /** For a large request, or one that is prepared to wait. */
   #inTurn(exchange: RegularExchange, route: TableRoute): void {
     let hasWaited = false;
     this.#isBusy = true;
     const { length } = exchange.body;
     const isLarge = length > SMALL_REQUEST_BYTES;
-    (isLarge ? this.#host.largeRequests : this.#host.waits).run(isLarge ? length : WAIT_BYTES, (end) => {
+    (isLarge ? this.#host.largeRequests : this.#host.waits).run(this.socket, isLarge ? length : WAIT_BYTES, (end) => {
       if (isLarge) this.#endTurn = end;
       else end();
       this.#handle(exchange, route);

@@ -11,7 +11,7 @@ import type { RegularRequest } from "./regular-request.ts";
 
 export interface RegularServerOptions extends Pick<
   RegularHost,
-  "arrivals" | "largeRequests" | "certificateNameOf" | "onError" | "streams"
+  "arrivals" | "turns" | "largeRequests" | "certificateNameOf" | "onError" | "streams"
 > {
   readonly table: RouteTable;
   readonly access: Access;
@@ -38,6 +38,7 @@ export class RegularServer implements RegularHost {
   readonly bodyBytesMax: number;
   readonly onError: RegularHost["onError"];
   readonly arrivals: RegularHost["arrivals"];
+  readonly turns: RegularHost["turns"];
   readonly largeRequests: RegularHost["largeRequests"];
   readonly waits = new LargeRequests();
   readonly #options: RegularServerOptions;
@@ -52,6 +53,7 @@ export class RegularServer implements RegularHost {
     this.#options = options;
     this.onError = options.onError;
     this.arrivals = options.arrivals;
+    this.turns = options.turns;
     this.largeRequests = options.largeRequests;
     this.bodyBytesMax = Math.min(BODY_BYTES_MAX, options.bodyBytesMax);
     const added = (path: string): string =>

@@ -16,7 +16,8 @@ import { errTooManyRequests, isQuorateError } from "../../core/errors.ts";
 import { headerBlock } from "../http2/header-encoder.ts";
 import type { RequestHead } from "../http2/header-field.ts";
 import type { HeldBytes } from "../http2/held-bytes.ts";
-import type { Http2Stream, StreamHandler, StreamOwner } from "../http2/http2-stream.ts";
+import type { Http2Connection } from "../http2/http2-connection.ts";
+import type { Http2Stream, StreamHandler } from "../http2/http2-stream.ts";
 import { type LargeRequests, SMALL_REQUEST_BYTES } from "../node-turns/large-requests.ts";
 import { packedMessage } from "./compression.ts";
 import { type GrpcStatus, OK, encodeMessage, statusOf } from "./grpc-status.ts";
@@ -48,7 +49,7 @@ export interface CallHost {
   readonly onInternalError: OnInternalError;
   readonly longReplies: Turns;
   readonly largeRequests: LargeRequests;
-  readonly http2: Pick<StreamOwner, "countHeld">;
+  readonly http2: Pick<Http2Connection, "countHeld" | "socket">;
   /** For the messages of all its streams. */
   readonly share: FairShare;
   readonly traffic: Traffic;
@@ -184,7 +185,7 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
     if (!heldBytes.hasRoom(message.length)) throw errTooManyRequests();
     http2.countHeld(message.length); // which slows the client down
     return new Promise((resolve, reject) =>
-      largeRequests.run(message.length, (end) => {
+      largeRequests.run(http2.socket, message.length, (end) => {
         this.#endTurn = end;
         http2.countHeld(-message.length);
         try {

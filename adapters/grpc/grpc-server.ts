@@ -14,6 +14,7 @@ import { type QuorateError, errNoLeader, errTooManyRequests, isQuorateError } fr
 import { type ApiReply, addressOf } from "../../core/api/exchange.ts";
 import { FairShare, SHARE_MESSAGES } from "../../core/api/fair-share.ts";
 import { LargeRequests } from "../node-turns/large-requests.ts";
+import { RequestTurns } from "../node-turns/request-turns.ts";
 import type { PageRequest } from "../../core/api/page-guard.ts";
 import { Histogram, REQUEST_SECONDS } from "../../core/api/histogram.ts";
 import type { OnInternalError } from "../../core/api/error-table.ts";
@@ -186,6 +187,7 @@ export class GrpcServer {
   readonly #serviceNames: ReadonlySet<string>;
   /** For the messages of all streams. */
   readonly #share = new FairShare(nextTurn, 4 * SHARE_MESSAGES);
+  readonly #turns = new RequestTurns();
   readonly #largeRequests = new LargeRequests();
   readonly #connections = new Set<Connection>();
   readonly #heldBytes: HeldBytes;
@@ -230,6 +232,7 @@ export class GrpcServer {
       largeRequests: this.#largeRequests,
       traffic: this.traffic,
       arrivals,
+      turns: this.#turns,
       onEnded: () => void this.#calls--,
       onRequest: (stream) => this.#request(stream, connection),
       onClosed: () => void this.#connections.delete(connection),
@@ -454,6 +457,7 @@ interface CallOwner {
   /** Limits for all connections together. */
   readonly allHeldBytes: HeldBytes;
   readonly allUnsentBytes: HeldBytes;
+  readonly turns: RequestTurns;
   readonly allShare: FairShare;
   readonly largeRequests: LargeRequests;
   readonly traffic: Traffic;
@@ -504,6 +508,7 @@ class Connection implements CallHost, ConnectionHost {
       streamsMax: options.streamsMax,
       greetingMs: GREETING_MS,
       arrivals: owner.arrivals,
+      turns: owner.turns,
       unsentBytes,
       heldBytes,
     });

@@ -18,6 +18,7 @@ import { TurnCounter } from "../../test/helpers/turn-counter.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
 import { headerBlock as replyHeaders } from "./header-encoder.ts";
 import { HeldBytes } from "./held-bytes.ts";
+import { RequestTurns } from "../node-turns/request-turns.ts";
 import { FRAMES_AT_ONCE, Http2Connection, type NewConnections } from "./http2-connection.ts";
 import type { Http2Stream, StreamHandler } from "./http2-stream.ts";
 
@@ -101,13 +102,14 @@ beforeEach(async () => {
   handle = echo;
   arrivals = undefined;
   heldBytes = new HeldBytes(Infinity);
+  const turns = new RequestTurns();
   server = createServer({ allowHalfOpen: true }, (socket) => {
     const write = socket.write.bind(socket);
     socket.write = ((...given: Parameters<typeof write>) => {
       writes++;
       return write(...given);
     }) as typeof socket.write;
-    const limits = { streamsMax, greetingMs: 60_000, unsentBytes: new HeldBytes(Infinity), heldBytes, arrivals };
+    const limits = { streamsMax, turns, greetingMs: 60_000, unsentBytes: new HeldBytes(Infinity), heldBytes, arrivals };
     connection = new Http2Connection(
       socket,
       { request: (stream) => handle(stream), pinged: () => {}, sent: () => {}, closed: () => {} },
@@ -146,6 +148,23 @@ test("others have their turn between thousands of requests that come at once, wh
   await client.until(isEndOf(ids.at(-1)!), "the last reply");
   expect(seen).toEqual(ids);
   expect(turns.most).toBeLessThanOrEqual(3 * FRAMES_AT_ONCE);
+});
+
+test("and between those of many connections", async () => {
+  const turns = new TurnCounter();
+  let nowMs = performance.now();
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  onTestFinished(() => clock.mockRestore());
+  handle = (stream) => {
+    turns.count();
+    nowMs += 0.1;
+    echo(stream);
+  };
+  const crowd = Array.from({ length: 50 }, () => open());
+  await Promise.all(crowd.map((client) => client.until(({ type }) => type === FRAME.settings, "the greeting")));
+  for (const client of crowd) client.send(...Array.from({ length: 20 }, (_, n) => request(2 * n + 1, "/")));
+  await Promise.all(crowd.map((client) => client.until(isEndOf(39), "the last reply")));
+  expect(turns.most).toBeLessThanOrEqual(200);
 });
 
 test("and between few, if these take long", async () => {

@@ -10,6 +10,7 @@ import { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import type { Bytes } from "../../core/bytes/bytes.ts";
+import { BEGINNING_MS, type RequestTurns } from "../node-turns/request-turns.ts";
 import { Allowance } from "./allowance.ts";
 import {
   CODE,
@@ -54,6 +55,8 @@ export interface ConnectionLimits {
   readonly heldBytes: HeldBytes;
   /** Time for the client's first settings. */
   readonly greetingMs: number;
+  /** Shared by all connections. */
+  readonly turns: RequestTurns;
   /** Default: what arrives is read at once. */
   readonly arrivals?: NewConnections | undefined;
 }
@@ -84,9 +87,10 @@ const OUT_BYTES_MAX = 64 * 1024;
 const PART_BYTES_MAX = 256 * 1024;
 /** Number of frames that are read without a break. */
 export const FRAMES_AT_ONCE = 512;
-/** Fewer if they take longer, as large ones do, and all before their code is optimized. The clock is read after each group. */
-const READING_MS = 3;
+/** Fewer if they take a whole turn, as all do before their code is optimized. The clock is read after each group. */
 const FRAMES_IN_GROUP = 32;
+/** A connection with no more to be read has only a few calls, which do not wait behind crowds from the same address. */
+const FEW_BYTES = 1024;
 /** Answers to pings and settings, which no window limits, for a client that does not read. */
 const UNREAD_BYTES_MAX = 4 * 1024 * 1024;
 /** Resets and other frames that make work and carry nothing: at once, and a second. Clients that cancel many calls stay far below. */
@@ -125,8 +129,6 @@ export class Http2Connection implements StreamOwner {
   readonly #greeting: NodeJS.Timeout;
   /** Bytes of an incomplete frame. */
   #rest: Buffer | null = null;
-  /** Time taken for frames since the last break. */
-  #readMs = 0;
   /** Whether the rest is read after a break. */
   #willRead = false;
   #hasPreface = false;
@@ -174,7 +176,7 @@ export class Http2Connection implements StreamOwner {
     );
     this.#allow(CONNECTION_WINDOW - FIRST_WINDOW);
     const { arrivals } = limits;
-    socket.on("data", (chunk: Buffer) => (arrivals?.areComing ? arrivals.holdBack(() => this.#read(chunk)) : this.#read(chunk)));
+    socket.on("data", (chunk: Buffer) => (arrivals?.areComing ? arrivals.holdBack(() => this.#arrived(chunk)) : this.#arrived(chunk)));
     socket.on("drain", () => {
       this.#isBlocked = false;
       this.#sendWaiting();
@@ -360,9 +362,15 @@ export class Http2Connection implements StreamOwner {
     return this.#willRead && this.#rest?.[3] === FRAME.resetStream;
   }
 
-  #read(chunk: Buffer): void {
+  #arrived(chunk: Buffer): void {
     if (this.#isOver) return;
     const bytes = this.#rest === null ? chunk : Buffer.concat([this.#rest, chunk]);
+    if (!this.#willRead && this.#limits.turns.take()) this.#read(bytes);
+    else this.#readLater(bytes);
+  }
+
+  #read(bytes: Buffer): void {
+    const { turns } = this.#limits;
     let at = 0;
     if (!this.#hasPreface) {
       const begin = bytes.toString("latin1", 0, PREFACE.length);
@@ -370,10 +378,13 @@ export class Http2Connection implements StreamOwner {
       this.#hasPreface = begin.length === PREFACE.length;
       at = this.#hasPreface ? PREFACE.length : 0;
     }
-    const beganMs = performance.now() - this.#readMs;
+    const beganMs = performance.now();
     for (let frames = 0; this.#hasPreface && bytes.length - at >= FRAME_HEAD_BYTES; frames++) {
-      const isLate = frames % FRAMES_IN_GROUP === 0 && (frames === 0 ? this.#readMs : performance.now() - beganMs) >= READING_MS;
-      if (isLate || frames === FRAMES_AT_ONCE) return this.#readLater(bytes.subarray(at));
+      const isLate = frames > 0 && frames % FRAMES_IN_GROUP === 0 && performance.now() - beganMs >= BEGINNING_MS;
+      if (isLate || frames === FRAMES_AT_ONCE) {
+        turns.spend(BEGINNING_MS);
+        return this.#readLater(bytes.subarray(at));
+      }
       const length = bytes.readUIntBE(at, 3);
       if (length > FRAME_BYTES_MAX) return this.fail(CODE.frameSize);
       const from = at + FRAME_HEAD_BYTES;
@@ -384,23 +395,20 @@ export class Http2Connection implements StreamOwner {
       if (this.#isOver) return;
       at = to;
     }
-    this.#readMs = performance.now() - beganMs;
+    turns.spend(performance.now() - beganMs);
     this.#rest = at === bytes.length ? null : Buffer.from(bytes.subarray(at)); // a copy, because the chunk may be large
   }
 
   /** Lets other connections have their turn. Node would read up to 32 chunks of this one first, each with thousands of requests. */
   #readLater(rest: Buffer): void {
     this.#rest = rest;
-    this.#readMs = 0;
     if (this.#willRead) return; // a chunk that was held back
     this.#willRead = true;
     this.socket.pause();
-    setImmediate(() => {
+    this.#limits.turns.wait(this.socket, rest.length > FEW_BYTES ? "many" : "few", () => {
       this.#willRead = false;
-      const kept = this.#rest;
-      this.#rest = null;
       this.socket.resume(); // takes effect only after this function
-      if (kept !== null) this.#read(kept);
+      if (!this.#isOver) this.#read(this.#rest!);
     });
   }
 

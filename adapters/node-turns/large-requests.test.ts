@@ -8,8 +8,8 @@ afterEach(() => void vi.useRealTimers());
 function halves() {
   const requests = new LargeRequests();
   const ends = new Map<string, () => void>();
-  const enter = (how: "run" | "resume", names: string): void => {
-    for (const name of names) requests[how](TURN_REQUEST_BYTES / 2, (end) => ends.set(name, end));
+  const enter = (how: "run" | "resume", names: string, remoteAddress = "one"): void => {
+    for (const name of names) requests[how]({ remoteAddress }, TURN_REQUEST_BYTES / 2, (end) => ends.set(name, end));
   };
   const end = (names: string): void => names.split("").forEach((name) => ends.get(name)!());
   return { enter, end, begun: () => [...ends.keys()].join("") };
@@ -25,6 +25,15 @@ test("a request begins when earlier ones have ended, and the event loop has had 
   end("bc");
   vi.advanceTimersByTime(0);
   expect(begun()).toBe("abcde");
+});
+
+test.each(["run", "resume"] as const)("%s() lets the request of another address pass a long line", (how) => {
+  const { enter, end, begun } = halves();
+  enter(how, "abcdef");
+  enter(how, "x", "other");
+  end("ab");
+  vi.advanceTimersByTime(0);
+  expect(begun()).toBe("abcx");
 });
 
 test("one that has been read goes before those that have not", () => {
@@ -54,7 +63,7 @@ test.each([true, false])(
     const now = vi.spyOn(performance, "now").mockReturnValue(0);
     const ends: (() => void)[] = [];
     for (let at = 1; at <= 3; at++) {
-      requests.run(10_000, (end) => {
+      requests.run({}, 10_000, (end) => {
         now.mockReturnValue(at * TURN_MS);
         ends.push(end);
         if (endsAtOnce) end();
@@ -68,7 +77,7 @@ test.each([true, false])(
       ends[at]!();
       vi.runOnlyPendingTimers();
     }
-    for (let at = 0; at < 3; at++) requests.run(TURN_REQUEST_BYTES / 3, (end) => ends.push(end));
+    for (let at = 0; at < 3; at++) requests.run({}, TURN_REQUEST_BYTES / 3, (end) => ends.push(end));
     expect(ends).toHaveLength(6);
     now.mockRestore();
   },

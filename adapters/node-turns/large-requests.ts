@@ -1,12 +1,14 @@
 /**
  * Lets large requests take turns. Each needs milliseconds to be read, decoded and made durable, and a small write waits for all that are before
- * it in the log. So only a few megabytes are on their way at a time, and small requests pass the rest.
+ * it in the log. So only about a megabyte is on their way at a time, and small requests pass the rest. Each address has a line of its own.
  */
+import { Lines } from "./lines.ts";
+import type { Sender } from "./request-turns.ts";
 
 /** A request up to this size does not wait because of its size. */
 export const SMALL_REQUEST_BYTES = 4 * 1024;
 /** Requests begin together until they have so many bytes. */
-export const TURN_REQUEST_BYTES = 2 * 1024 * 1024;
+export const TURN_REQUEST_BYTES = 1_000_000;
 /** A request that takes longer is waiting for something else than this machine, such as a leader or room in a queue. Its turn ends. */
 export const TURN_MS_MAX = 100;
 
@@ -22,31 +24,31 @@ interface Waiting {
 }
 
 export class LargeRequests {
-  readonly #waiting: Waiting[] = [];
-  readonly #resuming: Waiting[] = [];
+  readonly #waiting = new Lines<Waiting>();
+  readonly #resuming = new Lines<Waiting>();
   /** Size of the requests that have their turn. */
   #bytes = 0;
   /** The part of it whose work is done. Work that ends at once would otherwise leave no time for others. */
   #endedBytes = 0;
 
   /** Does work now, or in its turn. */
-  run(bytes: number, work: TurnWork): void {
-    this.#enter(this.#waiting, { bytes, work });
+  run(from: Sender, bytes: number, work: TurnWork): void {
+    this.#enter(this.#waiting, from, { bytes, work });
   }
 
   /** The same for a request that has had a turn in which it was read. It goes first, so that few bodies are in memory. */
-  resume(bytes: number, work: TurnWork): void {
-    this.#enter(this.#resuming, { bytes, work });
+  resume(from: Sender, bytes: number, work: TurnWork): void {
+    this.#enter(this.#resuming, from, { bytes, work });
   }
 
-  #enter(line: Waiting[], one: Waiting): void {
-    line.push(one);
+  #enter(lines: Lines<Waiting>, { remoteAddress = "" }: Sender, one: Waiting): void {
+    lines.join(remoteAddress, one);
     this.#startSome();
   }
 
   #startSome(): void {
     while (this.#bytes < TURN_REQUEST_BYTES) {
-      const next = this.#resuming.shift() ?? this.#waiting.shift();
+      const next = this.#resuming.next() ?? this.#waiting.next();
       if (next === undefined) return;
       this.#start(next);
     }

@@ -1,6 +1,11 @@
 /** A client sends very large requests, or thousands of small ones, without waiting for replies. */
+import { once } from "node:events";
 import http from "node:http";
 import { connect } from "node:http2";
+import { type Socket, createConnection } from "node:net";
+import { finished } from "node:stream/promises";
+import { FLAG, FRAME, FRAME_BYTES_MAX, PREFACE, frame, headerFrames, settingsFrame } from "../../adapters/http2/frames.ts";
+import { headerBlock } from "../../adapters/http2/header-encoder.ts";
 import { grpcMessage } from "../../core/api/v3/grpc-message.ts";
 import * as m from "../../core/api/v3/messages.ts";
 import { protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
@@ -8,6 +13,7 @@ import { ascii } from "../../core/bytes/bytes.ts";
 import { putRequest } from "../load/requests.ts";
 import { GRPC_HEADERS, type Work, ask, atOnce } from "./work.ts";
 
+const PUT = "/etcdserverpb.KV/Put";
 const FIELDS = 60_000;
 const encodePut = protobufEncoder(m.PUT_REQUEST);
 
@@ -29,6 +35,46 @@ function putsInJson(count: number, bytes: number): Work {
   };
 }
 
+/** Each connection sends all its requests without waiting for a reply. */
+function pipelinedReads(connections: number, each: number): Work {
+  const read = "GET /v1/kv/absent HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n";
+  let sockets: Socket[];
+  return {
+    name: `${each} pipelined reads on each of ${connections} connections`,
+    onlyOurs: true,
+    prepare: async ({ port }) => {
+      sockets = Array.from({ length: connections }, () => createConnection(port, "127.0.0.1"));
+      await Promise.all(sockets.map((socket) => (socket.write(read), once(socket, "data"))));
+    },
+    do: () => atOnce(connections, (n) => finished(sockets[n]!.end(read.repeat(each)).resume())),
+  };
+}
+
+/** Small ones. The frames are made beforehand, since Node's client is slower than the server. */
+function putsOnManyInGrpc(connections: number, each: number): Work {
+  const head = headerBlock(null, Object.entries({ ":scheme": "http", ":path": PUT, ...GRPC_HEADERS }).flat());
+  const put = grpcMessage(encodePut({ ...m.PUT_REQUEST.defaults, key: ascii("flood") }));
+  const call = (id: number): string => headerFrames(head, id, false, FRAME_BYTES_MAX) + frame(FRAME.data, FLAG.endStream, id, put);
+  let sockets: Socket[];
+  return {
+    name: `${each} puts on each of ${connections} connections, gRPC`,
+    onlyOurs: true,
+    prepare: async ({ port }) => {
+      sockets = Array.from({ length: connections }, () => createConnection(port, "127.0.0.1").setEncoding("latin1"));
+      await Promise.all(sockets.map((socket) => (socket.write(PREFACE + settingsFrame([]), "latin1"), once(socket, "data"))));
+    },
+    do: () => {
+      const calls = Buffer.from(Array.from({ length: each }, (_, n) => call(2 * n + 1)).join(""), "latin1");
+      return atOnce(connections, async (n) => {
+        sockets[n]!.write(calls);
+        let replies = "";
+        for await (const text of sockets[n]!) if ((replies += text as string).split("grpc-status").length > each) return;
+        throw new Error("a connection has ended before its replies");
+      });
+    },
+  };
+}
+
 /** All on one connection. */
 function putsInGrpc(count: number, bytes: number): Work {
   return {
@@ -39,7 +85,7 @@ function putsInGrpc(count: number, bytes: number): Work {
       const session = connect(url, { maxSessionMemory: 1_000, peerMaxConcurrentStreams: count });
       const send = (): Promise<void> =>
         new Promise((resolve, reject) => {
-          const stream = session.request({ ":path": "/etcdserverpb.KV/Put", ...GRPC_HEADERS });
+          const stream = session.request({ ":path": PUT, ...GRPC_HEADERS });
           stream.on("trailers", () => resolve()).on("close", () => reject(new Error("a put over gRPC was refused")));
           stream.on("error", reject).resume().end(message);
         });
@@ -60,6 +106,8 @@ export const FLOOD_WORKS: readonly Work[] = [
   putsInJson(1_000, 40_000),
   putsInJson(2_000, 100),
   putsInGrpc(4_000, 100),
+  putsOnManyInGrpc(500, 200),
+  pipelinedReads(500, 200),
   {
     name: "PATCH /v1/config, a value with 60,000 fields",
     onlyOurs: true,
