@@ -31,8 +31,11 @@ export const atOnce = async (count: number, work: (n: number) => Promise<void>):
   void (await Promise.all(Array.from({ length: count }, (_, n) => work(n))));
 
 /** Writes all keys. */
-export async function fill(server: ServerProcess): Promise<void> {
-  const requests = Array.from({ length: KEYS / FILL }, (_, n) => fillRequest(n * FILL, FILL));
+export const fill = (server: ServerProcess): Promise<void> => fillWith(server, KEYS);
+
+/** Writes so many keys of that kind. */
+export async function fillWith(server: ServerProcess, keys: number): Promise<void> {
+  const requests = Array.from({ length: keys / FILL }, (_, n) => fillRequest(n * FILL, FILL));
   await runLoad({ port: server.port, connections: 8, requests, once: true }, "node");
 }
 

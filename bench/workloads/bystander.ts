@@ -10,6 +10,7 @@ import { CROWD_WORKS } from "../bystander/crowds.ts";
 import { FLOOD_WORKS } from "../bystander/floods.ts";
 import { KEY_WORKS } from "../bystander/keys.ts";
 import { LARGE_WORKS } from "../bystander/large.ts";
+import { MILLION_WORKS } from "../bystander/million.ts";
 import { RECIPE_FLAGS, RECIPE_WORKS } from "../bystander/recipes.ts";
 import { TENANT_WORKS } from "../bystander/tenants.ts";
 import { TRANSACTION_WORKS } from "../bystander/transactions.ts";
@@ -36,6 +37,7 @@ const SERIES = [
   FLOOD_WORKS,
   TENANT_WORKS,
   AUDIENCE_WORKS,
+  MILLION_WORKS,
 ];
 
 export async function bystander({ progress }: { readonly progress: Progress }): Promise<Row[]> {

@@ -82,8 +82,13 @@ export class Compactor {
     const { blocks, tree, histories } = this.#parts;
     histories.freeing(blocks.modRevision(place));
     let cost = 1;
-    // A deletion loses its key with the version before it.
+    // A deletion loses its key with the version before it, and the index may not have read that key yet.
     const lastKey = blocks.isLive(place) || blocks.next(place) !== NOWHERE ? null : blocks.key(place);
+    if (lastKey !== null) {
+      const newest = tree.find(lastKey);
+      assert(newest === place, () => `the index has another version of ${JSON.stringify(lastKey)} than its last one`);
+      tree.removeFound();
+    }
     for (let old = blocks.previous(place); old !== NOWHERE; old = blocks.previous(place)) {
       cost += this.#costOfFreeing(old);
       this.#host.onFree(old);
@@ -92,11 +97,6 @@ export class Compactor {
     }
     if (blocks.isLive(place)) return cost;
     this.#host.onFree(place);
-    if (lastKey !== null) {
-      const newest = tree.find(lastKey);
-      assert(newest === place, () => `the index has another version of ${JSON.stringify(lastKey)} than its last one`);
-      tree.removeFound();
-    }
     blocks.unlink(place); // `#removeDead` frees it, because the log still refers to it
     return cost + looksFor(blocks.keyBytes(place));
   }

@@ -16,6 +16,7 @@
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { assert, must, verify } from "../../invariant.ts";
+import type { KeyBounds } from "./key-range.ts";
 
 /** Maximum number of entries in a leaf, and of children in an inner node. A compromise between few levels and fast insertion. */
 export const NODE_MAX = 64;
@@ -28,7 +29,7 @@ const NODE_STARVED = 4;
 const BULK_FILL = 60;
 
 class Leaf<E> {
-  /** null until they are read from the entries, which do not change before. */
+  /** null until they are read from the entries. */
   #keys: Bytes[] | null;
   readonly #keyOf: KeyOf<E>;
   entries: E[];
@@ -49,6 +50,16 @@ class Leaf<E> {
 
   set keys(keys: Bytes[]) {
     this.#keys = keys;
+  }
+
+  /** The entries with from <= key < to. A bound that is null needs no keys. */
+  between(from: Bytes | null, to: Bytes | null): readonly E[] {
+    if (from === null && to === null) return this.entries;
+    return this.entries.slice(from === null ? 0 : lowerBound(this.keys, from), to === null ? undefined : lowerBound(this.keys, to));
+  }
+
+  keyFor(entry: E): Bytes {
+    return this.keys[this.entries.indexOf(entry)]!;
   }
 
   #readKeys(): Bytes[] {
@@ -88,10 +99,20 @@ const sum = (counts: readonly number[]): number => {
   return total;
 };
 
-/** See `CountedTree.uncount`. */
-type Replace<E> = (key: Bytes, entry: E) => E;
+/** Gets entries that follow each other, at least one. It must not change the tree. @returns whether it wants more */
+type VisitRun<E> = (entries: readonly E[], leaf: LazyKeys<E>) => boolean;
+
+interface RunOptions {
+  readonly withUncounted?: boolean;
+  readonly reverse?: boolean;
+}
+
+/** The keys of a leaf, which may have to be read first. */
+export type LazyKeys<E> = Readonly<Pick<Leaf<E>, "keys" | "keyFor">>;
+/** See `CountedTree.uncount`. @param at the position of the entry's key */
+type Replace<E> = (entry: E, leaf: LazyKeys<E>, at: number) => E;
 /** Does the same with several entries, in their array. @returns false if it has replaced none, because it cannot do that with all */
-type ReplaceAll<E> = (keys: readonly Bytes[], entries: E[]) => boolean;
+type ReplaceAll<E> = (entries: E[], leaf: LazyKeys<E>) => boolean;
 
 /** Index of the first key in the sorted array that is >= `key`. */
 function lowerBound(keys: readonly Bytes[], key: Bytes): number {
@@ -338,7 +359,7 @@ export class CountedTree<E> {
     let total = 0;
     if (node instanceof Leaf) {
       const isFull = node.counted === node.entries.length;
-      if (isFull && from === null && to === null && replaceAll?.(node.keys, node.entries) === true) {
+      if (isFull && from === null && to === null && replaceAll?.(node.entries, node) === true) {
         node.counted = 0;
         return node.entries.length;
       }
@@ -346,7 +367,7 @@ export class CountedTree<E> {
       for (let at = from === null ? 0 : lowerBound(node.keys, from); at < end; at++) {
         const entry = node.entries[at]!;
         if (!isFull && !this.#isCounted(entry)) continue;
-        const next = replace(node.keys[at]!, entry);
+        const next = replace(entry, node, at);
         if (next === entry) continue;
         node.entries[at] = next;
         total++;
@@ -496,14 +517,29 @@ export class CountedTree<E> {
     return (to === null ? this.#counted : this.rank(to)) - this.rank(from);
   }
 
-  /** The counted entries with from <= key < to, in order. Much quicker than a cursor. `to` is null if there is no end. */
-  countedBetween(from: Bytes, to: Bytes | null): E[] {
-    const found: E[] = [];
-    this.uncount(from, to, (_, entry) => {
-      found.push(entry);
-      return entry;
-    });
-    return found;
+  /**
+   * Visits the entries of a range in order, those of one leaf at a time. Several times as quick as a cursor, because only the keys at both ends
+   * are read.
+   * @returns false if `visit` has ended it
+   */
+  everyRun({ from, to }: KeyBounds, visit: VisitRun<E>, { withUncounted = false, reverse = false }: RunOptions = {}): boolean {
+    const below = (node: Node<E>, low: Bytes | null, high: Bytes | null): boolean => {
+      if (node instanceof Leaf) {
+        const all = node.between(low, high);
+        this.visited += all.length;
+        const run = withUncounted || node.counted === node.entries.length ? all : all.filter(this.#isCounted);
+        return run.length === 0 || visit(reverse ? run.toReversed() : run, node);
+      }
+      const first = low === null ? 0 : childFor(node.mins, low);
+      const last = high === null ? node.children.length - 1 : childFor(node.mins, high);
+      for (let step = 0; step <= last - first; step++) {
+        const turn = reverse ? last - step : first + step;
+        const isWanted = withUncounted || node.counts[turn]! > 0;
+        if (isWanted && !below(node.children[turn]!, turn === first ? low : null, turn === last ? high : null)) return false;
+      }
+      return true;
+    };
+    return below(this.#root, from, to);
   }
 
   /** The entries from a key on, in order, without reading their keys. @param count it ends with the leaf in which this many are reached */

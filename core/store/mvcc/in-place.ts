@@ -20,25 +20,23 @@ export function allPass(
     const place = tree.find(compare.key); // a write of the same key often follows
     return place !== undefined && blocks.isLive(place) ? test(orderAt(place)) : undefined;
   }
-  const { from, to } = boundsOf(compare);
-  const cursor = tree.seek(from);
-  let found = 0;
-  for (let place = cursor.step(true); place !== undefined && (to === null || cursor.key < to); place = cursor.step(true)) {
-    if (!blocks.isLive(place)) continue;
-    if (!test(orderAt(place))) return false;
-    if (++found === keysMax) break;
-  }
-  return found > 0 ? true : undefined;
+  let [found, passes] = [0, true];
+  tree.everyRun(boundsOf(compare), (run) => {
+    for (let at = 0; at < run.length && passes && found < keysMax; at++, found++) passes = test(orderAt(run[at]!));
+    return passes && found < keysMax;
+  });
+  return found > 0 ? passes : undefined;
 }
 
 function orderIn(blocks: VersionBlocks, { target, value }: Compare): (place: Place) => number {
+  const number = target === "value" ? 0 : Number(value);
   switch (target) {
     case "version":
-      return (place) => blocks.version(place) - Number(value);
+      return (place) => blocks.version(place) - number;
     case "create":
-      return (place) => blocks.createRevision(place) - Number(value);
+      return (place) => blocks.createRevision(place) - number;
     case "mod":
-      return (place) => blocks.modRevision(place) - Number(value);
+      return (place) => blocks.modRevision(place) - number;
     case "value":
       return (place) => compareFieldAt(blocks.blockAt(place), (place & POSITION_MASK) << 1, target, String(value) as Bytes);
     case "lease": {
@@ -61,13 +59,13 @@ export function valueBytesIn(range: KeyRange, { blocks, tree }: StoreParts, look
     const place = tree.get(range.key);
     return place === undefined ? 0 : blocks.valueBytes(place);
   }
-  const { from, to } = boundsOf(range);
-  const cursor = tree.seek(from);
   let bytes = 0;
-  for (let place = cursor.step(true); place !== undefined && (to === null || cursor.key < to); place = cursor.step(true)) {
-    if (!blocks.isLive(place)) continue;
-    if (looks?.look() === false) break;
-    bytes += blocks.valueBytes(place);
-  }
+  tree.everyRun(boundsOf(range), (run) => {
+    for (const place of run) {
+      if (looks?.look() === false) return false;
+      bytes += blocks.valueBytes(place);
+    }
+    return true;
+  });
   return bytes;
 }

@@ -4,8 +4,10 @@
  */
 import type { RangeRequest, RangeResult } from "../command.ts";
 import { keptResult } from "../long-result.ts";
+import type { LazyKeys } from "./counted-tree.ts";
 import { boundsOf } from "./key-range.ts";
 import { lineEnd, wantsLineEnd } from "./line-end.ts";
+import { PlaceRuns, type Places } from "./place-runs.ts";
 import { isFiltered, limitOf, passesAt, planOf, withoutValue } from "./range-request.ts";
 import type { ReadBudget } from "./read-budget.ts";
 import type { StoreParts } from "./store-parts.ts";
@@ -25,10 +27,13 @@ export function keptRange(request: RangeRequest, source: KeptSource, atOnce: Rea
   const isLineEnd = source.past === null && wantsLineEnd(request);
   const order = isLineEnd ? null : planOf(request).order;
   const limit = limitOf(request);
-  const places = isLineEnd ? lineEnd(source, request) : placesFor(request, source);
-  const more = places.length > limit;
-  const count = limit === Infinity && !isFiltered(request) ? places.length : source.count();
-  if (more && order === null) places.length = limit;
+  const found = isLineEnd ? lineEnd(source, request) : placesFor(request, source);
+  const more = found.length > limit;
+  const count = limit === Infinity && !isFiltered(request) ? found.length : source.count();
+  const places = more && order === null ? found.slice(0, limit) : found;
+  const sorted = order === null ? {} : { sorting: { sortTarget, sortOrder, limit } };
+  // So many are a long list whatever their size.
+  if (!Array.isArray(places)) return keptResult(blocks.keep(places, { keysOnly, ...sorted }), more, count);
   let [keyBytes, valueBytes] = [0, 0];
   // The size is of no use if nobody knows yet which of many keys are returned.
   for (const place of places.length > Math.max(limit, atOnce.looksLeft) ? [] : places) {
@@ -43,7 +48,6 @@ export function keptRange(request: RangeRequest, source: KeptSource, atOnce: Rea
   // With a size that says little about the work, the list would be taken for a short one, and sorted at once.
   const sortsUnseen = keysOnly && order !== null && sortTarget === "value";
   const bytes = places.length > limit || sortsUnseen ? undefined : keyBytes + (keysOnly ? 0 : valueBytes);
-  const sorted = order === null ? {} : { sorting: { sortTarget, sortOrder, limit } };
   return keptResult(blocks.keep(places, { keysOnly, bytes, ...sorted }), more, count);
 }
 
@@ -52,19 +56,28 @@ export function placesFor(
   request: RangeRequest,
   { blocks, tree, histories, past }: Omit<KeptSource, "count">,
   budget?: ReadBudget,
-): Place[] {
+): Places {
   const { reverse, wanted } = planOf(request);
   const hasFilter = isFiltered(request);
-  const { from, to } = boundsOf(request);
-  const places: Place[] = [];
-  if (to !== null && to <= from) return places;
-  const cursor = reverse ? tree.seekBefore(to) : tree.seek(from);
-  for (let newest = cursor.step(past === null); newest !== undefined; newest = cursor.step(past === null)) {
-    if ((reverse ? cursor.key < from : to !== null && cursor.key >= to) || budget?.look() === false) break;
-    const place = past === null ? newest : histories.at(cursor.key, newest, past);
-    if (place === NOWHERE || !blocks.isLive(place)) continue;
-    if (hasFilter && !passesAt(blocks.createRevision(place), blocks.modRevision(place), request)) continue;
-    if (places.push(place) >= wanted) break;
-  }
-  return places;
+  const runs = new PlaceRuns();
+  const takesAll = past === null && !hasFilter && budget === undefined;
+  const visit = (run: readonly Place[], leaf: LazyKeys<Place>): boolean => {
+    const left = wanted - runs.length;
+    runs.add(takesAll && run.length <= left ? run : chosen(run, leaf, left));
+    return runs.length < wanted && budget?.isTooLong !== true;
+  };
+  const chosen = (run: readonly Place[], leaf: LazyKeys<Place>, max: number): readonly Place[] => {
+    const places: Place[] = [];
+    let same = 0;
+    for (let at = 0; at < run.length && places.length < max && budget?.look() !== false; at++) {
+      const place = past === null ? run[at]! : histories.atOf(leaf, run[at]!, past);
+      if (place === NOWHERE || !blocks.isLive(place)) continue;
+      if (hasFilter && !passesAt(blocks.createRevision(place), blocks.modRevision(place), request)) continue;
+      places.push(place);
+      if (place === run[at]) same++;
+    }
+    return same === run.length ? run : places; // the garbage collector would have to move a copy
+  };
+  tree.everyRun(boundsOf(request), visit, { reverse, withUncounted: past !== null });
+  return runs.joined();
 }

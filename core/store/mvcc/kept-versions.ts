@@ -4,6 +4,7 @@
  */
 import { assert } from "../../invariant.ts";
 import type { KeyList, KeyValue, Steps } from "../command.ts";
+import type { Places } from "./place-runs.ts";
 import { withoutValue } from "./range-request.ts";
 import { type Rank, type Ranked, type Sorting, firstInOrder } from "./sorted-keys.ts";
 import { type Block, PLACE_BITS, POSITION_MASK, type Place, compareFieldAt, fieldAt, versionAt } from "./version-block.ts";
@@ -24,13 +25,13 @@ const STEP_BYTES = 2 * 1024 * 1024;
 export class KeptVersions implements KeyList {
   readonly length: number;
   readonly bytes: number | undefined;
-  #places: readonly Place[];
+  #places: Places;
   readonly #blocks: ReadonlyMap<number, Block>;
   readonly #keysOnly: boolean;
   #sorting: KeptForm["sorting"];
 
   /** @param places not copied @param blocks those of the places, by number */
-  constructor(places: readonly Place[], blocks: ReadonlyMap<number, Block>, { keysOnly = false, bytes, sorting }: KeptForm = {}) {
+  constructor(places: Places, blocks: ReadonlyMap<number, Block>, { keysOnly = false, bytes, sorting }: KeptForm = {}) {
     this.length = Math.min(places.length, sorting?.limit ?? Infinity);
     this.bytes = bytes;
     this.#places = places;
@@ -62,7 +63,7 @@ export class KeptVersions implements KeyList {
   }
 
   /** @returns where the next slice begins */
-  #rank(places: readonly Place[], from: number, { sortTarget, sortOrder }: Sorting, bar: Rank | undefined, into: Ranked<Place>[]): number {
+  #rank(places: Places, from: number, { sortTarget, sortOrder }: Sorting, bar: Rank | undefined, into: Ranked<Place>[]): number {
     const sign = sortOrder === "descend" ? -1 : 1;
     const end = Math.min(from + STEP_KEYS, places.length);
     let [at, bytes] = [from, 0];

@@ -5,6 +5,7 @@
 import { type Bytes, HASHED_MAX } from "../../bytes/bytes.ts";
 import { firstIndex } from "../../first-index.ts";
 import { assert, verify } from "../../invariant.ts";
+import type { LazyKeys } from "./counted-tree.ts";
 import { NOWHERE, type Place } from "./version-block.ts";
 import type { VersionBlocks } from "./version-blocks.ts";
 
@@ -41,6 +42,14 @@ export class KeyHistories {
       assert(written <= revision, () => `a read at revision ${revision} finds a version of revision ${written}`);
     });
     return found;
+  }
+
+  /** The same for an entry of the index, whose key is only read if it has changed several times since. */
+  atOf(leaf: LazyKeys<Place>, newest: Place, revision: number): Place {
+    const blocks = this.#blocks;
+    if (blocks.modRevision(newest) <= revision) return newest;
+    const before = blocks.previous(newest);
+    return before === NOWHERE || blocks.modRevision(before) <= revision ? before : this.at(leaf.keyFor(newest), newest, revision);
   }
 
   /**

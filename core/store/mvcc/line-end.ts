@@ -19,19 +19,16 @@ export const wantsLineEnd = ({ limit, sortTarget, sortOrder }: RangeRequest): bo
  * @returns that key, followed by any other one that passes the filters if there is one
  */
 export function lineEnd({ blocks, tree }: Pick<StoreParts, "blocks" | "tree">, request: RangeRequest, budget?: ReadBudget): Place[] {
-  const { from, to } = boundsOf(request);
   const sign = request.sortOrder === "descend" ? -1 : 1;
   const byCreation = request.sortTarget === "create";
   let best: Place = NOWHERE;
   let other: Place = NOWHERE;
   let bestRank = Infinity;
-  const cursor = tree.seek(from);
-  for (let place = cursor.step(true); place !== undefined && (to === null || cursor.key < to); place = cursor.step(true)) {
-    if (!blocks.isLive(place)) continue;
+  const visit = (place: Place): boolean => {
     const created = blocks.createRevision(place);
     const changed = blocks.modRevision(place);
-    if (!passesAt(created, changed, request)) continue;
-    if (budget?.take(blocks.keyBytes(place) + blocks.valueBytes(place)) === false) break;
+    if (!passesAt(created, changed, request)) return true;
+    if (budget?.take(blocks.keyBytes(place) + blocks.valueBytes(place)) === false) return false;
     const rank = sign * (byCreation ? created : changed);
     if (rank >= bestRank) other = place;
     else {
@@ -39,7 +36,9 @@ export function lineEnd({ blocks, tree }: Pick<StoreParts, "blocks" | "tree">, r
       best = place;
       bestRank = rank;
     }
-  }
+    return true;
+  };
+  tree.everyRun(boundsOf(request), (run) => run.every(visit));
   return [best, other].filter((place) => place !== NOWHERE);
 }
 

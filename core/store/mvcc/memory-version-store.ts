@@ -41,13 +41,14 @@ import type {
 import type { ReadBudget } from "./read-budget.ts";
 import { changedRevisions } from "./changed-revisions.ts";
 import { Compactor } from "./compactor.ts";
-import { CountedTree } from "./counted-tree.ts";
+import { CountedTree, type LazyKeys } from "./counted-tree.ts";
 import { type FrozenVersions, freezeParts, versionsFrom } from "./frozen-versions.ts";
 import { keptRange, placesFor } from "./kept-range.ts";
 import { KeyHistories } from "./key-histories.ts";
 import { allPass, valueBytesIn } from "./in-place.ts";
 import { type KeyBounds, boundsOf } from "./key-range.ts";
 import { PastCounts, type PendingPlaces } from "./past-counts.ts";
+import { PlaceRuns } from "./place-runs.ts";
 import { readLineEnd, wantsLineEnd } from "./line-end.ts";
 import { type RangeSource, answerRange, answerSingle, isFiltered, passesAt, restOf } from "./range-request.ts";
 import { LoggedRevision, entryOf, noteOf, placesOf } from "./logged-revision.ts";
@@ -230,8 +231,10 @@ export class MemoryVersionStore implements StateVersions {
 
   keep(range: KeyRange, atOnce = fewEnough()): KeyList {
     const { blocks, tree } = this.#parts;
-    const { from, to } = boundsOf(range);
-    const places = tree.countedBetween(from, to);
+    const runs = new PlaceRuns();
+    tree.everyRun(boundsOf(range), (run) => (runs.add(run), true));
+    const places = runs.joined();
+    if (!Array.isArray(places)) return blocks.keep(places);
     const size = (): number => places.reduce((bytes, place) => bytes + blocks.bytes(place) - VERSION_OVERHEAD_BYTES, 0);
     const areFew = places.length === 0 || (places.length <= atOnce.looksLeft && atOnce.takeAll(places.length, size()));
     return areFew ? places.map((place) => blocks.read(place)) : blocks.keep(places);
@@ -320,13 +323,13 @@ export class MemoryVersionStore implements StateVersions {
     let lease = NO_LEASE;
     const before = tree.counted;
     this.#pendingSorted = this.#pendingPlaces.length === 0;
-    const buryOne = (key: Bytes, old: Place): Place => {
-      if (ofLease === undefined ? includes?.(key) === false : blocks.lease(old, ofLease) !== ofLease) return old;
-      if (wantsLeased && blocks.hasLease(old)) leased.push({ key, lease: (lease = blocks.lease(old, lease)) });
+    const buryOne = (old: Place, leaf: LazyKeys<Place>, at: number): Place => {
+      if (ofLease === undefined ? includes?.(leaf.keys[at]!) === false : blocks.lease(old, ofLease) !== ofLease) return old;
+      if (wantsLeased && blocks.hasLease(old)) leased.push({ key: leaf.keys[at]!, lease: (lease = blocks.lease(old, lease)) });
       return this.#bury(old);
     };
-    const buryAll = (keys: readonly Bytes[], places: Place[]): boolean =>
-      ofLease === undefined && (includes === undefined || keys.every(includes)) && this.#buryAll(places, !wantsLeased);
+    const buryAll = (places: Place[], leaf: LazyKeys<Place>): boolean =>
+      ofLease === undefined && (includes === undefined || leaf.keys.every(includes)) && this.#buryAll(places, !wantsLeased);
     tree.uncount(from, to, buryOne, buryAll);
     return { count: before - tree.counted, leased };
   }

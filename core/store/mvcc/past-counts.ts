@@ -6,6 +6,7 @@
 import type { Bytes } from "../../bytes/bytes.ts";
 import { assert, verify } from "../../invariant.ts";
 import type { KeyRange } from "../command.ts";
+import type { LazyKeys } from "./counted-tree.ts";
 import { type KeyBounds, boundsOf, isInRange } from "./key-range.ts";
 import { LoggedRevision, placesOf } from "./logged-revision.ts";
 import type { StoreParts } from "./store-parts.ts";
@@ -17,6 +18,8 @@ import { NOWHERE, type Place } from "./version-block.ts";
 const STEP_LOOKS = 5_000;
 /** The log is read if it has at most so many changes for each key of the range. */
 const CHANGES_PER_KEY = 2;
+/** A change takes as long as so many keys of the index. That decides if there are many, and no budget, for which both count the same. */
+const CHANGE_LOOKS = 5;
 
 /** The writes of the open revision. */
 export interface PendingPlaces {
@@ -79,22 +82,27 @@ export class PastCounts {
   }
 
   /** Counts the keys of a range one by one. @returns with them the first key that the budget did not allow, or null */
-  #countAt({ from, to }: KeyBounds, past: number, budget?: ReadBudget): { readonly count: number; readonly rest: Bytes | null } {
+  #countAt(bounds: KeyBounds, past: number, budget?: ReadBudget): { readonly count: number; readonly rest: Bytes | null } {
     const { blocks, tree, histories } = this.#parts;
     let count = 0;
-    const cursor = tree.seek(from);
-    for (let newest = cursor.step(false); newest !== undefined; newest = cursor.step(false)) {
-      if (to !== null && cursor.key >= to) break;
-      if (budget?.look() === false) return { count, rest: cursor.key };
-      const place = histories.at(cursor.key, newest, past);
+    let rest: Bytes | null = null;
+    const visit = (leaf: LazyKeys<Place>, newest: Place): boolean => {
+      if (budget?.look() === false) {
+        rest = leaf.keyFor(newest);
+        return false;
+      }
+      const place = histories.atOf(leaf, newest, past);
       if (place !== NOWHERE && blocks.isLive(place)) count++;
-    }
-    return { count, rest: null };
+      return true;
+    };
+    tree.everyRun(bounds, (run, leaf) => run.every((newest) => visit(leaf, newest)), { withUncounted: true });
+    return { count, rest };
   }
 
   /** Whether the log is the quicker way. A few revisions can have changed all keys of the store. */
   #hasFewChanges(past: number, revision: number, present: number, budget?: ReadBudget): boolean {
-    const most = CHANGES_PER_KEY * present;
+    const asWholeIndex = budget === undefined ? Math.max(STEP_LOOKS, this.#parts.tree.size / CHANGE_LOOKS) : Infinity;
+    const most = Math.min(CHANGES_PER_KEY * present, asWholeIndex);
     if (budget !== undefined && revision - past > budget.looksLeft) return true; // neither way fits
     let changes = 0;
     for (let at = past + 1; at <= revision && changes <= most; at++) changes += placesOf(this.#parts.log.entry(at)).length;

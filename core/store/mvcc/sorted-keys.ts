@@ -34,6 +34,8 @@ const FEW = 2_000;
 /** Memory for a key while it is sorted, and afterwards. */
 const SORTED_BYTES = 100;
 const LISTED_BYTES = 8;
+/** Takes about a millisecond. */
+const LISTED_AT_ONCE = 20_000;
 
 const bytesOf = ({ rank }: Ranked<unknown>): number => SORTED_BYTES + (typeof rank === "string" ? rank.length : 0);
 
@@ -61,7 +63,11 @@ export function* firstInOrder<T>(
     if (limit <= FEW && ranked.length === limit) onBar?.(ranked.at(-1)!.rank);
     yield bytes - before;
   }
-  const items = (yield* sortInSlices(ranked, order, bytes / Math.max(1, ranked.length))).slice(0, limit).map(({ item }) => item);
+  const items: T[] = [];
+  for (const { item } of yield* sortInSlices(ranked, order, bytes / Math.max(1, ranked.length))) {
+    if (items.push(item) === limit) break;
+    if (items.length % LISTED_AT_ONCE === 0) yield;
+  }
   yield items.length * LISTED_BYTES - bytes;
   return items;
 }

@@ -18,6 +18,7 @@ import type { VersionHead } from "../version-store-port.ts";
 import { isSameContent } from "../same-content.ts";
 import { readCopy } from "./copied-versions.ts";
 import { type KeptForm, KeptVersions } from "./kept-versions.ts";
+import type { Places } from "./place-runs.ts";
 import { looksFor } from "./read-budget.ts";
 import { HASH_SEED, type ReadVersion, VERSION_OVERHEAD_BYTES, hashPart } from "./version.ts";
 import type { VersionRow } from "./version-row.ts";
@@ -447,13 +448,12 @@ export class VersionBlocks {
   }
 
   /** Keeps values readable as long as somebody has the result, also after they were removed. */
-  keep(places: readonly Place[], form?: KeptForm): KeptVersions {
+  keep(places: Places, form?: KeptForm): KeptVersions {
     const blocks = new Map<number, Block>();
-    let last = 0;
-    for (const place of places) {
-      const number = place >>> PLACE_BITS;
-      if (number === last || blocks.has((last = number))) continue;
-      const block = this.#blockOf(place);
+    const isSeen = new Uint8Array(this.#blocks.length);
+    for (let at = 0; at < places.length; at++) isSeen[places[at]! >>> PLACE_BITS] = 1;
+    for (const [number, block] of this.#blocks.entries()) {
+      if (block === undefined || isSeen[number] === 0) continue;
       block.isKept = true;
       blocks.set(number, block);
     }

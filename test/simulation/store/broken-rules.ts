@@ -62,7 +62,12 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     find: "const previous = old === undefined ? NOWHERE : again ? blocks.previous(old) : old;",
     replace: "const previous = old ?? NOWHERE;",
   },
-  { says: "is read after it was freed", file: COMPACTOR, find: "tree.find(lastKey)", replace: "tree.find(blocks.key(place))" },
+  {
+    says: "is read after it was freed",
+    file: COMPACTOR,
+    find: "looksFor(blocks.keyBytes(place))",
+    replace: "looksFor(blocks.key(place).length)",
+  },
   { says: "with a key of another length", file: BLOCKS, find: "= this.#keyLength(of);", replace: "= this.#keyLength(of) + 1;" },
   { says: "but versions up to", file: BLOCKS, find: "newest.end + size <=", replace: "newest.end <=" },
   { says: "is freed with", file: BLOCKS, find: "if (block.used > 0 ||", replace: "if (block.used > 100 ||" },

@@ -1,0 +1,73 @@
+/** Commands that look at all keys of a member that has just started, whose index has not read its keys yet. */
+import { afterEach, expect, test, vi } from "vitest";
+import { rangeOf } from "../../../test/contract/version-store-port.ts";
+import { ascii } from "../../bytes/bytes.ts";
+import { withoutVerify } from "../../invariant.ts";
+import { putOp, txnOf } from "../../recipes/requests.ts";
+import type { Command, CommandBody, RangeRequest } from "../command.ts";
+import { StateMachine } from "../state-machine.ts";
+import { MANY_PLACES } from "./place-runs.ts";
+import { VersionBlocks } from "./version-blocks.ts";
+
+afterEach(() => void vi.restoreAllMocks());
+
+const KEYS = MANY_PLACES + 2_000;
+const ALL = { key: ascii("k"), end: ascii("l") };
+const keyOf = (n: number) => ascii(`k${String(n).padStart(5, "0")}`);
+
+const apply = (state: StateMachine, body: CommandBody) =>
+  withoutVerify(() => state.apply({ time: 1, ...body } as Command, { index: state.appliedIndex + 1, term: 1 }));
+
+/** All keys are written at revision 2, every seventh again at 3, and 500 are deleted at 4. */
+async function started(): Promise<{ readonly before: StateMachine; readonly after: StateMachine }> {
+  const [before, after] = [new StateMachine({ quotaBytes: 1e9 }), new StateMachine({ quotaBytes: 1e9 })];
+  for (const step of [1, 7]) {
+    const puts = Array.from({ length: KEYS / step }, (_, n) => putOp(keyOf(n * step), ascii(`${step}`)));
+    apply(before, { kind: "txn", ...txnOf([], puts) });
+  }
+  apply(before, { kind: "delete", key: keyOf(1), end: keyOf(501), prevKv: false });
+  const frozen = before.freeze({ clusterId: "1", index: before.appliedIndex, term: 1 });
+  const chunks = async function* (): AsyncIterable<Uint8Array> {
+    yield* frozen.chunks();
+  };
+  await after.restore(chunks());
+  frozen.release();
+  return { before, after };
+}
+
+/** Expects that a command reads the keys of only a few leaves. */
+function applyInPlace(state: StateMachine, body: CommandBody) {
+  const reads = vi.spyOn(VersionBlocks.prototype, "key");
+  const outcome = apply(state, body);
+  expect(reads.mock.calls.length).toBeLessThan(KEYS / 4);
+  reads.mockRestore();
+  return outcome;
+}
+
+test.each<Partial<RangeRequest>>([
+  {},
+  { revision: 2 },
+  { revision: 2, countOnly: true },
+  { maxModRevision: 2 },
+  { sortOrder: "descend", limit: MANY_PLACES + 1 },
+  { sortTarget: "mod", sortOrder: "descend", limit: 1 },
+  { sortTarget: "value", sortOrder: "descend", limit: 3_000 },
+])("a write with a range of all keys gets what a read gets: %j", async (options) => {
+  const { before, after } = await started();
+  const range = rangeOf("k", "l", options);
+  const compare = { ...ALL, target: "version", operator: "greater", value: 0 } as const;
+  const outcome = applyInPlace(after, { kind: "txn", ...txnOf([compare], [{ op: "range", ...range }, putOp(ascii("a"), ascii(""))]) });
+  expect(outcome).toMatchObject({ result: { succeeded: true, responses: [before.range(range), {}] } });
+});
+
+test("all keys can be deleted, returned and compacted", async () => {
+  const { before, after } = await started();
+  const outcome = applyInPlace(after, { kind: "delete", ...ALL, prevKv: true });
+  withoutVerify(() => {
+    after.flush();
+    apply(after, { kind: "compact", revision: after.revision });
+    while (!after.compactStep(1_000));
+  });
+  expect(outcome).toMatchObject({ result: { prev: before.range(rangeOf("k", "l")).kvs } });
+  expect(after.sizeBytes()).toBe(0);
+});
