@@ -5,6 +5,7 @@ import { ascii } from "../../bytes/bytes.ts";
 import { withoutVerify } from "../../invariant.ts";
 import { putOp, txnOf } from "../../recipes/requests.ts";
 import type { Command, CommandBody, RangeRequest } from "../command.ts";
+import { readSnapshot } from "../snapshot-reader.ts";
 import { StateMachine } from "../state-machine.ts";
 import { MANY_PLACES } from "./place-runs.ts";
 import { VersionBlocks } from "./version-blocks.ts";
@@ -18,11 +19,15 @@ const keyOf = (n: number) => ascii(`k${String(n).padStart(5, "0")}`);
 const apply = (state: StateMachine, body: CommandBody) =>
   withoutVerify(() => state.apply({ time: 1, ...body } as Command, { index: state.appliedIndex + 1, term: 1 }));
 
-/** All keys are written at revision 2, every seventh again at 3, and 500 are deleted at 4. */
+/** All keys are written at revision 2, every seventh again at 3 with a lease, and 500 are deleted at 4. */
 async function started(): Promise<{ readonly before: StateMachine; readonly after: StateMachine }> {
   const [before, after] = [new StateMachine({ quotaBytes: 1e9 }), new StateMachine({ quotaBytes: 1e9 })];
+  apply(before, { kind: "leaseGrant", id: "7", ttlSeconds: 60 });
   for (const step of [1, 7]) {
-    const puts = Array.from({ length: KEYS / step }, (_, n) => putOp(keyOf(n * step), ascii(`${step}`)));
+    const puts = Array.from({ length: KEYS / step }, (_, n) => ({
+      ...putOp(keyOf(n * step), ascii(`${step}`)),
+      lease: step === 7 ? "7" : "0",
+    }));
     apply(before, { kind: "txn", ...txnOf([], puts) });
   }
   apply(before, { kind: "delete", key: keyOf(1), end: keyOf(501), prevKv: false });
@@ -30,7 +35,8 @@ async function started(): Promise<{ readonly before: StateMachine; readonly afte
   const chunks = async function* (): AsyncIterable<Uint8Array> {
     yield* frozen.chunks();
   };
-  await after.restore(chunks());
+  const read = await readSnapshot(chunks());
+  withoutVerify(() => after.adopt(read)); // a check would read all keys
   frozen.release();
   return { before, after };
 }
@@ -60,14 +66,25 @@ test.each<Partial<RangeRequest>>([
   expect(outcome).toMatchObject({ result: { succeeded: true, responses: [before.range(range), {}] } });
 });
 
+function compact(state: StateMachine): void {
+  withoutVerify(() => {
+    state.flush();
+    apply(state, { kind: "compact", revision: state.revision });
+    while (!state.compactStep(1_000));
+  });
+}
+
+test("the scattered keys of a lease can be deleted and compacted", async () => {
+  const { before, after } = await started();
+  applyInPlace(after, { kind: "leaseRevoke", id: "7", term: 0 });
+  compact(after);
+  expect(after.range(rangeOf("k", "l")).kvs).toEqual(before.range(rangeOf("k", "l", { maxModRevision: 2 })).kvs);
+});
+
 test("all keys can be deleted, returned and compacted", async () => {
   const { before, after } = await started();
   const outcome = applyInPlace(after, { kind: "delete", ...ALL, prevKv: true });
-  withoutVerify(() => {
-    after.flush();
-    apply(after, { kind: "compact", revision: after.revision });
-    while (!after.compactStep(1_000));
-  });
+  compact(after);
   expect(outcome).toMatchObject({ result: { prev: before.range(rangeOf("k", "l")).kvs } });
   expect(after.sizeBytes()).toBe(0);
 });

@@ -21,11 +21,13 @@ export class PlaceRuns {
   joined(): Places {
     if (this.length < MANY_PLACES) return ([] as Place[]).concat(...this.#runs);
     const places = new Uint32Array(this.length);
-    let at = 0;
-    for (const run of this.#runs) {
-      places.set(run, at);
-      at += run.length;
-    }
+    this.#runs.reduce((at, run) => copy(run, places, at), 0);
     return places;
   }
+}
+
+/** Quicker than `set` for a few numbers. @returns where the copy ends */
+function copy(run: readonly Place[], to: Uint32Array, at: number): number {
+  for (let n = 0; n < run.length; n++) to[at + n] = run[n]!;
+  return at + run.length;
 }
