@@ -21,11 +21,11 @@ const nameOf = (count: number, bytes: number): string =>
   `${count.toLocaleString("en-US")} puts of ${(bytes / 1_000).toLocaleString("en-US")} kB at once`;
 
 /** Each on a connection of its own, which is there before. */
-function putsInJson(count: number, bytes: number): Work {
-  const agent = new http.Agent({ keepAlive: true, maxFreeSockets: count });
+function putsInJson(count: number, bytes: number, localAddress?: string): Work {
+  const agent = new http.Agent({ keepAlive: true, maxFreeSockets: count, localAddress });
   let body: Buffer;
   return {
-    name: nameOf(count, bytes),
+    name: nameOf(count, bytes) + (localAddress === undefined ? "" : ", from another address"),
     prepare: async (server) => {
       body = Buffer.from(putRequest("flood", "v".repeat(bytes)).body!);
       await atOnce(count, () => ask(server, "/version", undefined, { agent }));
@@ -105,6 +105,7 @@ export const FLOOD_WORKS: readonly Work[] = [
   putsInGrpc(40, 1_000_000),
   putsInJson(1_000, 40_000),
   putsInJson(2_000, 100),
+  ...(process.platform === "linux" ? [putsInJson(2_000, 100, "127.0.0.2")] : []), // others have a single loopback address
   putsInGrpc(4_000, 100),
   putsOnManyInGrpc(500, 200),
   pipelinedReads(500, 200),
