@@ -314,6 +314,7 @@ export class ResponseSink implements ReplySink {
     socket.once("close", this.#gone);
     socket.once("end", this.#gone);
     response.once("error", this.#gone);
+    if (socket.destroyed || socket.readableEnded) queueMicrotask(this.#gone); // while the request waited
   }
 
   write(chunk: Bytes): boolean {

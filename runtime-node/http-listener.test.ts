@@ -623,7 +623,25 @@ describe("bounds", () => {
     await Promise.all(crowd.map((client, at) => client.send(requests(at)).receive(`PUT ${at} 29 `)));
     const handled = crowd.map((__, at) => fixture.seen.filter(({ query }) => query === String(at)).map(({ body }) => Number(body)));
     expect(handled).toEqual(crowd.map(() => numbers));
-    expect(fixture.turns.most).toBeLessThanOrEqual(6 * TURN_REQUESTS);
+    expect(fixture.turns.most).toBeLessThanOrEqual(3 * TURN_REQUESTS);
+  });
+
+  test("a request of another kind is answered behind a crowd, also if the client has closed its side", async () => {
+    await fixture.start();
+    const client = open();
+    client.socket.end(`${`GET /echo HTTP/1.1\r\n${HEAD}\r\n`.repeat(5 * TURN_REQUESTS)}GET /echo?last HTTP/1.1\r\n${HEAD}${UNUSUAL}\r\n`);
+    await client.untilEnded();
+    expect(client.received).toMatch(/GET last $/);
+  });
+
+  test("streams end whose clients have closed their side before they had their turn", async () => {
+    const count = 3 * TURN_REQUESTS;
+    await fixture.start({ connectionsMax: count });
+    const crowd = Array.from({ length: count }, open);
+    await Promise.all(crowd.map((client) => client.send(`GET /echo HTTP/1.1\r\n${HEAD}${UNUSUAL}\r\n`).receive("GET")));
+    for (const { socket } of crowd) socket.end(`GET /watch HTTP/1.1\r\n${HEAD}\r\n`);
+    await Promise.all(crowd.map((client) => client.untilEnded()));
+    expect(fixture.listener.counts.openStreams).toBe(0);
   });
 
   test("large requests that wait to be read are answered, also if their clients have closed their side", async () => {

@@ -36,8 +36,6 @@ const HEAD_BYTES_MAX = 16 * 1024;
 const SMALL_BYTES = 4 * 1024;
 /** About the speed at which text gets into the heap, where the garbage collector copies it twice while its request waits. */
 const BYTES_PER_MS = 128 * 1024;
-/** So many requests of a connection that have others behind them begin without a turn. */
-const PIPELINED_AT_ONCE = 4;
 /** More is handed to the socket at once, to learn whether the client reads it. */
 const OUT_BYTES_MAX = 64 * 1024;
 /** A request that is prepared to wait counts as so large while it begins, since thousands come at once after a restart. */
@@ -84,14 +82,15 @@ export class RegularConnection {
   #isBlocked = false;
   /** The client has closed its side. */
   #hasEnded = false;
-  /** Number of requests that had others behind them. */
-  #pipelined = 0;
+  /** A small request waits to begin. */
+  #isPostponed = false;
   /** Whether a large piece waits in the socket for its turn, or has got it. */
   #piece: "none" | "waiting" | "due" = "none";
   #from: string | undefined;
   /** Ends the turn of a large request. */
   #endTurn: () => void = ignore;
   readonly #data = (chunk: Buffer): void => {
+    if (this.#isPostponed) return this.socket.pause().unshift(chunk);
     if (chunk.length > SMALL_BYTES && !this.#mayTake(chunk)) return;
     this.#text += chunk.toString("latin1");
     // Otherwise they fill the memory until the next collection, and the C library keeps it for small things.
@@ -203,8 +202,6 @@ export class RegularConnection {
     const { arrivals, turns } = this.#host;
     const isLast = this.#text === "";
     if (exchange.body.length > SMALL_REQUEST_BYTES || (isLast && isWait(route, exchange))) this.#inTurn(exchange, route);
-    // The next request may be one for Node's server, which takes no connection whose client has closed its side meanwhile.
-    else if (!isLast && ++this.#pipelined <= PIPELINED_AT_ONCE) this.#handle(exchange, route);
     else if (!turns.take()) this.#later(exchange, route, (work) => turns.wait(this.socket, exchange.method + route.path, work));
     else if (arrivals.areComing && isLast) this.#later(exchange, route, (work) => arrivals.holdBack(work));
     else this.#handle(exchange, route);
@@ -226,11 +223,23 @@ export class RegularConnection {
   }
 
   #later(exchange: RegularExchange, route: TableRoute, defer: (work: () => void) => void): void {
-    this.#isBusy = true;
+    const { socket } = this;
+    this.#isBusy = this.#isPostponed = true;
+    if (this.#text !== "") this.#hideEnd();
     defer(() => {
+      this.#isPostponed = false;
+      if (socket.isPaused() && !this.#isBlocked) socket.resume();
       this.#handle(exchange, route);
       this.#next();
     });
+  }
+
+  /** A later request may be one for Node's server, which takes no socket that has ended. None ends while a byte is left in it. */
+  #hideEnd(): void {
+    const socket = this.socket.pause();
+    if (socket.readableLength > 0 || socket.readableEnded) return;
+    socket.unshift(Buffer.from(this.#text.slice(-1), "latin1"));
+    this.#text = this.#text.slice(0, -1);
   }
 
   #handle(exchange: RegularExchange, route: TableRoute): void {

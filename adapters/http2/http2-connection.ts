@@ -370,7 +370,6 @@ export class Http2Connection implements StreamOwner {
   }
 
   #read(bytes: Buffer): void {
-    const { turns } = this.#limits;
     let at = 0;
     if (!this.#hasPreface) {
       const begin = bytes.toString("latin1", 0, PREFACE.length);
@@ -382,7 +381,7 @@ export class Http2Connection implements StreamOwner {
     for (let frames = 0; this.#hasPreface && bytes.length - at >= FRAME_HEAD_BYTES; frames++) {
       const isLate = frames > 0 && frames % FRAMES_IN_GROUP === 0 && performance.now() - beganMs >= BEGINNING_MS;
       if (isLate || frames === FRAMES_AT_ONCE) {
-        turns.spend(BEGINNING_MS);
+        this.#limits.turns.spend(BEGINNING_MS);
         return this.#readLater(bytes.subarray(at));
       }
       const length = bytes.readUIntBE(at, 3);
@@ -395,7 +394,6 @@ export class Http2Connection implements StreamOwner {
       if (this.#isOver) return;
       at = to;
     }
-    turns.spend(performance.now() - beganMs);
     this.#rest = at === bytes.length ? null : Buffer.from(bytes.subarray(at)); // a copy, because the chunk may be large
   }
 

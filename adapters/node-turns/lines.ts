@@ -3,10 +3,6 @@ export class Lines<T> {
   /** The next one first. None is empty. */
   readonly #lines = new Map<string, T[]>();
 
-  get isEmpty(): boolean {
-    return this.#lines.size === 0;
-  }
-
   /** Adds something at the end of the line with this name. */
   join(name: string, item: T): void {
     const line = this.#lines.get(name);

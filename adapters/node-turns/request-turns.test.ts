@@ -13,7 +13,7 @@ function crowd(count: number, msEach = 0) {
   const begun: unknown[] = [];
   const arrive = (name: unknown, remoteAddress = "one", kind = "put"): void => {
     if (turns.take()) begun.push(name);
-    else turns.wait({ remoteAddress }, kind, () => (begun.push(name), (nowMs += msEach)));
+    else turns.wait({ remoteAddress }, kind, () => (begun.push(name), queueMicrotask(() => (nowMs += msEach))));
   };
   for (let n = 0; n < count; n++) arrive(n);
   return { begun, arrive };
@@ -30,7 +30,7 @@ test("a crowd begins in order, a part in each turn, and later requests begin at 
   expect(begun).toEqual(Array.from({ length: count + 1 }, (_, n) => n));
 });
 
-test("fewer begin if they take long, and a newcomer does not pass those of its line", async () => {
+test("fewer begin if they take long after an await, and a newcomer does not pass those of its line", async () => {
   const { begun, arrive } = crowd(TURN_REQUESTS + 3, BEGINNING_MS / 2);
   await turnOfLoop();
   arrive("new");

@@ -6,6 +6,7 @@
  * only wait for each other if they ask for the same. A connection waits with one piece of work at a time, which bounds the lines.
  */
 import { performance } from "node:perf_hooks";
+import { setImmediate } from "node:timers"; // not the global one, which tests of programs stop
 import { Lines } from "./lines.ts";
 
 /** For so long requests begin without a break. A write needs about four turns. */
@@ -21,18 +22,20 @@ export interface Sender {
 /** The turns of the requests of one server. */
 export class RequestTurns {
   readonly #lines = new Lines<() => void>();
-  /** Only forgotten when it is too much, so that a member with little to do needs no timer. */
+  #waiting = 0;
+  /** What the work of this turn counts as. */
   #spentMs = 0;
-  #isPlanned = false;
+  /** When its time is over; null before the first work. */
+  #untilMs: number | null = null;
+  /** Number of steps that are planned for the next turn; null if that is not planned. */
+  #steps: number | null = null;
 
   /** Counts work that is about to begin. @returns false if it has to `wait` instead */
   take(): boolean {
-    if (this.#spentMs >= BEGINNING_MS || !this.#lines.isEmpty) return false;
-    this.spend(BEGINNING_MS / TURN_REQUESTS);
-    return true;
+    return this.#waiting === 0 && this.#fits();
   }
 
-  /** Counts more time for work that has begun. */
+  /** Counts time that work will take later. */
   spend(ms: number): void {
     this.#spentMs += ms;
   }
@@ -40,18 +43,34 @@ export class RequestTurns {
   /** Does work in its turn. @param kind one of a few that the client cannot add to @param work must not throw */
   wait({ remoteAddress }: Sender, kind: string, work: () => void): void {
     this.#lines.join(`${remoteAddress} ${kind}`, work);
-    if (!this.#isPlanned) setImmediate(this.#serve);
-    this.#isPlanned = true;
+    this.#waiting++;
+    this.#plan();
   }
 
-  readonly #serve = (): void => {
-    const untilMs = performance.now() + BEGINNING_MS;
+  #fits(): boolean {
+    if (this.#spentMs >= BEGINNING_MS) return false;
+    const nowMs = performance.now();
+    if (nowMs >= (this.#untilMs ??= nowMs + BEGINNING_MS)) return false;
+    this.spend(BEGINNING_MS / TURN_REQUESTS);
+    this.#plan();
+    return true;
+  }
+
+  /** Each piece of work is a step of its own, so that what it does after an `await` is over when the clock is read for the next. */
+  #plan(): void {
+    if (this.#steps === null) setImmediate(this.#renew);
+    for (this.#steps ??= 0; this.#steps < Math.min(this.#waiting, TURN_REQUESTS); this.#steps++) setImmediate(this.#step);
+  }
+
+  readonly #renew = (): void => {
     this.#spentMs = 0;
-    do {
-      this.spend(BEGINNING_MS / TURN_REQUESTS);
-      this.#lines.next()!();
-    } while (!this.#lines.isEmpty && this.#spentMs < BEGINNING_MS && performance.now() < untilMs);
-    this.#isPlanned = !this.#lines.isEmpty;
-    if (this.#isPlanned) setImmediate(this.#serve);
+    this.#untilMs = this.#steps = null;
+    if (this.#waiting > 0) this.#plan();
+  };
+
+  readonly #step = (): void => {
+    if (this.#waiting === 0 || !this.#fits()) return;
+    this.#waiting--;
+    this.#lines.next()!();
   };
 }
