@@ -516,6 +516,10 @@ function lazyMetrics(sources: () => MetricsSources): Metrics {
   };
   return {
     contentType: METRICS_CONTENT_TYPE,
-    render: async () => (await (loading ??= load())).render(),
+    render: async () => {
+      const metrics = await (loading ??= load());
+      await pause(); // a page takes milliseconds, and hundreds may be asked for at once
+      return metrics.render();
+    },
   };
 }
