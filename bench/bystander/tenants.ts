@@ -23,6 +23,32 @@ async function addTenant(server: ServerProcess, name: string): Promise<void> {
   }
 }
 
+/** Each has about 30 MB of permissions, as the limit counts them. */
+const LONG_KEYS = { count: 30, bytes: 1_000_000 };
+const SHORT_KEYS = { count: 30_000, bytes: 900 };
+
+/** Adds a role with these permissions. */
+async function addRole(server: ServerProcess, name: string, { count, bytes }: typeof LONG_KEYS): Promise<void> {
+  await change(server, "role/add", { name });
+  await atOnce(WRITERS, async (first) => {
+    for (let n = first; n < count; n += WRITERS) {
+      await change(server, "role/grant", { name, perm: { permType: "READWRITE", key: base64(`/${n}/`.padEnd(bytes, "k")) } });
+    }
+  });
+}
+
+const largeRole = (name: string, keys: typeof LONG_KEYS): Work => ({
+  name,
+  onlyOurs: true,
+  prepare: (server) => addRole(server, "large", keys),
+  do: async (server) => {
+    await atOnce(4, () => change(server, "role/get", { role: "large" }));
+    await ask(server, "/v3/maintenance/hash", "{}");
+    await ask(server, "/v3/maintenance/snapshot", "{}");
+    await change(server, "role/delete", { role: "large" });
+  },
+});
+
 export const TENANT_WORKS: readonly Work[] = [
   {
     name: "10,000 new users with a role each",
@@ -38,4 +64,6 @@ export const TENANT_WORKS: readonly Work[] = [
     onlyOurs: true,
     do: (server) => atOnce(500, (n) => change(server, "role/delete", { role: `tenant-${n}` })),
   },
+  largeRole("reads, hash and snapshot of a role with 30 keys of 1 MB", LONG_KEYS),
+  largeRole("the same with 30,000 keys of 900 B", SHORT_KEYS),
 ];

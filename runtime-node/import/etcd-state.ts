@@ -6,7 +6,7 @@ import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { PermissionMessage } from "../../core/api/v3/auth-messages.ts";
 import type { AuthState, Role, User } from "../../core/store/auth/auth-state.ts";
-import type { Permission, PermissionType } from "../../core/store/auth/permissions.ts";
+import { type Permission, type PermissionType, byKey } from "../../core/store/auth/permissions.ts";
 import { LEASE_TTL_SECONDS_MAX, MemoryLeaseTable } from "../../core/store/lease/lease-table.ts";
 import { HistoryLoader } from "../../core/store/mvcc/history-loader.ts";
 import type { LoadedVersions } from "../../core/store/mvcc/store-parts.ts";
@@ -191,5 +191,5 @@ function merged(permissions: readonly Permission[]): Permission[] {
     const before = byRange.get(range);
     byRange.set(range, before === undefined || before.type === one.type ? one : { ...one, type: "readwrite" });
   }
-  return [...byRange.values()];
+  return [...byRange.values()].toSorted(byKey); // etcd keeps them in this order, on which the store relies
 }

@@ -3,10 +3,11 @@ import { decodeBase64 } from "../../bytes/base64.ts";
 import { errBadField, errRoleNotFound, errUserNotFound } from "../../errors.ts";
 import type { Member } from "../../replica/member.ts";
 import type { AuthChange } from "../../store/auth/auth-change.ts";
-import type { PermissionType } from "../../store/auth/permissions.ts";
 import type { Authenticator } from "../auth/authenticator.ts";
 import { checkUnscoped } from "../auth/authorised-member.ts";
 import { type Caller, nameOf } from "../auth/caller.ts";
+import type { SlicingHost } from "../sliced-reply.ts";
+import { PERMISSION_TYPES, roleGetReply, roleListReply, userGetReply, userListReply } from "./auth-lists.ts";
 import type {
   AuthStatusResponseMessage,
   AuthenticateResponseMessage,
@@ -22,11 +23,9 @@ import type {
   UserRevokeRoleRequestMessage,
   UsersMessage,
 } from "./auth-messages.ts";
+import type { LongReply } from "./long-reply.ts";
 import type { HeaderOnly } from "./messages.ts";
 import { headerOf } from "./response-header.ts";
-
-/** By number. */
-const PERMISSION_TYPES: readonly PermissionType[] = ["read", "write", "readwrite"];
 
 /** A hash of bcrypt or scrypt, as stores have it. The cost of bcrypt is from 4 to 31. */
 const PASSWORD_HASH =
@@ -42,12 +41,14 @@ export class AuthService {
   readonly #member: Member;
   readonly #authenticator: Authenticator;
   readonly #caller: Caller;
+  readonly #host: SlicingHost;
 
   /** @param member restricted to the rights of the caller */
-  constructor(member: Member, authenticator: Authenticator, caller: Caller) {
+  constructor(member: Member, authenticator: Authenticator, caller: Caller, host: SlicingHost) {
     this.#member = member;
     this.#authenticator = authenticator;
     this.#caller = caller;
+    this.#host = host;
   }
 
   enable(): Promise<HeaderOnly> {
@@ -97,19 +98,19 @@ export class AuthService {
   }
 
   /** Users may read their own entry. */
-  async userGet({ name }: NameMessage): Promise<RolesMessage> {
+  async userGet({ name }: NameMessage): Promise<RolesMessage | LongReply> {
     const auth = await this.#fresh();
     nameOf(this.#caller);
     if (!auth.enabled || nameOf(this.#caller) !== name) this.#checkAdmin();
     const user = auth.user(name);
     if (user === undefined) throw errUserNotFound();
-    return { header: headerOf(this.#member), roles: user.roles };
+    return userGetReply(headerOf(this.#member), user.roles, this.#host);
   }
 
-  async userList(): Promise<UsersMessage> {
+  async userList(): Promise<UsersMessage | LongReply> {
     const auth = await this.#fresh();
     this.#checkAdmin();
-    return { header: headerOf(this.#member), users: auth.userNames() };
+    return userListReply(headerOf(this.#member), auth.userNames(), this.#host);
   }
 
   roleAdd({ name }: NameMessage): Promise<HeaderOnly> {
@@ -121,21 +122,20 @@ export class AuthService {
   }
 
   /** Users may read their own roles. */
-  async roleGet({ role: name }: RoleMessage): Promise<RoleGetResponseMessage> {
+  async roleGet({ role: name }: RoleMessage): Promise<RoleGetResponseMessage | LongReply> {
     const auth = await this.#fresh();
     nameOf(this.#caller);
     const own = auth.enabled && auth.user(nameOf(this.#caller))?.roles.includes(name) === true;
     if (!own) this.#checkAdmin();
     const role = auth.role(name);
     if (role === undefined) throw errRoleNotFound();
-    const perm = role.permissions.map(({ type, key, end }) => ({ permType: PERMISSION_TYPES.indexOf(type), key, rangeEnd: end }));
-    return { header: headerOf(this.#member), perm };
+    return roleGetReply(headerOf(this.#member), role.permissions, this.#host);
   }
 
-  async roleList(): Promise<RolesMessage> {
+  async roleList(): Promise<RolesMessage | LongReply> {
     const auth = await this.#fresh();
     this.#checkAdmin();
-    return { header: headerOf(this.#member), roles: auth.roleNames() };
+    return roleListReply(headerOf(this.#member), auth.roleNames(), this.#host);
   }
 
   async roleGrant({ name, perm }: RoleGrantPermissionRequestMessage): Promise<HeaderOnly> {

@@ -329,6 +329,29 @@ export function listedLeases(header: ResponseHeader, leases: Steps<readonly { id
   return new ListMessage(LEASES, new Names(() => leases), { header });
 }
 
+/** For replies that have only a header and a list. @returns what makes one from the slices of the list, which are read twice */
+export function listedItems<T extends { readonly header: ResponseHeader | null }>(
+  table: MessageTable<T>,
+  list: keyof T,
+): (header: ResponseHeader, slices: () => Iterable<readonly unknown[]>) => LongMessage {
+  let form: Form<T, unknown> | undefined;
+  return (header, slices) => {
+    const { protobuf } = (form ??= new Form(table, list, () => 0));
+    const elements = {
+      size: 0,
+      *prepare(): Steps {
+        for (const slice of slices()) {
+          elements.size += protobuf({ [list]: slice } as Partial<T>).length;
+          yield;
+        }
+      },
+      slices,
+      release: () => {},
+    };
+    return new ListMessage(form, elements, { header } as Partial<T>);
+  };
+}
+
 /** The reply to a transaction that only reads, and has not read yet. */
 export function longTxn(header: ResponseHeader, { succeeded, responses }: LongTxn): LongMessage {
   const opened = (op: LongRangeOp | LongTxn): LongMessage =>

@@ -305,8 +305,9 @@ function maintenanceMethods(deps: ServiceDeps): Method[] {
   ];
 }
 
-function authMethods({ authenticator }: ServiceDeps): Method[] {
-  const service = (call: Call): AuthService => new AuthService(call.member, authenticator, authenticator.callerOf(call.credentials));
+function authMethods(deps: ServiceDeps): Method[] {
+  const { authenticator } = deps;
+  const service = (call: Call): AuthService => new AuthService(call.member, authenticator, authenticator.callerOf(call.credentials), deps);
   return [
     unary("AuthEnable", ["/auth/enable"], auth.AUTH_ENABLE_REQUEST, auth.AUTH_ENABLE_RESPONSE, (_, call) => service(call).enable()),
     unary("AuthDisable", ["/auth/disable"], auth.AUTH_DISABLE_REQUEST, auth.AUTH_DISABLE_RESPONSE, (_, call) => service(call).disable()),

@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ascii } from "../../bytes/bytes.ts";
 import { putOp } from "../../recipes/requests.ts";
+import { LIGHT_KEYS, TURN_KEYS } from "../../replica/heavy-writes.ts";
 import type { Command, CommandBody } from "../command.ts";
 import { StateMachine } from "../state-machine.ts";
 import type { AuthChange } from "./auth-change.ts";
@@ -220,5 +221,11 @@ test("changes that go through all users, or all permissions of a role, say so be
   for (const name of ["u", "v", "w"]) changes.push({ op: "userAdd", name, hash: null });
   for (const change of changes) state.auth.apply(change);
   const asked: AuthChange[] = [{ op: "roleDelete", name: "r" }, grant("read", "c"), { op: "userDelete", name: "u" }];
-  expect(asked.map((change) => state.effortOf({ kind: "auth", change }))).toEqual([3, 2, 0]);
+  expect(asked.map((change) => state.effortOf({ kind: "auth", change }))).toEqual([3, 2 + 16, 0]); // 16 for the size of the permission;
+});
+
+test("large additions take turns too, so that few are on their way when the limit is reached", () => {
+  const auth = store();
+  expect(auth.effortOf(grant("read", "k".repeat(1_000_000)))).toBeGreaterThan(TURN_KEYS);
+  expect(auth.effortOf({ op: "userAdd", name: "ann", hash: null })).toBeLessThan(LIGHT_KEYS);
 });

@@ -22,18 +22,25 @@ import {
   errUserExists,
   errUserNotFound,
 } from "../../errors.ts";
-import { assert, must, verify } from "../../invariant.ts";
+import { firstIndex } from "../../first-index.ts";
+import { assert, verify } from "../../invariant.ts";
 import type { CommandBody, KeyRange, TxnRequest } from "../command.ts";
 import { isInRange } from "../mvcc/key-range.ts";
 import type { AuthChange, CommandAuth, TokenKey } from "./auth-change.ts";
+import { grantBytes, namedBytes, permissionBytes, roleBytes, userBytes } from "./auth-size.ts";
 import { type AuthState, type Role, type User, hashAuth } from "./auth-state.ts";
-import { type Permission, RangeSet } from "./permissions.ts";
+import { ByName } from "./by-name.ts";
+import { MergedRights } from "./merged-rights.ts";
+import type { Permission } from "./permissions.ts";
 import { type KeysOf, touchCommand, touchTxn } from "./touched-keys.ts";
 
 export type { Role, User };
 
 /** Name of the administrator and of the administrator's role. */
 export const ROOT = "root";
+
+/** Adding so many bytes counts as looking at a key. Large changes then take turns, so that few are on their way when the limit is reached. */
+const BYTES_PER_LOOK = 4;
 
 /** Read access to users and roles, and permission checks. */
 export interface AuthView {
@@ -71,12 +78,12 @@ export interface AuthListener {
 export class AuthStore implements AuthView {
   #enabled = false;
   #revision = 1;
-  #users = new Map<string, User>();
-  #roles = new Map<string, Role>();
+  #users = new ByName<User>();
+  #roles = new ByName<Role>();
   #tokenKey: TokenKey | null = null;
   #listener: AuthListener | null = null;
-  /** Merged permissions by user. */
-  readonly #ranges = new Map<string, { readonly read: RangeSet; readonly write: RangeSet }>();
+  #bytes = 0;
+  readonly #rights: MergedRights = new MergedRights(this);
 
   listen(listener: AuthListener): void {
     this.#listener = listener;
@@ -88,6 +95,11 @@ export class AuthStore implements AuthView {
 
   get revision(): number {
     return this.#revision;
+  }
+
+  /** Size of all users and roles, see auth-size.ts. */
+  get bytes(): number {
+    return this.#bytes;
   }
 
   get tokenKey(): TokenKey | null {
@@ -103,24 +115,25 @@ export class AuthStore implements AuthView {
   }
 
   userNames(): string[] {
-    return [...this.#users.keys()].toSorted();
+    return this.#users.all().map(({ name }) => name);
   }
 
   roleNames(): string[] {
-    return [...this.#roles.keys()].toSorted();
+    return this.#roles.all().map(({ name }) => name);
   }
 
   // ---- changes
 
   /** Applies a change, or changes nothing and throws. @throws QuorateError the same errors as etcd */
   apply(change: AuthChange): void {
-    const rights = (): string => JSON.stringify([...this.#users.values(), ...this.#roles.values()]);
+    const rights = (): string => JSON.stringify([this.#users.all(), this.#roles.all()]);
     let before = "";
     verify(() => void (before = rights()));
-    const concerned = this.#concernedBy(change);
+    const added = this.bytesAddedBy(change);
     if (this.#execute(change)) {
       this.#revision++;
-      for (const name of concerned) this.#ranges.delete(name);
+      this.#bytes += added;
+      if (change.op === "roleDelete" || change.op === "roleGrant" || change.op === "roleRevoke") this.#rights.forget(change.name);
     } else {
       // Commands that were allowed before it would still be executed.
       verify(() => assert(rights() === before, () => `the change ${change.op} of users or roles has no revision`));
@@ -130,15 +143,19 @@ export class AuthStore implements AuthView {
   /** About how many users and permissions are looked at for a change. */
   effortOf(change: AuthChange): number {
     if (change.op === "roleDelete") return this.#users.size;
-    if (change.op !== "roleGrant" && change.op !== "roleRevoke") return 0;
-    return this.#ranges.size + (this.#roles.get(change.name)?.permissions.length ?? 0);
+    const looks = Math.floor(this.bytesAddedBy(change) / BYTES_PER_LOOK);
+    if (change.op !== "roleGrant" && change.op !== "roleRevoke") return looks;
+    return looks + this.#rights.size + (this.#roles.get(change.name)?.permissions.length ?? 0);
   }
 
-  /** The users whose merged permissions a change can make wrong. Merging thousands again takes milliseconds. */
-  #concernedBy(change: AuthChange): string[] {
-    if (change.op === "userDelete" || change.op === "userGrant" || change.op === "userRevoke") return [change.name];
-    if (change.op !== "roleDelete" && change.op !== "roleGrant" && change.op !== "roleRevoke") return [];
-    return [...this.#ranges.keys()].filter((name) => this.#users.get(name)?.roles.includes(change.name) === true);
+  /** What a change would add to `bytes`, without what it would free. */
+  bytesAddedBy(change: AuthChange): number {
+    if (change.op === "userAdd") return this.#users.has(change.name) ? 0 : namedBytes(change.name);
+    if (change.op === "roleAdd") return this.#roles.has(change.name) ? 0 : namedBytes(change.name);
+    if (change.op === "userGrant") return this.#users.get(change.name)?.roles.includes(change.role) === false ? grantBytes(change.role) : 0;
+    if (change.op !== "roleGrant") return 0;
+    const role = this.#roles.get(change.name);
+    return role === undefined || placeOf(role, change.permission).isTaken ? 0 : permissionBytes(change.permission);
   }
 
   /** @returns whether the change increases the revision. As in etcd, enabling authentication does not. */
@@ -151,15 +168,16 @@ export class AuthStore implements AuthView {
       case "userAdd":
         if (change.name === "") throw errUserEmpty();
         if (this.#users.has(change.name)) throw errUserExists();
-        this.#users.set(change.name, { name: change.name, hash: change.hash, roles: [] });
+        this.#users.put({ name: change.name, hash: change.hash, roles: [] });
         return true;
       case "userDelete":
         if (this.#enabled && change.name === ROOT) throw errInvalidAuthManagement();
-        if (!this.#users.delete(change.name)) throw errUserNotFound();
+        this.#bytes -= userBytes(this.#requireUser(change.name));
+        this.#users.delete(change.name);
         this.#listener?.voided(change.name);
         return true;
       case "userPassword":
-        this.#users.set(change.name, { ...this.#requireUser(change.name), hash: change.hash });
+        this.#users.put({ ...this.#requireUser(change.name), hash: change.hash });
         this.#listener?.voided(change.name);
         return true;
       case "userGrant":
@@ -169,7 +187,7 @@ export class AuthStore implements AuthView {
       case "roleAdd":
         if (change.name === "") throw errRoleEmpty();
         if (this.#roles.has(change.name)) throw errRoleExists();
-        this.#roles.set(change.name, { name: change.name, permissions: [] });
+        this.#roles.put({ name: change.name, permissions: [] });
         return true;
       case "roleDelete":
         return this.#deleteRole(change.name);
@@ -210,7 +228,7 @@ export class AuthStore implements AuthView {
     const user = this.#requireUser(name);
     if (role !== ROOT && !this.#roles.has(role)) throw errRoleNotFound();
     if (user.roles.includes(role)) return false;
-    this.#users.set(name, { ...user, roles: [...user.roles, role].toSorted() });
+    this.#users.put({ ...user, roles: [...user.roles, role].toSorted() });
     return true;
   }
 
@@ -218,36 +236,37 @@ export class AuthStore implements AuthView {
     if (this.#enabled && name === ROOT && role === ROOT) throw errInvalidAuthManagement();
     const user = this.#requireUser(name);
     if (!user.roles.includes(role)) throw errRoleNotGranted();
-    this.#users.set(name, { ...user, roles: user.roles.filter((one) => one !== role) });
+    this.#take(user, role);
     return true;
+  }
+
+  #take(user: User, role: string): void {
+    this.#users.put({ ...user, roles: user.roles.filter((one) => one !== role) });
+    this.#bytes -= grantBytes(role);
   }
 
   #deleteRole(name: string): boolean {
     if (this.#enabled && name === ROOT) throw errInvalidAuthManagement();
-    if (!this.#roles.delete(name)) throw errRoleNotFound();
-    for (const user of this.#users.values()) {
-      if (user.roles.includes(name)) this.#users.set(user.name, { ...user, roles: user.roles.filter((one) => one !== name) });
-    }
+    this.#bytes -= roleBytes(this.#requireRole(name));
+    this.#roles.delete(name);
+    for (const user of this.#users.all()) if (user.roles.includes(name)) this.#take(user, name);
     return true;
   }
 
   #grantPermission(name: string, permission: Permission): boolean {
     const role = this.#requireRole(name);
-    // A permission for an existing range replaces it in place. A new one is inserted after those with the same key, as in etcd.
-    const at = role.permissions.findIndex(({ key, end }) => key === permission.key && end === permission.end);
-    const permissions =
-      at >= 0
-        ? role.permissions.with(at, permission)
-        : [...role.permissions, permission].toSorted((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0));
-    this.#roles.set(name, { ...role, permissions });
+    const { at, isTaken } = placeOf(role, permission);
+    const permissions = role.permissions.toSpliced(at, isTaken ? 1 : 0, permission);
+    this.#roles.put({ ...role, permissions });
     return true;
   }
 
   #revokePermission(name: string, key: Bytes, end: Bytes): boolean {
     const role = this.#requireRole(name);
-    const permissions = role.permissions.filter((one) => one.key !== key || one.end !== end);
-    if (permissions.length === role.permissions.length) throw errPermissionNotGranted();
-    this.#roles.set(name, { ...role, permissions });
+    const { at, isTaken } = placeOf(role, { key, end });
+    if (!isTaken) throw errPermissionNotGranted();
+    this.#roles.put({ ...role, permissions: role.permissions.toSpliced(at, 1) });
+    this.#bytes -= permissionBytes({ key, end });
     return true;
   }
 
@@ -280,7 +299,7 @@ export class AuthStore implements AuthView {
     const known = user === "" ? undefined : this.#users.get(user);
     if (known === undefined) return false;
     if (known.roles.includes(ROOT)) return true;
-    const isAllowed = this.#rangesOf(known)[need].covers(key, end);
+    const isAllowed = this.#rights.of(known.roles)[need].covers(key, end);
     verify(() => end === EMPTY && this.#checkVerdict(known, need, key, isAllowed));
     return isAllowed;
   }
@@ -292,20 +311,6 @@ export class AuthStore implements AuthView {
       (type === need || type === "readwrite") && key !== EMPTY && isInRange(wanted, { key, end });
     const verdict = isAllowed ? "may" : "may not";
     assert(all.some(allows) === isAllowed, () => `${name} ${verdict} ${need} ${JSON.stringify(wanted)}, unlike the roles say`);
-  }
-
-  #rangesOf(user: User): { readonly read: RangeSet; readonly write: RangeSet } {
-    let ranges = this.#ranges.get(user.name);
-    if (ranges === undefined) this.#ranges.set(user.name, (ranges = this.#mergedRanges(user)));
-    return ranges;
-  }
-
-  #mergedRanges(user: User): { readonly read: RangeSet; readonly write: RangeSet } {
-    const all = user.roles.flatMap((role) => this.#roles.get(role)?.permissions ?? []);
-    return {
-      read: new RangeSet(all.filter(({ type }) => type !== "write")),
-      write: new RangeSet(all.filter(({ type }) => type !== "read")),
-    };
   }
 
   checkTxn(user: string, request: TxnRequest): void {
@@ -328,26 +333,25 @@ export class AuthStore implements AuthView {
 
   /** Checks that every role of a user exists, that nobody is locked out, and that all is saved. O(n). @throws InvariantError */
   check(): void {
-    for (const [name, user] of this.#users) {
-      assert(user.name === name, () => `user ${user.name} is stored as ${name}`);
+    assert(isSorted(this.userNames()) && isSorted(this.roleNames()), () => "users or roles are not in the order of their names");
+    for (const user of this.#users.all()) {
+      const { name } = user;
+      assert(this.#users.get(name) === user, () => `user ${name} is not found by its name`);
       assert(isSorted(user.roles), () => `the roles of ${name} are not sorted, or repeat: ${user.roles.join()}`);
       const missing = user.roles.filter((role) => role !== ROOT && !this.#roles.has(role));
       assert(missing.length === 0, () => `user ${name} has the roles ${missing.join()}, which do not exist`);
     }
-    for (const [name, { permissions }] of this.#roles) {
+    for (const { name, permissions } of this.#roles.all()) {
       const ranges = new Set(permissions.map(({ key, end }) => JSON.stringify([key, end])));
       assert(ranges.size === permissions.length, () => `role ${name} has two permissions for one range`);
       const isOrdered = permissions.every(({ key }, at) => at === 0 || permissions[at - 1]!.key <= key);
       assert(isOrdered, () => `the permissions of role ${name} are not in the order of their keys`);
     }
-    for (const [name, known] of this.#ranges) {
-      const user = must(this.#users.get(name), () => `permissions of ${name} are cached, who is no user`);
-      const { read, write } = this.#mergedRanges(user);
-      assert(known.read.equals(read) && known.write.equals(write), () => `${name} is judged by permissions that have changed`);
-    }
+    this.#rights.check();
     const copy = new AuthStore();
     copy.load(this.dump());
     assert(copy.hash() === this.hash(), () => "not everything about users and roles is saved");
+    assert(copy.bytes === this.#bytes, () => `users and roles have ${copy.bytes} bytes, but count as ${this.#bytes}`);
     const hasRoot = this.#users.get(ROOT)?.roles.includes(ROOT) === true;
     assert(!this.#enabled || hasRoot, () => "authentication is enabled without an administrator");
   }
@@ -364,8 +368,8 @@ export class AuthStore implements AuthView {
     return {
       enabled: this.#enabled,
       revision: this.#revision,
-      users: this.userNames().map((name) => this.#users.get(name)!),
-      roles: this.roleNames().map((name) => this.#roles.get(name)!),
+      users: this.#users.all(),
+      roles: this.#roles.all(),
       ...(this.#tokenKey === null ? {} : { tokenKey: this.#tokenKey }),
     };
   }
@@ -387,12 +391,20 @@ export class AuthStore implements AuthView {
     const state: AuthState = text === null ? { enabled: false, revision: 1, users: [], roles: [] } : (JSON.parse(text) as AuthState);
     this.#enabled = state.enabled;
     this.#revision = state.revision;
-    this.#users = new Map(state.users.map((user) => [user.name, user]));
-    this.#roles = new Map(state.roles.map((role) => [role.name, role]));
+    this.#users = new ByName(state.users);
+    this.#roles = new ByName(state.roles);
+    this.#bytes = state.users.reduce((sum, user) => sum + userBytes(user), 0) + state.roles.reduce((sum, role) => sum + roleBytes(role), 0);
     this.#tokenKey = state.tokenKey ?? null;
-    this.#ranges.clear();
+    this.#rights.clear();
     this.#listener?.voided(null);
   }
+}
+
+/** Where a role has the permission for a range, or where it belongs: after those with the same key, as in etcd. */
+function placeOf({ permissions }: Role, { key, end }: KeyRange): { readonly at: number; readonly isTaken: boolean } {
+  let at = firstIndex(permissions.length, (one) => permissions[one]!.key < key);
+  for (; permissions[at]?.key === key; at++) if (permissions[at]!.end === end) return { at, isTaken: true };
+  return { at, isTaken: false };
 }
 
 /** Whether the cluster itself, and not a client, has sent this command. */

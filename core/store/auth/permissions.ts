@@ -22,22 +22,28 @@ interface Interval {
   readonly to: Bytes | null;
 }
 
+/** A range whose `end` is encoded as in a permission. */
+type Granted = Pick<Permission, "key" | "end">;
+
+/** The order of permissions. */
+export const byKey = (a: Granted, b: Granted): number => (a.key < b.key ? -1 : a.key === b.key ? 0 : 1);
+
 /** A set of merged ranges. */
 export class RangeSet {
-  readonly #intervals: Interval[] = [];
+  /** The permissions themselves where none are merged, so that a set takes little time and memory. */
+  readonly #ranges: Granted[] = [];
 
-  constructor(permissions: Iterable<Permission>) {
-    const sorted = [...permissions]
-      .filter(({ key }) => key !== EMPTY) // in etcd, the empty key of a permission comes after all keys
-      .map(({ key, end }) => intervalOf(key, end))
-      .toSorted((a, b) => (a.from < b.from ? -1 : a.from > b.from ? 1 : 0));
-    for (const next of sorted) {
-      const last = this.#intervals.at(-1);
-      if (last === undefined || (last.to !== null && last.to < next.from)) this.#intervals.push(next);
-      else this.#intervals[this.#intervals.length - 1] = { from: last.from, to: later(last.to, next.to) };
+  constructor(permissions: readonly Permission[]) {
+    const isSorted = permissions.every(({ key }, at) => at === 0 || permissions[at - 1]!.key <= key);
+    for (const next of isSorted ? permissions : permissions.toSorted(byKey)) {
+      if (next.key === EMPTY) continue; // in etcd, the empty key of a permission comes after all keys
+      const last = this.#ranges.at(-1);
+      if (last === undefined || !reaches(last, next.key)) this.#ranges.push(next);
+      else this.#ranges[this.#ranges.length - 1] = { key: last.key, end: later(intervalOf(last).to, intervalOf(next).to) ?? ZERO };
     }
     verify(() => {
-      const wrong = this.#intervals.find(({ from }, at) => at > 0 && (this.#intervals[at - 1]!.to ?? from) >= from);
+      const intervals = this.#ranges.map(intervalOf);
+      const wrong = intervals.find(({ from }, at) => at > 0 && (intervals[at - 1]!.to ?? from) >= from);
       // A requested range is looked for in one of them.
       assert(wrong === undefined, () => `the permissions from ${JSON.stringify(wrong?.from)} on are not merged with those before`);
     });
@@ -45,12 +51,12 @@ export class RangeSet {
 
   /** Whether another set has the same ranges. */
   equals(other: RangeSet): boolean {
-    return JSON.stringify(this.#intervals) === JSON.stringify(other.#intervals);
+    return JSON.stringify(this.#ranges.map(intervalOf)) === JSON.stringify(other.#ranges.map(intervalOf));
   }
 
   /** Whether the set contains the whole range. If the range ends before it begins, both ends must be in the set, as in etcd. */
   covers(key: Bytes, end: Bytes): boolean {
-    const { from, to } = intervalOf(key, end);
+    const { from, to } = intervalOf({ key, end });
     const one = this.#lastFrom(from);
     if (one === undefined || (to !== null && to < one.from)) return false;
     return one.to === null || (from < one.to && to !== null && to <= one.to);
@@ -58,12 +64,18 @@ export class RangeSet {
 
   /** The last interval that begins at this key or before. No other one can contain it. */
   #lastFrom(key: Bytes): Interval | undefined {
-    const after = firstIndex(this.#intervals.length, (at) => this.#intervals[at]!.from <= key);
-    return after === 0 ? undefined : this.#intervals[after - 1];
+    const after = firstIndex(this.#ranges.length, (at) => this.#ranges[at]!.key <= key);
+    return after === 0 ? undefined : intervalOf(this.#ranges[after - 1]!);
   }
 }
 
-function intervalOf(key: Bytes, end: Bytes): Interval {
+/** Whether a range ends at this key or later. The key must not come before the range. */
+function reaches({ key, end }: Granted, next: Bytes): boolean {
+  if (end !== EMPTY) return end === ZERO || end >= next;
+  return next === key || (next.length === key.length + 1 && next.endsWith(ZERO) && next.startsWith(key));
+}
+
+function intervalOf({ key, end }: Granted): Interval {
   if (end === EMPTY) return { from: key, to: (key + "\0") as Bytes };
   return { from: key, to: end === ZERO ? null : end };
 }

@@ -1,0 +1,47 @@
+/** Users or roles by their names. They are kept in order, since sorting them for each list, hash and snapshot would make others wait. */
+import { firstIndex } from "../../first-index.ts";
+
+/** A map from names to what has them. */
+export class ByName<T extends { readonly name: string }> {
+  readonly #map: Map<string, T>;
+  readonly #sorted: T[];
+
+  /** @param all with different names */
+  constructor(all: readonly T[] = []) {
+    this.#map = new Map(all.map((one) => [one.name, one]));
+    this.#sorted = all.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  get size(): number {
+    return this.#map.size;
+  }
+
+  has(name: string): boolean {
+    return this.#map.has(name);
+  }
+
+  get(name: string): T | undefined {
+    return this.#map.get(name);
+  }
+
+  /** Adds one, or replaces the one with its name. */
+  put(one: T): void {
+    const at = this.#placeOf(one.name);
+    if (this.#map.has(one.name)) this.#sorted[at] = one;
+    else this.#sorted.splice(at, 0, one);
+    this.#map.set(one.name, one);
+  }
+
+  delete(name: string): void {
+    if (this.#map.delete(name)) this.#sorted.splice(this.#placeOf(name), 1);
+  }
+
+  /** A list in the order of the names, which later changes leave as it is. */
+  all(): T[] {
+    return this.#sorted.slice();
+  }
+
+  #placeOf(name: string): number {
+    return firstIndex(this.#sorted.length, (at) => this.#sorted[at]!.name < name);
+  }
+}

@@ -1,0 +1,90 @@
+/**
+ * The merged permissions of users, kept for their next requests. Thousands of users can have the same large role, so those with the same
+ * roles share them, and only so much is kept.
+ */
+import { assert } from "../../invariant.ts";
+import type { Role, User } from "./auth-state.ts";
+import { type Permission, RangeSet, byKey } from "./permissions.ts";
+
+/** So many permissions are kept in any case. Each takes two references. */
+const KEPT_MIN = 50_000;
+/** Another one is kept for so many bytes of users and roles: enough for every permission several times. */
+const BYTES_PER_KEPT = 16;
+
+/** What some roles allow together. */
+export type Rights = Readonly<Record<"read" | "write", RangeSet>>;
+
+/** The users and roles of a store. */
+interface Source {
+  role(name: string): Role | undefined;
+  readonly bytes: number;
+}
+
+/** A cache of rights. It has to be told when a role changes. */
+export class MergedRights {
+  readonly #source: Source;
+  /** By the names of the roles, as JSON. */
+  readonly #known = new Map<string, { readonly roles: readonly string[]; readonly rights: Rights; readonly count: number }>();
+  /** These texts, since making one for each check would take longer than the check. */
+  readonly #keys = new WeakMap<User["roles"], string>();
+  #count = 0;
+
+  constructor(source: Source) {
+    this.#source = source;
+  }
+
+  /** Number of combinations of roles that are kept. */
+  get size(): number {
+    return this.#known.size;
+  }
+
+  /** The rights of a user with these roles. */
+  of(roles: User["roles"]): Rights {
+    let key = this.#keys.get(roles);
+    if (key === undefined) this.#keys.set(roles, (key = JSON.stringify(roles)));
+    const known = this.#known.get(key);
+    if (known !== undefined) return known.rights;
+    const all = this.#permissionsOf(roles);
+    const count = roles.length + all.length + Math.floor(key.length / BYTES_PER_KEPT);
+    if (this.#count + count > KEPT_MIN + this.#source.bytes / BYTES_PER_KEPT) this.clear();
+    const rights = rightsOf(all);
+    this.#known.set(key, { roles, rights, count });
+    this.#count += count;
+    return rights;
+  }
+
+  /** Forgets all that depends on a role. */
+  forget(role: string): void {
+    for (const [key, { roles, count }] of this.#known) {
+      if (!roles.includes(role)) continue;
+      this.#known.delete(key);
+      this.#count -= count;
+    }
+  }
+
+  clear(): void {
+    this.#known.clear();
+    this.#count = 0;
+  }
+
+  /** Checks that nothing is out of date. @throws InvariantError */
+  check(): void {
+    for (const { roles, rights } of this.#known.values()) {
+      const { read, write } = rightsOf(this.#permissionsOf(roles));
+      assert(rights.read.equals(read) && rights.write.equals(write), () => `the permissions of ${roles.join()} have changed`);
+    }
+  }
+
+  /** Sorted once for both sets. Not with `flatMap`, which takes several times as long. */
+  #permissionsOf(roles: User["roles"]): Permission[] {
+    const all: Permission[] = [];
+    for (const role of roles) for (const one of this.#source.role(role)?.permissions ?? []) all.push(one);
+    return roles.length > 1 ? all.toSorted(byKey) : all;
+  }
+}
+
+function rightsOf(all: readonly Permission[]): Rights {
+  const read = new RangeSet(all.filter(({ type }) => type !== "write"));
+  const isSame = all.every(({ type }) => type === "readwrite");
+  return { read, write: isSame ? read : new RangeSet(all.filter(({ type }) => type !== "read")) };
+}
