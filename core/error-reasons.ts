@@ -113,6 +113,7 @@ export type ErrorReason =
   | "tooManyLeases"
   | "tooManyOps"
   | "tooManyRequests"
+  | "tooManyUsers"
   | "tooManyWatches"
   | "unauthenticated"
   | "unavailable"

@@ -117,6 +117,12 @@ export function errNotStreamed(what: string): QuorateError {
   return new QuorateError("unimplemented", "notStreamed", `RangeStream does not support ${what}`);
 }
 
+/** Users, roles and permissions take as much memory as they may. */
+export function errTooManyUsers(bytesMax: number): QuorateError {
+  const message = `quorate: users, roles and permissions would exceed their limit of ${bytesMax} bytes: delete or revoke some`;
+  return new QuorateError("resourceExhausted", "tooManyUsers", message, { bytesMax });
+}
+
 // ---- leases
 /** The cluster has as many leases as it may have. */
 export const errTooManyLeases = make("resourceExhausted", "tooManyLeases", "etcdserver: too many leases");

@@ -5,7 +5,7 @@
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 import { REPLY_MEMORY_BYTES } from "../core/api/reply-memory.ts";
-import { SNAPSHOT_LOG_BYTES } from "../core/replica/limits.ts";
+import { AUTH_BYTES_MAX, SNAPSHOT_LOG_BYTES } from "../core/replica/limits.ts";
 import { hostOf } from "./host.ts";
 
 const MIB = 2 ** 20;
@@ -16,6 +16,8 @@ const DATA_BYTES_MIN = 16 * MIB;
 /** What an empty member needs: in the heap, and in all. */
 const OWN_HEAP_BYTES = 40 * MIB;
 const OWN_BYTES = 100 * MIB;
+/** The part of that which no runtime reports, such as its own code. */
+export const OWN_OUTSIDE_BYTES = OWN_BYTES - OWN_HEAP_BYTES;
 /** Memory outside of the heap for each byte of data, as the quota counts it. */
 const BYTES_PER_BYTE = 1.05;
 /** The same in the heap, for the shortest keys and values. */
@@ -44,6 +46,8 @@ const CALLS_MAX = 1_000_000;
 const BUFFERED_PART = 1 / 8;
 const BUFFERED_BYTES_MAX = 1024 * MIB;
 const KEPT_PART = 1 / 32;
+/** Users and roles are in the heap, and several times over while a snapshot is written or read. */
+const AUTH_PART = 1 / 32;
 
 /** What the process may use, in bytes. */
 export interface Memory {
@@ -60,6 +64,8 @@ export interface MemoryShares {
   /** The log since the last snapshot. */
   readonly logBytes: number;
   readonly leases: number;
+  /** Users, roles and permissions. */
+  readonly authBytes: number;
   /** Number of watches, and of events that slow watchers have not taken yet. */
   readonly items: number;
   /** Number of simultaneous calls over HTTP/2. */
@@ -101,6 +107,7 @@ export function sharesOf({ totalBytes, heapBytes }: Memory): MemoryShares {
     dataBytes: Math.max(DATA_BYTES_MIN, Math.min(DATA_BYTES_MAX, dataBytes)),
     logBytes,
     leases: Math.floor(Math.min(totalBytes / ITEM_BYTES, heapBytes / LEASE_HEAP_BYTES)),
+    authBytes: Math.min(AUTH_BYTES_MAX, Math.floor(forClients * AUTH_PART)),
     items: Math.floor(forClients / ITEM_BYTES),
     calls: Math.min(CALLS_MAX, Math.floor(forClients / CALL_BYTES)),
     bufferedBytes: Math.min(BUFFERED_BYTES_MAX, Math.floor(forClients * BUFFERED_PART)),
@@ -130,6 +137,6 @@ export function dataBytesMax(
   data: { readonly bytes: number; readonly keys: number },
 ): number {
   const inHeap = (heapBytes * HEAP_PART_MAX - live.heapBytes - data.keys * DELETION_BYTES) / (HEAP_PER_BYTE + DELETION_BYTES / KEY_BYTES);
-  const inAll = totalBytes * TOTAL_PART - (OWN_BYTES - OWN_HEAP_BYTES) - live.heapBytes - live.externalBytes;
+  const inAll = totalBytes * TOTAL_PART - OWN_OUTSIDE_BYTES - live.heapBytes - live.externalBytes;
   return data.bytes + Math.floor(Math.min(inHeap, inAll / BYTES_PER_BYTE));
 }

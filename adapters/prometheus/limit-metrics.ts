@@ -19,7 +19,7 @@ export function addLimits(page: Page, { limits, usage }: LimitSources): void {
   page.labelled(
     "gauge",
     "quorate_limit",
-    "Largest number of leases, watches, calls over HTTP/2, connections to each address, bytes of their unread replies, and bytes that long replies keep.",
+    "Largest number of leases, watches, calls over HTTP/2, connections to each address, bytes of their unread replies, bytes that long replies keep, and bytes of users and roles.",
     ["of"],
     () => Object.entries(limits).map(([of, limit]) => [{ of }, limit] as const),
   );
@@ -29,7 +29,7 @@ export function addLimits(page: Page, { limits, usage }: LimitSources): void {
   page.labelled(
     "counter",
     "quorate_limit_refused_total",
-    "Leases, watches, calls and connections refused at their limit.",
+    "Leases, watches, calls, connections, and additions to users and roles refused at their limit.",
     ["of"],
     each("refused"),
   );

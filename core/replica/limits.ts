@@ -10,6 +10,11 @@ export const PENDING_BYTES_MAX = 64 * 1024 * 1024;
 /** Maximum number of leases in the cluster. Hosts with little memory choose less. */
 export const LEASES_MAX = 1_000_000;
 /**
+ * Maximum size of the users and roles of all namespaces. Hosts with little memory choose less. A snapshot has those of a store as one JSON
+ * text, in which a byte can take six, and V8 has no strings above 512 MiB.
+ */
+export const AUTH_BYTES_MAX = 64 * 1024 * 1024;
+/**
  * Maximum number of leases revoked per second, so that many leases expiring together do not block other writes. (etcd's `leaseRevokeRate`
  * is 1,000.)
  */

@@ -39,6 +39,8 @@ export interface ProposalsOptions extends Room {
   readonly appliedIndex: () => Index;
   /** Refuses a command that would keep every member busy for too long. @throws QuorateError */
   readonly checkEffort: (command: CommandBody) => void;
+  /** See `AuthLimit.admit`. */
+  readonly admitAuth: (command: CommandBody) => void;
   /** See `StateMachine.admitForWatchers`. */
   readonly admitForWatchers: (command: CommandBody) => void;
   /** About how many keys every member has to look at for a command. */
@@ -136,6 +138,8 @@ export class Proposals {
     const { space, admitLease } = command.kind === "namespace" ? this.#options.roomOf(command.name) : this.#options;
     const own = within(command);
     admitLease(own);
+    // A follower may not know yet what was deleted.
+    if (this.#options.leadership.leading) this.#options.admitAuth(command);
     const data = encodeCommand(command);
     const disarmed = space.admit(own, data.length); // never for a namespace: see its rules
     for (const alarm of disarmed) this.#setAlarm("deactivate", alarm);

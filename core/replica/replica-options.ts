@@ -31,6 +31,8 @@ export interface ReplicaOptions {
   readonly watchLimits?: WatchLimits;
   /** Maximum number of leases. Default: `LEASES_MAX`. */
   readonly leasesMax?: number;
+  /** Maximum size of all users and roles in bytes. Default: `AUTH_BYTES_MAX`. */
+  readonly authBytesMax?: number;
   /** Where lease deadlines are stored. Default: in memory. */
   readonly deadlines?: LeaseDeadlines;
   /** Refuse membership changes after which the running members would not be a quorum. */

@@ -19,6 +19,7 @@ import { checkSession } from "../store/sessions.ts";
 import type { StoreView } from "../store/store-view.ts";
 import type { WatchStats } from "../store/watch/watch-hub.ts";
 import { AlarmKeeper } from "./alarm-keeper.ts";
+import { AuthLimit } from "./auth-limit.ts";
 import { AutoCompaction } from "./auto-compaction.ts";
 import type { ConsensusMember, StoredHost } from "./consensus-port.ts";
 import { LeaseClock } from "./lease-clock.ts";
@@ -52,6 +53,7 @@ export class Replica implements Member {
   readonly #alarms: AlarmKeeper;
   readonly #space: SpaceKeeper;
   readonly #rules: RulesKeeper;
+  readonly #authLimit: AuthLimit;
   readonly #namespaces = new Map<string, Namespace>();
   readonly stats: ReplicaStats = {
     proposalsFailed: 0,
@@ -160,6 +162,7 @@ export class Replica implements Member {
       background,
       onNotice: options.onNotice,
     });
+    this.#authLimit = new AuthLimit(store, options.authBytesMax);
     this.#proposals = new Proposals({
       consensus: this.#consensus,
       space: this.#space,
@@ -174,6 +177,7 @@ export class Replica implements Member {
       stats: this.stats,
       appliedIndex: () => this.#appliedIndex,
       checkEffort: (command) => this.#store.checkEffort(command),
+      admitAuth: (command) => this.#authLimit.admit(command),
       admitForWatchers: (command) => this.#store.admitForWatchers(command),
       effortOf: (command) => this.#store.effortOf(command),
       prepare: (command) => this.#store.prepare(command),
@@ -337,15 +341,20 @@ export class Replica implements Member {
     return this.#store.watchStats();
   }
 
-  /** Leases and watches of all namespaces and APIs, as their limits count them. */
-  get usage(): Record<"leases" | "watches", { readonly used: number; readonly refused: number }> {
+  /** Leases, watches, users and roles of all namespaces and APIs, as their limits count them. */
+  get usage(): Record<"leases" | "watches" | "auth_bytes", { readonly used: number; readonly refused: number }> {
+    const leases = { used: this.#leaseCount, refused: this.stats.leasesRefused };
+    return { leases, watches: this.#store.watchCount.usage, auth_bytes: this.#authLimit.usage };
+  }
+
+  get #leaseCount(): number {
     let leases = this.#store.leaseTable.size;
     for (const { store } of this.#namespaces.values()) leases += store.leaseTable.size;
-    return { leases: { used: leases, refused: this.stats.leasesRefused }, watches: this.#store.watchCount.usage };
+    return leases;
   }
 
   get #hasAllLeases(): boolean {
-    return this.usage.leases.used >= (this.#options.leasesMax ?? LEASES_MAX);
+    return this.#leaseCount >= (this.#options.leasesMax ?? LEASES_MAX);
   }
 
   /** Maximum space for keys and values in bytes. Can be changed at any time, which hosts with separate limits for each namespace need. */
