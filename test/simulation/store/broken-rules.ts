@@ -272,12 +272,12 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
 
   // ---- users
-  { says: "are not merged with those before", file: PERMISSIONS, find: "last.to < next.from)", replace: "last.to <= next.from)" },
+  { says: "are not merged with those before", file: PERMISSIONS, find: "end >= next;", replace: "end > next;" },
   {
     says: "unlike the roles say",
     file: PERMISSIONS,
-    find: "[at]!.from <= key);",
-    replace: "[at]!.from < key);",
+    find: "[at]!.key <= key);",
+    replace: "[at]!.key < key);",
   },
   {
     says: "is not saved",
@@ -286,10 +286,10 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     replace: "this.auth.apply(command.change);",
   },
   {
-    says: "is judged by permissions that have changed",
+    says: "have changed",
     file: USERS,
-    find: "this.#revision++;\n      for (const name of concerned) this.#ranges.delete(name);",
-    replace: "this.#revision++;",
+    find: "this.#rights.forget(change.name);",
+    replace: ";",
   },
   {
     says: "for which no permission was asked",
