@@ -144,7 +144,8 @@ function OneQueue({ name }: { readonly name: string }) {
       ) : (
         <Messages of="Dead" messages={dead} again={(id) => <Again path={path} id={id} onDone={reload} />} />
       )}
-      {dead.length > 0 && (
+      {/* The count can be older than the list, and then a purge would be refused. */}
+      {dead.length > 0 && state.dead > 0 && (
         <div class="bar">
           <Action
             label="Deliver all again"
