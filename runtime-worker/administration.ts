@@ -111,7 +111,7 @@ export async function administer(request: Request, { member, storage, audit }: A
     revision: store.revision,
     compactedRevision: store.compactedRevision,
     keys: store.keyCount(),
-    leases: store.leaseIds().length,
+    leases: store.leaseCount(),
     bytes: store.sizeBytes(),
     bytesInUse: store.sizeInUseBytes(),
     diskBytes: storage.sql.databaseSize,

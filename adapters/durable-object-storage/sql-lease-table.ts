@@ -74,7 +74,7 @@ export class SqlLeaseTable implements LeaseTable {
     return row === undefined ? undefined : leaseOf(row);
   }
 
-  all(): Iterable<Lease> {
+  all(): Lease[] {
     return this.#sql.exec(`SELECT ${COLUMNS} FROM leases ORDER BY place`).toArray().map(leaseOf);
   }
 

@@ -164,7 +164,7 @@ function addStore(page: Page, { replica, watchStreams, measures }: MetricsSource
     () => replica.watchStats().historyReads,
   );
   page.counter("etcd_debugging_server_lease_expired_total", "Leases that expired.", () => stats.leasesExpired);
-  page.gauge("quorate_leases", "Current leases.", () => store.leaseIds().length);
+  page.gauge("quorate_leases", "Current leases.", () => store.leaseCount());
 }
 
 /** The metrics above are those of the default store. */
@@ -176,7 +176,7 @@ function addNamespaces(page: Page, replica: Replica): void {
   each("keys", "Number of keys of each namespace.", (store) => store.keyCount());
   each("size_in_use_bytes", "Bytes used by keys, values and history of each namespace.", (store) => store.sizeInUseBytes());
   each("quota_bytes", "Space quota of each namespace.", (store) => store.quotaBytes);
-  each("leases", "Current leases of each namespace.", (store) => store.leaseIds().length);
+  each("leases", "Current leases of each namespace.", (store) => store.leaseCount());
 }
 
 function addDisk(page: Page, measures: Measures): void {

@@ -5,52 +5,70 @@
  * lease afresh. A change of leader can therefore extend a lease but never shorten it (Gray and Cheriton, 1989; etcd follows the same rule
  * in `lease/lessor.go`).
  *
- * Each lease has one entry in the queue. Renewing a lease only changes its deadline: when the entry comes up too early, it is put back with
- * the new deadline.
+ * The deadlines are a binary heap in which each knows its position. So a renewal or a revocation takes effect at once, and leaves nothing
+ * behind that would need memory until its old deadline, and then come due together with a million others.
  */
-import TinyQueue from "tinyqueue";
-import { assert } from "../invariant.ts";
 import type { LeaseId } from "../store/command.ts";
+import { LeaseMap } from "../store/lease/lease-map.ts";
 import type { LeaseDeadlines } from "./lease-deadlines-port.ts";
 
-/** A lease, and its entry in the queue. An earlier deadline needs a new entry, and the old one is then ignored. */
 interface Term {
   readonly id: LeaseId;
   deadline: number;
-  /** When the entry comes up. The lease may have been renewed since it was put there. */
-  due: number;
+  /** Its position in the heap. */
+  at: number;
 }
-
-const byDue = (a: Term, b: Term): number => a.due - b.due;
 
 /** Implements `LeaseDeadlines` in memory. */
 export class LeaseClock implements LeaseDeadlines {
   readonly areStored = false;
-  readonly #terms = new Map<LeaseId, Term>();
-  #queue = new TinyQueue<Term>([], byDue);
+  #terms = new LeaseMap<Term>();
+  /** None ends before the one at half its position. */
+  #heap: Term[] = [];
 
   /** Sets or renews the deadline of a lease. @param exactly on the monotonic clock, in milliseconds */
   set(id: LeaseId, exactly: number): void {
     const deadline = Math.ceil(exactly); // whole numbers need less than half of the memory
-    const known = this.#terms.get(id);
-    if (known && deadline >= known.due) {
-      known.deadline = deadline;
-      return;
+    let term = this.#terms.get(id);
+    if (term === undefined) this.#terms.set(id, (term = { id, deadline, at: this.#heap.length }));
+    term.deadline = deadline;
+    this.#settle(term, term.at);
+  }
+
+  /** Puts a term where it belongs. @param from a position that is free for it */
+  #settle(term: Term, from: number): void {
+    const heap = this.#heap;
+    let at = from;
+    while (at > 0 && heap[(at - 1) >> 1]!.deadline > term.deadline) at = this.#move(heap[(at - 1) >> 1]!, at);
+    for (let child = 2 * at + 1; child < heap.length; child = 2 * at + 1) {
+      if (child + 1 < heap.length && heap[child + 1]!.deadline < heap[child]!.deadline) child++;
+      if (heap[child]!.deadline >= term.deadline) break;
+      at = this.#move(heap[child]!, at);
     }
-    const term = { id, deadline, due: deadline };
-    this.#terms.set(id, term);
-    this.#queue.push(term);
+    this.#move(term, at);
+  }
+
+  /** @returns the position that it has left */
+  #move(term: Term, to: number): number {
+    const from = term.at;
+    this.#heap[to] = term;
+    term.at = to;
+    return from;
   }
 
   settled(): undefined {}
 
   delete(id: LeaseId): void {
+    const term = this.#terms.get(id);
+    if (term === undefined) return;
     this.#terms.delete(id);
+    const last = this.#heap.pop()!;
+    if (last !== term) this.#settle(last, term.at);
   }
 
   clear(): void {
-    this.#terms.clear();
-    this.#queue = new TinyQueue<Term>([], byDue);
+    this.#terms = new LeaseMap();
+    this.#heap = [];
   }
 
   deadline(id: LeaseId): number | undefined {
@@ -59,26 +77,17 @@ export class LeaseClock implements LeaseDeadlines {
 
   /** Removes and returns the lease that expired first, if any has expired by `now`. `set` adds it again. */
   takeExpired(now: number): LeaseId | undefined {
-    for (let term = this.#queue.peek(); term && term.due <= now; term = this.#queue.peek()) {
-      this.#queue.pop();
-      if (this.#terms.get(term.id) !== term) continue; // revoked, or replaced by an entry with an earlier deadline
-      if (term.deadline > now) {
-        term.due = term.deadline;
-        this.#queue.push(term);
-        continue;
-      }
-      assert(term.deadline <= now, () => `lease ${term.id} ends ${term.deadline - now} ms before its time`);
-      this.#terms.delete(term.id);
-      return term.id;
-    }
-    return undefined;
+    const first = this.#heap[0];
+    if (first === undefined || first.deadline > now) return undefined;
+    this.delete(first.id);
+    return first.id;
   }
 
   earliest(): number | undefined {
-    return this.#queue.peek()?.due;
+    return this.#heap[0]?.deadline;
   }
 
   *unstored(): Iterable<readonly [LeaseId, number]> {
-    for (const [id, { deadline }] of this.#terms) yield [id, deadline];
+    for (const term of this.#heap.slice()) if (this.#heap[term.at] === term) yield [term.id, term.deadline];
   }
 }

@@ -22,6 +22,7 @@ class World {
   term = 1;
   readonly log: { readonly command: Command; readonly term: number }[] = [];
   leader = new Leader(this);
+  pause = (): Promise<void> => Promise.resolve();
 
   /** The leader is lost. The next one has the whole log, but has only applied `applied` entries when it takes over. */
   replaceLeader(applied = this.log.length): Leader {
@@ -74,6 +75,7 @@ class Leader {
       readBarrier: () =>
         new Promise((resolve) => void this.#barriers.push({ index: Math.max(inherited, this.state.appliedIndex), resolve })),
       askLeader: (_request, here) => here(),
+      pause: () => world.pause(),
       background: (_what, duty) => void duty().catch(() => {}), // the member logs it
       stats: { leasesExpired: 0, leasesGranted: 0, leasesRevoked: 0, leasesRenewed: 0, leasesRefused: 0 },
       onNotice: () => {},
@@ -247,6 +249,30 @@ describe("LeaseKeeper", () => {
     expect(parts).toEqual([LEASE_LOOKS_AT_ONCE, LEASE_LOOKS_AT_ONCE, 1, 0]);
   });
 
+  test("a new leader starts many leases a part at a time, and meanwhile they can be renewed and revoked", async () => {
+    const world = new World();
+    const count = 2 * LEASE_LOOKS_AT_ONCE + 1;
+    for (let id = 1; id <= count; id++) void world.leader.propose({ kind: "leaseGrant", id: String(id), ttlSeconds: TTL });
+    await world.leader.apply();
+    const pauses: (() => void)[] = [];
+    world.pause = () => new Promise((resolve) => pauses.push(resolve));
+    const next = world.replaceLeader();
+    await world.run(1_000);
+    expect(pauses).toHaveLength(1);
+    await next.renew(String(count));
+    void next.propose({ kind: "leaseRevoke", id: String(count - 1), term: 0 });
+    await next.apply();
+    for (const nth of [0, 1]) {
+      pauses[nth]!();
+      await world.run(1_000);
+    }
+    expect(pauses).toHaveLength(2);
+    await world.run((TTL - 10) * 1_000);
+    expect(next.state.leaseCount()).toBe(count - 1);
+    await world.run(30_000);
+    expect(next.state.leaseCount()).toBe(0);
+  });
+
   test("the leader allows no more leases than there is room for, except shared ones and new TTLs of nodes that have one", async () => {
     const world = await withLease();
     const v2 = { kind: "v2", path: "/a" as Bytes, value: "" as Bytes, dir: false, recursive: false, refresh: false } as const;
@@ -292,6 +318,7 @@ describe("LeaseKeeper", () => {
       propose: () => Promise.reject(new Error("this member does not lead")),
       readBarrier: async () => void state.apply({ kind: "leaseGrant", id: "9", ttlSeconds: TTL, time: 1 }, { index: 1, term: 1 }),
       askLeader: () => Promise.resolve(7),
+      pause: () => Promise.resolve(),
       background: () => {},
       stats: { leasesExpired: 0, leasesGranted: 0, leasesRevoked: 0, leasesRenewed: 0, leasesRefused: 0 },
       onNotice: () => {},

@@ -37,6 +37,8 @@ export interface LeaseKeeperOptions {
   readonly readBarrier: () => Promise<void> | undefined;
   /** Sends a request to the leader, or calls `here` if this member leads. `here` resolves to undefined if it turns out not to lead. */
   readonly askLeader: (request: unknown, here: () => Promise<unknown>) => Promise<unknown>;
+  /** Yields to the event loop. */
+  readonly pause: () => Promise<void>;
   /** Runs a task in the background. Its errors are logged. */
   readonly background: (what: string, duty: () => Promise<unknown>) => void;
   /** Counts what happens to leases. */
@@ -72,7 +74,7 @@ export class LeaseKeeper {
   /** The term in which this member leads and has applied everything that earlier leaders have committed. */
   #knownIn: Term | null = null;
   #isCatchingUp = false;
-  /** Whether each lease has a deadline. With many leases that takes a while, so a new leader waits until somebody asks for one. */
+  /** Whether each lease has a deadline, unless it is being revoked. At a new leader, only those have one that somebody has asked for. */
   #areStarted = true;
   /** When the last round of looking for leases to checkpoint began, and those that are left in it; null if it is over. */
   #lookedAt = 0;
@@ -145,14 +147,8 @@ export class LeaseKeeper {
     this.#areStarted = this.#options.termLed() === null;
   }
 
-  #startAll(): void {
-    this.#areStarted = true;
-    const now = this.#options.clock.monotonicMs();
-    for (const lease of this.#table.all()) this.#startTtl(lease, now);
-  }
-
   /**
-   * Starts every lease once more when everything that earlier leaders have committed is applied here. Until then, no lease expires: one of
+   * Starts every lease when everything that earlier leaders have committed is applied here. Until then, no lease expires: one of
    * these commands may prolong it, and the earlier leader may have confirmed that.
    */
   async #catchUp(term: Term): Promise<void> {
@@ -160,8 +156,16 @@ export class LeaseKeeper {
     try {
       // Leases that are granted late also start late.
       if (this.#table.size > 0) await this.#options.readBarrier();
+      const leases = this.#deadlines.areStored ? [] : this.#table.all();
+      for (let at = 0; at < leases.length; at += LEASE_LOOKS_AT_ONCE) {
+        if (at > 0) await this.#options.pause();
+        if (this.#options.termLed() !== term) return;
+        const now = this.#options.clock.monotonicMs();
+        // Each may have been renewed or revoked during a pause.
+        for (const { id } of leases.slice(at, at + LEASE_LOOKS_AT_ONCE)) this.#startTtl(this.#table.get(id), now);
+      }
       if (this.#options.termLed() !== term) return;
-      if (!this.#deadlines.areStored) this.#startAll();
+      this.#areStarted = true;
       this.#lookedAt = this.#options.clock.monotonicMs();
       this.#knownIn = term;
     } catch {
@@ -178,6 +182,12 @@ export class LeaseKeeper {
   #startTtl(lease: Lease | undefined, now?: number): void {
     if (this.#options.termLed() === null || lease === undefined) return;
     this.#deadlines.set(lease.id, (now ?? this.#options.clock.monotonicMs()) + (lease.remainingMs ?? lease.ttlSeconds * 1000));
+  }
+
+  /** @returns undefined if the lease is being revoked */
+  #deadlineOf(lease: Lease): number | undefined {
+    if (!this.#areStarted && this.#deadlines.deadline(lease.id) === undefined) this.#startTtl(lease);
+    return this.#deadlines.deadline(lease.id);
   }
 
   /** Renews a lease. @returns its TTL in seconds @throws QuorateError leaseNotFound */
@@ -218,10 +228,9 @@ export class LeaseKeeper {
     await readBarrier();
     const term = termLed();
     if (term === null) return undefined;
-    if (!this.#areStarted) this.#startAll();
     const leaseHere = (): Lease => {
       const lease = this.#table.get(id);
-      if (lease === undefined || lease.v2 || this.#deadlines.deadline(id) === undefined) throw errLeaseNotFound();
+      if (lease === undefined || lease.v2 || this.#deadlineOf(lease) === undefined) throw errLeaseNotFound();
       return lease;
     };
     let lease = leaseHere();
@@ -268,9 +277,9 @@ export class LeaseKeeper {
   async #remainingHere(id: LeaseId): Promise<number | undefined> {
     await this.#options.readBarrier();
     if (this.#options.termLed() === null) return undefined;
-    if (this.#table.get(id) === undefined) throw errLeaseNotFound();
-    if (!this.#areStarted) this.#startAll();
-    const deadline = this.#deadlines.deadline(id);
+    const lease = this.#table.get(id);
+    if (lease === undefined) throw errLeaseNotFound();
+    const deadline = this.#deadlineOf(lease);
     return deadline === undefined ? 0 : Math.max(0, Math.floor((deadline - this.#options.clock.monotonicMs()) / 1000));
   }
 

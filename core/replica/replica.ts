@@ -195,6 +195,7 @@ export class Replica implements Member {
       propose: (command) => this.propose(command),
       readBarrier: () => this.readBarrier(),
       askLeader,
+      pause: options.pause,
       background,
       stats: this.stats,
       onNotice: options.onNotice,

@@ -52,7 +52,7 @@ export function renewedSnapshot(
       packed: isWhole ? rows.versions() : newestOf(rows.versions()),
       records: isWhole ? rows.records() : [],
     }),
-    leases: [...leases.all()],
+    leases: leases.all(),
     alarms: [],
     sessions: [...sessions.rows()],
     auth: auth === null ? null : (JSON.parse(auth) as AuthState),

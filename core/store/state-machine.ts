@@ -33,6 +33,7 @@ import {
   type RangeRequest,
   type RangeResult,
   type Result,
+  type Steps,
   type TxnRequest,
   type TxnResult,
   commandWithin,
@@ -41,6 +42,7 @@ import { deletionEffort, deletionsOf } from "./deletions.ts";
 import { type FrozenHash, type HashedState, frozenHash, runningHash, stateHash } from "./hash.ts";
 import { WholeCheck, checkRevision, checkWritable, writableBy } from "./invariants.ts";
 import { fewKeysOf, viewOfLease, writerOf } from "./lease/lease-keys.ts";
+import { type LeaseList, idsOf, listLeases } from "./lease/lease-list.ts";
 import { LeasedKeys } from "./lease/leased-keys.ts";
 import { isSharedLease } from "./lease/shared-lease-ids.ts";
 import { MemoryStateStorage } from "./memory-state-storage.ts";
@@ -621,9 +623,16 @@ export class StateMachine implements StoreView {
   }
 
   leaseIds(): LeaseId[] {
-    const ids: LeaseId[] = [];
-    for (const lease of this.leaseTable.all()) if (lease.v2 === null) ids.push(lease.id);
-    return ids;
+    return idsOf(this.listLeases());
+  }
+
+  listLeases(isShown?: (id: LeaseId) => boolean): Steps<LeaseList> {
+    return listLeases(this.leaseTable, isShown);
+  }
+
+  leaseCount(): number {
+    const { size, v2Count } = this.leaseTable;
+    return v2Count === undefined ? this.leaseIds().length : size - v2Count;
   }
 
   alarms(): readonly Alarm[] {
@@ -673,7 +682,7 @@ export class StateMachine implements StoreView {
 
   freezeHash(): FrozenHash {
     const namespaces = this.namespaces().map(([name, store]) => [name, store.freezeHash()] as const);
-    return frozenHash({ ...this.#hashed(), auth: this.auth.freeze(), leases: [...this.leaseTable.all()], namespaces });
+    return frozenHash({ ...this.#hashed(), auth: this.auth.freeze(), leases: this.leaseTable.all(), namespaces });
   }
 
   /** The parts of all hashes that take no time. Later commands leave them as they are. */
@@ -734,7 +743,7 @@ export class StateMachine implements StoreView {
   #sourceOf(place: SnapshotPlace, frozen: FrozenVersions[]): SnapshotSource {
     const versions: FrozenVersions = this.#versions.freeze();
     frozen.push(versions);
-    const leases = [...this.leaseTable.all()];
+    const leases = this.leaseTable.all();
     const auth = this.auth.freeze();
     const namespaces = this.namespaces().map(
       ([name, store]) => [name, store.#sourceOf({ ...place, index: store.appliedIndex }, frozen)] as const,

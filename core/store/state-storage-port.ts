@@ -42,9 +42,11 @@ export interface LeaseTable {
   /** Independent of the order in which leases were granted. O(1). */
   readonly hash: number;
   readonly size: number;
+  /** How many of them are TTLs of v2. Left out by tables that would have to count them. */
+  readonly v2Count?: number;
   get(id: LeaseId): Lease | undefined;
-  /** All leases, in the order in which they were granted. Do not modify the table while iterating. None of them ever changes. */
-  all(): Iterable<Lease>;
+  /** A new array of all leases, in the order in which they were granted. None of them ever changes. */
+  all(): Lease[];
   /** Adds a lease. @throws QuorateError leaseNotFound (for id "0"), leaseTtlTooLarge, leaseExists, in this order, as in etcd */
   grant(id: LeaseId, ttlSeconds: number, v2: V2Expiry | null): Lease;
   /** Returns an id that no lease has. Deterministic: it depends only on the state and the seed. @param seed the store's open revision */

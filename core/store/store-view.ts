@@ -4,8 +4,9 @@
  */
 import type { AuthView } from "./auth/auth-store.ts";
 import type { Author } from "./author.ts";
-import type { Alarm, CommandBody, KeyValue, LeaseId, RangeRequest, RangeResult, TxnRequest, TxnResult } from "./command.ts";
+import type { Alarm, CommandBody, KeyValue, LeaseId, RangeRequest, RangeResult, Steps, TxnRequest, TxnResult } from "./command.ts";
 import type { FrozenHash } from "./hash.ts";
+import type { LeaseList } from "./lease/lease-list.ts";
 import type { ReadBudget } from "./mvcc/read-budget.ts";
 import type { LongRange } from "./mvcc/long-range.ts";
 import type { FrozenVersions } from "./mvcc/frozen-versions.ts";
@@ -64,6 +65,10 @@ export interface StoreView {
   origin(revision: number): RevisionOrigin;
   /** Ids of all leases that were granted explicitly, in that order. Leases for v2 TTLs are not included, but `lease` finds them. */
   leaseIds(): LeaseId[];
+  /** The same in steps. @param isShown default: all */
+  listLeases(isShown?: (id: LeaseId) => boolean): Steps<LeaseList>;
+  /** Number of these leases, whoever may see them. */
+  leaseCount(): number;
   alarms(): readonly Alarm[];
   /** 32-bit hash of the whole replicated state at the current revision. Equal states have equal hashes on every runtime. */
   hash(): number;

@@ -12,6 +12,7 @@ import type { AuthView } from "../../store/auth/auth-store.ts";
 import type { Applied, CommandBody, KeyRange, LeaseId, RangeRequest, ResultOf, TxnRequest } from "../../store/command.ts";
 import type { StateWriter } from "../../store/snapshot.ts";
 import { LateLease, keysToCheck } from "../../store/lease/lease-keys.ts";
+import { idsOf } from "../../store/lease/lease-list.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import type { Watcher } from "../../store/watch/watcher.ts";
 import { type KeysOf, touchCommand, touchTxn } from "../../store/auth/touched-keys.ts";
@@ -261,6 +262,13 @@ function authorisedStore(store: StoreView, caller: Caller): StoreView {
   const checkKnown = (): void => checkCurrent(store.auth, caller);
   const isReadable = (key: Bytes): boolean =>
     canRead(store.auth, nameOf(caller), key) && (caller.scope === undefined || caller.scope.permits("read", { key, end: EMPTY }));
+  const listLeases: StoreView["listLeases"] = (isShown) => {
+    checkUnscoped(caller);
+    const user = nameOf(caller);
+    checkUser(store.auth, user);
+    if (isAdministrator(store.auth, user)) return store.listLeases(isShown);
+    return store.listLeases((id) => isShown?.(id) !== false && keysToCheck(store.lease(id), readerOf(store.auth, user)).every(isReadable));
+  };
   const checkRange = (request: RangeRequest): void => {
     checkKnown();
     checkRead(store.auth, caller, request);
@@ -312,14 +320,8 @@ function authorisedStore(store: StoreView, caller: Caller): StoreView {
       return lease && { ...lease, keys: lease.keys.filter(isReadable) };
     },
     /** Without leases that have such keys. */
-    leaseIds: () => {
-      checkUnscoped(caller);
-      const user = nameOf(caller);
-      checkUser(store.auth, user);
-      if (isAdministrator(store.auth, user)) return store.leaseIds();
-      const reader = readerOf(store.auth, user);
-      return store.leaseIds().filter((id) => keysToCheck(store.lease(id), reader).every(isReadable));
-    },
+    listLeases,
+    leaseIds: () => idsOf(listLeases()),
   };
   return overlay(store, checked); // nothing else reads keys
 }

@@ -7,6 +7,7 @@ import type { Member } from "../../replica/member.ts";
 import type { Bytes } from "../../bytes/bytes.ts";
 import { type LeaseId, NO_LEASE, type Steps } from "../../store/command.ts";
 import { LateLease } from "../../store/lease/lease-keys.ts";
+import type { LeaseList } from "../../store/lease/lease-list.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import { type Asker, TURN_BYTES, inTurn } from "../read-turns.ts";
 import type { SlicingHost } from "../sliced-reply.ts";
@@ -27,9 +28,7 @@ import { headerOf } from "./response-header.ts";
 const TTL_MAX = 9_000_000_000;
 /** TTL that etcd reports for an unknown lease. */
 const TTL_OF_NONE = -1;
-/** More leases are listed in slices of this length. */
-const LEASES_AT_ONCE = 2_000;
-/** Memory for a lease in such a list, and its size in a reply. */
+/** Size of a lease in a reply. */
 const LISTED_BYTES = 40;
 
 export class LeaseService {
@@ -108,12 +107,15 @@ export class LeaseService {
   }
 
   #leases(whole: StoreView | null): Leases {
-    const { store } = this.#member;
-    const ids = store.leaseIds();
-    if (whole !== null && whole !== store && ids.length < whole.leaseIds().length) throw errPermissionDenied();
+    const listing = this.#member.store.listLeases();
     const header = headerOf(this.#member);
-    if (ids.length > LEASES_AT_ONCE) return new LongReply(listedLeases(header, withIds(ids)), this.#host);
-    return { header, leases: ids.map((id) => ({ id })) };
+    const first = listing.next();
+    if (first.done === true) return { header, leases: wholeOf(first.value, whole !== null).map((id) => ({ id })) };
+    const rest = function* (): Steps<readonly LeaseId[]> {
+      yield first.value;
+      return wholeOf(yield* listing, whole !== null);
+    };
+    return new LongReply(listedLeases(header, rest()), this.#host);
   }
 }
 
@@ -126,8 +128,8 @@ function* keysOf(lease: LateLease, wantsAll: boolean): Steps<readonly Bytes[]> {
   return lease.keys;
 }
 
-function* withIds(ids: readonly LeaseId[]): Steps<{ id: LeaseId }[]> {
-  const leases: { id: LeaseId }[] = [];
-  for (const id of ids) if (leases.push({ id }) % LEASES_AT_ONCE === 0) yield LEASES_AT_ONCE * LISTED_BYTES;
-  return leases;
+/** @throws QuorateError permissionDenied, if all leases are wanted but some may not be seen */
+function wholeOf({ ids, isPartial }: LeaseList, wantsAll: boolean): LeaseId[] {
+  if (wantsAll && isPartial) throw errPermissionDenied();
+  return ids;
 }

@@ -85,18 +85,18 @@ interface Elements<Element> extends Pick<LongList, "size" | "release"> {
   slices(): Iterable<readonly Element[]>;
 }
 
-function* inSlices<Element>(all: readonly Element[]): Generator<readonly Element[], void, void> {
-  for (let at = 0; at < all.length; at += SLICE_LIMITS.keys) yield all.slice(at, at + SLICE_LIMITS.keys);
+function* slicesOfLeases(ids: readonly LeaseId[]): Generator<readonly { id: LeaseId }[], void, void> {
+  for (let at = 0; at < ids.length; at += SLICE_LIMITS.keys) yield ids.slice(at, at + SLICE_LIMITS.keys).map((id) => ({ id }));
 }
 
 /** A list whose elements are in memory. */
-class Names<Element> implements Elements<Element> {
+class Names<Name, Element> implements Elements<Element> {
   size = 0;
-  readonly #find: () => Steps<readonly Element[]>;
-  readonly #cut: typeof inSlices<Element>;
-  #all: readonly Element[] = [];
+  readonly #find: () => Steps<readonly Name[]>;
+  readonly #cut: (all: readonly Name[]) => Iterable<readonly Element[]>;
+  #all: readonly Name[] = [];
 
-  constructor(find: () => Steps<readonly Element[]>, cut = inSlices<Element>) {
+  constructor(find: () => Steps<readonly Name[]>, cut: (all: readonly Name[]) => Iterable<readonly Element[]>) {
     this.#find = find;
     this.#cut = cut;
   }
@@ -325,8 +325,8 @@ export function leasedKeys(before: () => Omit<LeaseTimeToLiveResponseMessage, "k
 }
 
 /** The reply with many leases. */
-export function listedLeases(header: ResponseHeader, leases: Steps<readonly { id: LeaseId }[]>): LongMessage {
-  return new ListMessage(LEASES, new Names(() => leases), { header });
+export function listedLeases(header: ResponseHeader, ids: Steps<readonly LeaseId[]>): LongMessage {
+  return new ListMessage(LEASES, new Names(() => ids, slicesOfLeases), { header });
 }
 
 /** For replies that have only a header and a list. @returns what makes one from the slices of the list, which are read twice */

@@ -13,6 +13,8 @@ import { leaseHash } from "../hash.ts";
 import { isInRange } from "../mvcc/key-range.ts";
 import type { LeaseTable } from "../state-storage-port.ts";
 import { KeySet, type Right } from "./key-set.ts";
+import { LeaseMap } from "./lease-map.ts";
+import { type Page, PagedList } from "./paged-list.ts";
 
 /** The longest TTL in seconds, as in etcd. */
 export const LEASE_TTL_SECONDS_MAX = 9_000_000_000;
@@ -54,11 +56,15 @@ export interface LeaseListener {
 /** Its `Lease` never changes, because a snapshot that is being written has it too. */
 interface Row extends Lease {
   keys: null | Bytes | KeySet;
+  page: Page<Row> | null;
 }
 
 /** Implements `LeaseTable` in memory. */
 export class MemoryLeaseTable implements LeaseTable {
-  #rows = new Map<LeaseId, Row>();
+  #rows = new LeaseMap<Row>();
+  /** In the order in which they were granted, which is part of the hash in snapshots. */
+  #list = new PagedList<Row>();
+  #v2Count = 0;
   /** Sum of the hashes of all leases, modulo 2^32. */
   #hash = 0;
   #listener: LeaseListener | null = null;
@@ -72,42 +78,49 @@ export class MemoryLeaseTable implements LeaseTable {
   }
 
   get size(): number {
-    return this.#rows.size;
+    return this.#list.length;
+  }
+
+  get v2Count(): number {
+    return this.#v2Count;
   }
 
   get(id: LeaseId): Lease | undefined {
     return this.#rows.get(id);
   }
 
-  all(): Iterable<Lease> {
-    return this.#rows.values();
+  all(): Lease[] {
+    return this.#list.toArray();
   }
 
   grant(id: LeaseId, ttlSeconds: number, v2: V2Expiry | null): Lease {
     if (id === NO_LEASE) throw errLeaseNotFound();
     if (ttlSeconds > LEASE_TTL_SECONDS_MAX) throw errLeaseTtlTooLarge();
-    if (this.#rows.has(id)) throw errLeaseExists();
-    const row: Row = { id, ttlSeconds, remainingMs: null, v2, keys: null };
-    this.#rows.set(id, row);
-    this.#hash = (this.#hash + leaseHash(row)) >>> 0;
+    const row: Row = { id, ttlSeconds, remainingMs: null, v2, keys: null, page: null };
+    if (!this.#add(row)) throw errLeaseExists();
     this.#listener?.granted(id, ttlSeconds);
     return row;
   }
 
-  /** Adds a lease of a snapshot, before anybody listens. @returns false if there are two with its id, and then the table is of no use */
+  /** Adds a lease of a snapshot, before anybody listens. @returns false if there is one with its id */
   add({ id, ttlSeconds, remainingMs, v2 }: Lease): boolean {
-    const { size } = this.#rows;
     const isPart = remainingMs !== null && remainingMs < ttlSeconds * 1000;
-    const row: Row = { id, ttlSeconds, remainingMs: isPart ? remainingMs : null, v2, keys: null };
-    this.#rows.set(id, row);
+    return this.#add({ id, ttlSeconds, remainingMs: isPart ? remainingMs : null, v2, keys: null, page: null });
+  }
+
+  #add(row: Row): boolean {
+    if (this.#rows.get(row.id) !== undefined) return false;
+    this.#rows.set(row.id, row);
+    this.#list.push(row);
     this.#hash = (this.#hash + leaseHash(row)) >>> 0;
-    return this.#rows.size > size;
+    if (row.v2 !== null) this.#v2Count++;
+    return true;
   }
 
   unusedId(seed: number): LeaseId {
     for (let id = OWN_IDS_FROM + BigInt(seed); ; id++) {
       const text = id.toString();
-      if (!this.#rows.has(text)) return text;
+      if (this.#rows.get(text) === undefined) return text;
     }
   }
 
@@ -116,6 +129,8 @@ export class MemoryLeaseTable implements LeaseTable {
     if (row === undefined) throw errLeaseNotFound();
     assert(row.keys === null, () => `lease ${id} is removed while ${this.keyCount(id)} keys are attached to it`);
     this.#rows.delete(id);
+    this.#list.remove(row);
+    if (row.v2 !== null) this.#v2Count--;
     this.#hash = (this.#hash - leaseHash(row)) >>> 0;
     this.#listener?.revoked(id);
   }
@@ -124,8 +139,16 @@ export class MemoryLeaseTable implements LeaseTable {
     const row = this.#rows.get(id);
     if (row === undefined) return false;
     const { ttlSeconds, v2, keys } = row;
-    const changed: Row = { id: row.id, ttlSeconds, remainingMs: remainingMs < ttlSeconds * 1000 ? remainingMs : null, v2, keys };
+    const changed: Row = {
+      id: row.id,
+      ttlSeconds,
+      remainingMs: remainingMs < ttlSeconds * 1000 ? remainingMs : null,
+      v2,
+      keys,
+      page: null,
+    };
     this.#rows.set(id, changed);
+    this.#list.replace(row, changed);
     this.#hash = (this.#hash - leaseHash(row) + leaseHash(changed)) >>> 0;
     this.#listener?.checkpointed(id, remainingMs);
     return true;
@@ -158,7 +181,7 @@ export class MemoryLeaseTable implements LeaseTable {
   }
 
   detachRange(range: KeyRange): void {
-    for (const row of this.#rows.values()) {
+    for (const row of this.#list.toArray()) {
       const { keys } = row;
       if (keys === null) continue;
       if (typeof keys === "string" ? isInRange(keys, range) : isInRange(keys.first, range) && isInRange(keys.last, range)) row.keys = null;
@@ -202,10 +225,10 @@ export class MemoryLeaseTable implements LeaseTable {
 
   check(): void {
     let hash = 0;
-    for (const [id, row] of this.#rows) {
-      const { keys, ttlSeconds, remainingMs } = row;
+    for (const row of this.#list.toArray()) {
+      const { id, keys, ttlSeconds, remainingMs } = row;
       hash = (hash + leaseHash(row)) >>> 0;
-      assert(row.id === id, () => `lease ${row.id} is stored as ${id}`);
+      assert(this.#rows.get(id) === row, () => `lease ${id} is not found by its id`);
       assert(id !== NO_LEASE, () => "there is a lease whose id stands for none");
       assert(ttlSeconds <= LEASE_TTL_SECONDS_MAX, () => `lease ${id} has a TTL of ${ttlSeconds} s, which no snapshot may have`);
       const isSmallest = keys === null || typeof keys === "string" || keys.size > 1;
@@ -218,10 +241,13 @@ export class MemoryLeaseTable implements LeaseTable {
 
   adopt(other: MemoryLeaseTable): void {
     this.#rows = other.#rows;
+    this.#list = other.#list;
     this.#hash = other.#hash;
-    other.#rows = new Map();
-    other.#hash = 0;
+    this.#v2Count = other.#v2Count;
+    other.#rows = new LeaseMap();
+    other.#list = new PagedList();
+    other.#hash = other.#v2Count = 0;
     this.#listener?.reset();
-    for (const row of this.#rows.values()) this.#listener?.granted(row.id, row.ttlSeconds);
+    for (const row of this.#list.toArray()) this.#listener?.granted(row.id, row.ttlSeconds);
   }
 }

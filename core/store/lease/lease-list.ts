@@ -1,0 +1,38 @@
+/** Lists the leases that were granted explicitly. There may be a million, of which a user may only see those whose keys he may read. */
+import type { LeaseId, Steps } from "../command.ts";
+import type { LeaseTable } from "../state-storage-port.ts";
+
+/** Number of leases, and of keys whose rights are checked, that are looked at in one step. */
+const STEP_LOOKS = 2_000;
+/** Memory for a lease while it is listed. */
+const LISTED_BYTES = 24;
+
+/** The leases that existed at one moment of the listing, in the order in which they were granted. */
+export interface LeaseList {
+  readonly ids: LeaseId[];
+  /** Whether some were not shown. */
+  readonly isPartial: boolean;
+}
+
+/** See `StoreView.listLeases`. */
+export function* listLeases(table: LeaseTable, isShown?: (id: LeaseId) => boolean): Steps<LeaseList> {
+  if (table.size > STEP_LOOKS) yield table.size * LISTED_BYTES;
+  const ids: LeaseId[] = [];
+  let [looks, isPartial] = [0, false];
+  for (const { id, v2 } of table.all()) {
+    if (looks >= STEP_LOOKS) {
+      yield;
+      looks = 0;
+    }
+    looks += isShown === undefined ? 1 : 1 + table.keyCount(id);
+    if (v2 !== null) continue;
+    if (isShown?.(id) === false) isPartial = true;
+    else ids.push(id);
+  }
+  return { ids, isPartial };
+}
+
+/** The ids of a listing that is done without a break. */
+export function idsOf(listing: Steps<LeaseList>): LeaseId[] {
+  for (let step = listing.next(); ; step = listing.next()) if (step.done === true) return step.value.ids;
+}

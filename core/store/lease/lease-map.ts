@@ -1,0 +1,37 @@
+/**
+ * A map for up to a million leases, none of whose changes takes long. A `Map` rebuilds its whole table from time to time, also if entries only
+ * come and go, which takes 200 ms for so many. This one is divided into parts by the digits of the ids.
+ */
+import type { LeaseId } from "../command.ts";
+
+/** A prime, so that ids that are multiples of a round number are spread too. */
+const PARTS = 61;
+
+function partOf(id: LeaseId): number {
+  let sum = 0;
+  for (let at = 0; at < id.length; at++) sum = (Math.imul(sum, 31) + id.charCodeAt(at)) & 0xff_ffff;
+  return sum % PARTS;
+}
+
+/** Values by the ids of leases, without an order. */
+export class LeaseMap<Value> {
+  /** Made when they are needed: each namespace has such maps. */
+  readonly #parts = Array.from<Map<LeaseId, Value> | undefined>({ length: PARTS });
+
+  /** Number of entries that the next change may have to move. */
+  get largestPart(): number {
+    return Math.max(...this.#parts.map((part) => part?.size ?? 0));
+  }
+
+  get(id: LeaseId): Value | undefined {
+    return this.#parts[partOf(id)]?.get(id);
+  }
+
+  set(id: LeaseId, value: Value): void {
+    (this.#parts[partOf(id)] ??= new Map()).set(id, value);
+  }
+
+  delete(id: LeaseId): void {
+    this.#parts[partOf(id)]?.delete(id);
+  }
+}

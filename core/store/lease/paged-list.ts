@@ -1,0 +1,50 @@
+/** A long list from which any item is removed quickly, and which is copied without looking at its items: they know their pages. */
+
+/** A part of the list. */
+export type Page<Item> = Item[];
+
+/** Finding an item among so many takes less than a microsecond. */
+const PAGE_ITEMS = 512;
+
+/** Items in the order in which they were added. */
+export class PagedList<Item extends { page: Page<Item> | null }> {
+  /** None is empty. */
+  readonly #pages = new Set<Page<Item>>();
+  #last: Page<Item> = [];
+  #length = 0;
+
+  get length(): number {
+    return this.#length;
+  }
+
+  /** Adds an item at the end. */
+  push(item: Item): void {
+    if (this.#last.length === PAGE_ITEMS) this.#last = [];
+    if (this.#last.push(item) === 1) this.#pages.add(this.#last);
+    item.page = this.#last;
+    this.#length++;
+  }
+
+  /** Puts an item into the place of one that is in the list. */
+  replace(old: Item, item: Item): void {
+    const page = (item.page = old.page!);
+    page[page.indexOf(old)] = item;
+  }
+
+  /** Removes an item that is in the list. */
+  remove(item: Item): void {
+    const page = item.page!;
+    page.splice(page.indexOf(item), 1);
+    if (page.length === 0) this.#pages.delete(page);
+    this.#length--;
+  }
+
+  /** A new array. Takes about ten milliseconds for a million. */
+  toArray(): Item[] {
+    const all: Item[] = [];
+    all.length = this.#length; // one that grows is copied again and again
+    let to = 0;
+    for (const page of this.#pages) for (let at = 0; at < page.length; at++) all[to++] = page[at]!;
+    return all;
+  }
+}
