@@ -46,7 +46,7 @@ const RAFT_INTERNAL = row(300, "Raft Internal Error", 500);
 
 /** Limits that etcd does not have. With status 500, clients and alerts would take the member for broken. */
 const AT_LIMIT = { ...RAFT_INTERNAL, status: 429 };
-const LIMITS: ReadonlySet<string> = new Set(["tooManyLeases", "tooManyWatches"]);
+const LIMITS: ReadonlySet<string> = new Set(["replyTooLarge", "tooManyLeases", "tooManyWatches"]);
 
 const UNAUTHORISED = row(110, "The request requires user authentication", 401);
 const UNAUTHORISED_CAUSE = utf8Encode("Insufficient credentials");

@@ -22,5 +22,10 @@ export const errV2NotDirectory = make("failedPrecondition", "v2NotDirectory", "N
 export const errV2NodeExists = make("alreadyExists", "v2NodeExists", "Key already exists");
 export const errV2RootReadOnly = make("invalidArgument", "v2RootReadOnly", "Root is read only");
 export const errV2DirectoryNotEmpty = make("failedPrecondition", "v2DirectoryNotEmpty", "Directory not empty");
+/** Not one of etcd's errors, so its message becomes the cause. */
+export function errV2ListingTooDeep(levels: number, bytesMax: number): QuorateError {
+  const message = `the reply is too large: the directories more than ${levels} levels down have paths of more than ${bytesMax} bytes together; read them without recursive`;
+  return new QuorateError("resourceExhausted", "replyTooLarge", message, { bytesMax });
+}
 /** `cause`: `the requested history has been cleared [oldest available/requested]`, as in etcd. */
 export const errV2EventIndexCleared = make("outOfRange", "eventIndexCleared", "The event in requested index is outdated and cleared");

@@ -4,7 +4,7 @@ import { withoutVerify } from "../../invariant.ts";
 import { MemoryLeaseTable } from "../lease/lease-table.ts";
 import { MemoryVersionStore } from "../mvcc/memory-version-store.ts";
 import type { V2Node } from "./v2-command.ts";
-import { LongListing, type V2Listing, listNodes } from "./v2-listing.ts";
+import { FREE_LEVELS, LongListing, type V2Listing, listNodes } from "./v2-listing.ts";
 import { findNode } from "./v2-nodes.ts";
 
 const FILES = 4_000;
@@ -100,4 +100,24 @@ test("large values are not kept in memory", () => {
   expect(children.length).toBe(20);
   expect(children.every(({ value }) => value === EMPTY)).toBe(true);
   expect(listing.withValue(children[7]!).value?.length).toBe(100_000);
+});
+
+/** A store with so many keys, each below directories of its own, and what prepares their recursive listing. */
+function listingOf(keys: number, path: string) {
+  const source = { store: new MemoryVersionStore(), leases: new MemoryLeaseTable() };
+  for (let at = 0; at < keys; at++) source.store.put(ascii(`/d/${at}${path}`), EMPTY, "0");
+  source.store.commit(null, 1);
+  const listing = listNodes(source, findNode(source, ascii("/d"))!, true) as LongListing;
+  return { store: source.store, prepare: () => withoutVerify(() => [...listing.prepare()]) };
+}
+
+test("a listing of very deep keys is refused after a small part of its directories", () => {
+  const { store, prepare } = listingOf(20, "/abcdefg".repeat(2_000));
+  expect(prepare).toThrow(expect.objectContaining({ reason: "replyTooLarge" }));
+  expect(store.visited).toBeLessThan(20 * 2_000);
+});
+
+test("directories down to the free level have no limit, and some keys may be much deeper", () => {
+  expect(listingOf(200, `/${"n".repeat(15_000)}${"/a".repeat(FREE_LEVELS - 1)}`).prepare).not.toThrow();
+  expect(listingOf(2, "/abcdefg".repeat(2_000)).prepare).not.toThrow();
 });

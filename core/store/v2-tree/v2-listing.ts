@@ -9,6 +9,7 @@ import type { Lease } from "../lease/lease-table.ts";
 import { foundAgain } from "../mvcc/long-range.ts";
 import type { HeldRevision } from "../version-store-port.ts";
 import type { V2Node } from "./v2-command.ts";
+import { errV2ListingTooDeep } from "./v2-errors.ts";
 import { type ListedSource, type NodeSource, fileNode, readChildren } from "./v2-nodes.ts";
 
 /** A slice has this many keys, and so many bytes of them count as another one. Takes about a millisecond. */
@@ -16,6 +17,12 @@ const SLICE_KEYS = 1_000;
 const BYTES_LIKE_A_KEY = 1_024;
 /** Memory for a node without its value. */
 const NODE_BYTES = 120;
+/**
+ * Each directory is listed with its whole path, so a single key below 8,000 of them becomes 64 MB. Down to this level, a listing is at most so
+ * many times as large as its keys, and has no limit. The paths of the directories further down may have so many bytes together.
+ */
+export const FREE_LEVELS = 32;
+export const DEEP_BYTES_MAX = 64 * 1024 * 1024;
 
 /** A node with what a read shows below it. */
 export interface V2Listing {
@@ -41,7 +48,7 @@ interface Asked {
   readonly show: (kv: KeyValue) => V2Node;
 }
 
-/** Yields after each slice. */
+/** Yields after each slice. @throws QuorateError replyTooLarge */
 function* collect(source: ListedSource, { top, recursive, show }: Asked, found: Children): Generator<void, void, void> {
   let spent = 0;
   const spend = (kv: KeyValue): boolean => {
@@ -50,11 +57,15 @@ function* collect(source: ListedSource, { top, recursive, show }: Asked, found: 
     spent = 0;
     return true;
   };
-  const left = [top];
-  for (let directory = left.pop(); directory !== undefined; directory = left.pop()) {
+  let deepBytes = 0;
+  const left = [{ directory: top, level: 0 }];
+  for (let next = left.pop(); next !== undefined; next = left.pop()) {
+    const { directory, level } = next;
+    if (level > FREE_LEVELS && (deepBytes += directory.path.length) > DEEP_BYTES_MAX)
+      throw errV2ListingTooDeep(FREE_LEVELS, DEEP_BYTES_MAX);
     const children = yield* readChildren(source, directory.path, { spend, show });
     found.set(directory, children);
-    if (recursive) for (const child of children) if (child.value === null) left.push(child);
+    if (recursive) for (const child of children) if (child.value === null) left.push({ directory: child, level: level + 1 });
   }
 }
 
@@ -75,6 +86,7 @@ export class LongListing implements V2Listing {
     this.#asked = { top, recursive, show: (kv) => ({ ...fileNode(this.#source, kv), value: EMPTY }) };
   }
 
+  /** @throws QuorateError replyTooLarge */
   *prepare(): Steps {
     for (const _ of collect(this.#source, this.#asked, this.#children)) yield SLICE_KEYS * NODE_BYTES;
   }
