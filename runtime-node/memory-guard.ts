@@ -6,12 +6,14 @@
  * Readers take memory only for a while, which must not cost writers their space, or the store its history. So the quota goes down late,
  * unless the memory is used up. Those with long or unread replies are ended first then.
  *
- * Only what survives a full collection counts, since the rest of the heap is garbage.
+ * Only what survives a full collection counts, since the rest of the heap is garbage. Only Node reports collections, so the guard polls
+ * elsewhere (memory-poller.ts).
  */
 import { type PerformanceEntry, PerformanceObserver, constants } from "node:perf_hooks";
-import { getHeapStatistics, setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
+import { getHeapStatistics } from "node:v8";
 import { HISTORY_QUOTA_PART } from "../core/replica/limits.ts";
+import { hostOf } from "./host.ts";
+import { MemoryPoller, collectGarbage } from "./memory-poller.ts";
 import { HEAP_PART_MAX, type LiveMemory, type Memory, dataBytesMax, isUsedUp } from "./memory.ts";
 
 /** The quota is never lowered below this part of the data, because commands that free space need some themselves. */
@@ -30,30 +32,20 @@ export interface MemoryGuardOptions {
   readonly replica: { quotaBytes: number; readonly store: { sizeInUseBytes(): number; keyCount(): number } };
   /** Ends the readers that keep much in the heap. @returns their number */
   readonly shed: () => number;
-  /** Starts a full collection. Default: that of V8. */
+  /** Starts a full collection. Default: that of the runtime. */
   readonly collect?: () => void;
   readonly onNotice: (level: "info" | "warn", message: string, details: Record<string, unknown>) => void;
-}
-
-/** Bun and Deno do not report collections. */
-function reportsCollections(): boolean {
-  const { supportedEntryTypes = [] } = PerformanceObserver as { supportedEntryTypes?: readonly string[] };
-  return supportedEntryTypes.includes("gc");
 }
 
 function isFull(collection: PerformanceEntry): boolean {
   return (collection as { detail?: { kind?: number } }).detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR;
 }
 
-function collectGarbage(): void {
-  setFlagsFromString("--expose-gc");
-  (runInNewContext("gc") as () => void)();
-}
-
 /** Adapts the quota of a member to its memory. */
 export class MemoryGuard {
   readonly #options: MemoryGuardOptions;
   readonly #observer: PerformanceObserver | null = null;
+  readonly #poller: MemoryPoller | null = null;
   /** The quota after the last collection; null before the first one. */
   #quota: number | null = null;
   /** Since when all collections have called for a lower one. */
@@ -65,7 +57,11 @@ export class MemoryGuard {
 
   constructor(options: MemoryGuardOptions) {
     this.#options = options;
-    if (!reportsCollections()) return;
+    // Not by `supportedEntryTypes`: Deno lists "gc" there, but never reports one.
+    if (hostOf(process.versions).name !== "Node") {
+      this.#poller = new MemoryPoller(options.memory, (live) => this.collected(live));
+      return;
+    }
     this.#observer = new PerformanceObserver((list) => {
       if (!list.getEntries().some(isFull)) return;
       const { used_heap_size: heapBytes, external_memory: externalBytes } = getHeapStatistics();
@@ -113,7 +109,8 @@ export class MemoryGuard {
     clearTimeout(this.#nextLook ?? undefined);
     const look = (next: number): void => {
       this.#lookAgain(Math.min(next, LOOK_MS_MAX));
-      (this.#options.collect ?? collectGarbage)();
+      if (this.#poller === null) (this.#options.collect ?? collectGarbage)();
+      else this.#poller.collect();
     };
     this.#nextLook = ms === null ? null : setTimeout(look, ms, 2 * ms).unref();
   }
@@ -121,5 +118,6 @@ export class MemoryGuard {
   close(): void {
     this.#lookAgain(null);
     this.#observer?.disconnect();
+    this.#poller?.close();
   }
 }
