@@ -1,11 +1,13 @@
-/** A client writes a document of 100 kB for which hundreds of others wait, in each of the ways that there are. */
+/** A client writes a large document for which hundreds of others wait, in each of the ways that there are. */
 import { once } from "node:events";
 import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Work, ask, atOnce } from "./work.ts";
 
-const READERS = 500;
-const DOCUMENT = JSON.stringify({ all: Array.from({ length: 2_000 }, (_, n) => ({ name: `service-${n}`, city: "Zürich", port: 8080 })) });
+const documentOf = (length: number): string =>
+  JSON.stringify({ all: Array.from({ length }, (_, n) => ({ name: `service-${n}`, city: "Zürich", port: 8080 })) });
+const MANY = { size: "100 kB", document: documentOf(2_000), readers: 500 };
+const LARGE = { size: "500 kB", document: documentOf(10_000), readers: 200 };
 /** A long poll does not say when it has begun to wait. */
 const SETTLE_MS = 1_000;
 
@@ -13,15 +15,21 @@ const EVENTS = "Accept: text/event-stream\r\n";
 const SOCKET = "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n";
 
 /** The readers only count bytes, so that they leave the processors to the server. */
-function audience(name: string, path: string, headers: string, write: readonly [method: string, path: string]): Work {
+function audience(
+  name: string,
+  path: string,
+  headers: string,
+  write: readonly [method: string, path: string],
+  { size, document, readers } = MANY,
+): Work {
   let read: Promise<unknown>[] = [];
   return {
-    name: `100 kB for ${READERS} ${name}`,
+    name: `${size} for ${readers} ${name}`,
     onlyOurs: true,
     prepare: async ({ port }) => {
       read = [];
-      await atOnce(READERS, async () => {
-        let left = DOCUMENT.length;
+      await atOnce(readers, async () => {
+        let left = document.length;
         const socket = connect(port, "127.0.0.1").on("data", ({ length }) => void ((left -= length) <= 0 && socket.destroy()));
         read.push(once(socket, "close").then(() => left > 0 && Promise.reject(new Error(`${path} has ended ${left} bytes early`))));
         await once(socket, "connect");
@@ -29,7 +37,7 @@ function audience(name: string, path: string, headers: string, write: readonly [
       });
       await sleep(SETTLE_MS);
     },
-    do: async (server) => void (await Promise.all([ask(server, write[1], DOCUMENT, { method: write[0] }), ...read])),
+    do: async (server) => void (await Promise.all([ask(server, write[1], document, { method: write[0] }), ...read])),
   };
 }
 
@@ -39,4 +47,5 @@ export const AUDIENCE_WORKS: readonly Work[] = [
   audience("long polls", "/v1/watch?key=c&wait=50s", "", ["PUT", "/v1/kv/c"]),
   audience("subscribers of a topic", "/v1/topics/d", EVENTS, ["POST", "/v1/topics/d"]),
   audience("followers of a group", "/v1/groups/e", EVENTS, ["PUT", "/v1/groups/e/one?ttl=1h"]),
+  audience("followers of a group", "/v1/groups/f", EVENTS, ["PUT", "/v1/groups/f/one?ttl=1h"], LARGE),
 ];

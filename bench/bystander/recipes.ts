@@ -97,6 +97,27 @@ function untilText(reply: http.IncomingMessage, text: string): Promise<void> {
   });
 }
 
+const WIDE = `{${Array.from({ length: 150_000 }, (_, n) => `"k${n.toString(36)}":1`).join()}}`;
+
+const withWideJson = (method: string, path: string, body?: string): Work => ({
+  name: `${method} ${path}, JSON with 150,000 fields`,
+  onlyOurs: true,
+  do: (server) => ask(server, path, body, { method }),
+});
+
+/** The keys are written through v3, since v2 refuses to create so many directories at once. */
+const DEEP_LISTING: Work = {
+  name: "recursive GET of v2, 80 keys below 8,000 directories (refused)",
+  onlyOurs: true,
+  prepare: async (server) => {
+    for (let n = 0; n < 80; n++) await ask(server, "/v3/kv/put", putRequest(`/deep/${n}${"/a".repeat(8_000)}`, "").body);
+  },
+  do: (server) =>
+    ask(server, "/v2/keys/deep?recursive=true").catch((error: Error) => {
+      if (!error.message.endsWith(": 429")) throw error;
+    }),
+};
+
 export const RECIPE_WORKS: readonly Work[] = [
   reading("/v1/services/large", entries("services/large")),
   reading("/v1/services/large/pick"),
@@ -119,6 +140,13 @@ export const RECIPE_WORKS: readonly Work[] = [
   withLargeMessages("GET", "/v1/topics/heavy?after=0", "/v1/topics/heavy"),
   withLargeMessages("GET", "/v1/queues/heavy/messages?limit=100", "/v1/queues/heavy"),
   withLargeMessages("POST", "/v1/queues/heavy/take?max=100"),
+  withWideJson("POST", "/v1/txn", `{"success":[{"op":"put","key":"wide","value":{"json":${WIDE}}}]}`),
+  withWideJson("POST", "/v1/queues/wide/batch", `{"messages":[{"json":${WIDE}}]}`),
+  withWideJson("PUT", "/v1/groups/wide/one?ttl=1h", WIDE),
+  withWideJson("PUT", "/v1/services/wide/one?ttl=1h", `{"address":"10.0.0.1","meta":{"all":${WIDE}}}`),
+  withWideJson("GET", "/v1/groups/wide"),
+  withWideJson("GET", "/v1/services/wide?format=prometheus"),
+  DEEP_LISTING,
   subscribed(),
   joining("a lock", "/v1/locks/one?"),
   joining("a semaphore", "/v1/semaphores/one?limit=3&"),

@@ -10,6 +10,7 @@
  * Source: CoreDNS, plugin/etcd.
  */
 import { type Bytes, EMPTY, ascii } from "../bytes/bytes.ts";
+import { isLongEntry, parsedKeys } from "../recipes/parsed-store.ts";
 import { overlay } from "../overlay.ts";
 import { kindPrefix } from "../recipes/names.ts";
 import { keysUnder, readOf } from "../recipes/requests.ts";
@@ -82,13 +83,14 @@ function read(store: StoreView, query: Query, budget: ReadBudget | undefined): R
 
 function open(store: StoreView, query: Query): RangeResult | LongRange {
   const [stored, instances] = [store.openRange(query.stored), store.openRange(query.instances)];
-  if ("kvs" in stored && "kvs" in instances && instances.count <= INSTANCES_AT_ONCE) return answer(query, stored.kvs, instances.kvs);
+  if ("kvs" in stored && "kvs" in instances && instances.count <= INSTANCES_AT_ONCE && !instances.kvs.some(isLongEntry))
+    return answer(query, stored.kvs, instances.kvs);
   return new ComputedRange(query.request, {
     revision: store.revision,
     *keys() {
       const [own, all] = [yield* keysOf(stored), yield* keysOf(instances)];
       yield INSTANCE_BYTES * (own.length + all.length);
-      return yield* recordsIn(query, own, all);
+      return yield* recordsIn(query, own, yield* parsedKeys(all));
     },
     release: () => [stored, instances].forEach((found) => found instanceof LongRange && found.release()),
   });

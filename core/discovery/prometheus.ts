@@ -3,6 +3,7 @@
  * each user chooses which of them to keep.
  * Source: prometheus.io/docs/prometheus/latest/http_sd
  */
+import { isNoted, namesOf, note } from "../json/dense-values.ts";
 import type { PeerInfo } from "../replica/member.ts";
 import type { Instance } from "../recipes/services.ts";
 import type { Sliced } from "../recipes/slices.ts";
@@ -21,23 +22,29 @@ export function* serviceTargets(services: Catalogue): Sliced<TargetGroup[]> {
   const groups: TargetGroup[] = [];
   for (const [name, instances] of services) {
     for (const one of instances) {
-      if (hostKind(one.address) !== undefined) groups.push({ targets: [authorityOf(one)], labels: labelsOf(name, one) });
+      if (hostKind(one.address) !== undefined) groups.push({ targets: [authorityOf(one)], labels: yield* labelsOf(name, one) });
       yield;
     }
   }
   return groups;
 }
 
-function labelsOf(service: string, { id, scheme, zone, version, status, tags, meta }: Instance): Record<string, string> {
+function* labelsOf(service: string, { id, scheme, zone, version, status, tags, meta }: Instance): Sliced<Record<string, string>> {
   const labels: Record<string, string> = { [`${META}service`]: service, [`${META}instance`]: id, [`${META}status`]: status };
   if (scheme === "http" || scheme === "https") labels["__scheme__"] = scheme;
   if (zone !== undefined) labels[`${META}zone`] = zone;
   if (version !== undefined) labels[`${META}version`] = version;
   // With a comma on both sides of each tag, a regular expression finds a whole one: .*,canary,.*
   if (tags.length > 0) labels[`${META}tags`] = `,${tags.join(",")},`;
-  for (const [key, value] of Object.entries(meta)) {
-    if (["string", "number", "boolean"].includes(typeof value)) labels[`${META}meta_${key.replace(/\W/g, "_")}`] = String(value);
+  const [own, added] = [Object.keys(labels), [] as string[]];
+  for (const key of namesOf(meta)) {
+    yield;
+    const [name, value] = [`${META}meta_${key.replace(/\W/g, "_")}`, meta[key]];
+    if (typeof value !== "string" && typeof value !== "number" && typeof value !== "boolean") continue;
+    if (labels[name] === undefined) added.push(name);
+    labels[name] = String(value);
   }
+  if (isNoted(meta)) yield* note(labels, own.concat(added));
   return labels;
 }
 

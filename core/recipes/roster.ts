@@ -13,6 +13,7 @@
 import { type Bytes, ascii } from "../bytes/bytes.ts";
 import { hexOf, sha256 } from "../bytes/digest.ts";
 import { utf8Encode } from "../bytes/utf8.ts";
+import { stringify } from "../json/dense-values.ts";
 import { errConflict, errSessionLost, isReason } from "../errors.ts";
 import type { KeyValue, LeaseId } from "../store/command.ts";
 import type { WatchEvent } from "../store/watch/watcher.ts";
@@ -87,11 +88,19 @@ export interface Enrolled extends Entry {
 /** Name of the key that says which entry has left by itself. */
 export const LEFT = ".left";
 
+/** A key of a roster. */
+export interface EntryKey extends KeyValue {
+  /** Its value, if the store has parsed it already. A member does so in steps for long ones. */
+  readonly said?: Value;
+}
+
 /** undefined if the key or its value is not an entry. */
-export function entryIn(prefix: Bytes, { key, value, lease, createRevision, modRevision }: KeyValue): Entry | undefined {
+export function entryIn(
+  prefix: Bytes,
+  { key, value, lease, createRevision, modRevision, said = objectIn(value) }: EntryKey,
+): Entry | undefined {
   const segment = key.slice(prefix.length) as Bytes;
   if (segment === LEFT || segment === "" || segment.includes("/")) return undefined;
-  const said = objectIn(value);
   return said && { id: nameOfSegment(segment), value: said, lease, incarnation: createRevision, revision: modRevision };
 }
 
@@ -134,7 +143,7 @@ export async function enroll(
   const key = rosterKey(prefix, id);
   const owner = await ownerOf(secret);
   const mark = secret.startsWith(REPLACEABLE) ? { owner, replaceable: true } : { owner };
-  const textOf = (said: Value): Bytes => utf8Encode(JSON.stringify({ ...said, ...mark }));
+  const textOf = (said: Value): Bytes => utf8Encode(stringify({ ...said, ...mark }));
   const look = rangeOp(oneKey(key));
   let there: KeyValue | undefined;
   let bytes = textOf(value);
@@ -217,7 +226,7 @@ export async function revise(
   for (;;) {
     const entry = await ownEntry(context, place, owner, options);
     const value = { ...change(entry.value, entry), owner };
-    const request = txnOf([modifiedAt(key, entry.revision)], [putOp(key, utf8Encode(JSON.stringify(value)), entry.lease)]);
+    const request = txnOf([modifiedAt(key, entry.revision)], [putOp(key, utf8Encode(stringify(value)), entry.lease)]);
     const { succeeded, revision } = await commit(context, request, options);
     if (succeeded) return { ...entry, value, revision };
   }

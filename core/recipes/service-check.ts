@@ -11,12 +11,13 @@
  */
 import type { Bytes } from "../bytes/bytes.ts";
 import { utf8Encode } from "../bytes/utf8.ts";
+import { stringify } from "../json/dense-values.ts";
 import { errBadField } from "../errors.ts";
-import type { KeyValue, LeaseId } from "../store/command.ts";
+import type { LeaseId } from "../store/command.ts";
 import type { RecipeContext } from "./client-port.ts";
 import { type Duration, milliseconds } from "./durations.ts";
 import { isAt, modifiedAt, oneKey, putOp, readOf, txnOf } from "./requests.ts";
-import type { Value } from "./roster.ts";
+import type { EntryKey, Value } from "./roster.ts";
 import { objectIn } from "./stored.ts";
 
 /** How to check the health of an instance. */
@@ -80,7 +81,7 @@ export function termsOf({ url: text, interval = "10s", timeout, failAfter = 3 }:
 /** Keeps the result of the check when the owner changes its data, as long as the check itself is the same. */
 export function keepVerdict(value: Value, there: Value): Value {
   const { checked: _, ...said } = value;
-  const isSame = said["check"] !== undefined && JSON.stringify(said["check"]) === JSON.stringify(there["check"]);
+  const isSame = said["check"] !== undefined && stringify(said["check"]) === stringify(there["check"]);
   return isSame && there["checked"] !== undefined ? { ...said, checked: there["checked"] } : said;
 }
 
@@ -140,11 +141,10 @@ export class ServiceChecks {
   }
 
   /** To be called with each instance that is new or has changed. */
-  see({ key, value }: Pick<KeyValue, "key" | "value">): void {
-    const said = objectIn(value);
+  see({ key, value, said = objectIn(value) }: Pick<EntryKey, "key" | "value" | "said">): void {
     const check = said?.["check"];
     if (check === undefined) return void this.#watched.delete(key);
-    const text = JSON.stringify(check);
+    const text = stringify(check);
     const before = this.#watched.get(key);
     const verdict = said?.["checked"] as Partial<Verdict> | undefined;
     if (before?.text === text) {
@@ -214,11 +214,11 @@ export class ServiceChecks {
     const isKnown = one.verdict?.status === verdict.status && one.verdict.output === verdict.output;
     if (isKnown || this.#watched.get(key) !== one) return;
     const { store } = this.#context;
-    const [kv] = (await store.range(readOf(oneKey(key)))).kvs;
-    const said = kv && objectIn(kv.value);
+    const [kv]: readonly EntryKey[] = (await store.range(readOf(oneKey(key)))).kvs;
+    const said = kv && (kv.said ?? objectIn(kv.value));
     if (kv === undefined || said === undefined) return void this.#watched.delete(key); // deleted
-    if (JSON.stringify(said["check"]) !== one.text) return this.see(kv);
-    const value = utf8Encode(JSON.stringify({ ...said, checked: verdict }));
+    if (stringify(said["check"]) !== one.text) return this.see(kv);
+    const value = utf8Encode(stringify({ ...said, checked: verdict }));
     // If the instance was changed at the same time, it is checked again.
     const same = [modifiedAt(key, kv.modRevision), isAt("lease", oneKey(key), kv.lease as Bytes)];
     const { succeeded } = await store.txn(txnOf(same, [putOp(key, value, kv.lease)], []));

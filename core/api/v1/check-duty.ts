@@ -4,18 +4,25 @@
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { isQuorateError } from "../../errors.ts";
+import type { Host } from "../../recipes/client-port.ts";
 import { keysUnder, oneKey, readOf } from "../../recipes/requests.ts";
 import { ServiceChecks } from "../../recipes/service-check.ts";
+import { inSlices } from "../../recipes/slices.ts";
 import { ROOT } from "../../store/auth/auth-store.ts";
+import type { KeyValue } from "../../store/command.ts";
 import { someKeysOf } from "../../store/lease/lease-keys.ts";
 import { LongRange } from "../../store/mvcc/long-range.ts";
+import { ReadTurns } from "../read-turns.ts";
+import { workInTurns } from "../work-in-turns.ts";
 import { contextAs } from "./duty-context.ts";
+import { isLongEntry, parsedKey, parsedStore } from "../../recipes/parsed-store.ts";
 import type { V1Services } from "./services.ts";
 
 const SERVICES = keysUnder("/quorate/services/" as Bytes);
 
 export class CheckDuty {
   readonly #services: V1Services;
+  readonly #host: Host;
   readonly #checks: ServiceChecks;
   /** Revision up to which all instances are known. */
   #seen = 0;
@@ -24,7 +31,10 @@ export class CheckDuty {
   constructor(services: V1Services) {
     this.#services = services;
     const { member, prober } = services;
-    this.#checks = new ServiceChecks(contextAs(services, ROOT), {
+    // With turns of its own, since a duty does not share those of requests.
+    this.#host = { ...services.host, inTurns: workInTurns(new ReadTurns(services), services.monotonicMs) };
+    const context = { store: parsedStore(contextAs(services, ROOT).store, this.#host), host: this.#host };
+    this.#checks = new ServiceChecks(context, {
       prober,
       leaseOf: (key) => member.store.range(readOf(oneKey(key))).kvs[0]?.lease,
       isOwnLease: (lease) => someKeysOf(member.store.lease(lease), 2).length === 1,
@@ -51,14 +61,14 @@ export class CheckDuty {
     const { member, onInternalError } = this.#services;
     const found = member.store.openRange(readOf(SERVICES, { minModRevision: this.#seen + 1 }));
     this.#seen = member.store.revision;
-    if (!(found instanceof LongRange)) return found.kvs.forEach((kv) => this.#checks.see(kv));
-    this.#reading = this.#seeInSlices(found)
+    if (!(found instanceof LongRange) && !found.kvs.some(isLongEntry)) return found.kvs.forEach((kv) => this.#checks.see(kv));
+    this.#reading = (found instanceof LongRange ? this.#seeInSlices(found) : this.#see(found.kvs))
       .catch((error: unknown) => {
         this.#seen = 0;
         if (!isQuorateError(error)) onInternalError(error);
       })
       .finally(() => {
-        found.release();
+        if (found instanceof LongRange) found.release();
         this.#reading = null;
       });
   }
@@ -68,8 +78,15 @@ export class CheckDuty {
     for (const _ of range.prepare(() => 0)) await pause();
     for (const slice of range.slices()) {
       if (this.#seen === 0) return; // no longer the leader
-      for (const kv of slice) this.#checks.see(kv);
+      await this.#see(slice);
       await pause();
+    }
+  }
+
+  async #see(kvs: readonly KeyValue[]): Promise<void> {
+    for (const kv of kvs) {
+      const parsed = isLongEntry(kv) ? await inSlices(this.#host, Infinity, parsedKey(kv)) : kv;
+      if (this.#seen !== 0) this.#checks.see(parsed);
     }
   }
 }

@@ -18,7 +18,7 @@ export class CheckedCall implements Call {
   /** Made when it is needed, because most requests do not wait. */
   #signal: AbortSignal | undefined;
 
-  constructor(given: Omit<Call, "context" | "signal">) {
+  constructor(given: Omit<Call, "signal">) {
     this.params = given.params;
     this.query = given.query;
     this.headers = given.headers;
@@ -27,7 +27,7 @@ export class CheckedCall implements Call {
     this.member = given.member;
     this.store = given.store;
     this.once = given.once;
-    this.context = { store: given.store, host: given.services.host };
+    this.context = given.context;
     this.services = given.services;
   }
 

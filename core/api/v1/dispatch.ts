@@ -26,12 +26,13 @@ import { DenseBodies } from "./dense-bodies.ts";
 import { FIELD_MESSAGES, badField } from "./field-messages.ts";
 import { isDense, parseJson, parseJsonInSteps } from "./json-body.ts";
 import { limitLists } from "./long-lists.ts";
-import { checkTxnsSize } from "./long-txns.ts";
+import { checkTxnsSize, limitFields } from "./long-txns.ts";
 import { decodeBytes } from "./percent.ts";
 import { GuardedStore } from "./guarded-store.ts";
 import { MemberStore, type MemberStoreOptions } from "../member-store.ts";
 import { hasSerializable } from "./openapi.ts";
 import { BYTES, type Operation } from "./operation.ts";
+import { parsedStore } from "../../recipes/parsed-store.ts";
 import { problemReply } from "./problem.ts";
 import { RequestCredentials, queryOfRest } from "./request-credentials.ts";
 import { REVISION, TIME } from "./reply.ts";
@@ -141,7 +142,10 @@ export class Dispatcher {
     const store = this.#storeFor(operation, request, member);
     const once = await onceOf(request, this.#services);
     const services = this.#services;
-    const reply = await operation.handle(new CheckedCall({ params, query, headers, body, request, member, store, once, services }));
+    const context = { store: ROSTERS.has(operation.tag) ? parsedStore(store, services.host) : store, host: services.host };
+    const reply = await operation.handle(
+      new CheckedCall({ params, query, headers, body, request, member, store, once, context, services }),
+    );
     return hasEvents ? { ...reply, headers: { ...reply.headers, vary: "accept" } } : reply;
   }
 
@@ -149,8 +153,8 @@ export class Dispatcher {
     const json = yield* parseJsonInSteps(body, "body");
     yield;
     if (inSteps === undefined) return checkedBody(schema as z.ZodType, json, body.length);
-    checkTxnsSize(json, body.length, this.#services.maxRequestBytes);
-    yield;
+    yield* checkTxnsSize(json, body.length, this.#services.maxRequestBytes);
+    yield* limitFields(json);
     return yield* inSteps(json);
   }
 
@@ -189,6 +193,8 @@ export class Dispatcher {
 const GUARD = "quorate-guard";
 /** Tags of operations that do not consist of transactions. */
 const UNGUARDED: ReadonlySet<string> = new Set(["leases", "tokens"]);
+/** Tags of operations that read the entries of rosters. */
+const ROSTERS: ReadonlySet<string> = new Set(["services", "groups", "pools", "registrations"]);
 const IDEMPOTENCY_KEY_MAX = 256;
 /**
  * Maximum number of operations in a transaction of a recipe. The limit for clients protects against requests of any size, while a recipe only

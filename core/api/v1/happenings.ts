@@ -6,16 +6,19 @@
 import type { Bytes } from "../../bytes/bytes.ts";
 import { hexId } from "../../bytes/hex-id.ts";
 import { utf8Decode } from "../../bytes/utf8.ts";
+import type { Host } from "../../recipes/client-port.ts";
 import { kindPrefix, nameOfSegment } from "../../recipes/names.ts";
 import { isItem } from "../../recipes/queue-keys.ts";
 import { keysUnder, oneKey, readOf } from "../../recipes/requests.ts";
 import { LEFT, entryIn } from "../../recipes/roster.ts";
 import { instanceOf } from "../../recipes/services.ts";
+import { inSlices } from "../../recipes/slices.ts";
 import { objectIn, saidIn } from "../../recipes/stored.ts";
 import { type KeyRange, type KeyValue, NO_LEASE } from "../../store/command.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import type { WatchEvent } from "../../store/watch/watcher.ts";
 import type { Tone } from "./chronicle.ts";
+import { isLongEntry, parsedKey } from "../../recipes/parsed-store.ts";
 
 export const HAPPENING_KINDS = ["lock", "election", "config", "rollout", "queue", "schedule", "service"] as const;
 export type HappeningKind = (typeof HAPPENING_KINDS)[number];
@@ -35,6 +38,7 @@ export interface Happening {
 /** What a reader needs. */
 export interface HistoryView {
   readonly store: Pick<StoreView, "range">;
+  readonly host: Host;
   /** Counts the keys of a range at a revision, however long that takes. */
   count(range: KeyRange, revision: number): Promise<number>;
 }
@@ -44,7 +48,7 @@ export type Tell = (happening: Happening) => void;
 /** Reads the changes of one kind. */
 export interface HappeningReader {
   /** Takes a change. Its key begins with the prefix that the reader belongs to. @param segment the name, as it is in the key */
-  take(event: WatchEvent, segment: Bytes): void;
+  take(event: WatchEvent, segment: Bytes): void | Promise<void>;
   /** Called after the last change. */
   finish?(): Promise<void>;
 }
@@ -325,9 +329,9 @@ class ServiceReader implements HappeningReader {
     this.#tell = tell;
   }
 
-  take({ type, kv }: WatchEvent, segment: Bytes): void {
+  async take({ type, kv }: WatchEvent, segment: Bytes): Promise<void> {
     const prefix = (kindPrefix("services") + segment + "/") as Bytes;
-    const told = type === "delete" ? this.#gone(kv, prefix) : this.#changed(kv, prefix);
+    const told = type === "delete" ? this.#gone(kv, prefix) : await this.#changed(kv, prefix);
     if (told !== undefined) {
       this.#tell({ kind: "service", name: nameOfSegment(segment), ...told, revision: kv.modRevision, range: keysUnder(prefix) });
     }
@@ -341,12 +345,12 @@ class ServiceReader implements HappeningReader {
     return hasLeft ? { text: `no longer has ${name}, which has left` } : { text: `lost ${name}, which did not sign off`, tone: "bad" };
   }
 
-  #changed(kv: KeyValue, prefix: Bytes): Pick<Happening, "text" | "tone"> | undefined {
+  async #changed(kv: KeyValue, prefix: Bytes): Promise<Pick<Happening, "text" | "tone"> | undefined> {
     if (kv.key === prefix + LEFT) this.#left = kv;
-    const now = stateIn(prefix, kv);
+    const now = await stateIn(this.#view.host, prefix, kv);
     if (now === undefined) return undefined;
     const [there] = kv.version === 1 ? [] : this.#view.store.range(readOf(oneKey(kv.key), { revision: kv.modRevision - 1 })).kvs;
-    const before = there && stateIn(prefix, there);
+    const before = there && (await stateIn(this.#view.host, prefix, there));
     if (before?.status === now.status) return undefined;
     const name = short(now.id);
     if (before === undefined && now.status === "passing") return { text: `has the new instance ${name}` };
@@ -356,7 +360,7 @@ class ServiceReader implements HappeningReader {
   }
 }
 
-function stateIn(prefix: Bytes, kv: KeyValue): ReturnType<typeof instanceOf> {
-  const entry = entryIn(prefix, kv);
+async function stateIn(host: Host, prefix: Bytes, kv: KeyValue): Promise<ReturnType<typeof instanceOf>> {
+  const entry = entryIn(prefix, isLongEntry(kv) ? await inSlices(host, Infinity, parsedKey(kv)) : kv);
   return entry && instanceOf(entry);
 }

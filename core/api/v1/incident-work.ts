@@ -22,6 +22,7 @@ import { mayRead } from "../auth/authorised-member.ts";
 import { MemberStore } from "../member-store.ts";
 import { LineHistory, placeKey } from "./line-history.ts";
 import { writtenAt } from "./revisions.ts";
+import { parsedKeys } from "../../recipes/parsed-store.ts";
 import type { V1Services } from "./services.ts";
 
 /** A program may pause for so long without being noticed. */
@@ -110,7 +111,8 @@ class Look {
     const kvs = (await this.#readable(kindPrefix("services"))).filter(({ value }) => MAY_FAIL.test(value));
     const found: FailingInstance[] = [];
     for (let from = 0; from < kvs.length; from += STEP) {
-      for (const [service, instances] of unsliced(servicesIn(kvs.slice(from, from + STEP)))) {
+      const parsed = await inSlices(this.#context.host, 1, parsedKeys(kvs.slice(from, from + STEP)));
+      for (const [service, instances] of unsliced(servicesIn(parsed))) {
         for (const { id, status, checked, revision } of instances) {
           if (status !== "critical" && status !== "warning") continue;
           found.push({ service, id, status, output: checked?.output ?? "", ...this.#since(revision) });

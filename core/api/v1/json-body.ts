@@ -4,7 +4,7 @@ import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
 import { type QuorateError, errBadField } from "../../errors.ts";
 import { NESTING_MAX, isNestedDeeper } from "../../json-text.ts";
 import type { Sliced } from "../../recipes/slices.ts";
-import { STEP_CHARS, faultOf, parseInRuns, shapeOf } from "./dense-json.ts";
+import { STEP_CHARS, faultOf, parseInRuns, shapeOf } from "../../json/dense-json.ts";
 
 const errTooDeep = (place: string): QuorateError => errBadField(place, `${place}: must not be nested deeper than ${NESTING_MAX}`);
 const errInvalid = (place: string, why: string): QuorateError => errBadField(place, `${place}: must be valid JSON: ${why}`);

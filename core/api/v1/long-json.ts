@@ -1,6 +1,7 @@
 /** JSON with lists that take long to convert and to encode: it is done in slices, with pauses in between. */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
+import { isNoted, stringify } from "../../json/dense-values.ts";
 import type { Steps } from "../../store/command.ts";
 import type { ApiReply, ApiRequest } from "../exchange.ts";
 import { hasLeft, inTurn } from "../read-turns.ts";
@@ -89,7 +90,7 @@ export class JsonText {
   }
 }
 
-const entryText = (entry: unknown): string => (entry instanceof JsonText ? entry.text : JSON.stringify(entry ?? null));
+const entryText = (entry: unknown): string => (entry instanceof JsonText ? entry.text : stringify(entry ?? null));
 
 /**
  * A value that may have very many entries, each of which is encoded at once. Above them, it has arrays, plain objects, and maps, which become
@@ -143,10 +144,10 @@ const hasLong = (value: unknown): value is object =>
     ? true
     : value instanceof LazyList
       ? value.isLong
-      : typeof value === "object" && value !== null && Object.values(value).some(hasLong);
+      : typeof value === "object" && value !== null && !isNoted(value) && Object.values(value).some(hasLong);
 
 function* partsOf(value: unknown): Generator<string, void, void> {
-  if (!hasLong(value)) return yield JSON.stringify(value);
+  if (!hasLong(value)) return yield stringify(value);
   if (value instanceof LazyList || value instanceof Listing) return yield* value.slices();
   const whole = value instanceof InParts ? value.entries : value;
   const isArray = Array.isArray(whole);

@@ -103,7 +103,7 @@ test("a read of many keys does not see a later write of its batch, although it w
 });
 
 test("operations get no more room than values, and base64 counts with its bytes", () => {
-  const check = (body: object) => (): void => checkTxnsSize(body, JSON.stringify(body).length, 1_000_000);
+  const check = (body: object) => (): void => unsliced(checkTxnsSize(body, JSON.stringify(body).length, 1_000_000));
   expect(check({ success: many(50_000, GET) })).toThrow("too large");
   const put = (characters: number): object => ({ success: [{ op: "put", key: "a", value: { base64: "A".repeat(characters) } }] });
   expect(check(put(1_300_000))).not.toThrow();

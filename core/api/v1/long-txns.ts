@@ -4,10 +4,12 @@
  */
 import type * as z from "zod";
 import { utf8Encode } from "../../bytes/utf8.ts";
+import { isNoted, namesOf } from "../../json/dense-values.ts";
 import { errRequestTooLarge } from "../../errors.ts";
 import type { Sliced } from "../../recipes/slices.ts";
 import type { Compare, Operation, TxnRequest } from "../../store/command.ts";
 import { FIELD_MESSAGES, badField } from "./field-messages.ts";
+import { limitEntries } from "./long-lists.ts";
 import { TXN_NESTING, compareIn, operationIn, txnIn } from "./wire.ts";
 
 type Path = readonly (string | number)[];
@@ -64,21 +66,36 @@ function* listsInSteps<T extends object>(schema: z.ZodType<T>, json: unknown, pa
  * Keys and values count with their bytes, however base64 and escapes lengthen them.
  * @param bytes size of the text @throws QuorateError requestTooLarge
  */
-export function checkTxnsSize(json: unknown, bytes: number, maxRequestBytes: number): void {
+export function* checkTxnsSize(json: unknown, bytes: number, maxRequestBytes: number): Sliced<void> {
   if (bytes <= maxRequestBytes) return;
   let size = 0;
-  const add = (part: unknown, name: string): void => {
+  function* add(part: unknown, name: string): Sliced<void> {
     if (typeof part === "string") size += name === "base64" ? 0.75 * part.length : utf8Encode(part).length;
     else if (Array.isArray(part)) {
       size += part.length;
-      for (const one of part) add(one, "");
+      for (const one of part) yield* add(one, "");
     } else if (isObject(part)) {
-      for (const field in part) {
+      for (const field of namesOf(part)) {
         size += field.length + 6; // with quotes, so that the operations of a body can be no more than its limit has room for as text
-        add(part[field], field);
+        yield* add(part[field], field);
       }
     } else size++;
     if (size > maxRequestBytes) throw errRequestTooLarge();
-  };
-  add(json, "");
+    yield;
+  }
+  yield* add(json, "");
+}
+
+/**
+ * Refuses an object with very many fields, all of which a schema would list as unknown. Only `json` has fields that the client chooses.
+ * @throws QuorateError badField
+ */
+export function* limitFields(json: unknown, path: Path = []): Sliced<void> {
+  if (!isNoted(json)) return; // it is short
+  if (!Array.isArray(json)) limitEntries(json, path);
+  for (const name of Array.isArray(json) ? json.keys() : namesOf(json)) {
+    const part = (json as Fields)[name];
+    if (name !== "json" && isNoted(part)) yield* limitFields(part, [...path, name]);
+    yield;
+  }
 }

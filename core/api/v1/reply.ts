@@ -1,6 +1,7 @@
 /** Helpers for replies. Each reply has the revision of the store for which it is valid. */
 import { EMPTY, type Bytes } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
+import { stringify } from "../../json/dense-values.ts";
 import type { ApiReply } from "../exchange.ts";
 
 export const REVISION = "quorate-revision";
@@ -14,7 +15,7 @@ export function json(status: number, value: unknown, revision?: number, headers:
   return {
     status,
     headers: { "content-type": "application/json", ...asOf(revision), ...headers },
-    body: utf8Encode(`${JSON.stringify(value)}\n`),
+    body: utf8Encode(`${stringify(value)}\n`),
   };
 }
 

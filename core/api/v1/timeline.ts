@@ -208,15 +208,15 @@ async function happeningsIn(call: TimelineCall, after: number, revision: number)
   const whole = new MemberStore(services.member, services);
   const count = async (range: KeyRange, at: number): Promise<number> =>
     (await whole.range(readOf(range, { countOnly: true, revision: at }), { signal, serializable: true, bytesMax: 0 })).count;
-  const readers = readersFor({ store: services.member.store, count }, (one) => void found.push(one));
+  const readers = readersFor({ store: services.member.store, host: services.host, count }, (one) => void found.push(one));
   const { name } = call.query;
   const isWhole = await eachStep(
     { member: services.member, store: whole, services, signal },
     { ...keysUnder(RECIPES), noPut: false, after, revision },
-    (events) => {
+    async (events) => {
       for (const event of events) {
         const [, , kind = "", segment = ""] = event.kv.key.split("/", 4);
-        if (name === undefined || nameOfSegment(segment as Bytes) === name) readers[kind]?.take(event, segment as Bytes);
+        if (name === undefined || nameOfSegment(segment as Bytes) === name) await readers[kind]?.take(event, segment as Bytes);
       }
     },
   );

@@ -6,6 +6,7 @@ import * as z from "zod";
 import { decodeBase64, encodeBase64 } from "../../bytes/base64.ts";
 import { type Bytes, EMPTY, ZERO, prefixEnd } from "../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
+import { isWritable, stringify } from "../../json/dense-values.ts";
 import {
   type Compare,
   type KeyList,
@@ -34,11 +35,6 @@ const fromText = (text: Text): Bytes => (typeof text === "string" ? utf8Encode(t
 /** Bytes in a request. */
 export const bytesField = z.union([z.string(), base64]).transform(fromText).meta({ description: 'Text, or {"base64": "…"}.' });
 
-/** Of what a parser returns, only a number that is too large cannot be written again. */
-const isWritable = (json: unknown): boolean =>
-  typeof json === "object" && json !== null
-    ? Object.values(json).every(isWritable)
-    : json !== undefined && json !== Infinity && json !== -Infinity;
 /** `z.json` would take several times as long, and leave out the name `__proto__`. */
 const jsonField = z.strictObject({
   json: z.unknown().refine(isWritable, { error: "must be JSON, with numbers below 1e308", abort: true }),
@@ -46,7 +42,7 @@ const jsonField = z.strictObject({
 
 export const valueField = z
   .union([z.string(), base64, jsonField])
-  .transform((value) => (typeof value === "object" && "json" in value ? utf8Encode(JSON.stringify(value.json)) : fromText(value)))
+  .transform((value) => (typeof value === "object" && "json" in value ? utf8Encode(stringify(value.json)) : fromText(value)))
   .meta({ description: 'Text, {"base64": "…"}, or {"json": …}.' });
 
 /** Bytes in a reply. */

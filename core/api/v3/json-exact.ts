@@ -13,7 +13,7 @@ import type { Bytes } from "../../bytes/bytes.ts";
 import { fromUint8Array } from "../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
 import { errBadJson } from "../../errors.ts";
-import { JsonScanner, isSpace } from "./json-scanner.ts";
+import { JsonScanner, isSpace } from "../../json/json-scanner.ts";
 import { type JsonTree, jsonTree, textOf } from "./json-tree.ts";
 import { type Field, MESSAGE_NESTING_MAX, type MessageTable, clearGroup, zeroOf } from "./message-table.ts";
 

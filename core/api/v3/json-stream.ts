@@ -1,8 +1,9 @@
 /** Reads the messages of a streaming request as they arrive. They are consecutive JSON values, with or without white space between them. */
-import { type Bytes, EMPTY, fromUint8Array } from "../../bytes/bytes.ts";
+import { type Bytes, fromUint8Array } from "../../bytes/bytes.ts";
+import { addPiece, joinBytes } from "../../bytes/pieces.ts";
 import { errBadJson, errRequestTooLarge } from "../../errors.ts";
 import type { JsonDecoder } from "./json-codec.ts";
-import { JsonScanner } from "./json-scanner.ts";
+import { JsonScanner } from "../../json/json-scanner.ts";
 
 /** @param bytesMax maximum size of a message @throws QuorateError badJson, also if the stream ends within a message; requestTooLarge */
 export async function* jsonMessages<T>(
@@ -10,23 +11,23 @@ export async function* jsonMessages<T>(
   decode: JsonDecoder<T>,
   bytesMax: number,
 ): AsyncGenerator<T, void, void> {
-  let text: Bytes = EMPTY;
-  let scanned = 0;
+  /** The beginning of a message. */
+  let [pieces, bytes]: [Bytes[], number] = [[], 0];
   let scanner = new JsonScanner();
   for await (const chunk of chunks) {
-    text = (text + fromUint8Array(chunk)) as Bytes;
+    let text = fromUint8Array(chunk);
     for (;;) {
-      const end = scanner.scan(text, scanned);
+      const end = scanner.scan(text, 0);
       if (end === "failed") throw errBadJson(scanner.error);
       if (end === "more") break;
-      yield decode(text.slice(0, end) as Bytes);
+      yield decode(joinBytes([...pieces, text.slice(0, end) as Bytes]));
       text = text.slice(end) as Bytes;
-      scanned = 0;
+      [pieces, bytes] = [[], 0];
       scanner = new JsonScanner();
     }
-    scanned = text.length;
-    if (text.length > bytesMax) throw errRequestTooLarge();
+    if ((bytes += text.length) > bytesMax) throw errRequestTooLarge();
+    addPiece(pieces, text, joinBytes);
   }
-  if (scanner.finish()) yield decode(text);
+  if (scanner.finish()) yield decode(joinBytes(pieces));
   else if (scanner.started) throw errBadJson(scanner.error === "" ? "unexpected EOF" : scanner.error);
 }

@@ -4,7 +4,7 @@
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { utf8Decode } from "../../bytes/utf8.ts";
-import { isSpace } from "./json-scanner.ts";
+import { isSpace } from "../../json/json-scanner.ts";
 
 /**
  * Strings are scalars as sent: `"text"` with its quotes, `12`, `true`, `null`. If an object has the same name twice, the last one counts.

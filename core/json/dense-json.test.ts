@@ -1,9 +1,25 @@
 import { expect, test } from "vitest";
-import { Random } from "../../../test/differential/random.ts";
-import { unsliced } from "../../recipes/slices.ts";
+import { Random } from "../../test/differential/random.ts";
+import { isNoted, isWritable, namesOf, stringify } from "./dense-values.ts";
+import { unsliced } from "../recipes/slices.ts";
 import { faultOf, parseInRuns, shapeOf } from "./dense-json.ts";
 
-const NAMES = ['"a"', '"b"', '"7"', '"3"', '"__proto__"', '"toString"', '":,"', '"\\u0061"', '""', '"\\"]"'];
+const NAMES = [
+  '"a"',
+  '"b"',
+  '"7"',
+  '"3"',
+  '"10"',
+  '"03"',
+  '"4294967294"',
+  '"4294967295"',
+  '"__proto__"',
+  '"toString"',
+  '":,"',
+  '"\\u0061"',
+  '""',
+  '"\\"]"',
+];
 const SCALARS = ["0", "-1.5e3", "1e999", "null", "true", '"é"', '"[{,:"', '"\\\\"', '"\\"}"'];
 
 function textOf(random: Random, depth: number): string {
@@ -30,6 +46,18 @@ test("the result is that of JSON.parse, with names in the same order, wherever t
     const [text, step] = [textOf(random, 4), random.pick([1, 3, 10, 40])];
     const { long } = unsliced(shapeOf(text, Infinity, step));
     expect(JSON.stringify(unsliced(parseInRuns(text, long, step))), text).toBe(JSON.stringify(JSON.parse(text)));
+  }
+});
+
+test("what is noted of long values is what the engine finds", () => {
+  const random = new Random(3);
+  for (let round = 0; round < 3_000; round++) {
+    const [text, step] = [textOf(random, 3), random.pick([1, 10, 40])];
+    const [value, usual] = [unsliced(parseInRuns(text, unsliced(shapeOf(text, Infinity, step)).long, step)), JSON.parse(text) as unknown];
+    expect(stringify(value), text).toBe(JSON.stringify(usual));
+    expect(stringify({ value, none: undefined, "\n": 1 }), text).toBe(JSON.stringify({ value: usual, "\n": 1 }));
+    expect(isWritable(value), text).toBe(isWritable(usual));
+    if (isNoted(value) && !Array.isArray(value)) expect(namesOf(value), text).toEqual(Object.keys(usual as object));
   }
 });
 

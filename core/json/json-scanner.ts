@@ -9,7 +9,7 @@
  * afterValue (colon), value, valueOrClose, digits, afterValue (pops the list), afterValue (pops the object: the end).
  * Source: RFC 8259.
  */
-import type { Bytes } from "../../bytes/bytes.ts";
+import type { Bytes } from "../bytes/bytes.ts";
 
 /** Maximum nesting, as in Go. */
 const NESTING_MAX = 10_000;

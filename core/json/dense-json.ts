@@ -1,16 +1,17 @@
 /**
  * Parses JSON with very many entries in steps. `JSON.parse` needs a tenth of a second for a megabyte of them, so it is given runs of entries
- * that are short together. Only the objects and lists that are long are put together here.
+ * that are short together. Only the objects and lists that are long are put together here, and noted (dense-values.ts).
  */
-import type { Bytes } from "../../bytes/bytes.ts";
-import { QUOTE, endOfString, isClosing, isOpening } from "../../json-text.ts";
-import type { Sliced } from "../../recipes/slices.ts";
-import { JsonScanner } from "../v3/json-scanner.ts";
+import type { Bytes } from "../bytes/bytes.ts";
+import { note } from "./dense-values.ts";
+import { QUOTE, endOfString, isClosing, isOpening } from "../json-text.ts";
+import type { Sliced } from "../recipes/slices.ts";
+import { JsonScanner } from "./json-scanner.ts";
 
 /** Number of characters that are parsed or looked at without a break. */
-export const STEP_CHARS = 16 * 1024;
+export const STEP_CHARS = 4 * 1024;
 /** Strings are parsed at the speed of a copy. A text with no more characters outside of them takes a few milliseconds. */
-const SPARSE_CHARS = 4 * STEP_CHARS;
+const SPARSE_CHARS = 16 * STEP_CHARS;
 const COMMA = 0x2c;
 
 /** What a text is like. It has no meaning for invalid JSON. */
@@ -59,26 +60,28 @@ export function* parseInRuns(text: string, long: Shape["long"], stepChars = STEP
 
   function* longAt(opening: number): Sliced<{ readonly whole: Whole; readonly closing: number }> {
     const whole: Whole = text[opening] === "[" ? [] : {};
+    const names: string[] = [];
     /** Where the entries begin that are not in `whole` yet, and where the last of them does. */
     let [run, entry] = [opening + 1, opening + 1];
     for (let at = run, depth = 0; ; at++) {
       const code = text.charCodeAt(at);
       if (code === QUOTE) at = endOfString(text, at);
       else if (isOpening(code) && depth === 0 && long.has(at)) {
-        addRun(whole, text.slice(run, Math.max(run, entry - 1)));
+        addRun(whole, names, text.slice(run, Math.max(run, entry - 1)));
         const inner = yield* longAt(at);
-        add(whole, Array.isArray(whole) ? "" : (JSON.parse(text.slice(entry, text.lastIndexOf(":", at))) as string), inner.whole);
+        add(whole, names, Array.isArray(whole) ? "" : (JSON.parse(text.slice(entry, text.lastIndexOf(":", at))) as string), inner.whole);
         at = inner.closing;
         run = at + 1;
       } else if (isOpening(code)) depth++;
       else if (isClosing(code) && depth-- === 0) {
-        addRun(whole, text.slice(run, at));
+        addRun(whole, names, text.slice(run, at));
+        yield* note(whole, names);
         yield;
         return { whole, closing: at };
       } else if (code === COMMA && depth === 0) {
         entry = at + 1;
         if (at - run <= stepChars) continue;
-        addRun(whole, text.slice(run, at));
+        addRun(whole, names, text.slice(run, at));
         run = entry;
         yield;
       }
@@ -89,14 +92,16 @@ export function* parseInRuns(text: string, long: Shape["long"], stepChars = STEP
 type Whole = unknown[] | Record<string, unknown>;
 
 /** @param run entries; after a long one, it begins with a comma */
-function addRun(whole: Whole, run: string): void {
+function addRun(whole: Whole, names: string[], run: string): void {
   const entries = run.replace(/^\s*,/, "");
   if (Array.isArray(whole)) for (const value of JSON.parse(`[${entries}]`) as unknown[]) whole.push(value);
-  else for (const [name, value] of Object.entries(JSON.parse(`{${entries}}`) as object)) add(whole, name, value);
+  else for (const [name, value] of Object.entries(JSON.parse(`{${entries}}`) as object)) add(whole, names, name, value);
 }
 
-function add(whole: Whole, name: string, value: unknown): void {
-  if (Array.isArray(whole)) whole.push(value);
-  else if (name === "__proto__") Object.defineProperty(whole, name, { value, enumerable: true, writable: true, configurable: true });
+/** @param names those of an object so far */
+function add(whole: Whole, names: string[], name: string, value: unknown): void {
+  if (Array.isArray(whole)) return void whole.push(value);
+  if (!Object.hasOwn(whole, name)) names.push(name);
+  if (name === "__proto__") Object.defineProperty(whole, name, { value, enumerable: true, writable: true, configurable: true });
   else whole[name] = value;
 }

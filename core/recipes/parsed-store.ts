@@ -1,0 +1,90 @@
+/**
+ * The store for the recipes of rosters, whose entries carry JSON of users. Recipes parse an entry without a break, and clients have no room for
+ * code that does it otherwise. So long entries are parsed here, in steps, before a recipe gets them.
+ */
+import { type Bytes, EMPTY } from "../bytes/bytes.ts";
+import { utf8Decode } from "../bytes/utf8.ts";
+import { NESTING_MAX } from "../json-text.ts";
+import { overlay } from "../overlay.ts";
+import type { Host, Store, WatchBatch } from "./client-port.ts";
+import type { EntryKey, Value } from "./roster.ts";
+import { type Sliced, inSlices } from "./slices.ts";
+import type { KeyValue, OperationResult } from "../store/command.ts";
+import { faultOf, parseInRuns, shapeOf } from "../json/dense-json.ts";
+
+/** A shorter value is parsed within a few milliseconds, whatever it has. */
+const LONG_BYTES = 32 * 1024;
+
+/** Whether a key should go through `parsedKeys`. */
+export const isLongEntry = ({ value }: KeyValue): boolean => value.length > LONG_BYTES;
+
+/** The parsing of a value, which everybody who needs it helps to do. */
+interface Parsing {
+  readonly value: Bytes;
+  readonly steps: Sliced<Value | undefined>;
+  done?: { readonly said: Value | undefined };
+}
+
+/** All followers of a roster get the same value at about the same time. Only one is kept, since it takes twenty times its size. */
+let last: Parsing | undefined;
+
+/** The same keys, of which the long ones have their objects, or no value if it is not one. */
+export function* parsedKeys(kvs: readonly KeyValue[]): Sliced<EntryKey[]> {
+  const all: EntryKey[] = [...kvs];
+  for (const [at, kv] of kvs.entries()) if (isLongEntry(kv)) all[at] = yield* parsedKey(kv);
+  return all;
+}
+
+/** One long key, as `parsedKeys` returns it. */
+export function* parsedKey(kv: KeyValue): Sliced<EntryKey> {
+  const { key, value, lease, version, createRevision, modRevision } = kv;
+  const parsing = last?.value === value ? last : (last = { value, steps: objectInSteps(value) });
+  while (parsing.done === undefined) {
+    const step = parsing.steps.next();
+    if (step.done === true) parsing.done = { said: step.value };
+    yield;
+  }
+  const { said } = parsing.done;
+  return { key, lease, version, createRevision, modRevision, ...(said === undefined ? { value: EMPTY } : { value, said }) };
+}
+
+/** The same as `objectIn`. */
+function* objectInSteps(value: Bytes): Sliced<Value | undefined> {
+  const text = utf8Decode(value);
+  if (!/^\s*\{/.test(text)) return undefined;
+  const { depth, long } = yield* shapeOf(text, NESTING_MAX);
+  if (depth > NESTING_MAX || (yield* faultOf(text)) !== undefined) return undefined;
+  return (yield* parseInRuns(text, long)) as Value;
+}
+
+/** Wraps a store, so that the keys of its ranges and events go through `parsedKeys`. */
+export function parsedStore(store: Store, host: Host): Store {
+  const withKeys = async <R extends { readonly kvs: readonly KeyValue[] }>(found: R): Promise<R> =>
+    found.kvs.some(isLongEntry) ? { ...found, kvs: await inSlices(host, Infinity, parsedKeys(found.kvs)) } : found;
+  const withEvents = async (batch: WatchBatch): Promise<WatchBatch> => {
+    if (!batch.events.some(({ kv }) => isLongEntry(kv))) return batch;
+    const { kvs } = await withKeys({ kvs: batch.events.map(({ kv }) => kv) });
+    return { ...batch, events: batch.events.map((event, at) => ({ ...event, kv: kvs[at]! })) };
+  };
+  return overlay(store, {
+    range: async (request, options) => withKeys(await store.range(request, options)),
+    txn: async (request, options) => {
+      const result = await store.txn(request, options);
+      const responses: OperationResult[] = [];
+      for (const one of result.responses) responses.push(one.op === "range" ? await withKeys(one) : one);
+      return { ...result, responses };
+    },
+    watch: (request) => ({
+      // Not a generator, which could not be ended while it waits for an event.
+      [Symbol.asyncIterator]: () => {
+        const batches = store.watch(request)[Symbol.asyncIterator]();
+        return overlay(batches, {
+          next: async () => {
+            const step = await batches.next();
+            return step.done === true ? step : { value: await withEvents(step.value) };
+          },
+        });
+      },
+    }),
+  });
+}
