@@ -8,6 +8,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { SMALL_REQUEST_BYTES } from "../adapters/node-turns/large-requests.ts";
 import { type Bytes, EMPTY } from "../core/bytes/bytes.ts";
+import { addPiece, joinBytes } from "../core/bytes/pieces.ts";
 import {
   type ApiReply,
   type ApiRequest,
@@ -37,6 +38,9 @@ export class HttpExchange implements ApiRequest {
   readonly #direct: DirectPath;
   /** The announced length of the body; NaN if it was not announced. */
   #length = 0;
+  /** The body so far, and its length. */
+  readonly #pieces: Bytes[] = [];
+  #arrived = 0;
   #dispatched = false;
   /** 0: not dispatched. */
   #dispatchedMs = 0;
@@ -138,10 +142,11 @@ export class HttpExchange implements ApiRequest {
 
   #chunk(chunk: Buffer): void {
     if (this.#dispatched) return; // the rest of a refused body
-    const text = chunk.toString("latin1");
-    this.body = (this.body === EMPTY ? text : this.body + text) as Bytes;
-    if (this.body.length === this.#length) return this.#dispatch();
-    if (this.body.length > this.#direct.bodyBytesMax) return this.#refuseBody(bodyTooLargeReply(this.path));
+    const text = chunk.toString("latin1") as Bytes;
+    addPiece(this.#pieces, text, joinBytes);
+    this.#arrived += text.length;
+    if (this.#arrived === this.#length) return this.#dispatch();
+    if (this.#arrived > this.#direct.bodyBytesMax) return this.#refuseBody(bodyTooLargeReply(this.path));
   }
 
   /** Refuses the request. The rest of the body is ignored, so the connection cannot be reused. */
@@ -149,7 +154,7 @@ export class HttpExchange implements ApiRequest {
     this.#dispatched = true;
     lingerAtEnd(this.#request.socket);
     this.#direct.bodyDone(this);
-    this.body = EMPTY;
+    this.#pieces.length = 0;
     this.#send({ ...reply, headers: { ...reply.headers, connection: "close" } });
   }
 
@@ -158,6 +163,7 @@ export class HttpExchange implements ApiRequest {
     this.#dispatched = true;
     this.#dispatchedMs = performance.now();
     if (this.#length !== 0) this.#direct.bodyDone(this);
+    this.body = joinBytes(this.#pieces.splice(0));
     if (this.body.length <= SMALL_REQUEST_BYTES) return this.#handle();
     this.#direct.largeRequests.resume(this.#request.socket, this.body.length, (end) => {
       this.#endTurn = end;

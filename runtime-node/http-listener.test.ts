@@ -626,6 +626,16 @@ describe("bounds", () => {
     expect(fixture.turns.most).toBeLessThanOrEqual(3 * TURN_REQUESTS);
   });
 
+  test("a body in chunks of one byte arrives whole, on each of many connections", async () => {
+    await fixture.start();
+    const body = "0123456789".repeat(BODY_MAX / 10);
+    const chunks = `${body.replaceAll(/./g, "1\r\n$&\r\n")}0\r\n\r\n`;
+    const crowd = Array.from({ length: 10 }, open);
+    for (const { socket } of crowd) socket.end(`PUT /echo HTTP/1.1\r\n${HEAD}Transfer-Encoding: chunked\r\n\r\n${chunks}`);
+    await Promise.all(crowd.map((client) => client.untilEnded()));
+    expect(fixture.seen.map((request) => request.body === body)).toEqual(crowd.map(() => true));
+  });
+
   test("a request of another kind is answered behind a crowd, also if the client has closed its side", async () => {
     await fixture.start();
     const client = open();

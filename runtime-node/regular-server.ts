@@ -6,6 +6,7 @@ import type { ApiReply, ReplySink } from "../core/api/exchange.ts";
 import type { RouteTable, TableRoute } from "../core/api/route-table.ts";
 import { casedAs } from "./header-case.ts";
 import type { ServedNamespaces } from "./namespaces.ts";
+import { readInTurns } from "./read-in-turns.ts";
 import { RegularConnection, type RegularHost } from "./regular-connection.ts";
 import type { RegularRequest } from "./regular-request.ts";
 
@@ -66,6 +67,7 @@ export class RegularServer implements RegularHost {
     const connection = new RegularConnection(socket, this, (left) => {
       this.#connections.delete(connection);
       toServer(left);
+      readInTurns(left, this.turns);
     });
     connection.checked = this.#checks;
     this.#connections.add(connection);

@@ -7,6 +7,13 @@ const BYTES_MAX = 100;
 
 const readerOf = (held: HeldBytes): MessageReader => new MessageReader(BYTES_MAX, "", held);
 
+test("a message that arrives byte by byte is read, and refused as soon as its length is known to be too large", () => {
+  const reader = readerOf(new HeldBytes(100));
+  const read = (bytes: Buffer): string[] => [...bytes].flatMap((byte) => reader.read(Buffer.of(byte)));
+  expect(read(Buffer.concat([MESSAGE, MESSAGE]))).toEqual(["abcde", "abcde"]);
+  expect(() => read(Buffer.of(0, 0, 0, 0, BYTES_MAX + 1))).toThrow("larger than max");
+});
+
 describe("memory for incomplete messages", () => {
   test("is counted until they are complete or discarded", () => {
     const held = new HeldBytes(6);

@@ -8,6 +8,7 @@ import type { Bytes } from "../../core/bytes/bytes.ts";
 import { GRPC_PREFIX_BYTES } from "../../core/api/v3/grpc-message.ts";
 import { QuorateError, errMessageTooLarge, errTooManyRequests } from "../../core/errors.ts";
 import type { HeldBytes } from "../http2/held-bytes.ts";
+import { holdChunk } from "../http2/own-buffers.ts";
 import { unpack } from "./compression.ts";
 
 export class MessageReader {
@@ -16,6 +17,8 @@ export class MessageReader {
   readonly #allHeld: HeldBytes;
   #held: Buffer[] = [];
   #heldBytes = 0;
+  /** Number of held bytes at which parsing can continue. */
+  #wanted = 0;
 
   /** @param encoding value of `grpc-encoding` */
   constructor(bytesMax: number, encoding: string, allHeld: HeldBytes) {
@@ -37,7 +40,7 @@ export class MessageReader {
     let rest = chunk;
     if (this.#heldBytes > 0) {
       this.#hold(chunk);
-      if (this.#heldBytes < this.#wanted()) return [];
+      if (this.#heldBytes < this.#wanted) return [];
       rest = Buffer.concat(this.#held);
       this.release();
     }
@@ -50,7 +53,9 @@ export class MessageReader {
       messages.push(rest[at] === 0 ? (rest.toString("latin1", from, end) as Bytes) : unpack(rest.subarray(from, end), this.#bytesMax));
       at = end;
     }
-    if (at < rest.length) this.#hold(rest.subarray(at));
+    if (at === rest.length) return messages;
+    this.#wanted = GRPC_PREFIX_BYTES + (rest.length - at < GRPC_PREFIX_BYTES ? 0 : rest.readUInt32BE(at + 1));
+    this.#hold(rest.subarray(at));
     return messages;
   }
 
@@ -64,13 +69,7 @@ export class MessageReader {
   #hold(chunk: Buffer): void {
     if (!this.#allHeld.add(chunk.length)) throw errTooManyRequests();
     this.#heldBytes += chunk.length;
-    this.#held.push(chunk.length * 2 < chunk.buffer.byteLength ? copyOf(chunk) : chunk);
-  }
-
-  /** Number of buffered bytes at which parsing can continue. */
-  #wanted(): number {
-    const first = this.#held[0]!;
-    return first.length < GRPC_PREFIX_BYTES ? GRPC_PREFIX_BYTES : GRPC_PREFIX_BYTES + first.readUInt32BE(1);
+    holdChunk(this.#held, chunk);
   }
 
   #lengthAt(buffer: Buffer, at: number): number {
@@ -87,11 +86,4 @@ export class MessageReader {
       throw new QuorateError("internal", "badProtobuf", "grpc: compressed flag set with identity or empty encoding");
     }
   }
-}
-
-/** Copies a small chunk, because it would keep the whole buffer read from the socket in memory. */
-function copyOf(chunk: Buffer): Buffer {
-  const copy = Buffer.allocUnsafeSlow(chunk.length);
-  chunk.copy(copy);
-  return copy;
 }

@@ -2,11 +2,12 @@
  * A request and its reply on an HTTP/2 connection. Data goes out as far as the client's windows and the socket allow; the rest waits here.
  * Data comes in as fast as the handler takes it (RFC 9113 section 5).
  */
-import { Buffer } from "node:buffer";
+import type { Buffer } from "node:buffer";
 import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
 import { assert } from "../../core/invariant.ts";
 import { CODE, type Code, FLAG, FRAME, INT31_MAX, frame, uint32 } from "./frames.ts";
 import type { RequestHead } from "./header-field.ts";
+import { holdChunk } from "./own-buffers.ts";
 
 /** Receives what the client sends. */
 export interface StreamHandler {
@@ -262,8 +263,7 @@ export class Http2Stream {
   }
 
   #hold(chunk: Buffer): void {
-    // A small part would keep everything in memory that was read from the socket with it.
-    (this.#held ??= []).push(chunk.length * 2 < chunk.buffer.byteLength ? Buffer.from(chunk) : chunk);
+    holdChunk((this.#held ??= []), chunk);
     this.#owner.countHeld(chunk.length);
   }
 

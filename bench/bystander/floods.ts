@@ -15,6 +15,7 @@ import { GRPC_HEADERS, type Work, ask, atOnce } from "./work.ts";
 
 const PUT = "/etcdserverpb.KV/Put";
 const FIELDS = 60_000;
+const CONNECTIONS = 500;
 const encodePut = protobufEncoder(m.PUT_REQUEST);
 
 const nameOf = (count: number, bytes: number): string =>
@@ -35,18 +36,28 @@ function putsInJson(count: number, bytes: number, localAddress?: string): Work {
   };
 }
 
-/** Each connection sends all its requests without waiting for a reply. */
-function pipelinedReads(connections: number, each: number): Work {
-  const read = "GET /v1/kv/absent HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n";
+const HOST = "Host: 127.0.0.1\r\n";
+const READ = `GET /v1/kv/absent HTTP/1.1\r\n${HOST}\r\n`;
+const HEAD = READ.replace("GET", "HEAD");
+const IN_CHUNKS = `PUT /v1/kv/flood HTTP/1.1\r\n${HOST}Transfer-Encoding: chunked\r\n\r\n${"1\r\nv\r\n".repeat(20_000)}0\r\n\r\n`;
+const UPGRADE =
+  `GET /v1/watch HTTP/1.1\r\n${HOST}Connection: Upgrade\r\nUpgrade: websocket\r\n` +
+  "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n";
+/** Empty, with a mask of zeros (RFC 6455 section 5.2). */
+const PONG = "\x8a\x80\0\0\0\0";
+
+/** Each connection sends the same without waiting for a reply, and closes its side. @param first is answered before */
+function sentOnEach(name: string, first: string, text: string): Work {
+  const bytes = Buffer.from(text, "latin1");
   let sockets: Socket[];
   return {
-    name: `${each} pipelined reads on each of ${connections} connections`,
+    name: `${name} on each of ${CONNECTIONS} connections`,
     onlyOurs: true,
     prepare: async ({ port }) => {
-      sockets = Array.from({ length: connections }, () => createConnection(port, "127.0.0.1"));
-      await Promise.all(sockets.map((socket) => (socket.write(read), once(socket, "data"))));
+      sockets = Array.from({ length: CONNECTIONS }, () => createConnection(port, "127.0.0.1"));
+      await Promise.all(sockets.map((socket) => (socket.write(first), once(socket, "data"))));
     },
-    do: () => atOnce(connections, (n) => finished(sockets[n]!.end(read.repeat(each)).resume())),
+    do: () => atOnce(CONNECTIONS, (n) => finished(sockets[n]!.end(bytes).resume())),
   };
 }
 
@@ -108,7 +119,10 @@ export const FLOOD_WORKS: readonly Work[] = [
   ...(process.platform === "linux" ? [putsInJson(2_000, 100, "127.0.0.2")] : []), // others have a single loopback address
   putsInGrpc(4_000, 100),
   putsOnManyInGrpc(500, 200),
-  pipelinedReads(500, 200),
+  sentOnEach("200 pipelined reads", READ, READ.repeat(200)),
+  sentOnEach("60 pipelined HEAD requests", HEAD, HEAD.repeat(60)),
+  sentOnEach("20,000 chunks of one byte", HEAD, IN_CHUNKS),
+  sentOnEach("20,000 frames of a WebSocket", UPGRADE, PONG.repeat(20_000)),
   {
     name: "PATCH /v1/config, a value with 60,000 fields",
     onlyOurs: true,

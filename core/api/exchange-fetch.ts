@@ -5,6 +5,7 @@
  * Bodies are read up to a limit and refused beyond it. Streaming replies are pulled by the reader; `write` reports when the reader is slow.
  */
 import { type Bytes, EMPTY, fromUint8Array, toUint8Array } from "../bytes/bytes.ts";
+import { addPiece, joinBytes } from "../bytes/pieces.ts";
 import { type QuorateError, isQuorateError } from "../errors.ts";
 import { whenAborted } from "../recipes/when-aborted.ts";
 import type { Access } from "./access.ts";
@@ -156,12 +157,13 @@ export async function readBody(request: Request, bytesMax: number): Promise<Byte
     // The host enforces this length, so reading the body as a whole is safe and faster.
     return Number(length) > bytesMax ? undefined : fromUint8Array(new Uint8Array(await request.arrayBuffer()));
   }
-  let body = "";
+  const pieces: Bytes[] = [];
+  let bytes = 0;
   for await (const chunk of readChunks(request.body)) {
-    if (body.length + chunk.length > bytesMax) return undefined;
-    body += fromUint8Array(chunk);
+    if ((bytes += chunk.length) > bytesMax) return undefined;
+    addPiece(pieces, fromUint8Array(chunk), joinBytes);
   }
-  return body as Bytes;
+  return joinBytes(pieces);
 }
 
 /** Converts a reply to a `Response`, with the CORS headers of the policy. */
