@@ -53,13 +53,14 @@ const PLAIN: Readonly<Record<string, readonly [string, string, string]>> = {
     for (let at = 0; at < data.length; at += CHUNK) text += String.fromCharCode(...data.subarray(at, at + CHUNK));
     return text as Bytes;`,
   ],
+  "json/dense-values.ts": ["  const known = notesOf(value);\n  if (known !==", "\n}\n", "return JSON.stringify(value);"],
   // Programs want to know where an error comes from.
   "errors.ts": ["    const host = Error as", "    this.code = code;", "super(message, options as ErrorOptions);\n"],
 };
 const plain: Plugin = {
   name: "plain",
   transform: {
-    filter: { id: /\/core\/(bytes\/bytes|errors)\.ts$/ },
+    filter: { id: /\/core\/(bytes\/bytes|errors|json\/dense-values)\.ts$/ },
     handler: (code, id) => {
       const [from, to, instead] = PLAIN[id.split("/core/").at(-1)!]!;
       const start = code.indexOf(from);
