@@ -8,7 +8,6 @@ import { ALL, KEYS, WATCHES, type Work, ask, atOnce, newWatch, putAll, revisionO
 
 /** Each is written 40 times. */
 const REWRITTEN = 5_000;
-const LEASES = 200;
 const LEASE_SECONDS = 15;
 
 /** Opens sockets that each send their messages, and closes them when each has received so many. */
@@ -30,14 +29,14 @@ const onSockets = (
     }).finally(() => socket.terminate());
   });
 
-function expiring(): Work {
+function expiring(leases: number): Work {
   let endMs = 0;
   return {
-    name: "200 leases with 1,000 keys each that expire at once",
+    name: `${leases.toLocaleString("en-US")} leases with ${(KEYS / leases).toLocaleString("en-US")} keys each that expire at once`,
     prepare: async (server) => {
       endMs = performance.now() + LEASE_SECONDS * 1_000;
-      await atOnce(LEASES, (n) => ask(server, "/v3/lease/grant", JSON.stringify({ ID: n + 1, TTL: LEASE_SECONDS })));
-      await putAll(server, KEYS, (n) => ({ key: keyOf(n), value: valueOf(n), lease: String(1 + (n % LEASES)) }));
+      await atOnce(leases, (n) => ask(server, "/v3/lease/grant", JSON.stringify({ ID: n + 1, TTL: LEASE_SECONDS })));
+      await putAll(server, KEYS, (n) => ({ key: keyOf(n), value: valueOf(n), lease: String(1 + (n % leases)) }));
     },
     do: () => sleep(endMs + 3_000 - performance.now()),
   };
@@ -75,6 +74,7 @@ export const WATCH_WORKS: readonly Work[] = [
       return onSockets(server, "/v1/watch", 50, messages, 200);
     },
   },
-  expiring(),
+  expiring(200),
+  expiring(1_000),
   ofDeletion(),
 ];

@@ -25,11 +25,19 @@ test("commands go together until a turn is full, and the next turn begins when o
   const others = gate();
   state.others = others.promise;
   await fail("b");
-  run("f", 1_000);
+  run("f", TURN_KEYS / 2);
   expect(state.started).toEqual(["a", "b"]);
   others.resolve();
   await settle();
   expect([state.started, state.refused]).toEqual([["a", "b", "c", "d"], ["b leaderChanged"]]);
+});
+
+test("small commands pass a line of large ones, but only a few in each turn", async () => {
+  const { state, run, end } = line();
+  for (const name of "abc") run(name, TURN_KEYS);
+  for (const name of "xyz") run(name, TURN_KEYS / 10);
+  await end("a");
+  expect(state.started).toEqual(["a", "b", "x", "y"]);
 });
 
 test("a command that needs a whole turn is refused when it has waited too long, and smaller ones are not", async () => {

@@ -9,6 +9,8 @@ import type { Clock } from "./clock-port.ts";
 export const LIGHT_KEYS = 256;
 /** Commands are proposed together until they look at so many, which takes about ten milliseconds. */
 export const TURN_KEYS = 100_000;
+/** Small commands get so much of each turn on top. Revoking a lease with ten keys must not wait for a whole line of large deletions. */
+const SPARE_KEYS = TURN_KEYS / 4;
 /** How long a command that needs a whole turn may wait for it. Less than a member that has forwarded it waits. */
 export const HEAVY_WAIT_MS_MAX = 5_000;
 
@@ -70,10 +72,15 @@ export class HeavyWrites {
     this.#isResting = false;
     const [all, now] = [this.#waiting, clock.monotonicMs()];
     this.#waiting = [];
+    let spare = SPARE_KEYS;
     for (const one of all) {
       if (one.deadline < now) one.refuse(errTooManyRequests());
       else if (this.#keys < TURN_KEYS) one.start();
-      else this.#waiting.push(one);
+      else if (one.keys > spare) this.#waiting.push(one);
+      else {
+        spare -= one.keys;
+        one.start();
+      }
     }
   }
 }

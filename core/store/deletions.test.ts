@@ -16,9 +16,9 @@ function filled(): { machine: StateMachine; apply: (body: CommandBody) => void }
     const outcome = withoutVerify(() => machine.apply({ ...body, time: 1 } as Command, { index: machine.appliedIndex + 1, term: 1 }));
     expect(outcome.ok).toBe(true);
   };
-  apply({ kind: "leaseGrant", id: "7", ttlSeconds: 60 });
+  for (const id of ["7", "9"]) apply({ kind: "leaseGrant", id, ttlSeconds: 60 });
   const put = (n: number) => ({
-    ...putOp(name(n), ascii("some value"), n < 1_000 ? "7" : "0"),
+    ...putOp(name(n), ascii("some value"), n < 1_000 ? "7" : n < 1_100 ? "9" : "0"),
     ...(n % 2_000 === 0 && { contentType: ascii("a/b") }),
   });
   apply({
@@ -33,10 +33,11 @@ function filled(): { machine: StateMachine; apply: (body: CommandBody) => void }
 
 test.each<[CommandBody, number]>([
   [{ kind: "delete", ...ALL, prevKv: false }, 3 * KEYS],
-  [{ kind: "delete", key: name(0), end: name(100), prevKv: false }, 0],
+  [{ kind: "delete", key: name(0), end: name(100), prevKv: false }, 300],
   [{ kind: "delete", key: name(0), end: EMPTY, prevKv: false }, 0],
   [{ kind: "txn", ...txnOf([], [], [{ op: "txn", ...txnOf([], [deleteOp(ALL)]) }]) }, 3 * KEYS],
-  [{ kind: "leaseRevoke", id: "7", term: 0 }, 20_000],
+  [{ kind: "leaseRevoke", id: "7", term: 0 }, 40_000],
+  [{ kind: "leaseRevoke", id: "9", term: 0 }, 4_000],
   [{ kind: "leaseRevoke", id: "8", term: 0 }, 0],
 ])("%j takes as long as looking at %d keys", (command, keys) => {
   expect(filled().machine.effortOf(command)).toBe(keys);

@@ -7,10 +7,8 @@ import { directoryKey } from "./v2-tree/v2-path.ts";
 /** Deleting a key takes as long as looking at so many. */
 const DELETION_LOOKS = 3;
 /** The same for those of a lease, up to this effort in all. They may be scattered, and are then sorted and found one by one. */
-const LEASED_LOOKS = 20;
+const LEASED_LOOKS = 40;
 const LEASED_LOOKS_MAX = 90_000;
-/** Fewer keys count as none. */
-export const MANY_KEYS = 256;
 
 const below = (key: Bytes): KeyRange => ({ key, end: prefixEnd(key) });
 
@@ -32,5 +30,5 @@ export function deletionsOf(command: CommandBody, { store, leases }: Transaction
   else if (command.kind === "txn") keys = inTxn(command);
   else if (command.kind === "leaseRevoke") keys = leases.keyCount(command.id);
   else if (command.kind === "v2" && command.method === "delete" && command.recursive) keys = inRange(below(directoryKey(command.path)));
-  return keys < MANY_KEYS ? 0 : keys;
+  return keys;
 }

@@ -42,7 +42,7 @@ test("commands that read large values take turns, and others do not", () => {
     txn([{ op: "delete", key, end: EMPTY, prevKv: true }]),
   ];
   for (const command of kinds(keys(1)[0]!)) expect(machine.effortOf(command)).toBeGreaterThan(LIGHT_KEYS);
-  for (const command of kinds(ascii("/small"))) expect(machine.effortOf(command)).toBe(0);
+  for (const command of kinds(ascii("/small"))) expect(machine.effortOf(command)).toBeLessThan(LIGHT_KEYS);
   expect(machine.effortOf(txn(puts(4, { prevKv: true })))).toBeGreaterThan(TURN_KEYS);
   expect(machine.effortOf(txn([...puts(17, {}), ...deletes(17, false)]))).toBe(0);
 });
