@@ -7,6 +7,7 @@ import {
   PORTABLE_COPIER,
   ZERO,
   bytesFrom,
+  copyOf,
   fromUint8Array,
   prefixEnd,
   successor,
@@ -53,6 +54,13 @@ describe.each([
         }
       }
     }
+  });
+
+  test.each([0, 255, 256, 70_000])("%i bytes become a plain array with memory of its own", (length) => {
+    const expected = Uint8Array.from({ length }, (__, at) => at % 251);
+    const array = copyOf(fromUint8Array(expected));
+    expect(array).toStrictEqual(expected);
+    expect(array.buffer.byteLength).toBe(length);
   });
 
   test("encoded data is a plain array, whose slices are copies", () => {

@@ -139,5 +139,12 @@ export function writeBytes(text: Bytes, data: Uint8Array, at: number): void {
   else for (let index = 0; index < text.length; index++) data[at + index] = text.charCodeAt(index);
 }
 
+/** @internal Like `toUint8Array`, and much quicker for long ones. That one needs nothing else, which keeps the client small. */
+export function copyOf(bytes: Bytes): Uint8Array<ArrayBuffer> {
+  const out = new Uint8Array(bytes.length);
+  writeBytes(bytes, viewOf(out.buffer), 0);
+  return out;
+}
+
 /** @internal V8 hashes a longer string by its length alone, so that a map or set compares it with all others of that length. */
 export const HASHED_MAX = 16_383;

@@ -1,5 +1,5 @@
 /** Writes snapshots, in steps of a few milliseconds. See snapshot.ts for the format. */
-import { EMPTY, ascii, fromUint8Array, toUint8Array } from "../bytes/bytes.ts";
+import { EMPTY, ascii, copyOf, fromUint8Array } from "../bytes/bytes.ts";
 import { crc32 } from "../bytes/crc32.ts";
 import { MsgpackWriter } from "../bytes/msgpack.ts";
 import { utf8Encode } from "../bytes/utf8.ts";
@@ -230,7 +230,7 @@ function* authFrame(auth: AuthState, counts: Counts): Generator<Uint8Array, void
   const pieces: DataView[] = [];
   for (const text of authPieces(auth)) {
     if (pieces.length > 0) yield PAUSE;
-    const { buffer, byteOffset, length } = toUint8Array(utf8Encode(text));
+    const { buffer, byteOffset, length } = copyOf(utf8Encode(text));
     pieces.push(new DataView(buffer, byteOffset, length));
   }
   const frame = startFrame();

@@ -2,6 +2,9 @@
 import { createHash } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { writeEtcdSnapshot } from "../../core/api/etcd-file/etcd-snapshot.ts";
+import { EMPTY, ascii } from "../../core/bytes/bytes.ts";
+import { withoutVerify } from "../../core/invariant.ts";
+import type { AuthChange } from "../../core/store/auth/auth-change.ts";
 import type { KeyValue } from "../../core/store/command.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
 import { rangeOf } from "../../test/contract/version-store-port.ts";
@@ -66,6 +69,21 @@ describe("an etcd's state", () => {
     ids.forEach((id, at) => state.apply({ kind: "leaseGrant", id, ttlSeconds: 60, time: 1 }, { index: at + 1, term: 1 }));
     const keys = Array.from(new BoltFile(InputFile.of("it", fileOf(state))).elements("lease"), ({ key }) => key.toString("hex"));
     expect(keys).toEqual(ids.map((id) => BigInt.asUintN(64, BigInt(id)).toString(16).padStart(16, "0")).toSorted());
+  });
+
+  test.each([
+    [12, 100_000],
+    [5_000, 200],
+  ])("has a role with %i keys of %i bytes, which is written in small pieces", async (count, bytes) => {
+    const state = new StateMachine({ quotaBytes: 1e9 });
+    const apply = (change: AuthChange): void =>
+      expect(withoutVerify(() => state.apply({ kind: "auth", change, time: 1 }, { index: state.appliedIndex + 1, term: 1 })).ok).toBe(true);
+    for (const role of ["a", "large", "z"]) apply({ op: "roleAdd", name: role });
+    for (let n = 0; n < count; n++)
+      apply({ op: "roleGrant", name: "large", permission: { type: "read", key: ascii(`${n}/`.padEnd(bytes, "k")), end: EMPTY } });
+    expect(seen(await read(fileOf(state)))).toEqual(seen(state));
+    const pieces = state.freeze({ clusterId: "7", index: state.appliedIndex, term: 1 }).chunks(writeEtcdSnapshot);
+    expect(Math.max(...Array.from(pieces, ({ length }) => length))).toBeLessThanOrEqual(256 * 1024);
   });
 
   test("has no lease for keys whose lease is gone, and no alarm", async () => {

@@ -4,7 +4,8 @@
  *
  *     0 meta   1 meta   2…  the trees of the buckets: leaves in the order of their keys, each branch after its children   last: the root
  */
-import { type Bytes, ascii, fromUint8Array, viewOf, writeBytes } from "../../bytes/bytes.ts";
+import { type Bytes, ascii, copyOf, fromUint8Array, viewOf, writeBytes } from "../../bytes/bytes.ts";
+import { joinBytes } from "../../bytes/pieces.ts";
 import { assert } from "../../invariant.ts";
 import {
   BOLT_MAGIC,
@@ -25,7 +26,7 @@ const PAGE_BYTES = 4096;
 const LEAF_BYTES = 8 * PAGE_BYTES;
 /** Number of children of a branch. With keys of up to 24 bytes, it has one page. */
 const CHILDREN_MAX = 100;
-/** Size of a piece of the file. A single large value can exceed it. */
+/** Size of a piece of the file. A single large value can exceed it, unless it comes in parts. */
 const PIECE_BYTES = 256 * 1024;
 /** Stands for "no free list": it is built when the database is opened. */
 const NO_FREE_LIST = 0xffff_ffff_ffff_ffffn;
@@ -37,10 +38,25 @@ export interface Unwritten {
   write(memory: DataView, at: number): void;
 }
 
+/** A value of megabytes, which is copied only as fast as the file is read. */
+export interface InParts {
+  /** Number of bytes of all. */
+  readonly length: number;
+  readonly parts: readonly Bytes[];
+}
+
+/** Parts of a value as one. Only a long one stays in parts, and so has a leaf of its own. */
+export function inParts(parts: readonly Bytes[]): Bytes | InParts {
+  const length = parts.reduce((sum, part) => sum + part.length, 0);
+  return length > PIECE_BYTES ? { length, parts } : joinBytes(parts);
+}
+
+const isInParts = (value: BoltElement["value"]): value is InParts => typeof value !== "string" && "parts" in value;
+
 /** A key with its value. Keys of one bucket are in ascending order. */
 export interface BoltElement {
   readonly key: Bytes | Unwritten;
-  readonly value: Bytes | Unwritten;
+  readonly value: Bytes | Unwritten | InParts;
 }
 
 interface Child {
@@ -134,7 +150,7 @@ export class PageCounter implements Pages {
 export class PageWriter implements Pages {
   readonly #count = new PageCounter();
   readonly #total: number;
-  #pieces: Uint8Array[] = [];
+  #pieces: (Uint8Array | Bytes)[] = [];
   #piece = viewOf(new ArrayBuffer(0));
   #view = new DataView(this.#piece.buffer);
   #end = 0;
@@ -156,7 +172,8 @@ export class PageWriter implements Pages {
 
   leaf(elements: readonly BoltElement[], bytes: number, flags: number): number {
     const page = this.#count.take(bytes);
-    let element = this.#begin(page, LEAF, elements.length, bytes) + HEADER_BYTES;
+    const long = elements.length === 1 && isInParts(elements[0]!.value) ? elements[0]!.value : undefined;
+    let element = this.#begin(page, LEAF, elements.length, bytes, long && bytes - long.length) + HEADER_BYTES;
     let at = element + elements.length * ELEMENT_BYTES;
     for (const { key, value } of elements) {
       const view = this.#view;
@@ -165,7 +182,8 @@ export class PageWriter implements Pages {
       view.setUint32(element + 8, key.length, true);
       view.setUint32(element + 12, value.length, true);
       this.#put(key, at);
-      this.#put(value, at + key.length);
+      if (isInParts(value)) this.#addParts(value, bytes);
+      else this.#put(value, at + key.length);
       at += key.length + value.length;
       element += ELEMENT_BYTES;
     }
@@ -192,10 +210,22 @@ export class PageWriter implements Pages {
     else bytes.write(this.#view, at);
   }
 
-  /** Begins a page in the current piece, or in a new one. @returns its position there */
-  #begin(page: number, flags: number, count: number, bytes: number): number {
+  /** Ends a leaf of so many bytes with its only value. */
+  #addParts({ parts }: InParts, bytes: number): void {
+    this.#endPiece();
+    this.#piece = viewOf(new ArrayBuffer(0));
+    for (const part of parts) this.#pieces.push(part);
+    if (bytes % PAGE_BYTES > 0) this.#pieces.push(new Uint8Array(PAGE_BYTES - (bytes % PAGE_BYTES)));
+  }
+
+  /**
+   * Begins a page in the current piece, or in a new one.
+   * @param headBytes how much of it is in that piece, if not all
+   * @returns its position there
+   */
+  #begin(page: number, flags: number, count: number, bytes: number, headBytes?: number): number {
     const pages = Math.ceil(bytes / PAGE_BYTES);
-    const size = pages * PAGE_BYTES;
+    const size = headBytes ?? pages * PAGE_BYTES;
     if (this.#end + size > this.#piece.length) {
       this.#endPiece();
       // Zeros, so that nothing else gets into the gaps.
@@ -217,17 +247,24 @@ export class PageWriter implements Pages {
   }
 
   /** Returns the pieces that are complete, and forgets them. */
-  take(): readonly Uint8Array[] {
+  take(): Iterable<Uint8Array> {
     const taken = this.#pieces;
     this.#pieces = [];
-    return taken;
+    return inMemory(taken);
   }
 
   /** Returns the last pieces. */
-  finish(): readonly Uint8Array[] {
+  finish(): Iterable<Uint8Array> {
     assert(this.#count.next === this.#total, () => `a database of ${this.#total} pages has got ${this.#count.next}`);
     this.#endPiece();
     return this.take();
+  }
+}
+
+function* inMemory(pieces: readonly (Uint8Array | Bytes)[]): Generator<Uint8Array, void, void> {
+  for (const piece of pieces) {
+    if (typeof piece !== "string") yield piece;
+    else for (let at = 0; at < piece.length; at += PIECE_BYTES) yield copyOf(piece.slice(at, at + PIECE_BYTES) as Bytes);
   }
 }
 

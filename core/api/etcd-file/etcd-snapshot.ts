@@ -18,7 +18,7 @@ import type { SnapshotSource } from "../../store/snapshot.ts";
 import { isLive } from "../../store/mvcc/version.ts";
 import type { HistoryVersion } from "../../store/mvcc/version-in-block.ts";
 import { protobufEncoder } from "../v3/protobuf-codec.ts";
-import { BucketBuilder, type BoltElement, PageCounter, PageWriter, type Pages, endDatabase } from "./bolt-writer.ts";
+import { BucketBuilder, type BoltElement, PageCounter, PageWriter, type Pages, endDatabase, inParts } from "./bolt-writer.ts";
 import { STORED_LEASE, STORED_ROLE, STORED_USER, type StoredLease, type StoredRole, type StoredUser } from "./etcd-schema.ts";
 import { OWN_BUCKET, ownPartOf } from "./own-part.ts";
 import { RevisionName, VersionMessage } from "./stored-version.ts";
@@ -31,6 +31,8 @@ const SLICE_BYTES = 1024 * 1024;
 const ELEMENT_COST = 1_000;
 /** Number of unwanted versions that are passed over at once. */
 const SLICE_KEYS = 5_000;
+/** Number of permissions that are encoded at once. */
+const SLICE_PERMISSIONS = 1_000;
 
 const PERMISSION_TYPES = ["read", "write", "readwrite"];
 
@@ -55,7 +57,7 @@ export function* writeEtcdSnapshot(source: SnapshotSource): Generator<Uint8Array
  * @param taken returns the pieces that are complete
  * @returns number of the root page
  */
-function* writeBuckets(source: SnapshotSource, pages: Pages, taken: () => readonly Uint8Array[]): Generator<Uint8Array, number, void> {
+function* writeBuckets(source: SnapshotSource, pages: Pages, taken: () => Iterable<Uint8Array>): Generator<Uint8Array, number, void> {
   const roots = new Map<string, number>();
   for (const [name, elements] of Object.entries(bucketsOf(source))) {
     const bucket = new BucketBuilder(pages);
@@ -85,8 +87,8 @@ function bucketsOf(source: SnapshotSource): Record<string, Elements> {
       { key: ascii("authEnabled"), value: ascii(enabled ? "\x01" : "\0") },
       { key: ascii("authRevision"), value: uint64(revision) },
     ],
-    authRoles: byName(roles, (role) => encodeRole(roleOf(role))),
-    authUsers: byName(users, (user) => encodeUser(userOf(user))),
+    authRoles: byName(roles, partsOfRole),
+    authUsers: byName(users, (user) => [encodeUser(userOf(user))]),
     cluster: [],
     key: versionsOf(source.versions),
     lease: leasesOf(source.leases),
@@ -142,9 +144,26 @@ function* piecesOf(own: SnapshotSource): Generator<BoltElement | undefined> {
 }
 
 /** In the order of the bytes of their names, which is not that of JavaScript's strings. */
-function* byName<T extends User | Role>(all: readonly T[], encode: (one: T) => Bytes): Generator<BoltElement | undefined> {
+function* byName<T extends User | Role>(all: readonly T[], encode: (one: T) => Iterable<Bytes>): Generator<BoltElement | undefined> {
   const named = all.map((one) => ({ key: utf8Encode(one.name), one }));
-  for (const { key, one } of yield* sortInSlices(named, (a, b) => (a.key < b.key ? -1 : 1))) yield { key, value: encode(one) };
+  for (const { key, one } of yield* sortInSlices(named, (a, b) => (a.key < b.key ? -1 : 1))) {
+    const parts: Bytes[] = [];
+    for (const part of encode(one)) if (parts.push(part) > 1) yield undefined;
+    yield { key, value: inParts(parts) };
+  }
+}
+
+/** Messages of protobuf that follow each other are read as one, with all their permissions. */
+function* partsOfRole({ name, permissions }: Role): Generator<Bytes, void, void> {
+  const slices = new KeySlices(SLICE_PERMISSIONS);
+  let from = 0;
+  const partUntil = (end: number): Bytes => encodeRole(roleOf({ name: from === 0 ? name : "", permissions: permissions.slice(from, end) }));
+  for (const [at, { key, end }] of permissions.entries()) {
+    if (!slices.endsWith(key.length + end.length)) continue;
+    yield partUntil(at + 1);
+    from = at + 1;
+  }
+  yield partUntil(permissions.length);
 }
 
 const userOf = ({ name, hash, roles }: User): StoredUser => ({

@@ -2,7 +2,7 @@
  * Splits a snapshot into messages. The total size is not known in advance, so `remaining_bytes` only shows whether more follows: it
  * is the size of the next blob, and zero in the last message.
  */
-import { type Bytes, EMPTY, fromUint8Array, toUint8Array } from "../../bytes/bytes.ts";
+import { type Bytes, EMPTY, copyOf, fromUint8Array } from "../../bytes/bytes.ts";
 import { SNAPSHOT_RESPONSE, type SnapshotResponseMessage } from "./cluster-messages.ts";
 import { MemoryReply } from "./memory-reply.ts";
 import { fieldHead, protobufEncoder } from "./protobuf-codec.ts";
@@ -64,8 +64,8 @@ async function* blobs(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Ar
     }
     gathered = (gathered + fromUint8Array(chunk)) as Bytes;
     if (gathered.length < BLOB_BYTES) continue;
-    yield toUint8Array(gathered);
+    yield copyOf(gathered);
     gathered = EMPTY;
   }
-  if (gathered !== EMPTY) yield toUint8Array(gathered);
+  if (gathered !== EMPTY) yield copyOf(gathered);
 }
