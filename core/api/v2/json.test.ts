@@ -34,6 +34,11 @@ describe("jsonString()", () => {
     }
   });
 
+  test("escapes text with runs of any length between its escapes", () => {
+    const text = [0, 1, 47, 48, 16_370, 16_378, 3, 16_384, 50_000, 2].map((run) => "a".repeat(run)).join("<");
+    expect(jsonString(ascii(text))).toBe(`"${text.replaceAll("<", "\\u003c")}"`);
+  });
+
   test("can be parsed back, for all pairs of bytes", () => {
     for (let high = 0; high < 256; high++) {
       for (let low = 0; low < 256; low++) {

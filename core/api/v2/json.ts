@@ -3,7 +3,7 @@
  * encoder (`<`, `>`, `&`, U+2028 and U+2029 are escaped, and invalid UTF-8 becomes U+FFFD). Input and output are byte strings, and are
  * never converted to UTF-16.
  */
-import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
+import { type Bytes, EMPTY, ascii, bytesFrom, toUint8Array, viewOf, writeBytes } from "../../bytes/bytes.ts";
 import { type V2Action, type V2Node, isRemoval } from "../../store/v2-tree/v2-command.ts";
 import type { V2Listing } from "../../store/v2-tree/v2-listing.ts";
 import { ROOT } from "../../store/v2-tree/v2-path.ts";
@@ -21,37 +21,49 @@ export function jsonString(text: Bytes): string {
 /** What `JSON.stringify`, which is much quicker, would write differently. */
 // oxlint-disable-next-line no-control-regex -- as above
 const ESCAPED_AS_IN_GO = /[<>&\x08\f\x80-\xff]/;
-/** So many parts of a text are copied into one. A million that are only linked keep the garbage collector busy for a tenth of a second. */
-const PARTS_MAX = 2_048;
-const ASCII_ESCAPES = Array.from({ length: 0x80 }, (_, code) => asciiEscape(code));
+/** Escapes and the text between them are gathered in so much memory. A string for each of a million would take a tenth of a second. */
+const GATHERED_BYTES = 16 * 1024;
+/** An escape is copied as two words, whatever its length. */
+const SLOT_BYTES = 8;
+/** By the code of an ASCII character, and then three more. Empty if there is none. */
+const ESCAPES = [...Array.from({ length: 0x80 }, (_, code) => asciiEscape(code) ?? ""), "\\ufffd", "\\u2028", "\\u2029"];
+const [NONE, INVALID, LINE_SEPARATOR] = [0x20, 0x80, 0x81];
+const LENGTHS = Uint8Array.from(ESCAPES, ({ length }) => length);
+const SLOTS = new DataView(toUint8Array(ascii(ESCAPES.map((escape) => escape.padEnd(SLOT_BYTES)).join(""))).buffer);
+const GATHERED = new DataView(new ArrayBuffer(GATHERED_BYTES));
+/** Made when the host has told which kind of view is quickest. */
+let gatheredBytes: Uint8Array | undefined;
 
 function escaped(text: Bytes): string {
+  const memory = (gatheredBytes ??= viewOf(GATHERED.buffer));
   let out = "";
-  let parts: string[] = [];
+  let end = 0;
   let from = 0; // [from, at) is copied unchanged
-  for (let at = 0; at < text.length;) {
+  for (let at = 0, width = 1; at < text.length; at += width) {
     const code = text.charCodeAt(at);
-    let width = 1;
-    let replacement: string | undefined;
-    if (code < 0x80) {
-      replacement = ASCII_ESCAPES[code];
-    } else {
-      width = utf8Width(text, at, code);
-      if (width === 0) {
-        width = 1;
-        replacement = "\\ufffd";
-      } else if (code === 0xe2 && text.charCodeAt(at + 1) === 0x80 && (text.charCodeAt(at + 2) | 1) === 0xa9) {
-        replacement = text.charCodeAt(at + 2) === 0xa8 ? "\\u2028" : "\\u2029";
-      }
+    width = code < 0x80 ? 1 : utf8Width(text, at, code);
+    const escape = code < 0x80 ? code : width === 0 ? INVALID : code === 0xe2 ? separatorAt(text, at) : NONE;
+    if (LENGTHS[escape] === 0) continue;
+    if (end + at - from + SLOT_BYTES > GATHERED_BYTES) {
+      out += bytesFrom(memory, 0, end) + text.slice(from, at);
+      end = 0;
+    } else if (at > from) {
+      writeBytes(text.slice(from, at) as Bytes, memory, end);
+      end += at - from;
     }
-    if (replacement !== undefined) {
-      if (at > from) parts.push(text.slice(from, at));
-      if (parts.push(replacement) >= PARTS_MAX) [out, parts] = [out + parts.join(""), []];
-      from = at + width;
-    }
-    at += width;
+    GATHERED.setInt32(end, SLOTS.getInt32(escape * SLOT_BYTES));
+    GATHERED.setInt32(end + 4, SLOTS.getInt32(escape * SLOT_BYTES + 4));
+    end += LENGTHS[escape]!;
+    width ||= 1;
+    from = at + width;
   }
-  return out + parts.join("") + text.slice(from);
+  return out + bytesFrom(memory, 0, end) + text.slice(from);
+}
+
+/** The escape of a valid character that begins with 0xe2, if it is U+2028 or U+2029. */
+function separatorAt(text: Bytes, at: number): number {
+  const last = text.charCodeAt(at + 2);
+  return text.charCodeAt(at + 1) === 0x80 && (last | 1) === 0xa9 ? LINE_SEPARATOR + (last & 1) : NONE;
 }
 
 function asciiEscape(code: number): string | undefined {
