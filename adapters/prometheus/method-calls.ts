@@ -17,7 +17,8 @@ export interface MethodCalls {
 
 /** The routes of a method in the JSON gateway. */
 export function routesOf({ paths }: Pick<MethodCounts, "paths">, table: RouteTable): TableRoute[] {
-  return table.all().filter(({ path }) => paths.some((known) => path === `/v3${known}` || path === `/v3beta${known}`));
+  const known = paths.flatMap((path) => [`/v3${path}`, `/v3beta${path}`]);
+  return table.all().filter(({ path }) => known.includes(path));
 }
 
 export function callsOf(method: MethodCounts, table: RouteTable): MethodCalls {

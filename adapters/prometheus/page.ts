@@ -1,10 +1,14 @@
 /** The metrics page: metrics read their value when it is rendered. */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { Counter, Gauge, type Metric, type Registry } from "prom-client";
 import type { Histogram } from "../../core/api/histogram.ts";
 
 export type Labels = Readonly<Record<string, string | number>>;
 
 type Samples = Iterable<readonly [labels: Record<string, string | number>, value: number]>;
+
+/** A whole page takes tens of milliseconds on a small machine: it is made too rarely for its code to be optimized. */
+const SLICE_MS = 2;
 
 export class Page {
   readonly #registers: Registry[];
@@ -13,6 +17,19 @@ export class Page {
   constructor(registry: Registry) {
     this.#registry = registry;
     this.#registers = [registry];
+  }
+
+  /** The text of all metrics, with a turn of the event loop after each slice. @param nowMs another clock for tests */
+  async render(nowMs = (): number => performance.now()): Promise<string> {
+    const texts: string[] = [];
+    let sinceMs = nowMs();
+    for (const { name } of this.#registry.getMetricsAsArray()) {
+      texts.push(await this.#registry.getSingleMetricAsString(name));
+      if (nowMs() - sinceMs < SLICE_MS) continue;
+      await nextTurn();
+      sinceMs = nowMs();
+    }
+    return `${texts.join("\n\n")}\n`;
   }
 
   gauge(name: string, help: string, read: () => number | Promise<number>): void {

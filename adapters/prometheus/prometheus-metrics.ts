@@ -88,7 +88,7 @@ export function prometheusMetrics(sources: MetricsSources): Metrics {
     () => sources.longestPauseMs() / 1_000,
   );
   addEventLoop(registry, page);
-  return { contentType: registry.contentType, render: sharedPage(() => registry.metrics()) };
+  return { contentType: registry.contentType, render: sharedPage(() => page.render()) };
 }
 
 function addServer(page: Page, { replica, health, version, etcdVersion }: MetricsSources): void {
