@@ -13,7 +13,7 @@ import { UNARY_WORKLOADS } from "./load/requests.ts";
 import { hasH2load } from "./load/h2load.ts";
 import { hasWrk } from "./load/run-load.ts";
 import { table, type NamedRow, type Progress, type Row } from "./row.ts";
-import { bystander } from "./workloads/bystander.ts";
+import { bystander, bystanderAtExtremes } from "./workloads/bystander.ts";
 import { memoryAndRestart } from "./workloads/memory-and-restart.ts";
 import { clusterThroughput, failover } from "./workloads/cluster.ts";
 import { edge } from "./workloads/edge.ts";
@@ -84,6 +84,7 @@ const WORKLOADS: Readonly<Record<string, () => Promise<readonly Row[]>>> = {
   ),
   failover: () => failover(effort),
   bystander: () => bystander(effort),
+  extremes: () => bystanderAtExtremes(effort),
   snapshot: () => snapshotPause(effort),
   console: ifPresent(
     () => chromiumProgram !== undefined,
@@ -92,6 +93,9 @@ const WORKLOADS: Readonly<Record<string, () => Promise<readonly Row[]>>> = {
   ),
 };
 
+/** It takes longer than all others together. */
+const ONLY_BY_NAME = "extremes";
+
 for (const name of positionals) {
   if (!Object.hasOwn(WORKLOADS, name)) stop(`unknown workload ${name}; there are: ${Object.keys(WORKLOADS).join(" ")}`);
 }
@@ -99,7 +103,7 @@ for (const name of positionals) {
 const begun = performance.now();
 const rows: NamedRow[] = [];
 for (const [name, run] of Object.entries(WORKLOADS)) {
-  if (positionals.length > 0 && !positionals.includes(name)) continue;
+  if (positionals.length > 0 ? !positionals.includes(name) : name === ONLY_BY_NAME) continue;
   try {
     for (const row of await run()) rows.push({ name, ...row });
   } catch (error) {

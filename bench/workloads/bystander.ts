@@ -1,7 +1,4 @@
-/**
- * How long a small write waits, at most, while another client does the worst that it may: see bench/bystander. The last row has three members,
- * and a writer at each.
- */
+/** How long a small write waits, at most, while another client does the worst that it may: see bench/bystander. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster } from "../../test/helpers/start-cluster.ts";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
@@ -17,6 +14,7 @@ import { TRANSACTION_WORKS } from "../bystander/transactions.ts";
 import { WATCH_WORKS } from "../bystander/watches.ts";
 import { ALL, type Work, ask, fill } from "../bystander/work.ts";
 import { type Contender, contenders, withServers } from "../contender.ts";
+import { median } from "../load/load-result.ts";
 import { startLoneWriter } from "../load/lone-writer.ts";
 import { metric, readMetrics } from "../metrics-page.ts";
 import type { Progress, Row } from "../row.ts";
@@ -27,8 +25,7 @@ const WAIT_MS_MAX = 100;
 const IN_CLUSTER = "three members: range of all keys at the leader";
 
 /** Each has a new server. */
-const SERIES = [
-  KEY_WORKS,
+const EXTREMES = [
   CROWD_WORKS,
   WATCH_WORKS,
   TRANSACTION_WORKS,
@@ -40,29 +37,51 @@ const SERIES = [
   MILLION_WORKS,
 ];
 
-export async function bystander({ progress }: { readonly progress: Progress }): Promise<Row[]> {
-  const figures: Map<string, number>[] = [];
-  for (const contender of contenders()) {
-    const waits: [string, number][] = [];
-    for (const works of SERIES) waits.push(...(await waitsDuring(works, contender, progress)));
-    if (contender.name !== "earlier") waits.push([IN_CLUSTER, await inCluster(contender.name)]);
-    figures.push(new Map(waits));
+interface Effort {
+  readonly rounds: number;
+  readonly progress: Progress;
+}
+
+type Waits = [name: string, ms: number][];
+
+/** Each kind of long work with 200,000 keys. The last row has three members, and a writer at each. */
+export const bystander = (effort: Effort): Promise<Row[]> =>
+  inRounds(effort, async (contender) => {
+    const waits = await waitsDuring(KEY_WORKS, contender, effort.progress);
+    return contender.name === "earlier" ? waits : [...waits, [IN_CLUSTER, await inCluster(contender.name)]];
+  });
+
+/** The same kinds at their limits, and floods of requests. A round takes a quarter of an hour for each server. */
+export const bystanderAtExtremes = (effort: Effort): Promise<Row[]> =>
+  inRounds(effort, async (contender) => {
+    const waits: Waits = [];
+    for (const works of EXTREMES) waits.push(...(await waitsDuring(works, contender, effort.progress)));
+    return waits;
+  });
+
+/** Medians, since on a shared machine the disk alone sometimes takes longer than the goal. */
+async function inRounds({ rounds }: Effort, measure: (contender: Contender) => Promise<Waits>): Promise<Row[]> {
+  const all = contenders().map((contender) => ({ contender, waits: new Map<string, number[]>() }));
+  for (let round = 0; round < rounds; round++) {
+    for (const { contender, waits } of all) {
+      for (const [name, ms] of await measure(contender)) waits.set(name, [...(waits.get(name) ?? []), ms]);
+    }
   }
-  const [ours, etcd] = figures;
+  const [ours, theirs] = all.map(({ waits }) => new Map([...waits].map(([name, ms]) => [name, median(ms)])));
   return [...ours!].map(([name, wait]) => ({
     workload: name,
     measure: "longest wait of a write ms",
     ours: wait,
-    etcd: etcd?.get(name),
+    etcd: theirs?.get(name),
     target: { of: "ours", atMost: WAIT_MS_MAX },
   }));
 }
 
 /** The longest wait during each work that the contender has, by its name. */
-export function waitsDuring(works: readonly Work[], contender: Contender, progress: Progress): Promise<[string, number][]> {
+export function waitsDuring(works: readonly Work[], contender: Contender, progress: Progress): Promise<Waits> {
   const ours = contender.name === "quorate";
   return withServers([contender], ours ? RECIPE_FLAGS : [], async ([server]) => {
-    const waits: [string, number][] = [];
+    const waits: Waits = [];
     for (const work of works.filter(({ onlyOurs }) => ours || onlyOurs !== true)) {
       const end = await work.prepare?.(server!);
       const found = await longestWait(server!, ours ? work : evenIfRefused(work, progress)).finally(() => end?.());
