@@ -42,6 +42,21 @@ function expiring(leases: number): Work {
   };
 }
 
+function expiringDirectories(count: number): Work {
+  let endMs = 0;
+  const form = { method: "PUT", headers: { "content-type": "application/x-www-form-urlencoded" } };
+  return {
+    name: `${count} directories of v2 with as many keys in all that expire at once`,
+    onlyOurs: true,
+    prepare: async (server) => {
+      endMs = performance.now() + LEASE_SECONDS * 1_000;
+      await atOnce(count, (n) => ask(server, `/v2/keys/expiring/${n}`, `dir=true&ttl=${LEASE_SECONDS}`, form));
+      await putAll(server, KEYS, (n) => ({ key: `/expiring/${n % count}/${n}`, value: valueOf(n) }));
+    },
+    do: () => sleep(endMs + 3_000 - performance.now()),
+  };
+}
+
 function ofDeletion(): Work {
   let revision = 0;
   return {
@@ -76,5 +91,6 @@ export const WATCH_WORKS: readonly Work[] = [
   },
   expiring(200),
   expiring(1_000),
+  expiringDirectories(500),
   ofDeletion(),
 ];

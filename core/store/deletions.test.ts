@@ -43,6 +43,20 @@ test.each<[CommandBody, number]>([
   expect(filled().machine.effortOf(command)).toBe(keys);
 });
 
+test("the keys in a directory of v2 count when it expires", () => {
+  const { machine, apply } = filled();
+  const unconditional = { prevValue: null, prevIndex: null, prevExist: null, recursive: false, refresh: false };
+  apply({ kind: "v2", method: "put", path: ascii("/d"), dir: true, value: EMPTY, ttlSeconds: 5, ...unconditional });
+  apply({
+    kind: "txn",
+    ...txnOf(
+      [],
+      Array.from({ length: 99 }, (_, n) => putOp(ascii(`/d/${n}`), EMPTY)),
+    ),
+  });
+  expect(machine.effortOf({ kind: "leaseRevoke", id: machine.leaseTable.all().at(-1)!.id, term: 0 })).toBe(4_000);
+});
+
 test("a range is deleted as its keys would be one by one, also if it was prepared while others wrote", () => {
   const [quick, plain] = [filled(), filled()];
   const late = putOp(name(5_000), ascii("late"));

@@ -25,10 +25,11 @@ export function deletionsOf(command: CommandBody, { store, leases }: Transaction
   const inBranch = (operations: readonly Operation[]): number =>
     operations.reduce((keys, one) => keys + (one.op === "delete" ? inRange(one) : one.op === "txn" ? inTxn(one) : 0), 0);
   const inTxn = ({ success, failure }: TxnRequest): number => Math.max(inBranch(success), inBranch(failure));
-  let keys = 0;
-  if (command.kind === "delete") keys = inRange(command);
-  else if (command.kind === "txn") keys = inTxn(command);
-  else if (command.kind === "leaseRevoke") keys = leases.keyCount(command.id);
-  else if (command.kind === "v2" && command.method === "delete" && command.recursive) keys = inRange(below(directoryKey(command.path)));
-  return keys;
+  if (command.kind === "delete") return inRange(command);
+  if (command.kind === "txn") return inTxn(command);
+  if (command.kind === "v2") return command.method === "delete" && command.recursive ? inRange(below(directoryKey(command.path))) : 0;
+  if (command.kind !== "leaseRevoke") return 0;
+  // A directory of v2 expires with all that is in it.
+  const path = leases.get(command.id)?.v2?.path;
+  return Math.max(leases.keyCount(command.id), path === undefined ? 0 : inRange(below(directoryKey(path))));
 }
