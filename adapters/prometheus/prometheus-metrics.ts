@@ -280,6 +280,16 @@ function addGrpc(page: Page, { grpc, grpcTraffic, table }: MetricsSources): void
   const byMethod = (read: (calls: MethodCalls) => number) => () =>
     grpc().map((method) => [labelsOf(method), read(callsOf(method, table))] as const);
   const counted = "as in etcd, with unary calls through the JSON gateway";
+  // Also those that nobody called: a difference or a rate of a missing counter is missing too.
+  // Before the started ones, because calls go on while the page is made, and dashboards subtract the two.
+  page.labelled("counter", "grpc_server_handled_total", "Completed calls, successful or not.", ["grpc_code", ...labels], () =>
+    grpc().flatMap((method) => {
+      const { handled } = callsOf(method, table);
+      return [OK, ...Object.values(CODES)].map(
+        (code) => [{ grpc_code: codeName(code), ...labelsOf(method) }, handled.get(code) ?? 0] as const,
+      );
+    }),
+  );
   page.labelled(
     "counter",
     "grpc_server_started_total",
@@ -300,15 +310,6 @@ function addGrpc(page: Page, { grpc, grpcTraffic, table }: MetricsSources): void
     `Messages to clients, ${counted}.`,
     labels,
     byMethod(({ sent }) => sent),
-  );
-  // Also those that nobody called: a difference or a rate of a missing counter is missing too.
-  page.labelled("counter", "grpc_server_handled_total", "Completed calls, successful or not.", ["grpc_code", ...labels], () =>
-    grpc().flatMap((method) => {
-      const { handled } = callsOf(method, table);
-      return [OK, ...Object.values(CODES)].map(
-        (code) => [{ grpc_code: codeName(code), ...labelsOf(method) }, handled.get(code) ?? 0] as const,
-      );
-    }),
   );
   const durations = "Seconds from a call to its status, without streams and methods that wait for other clients.";
   page.labelledHistogram("grpc_server_handling_seconds", durations, () =>
