@@ -2,6 +2,7 @@
 import http from "node:http";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
 import { keyOf, putRequest, valueOf } from "../load/requests.ts";
+import { runLoad } from "../load/run-load.ts";
 import { ALL, type Burst, KEYS, WATCHES, type Work, ask, fill, newWatch, putAll, sendBurst } from "./work.ts";
 
 const WATCHERS = 100_000;
@@ -53,6 +54,22 @@ export const CROWD_WORKS: readonly Work[] = [
       await putAll(server, KEYS, (n) => ({ key: keyOf(n), value: valueOf(n), lease: String(1 + (n % LEASES)) }));
     },
     do: (server) => ask(server, "/v3/kv/deleterange", JSON.stringify(ALL)),
+  },
+  {
+    name: "recursive DELETE /v2/keys, the same",
+    onlyOurs: true,
+    prepare: (server) => putAll(server, KEYS, (n) => ({ key: keyOf(n), value: valueOf(n), lease: String(1 + (n % LEASES)) })),
+    do: (server) => ask(server, "/v2/keys/bench?recursive=true", undefined, { method: "DELETE" }),
+  },
+  {
+    name: "recursive DELETE /v2/keys of 100,000 keys with a TTL each",
+    onlyOurs: true,
+    prepare: async ({ port }) => {
+      const put = { method: "PUT", contentType: "application/x-www-form-urlencoded", body: "value=v&ttl=3600" };
+      const requests = Array.from({ length: KEYS / 2 }, (_, n) => ({ ...put, path: `/v2/keys/expiring/${n}` }));
+      await runLoad({ port, connections: 64, requests, once: true }, "node");
+    },
+    do: (server) => ask(server, "/v2/keys/expiring?recursive=true", undefined, { method: "DELETE" }),
   },
   {
     name: "revoking a lease that has every fifth key",

@@ -1,6 +1,7 @@
 /** The keeper of leases over a log in memory, of which each test decides when an entry is applied and which leader comes next. */
 import { describe, expect, test } from "vitest";
-import type { Bytes } from "../bytes/bytes.ts";
+import { gate } from "../../test/helpers/gate.ts";
+import { type Bytes, EMPTY, ascii } from "../bytes/bytes.ts";
 import type { Command, CommandBody, StoreCommand } from "../store/command.ts";
 import { SHARED_LEASES_FROM } from "../store/lease/shared-lease-ids.ts";
 import { StateMachine } from "../store/state-machine.ts";
@@ -271,6 +272,49 @@ describe("LeaseKeeper", () => {
     expect(next.state.leaseCount()).toBe(count - 1);
     await world.run(30_000);
     expect(next.state.leaseCount()).toBe(0);
+  });
+
+  test("an expiry that waits for its turn spares a lease that was granted again meanwhile", async () => {
+    const world = await withLease();
+    const { leader } = world;
+    const turn = gate();
+    const propose = leader.propose.bind(leader);
+    leader.propose = async (body) => (await turn.promise, leader.keeper.admit(body as StoreCommand), propose(body));
+    await world.run((TTL + 2) * 1_000);
+    void propose({ kind: "leaseRevoke", id: "9", term: 0 });
+    void propose({ kind: "leaseGrant", id: "9", ttlSeconds: 60 });
+    await leader.apply();
+    turn.resolve();
+    expect(await world.lifeOf("9")).toBe(60);
+  });
+
+  test("the deadlines of a deleted directory are forgotten in slices, but not that of a lease that is granted again", async () => {
+    const world = new World();
+    const { leader } = world;
+    await world.run(1_000);
+    const node = {
+      kind: "v2",
+      value: EMPTY,
+      dir: false,
+      recursive: true,
+      refresh: false,
+      prevValue: null,
+      prevIndex: null,
+      prevExist: null,
+    } as const;
+    for (let n = 0; n < LEASE_LOOKS_AT_ONCE + 10; n++)
+      void leader.propose({ ...node, method: "put", path: ascii(`/d/${n}`), ttlSeconds: 30 });
+    await leader.apply();
+    const { id } = leader.state.leaseTable.all().at(-1)!;
+    const pause = gate();
+    world.pause = () => pause.promise;
+    void leader.propose({ ...node, method: "delete", path: ascii("/d"), ttlSeconds: null });
+    void leader.propose({ kind: "leaseGrant", id, ttlSeconds: 60 });
+    await leader.apply();
+    expect(leader.keeper.nextDutyMs).toBe(world.now + 30_000);
+    pause.resolve();
+    await leader.apply();
+    expect(leader.keeper.nextDutyMs).toBe(world.now + 60_000);
   });
 
   test("the leader allows no more leases than there is room for, except shared ones and new TTLs of nodes that have one", async () => {

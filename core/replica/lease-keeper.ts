@@ -98,9 +98,21 @@ export class LeaseKeeper {
         options.stats.leasesRevoked++;
         this.#deadlines.delete(id);
       },
+      revokedAll: (ids) => {
+        options.stats.leasesRevoked += ids.length;
+        if (options.termLed() !== null) options.background("forgetting deadlines", () => this.#forget(ids));
+      },
       checkpointed: () => {}, // only used by the next leader
       reset: () => this.#deadlines.clear(),
     });
+  }
+
+  /** Deletes the deadlines of leases that are gone, in slices. Each may be granted again in the meantime. */
+  async #forget(ids: readonly LeaseId[]): Promise<void> {
+    for (const [at, id] of ids.entries()) {
+      if (at % LEASE_LOOKS_AT_ONCE === LEASE_LOOKS_AT_ONCE - 1) await this.#options.pause();
+      if (this.#table.get(id) === undefined) this.#deadlines.delete(id);
+    }
   }
 
   /** When `lead` has to be called next, on the monotonic clock; undefined if there are no leases. */
@@ -120,14 +132,20 @@ export class LeaseKeeper {
 
   /**
    * Refuses a command that needs another lease if there is no room for it. Only the leader does, since it also knows about those of other
-   * members.
-   * @throws QuorateError tooManyLeases
+   * members. It also drops the expiry of a lease that was granted again while that waited for its turn.
+   * @throws QuorateError tooManyLeases, leaseNotFound
    */
   admit(command: StoreCommand): void {
     const { termLed, isFull, stats } = this.#options;
+    if (command.kind === "leaseRevoke" && command.term !== 0 && !this.#isEnding(command.id)) throw errLeaseNotFound();
     if (termLed() === null || !this.#needsLease(command) || !isFull()) return;
     stats.leasesRefused++;
     throw errTooManyLeases();
+  }
+
+  /** Whether a lease has expired, and is not revoked yet. */
+  #isEnding(id: LeaseId): boolean {
+    return this.#table.get(id) !== undefined && this.#deadlines.deadline(id) === undefined;
   }
 
   /** Leases that clients share do not count: they are few, and some are needed to free space. */
@@ -306,7 +324,7 @@ export class LeaseKeeper {
       if (id === undefined) return;
       this.#revokeCredit--;
       propose({ kind: "leaseRevoke", id, term }).then(onExpired, (error: unknown) => {
-        if (this.#table.get(id) === undefined) return;
+        if (!this.#isEnding(id)) return;
         if (termLed() !== null) this.#deadlines.set(id, clock.monotonicMs() + REVOKE_RETRY_MS);
         onNotice("warn", "revoking an expired lease failed and will be retried", { lease: id, error: String(error) });
       });

@@ -57,6 +57,58 @@ test("the keys in a directory of v2 count when it expires", () => {
   expect(machine.effortOf({ kind: "leaseRevoke", id: machine.leaseTable.all().at(-1)!.id, term: 0 })).toBe(4_000);
 });
 
+test.each([[[]], [["/d//faulty", "/d/./faulty"]]])(
+  "a large directory of v2 is deleted with its TTLs as a small one is, beside %j",
+  (faulty) => {
+    const stateAfter = (how: "delete" | "expire", isQuick: boolean) => {
+      const { machine, apply } = filled();
+      const { leaseTable } = machine;
+      if (!isQuick) Object.assign(leaseTable, { detachRange: undefined });
+      const node = {
+        kind: "v2",
+        value: EMPTY,
+        prevValue: null,
+        prevIndex: null,
+        prevExist: null,
+        recursive: true,
+        refresh: false,
+      } as const;
+      const newTtl = (path: string, dir = false): string => {
+        apply({ ...node, method: "put", path: ascii(path), dir, ttlSeconds: 5 });
+        return leaseTable.all().at(-1)!.id;
+      };
+      const attach = (id: string, ...keys: string[]): void =>
+        apply({
+          kind: "txn",
+          ...txnOf(
+            [],
+            keys.map((key) => putOp(ascii(key), EMPTY, id)),
+          ),
+        });
+      const own = newTtl("/d", true);
+      const ids = Array.from({ length: 1_100 }, (_, n) => newTtl(`/d/${n}`));
+      for (const path of ["/c", "/e"]) attach(newTtl(path), `${path}/other`);
+      attach(ids[1]!, "/d/second", "/d/third");
+      attach(ids[2]!, "/c/outside");
+      attach(ids[3]!, "/c/first", "/e/last");
+      attach("0", "/d/4"); // its TTL is left without a key
+      attach("7", "/d/5");
+      faulty.forEach((key, at) => attach(ids[6 + at]!, key));
+      let revoked = 0;
+      leaseTable.listen({ granted: () => {}, revoked: () => revoked++, checkpointed: () => {}, reset: () => {} });
+      apply(
+        how === "expire"
+          ? { kind: "leaseRevoke", id: own, term: 1 }
+          : { ...node, method: "delete", path: ascii("/d"), dir: true, ttlSeconds: null },
+      );
+      machine.check();
+      expect(revoked).toBe(1_097 - faulty.length);
+      return [machine.hash(), machine.leaseCount(), leaseTable.all().map(({ id }) => [id, leaseTable.keys(id)])];
+    };
+    for (const how of ["delete", "expire"] as const) expect(stateAfter(how, true)).toEqual(stateAfter(how, false));
+  },
+);
+
 test("a range is deleted as its keys would be one by one, also if it was prepared while others wrote", () => {
   const [quick, plain] = [filled(), filled()];
   const late = putOp(name(5_000), ascii("late"));

@@ -202,7 +202,7 @@ export class StateMachine implements StoreView {
       leases,
       put: (key, value, lease) => this.#keys.put(key, value, lease),
       delete: (key) => this.#keys.delete(key),
-      deleteRange: (range, includes) => this.#keys.deleteRange(range, includes),
+      deleteNodes: (range, includes, except) => this.#keys.deleteNodes(range, includes, except),
       commit: (note) => {
         this.#commit(versions.commit(note, this.#clockMs, this.#author));
         return versions.revision;

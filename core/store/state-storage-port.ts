@@ -32,6 +32,14 @@ export interface StateVersions extends VersionStore {
   adopt(loaded: LoadedVersions): void;
 }
 
+/** What the deletion of a directory of v2 leaves alone. */
+export interface DeletedDirectory {
+  /** Whether a key of the range belongs to it; undefined if all do. */
+  readonly includes: ((key: Bytes) => boolean) | undefined;
+  /** A lease that stays in any case. */
+  readonly except: LeaseId | null;
+}
+
 /**
  * The replicated part of leases: their TTLs, and the keys attached to them. There are no clocks here.
  * Invariant: a key is attached to a lease if and only if its current version names that lease (maintained by `LeasedKeys`).
@@ -63,8 +71,11 @@ export interface LeaseTable {
   detach(id: LeaseId, key: Bytes): void;
   /** Detaches all keys. @returns them in any order; empty if there is no such lease */
   detachAll(id: LeaseId): Bytes[];
-  /** Detaches all keys of a range, whatever their leases. Looks at all attached keys. Left out by tables in which that takes too long. */
-  detachRange?(range: KeyRange): void;
+  /**
+   * Detaches all keys of a range, whatever their leases. Looks at all leases. Left out by tables in which that takes too long.
+   * @param directory given if v2 deletes them, which also removes the TTLs that are left without keys
+   */
+  detachRange?(range: KeyRange, directory?: DeletedDirectory): void;
   /** A new array of the attached keys, in byte order. Empty if there is no such lease. @param isSorted false if any order will do */
   keys(id: LeaseId, isSorted?: boolean): Bytes[];
   /** Few of the attached keys, such that a right covers all if it covers these. Which they are may differ between members. */

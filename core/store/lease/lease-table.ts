@@ -11,7 +11,7 @@ import { assert, must } from "../../invariant.ts";
 import { type KeyRange, type LeaseId, NO_LEASE } from "../command.ts";
 import { leaseHash } from "../hash.ts";
 import { isInRange } from "../mvcc/key-range.ts";
-import type { LeaseTable } from "../state-storage-port.ts";
+import type { DeletedDirectory, LeaseTable } from "../state-storage-port.ts";
 import { KeySet, type Right } from "./key-set.ts";
 import { LeaseMap } from "./lease-map.ts";
 import { type Page, PagedList } from "./paged-list.ts";
@@ -48,6 +48,8 @@ export interface Lease {
 export interface LeaseListener {
   granted(id: LeaseId, ttlSeconds: number): void;
   revoked(id: LeaseId): void;
+  /** Called instead, if it is there, for the many TTLs of a directory. */
+  revokedAll?(ids: readonly LeaseId[]): void;
   checkpointed(id: LeaseId, remainingMs: number): void;
   /** The whole table was replaced, by a snapshot. All leases must be read again. */
   reset(): void;
@@ -57,6 +59,8 @@ export interface LeaseListener {
 interface Row extends Lease {
   keys: null | Bytes | KeySet;
   page: Page<Row> | null;
+  /** Its part of the table's hash. A single command may remove 100,000 leases, and has no time to compute it again. */
+  hash: number;
 }
 
 /** Implements `LeaseTable` in memory. */
@@ -96,7 +100,7 @@ export class MemoryLeaseTable implements LeaseTable {
   grant(id: LeaseId, ttlSeconds: number, v2: V2Expiry | null): Lease {
     if (id === NO_LEASE) throw errLeaseNotFound();
     if (ttlSeconds > LEASE_TTL_SECONDS_MAX) throw errLeaseTtlTooLarge();
-    const row: Row = { id, ttlSeconds, remainingMs: null, v2, keys: null, page: null };
+    const row: Row = { id, ttlSeconds, remainingMs: null, v2, keys: null, page: null, hash: 0 };
     if (!this.#add(row)) throw errLeaseExists();
     this.#listener?.granted(id, ttlSeconds);
     return row;
@@ -105,14 +109,15 @@ export class MemoryLeaseTable implements LeaseTable {
   /** Adds a lease of a snapshot, before anybody listens. @returns false if there is one with its id */
   add({ id, ttlSeconds, remainingMs, v2 }: Lease): boolean {
     const isPart = remainingMs !== null && remainingMs < ttlSeconds * 1000;
-    return this.#add({ id, ttlSeconds, remainingMs: isPart ? remainingMs : null, v2, keys: null, page: null });
+    return this.#add({ id, ttlSeconds, remainingMs: isPart ? remainingMs : null, v2, keys: null, page: null, hash: 0 });
   }
 
   #add(row: Row): boolean {
     if (this.#rows.get(row.id) !== undefined) return false;
     this.#rows.set(row.id, row);
     this.#list.push(row);
-    this.#hash = (this.#hash + leaseHash(row)) >>> 0;
+    row.hash = leaseHash(row) | 0;
+    this.#hash = (this.#hash + row.hash) >>> 0;
     if (row.v2 !== null) this.#v2Count++;
     return true;
   }
@@ -128,11 +133,16 @@ export class MemoryLeaseTable implements LeaseTable {
     const row = this.#rows.get(id);
     if (row === undefined) throw errLeaseNotFound();
     assert(row.keys === null, () => `lease ${id} is removed while ${this.keyCount(id)} keys are attached to it`);
-    this.#rows.delete(id);
     this.#list.remove(row);
-    if (row.v2 !== null) this.#v2Count--;
-    this.#hash = (this.#hash - leaseHash(row)) >>> 0;
+    this.#forget(row);
     this.#listener?.revoked(id);
+  }
+
+  /** Takes a lease out of everything but the list. */
+  #forget(row: Row): void {
+    this.#rows.delete(row.id);
+    if (row.v2 !== null) this.#v2Count--;
+    this.#hash = (this.#hash - row.hash) >>> 0;
   }
 
   checkpoint(id: LeaseId, remainingMs: number): boolean {
@@ -146,10 +156,12 @@ export class MemoryLeaseTable implements LeaseTable {
       v2,
       keys,
       page: null,
+      hash: 0,
     };
+    changed.hash = leaseHash(changed) | 0;
     this.#rows.set(id, changed);
     this.#list.replace(row, changed);
-    this.#hash = (this.#hash - leaseHash(row) + leaseHash(changed)) >>> 0;
+    this.#hash = (this.#hash - row.hash + changed.hash) >>> 0;
     this.#listener?.checkpointed(id, remainingMs);
     return true;
   }
@@ -180,13 +192,18 @@ export class MemoryLeaseTable implements LeaseTable {
     return keys === null ? [] : typeof keys === "string" ? [keys] : keys.list();
   }
 
-  detachRange(range: KeyRange): void {
-    for (const row of this.#list.toArray()) {
-      const { keys } = row;
-      if (keys === null) continue;
-      if (typeof keys === "string" ? isInRange(keys, range) : isInRange(keys.first, range) && isInRange(keys.last, range)) row.keys = null;
-      else if (typeof keys !== "string") for (const key of keys.list()) if (isInRange(key, range)) this.detach(row.id, key);
-    }
+  detachRange(range: KeyRange, directory?: DeletedDirectory): void {
+    const removed: LeaseId[] = [];
+    this.#list.removeAll((row) => {
+      if (row.keys === null || (row.keys = keysOutside(row.keys, range, directory?.includes)) !== null) return false;
+      if (directory === undefined || row.v2 === null || row.id === directory.except) return false;
+      this.#forget(row);
+      removed.push(row.id);
+      return true;
+    });
+    if (removed.length === 0) return;
+    if (this.#listener?.revokedAll !== undefined) this.#listener.revokedAll(removed);
+    else for (const id of removed) this.#listener?.revoked(id);
   }
 
   keys(id: LeaseId, isSorted = true): Bytes[] {
@@ -250,4 +267,15 @@ export class MemoryLeaseTable implements LeaseTable {
     this.#listener?.reset();
     for (const row of this.#list.toArray()) this.#listener?.granted(row.id, row.ttlSeconds);
   }
+}
+
+/** The keys of a lease without those in a range. A set is changed in place. @param includes which of those; default: all */
+function keysOutside(keys: Bytes | KeySet, range: KeyRange, includes?: (key: Bytes) => boolean): Row["keys"] {
+  const isGone = (key: Bytes): boolean => isInRange(key, range) && includes?.(key) !== false;
+  if (typeof keys === "string") return isGone(keys) ? null : keys;
+  const [hasFirst, hasLast] = [isInRange(keys.first, range), isInRange(keys.last, range)];
+  if (hasFirst && hasLast && includes === undefined) return null;
+  if (keys.last < range.key || (!hasFirst && keys.first > range.key)) return keys;
+  for (const key of keys.list()) if (isGone(key)) keys.detach(key);
+  return keys.size > 1 ? keys : (keys.list()[0] ?? null);
 }

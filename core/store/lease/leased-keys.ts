@@ -14,9 +14,14 @@ const MANY_KEYS = 1_000;
 const OTHERS_MAX = 8;
 
 /** If there are no more keys and leases for each key of a range, it is quicker to look at all leases than for that of each key. */
-const LARGE_PART = 8;
+const LARGE_PART = 32;
 
 const areMany = (keys: number, bytes: number): boolean => keys + looksFor(bytes) >= MANY_KEYS;
+
+/** Removes a TTL of v2 that has lost its key. Leases of v3 clients stay, and so do TTLs to which such a client has attached another key. */
+export function dropUnusedTtl(leases: LeaseTable, id: LeaseId): void {
+  if (leases.get(id)?.v2 && leases.keyCount(id) === 0) leases.remove(id);
+}
 
 interface NewVersion {
   readonly key: Bytes;
@@ -75,11 +80,30 @@ export class LeasedKeys {
 
   /** Like `deleteRange`. @returns only the number of keys, which is quicker if they are a large part of the store */
   deleteAll(range: KeyRange): number {
+    if (this.#countIfLarge(range) === null) return this.deleteRange(range).count;
+    this.#leases.detachRange!(range);
+    return this.#store.deleteRange(range, { wantsLeased: false }).count;
+  }
+
+  /**
+   * Deletes the keys of a directory of v2, and the TTLs that have no others.
+   * @param includes whether a key of the range belongs to the directory @param except a lease that the caller removes itself
+   */
+  deleteNodes(range: KeyRange, includes: (key: Bytes) => boolean, except: LeaseId | null): void {
+    const all = this.#countIfLarge(range);
+    if (all === null) {
+      for (const { lease } of this.deleteRange(range, includes).leased) if (lease !== except) dropUnusedTtl(this.#leases, lease);
+      return;
+    }
+    const { count } = this.#store.deleteRange(range, { includes, wantsLeased: false });
+    this.#leases.detachRange!(range, { includes: count === all ? undefined : includes, except });
+  }
+
+  /** @returns the number of keys in a range; null unless it is quicker to look at all leases than for that of each key */
+  #countIfLarge(range: KeyRange): number | null {
     const [store, leases] = [this.#store, this.#leases];
     const count = leases.detachRange === undefined ? 0 : store.count(range);
-    if (count < MANY_KEYS || store.keyCount + leases.size > LARGE_PART * count) return this.deleteRange(range).count;
-    leases.detachRange!(range);
-    return store.deleteRange(range, { wantsLeased: false }).count;
+    return count < MANY_KEYS || store.keyCount + leases.size > LARGE_PART * count ? null : count;
   }
 
   /** Detaches the keys of leases that lose many keys, and all of them, which is much quicker than one by one. @returns these leases */

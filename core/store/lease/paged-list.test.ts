@@ -18,6 +18,9 @@ test("keeps the order of an array while it grows, is emptied, and grows again", 
       else if (random.chance(10)) list.replace(model.splice(at, 1, item)[0]!, item);
       else list.remove(model.splice(at, 1)[0]!);
     }
+    const isGone = (one: Item): boolean => one.id % 7 === 0 || one.id > id - 1_000;
+    list.removeAll(isGone);
+    model.splice(0, model.length, ...model.filter((one) => !isGone(one)));
     expect(list.toArray().map((one) => one.id)).toEqual(model.map((one) => one.id));
     expect(list.length).toBe(model.length);
   }

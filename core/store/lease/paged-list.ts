@@ -39,6 +39,17 @@ export class PagedList<Item extends { page: Page<Item> | null }> {
     this.#length--;
   }
 
+  /** Removes the items for which a function returns true. It gets each of them once, and must not use the list. */
+  removeAll(isGone: (item: Item) => boolean): void {
+    for (const page of this.#pages) {
+      let kept = 0;
+      for (let at = 0; at < page.length; at++) if (!isGone(page[at]!)) page[kept++] = page[at]!;
+      this.#length -= page.length - kept;
+      page.length = kept;
+      if (kept === 0) this.#pages.delete(page);
+    }
+  }
+
   /** A new array. Takes about ten milliseconds for a million. */
   toArray(): Item[] {
     const all: Item[] = [];

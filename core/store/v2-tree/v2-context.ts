@@ -11,7 +11,7 @@
 import type { Bytes } from "../../bytes/bytes.ts";
 import type { KeyRange, KeyValue, LeaseId } from "../command.ts";
 import type { LeaseTable } from "../state-storage-port.ts";
-import type { DeletedKeys, VersionHead, VersionStore } from "../version-store-port.ts";
+import type { VersionHead, VersionStore } from "../version-store-port.ts";
 import type { V2Note } from "./v2-command.ts";
 
 /** What the v2 tree needs from the state machine. */
@@ -23,8 +23,8 @@ export interface V2Context {
   put(key: Bytes, value: Bytes, lease: LeaseId): KeyValue;
   /** Deletes a key. @returns the deleted version; undefined if the key does not exist */
   delete(key: Bytes): VersionHead | undefined;
-  /** See `VersionStore.deleteRange`. */
-  deleteRange(range: KeyRange, includes: (key: Bytes) => boolean): DeletedKeys;
+  /** See `LeasedKeys.deleteNodes`. */
+  deleteNodes(range: KeyRange, includes: (key: Bytes) => boolean, except: LeaseId | null): void;
   /**
    * Commits the writes as revision `store.openRevision`, and notifies watchers.
    * @returns the current revision, which is the same as before if nothing was written

@@ -326,7 +326,7 @@ describe("effort", () => {
       leases,
       put: (key, value, lease) => leased.put(key, value, lease),
       delete: (key) => leased.delete(key),
-      deleteRange: (range, includes) => leased.deleteRange(range, includes),
+      deleteNodes: (range, includes, except) => leased.deleteNodes(range, includes, except),
       commit: () => store.revision,
     });
     return { store, v2 };

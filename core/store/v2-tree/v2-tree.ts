@@ -16,7 +16,7 @@ import { type Bytes, EMPTY, prefixEnd } from "../../bytes/bytes.ts";
 import { assert, verify } from "../../invariant.ts";
 import { type KeyValue, type LeaseId, NO_LEASE } from "../command.ts";
 import type { Lease } from "../lease/lease-table.ts";
-import type { DeletedKeys } from "../version-store-port.ts";
+import { dropUnusedTtl } from "../lease/leased-keys.ts";
 import { type V2Action, type V2Command, type V2Node, type V2Note, type V2Result, isRemoval } from "./v2-command.ts";
 import type { V2Context } from "./v2-context.ts";
 import {
@@ -211,15 +211,15 @@ function removeNode(prev: V2Node, action: V2Action, context: V2Context, except: 
   const { path, createdIndex } = prev;
   const index = context.store.openRevision;
   const own = context.delete(path);
-  const below = prev.value === null ? deleteBelow(path, context) : [];
-  for (const kv of own === undefined ? below : [own, ...below]) if (kv.lease !== except) dropLease(kv, context);
+  if (prev.value === null) deleteBelow(path, context, except);
+  if (own !== undefined && own.lease !== except) dropLease(own, context);
   return commit(action, { path, value: null, createdIndex, modifiedIndex: index, expiresAt: null }, prev, false, context);
 }
 
-/** Deletes the marker of a directory and all nodes below it. @returns those with a lease */
-function deleteBelow(path: Bytes, context: V2Context): DeletedKeys["leased"] {
+/** Deletes the marker of a directory and all nodes below it. */
+function deleteBelow(path: Bytes, context: V2Context, except: LeaseId | null): void {
   const prefix = directoryKey(path);
-  return context.deleteRange({ key: prefix, end: prefixEnd(prefix) }, (key) => afterFaulty(key) === undefined).leased;
+  context.deleteNodes({ key: prefix, end: prefixEnd(prefix) }, (key) => afterFaulty(key) === undefined, except);
 }
 
 function deleteKey(key: Bytes, context: V2Context): void {
@@ -233,14 +233,9 @@ function grant(path: Bytes, ttlSeconds: number | null, expiresAt: number | null,
   return leases.grant(leases.unusedId(store.openRevision), ttlSeconds, { path, expiresAt }).id;
 }
 
-/**
- * Removes the TTL of a version that was replaced or deleted. Leases granted by v3 clients are kept, and so are TTLs to which a v3 client
- * has attached another key.
- */
+/** Removes the TTL of a version that was replaced or deleted. */
 function dropLease(kv: Pick<KeyValue, "lease">, context: V2Context): void {
-  if (kv.lease === NO_LEASE) return;
-  const { leases } = context;
-  if (leases.get(kv.lease)?.v2 && leases.keyCount(kv.lease) === 0) leases.remove(kv.lease);
+  if (kv.lease !== NO_LEASE) dropUnusedTtl(context.leases, kv.lease);
 }
 
 function commit(action: V2Action, node: V2Node, prev: V2Node | null, silent: boolean, context: V2Context): V2Result {
