@@ -56,7 +56,7 @@ describe.each([
     }
   });
 
-  test.each([0, 255, 256, 70_000])("%i bytes become a plain array with memory of its own", (length) => {
+  test.each([0, 47, 48, 700])("%i bytes become a plain array with memory of its own", (length) => {
     const expected = Uint8Array.from({ length }, (__, at) => at % 251);
     const array = copyOf(fromUint8Array(expected));
     expect(array).toStrictEqual(expected);

@@ -93,6 +93,8 @@ test.each([[[]], [["/d//faulty", "/d/./faulty"]]])(
       attach(ids[3]!, "/c/first", "/e/last");
       attach("0", "/d/4"); // its TTL is left without a key
       attach("7", "/d/5");
+      apply({ kind: "leaseGrant", id: "8", ttlSeconds: 60 });
+      attach("8", "/d/only");
       faulty.forEach((key, at) => attach(ids[6 + at]!, key));
       let revoked = 0;
       leaseTable.listen({ granted: () => {}, revoked: () => revoked++, checkpointed: () => {}, reset: () => {} });
