@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { ascii, successor } from "../../bytes/bytes.ts";
+import { putOp, txnOf } from "../../recipes/requests.ts";
 import type { CommandBody } from "../../store/command.ts";
 import { StateMachine } from "../../store/state-machine.ts";
 import { ReplyMemory } from "../reply-memory.ts";
@@ -29,7 +30,7 @@ function storeWith(
     signal: new AbortController().signal,
   } as unknown as Call;
   const range = { key, end: successor(key) };
-  return { call, range, machine };
+  return { call, range, machine, apply };
 }
 
 const revisions = ({ changes }: Awaited<ReturnType<typeof pastChanges>>) => changes.map(({ kv }) => kv.modRevision);
@@ -42,6 +43,22 @@ test("the changes end with the revision of the reply, although others are made m
   });
   const found = await pastChanges(call, range, { max: 3 });
   expect([found.revision, revisions(found)]).toEqual([201, [201, 200, 199]]);
+});
+
+test("the changes of one large revision are looked at in slices", async () => {
+  let [sincePause, most] = [0, 0];
+  const { call, apply } = storeWith(0, () => void (sincePause = 0));
+  const keys = Array.from({ length: 2_500 }, (_, n) => ascii(`k${1_000 + n}`));
+  apply({
+    kind: "txn",
+    ...txnOf(
+      [],
+      keys.map((key) => putOp(key, key)),
+    ),
+  });
+  const isWanted = (): boolean => (most = Math.max(most, ++sincePause)) > 0;
+  const { changes } = await pastChanges(call, { key: ascii("k"), end: ascii("l") }, { max: 2_000, isWanted });
+  expect([changes.map(({ kv }) => kv.key), most]).toEqual([keys.slice(500).toReversed(), 1_000]);
 });
 
 test("neither values nor more than 8 MiB of keys are kept", async () => {

@@ -1,6 +1,7 @@
 /** Changes of keys since the last compaction. */
 import { EMPTY } from "../../bytes/bytes.ts";
 import type { KeyRange } from "../../store/command.ts";
+import { KeySlices } from "../../store/mvcc/read-budget.ts";
 import type { WatchEvent, Watcher } from "../../store/watch/watcher.ts";
 import { readOf } from "../../recipes/requests.ts";
 import { errBrokenOff } from "../sliced-reply.ts";
@@ -8,6 +9,8 @@ import { PAGE_BYTES_MAX, flagParam } from "./fields.ts";
 import type { Call } from "./operation.ts";
 
 const STEP_BYTES_MAX = 64 * 1024;
+/** Number of events that a reader looks at without a pause. */
+const SLICE_EVENTS = 1_000;
 /** A reader of more revisions waits for its turn before the first step too, and for about the memory that it will keep. */
 const FEW_REVISIONS = 16;
 const READER_BYTES = 512 * 1024;
@@ -102,7 +105,11 @@ export async function eachStep(
     for (let step = watcher.take(STEP_BYTES_MAX); step !== undefined; step = watcher.take(STEP_BYTES_MAX)) {
       if (step.kind !== "events" && step.compactRevision > member.store.compactedRevision) throw errBrokenOff();
       if (step.kind !== "events") return false;
-      await take(step.events.filter(({ kv }) => kv.modRevision <= revision));
+      for (const [at, events] of slicesOf(step.events, revision)) {
+        if (at > 0) await services.pause();
+        signal.throwIfAborted();
+        await take(events);
+      }
       if (step.revision >= revision) break;
       await services.pause();
       signal.throwIfAborted();
@@ -112,4 +119,16 @@ export async function eachStep(
     claim?.end();
   }
   return true;
+}
+
+/** The events up to a revision, each slice with the position of its first. A step has whole revisions, and one may have deleted all keys. */
+function* slicesOf(events: readonly WatchEvent[], revision: number): Generator<[number, readonly WatchEvent[]], void, void> {
+  const slices = new KeySlices(SLICE_EVENTS);
+  let [from, end] = [0, 0];
+  while (end < events.length && events[end]!.kv.modRevision <= revision) {
+    if (!slices.endsWith(events[end++]!.kv.key.length)) continue;
+    yield [from, events.slice(from, end)];
+    from = end;
+  }
+  if (end > from) yield [from, events.slice(from, end)];
 }
