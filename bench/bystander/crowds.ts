@@ -1,7 +1,7 @@
 /** A single write concerns very many: the keys of a lease, or watches. */
 import http from "node:http";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
-import { keyOf, putRequest, valueOf } from "../load/requests.ts";
+import { base64, keyOf, putRequest, valueOf } from "../load/requests.ts";
 import { runLoad } from "../load/run-load.ts";
 import { ALL, type Burst, KEYS, WATCHES, type Work, ask, fill, newWatch, putAll, sendBurst } from "./work.ts";
 
@@ -71,6 +71,24 @@ export const CROWD_WORKS: readonly Work[] = [
     },
     do: (server) => ask(server, "/v2/keys/expiring?recursive=true", undefined, { method: "DELETE" }),
   },
+  {
+    name: "transaction that deletes all keys in 100 ranges, with 100,000 leases",
+    prepare: async (server) => {
+      const grant = { method: "POST", path: "/v3/lease/grant", contentType: "application/json" };
+      const requests = Array.from({ length: KEYS / 2 }, (_, n) => ({ ...grant, body: JSON.stringify({ ID: KEYS + n, TTL: 3_600 }) }));
+      await runLoad({ port: server.port, connections: 64, requests, once: true }, "node");
+      await putAll(server, KEYS, (n) => ({ key: keyOf(n), value: "v", lease: String(KEYS + ((n * STRIDE) % (KEYS / 2))) }));
+    },
+    do: (server) => {
+      const part = (n: number) => ({ key: base64(keyOf((n * KEYS) / 100)), range_end: base64(keyOf(((n + 1) * KEYS) / 100 - 1)) });
+      return ask(
+        server,
+        "/v3/kv/txn",
+        JSON.stringify({ success: Array.from({ length: 100 }, (_, n) => ({ request_delete_range: part(n) })) }),
+      );
+    },
+  },
+  { name: "GET /v1/deletions of these keys", onlyOurs: true, do: (server) => ask(server, "/v1/deletions?prefix=/bench/&gone=1") },
   {
     name: "revoking a lease that has every fifth key",
     prepare: async (server) => {

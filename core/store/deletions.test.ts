@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { type Bytes, EMPTY, ZERO, ascii } from "../bytes/bytes.ts";
 import { withoutVerify } from "../invariant.ts";
 import { deleteOp, putOp, txnOf } from "../recipes/requests.ts";
@@ -110,6 +110,30 @@ test.each([[[]], [["/d//faulty", "/d/./faulty"]]])(
     for (const how of ["delete", "expire"] as const) expect(stateAfter(how, true)).toEqual(stateAfter(how, false));
   },
 );
+
+test("a deletion counts for more in a store with many leases", () => {
+  const { machine, apply } = filled();
+  for (let id = 10; id < 1_008; id++) apply({ kind: "leaseGrant", id: String(id), ttlSeconds: 60 });
+  expect([255, 256].map((n) => machine.effortOf({ kind: "delete", key: name(0), end: name(n), prevKv: false }))).toEqual([765, 3_000]);
+});
+
+test("the ranges of one transaction take their keys from the leases in one pass, but not those that it writes afterwards", () => {
+  const { machine, apply } = filled();
+  const passes = vi.spyOn(machine.leaseTable, "detachRange");
+  const between = (from: number, to: number) => deleteOp({ key: name(from), end: name(to) });
+  const writes = [
+    putOp(name(2), EMPTY, "9"),
+    between(1, 500),
+    { op: "txn", ...txnOf([], [between(501, 999), between(400, 450), between(1_001, 9_000)]) } as const,
+    putOp(name(3), EMPTY, "7"),
+    putOp(name(4), EMPTY, "9"),
+    putOp(name(5), EMPTY),
+  ];
+  apply({ kind: "txn", ...txnOf([], writes) });
+  machine.check();
+  expect(["7", "9"].map((id) => machine.lease(id)?.keys)).toEqual([[0, 3, 500, 999].map(name), [4, 1_000].map(name)]);
+  expect(passes).toHaveBeenCalledTimes(1);
+});
 
 test("a range is deleted as its keys would be one by one, also if it was prepared while others wrote", () => {
   const [quick, plain] = [filled(), filled()];

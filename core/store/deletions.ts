@@ -9,13 +9,17 @@ const DELETION_LOOKS = 3;
 /** The same for those of a lease, up to this effort in all. They may be scattered, and are then sorted and found one by one. */
 const LEASED_LOOKS = 40;
 const LEASED_LOOKS_MAX = 90_000;
+/** Other deletions of so many keys may find that each has a lease, if the store has as many. */
+const MANY_KEYS = 256;
 
 const below = (key: Bytes): KeyRange => ({ key, end: prefixEnd(key) });
 
 /** Looking at how many keys takes as long as the deletions of a command. */
 export function deletionEffort(command: CommandBody, context: TransactionContext): number {
   const keys = deletionsOf(command, context);
-  return Math.max(DELETION_LOOKS * keys, command.kind === "leaseRevoke" ? Math.min(LEASED_LOOKS * keys, LEASED_LOOKS_MAX) : 0);
+  const ofOthers = keys < MANY_KEYS ? 0 : DELETION_LOOKS * context.leases.size;
+  const withLeases = Math.min(LEASED_LOOKS * keys, LEASED_LOOKS_MAX, command.kind === "leaseRevoke" ? Infinity : ofOthers);
+  return Math.max(DELETION_LOOKS * keys, withLeases);
 }
 
 /** At most how many keys a command deletes by their range or their lease. 0 in a database, where counting takes as long as deleting. */

@@ -32,12 +32,12 @@ export interface StateVersions extends VersionStore {
   adopt(loaded: LoadedVersions): void;
 }
 
-/** What the deletion of a directory of v2 leaves alone. */
-export interface DeletedDirectory {
-  /** Whether a key of the range belongs to it; undefined if all do. */
-  readonly includes: ((key: Bytes) => boolean) | undefined;
-  /** A lease that stays in any case. */
-  readonly except: LeaseId | null;
+/** See `LeaseTable.detachRange`. */
+export interface DetachOptions {
+  /** Which keys of the range. Default: all. */
+  readonly includes?: ((key: Bytes) => boolean) | undefined;
+  /** If given, TTLs of v2 that lose their last key are removed, except the one with this id. */
+  readonly dropsTtlsExcept?: LeaseId | null;
 }
 
 /**
@@ -71,11 +71,8 @@ export interface LeaseTable {
   detach(id: LeaseId, key: Bytes): void;
   /** Detaches all keys. @returns them in any order; empty if there is no such lease */
   detachAll(id: LeaseId): Bytes[];
-  /**
-   * Detaches all keys of a range, whatever their leases. Looks at all leases. Left out by tables in which that takes too long.
-   * @param directory given if v2 deletes them, which also removes the TTLs that are left without keys
-   */
-  detachRange?(range: KeyRange, directory?: DeletedDirectory): void;
+  /** Detaches the keys of a range, whatever their leases. Looks at all leases. Left out by tables in which that takes too long. */
+  detachRange?(range: KeyRange, options?: DetachOptions): void;
   /** A new array of the attached keys, in byte order. Empty if there is no such lease. @param isSorted false if any order will do */
   keys(id: LeaseId, isSorted?: boolean): Bytes[];
   /** Few of the attached keys, such that a right covers all if it covers these. Which they are may differ between members. */

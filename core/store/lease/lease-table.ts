@@ -11,7 +11,7 @@ import { assert, must } from "../../invariant.ts";
 import { type KeyRange, type LeaseId, NO_LEASE } from "../command.ts";
 import { leaseHash } from "../hash.ts";
 import { isInRange } from "../mvcc/key-range.ts";
-import type { DeletedDirectory, LeaseTable } from "../state-storage-port.ts";
+import type { DetachOptions, LeaseTable } from "../state-storage-port.ts";
 import { KeySet, type Right } from "./key-set.ts";
 import { LeaseMap } from "./lease-map.ts";
 import { type Page, PagedList } from "./paged-list.ts";
@@ -192,11 +192,11 @@ export class MemoryLeaseTable implements LeaseTable {
     return keys === null ? [] : typeof keys === "string" ? [keys] : keys.list();
   }
 
-  detachRange(range: KeyRange, directory?: DeletedDirectory): void {
+  detachRange(range: KeyRange, { includes, dropsTtlsExcept }: DetachOptions = {}): void {
     const removed: LeaseId[] = [];
     this.#list.removeAll((row) => {
-      if (row.keys === null || (row.keys = keysOutside(row.keys, range, directory?.includes)) !== null) return false;
-      if (directory === undefined || row.v2 === null || row.id === directory.except) return false;
+      if (row.keys === null || (row.keys = keysOutside(row.keys, range, includes)) !== null) return false;
+      if (dropsTtlsExcept === undefined || row.v2 === null || row.id === dropsTtlsExcept) return false;
       this.#forget(row);
       removed.push(row.id);
       return true;

@@ -4,6 +4,7 @@
 import { type Bytes, ZERO, successor } from "../../bytes/bytes.ts";
 import { type KeyRange, type KeyValue, type LeaseId, NO_LEASE } from "../command.ts";
 import { assert, verify } from "../../invariant.ts";
+import { unionOf } from "../mvcc/range-union.ts";
 import { looksFor } from "../mvcc/read-budget.ts";
 import type { DeletedKeys, VersionHead, VersionStore } from "../version-store-port.ts";
 import type { LeaseTable } from "../state-storage-port.ts";
@@ -30,9 +31,16 @@ interface NewVersion {
   readonly contentType: Bytes | undefined;
 }
 
+/** Deleted ranges whose keys are still attached, and the keys that were written meanwhile. */
+interface Postponed {
+  readonly ranges: KeyRange[];
+  readonly written: Bytes[];
+}
+
 export class LeasedKeys {
   readonly #store: VersionStore;
   readonly #leases: LeaseTable;
+  #postponed: Postponed | null = null;
 
   constructor(store: VersionStore, leases: LeaseTable) {
     this.#store = store;
@@ -50,6 +58,7 @@ export class LeasedKeys {
     // Use the lease table's string, so that all keys of a lease share one object.
     const shared = lease === NO_LEASE ? NO_LEASE : (this.#leases.get(lease)?.id ?? lease);
     if (shared !== NO_LEASE) this.#leases.attach(shared, key);
+    this.#postponed?.written.push(key);
     const written = this.#store.put(key, value, shared, contentType);
     assert(written.lease === shared, () => `a key was attached to lease ${shared}, but written with lease ${written.lease}`);
     return written;
@@ -80,9 +89,28 @@ export class LeasedKeys {
 
   /** Like `deleteRange`. @returns only the number of keys, which is quicker if they are a large part of the store */
   deleteAll(range: KeyRange): number {
-    if (this.#countIfLarge(range) === null) return this.deleteRange(range).count;
-    this.#leases.detachRange!(range);
+    if (this.#postponed !== null) this.#postponed.ranges.push(range);
+    else if (this.#countIfLarge([range]) === null) return this.deleteRange(range).count;
+    else this.#leases.detachRange!(range);
     return this.#store.deleteRange(range, { wantsLeased: false }).count;
+  }
+
+  /** Does work that calls `deleteAll` for several ranges. If they have many keys, these are detached together at the end. */
+  deletingAll<T>(ranges: readonly KeyRange[], work: () => T): T {
+    if (ranges.length < 2 || this.#countIfLarge(ranges) === null) return work();
+    const postponed: Postponed = (this.#postponed = { ranges: [], written: [] });
+    try {
+      return work();
+    } finally {
+      this.#postponed = null;
+      const union = unionOf(postponed.ranges);
+      if (union !== null) this.#leases.detachRange!(union.around, { includes: union.includes });
+      // These may have been written after their range was deleted.
+      for (const key of postponed.written) {
+        const lease = this.#store.head(key)?.lease ?? NO_LEASE;
+        if (lease !== NO_LEASE) this.#leases.attach(this.#leases.get(lease)!.id, key);
+      }
+    }
   }
 
   /**
@@ -90,19 +118,19 @@ export class LeasedKeys {
    * @param includes whether a key of the range belongs to the directory @param except a lease that the caller removes itself
    */
   deleteNodes(range: KeyRange, includes: (key: Bytes) => boolean, except: LeaseId | null): void {
-    const all = this.#countIfLarge(range);
+    const all = this.#countIfLarge([range]);
     if (all === null) {
       for (const { lease } of this.deleteRange(range, includes).leased) if (lease !== except) dropUnusedTtl(this.#leases, lease);
       return;
     }
     const { count } = this.#store.deleteRange(range, { includes, wantsLeased: false });
-    this.#leases.detachRange!(range, { includes: count === all ? undefined : includes, except });
+    this.#leases.detachRange!(range, { includes: count === all ? undefined : includes, dropsTtlsExcept: except });
   }
 
-  /** @returns the number of keys in a range; null unless it is quicker to look at all leases than for that of each key */
-  #countIfLarge(range: KeyRange): number | null {
+  /** @returns the number of keys in these ranges; null unless it is quicker to look at all leases than for that of each key */
+  #countIfLarge(ranges: readonly KeyRange[]): number | null {
     const [store, leases] = [this.#store, this.#leases];
-    const count = leases.detachRange === undefined ? 0 : store.count(range);
+    const count = leases.detachRange === undefined ? 0 : ranges.reduce((sum, range) => sum + store.count(range), 0);
     return count < MANY_KEYS || store.keyCount + leases.size > LARGE_PART * count ? null : count;
   }
 

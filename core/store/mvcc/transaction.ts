@@ -182,7 +182,12 @@ export function executeDelete(request: DeleteRequest, { store, keys }: Transacti
 
 /** Executes a transaction. If it throws, nothing was written. @throws QuorateError leaseNotFound, keyNotFound, futureRevision, compacted */
 export function executeTxn(request: TxnRequest, context: TransactionContext): TxnResult {
-  return runPlan(checkedPlan(request, context), { context, appends: 0, few: null });
+  const plan = checkedPlan(request, context);
+  const ranges: KeyRange[] = [];
+  checkPlan(plan, (operation) => {
+    if (operation.op === "delete" && operation.end !== EMPTY) ranges.push(operation);
+  });
+  return context.keys.deletingAll(ranges, () => runPlan(plan, { context, appends: 0, few: null }));
 }
 
 function checkedPlan(request: TxnRequest, context: TransactionContext): Plan {
