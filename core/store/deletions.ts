@@ -10,7 +10,7 @@ const DELETION_LOOKS = 3;
 const LEASED_LOOKS = 40;
 const LEASED_LOOKS_MAX = 90_000;
 /** Other deletions of so many keys may find that each has a lease, if the store has as many. */
-const MANY_KEYS = 256;
+export const MANY_KEYS = 256;
 
 const below = (key: Bytes): KeyRange => ({ key, end: prefixEnd(key) });
 

@@ -5,6 +5,7 @@
 import { type Bytes, EMPTY } from "../bytes/bytes.ts";
 import { errTooManyOldBytes } from "../errors.ts";
 import type { CommandBody, DeleteRequest, Operation, PutRequest, TxnRequest } from "./command.ts";
+import { MANY_KEYS } from "./deletions.ts";
 import { FEW_BYTES, ReadBudget } from "./mvcc/read-budget.ts";
 import type { VersionStore } from "./version-store-port.ts";
 
@@ -12,8 +13,6 @@ import type { VersionStore } from "./version-store-port.ts";
 export const OLD_BYTES_MAX = 16 * 1024 * 1024;
 /** Reading so many bytes, and writing them again or sending them, takes as long as looking at a key. */
 const LOOK_BYTES = 32;
-/** Deletions of more keys take turns anyway. */
-const MANY_KEYS = 256;
 
 type Write = ({ readonly op: "put" } & PutRequest) | ({ readonly op: "delete" } & DeleteRequest);
 
@@ -38,6 +37,7 @@ export const readsOldValues = (request: TxnRequest): boolean =>
 /** As how many keys the values count that a command reads. 0 if they are small, and in a database, whose host lets requests take turns. */
 export function oldValuesEffort(command: CommandBody, store: VersionStore): number {
   if (store.valueBytes === undefined) return 0;
+  // Deletions of more keys than these take turns anyway.
   let looks: ReadBudget | undefined;
   const ofDelete = (request: DeleteRequest): number =>
     request.prevKv ? store.valueBytes!(request, (looks ??= new ReadBudget(0, MANY_KEYS))) : 0;
