@@ -51,6 +51,8 @@ const FRAME_BYTES = 128 * 1024;
 const FRAME_REVISIONS = 10_000;
 /** Number of changed keys in the history that are read in one step. */
 const STEP_KEYS = 5_000;
+/** Number of positions of keys in a revision that are written in one step. */
+const STEP_POSITIONS = 20_000;
 /** The same for revisions. A frame has thousands, and until this code is optimized, each takes several microseconds. */
 const STEP_REVISIONS = 500;
 /** Stands for a pause: the next part takes long. */
@@ -323,19 +325,16 @@ function* packedCopyFrames(versions: Iterable<PackedVersion>, counts: Counts): G
   if (copies.length > 0) yield take();
 }
 
-const ONE_KEY: readonly number[] = [0];
-
-/** The positions of the changed keys in the order of their names. */
-function* orderOf(record: FrozenRecord, slices: KeySlices): Generator<Uint8Array, readonly number[], void> {
+/** The positions of the changed keys in the order of their names; null if that is the order in which they were written. */
+function* orderOf(record: FrozenRecord, slices: KeySlices): Generator<Uint8Array, ArrayLike<number> | null, void> {
   // Most are in order already, also those of the largest deletions, and then no key has to be kept.
-  const order: number[] = [];
-  for (let last = EMPTY; order.length < record.length; order.push(order.length)) {
-    const key = record.key(order.length);
+  for (let at = 0, last = EMPTY; at < record.length; at++) {
+    const key = record.key(at);
     if (slices.endsWith(key.length)) yield PAUSE;
-    if (key <= last) break;
+    if (key <= last) return (yield* withPauses(sortKeysOf(record, slices))).order;
     last = key;
   }
-  return order.length === record.length ? order : (yield* withPauses(sortKeysOf(record, slices))).order;
+  return null;
 }
 
 /** Does work in slices, with a pause after each. */
@@ -367,9 +366,13 @@ function* revisionFrames(versions: SnapshotVersions | VersionStream, counts: Cou
       frame.number(record.time - time);
       time = record.time;
       if (plain) continue;
-      const order = "order" in record ? record.order : record.length === 1 ? ONE_KEY : yield* orderOf(record, slices);
-      frame.array(order.length);
-      for (const place of order) frame.number(place);
+      const order = "order" in record ? record.order : record.length === 1 ? null : yield* orderOf(record, slices);
+      const { length } = order ?? record;
+      frame.array(length);
+      for (let at = 0; at < length; at++) {
+        if (at % STEP_POSITIONS === STEP_POSITIONS - 1) yield PAUSE;
+        frame.number(order?.[at] ?? at);
+      }
       if (record.note === null) frame.nil();
       else writeNote(frame, record.note);
     }

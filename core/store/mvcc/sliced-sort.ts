@@ -8,6 +8,11 @@ import type { KeySlices } from "./read-budget.ts";
 const SLICE = 4_096;
 /** The same for their size. */
 const SLICE_BYTES = 2 * 1024 * 1024;
+/** Number of elements that are put in their places in one slice. */
+const COPIED_AT_ONCE = 50_000;
+
+/** Compares the items at two positions. */
+type Order = (a: number, b: number) => number;
 
 /** Sorts like `Array.prototype.toSorted`, and yields between slices. @param bytesEach how much may have to be compared of an item, on average */
 export function* sortInSlices<T>(
@@ -15,28 +20,44 @@ export function* sortInSlices<T>(
   order: (a: T, b: T) => number,
   bytesEach = 0,
 ): Generator<undefined, readonly T[], void> {
-  const slice = Math.max(2, Math.min(SLICE, Math.floor(SLICE_BYTES / bytesEach)));
-  let runs: (readonly T[])[] = [];
-  for (let at = 0; at < items.length; at += slice) {
-    if (at > 0) yield undefined;
-    runs.push(items.slice(at, at + slice).sort(order));
+  if (items.length <= sliceFor(bytesEach)) return items.toSorted(order);
+  const positions = yield* sortPositions(items.length, (a, b) => order(items[a]!, items[b]!), bytesEach);
+  const sorted = items.slice();
+  for (let at = 0; at < sorted.length; at++) {
+    if (at % COPIED_AT_ONCE === 0) yield undefined;
+    sorted[at] = items[positions[at]!]!;
   }
-  while (runs.length > 1) {
-    const merged: (readonly T[])[] = [];
-    for (let at = 0; at < runs.length; at += 2) {
-      const [left, right] = [runs[at]!, runs[at + 1]];
-      merged.push(right === undefined ? left : yield* merge(left, right, order, slice));
+  return sorted;
+}
+
+const sliceFor = (bytesEach: number): number => Math.max(2, Math.min(SLICE, Math.floor(SLICE_BYTES / bytesEach)));
+
+/**
+ * The same for the numbers below `length`. They move between two lists outside the heap: a new array for each merge would come to hundreds of
+ * megabytes for a million, and everybody would wait for their collection.
+ */
+export function* sortPositions(length: number, order: Order, bytesEach = 0): Generator<undefined, Uint32Array, void> {
+  const slice = sliceFor(bytesEach);
+  let [from, to] = [new Uint32Array(length), new Uint32Array(length)];
+  for (let start = 0; start < length; start += slice) {
+    if (start > 0) yield undefined;
+    const run: number[] = [];
+    for (let at = start; at < Math.min(start + slice, length); at++) run.push(at);
+    from.set(run.sort(order), start);
+  }
+  for (let run = slice; run < length; run *= 2, [from, to] = [to, from]) {
+    for (let at = 0; at < length; at += 2 * run) {
+      yield* merge(from.subarray(at, at + run), from.subarray(at + run, at + 2 * run), to.subarray(at), order, slice);
     }
-    runs = merged;
   }
-  return runs[0] ?? [];
+  return from;
 }
 
 /** Reads the keys of a revision and sorts them, both in slices. @returns them as they were written, and their positions in byte order */
 export function* sortKeysOf(
   record: { readonly length: number; key(at: number): Bytes },
   slices: KeySlices,
-): Generator<undefined, { readonly keys: readonly Bytes[]; readonly order: readonly number[] }, void> {
+): Generator<undefined, { readonly keys: readonly Bytes[]; readonly order: Uint32Array }, void> {
   const keys: Bytes[] = [];
   let bytes = 0;
   while (keys.length < record.length) {
@@ -45,28 +66,24 @@ export function* sortKeysOf(
     bytes += key.length;
     if (slices.endsWith(key.length)) yield undefined;
   }
-  const order = yield* sortInSlices([...keys.keys()], (a, b) => (keys[a]! < keys[b]! ? -1 : 1), bytes / Math.max(1, keys.length));
+  const order = yield* sortPositions(keys.length, (a, b) => (keys[a]! < keys[b]! ? -1 : 1), bytes / Math.max(1, keys.length));
   return { keys, order };
 }
 
 /** Of equal elements, those on the left come first, so that the sort is stable. */
-function* merge<T>(
-  left: readonly T[],
-  right: readonly T[],
-  order: (a: T, b: T) => number,
-  slice: number,
-): Generator<undefined, readonly T[], void> {
-  const merged: T[] = [];
+function* merge(left: Uint32Array, right: Uint32Array, into: Uint32Array, order: Order, slice: number): Generator<undefined, void, void> {
   let [a, b] = [0, 0];
   while (a < left.length && b < right.length) {
-    merged.push(order(right[b]!, left[a]!) < 0 ? right[b++]! : left[a++]!);
-    if (merged.length % slice === 0) yield undefined;
+    const at = a + b;
+    if (at % slice === 0) yield undefined;
+    into[at] = order(right[b]!, left[a]!) < 0 ? right[b++]! : left[a++]!;
   }
-  const all = merged.concat(left.slice(a), right.slice(b));
+  const rest = a < left.length ? left.subarray(a) : right.subarray(b);
+  into.set(rest, a + b);
+  const all = into.subarray(0, a + b + rest.length);
   assert(all.length === left.length + right.length, () => `${all.length} of ${left.length + right.length} elements were sorted`);
   verify(() => {
     const wrong = all.findIndex((item, at) => at > 0 && order(item, all[at - 1]!) < 0);
     assert(wrong < 0, () => `element ${wrong} of a sorted list belongs before the previous one`);
   });
-  return all;
 }

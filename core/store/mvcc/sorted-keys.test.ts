@@ -7,7 +7,9 @@ const SLICES = Array.from({ length: 12 }, (_, at) => KEYS.slice(at * 1_000, (at 
 test.each([
   [150, "ascend", 15_000],
   [150, "descend", 15_000],
-  [5_000, "descend", 1_200_000],
+  [2_500, "ascend", 500_000],
+  [2_500, "descend", 500_000],
+  [6_000, "descend", 1_200_000],
   [Infinity, "none", 1_200_000],
 ] as const)("the first %d keys (%s) are those of a stable sort, with %d bytes of memory", (limit, sortOrder, bytesMax) => {
   const sign = sortOrder === "descend" ? -1 : 1;

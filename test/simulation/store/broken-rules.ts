@@ -201,7 +201,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     find: "return { reverse: descending, wanted",
     replace: "return { reverse: !descending, wanted",
   },
-  { says: "elements were sorted", file: "mvcc/sliced-sort.ts", find: "right.slice(b));", replace: "right.slice(b + 1));" },
+  { says: "elements were sorted", file: "mvcc/sliced-sort.ts", find: "right.subarray(b);", replace: "right.subarray(b + 1);" },
   { says: "of a sorted list", file: "mvcc/sliced-sort.ts", find: "left[a]!) < 0 ?", replace: "left[a]!) > 0 ?" },
   {
     says: "a long read lacks",
