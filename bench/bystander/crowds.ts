@@ -48,6 +48,16 @@ export const CROWD_WORKS: readonly Work[] = [
     do: (server) => ask(server, "/v2/keys/bench?recursive=true", undefined, { method: "DELETE" }),
   },
   {
+    name: "transaction that deletes all keys and writes 3,600 of them again",
+    prepare: fill,
+    do: (server) => {
+      const puts = (from: number) => Array.from({ length: 60 }, (_, n) => ({ request_put: { key: base64(keyOf(from + n)) } }));
+      const nested = Array.from({ length: 60 }, (_, n) => ({ request_txn: { success: puts(60 * n) } }));
+      const all = { request_delete_range: { key: ALL.key, range_end: base64("\0") } }; // no other range may have keys that are written
+      return ask(server, "/v3/kv/txn", JSON.stringify({ success: [all, ...nested] }));
+    },
+  },
+  {
     name: "delete of all keys, which have 1,000 leases",
     prepare: async (server) => {
       for (let id = 1; id <= LEASES; id++) await ask(server, "/v3/lease/grant", JSON.stringify({ ID: id, TTL: 3_600 }));

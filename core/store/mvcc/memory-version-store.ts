@@ -48,6 +48,7 @@ import { KeyHistories } from "./key-histories.ts";
 import { allPass, valueBytesIn } from "./in-place.ts";
 import { type KeyBounds, boundsOf } from "./key-range.ts";
 import { PastCounts, type PendingPlaces } from "./past-counts.ts";
+import { PendingPositions } from "./pending-positions.ts";
 import { PlaceRuns } from "./place-runs.ts";
 import { readLineEnd, wantsLineEnd } from "./line-end.ts";
 import { type RangeSource, answerRange, answerSingle, isFiltered, passesAt, restOf } from "./range-request.ts";
@@ -101,8 +102,8 @@ export class MemoryVersionStore implements StateVersions {
   /** The versions at the same positions. It has gaps for deletions of ranges, which are only read if somebody needs them. */
   #pending: (KeyValue | undefined)[] = [];
   #pendingFreed = 0;
-  /** Whether a key was written twice in the pending revision. Its `version` then does not show whether the key was created or deleted. */
-  #pendingTwice = false;
+  /** Set once a key was written twice in the pending revision. Its `version` then does not show whether the key was created or deleted. */
+  #rewritten: PendingPositions | null = null;
   /** Whether all pending writes are deletions of a single range, and therefore in byte order. */
   #pendingSorted = false;
   readonly #keysAtOnce: number;
@@ -258,7 +259,7 @@ export class MemoryVersionStore implements StateVersions {
   }
 
   get #pendingWrites(): PendingPlaces {
-    return { places: this.#pendingPlaces, twice: this.#pendingTwice };
+    return { places: this.#pendingPlaces, twice: this.#rewritten !== null };
   }
 
   range(request: RangeRequest, budget?: ReadBudget): RangeResult {
@@ -322,15 +323,24 @@ export class MemoryVersionStore implements StateVersions {
     const leased: { key: Bytes; lease: LeaseId }[] = [];
     let lease = NO_LEASE;
     const before = tree.counted;
-    this.#pendingSorted = this.#pendingPlaces.length === 0;
+    const pending = this.#pendingPlaces;
+    let end = pending.length;
+    this.#pendingSorted = end === 0;
+    pending.length += tree.countBetween(from, to); // growing to a million would take longer than the deletion
     const buryOne = (old: Place, leaf: LazyKeys<Place>, at: number): Place => {
       if (ofLease === undefined ? includes?.(leaf.keys[at]!) === false : blocks.lease(old, ofLease) !== ofLease) return old;
       if (wantsLeased && blocks.hasLease(old)) leased.push({ key: leaf.keys[at]!, lease: (lease = blocks.lease(old, lease)) });
-      return this.#bury(old);
+      return blocks.modRevision(old) > this.#revision ? this.#bury(old) : (pending[end++] = this.#bury(old));
     };
-    const buryAll = (places: Place[], leaf: LazyKeys<Place>): boolean =>
-      ofLease === undefined && (includes === undefined || leaf.keys.every(includes)) && this.#buryAll(places, !wantsLeased);
+    const buryAll = (places: Place[], leaf: LazyKeys<Place>): boolean => {
+      if (ofLease !== undefined || (includes !== undefined && !leaf.keys.every(includes)) || !this.#buryAll(places, !wantsLeased))
+        return false;
+      for (let at = 0; at < places.length; at++) pending[end + at] = places[at]!;
+      end += places.length;
+      return true;
+    };
     tree.uncount(from, to, buryOne, buryAll);
+    pending.length = end;
     return { count: before - tree.counted, leased };
   }
 
@@ -345,11 +355,10 @@ export class MemoryVersionStore implements StateVersions {
     this.#hash = (this.#hash - sums.hash) | 0;
     this.#bytes += sums.ownBytes;
     this.#pendingFreed += sums.ownBytes + sums.bytes;
-    this.#pendingPlaces.push(...places);
     return true;
   }
 
-  /** The same as `#write` of a tombstone after a version that exists, but without the tree. */
+  /** The same as `#write` of a tombstone after a version that exists, but without the tree. The caller adds it to the pending places, unless it replaces one. */
   #bury(old: Place): Place {
     const { blocks } = this.#parts;
     const open = this.#revision + 1;
@@ -361,13 +370,11 @@ export class MemoryVersionStore implements StateVersions {
     this.#bytes += ownBytes;
     this.#pendingFreed += ownBytes;
     if (again) {
-      this.#pendingTwice = true;
       this.#bytes -= bytes;
       this.#replacePending(old, place, undefined);
       return place;
     }
     this.#pendingFreed += bytes;
-    this.#pendingPlaces.push(place);
     return place;
   }
 
@@ -386,7 +393,6 @@ export class MemoryVersionStore implements StateVersions {
       const [wasLive, bytes] = [blocks.isLive(old), blocks.bytes(old)];
       if (wasLive) this.#hash = (this.#hash - blocks.hash(old)) | 0;
       if (again) {
-        this.#pendingTwice = true;
         this.#bytes -= bytes;
         if (!wasLive) this.#pendingFreed -= bytes;
       } else if (wasLive) this.#pendingFreed += bytes;
@@ -400,9 +406,8 @@ export class MemoryVersionStore implements StateVersions {
   }
 
   #replacePending(old: Place, place: Place, kv: KeyValue | undefined): void {
-    const at = this.#pendingPlaces.lastIndexOf(old);
-    assert(at >= 0, () => `a version of the open revision ${this.#revision + 1} is not among its writes`);
-    [this.#pending[at], this.#pendingPlaces[at]] = [kv, place];
+    this.#rewritten ??= new PendingPositions(this.#pendingPlaces);
+    this.#pending[this.#rewritten.replace(old, place)] = kv;
     this.#parts.blocks.remove(old);
   }
 
@@ -413,18 +418,18 @@ export class MemoryVersionStore implements StateVersions {
     const { blocks, log } = this.#parts;
     const revision = ++this.#revision;
     assert(log.end === revision, () => `revision ${revision} is committed, but the log continues with ${log.end}`);
-    log.append(entryOf(places, note, this.#pendingTwice, blocks), time, this.#pendingFreed, author);
+    log.append(entryOf(places, note, this.#rewritten !== null, blocks), time, this.#pendingFreed, author);
     this.#pending = [];
     this.#pendingPlaces = [];
     this.#pendingFreed = 0;
-    this.#pendingTwice = false;
+    this.#rewritten = null;
     let [known, puts] = [0, 0];
-    // Unlike a loop, this passes over the gaps.
-    kvs.forEach((kv) => {
-      if (kv === undefined) return;
+    // A loop over the array would also visit its gaps, one by one.
+    for (const kv of kvs.length > this.#keysAtOnce ? Object.values(kvs) : kvs) {
+      if (kv === undefined) continue;
       known++;
       if (isLive(kv)) puts++;
-    });
+    }
     const deletes = places.length - puts;
     if (known === places.length) return { revision, kvs: kvs as KeyValue[], note, time, puts, deletes };
     const parts = this.#isShort(places, revision) ? {} : { parts: this.#partsOf(places, this.#pendingSorted) };
@@ -618,7 +623,7 @@ export class MemoryVersionStore implements StateVersions {
     this.#pending = [];
     this.#pendingPlaces = [];
     this.#pendingFreed = 0;
-    this.#pendingTwice = false;
+    this.#rewritten = null;
     this.#held.clear();
   }
 

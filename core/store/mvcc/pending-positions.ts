@@ -1,0 +1,51 @@
+/**
+ * Finds a version among the writes of the open revision. A transaction may delete all keys and write thousands of them again, and a search
+ * through all deletions for each would take seconds.
+ *
+ * So would a map of them all. But the marks of deletions mostly lie one after the other in memory, and only some of those are noted.
+ */
+import { assert } from "../../invariant.ts";
+import { HEAD_BYTES, type Place, UNIT_BITS } from "./version-block.ts";
+
+/** Distance between the places of two such marks. */
+const MARK_UNITS = HEAD_BYTES >>> UNIT_BITS;
+const NOTED_EVERY = 64;
+
+/** The positions in a list of places that grows at its end. */
+export class PendingPositions {
+  readonly #places: Place[];
+  readonly #noted = new Map<Place, number>();
+  #notedTo = 0;
+
+  /** @param places not copied. It may end with gaps, which are filled later */
+  constructor(places: Place[]) {
+    this.#places = places;
+  }
+
+  /** Puts a place where another one is. @returns that position */
+  replace(old: Place, place: Place): number {
+    this.#noteNew();
+    const at = this.#find(old);
+    assert(at >= 0, () => "a version of the open revision is not among its writes");
+    this.#places[at] = place;
+    this.#noted.set(place, at);
+    return at;
+  }
+
+  #noteNew(): void {
+    const places = this.#places;
+    let at = this.#notedTo;
+    for (; at < places.length && places[at] !== undefined; at++) {
+      if (at % NOTED_EVERY === 0 || places[at] !== places[at - 1]! + MARK_UNITS) this.#noted.set(places[at]!, at);
+    }
+    this.#notedTo = at;
+  }
+
+  #find(place: Place): number {
+    for (let back = 0; back < NOTED_EVERY; back++) {
+      const at = this.#noted.get(place - back * MARK_UNITS);
+      if (at !== undefined && this.#places[at + back] === place) return at + back;
+    }
+    return this.#places.indexOf(place); // compaction has moved it
+  }
+}
