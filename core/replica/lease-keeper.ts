@@ -110,7 +110,7 @@ export class LeaseKeeper {
   /** Deletes the deadlines of leases that are gone, in slices. Each may be granted again in the meantime. */
   async #forget(ids: readonly LeaseId[]): Promise<void> {
     for (const [at, id] of ids.entries()) {
-      if (at % LEASE_LOOKS_AT_ONCE === LEASE_LOOKS_AT_ONCE - 1) await this.#options.pause();
+      if (at % LEASE_LOOKS_AT_ONCE === 0) await this.#options.pause();
       if (this.#table.get(id) === undefined) this.#deadlines.delete(id);
     }
   }

@@ -63,7 +63,7 @@ test.each([[[]], [["/d//faulty", "/d/./faulty"]]])(
     const stateAfter = (how: "delete" | "expire", isQuick: boolean) => {
       const { machine, apply } = filled();
       const { leaseTable } = machine;
-      if (!isQuick) Object.assign(leaseTable, { detachRange: undefined });
+      if (!isQuick) Object.assign(leaseTable, { detachRanges: undefined });
       const node = {
         kind: "v2",
         value: EMPTY,
@@ -119,7 +119,7 @@ test("a deletion counts for more in a store with many leases", () => {
 
 test("the ranges of one transaction take their keys from the leases in one pass, but not those that it writes afterwards", () => {
   const { machine, apply } = filled();
-  const passes = vi.spyOn(machine.leaseTable, "detachRange");
+  const passes = vi.spyOn(machine.leaseTable, "detachRanges");
   const between = (from: number, to: number) => deleteOp({ key: name(from), end: name(to) });
   const writes = [
     putOp(name(2), EMPTY, "9"),
@@ -171,4 +171,23 @@ test("a large range takes its keys from their leases, and leaves them the others
   machine.check();
   const left = [[], [11_999], [], [11_998], [11_996, 11_997], [0, 1, 2]];
   expect([..."123457"].map((id) => machine.lease(id)?.keys)).toEqual(left.map((keys) => keys.map(name)));
+});
+
+test("the steps of compaction also free what leases keep of deleted keys", () => {
+  const { machine, apply } = filled();
+  apply({ kind: "delete", key: name(500), end: ZERO, prevKv: false });
+  expect(machine.compactStep(100)).toBe(false);
+  while (!machine.compactStep(100));
+  expect([machine.leaseTable.sweepStep!(0), machine.leaseTable.keyCount("7")]).toEqual([true, 500]);
+});
+
+test("a transaction that deletes all keys and writes some again has one change for each", () => {
+  const { machine, apply } = filled();
+  const put = (n: number) => putOp(name(n), ascii("again"), "9");
+  const changes: unknown[] = [];
+  machine.onCommit(({ puts, deletes, kvs }) => changes.push(puts, deletes, new Set(kvs.map(({ key }) => key)).size));
+  apply({ kind: "txn", ...txnOf([], [put(6_001), deleteOp(ALL), put(KEYS - 1), put(1_050), put(KEYS)]) });
+  expect(changes).toEqual([3, KEYS - 2, KEYS + 1]);
+  expect(machine.leaseTable.keys("9")).toEqual([1_050, KEYS - 1, KEYS].map(name));
+  machine.check();
 });

@@ -701,10 +701,11 @@ export class StateMachine implements StoreView {
 
   // ---- maintenance
 
-  /** Frees part of the compacted data. @returns true if nothing more can be freed now */
+  /** Frees part of the compacted data, and of what leases keep of deleted keys. @returns true if nothing more can be freed now */
   compactStep(budget: number): boolean {
     const isDone = this.#versions.compactStep(budget);
-    return this.#namespaces.compactStep(budget) && isDone;
+    const isSwept = this.leaseTable.sweepStep?.(budget) ?? true;
+    return this.#namespaces.compactStep(budget) && isDone && isSwept;
   }
 
   /**

@@ -10,6 +10,7 @@ import type { KeyRange, Alarm, LeaseId } from "./command.ts";
 import type { Right } from "./lease/key-set.ts";
 import type { Lease, LeaseListener, MemoryLeaseTable, V2Expiry } from "./lease/lease-table.ts";
 import type { FrozenVersions } from "./mvcc/frozen-versions.ts";
+import type { RangeUnion } from "./mvcc/range-union.ts";
 import type { LoadedVersions } from "./mvcc/store-parts.ts";
 import type { CommandSession, KeptOutcome, MemorySessionTable, SessionRow } from "./sessions.ts";
 import type { Reclaimable, VersionStore } from "./version-store-port.ts";
@@ -30,14 +31,6 @@ export interface StateVersions extends VersionStore {
   freeze(): FrozenVersions;
   /** Replaces all content with that of a snapshot. `loaded` must not be used afterwards. */
   adopt(loaded: LoadedVersions): void;
-}
-
-/** See `LeaseTable.detachRange`. */
-export interface DetachOptions {
-  /** Which keys of the range. Default: all. */
-  readonly includes?: ((key: Bytes) => boolean) | undefined;
-  /** If given, TTLs of v2 that lose their last key are removed, except the one with this id. */
-  readonly dropsTtlsExcept?: LeaseId | null;
 }
 
 /**
@@ -71,8 +64,15 @@ export interface LeaseTable {
   detach(id: LeaseId, key: Bytes): void;
   /** Detaches all keys. @returns them in any order; empty if there is no such lease */
   detachAll(id: LeaseId): Bytes[];
-  /** Detaches the keys of a range, whatever their leases. Looks at all leases. Left out by tables in which that takes too long. */
-  detachRange?(range: KeyRange, options?: DetachOptions): void;
+  /**
+   * Detaches the keys of some ranges, whatever their leases. Takes no time, but `sweepStep` then has to look at all leases. Left out, as are the
+   * next two, by tables in which that takes too long.
+   */
+  detachRanges?(ranges: readonly KeyRange[]): void;
+  /** The same for a directory of v2. TTLs of v2 that lose their last key are removed, except the one with this id. */
+  detachNodes?(nodes: RangeUnion, except: LeaseId | null): void;
+  /** Frees the memory that these two leave behind. @param budget number of leases and keys to look at @returns whether nothing is left */
+  sweepStep?(budget: number): boolean;
   /** A new array of the attached keys, in byte order. Empty if there is no such lease. @param isSorted false if any order will do */
   keys(id: LeaseId, isSorted?: boolean): Bytes[];
   /** Few of the attached keys, such that a right covers all if it covers these. Which they are may differ between members. */

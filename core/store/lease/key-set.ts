@@ -66,6 +66,17 @@ export class KeySet {
     return this.#long === null ? [...this.#short] : [...this.#short, ...this.#long.keys()];
   }
 
+  /** Keys may be detached meanwhile. */
+  *[Symbol.iterator](): Generator<Bytes, void, void> {
+    yield* this.#short;
+    yield* Array.from(this.#long?.keys() ?? []);
+  }
+
+  /** The same keys in the form that needs the least memory. */
+  smallest(): KeySet | Bytes | null {
+    return this.size > 1 ? this : (this.list()[0] ?? null);
+  }
+
   /** Up to `max` of the keys, in the order of `list`. */
   some(max: number): Bytes[] {
     const found: Bytes[] = [];

@@ -10,8 +10,9 @@ import { errLeaseExists, errLeaseNotFound, errLeaseTtlTooLarge } from "../../err
 import { assert, must } from "../../invariant.ts";
 import { type KeyRange, type LeaseId, NO_LEASE } from "../command.ts";
 import { leaseHash } from "../hash.ts";
-import { isInRange } from "../mvcc/key-range.ts";
-import type { DetachOptions, LeaseTable } from "../state-storage-port.ts";
+import type { RangeUnion } from "../mvcc/range-union.ts";
+import type { LeaseTable } from "../state-storage-port.ts";
+import { type Attached, DeletedRanges, detachWithin } from "./deleted-ranges.ts";
 import { KeySet, type Right } from "./key-set.ts";
 import { LeaseMap } from "./lease-map.ts";
 import { type Page, PagedList } from "./paged-list.ts";
@@ -56,8 +57,8 @@ export interface LeaseListener {
 }
 
 /** Its `Lease` never changes, because a snapshot that is being written has it too. */
-interface Row extends Lease {
-  keys: null | Bytes | KeySet;
+interface Row extends Lease, Attached {
+  /** null once it is removed. */
   page: Page<Row> | null;
   /** Its part of the table's hash. A single command may remove 100,000 leases, and has no time to compute it again. */
   hash: number;
@@ -68,6 +69,10 @@ export class MemoryLeaseTable implements LeaseTable {
   #rows = new LeaseMap<Row>();
   /** In the order in which they were granted, which is part of the hash in snapshots. */
   #list = new PagedList<Row>();
+  #deleted = new DeletedRanges();
+  /** Leases that were removed together. They leave `#rows` later, which takes longer than all else. */
+  #dropped: (readonly LeaseId[])[] = [];
+  #sweeping: Iterator<void> | null = null;
   #v2Count = 0;
   /** Sum of the hashes of all leases, modulo 2^32. */
   #hash = 0;
@@ -90,7 +95,19 @@ export class MemoryLeaseTable implements LeaseTable {
   }
 
   get(id: LeaseId): Lease | undefined {
-    return this.#rows.get(id);
+    return this.#row(id);
+  }
+
+  #row(id: LeaseId): Row | undefined {
+    const row = this.#rows.get(id);
+    return row?.page === null ? undefined : row;
+  }
+
+  /** The same for whoever reads or changes its keys. */
+  #withKeys(id: LeaseId): Row | undefined {
+    const row = this.#row(id);
+    if (row !== undefined) this.#deleted.catchUp(row);
+    return row;
   }
 
   all(): Lease[] {
@@ -100,7 +117,7 @@ export class MemoryLeaseTable implements LeaseTable {
   grant(id: LeaseId, ttlSeconds: number, v2: V2Expiry | null): Lease {
     if (id === NO_LEASE) throw errLeaseNotFound();
     if (ttlSeconds > LEASE_TTL_SECONDS_MAX) throw errLeaseTtlTooLarge();
-    const row: Row = { id, ttlSeconds, remainingMs: null, v2, keys: null, page: null, hash: 0 };
+    const row: Row = { id, ttlSeconds, remainingMs: null, v2, keys: null, caughtUpTo: 0, page: null, hash: 0 };
     if (!this.#add(row)) throw errLeaseExists();
     this.#listener?.granted(id, ttlSeconds);
     return row;
@@ -109,11 +126,11 @@ export class MemoryLeaseTable implements LeaseTable {
   /** Adds a lease of a snapshot, before anybody listens. @returns false if there is one with its id */
   add({ id, ttlSeconds, remainingMs, v2 }: Lease): boolean {
     const isPart = remainingMs !== null && remainingMs < ttlSeconds * 1000;
-    return this.#add({ id, ttlSeconds, remainingMs: isPart ? remainingMs : null, v2, keys: null, page: null, hash: 0 });
+    return this.#add({ id, ttlSeconds, remainingMs: isPart ? remainingMs : null, v2, keys: null, caughtUpTo: 0, page: null, hash: 0 });
   }
 
   #add(row: Row): boolean {
-    if (this.#rows.get(row.id) !== undefined) return false;
+    if (this.#row(row.id) !== undefined) return false;
     this.#rows.set(row.id, row);
     this.#list.push(row);
     row.hash = leaseHash(row) | 0;
@@ -125,56 +142,59 @@ export class MemoryLeaseTable implements LeaseTable {
   unusedId(seed: number): LeaseId {
     for (let id = OWN_IDS_FROM + BigInt(seed); ; id++) {
       const text = id.toString();
-      if (this.#rows.get(text) === undefined) return text;
+      if (this.#row(text) === undefined) return text;
     }
   }
 
   remove(id: LeaseId): void {
-    const row = this.#rows.get(id);
+    const row = this.#withKeys(id);
     if (row === undefined) throw errLeaseNotFound();
     assert(row.keys === null, () => `lease ${id} is removed while ${this.keyCount(id)} keys are attached to it`);
     this.#list.remove(row);
-    this.#forget(row);
+    this.#rows.delete(id);
+    this.#uncount(row);
     this.#listener?.revoked(id);
   }
 
-  /** Takes a lease out of everything but the list. */
-  #forget(row: Row): void {
-    this.#rows.delete(row.id);
+  /** Marks a lease as removed, and takes it out of the totals. */
+  #uncount(row: Row): void {
+    row.page = null;
     if (row.v2 !== null) this.#v2Count--;
     this.#hash = (this.#hash - row.hash) >>> 0;
   }
 
   checkpoint(id: LeaseId, remainingMs: number): boolean {
-    const row = this.#rows.get(id);
+    const row = this.#withKeys(id);
     if (row === undefined) return false;
-    const { ttlSeconds, v2, keys } = row;
+    const { ttlSeconds, v2, keys, caughtUpTo } = row;
     const changed: Row = {
       id: row.id,
       ttlSeconds,
       remainingMs: remainingMs < ttlSeconds * 1000 ? remainingMs : null,
       v2,
       keys,
+      caughtUpTo,
       page: null,
       hash: 0,
     };
     changed.hash = leaseHash(changed) | 0;
     this.#rows.set(id, changed);
     this.#list.replace(row, changed);
+    row.keys = null; // a sweep may still come to it
     this.#hash = (this.#hash - row.hash + changed.hash) >>> 0;
     this.#listener?.checkpointed(id, remainingMs);
     return true;
   }
 
   attach(id: LeaseId, key: Bytes): void {
-    const row = must(this.#rows.get(id), () => `cannot attach a key to lease ${id}: it does not exist`);
+    const row = must(this.#withKeys(id), () => `cannot attach a key to lease ${id}: it does not exist`);
     if (row.keys === null) row.keys = key;
     else if (typeof row.keys !== "string") row.keys.attach(key);
     else if (row.keys !== key) row.keys = new KeySet(row.keys).attach(key);
   }
 
   detach(id: LeaseId, key: Bytes): void {
-    const row = this.#rows.get(id);
+    const row = this.#withKeys(id);
     if (row === undefined || row.keys === null) return;
     if (typeof row.keys === "string") {
       if (row.keys === key) row.keys = null;
@@ -182,61 +202,91 @@ export class MemoryLeaseTable implements LeaseTable {
     }
     row.keys.detach(key);
     assert(row.keys.size > 0, () => `the last key of lease ${id} was in a set`);
-    if (row.keys.size === 1) row.keys = row.keys.list()[0]!;
+    row.keys = row.keys.smallest();
   }
 
   detachAll(id: LeaseId): Bytes[] {
-    const row = this.#rows.get(id);
+    const row = this.#withKeys(id);
     const keys = row?.keys ?? null;
     if (row !== undefined) row.keys = null;
     return keys === null ? [] : typeof keys === "string" ? [keys] : keys.list();
   }
 
-  detachRange(range: KeyRange, { includes, dropsTtlsExcept }: DetachOptions = {}): void {
-    const removed: LeaseId[] = [];
-    this.#list.removeAll((row) => {
-      if (row.keys === null || (row.keys = keysOutside(row.keys, range, includes)) !== null) return false;
-      if (dropsTtlsExcept === undefined || row.v2 === null || row.id === dropsTtlsExcept) return false;
-      this.#forget(row);
-      removed.push(row.id);
+  detachRanges(ranges: readonly KeyRange[]): void {
+    if (this.size > 0) this.#deleted.add(ranges);
+  }
+
+  detachNodes(nodes: RangeUnion, except: LeaseId | null): void {
+    const isWhole = nodes.includes === undefined;
+    const dropped: LeaseId[] = [];
+    // Which leases exist is replicated state, so TTLs cannot catch up later.
+    const isDropped = (row: Row): boolean => {
+      if (isWhole && row.v2 === null) return false;
+      this.#deleted.catchUp(row);
+      if (row.keys === null) return false;
+      detachWithin(row, nodes);
+      if (row.keys !== null || row.v2 === null || row.id === except) return false;
+      this.#uncount(row);
+      dropped.push(row.id);
       return true;
-    });
-    if (removed.length === 0) return;
-    if (this.#listener?.revokedAll !== undefined) this.#listener.revokedAll(removed);
-    else for (const id of removed) this.#listener?.revoked(id);
+    };
+    if (!isWhole || this.#v2Count > 0) this.#list.removeAll(isDropped);
+    if (isWhole) this.detachRanges([nodes.around]);
+    if (dropped.length === 0) return;
+    this.#dropped.push(dropped);
+    if (this.#listener?.revokedAll !== undefined) this.#listener.revokedAll(dropped);
+    else for (const id of dropped) this.#listener?.revoked(id);
+  }
+
+  sweepStep(budget: number): boolean {
+    for (let left = budget; this.#sweeping !== null || this.#dropped.length > 0 || !this.#deleted.isEmpty; left--) {
+      if (left <= 0) return false;
+      if ((this.#sweeping ??= this.#sweep()).next().done === true) this.#sweeping = null;
+    }
+    return true;
+  }
+
+  *#sweep(): Generator<void, void, void> {
+    for (const ids of this.#dropped.splice(0)) {
+      for (const id of ids) {
+        if (this.#row(id) === undefined) this.#rows.delete(id); // unless it was granted again
+        yield;
+      }
+    }
+    yield* this.#deleted.sweep(this.#list);
   }
 
   keys(id: LeaseId, isSorted = true): Bytes[] {
-    const keys = this.#rows.get(id)?.keys ?? null;
+    const keys = this.#withKeys(id)?.keys ?? null;
     if (keys === null) return [];
     if (typeof keys === "string") return [keys];
     return isSorted ? keys.list().sort() : keys.list();
   }
 
   keysToCheck(id: LeaseId, right: Right): Bytes[] {
-    const keys = this.#rows.get(id)?.keys;
+    const keys = this.#withKeys(id)?.keys;
     if (!(keys instanceof KeySet) || keys.size <= CHECKED_EACH_TIME) return this.keys(id, false);
     const refused = keys.refusedTo(right);
     return refused === undefined ? [] : [refused];
   }
 
   someKeys(id: LeaseId, max: number): Bytes[] {
-    const keys = this.#rows.get(id)?.keys;
+    const keys = this.#withKeys(id)?.keys;
     return keys instanceof KeySet ? keys.some(max) : this.keys(id);
   }
 
   keyBytes(id: LeaseId): number {
-    const keys = this.#rows.get(id)?.keys ?? null;
+    const keys = this.#withKeys(id)?.keys ?? null;
     return keys === null ? 0 : typeof keys === "string" ? keys.length : keys.bytes;
   }
 
   isAttached(id: LeaseId, key: Bytes): boolean {
-    const keys = this.#rows.get(id)?.keys ?? null;
+    const keys = this.#withKeys(id)?.keys ?? null;
     return typeof keys === "string" ? keys === key : keys !== null && keys.has(key);
   }
 
   keyCount(id: LeaseId): number {
-    const keys = this.#rows.get(id)?.keys ?? null;
+    const keys = this.#withKeys(id)?.keys ?? null;
     return keys === null ? 0 : typeof keys === "string" ? 1 : keys.size;
   }
 
@@ -248,7 +298,7 @@ export class MemoryLeaseTable implements LeaseTable {
       assert(this.#rows.get(id) === row, () => `lease ${id} is not found by its id`);
       assert(id !== NO_LEASE, () => "there is a lease whose id stands for none");
       assert(ttlSeconds <= LEASE_TTL_SECONDS_MAX, () => `lease ${id} has a TTL of ${ttlSeconds} s, which no snapshot may have`);
-      const isSmallest = keys === null || typeof keys === "string" || keys.size > 1;
+      const isSmallest = keys === null || typeof keys === "string" || keys.size > 1 || row.caughtUpTo < this.#deleted.count;
       assert(isSmallest, () => `lease ${id} has a set of ${this.keyCount(id)} keys`);
       const isShorter = remainingMs === null || remainingMs < ttlSeconds * 1000;
       assert(isShorter, () => `lease ${id} has ${remainingMs} ms left of ${ttlSeconds} s`);
@@ -257,6 +307,8 @@ export class MemoryLeaseTable implements LeaseTable {
   }
 
   adopt(other: MemoryLeaseTable): void {
+    other.sweepStep(Infinity);
+    [this.#deleted, this.#dropped, this.#sweeping] = [other.#deleted, [], null];
     this.#rows = other.#rows;
     this.#list = other.#list;
     this.#hash = other.#hash;
@@ -267,15 +319,4 @@ export class MemoryLeaseTable implements LeaseTable {
     this.#listener?.reset();
     for (const row of this.#list.toArray()) this.#listener?.granted(row.id, row.ttlSeconds);
   }
-}
-
-/** The keys of a lease without those in a range. A set is changed in place. @param includes which of those; default: all */
-function keysOutside(keys: Bytes | KeySet, range: KeyRange, includes?: (key: Bytes) => boolean): Row["keys"] {
-  const isGone = (key: Bytes): boolean => isInRange(key, range) && includes?.(key) !== false;
-  if (typeof keys === "string") return isGone(keys) ? null : keys;
-  const [hasFirst, hasLast] = [isInRange(keys.first, range), isInRange(keys.last, range)];
-  if (hasFirst && hasLast && includes === undefined) return null;
-  if (keys.last < range.key || (!hasFirst && keys.first > range.key)) return keys;
-  for (const key of keys.list()) if (isGone(key)) keys.detach(key);
-  return keys.size > 1 ? keys : (keys.list()[0] ?? null);
 }

@@ -4,7 +4,6 @@
 import { type Bytes, ZERO, successor } from "../../bytes/bytes.ts";
 import { type KeyRange, type KeyValue, type LeaseId, NO_LEASE } from "../command.ts";
 import { assert, verify } from "../../invariant.ts";
-import { unionOf } from "../mvcc/range-union.ts";
 import { looksFor } from "../mvcc/read-budget.ts";
 import type { DeletedKeys, VersionHead, VersionStore } from "../version-store-port.ts";
 import type { LeaseTable } from "../state-storage-port.ts";
@@ -91,7 +90,7 @@ export class LeasedKeys {
   deleteAll(range: KeyRange): number {
     if (this.#postponed !== null) this.#postponed.ranges.push(range);
     else if (this.#countIfLarge([range]) === null) return this.deleteRange(range).count;
-    else this.#leases.detachRange!(range);
+    else this.#leases.detachRanges!([range]);
     return this.#store.deleteRange(range, { wantsLeased: false }).count;
   }
 
@@ -103,8 +102,7 @@ export class LeasedKeys {
       return work();
     } finally {
       this.#postponed = null;
-      const union = unionOf(postponed.ranges);
-      if (union !== null) this.#leases.detachRange!(union.around, { includes: union.includes });
+      this.#leases.detachRanges!(postponed.ranges);
       // These may have been written after their range was deleted.
       for (const key of postponed.written) {
         const lease = this.#store.head(key)?.lease ?? NO_LEASE;
@@ -124,13 +122,13 @@ export class LeasedKeys {
       return;
     }
     const { count } = this.#store.deleteRange(range, { includes, wantsLeased: false });
-    this.#leases.detachRange!(range, { includes: count === all ? undefined : includes, dropsTtlsExcept: except });
+    this.#leases.detachNodes!({ around: range, includes: count === all ? undefined : includes }, except);
   }
 
   /** @returns the number of keys in these ranges; null unless it is quicker to look at all leases than for that of each key */
   #countIfLarge(ranges: readonly KeyRange[]): number | null {
     const [store, leases] = [this.#store, this.#leases];
-    const count = leases.detachRange === undefined ? 0 : ranges.reduce((sum, range) => sum + store.count(range), 0);
+    const count = leases.detachRanges === undefined ? 0 : ranges.reduce((sum, range) => sum + store.count(range), 0);
     return count < MANY_KEYS || store.keyCount + leases.size > LARGE_PART * count ? null : count;
   }
 

@@ -50,6 +50,11 @@ export class PagedList<Item extends { page: Page<Item> | null }> {
     }
   }
 
+  /** The list may change meanwhile. No item that stays is left out, but one may come that has just been removed or replaced. */
+  *[Symbol.iterator](): Generator<Item, void, void> {
+    for (const page of this.#pages) yield* page.slice();
+  }
+
   /** A new array. Takes about ten milliseconds for a million. */
   toArray(): Item[] {
     const all: Item[] = [];
