@@ -86,7 +86,7 @@ export function waitsDuring(works: readonly Work[], contender: Contender, progre
       const end = await work.prepare?.(server!);
       const found = await longestWait(server!, ours ? work : evenIfRefused(work, progress)).finally(() => end?.());
       waits.push([work.name, found]);
-      const pause = ours ? `, longest pause ${Math.round(await longestPause(server!))} ms` : "";
+      const pause = ours ? `, longest pause at least ${Math.round(await longestPause(server!))} ms` : "";
       progress(`${contender.name}, ${work.name}: a write waited ${Math.round(found)} ms${pause}`);
     }
     return waits;
@@ -133,6 +133,7 @@ async function longestWait(server: ServerProcess, work: Work): Promise<number> {
   return stop();
 }
 
+/** Since the last call. The member looks every 50 ms, so up to that much of a pause is missing. */
 async function longestPause(server: ServerProcess): Promise<number> {
   return metric(await readMetrics(server.url), 'quorate_event_loop_delay_seconds{quantile="1"}') * 1_000;
 }

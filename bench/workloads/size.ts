@@ -142,9 +142,9 @@ async function busy(
     await Promise.all(watchers.map((client, n) => watch(client, n)));
     idle = await Promise.all(Array.from({ length: CONNECTIONS }, () => open(server.port)));
     const isOurs = contender.name === "quorate";
-    if (isOurs) await readMetrics(server.url); // reading them starts the histogram of pauses anew
     const { replies, seconds, p99 } = await runLoad(order, generator);
-    const pauseMs = isOurs ? metric(await readMetrics(server.url), 'quorate_event_loop_delay_seconds{quantile="1"}') * 1_000 : undefined;
+    // That of the last minute, in which the watches and connections were opened too.
+    const pauseMs = isOurs ? metric(await readMetrics(server.url), "quorate_longest_pause_seconds") * 1_000 : undefined;
     return await afterKill(contender, server, async (busyReadyMs) => ({
       writesASecond: replies / seconds,
       writeP99Ms: p99,
