@@ -1,17 +1,48 @@
-/** Compresses messages with gzip. Source: gRPC's compression.md. */
+/** Compresses messages with gzip. Sources: gRPC's compression.md, and RFC 1952 for the size at the end of the data. */
 import { Buffer } from "node:buffer";
-import { gunzipSync, gzipSync } from "node:zlib";
+import { promisify } from "node:util";
+import { gunzipSync, gzip, gzipSync } from "node:zlib";
 import { grpcMessage } from "../../core/api/v3/grpc-message.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { QuorateError, errMessageTooLarge } from "../../core/errors.ts";
+import { Turns } from "./turns.ts";
 
 /** Compressing shorter messages would make them longer. */
 const PACKED_BYTES_MIN = 1024;
+/** Up to this size, compressing takes no longer than asking another thread to. A megabyte takes up to 50 ms. */
+const PACKED_AT_ONCE_BYTES = 4 * 1024;
+/** While so much waits for that thread, further messages are sent as they are. */
+export const PACKING_BYTES_MAX = 4 * 1024 * 1024;
 
-/** @returns the message with its prefix, compressed if that saves space */
-export function packedMessage(message: Bytes): Bytes {
-  if (message.length < PACKED_BYTES_MIN) return grpcMessage(message);
-  return grpcMessage(gzipSync(Buffer.from(message, "latin1")).toString("latin1") as Bytes, true);
+const gzipAside = promisify(gzip);
+const framed = (packed: Buffer): Bytes => grpcMessage(packed.toString("latin1") as Bytes, true);
+
+/** Compresses the replies of a server. */
+export class Packer {
+  /** One at a time, because the same few threads also write the log. */
+  readonly #turns = new Turns(1);
+  #bytes = 0;
+
+  /** @returns the message with its prefix, compressed if that pays off */
+  pack(message: Bytes): Bytes | Promise<Bytes> {
+    if (message.length < PACKED_BYTES_MIN) return grpcMessage(message);
+    if (message.length <= PACKED_AT_ONCE_BYTES) return framed(gzipSync(Buffer.from(message, "latin1")));
+    return this.#bytes < PACKING_BYTES_MAX ? this.#packAside(message) : grpcMessage(message);
+  }
+
+  async #packAside(message: Bytes): Promise<Bytes> {
+    this.#bytes += message.length;
+    try {
+      return framed(await this.#turns.run(() => gzipAside(Buffer.from(message, "latin1"))));
+    } finally {
+      this.#bytes -= message.length;
+    }
+  }
+}
+
+/** The size that a compressed message claims to have. It is too low if the client lies, or has compressed it in several parts. */
+export function claimedSize(packed: Buffer): number {
+  return Math.max(packed.length, packed.length < 4 ? 0 : packed.readUInt32LE(packed.length - 4));
 }
 
 /**
@@ -20,10 +51,17 @@ export function packedMessage(message: Bytes): Bytes {
  * @throws QuorateError messageTooLarge, badProtobuf
  */
 export function unpack(packed: Buffer, bytesMax: number): Bytes {
+  const message = unpackUpTo(packed, bytesMax);
+  if (message === null) throw errMessageTooLarge(bytesMax + 1, bytesMax);
+  return message;
+}
+
+/** The same, but null if it is larger. @throws QuorateError badProtobuf */
+export function unpackUpTo(packed: Buffer, bytesMax: number): Bytes | null {
   try {
     return gunzipSync(packed, { maxOutputLength: bytesMax }).toString("latin1") as Bytes;
   } catch (error) {
-    if (error instanceof RangeError) throw errMessageTooLarge(bytesMax + 1, bytesMax);
+    if (error instanceof RangeError) return null;
     const what = error instanceof Error ? error.message : String(error);
     throw new QuorateError("internal", "badProtobuf", `grpc: failed to decompress the received message: ${what}`);
   }

@@ -3,7 +3,7 @@
  * before, and into the trailers otherwise. A call ends once; later writes are dropped.
  */
 import type { Buffer } from "node:buffer";
-import { type Bytes, EMPTY, fromUint8Array } from "../../core/bytes/bytes.ts";
+import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
 import type { OnInternalError } from "../../core/api/error-table.ts";
 import { asQuorateError } from "../../core/api/error-table.ts";
 import { type Credentials, REQUEST_ID, type ReplySink, type RequestSource, traceIdOf } from "../../core/api/exchange.ts";
@@ -19,9 +19,9 @@ import type { HeldBytes } from "../http2/held-bytes.ts";
 import type { Http2Connection } from "../http2/http2-connection.ts";
 import type { Http2Stream, StreamHandler } from "../http2/http2-stream.ts";
 import { type LargeRequests, SMALL_REQUEST_BYTES } from "../node-turns/large-requests.ts";
-import { packedMessage } from "./compression.ts";
+import { type Packer, claimedSize, unpack, unpackUpTo } from "./compression.ts";
 import { type GrpcStatus, OK, encodeMessage, statusOf } from "./grpc-status.ts";
-import { MessageReader } from "./message-reader.ts";
+import { type Message, MessageReader, type Messages } from "./message-reader.ts";
 import type { Turns } from "./turns.ts";
 
 /** Bytes of messages since the start, including their prefixes. */
@@ -49,6 +49,7 @@ export interface CallHost {
   readonly onInternalError: OnInternalError;
   readonly longReplies: Turns;
   readonly largeRequests: LargeRequests;
+  readonly packer: Packer;
   readonly http2: Pick<Http2Connection, "countHeld" | "socket">;
   /** For the messages of all its streams. */
   readonly share: FairShare;
@@ -157,7 +158,8 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
       const messages = this.#reader.read(chunk);
       if (this.#messages !== null) this.#messages.received += messages.length;
       if (messages.length === 1 && (this.#messages === null || this.#host.share.take())) {
-        const wait = this.#handle(messages[0]!);
+        const [message] = messages;
+        const wait = this.#handle(message!);
         if (wait !== undefined) this.#pause(wait);
       } else if (messages.length > 0) this.#pause(this.#deliver(messages));
     } catch (error) {
@@ -165,7 +167,7 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
     }
   }
 
-  async #deliver(messages: readonly Bytes[]): Promise<void> {
+  async #deliver(messages: Messages): Promise<void> {
     const { share } = this.#host;
     for (const message of messages) {
       if (!share.take()) await share.wait();
@@ -175,24 +177,30 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
     }
   }
 
-  #handle(message: Bytes): void | Promise<void> {
-    const isLarge = message.length > SMALL_REQUEST_BYTES && this.#messages === null;
-    return isLarge ? this.#handleInTurn(message) : this.#handler!.message(message);
+  #handle(message: Message): void | Promise<void> {
+    if (message.length > SMALL_REQUEST_BYTES) return this.#handleInTurn(message);
+    const small = typeof message === "string" ? message : unpackUpTo(message, SMALL_REQUEST_BYTES);
+    return small === null ? this.#handleInTurn(message) : this.#handler!.message(small);
   }
 
-  async #handleInTurn(message: Bytes): Promise<void> {
-    const { heldBytes, http2, largeRequests } = this.#host;
+  /** A compressed message stays so while it waits: it may be a thousand times as large. */
+  async #handleInTurn(message: Message): Promise<void> {
+    const { heldBytes, http2, largeRequests, messageBytesMax } = this.#host;
     if (!heldBytes.hasRoom(message.length)) throw errTooManyRequests();
     http2.countHeld(message.length); // which slows the client down
+    const bytes = typeof message === "string" ? message.length : Math.min(claimedSize(message), messageBytesMax);
     return new Promise((resolve, reject) =>
-      largeRequests.run(http2.socket, message.length, (end) => {
+      largeRequests.run(http2.socket, Math.max(bytes, SMALL_REQUEST_BYTES), (end) => {
+        this.#endTurn?.();
         this.#endTurn = end;
         http2.countHeld(-message.length);
+        if (this.#over) return resolve(end());
         try {
-          resolve(this.#over ? end() : this.#handler!.message(message));
+          resolve(this.#handler!.message(typeof message === "string" ? message : unpack(message, messageBytesMax)));
         } catch (error) {
           reject(error as Error);
         }
+        if (this.#messages !== null) end(); // a stream may never end
       }),
     );
   }
@@ -225,11 +233,10 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
     return this.#stream.write(chunk);
   }
 
-  /** Sends a message. @returns false if the client is slow: nothing may be written before `onDrain` */
+  /** Sends a message as it is. @returns false if the client is slow: nothing may be written before `onDrain` */
   writeMemory(reply: MemoryReply): boolean {
     const { memory } = reply;
     const head = reply.protobufHead();
-    if (this.#packs) return this.write(packedMessage((head + fromUint8Array(memory)) as Bytes));
     if (this.#over) return false;
     this.write((grpcPrefix(head.length + memory.length) + head) as Bytes);
     this.#unsent = 0;
@@ -257,18 +264,25 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
     this.finish(null);
   }
 
-  /** Adds the prefix to a message. Compresses it if the client compresses its own messages, like gRPC in Go. */
-  framed(message: Bytes): Bytes {
-    return this.#packs ? packedMessage(message) : grpcMessage(message);
+  /** Adds the prefix to a message, and compresses it if that is wanted. */
+  framed(message: Bytes): Bytes | Promise<Bytes> {
+    return this.packs ? this.#host.packer.pack(message) : grpcMessage(message);
   }
 
-  get #packs(): boolean {
+  /** Whether replies are compressed. They are if the client compresses its own messages, as in gRPC for Go. */
+  get packs(): boolean {
     return this.head.get("grpc-encoding") === "gzip";
   }
 
-  /** Sends the only reply of a call, and ends the call. */
+  /** Sends the only reply of a call, and ends the call. @param message without its prefix */
   reply(message: Bytes): void {
     if (this.#over) return;
+    const framed = this.framed(message);
+    if (typeof framed === "string") this.#replyWith(framed);
+    else framed.then((packed) => this.#replyWith(packed)).catch((error: unknown) => this.fail(error));
+  }
+
+  #replyWith(message: Bytes): void {
     if (!this.#host.unsentBytes.hasRoom(message.length)) return this.fail(errTooManyRequests());
     this.write(message);
     this.finish(null);
@@ -311,7 +325,7 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
   #begin(): void {
     if (this.#begun) return;
     this.#begun = true;
-    this.#stream.respond(this.#packs ? PACKED_HEADERS : HEADERS, false);
+    this.#stream.respond(this.packs ? PACKED_HEADERS : HEADERS, false);
   }
 
   #ends(code: number): void {

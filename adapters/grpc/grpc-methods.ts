@@ -67,9 +67,9 @@ function unary<Request, Reply>(method: UnaryMethod<Request, Reply>, deps: Method
   return (call) =>
     readOne(call, (text) => {
       const answer = method.call(decode(text), calledBy(call, text, deps));
-      if (!(answer instanceof Promise) && !(answer instanceof LongReply)) return call.reply(call.framed(encode(answer)));
+      if (!(answer instanceof Promise) && !(answer instanceof LongReply)) return call.reply(encode(answer));
       Promise.resolve(answer)
-        .then((reply) => (reply instanceof LongReply ? replyInSlices(call, reply) : call.reply(call.framed(encodeLate(reply, encode)))))
+        .then((reply) => (reply instanceof LongReply ? replyInSlices(call, reply) : call.reply(encodeLate(reply, encode))))
         .catch((error: unknown) => call.fail(error));
     });
 }
@@ -90,7 +90,7 @@ function waiting<Request, Reply>(method: WaitingMethod<Request, Reply>, deps: Me
     const cancellation = cancellationOf(call);
     try {
       checkRequestSize(method.request, request, text.length, deps.maxRequestBytes);
-      call.reply(call.framed(encode(await method.call(request, calledBy(call, text, deps), cancellation))));
+      call.reply(encode(await method.call(request, calledBy(call, text, deps), cancellation)));
     } catch (error) {
       call.fail(waitingError(error));
     }
@@ -107,7 +107,7 @@ function serverStream<Request, Reply>(method: ServerStreamMethod<Request, Reply>
     writer.onClose(() => cancellation.cancel());
     for await (const reply of replies) {
       if (writer.isClosed) return;
-      if (!(reply instanceof MemoryReply)) await writer.write(call.framed(encode(reply)));
+      if (call.packs || !(reply instanceof MemoryReply)) await writer.write(await call.framed(encode(reply)));
       else if (!call.writeMemory(reply)) await writer.drained();
     }
     writer.end();
@@ -130,7 +130,7 @@ function inTurn<Request, Reply>(method: InTurnMethod<Request, Reply>, deps: Meth
       message: async (text) => {
         by ??= callOfStream(call, deps.authenticator, text.length);
         const reply = await method.call(decode(text), by);
-        await writer.write(call.framed(encode(reply)));
+        await writer.write(await call.framed(encode(reply)));
       },
       end: () => writer.end(),
     });

@@ -44,6 +44,8 @@ const PUT = { request: m.PUT_REQUEST, reply: m.PUT_RESPONSE };
 const rangeOf = (key: string): Bytes => protobufEncoder(m.RANGE_REQUEST)({ ...m.RANGE_REQUEST.defaults, key: ascii(key) });
 const putOf = (key: string, value: string): Bytes =>
   protobufEncoder(m.PUT_REQUEST)({ ...m.PUT_REQUEST.defaults, key: ascii(key), value: value as Bytes });
+const packed = (message: Bytes): string => gzipSync(Buffer.from(message, "latin1")).toString("latin1");
+const GZIP = { "grpc-encoding": "gzip" };
 const watchOf = (key: string): Bytes =>
   protobufEncoder(m.WATCH_REQUEST)({
     ...m.WATCH_REQUEST.defaults,
@@ -139,7 +141,7 @@ describe("a unary call", () => {
     expect(protobufDecoder(m.RANGE_RESPONSE)(messages[0]!).kvs.map(({ key }) => key)).toEqual(["a"]);
   });
 
-  /** Keeps writes from ending, and with them the turns of large ones, since timers stand still. */
+  /** Keeps writes from ending, and with them the turns of large ones, since time stands still. */
   function stallDisk() {
     const [propose, proposed, disk] = [member.propose.bind(member), [] as string[], new EventEmitter()];
     const durable = once(disk, "synced");
@@ -148,24 +150,29 @@ describe("a unary call", () => {
       await durable;
       return propose({ ...body, value: EMPTY });
     };
-    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
     onTestFinished(() => void vi.useRealTimers());
     return { proposed, goOn: () => disk.emit("synced") };
   }
 
-  test("that is large waits while others have their turn, and is passed by a small one", async () => {
-    const { proposed, goOn } = stallDisk();
-    const [client, calls] = [open(), [] as Promise<CallOutcome>[]];
-    let sent = 0;
-    for (const key of ["a", "b", "c", "small"]) {
-      const message = putOf(key, "v".repeat(key === "small" ? 1 : TURN_REQUEST_BYTES / 2));
-      calls.push(client.unary(KV_PUT, message));
-      for (sent += grpcMessage(message).length; grpc.traffic.received < sent;) await turnOfLoop();
-    }
-    expect(proposed).toEqual(["a", "b", "small"]);
-    goOn();
-    expect((await Promise.all(calls)).map(({ status }) => status)).toEqual([0, 0, 0, 0]);
-  });
+  test.each([false, true])(
+    "that is large waits while others have their turn, and is passed by a small one (gzip: %s)",
+    async (isPacked) => {
+      const { proposed, goOn } = stallDisk();
+      const [client, calls] = [open(), [] as Promise<CallOutcome>[]];
+      let sent = 0;
+      for (const key of ["a", "b", "c", "small"]) {
+        const put = putOf(key, "v".repeat(key === "small" ? 1 : TURN_REQUEST_BYTES / 2));
+        const [call, message] = [client.call(KV_PUT, GZIP), grpcMessage(isPacked ? (packed(put) as Bytes) : put, isPacked)];
+        call.stream.end(message, "latin1");
+        calls.push(call.outcome);
+        for (sent += message.length; grpc.traffic.received < sent;) await turnOfLoop();
+      }
+      expect(proposed).toEqual(["a", "b", "small"]);
+      goOn();
+      expect((await Promise.all(calls)).map(({ status }) => status)).toEqual([0, 0, 0, 0]);
+    },
+  );
 
   test("is slowed down, not refused, while large ones of its connection wait", async () => {
     await grpc.close();
@@ -298,15 +305,33 @@ describe("compression", () => {
   test("of requests is supported, and used for replies if it saves space", async () => {
     const client = open();
     const call = client.call(KV_PUT, { "grpc-encoding": "gzip" });
-    const packed = gzipSync(Buffer.from(putOf("k", "v".repeat(5_000)), "latin1")).toString("latin1") as Bytes;
-    expect(packed.length).toBeLessThan(1_000);
-    call.send(grpcMessage(packed, true));
+    call.send(grpcMessage(packed(putOf("k", "v".repeat(5_000))) as Bytes, true));
     call.end();
     expect((await call.outcome).status).toBe(0);
     const { headers, messages } = await client.unary(KV_RANGE, rangeOf("k"), { "grpc-encoding": "gzip" });
     expect(headers["grpc-encoding"]).toBe("gzip");
     const reply = gunzipSync(Buffer.from(messages[0]!, "latin1")).toString("latin1") as Bytes;
     expect(protobufDecoder(m.RANGE_RESPONSE)(reply).kvs[0]!.value).toHaveLength(5_000);
+  });
+
+  test("in several parts, whose end understates the size, is read whole", async () => {
+    const [client, put] = [open(), putOf("k", "v".repeat(50_000))];
+    const call = client.call(KV_PUT, GZIP);
+    call.stream.end(grpcMessage((packed(put.slice(0, -1) as Bytes) + packed(ascii("v"))) as Bytes, true), "latin1");
+    expect((await call.outcome).status).toBe(0);
+    expect((await client.ask(KV_RANGE, RANGE, { key: ascii("k") })).kvs[0]!.value).toHaveLength(50_000);
+  });
+
+  test("lets others work between the large messages of a stream, which waits for no timer", async () => {
+    const turns = new TurnCounter();
+    member.keepAlive = () => Promise.resolve(turns.count());
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+    onTestFinished(() => void vi.useRealTimers());
+    const withUnknownField = protobufEncoder(m.PUT_REQUEST)({ ...m.PUT_REQUEST.defaults, value: ascii("v".repeat(TURN_REQUEST_BYTES)) });
+    const call = open().call("/etcdserverpb.Lease/LeaseKeepAlive", GZIP);
+    call.send(grpcMessage(packed(withUnknownField) as Bytes, true).repeat(5) as Bytes);
+    expect(await call.until(5)).toHaveLength(5);
+    expect(turns.most).toBe(1);
   });
 
   test("does not expand a small message beyond the limit", async () => {

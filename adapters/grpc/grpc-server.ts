@@ -27,6 +27,7 @@ import { HeldBytes } from "../http2/held-bytes.ts";
 import { type ConnectionHost, Http2Connection, type NewConnections } from "../http2/http2-connection.ts";
 import type { Http2Stream, StreamHandler } from "../http2/http2-stream.ts";
 import { CallList } from "./call-list.ts";
+import { Packer } from "./compression.ts";
 import { type CallHost, GrpcCall, type MessageCounts, type Traffic } from "./grpc-call.ts";
 import { type CallStarter, type MethodDeps, starterOf } from "./grpc-methods.ts";
 import { OK, statusOf, timeoutMs } from "./grpc-status.ts";
@@ -189,6 +190,7 @@ export class GrpcServer {
   readonly #share = new FairShare(nextTurn, 4 * SHARE_MESSAGES);
   readonly #turns = new RequestTurns();
   readonly #largeRequests = new LargeRequests();
+  readonly #packer = new Packer();
   readonly #connections = new Set<Connection>();
   readonly #heldBytes: HeldBytes;
   readonly #unsentBytes: HeldBytes;
@@ -230,6 +232,7 @@ export class GrpcServer {
       allUnsentBytes: this.#unsentBytes,
       allShare: this.#share,
       largeRequests: this.#largeRequests,
+      packer: this.#packer,
       traffic: this.traffic,
       arrivals,
       turns: this.#turns,
@@ -460,6 +463,7 @@ interface CallOwner {
   readonly turns: RequestTurns;
   readonly allShare: FairShare;
   readonly largeRequests: LargeRequests;
+  readonly packer: Packer;
   readonly traffic: Traffic;
   readonly onEnded: () => void;
   readonly onRequest: (stream: Http2Stream) => void;
@@ -479,6 +483,7 @@ class Connection implements CallHost, ConnectionHost {
   readonly calls = new CallList();
   readonly longReplies = new Turns(LONG_REPLIES_AT_ONCE);
   readonly largeRequests: LargeRequests;
+  readonly packer: Packer;
   readonly share: FairShare;
   /** Number of incomplete requests other than gRPC. */
   bodies = 0;
@@ -493,6 +498,7 @@ class Connection implements CallHost, ConnectionHost {
   constructor(socket: Socket, options: GrpcServerOptions, owner: CallOwner) {
     this.traffic = owner.traffic;
     this.largeRequests = owner.largeRequests;
+    this.packer = owner.packer;
     this.share = new FairShare(nextTurn, SHARE_MESSAGES, owner.allShare);
     this.messageBytesMax = options.maxRequestBytes + ENVELOPE_BYTES;
     this.onInternalError = options.onInternalError;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { HeldBytes } from "../http2/held-bytes.ts";
-import { MessageReader } from "./message-reader.ts";
+import { type Message, MessageReader } from "./message-reader.ts";
 
 const MESSAGE = Buffer.from("00000000056162636465", "hex");
 const BYTES_MAX = 100;
@@ -9,9 +9,16 @@ const readerOf = (held: HeldBytes): MessageReader => new MessageReader(BYTES_MAX
 
 test("a message that arrives byte by byte is read, and refused as soon as its length is known to be too large", () => {
   const reader = readerOf(new HeldBytes(100));
-  const read = (bytes: Buffer): string[] => [...bytes].flatMap((byte) => reader.read(Buffer.of(byte)));
+  const read = (bytes: Buffer): Message[] => [...bytes].flatMap((byte) => [...reader.read(Buffer.of(byte))]);
   expect(read(Buffer.concat([MESSAGE, MESSAGE]))).toEqual(["abcde", "abcde"]);
   expect(() => read(Buffer.of(0, 0, 0, 0, BYTES_MAX + 1))).toThrow("larger than max");
+});
+
+test.each([1, 3])("%i compressed messages stay so, and do not change with the memory in which they have arrived", (count) => {
+  const chunk = Buffer.from("01000000026162".repeat(count), "hex");
+  const messages = new MessageReader(BYTES_MAX, "gzip", new HeldBytes(0)).read(chunk);
+  chunk.fill(0);
+  expect([messages.length, ...messages]).toEqual([count, ...Array.from({ length: count }, () => Buffer.from("ab"))]);
 });
 
 describe("memory for incomplete messages", () => {
@@ -19,9 +26,9 @@ describe("memory for incomplete messages", () => {
     const held = new HeldBytes(6);
     const reader = readerOf(held);
     for (let at = 0; at < 3; at++) {
-      expect(reader.read(MESSAGE.subarray(0, 4))).toEqual([]);
+      expect(reader.read(MESSAGE.subarray(0, 4))).toHaveLength(0);
       expect(held.add(3)).toBe(false);
-      expect(reader.read(MESSAGE.subarray(4, 6))).toEqual([]);
+      expect(reader.read(MESSAGE.subarray(4, 6))).toHaveLength(0);
       expect(held.add(1)).toBe(false);
       reader.release();
     }
@@ -30,7 +37,7 @@ describe("memory for incomplete messages", () => {
 
   test("is not needed for complete messages", () => {
     const reader = readerOf(new HeldBytes(0));
-    expect(reader.read(Buffer.concat([MESSAGE, MESSAGE]))).toEqual(["abcde", "abcde"]);
+    expect([...reader.read(Buffer.concat([MESSAGE, MESSAGE]))]).toEqual(["abcde", "abcde"]);
   });
 
   test("has a limit for a group of readers, and one for all", () => {

@@ -1,7 +1,7 @@
 /**
  * Splits the bytes of a request into messages. Buffers at most one message, and refuses one that is too long as soon as its length is
- * known. Compressed messages (gzip) are decompressed within the same limit. All readers of a connection, and of the server, share a further
- * limit, because a client can start a message on each of many streams and complete none.
+ * known. All readers of a connection, and of the server, share a further limit, because a client can start a message on each of many streams
+ * and complete none.
  */
 import { Buffer } from "node:buffer";
 import type { Bytes } from "../../core/bytes/bytes.ts";
@@ -9,7 +9,14 @@ import { GRPC_PREFIX_BYTES } from "../../core/api/v3/grpc-message.ts";
 import { QuorateError, errMessageTooLarge, errTooManyRequests } from "../../core/errors.ts";
 import type { HeldBytes } from "../http2/held-bytes.ts";
 import { holdChunk } from "../http2/own-buffers.ts";
-import { unpack } from "./compression.ts";
+
+/** A message without its prefix. It is a `Buffer` if it is compressed. */
+export type Message = Bytes | Buffer;
+
+/** Messages that have arrived together. */
+export interface Messages extends Iterable<Message> {
+  readonly length: number;
+}
 
 export class MessageReader {
   readonly #bytesMax: number;
@@ -33,10 +40,10 @@ export class MessageReader {
   }
 
   /**
-   * @returns the messages that are now complete
+   * @returns the messages that are now complete. There may be thousands, so each is only made when it is wanted
    * @throws QuorateError messageTooLarge, tooManyRequests, and `internal` or `unimplemented` for invalid messages
    */
-  read(chunk: Buffer): Bytes[] {
+  read(chunk: Buffer): Messages {
     let rest = chunk;
     if (this.#heldBytes > 0) {
       this.#hold(chunk);
@@ -44,15 +51,13 @@ export class MessageReader {
       rest = Buffer.concat(this.#held);
       this.release();
     }
-    const messages: Bytes[] = [];
-    let at = 0;
-    while (rest.length - at >= GRPC_PREFIX_BYTES) {
-      const from = at + GRPC_PREFIX_BYTES;
-      const end = from + this.#lengthAt(rest, at);
+    let [at, count] = [0, 0];
+    for (; rest.length - at >= GRPC_PREFIX_BYTES; count++) {
+      const end = at + GRPC_PREFIX_BYTES + this.#lengthAt(rest, at);
       if (rest.length < end) break;
-      messages.push(rest[at] === 0 ? (rest.toString("latin1", from, end) as Bytes) : unpack(rest.subarray(from, end), this.#bytesMax));
       at = end;
     }
+    const messages = count === 1 ? [messageAt(rest, 0)] : messagesOf(Buffer.from(rest.subarray(0, at)), count);
     if (at === rest.length) return messages;
     this.#wanted = GRPC_PREFIX_BYTES + (rest.length - at < GRPC_PREFIX_BYTES ? 0 : rest.readUInt32BE(at + 1));
     this.#hold(rest.subarray(at));
@@ -86,4 +91,21 @@ export class MessageReader {
       throw new QuorateError("internal", "badProtobuf", "grpc: compressed flag set with identity or empty encoding");
     }
   }
+}
+
+const endOf = (buffer: Buffer, at: number): number => at + GRPC_PREFIX_BYTES + buffer.readUInt32BE(at + 1);
+
+/** A copy, which does not keep the memory of the socket. */
+function messageAt(buffer: Buffer, at: number): Message {
+  const [from, end] = [at + GRPC_PREFIX_BYTES, endOf(buffer, at)];
+  return buffer[at] === 0 ? (buffer.toString("latin1", from, end) as Bytes) : Buffer.from(buffer.subarray(from, end));
+}
+
+function messagesOf(buffer: Buffer, length: number): Messages {
+  return {
+    length,
+    *[Symbol.iterator]() {
+      for (let at = 0; at < buffer.length; at = endOf(buffer, at)) yield messageAt(buffer, at);
+    },
+  };
 }

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster } from "../../test/helpers/start-cluster.ts";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
 import { AUDIENCE_WORKS } from "../bystander/audiences.ts";
+import { COMPRESSED_WORKS } from "../bystander/compressed.ts";
 import { CROWD_WORKS } from "../bystander/crowds.ts";
 import { FLOOD_WORKS } from "../bystander/floods.ts";
 import { KEY_WORKS } from "../bystander/keys.ts";
@@ -30,6 +31,7 @@ const EXTREMES = [
   WATCH_WORKS,
   TRANSACTION_WORKS,
   LARGE_WORKS,
+  COMPRESSED_WORKS,
   RECIPE_WORKS,
   FLOOD_WORKS,
   TENANT_WORKS,
