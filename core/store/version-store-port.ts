@@ -93,6 +93,8 @@ export interface ScanOptions {
    * them follow each other. Default: it returns none.
    */
   readonly looksMax?: number;
+  /** The values are not needed, and a store may leave them out. */
+  readonly keysOnly?: boolean;
 }
 
 /** The state at one revision, for a reader that takes long. */

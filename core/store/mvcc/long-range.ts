@@ -105,7 +105,7 @@ export class LongRange implements LongList {
     if (order !== null) return yield* this.#sort(sizeOf);
     let found = 0;
     let last: KeyValue | undefined;
-    for (const slice of this.#passing()) {
+    for (const slice of this.#passing(request.keysOnly)) {
       for (const kv of slice) {
         if (++found > limit) break;
         last = kv;
@@ -129,7 +129,7 @@ export class LongRange implements LongList {
         yield slice.splice(0).map((kv) => ({ rank: RANKS[sortTarget](kv), item: kv.key }));
       }
     };
-    const names = yield* firstInOrder(named(this.#passing()), { sortOrder, limit: limitOf(this.#request) });
+    const names = yield* firstInOrder(named(this.#passing(sortTarget !== "value")), { sortOrder, limit: limitOf(this.#request) });
     this.#found(found);
     this.#sorted = new KeptKeys({ length: names.length, [Symbol.iterator]: () => this.#read(names) }, this.#limits);
     yield* this.#sorted.prepare(sizeOf);
@@ -150,11 +150,11 @@ export class LongRange implements LongList {
   }
 
   /** As many keys that pass the filters as are wanted, in slices. The caller empties each before it pauses: hundreds may do so at once. */
-  *#passing(): Generator<KeyValue[], void, void> {
+  *#passing(keysOnly: boolean): Generator<KeyValue[], void, void> {
     const request = this.#request;
     const hasFilter = isFiltered(request);
     let left = this.#plan.wanted;
-    for (const visited of this.#visit(Math.min(this.#limits.looks, hasFilter ? Infinity : left), this.#limits.bytesSeen)) {
+    for (const visited of this.#visit(Math.min(this.#limits.looks, hasFilter ? Infinity : left), this.#limits.bytesSeen, keysOnly)) {
       const slice = (hasFilter ? visited.filter((kv) => passes(kv, request)) : visited).slice(0, left);
       visited.length = 0;
       left -= slice.length;
@@ -170,7 +170,7 @@ export class LongRange implements LongList {
     const hasFilter = isFiltered(request);
     let left = this.#length;
     if (left === 0) return;
-    for (const visited of this.#visit(this.#limits.keys, this.#limits.bytes)) {
+    for (const visited of this.#visit(this.#limits.keys, this.#limits.bytes, request.keysOnly)) {
       const slice = (hasFilter ? visited.filter((kv) => passes(kv, request)) : visited).slice(0, left);
       left -= slice.length;
       yield show(slice);
@@ -185,14 +185,14 @@ export class LongRange implements LongList {
   }
 
   /** All keys of the range, in slices. */
-  *#visit(keysMax: number, bytesMax: number): Generator<KeyValue[], void, void> {
+  *#visit(keysMax: number, bytesMax: number, keysOnly: boolean): Generator<KeyValue[], void, void> {
     const { reverse } = this.#plan;
     let range: KeyRange | null = this.#request;
     while (range !== null) {
       const slice: KeyValue[] = [];
       let bytes = 0;
       let last: KeyValue | undefined;
-      for (const kv of this.#held.scan(range, { reverse, looksMax: this.#limits.looks })) {
+      for (const kv of this.#held.scan(range, { reverse, looksMax: this.#limits.looks, keysOnly })) {
         last = kv;
         if (!isLive(kv)) break; // it only shows how far the scan is
         bytes += kv.key.length + kv.value.length;

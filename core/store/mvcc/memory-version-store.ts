@@ -193,14 +193,14 @@ export class MemoryVersionStore implements StateVersions {
   }
 
   *#scan({ from, to }: KeyBounds, past: number | null, options: OwnScanOptions = {}, budget?: ReadBudget): Generator<KeyValue, void, void> {
-    const { reverse = false, looksMax = Infinity, request } = options;
+    const { reverse = false, looksMax = Infinity, keysOnly, request } = options;
     if (to !== null && to <= from) return;
     const cursor = reverse ? this.#parts.tree.seekBefore(to) : this.#parts.tree.seek(from);
     let looks = 0;
     for (let entry = cursor.step(past === null); entry !== undefined; entry = cursor.step(past === null)) {
       if (reverse ? cursor.key < from : to !== null && cursor.key >= to) return;
       if (past !== null && budget?.look() === false) return;
-      const kv = this.#read(cursor.key, entry, past, request);
+      const kv = this.#read(cursor.key, entry, past, request ?? keysOnly);
       looks++;
       if (kv !== undefined) yield kv;
       else if (looks >= looksMax) yield makeTombstone(cursor.key, past ?? this.#revision);
