@@ -12,7 +12,7 @@ import type { Role, User } from "../../store/auth/auth-state.ts";
 import type { Lease } from "../../store/lease/lease-table.ts";
 import type { FrozenVersions } from "../../store/mvcc/frozen-versions.ts";
 import { KeySlices } from "../../store/mvcc/read-budget.ts";
-import { sortInSlices } from "../../store/mvcc/sliced-sort.ts";
+import { sortInSlices, sortPositions } from "../../store/mvcc/sliced-sort.ts";
 import { writeSnapshot } from "../../store/snapshot-writer.ts";
 import type { SnapshotSource } from "../../store/snapshot.ts";
 import { isLive } from "../../store/mvcc/version.ts";
@@ -45,10 +45,11 @@ type Elements = Iterable<BoltElement | undefined>;
 
 /** Encodes a database lazily. @returns pieces of it. An empty one only allows others to work */
 export function* writeEtcdSnapshot(source: SnapshotSource): Generator<Uint8Array, void, void> {
+  const leases = leasesOf(source.leases);
   const counter = new PageCounter();
-  const root = yield* writeBuckets(source, counter, () => []);
+  const root = yield* writeBuckets(bucketsOf(source, leases), counter, () => []);
   const writer = new PageWriter(counter.next, root);
-  yield* writeBuckets(source, writer, () => writer.take());
+  yield* writeBuckets(bucketsOf(source, leases), writer, () => writer.take());
   yield* writer.finish();
 }
 
@@ -57,9 +58,13 @@ export function* writeEtcdSnapshot(source: SnapshotSource): Generator<Uint8Array
  * @param taken returns the pieces that are complete
  * @returns number of the root page
  */
-function* writeBuckets(source: SnapshotSource, pages: Pages, taken: () => Iterable<Uint8Array>): Generator<Uint8Array, number, void> {
+function* writeBuckets(
+  buckets: Record<string, Elements>,
+  pages: Pages,
+  taken: () => Iterable<Uint8Array>,
+): Generator<Uint8Array, number, void> {
   const roots = new Map<string, number>();
-  for (const [name, elements] of Object.entries(bucketsOf(source))) {
+  for (const [name, elements] of Object.entries(buckets)) {
     const bucket = new BucketBuilder(pages);
     let cost = 0;
     for (const element of elements) {
@@ -78,7 +83,7 @@ function* writeBuckets(source: SnapshotSource, pages: Pages, taken: () => Iterab
 }
 
 /** All buckets in the order of their names. etcd expects the empty ones too. */
-function bucketsOf(source: SnapshotSource): Record<string, Elements> {
+function bucketsOf(source: SnapshotSource, leases: Elements): Record<string, Elements> {
   const { enabled = false, revision = 1, users = [], roles = [] } = source.auth ?? {};
   const own = ownPartOf(source);
   return {
@@ -91,7 +96,7 @@ function bucketsOf(source: SnapshotSource): Record<string, Elements> {
     authUsers: byName(users, (user) => [encodeUser(userOf(user))]),
     cluster: [],
     key: versionsOf(source.versions),
-    lease: leasesOf(source.leases),
+    lease: leases,
     members: [],
     members_removed: [],
     meta: compactionsOf(source.versions.compactedRevision),
@@ -123,8 +128,15 @@ export function* versionsOf(
   }
 }
 
-function* leasesOf(leases: readonly Lease[]): Generator<BoltElement | undefined> {
-  for (const lease of yield* sortInSlices(leases, byStoredId)) yield { key: uint64(lease.id), value: encodeLease(leaseOf(lease)) };
+/** They are sorted once, for both passes. */
+function leasesOf(leases: readonly Lease[]): Elements {
+  let order: Uint32Array | undefined;
+  return {
+    *[Symbol.iterator]() {
+      order ??= yield* sortPositions(leases.length, (a, b) => byStoredId(leases[a]!, leases[b]!));
+      for (const at of order) yield { key: uint64(leases[at]!.id), value: encodeLease(leaseOf(leases[at]!)) };
+    },
+  };
 }
 
 /**
