@@ -451,16 +451,17 @@ export class SqlVersionStore implements StateVersions {
     return { time: stored.time, author: stored.author };
   }
 
-  revisions(from: number, bytesMax: number): RevisionRecord[] {
+  revisions(from: number, bytesMax: number, keysMax = Infinity): RevisionRecord[] {
     if (from < this.#compacted) throw errCompacted({ wanted: from, compactRevision: this.#compacted });
     const records: RevisionRecord[] = [];
-    let bytes = 0;
+    let [bytes, keys] = [0, 0];
     for (let at = Math.max(from, 2); at <= this.#revision; at += PAGE_REVISIONS) {
       for (const stored of this.#stored(at, Math.min(at + PAGE_REVISIONS - 1, this.#revision))) {
-        if (bytes >= bytesMax && records.length > 0) return records;
+        if ((bytes >= bytesMax || keys >= keysMax) && keys > 0) return records;
         const record = this.#record(stored, this.#compacted);
         if (record.kvs.length === 0) continue;
         records.push(record);
+        keys += record.kvs.length;
         for (const kv of record.kvs) bytes += kv.key.length + kv.value.length;
       }
     }

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { WebSocket } from "ws";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
-import { keyOf, valueOf } from "../load/requests.ts";
+import { base64, keyOf, valueOf } from "../load/requests.ts";
 import { ALL, KEYS, WATCHES, type Work, ask, atOnce, newWatch, putAll, revisionOf, sendBurst } from "./work.ts";
 
 /** Each is written 40 times. */
@@ -71,6 +71,25 @@ function ofDeletion(): Work {
   };
 }
 
+function ofTinyKeys(): Work {
+  let since = 0;
+  return {
+    name: "watch from before 200,000 writes of two bytes",
+    prepare: async (server) => {
+      since = (await revisionOf(server)) + 1;
+      await putAll(server, KEYS, (n) => ({ key: String(n % 100), value: "" }));
+    },
+    do: (server) =>
+      onSockets(
+        server,
+        "/v3/watch",
+        1,
+        () => [{ create_request: { key: base64("0"), range_end: base64(":"), start_revision: since } }],
+        20,
+      ),
+  };
+}
+
 export const WATCH_WORKS: readonly Work[] = [
   {
     name: "5,000 watches of single keys from the past",
@@ -93,4 +112,5 @@ export const WATCH_WORKS: readonly Work[] = [
   expiring(1_000),
   expiringDirectories(500),
   ofDeletion(),
+  ofTinyKeys(),
 ];

@@ -213,10 +213,11 @@ export interface VersionStore {
    * Returns the changes of all revisions from `from` on, in order and without gaps, up to `bytesMax`. For `compactedRevision` itself, only
    * puts that are still visible are included, without a note.
    * @param bytesMax soft limit for the size of keys and values. The first revision is always returned completely.
+   * @param keysMax the same for their number: a hundred thousand small ones fit into little. Default: none
    * @returns a new array; empty if `from` is after the latest revision
    * @throws QuorateError compacted if `from` is before `compactedRevision`
    */
-  revisions(from: number, bytesMax: number): RevisionRecord[];
+  revisions(from: number, bytesMax: number, keysMax?: number): RevisionRecord[];
   /** A revision after `compactedRevision`, without reading its values. Left out by stores in which that is no quicker than `revisions`. */
   outline?(revision: number): RevisionOutline;
   /**

@@ -451,6 +451,7 @@ function history(setup: () => VersionStore): void {
     expect(store.revisions(2, 1).map((record) => [record.revision, record.kvs.length])).toEqual([[2, 2]]);
     expect(store.revisions(2, 400).map((record) => record.revision)).toEqual([2, 3]);
     expect(store.revisions(2, 401).map((record) => record.revision)).toEqual([2, 3, 4]);
+    expect([1, 4, 5].map((keysMax) => store.revisions(2, 1e6, keysMax).length)).toEqual([1, 2, 3]);
   });
 
   test("before() returns the previous version of a key", () => {

@@ -157,16 +157,17 @@ export class NaiveVersionStore implements VersionStore {
     return { revision, kvs, note: compacted ? null : note, time };
   }
 
-  revisions(from: number, bytesMax: number): RevisionRecord[] {
+  revisions(from: number, bytesMax: number, keysMax = Infinity): RevisionRecord[] {
     if (from < this.compactedRevision) throw refuse("compacted");
     const records: RevisionRecord[] = [];
-    let bytes = 0;
+    let [bytes, keys] = [0, 0];
     for (let at = from; at <= this.revision && (bytes < bytesMax || records.length === 0); at++) {
       if (!this.#notes.has(at)) continue;
       const record = this.#record(at);
       if (record.kvs.length === 0) continue;
       records.push(record);
       bytes += record.kvs.reduce((sum, kv) => sum + kv.key.length + kv.value.length, 0);
+      if ((keys += record.kvs.length) >= keysMax) break;
     }
     return records;
   }

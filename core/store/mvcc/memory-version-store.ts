@@ -472,12 +472,12 @@ export class MemoryVersionStore implements StateVersions {
     return { time: log.time(revision), author: log.author(revision) };
   }
 
-  revisions(from: number, bytesMax: number): RevisionRecord[] {
+  revisions(from: number, bytesMax: number, keysMax = Infinity): RevisionRecord[] {
     if (from < this.#compacted) throw errCompacted({ wanted: from, compactRevision: this.#compacted });
     const { log } = this.#parts;
     const records: RevisionRecord[] = [];
     let revision = Math.max(from, log.first);
-    for (let bytes = 0; revision <= this.#revision && (bytes < bytesMax || records.length === 0); revision++) {
+    for (let bytes = 0, keys = 0; revision <= this.#revision && ((bytes < bytesMax && keys < keysMax) || keys === 0); revision++) {
       const record = this.#record(revision, this.#compacted);
       if (record.parts !== undefined) return [...records, record]; // only reading it would show how large it is
       if (record.kvs.length === 0) {
@@ -485,6 +485,7 @@ export class MemoryVersionStore implements StateVersions {
         continue;
       }
       records.push(record);
+      keys += record.kvs.length;
       for (const kv of record.kvs) bytes += kv.key.length + kv.value.length;
     }
     return records;

@@ -188,7 +188,7 @@ export class V2History {
   /** The changes of the revisions [from, to). */
   *#records(from: number, to: number): Generator<RevisionRecord> {
     for (let at = from; at < to;) {
-      const records = this.#source.store.revisions(at, READ_BYTES);
+      const records = this.#source.store.revisions(at, READ_BYTES, READ_BYTES / EVENT_BYTES);
       if (records.length === 0) return;
       for (const record of records) {
         if (record.revision >= to) return;

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it, vi } from "vitest";
 import { type Bytes, EMPTY, ascii, prefixEnd } from "../../bytes/bytes.ts";
 import { MemoryVersionStore } from "../mvcc/memory-version-store.ts";
 import { WATCH_LIMITS } from "./watch-group.ts";
-import { WatchHub } from "./watch-hub.ts";
+import { HISTORY_SLICE_KEYS, REVISION_LOOKS, WatchHub } from "./watch-hub.ts";
 import type { WatchOptions, Watcher } from "./watcher.ts";
 
 const { queueEventsMax: QUEUE_EVENTS_MAX, historyLooksMax: HISTORY_LOOKS_MAX } = WATCH_LIMITS;
@@ -122,10 +122,18 @@ describe("take()", () => {
     const revision = put("a");
     const watcher = open("a", { startRevision: 2 });
     const first = watcher.take(MUCH);
-    expect(first).toEqual({ kind: "events", events: [], revision: HISTORY_LOOKS_MAX + 1 });
+    expect(first).toEqual({ kind: "events", events: [], revision: HISTORY_LOOKS_MAX / (1 + REVISION_LOOKS) + 1 });
     expect(watcher.isSynced()).toBe(false);
     expect(drain(watcher)).toEqual([revision]);
     expect(watcher.isSynced()).toBe(true);
+  });
+
+  it("does not read far ahead because keys and values are tiny", () => {
+    withoutSearch();
+    for (let n = 0; n < 3 * HISTORY_SLICE_KEYS; n++) put("a");
+    const read = vi.spyOn(store, "revisions");
+    open("a", { startRevision: 2 }).take(1);
+    expect(read.mock.results.flatMap(({ value }) => value as unknown[])).toHaveLength(HISTORY_SLICE_KEYS);
   });
 
   it("counts the length of keys that do not match, also in a revision with thousands", () => {

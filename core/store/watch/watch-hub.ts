@@ -25,6 +25,10 @@ const LISTENER_SIZE = 20;
 const SEARCH_STEPS = 4;
 /** After so many events, with one for every so many revisions, all of them are read. */
 const DENSE = 8;
+/** Number of changes in a slice of the history. Each is read whole, and kept until the next slice. */
+export const HISTORY_SLICE_KEYS = 1_000;
+/** Reading a revision takes as long as looking at so many keys more than it has. */
+export const REVISION_LOOKS = 3;
 
 /** Statistics of a hub. */
 export interface WatchStats {
@@ -380,12 +384,12 @@ export class WatchHub {
     this.#historyReads++;
     const before = watcher.next;
     const events: WatchEvent[] = [];
-    let bytes = 0;
+    let [bytes, revisions] = [0, 0];
     const { historyLooksMax, historySliceBytes } = this.#tally.limits;
     const search = new ReadBudget(0, 2 * historyLooksMax);
     const changed = watcher.isDense || watcher.long !== null ? undefined : this.#store.changedIn?.(group, before, search);
     let examined = Math.floor((2 * historyLooksMax - Math.max(0, search.looksLeft)) / SEARCH_STEPS); // half at most
-    const enough = () => examined >= historyLooksMax || (events.length > 0 && bytes >= bytesMax);
+    const enough = () => examined + revisions * REVISION_LOOKS >= historyLooksMax || (events.length > 0 && bytes >= bytesMax);
     const batch = (): WatchTake => {
       watcher.isDense = events.length >= Math.max(DENSE, (watcher.next - before) / DENSE);
       const looks = examined - events.length - looksFor(bytes);
@@ -406,6 +410,7 @@ export class WatchHub {
         }
         bytes += appendEvents(record, group, events);
         examined += record.length + looksFor(record.readBytes);
+        revisions++;
         watcher.next = record.revision + 1;
       }
       if (!enough()) watcher.next = end;
@@ -434,7 +439,9 @@ export class WatchHub {
   #history(revision: number, bytesMax: number): HistorySlice {
     const kept = this.#slice;
     if (kept !== null && kept.from <= revision && revision < kept.end) return kept;
-    const records = this.#store.revisions(revision, bytesMax).map((record) => new RecordEvents(record, this.#before, record.parts));
+    const records = this.#store
+      .revisions(revision, bytesMax, HISTORY_SLICE_KEYS)
+      .map((record) => new RecordEvents(record, this.#before, record.parts));
     const first = records[0]?.revision ?? revision;
     const end = (records.at(-1)?.revision ?? this.#store.revision) + 1;
     // Only the first revision and the compacted one can have no changes.
