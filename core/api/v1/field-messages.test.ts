@@ -1,13 +1,14 @@
 import { expect, test } from "vitest";
 import * as z from "zod";
 import { FIELD_MESSAGES, badField } from "./field-messages.ts";
-import { bytesField } from "./wire.ts";
+import { bytesField, valueField } from "./wire.ts";
 
 const schema = z.strictObject({
   count: z.int().min(1).max(5).optional(),
   name: z.string().min(1).max(3).optional(),
   kind: z.enum(["a", "b", "c"]).optional(),
   key: bytesField.optional(),
+  value: valueField.optional(),
   items: z
     .array(z.strictObject({ id: z.string() }))
     .max(2)
@@ -29,6 +30,8 @@ test.each([
   [{ key: 5 }, "key: must be a string or an object"],
   [{ key: { base64: "?" } }, "key.base64: must be standard base64 with padding"],
   [{ key: {} }, "key: base64 is required"],
+  [{ value: { json: [Infinity] } }, "value: json must be JSON, with numbers below 1e308"],
+  [{ value: { text: "a" } }, "value: base64 is required"],
   [{ items: [{}] }, "items.0.id: is required"],
   [{ items: [{ id: "a" }, { id: "b" }, { id: "c" }] }, "items: must have at most 2 items"],
   [{ one: { op: "move" } }, 'one.op: must be "get" or "put"'],

@@ -54,7 +54,11 @@ function bound(which: string, count: number | bigint, origin: string): string {
 function unionMessage(issue: Extract<Issue, { code: "invalid_union" }>): string | undefined {
   if (issue.errors.length === 0) return "options" in issue && Array.isArray(issue.options) ? `must be ${choice(issue.options)}` : undefined;
   const firsts = issue.errors.flatMap(([first]) => (first === undefined ? [] : [first]));
-  const near = firsts.find(({ code, path }) => path.length > 0 || (code !== "invalid_type" && code !== "invalid_value"));
+  // An object that has a field of another alternative was meant to be that one.
+  const meant = issue.errors.filter((errors) => !errors.some(({ code, path }) => code === "unrecognized_keys" && path.length === 0));
+  const near = [...meant.flatMap((errors) => errors.slice(0, 1)), ...firsts].find(
+    ({ code, path }) => path.length > 0 || (code !== "invalid_type" && code !== "invalid_value"),
+  );
   if (near !== undefined) return `${near.path.join(".")} ${near.message}`.trimStart();
   const types = [...new Set(firsts.map(({ message }) => message))];
   return types.map((message, at) => (at === 0 ? message : message.replace(/^must be /, ""))).join(" or ");
