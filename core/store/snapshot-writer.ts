@@ -55,6 +55,8 @@ const STEP_KEYS = 5_000;
 const STEP_POSITIONS = 20_000;
 /** The same for revisions. A frame has thousands, and until this code is optimized, each takes several microseconds. */
 const STEP_REVISIONS = 500;
+/** The same for leases, of which a frame can have 20,000. */
+const STEP_LEASES = 2_000;
 /** Stands for a pause: the next part takes long. */
 const PAUSE = new Uint8Array(0);
 
@@ -201,7 +203,7 @@ function* leaseFrames(leases: readonly Lease[], counts: Counts): Generator<Uint8
       frame.bytes(lease.v2.path);
       frame.number(lease.v2.expiresAt);
     }
-    counts.leases++;
+    if (++counts.leases % STEP_LEASES === 0) yield PAUSE;
     if (frame.length >= FRAME_BYTES) {
       yield endFrame(LEASES, frame, counts);
       frame = startFrame();

@@ -146,7 +146,7 @@ describe("a snapshot", () => {
     state.check();
   });
 
-  test("hashes many leases in slices, as they were at the moment of freezing", async () => {
+  test("hashes and writes many leases in slices, as they were at the moment of freezing", async () => {
     const state = withoutVerify(() =>
       run(Array.from({ length: 25_000 }, (_, at) => ({ kind: "leaseGrant", id: `${at + 1}`, ttlSeconds: 60 }))),
     );
@@ -159,7 +159,7 @@ describe("a snapshot", () => {
       chunks.push(chunk);
     }
     frozen.release();
-    expect(chunks.findIndex(({ length }) => length > 0)).toBe(2);
+    expect(chunks.findIndex(({ length }) => length > 0)).toBe(2 + 12);
     expect((await read(Buffer.concat(chunks))).hash()).toBe(hash);
   });
 
