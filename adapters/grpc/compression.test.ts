@@ -2,7 +2,7 @@ import { gunzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { GRPC_PREFIX_BYTES, grpcMessage } from "../../core/api/v3/grpc-message.ts";
 import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
-import { PACKING_BYTES_MAX, Packer } from "./compression.ts";
+import { Packer } from "./compression.ts";
 
 const unpacked = (framed: Bytes): string => gunzipSync(Buffer.from(framed.slice(GRPC_PREFIX_BYTES), "latin1")).toString("latin1");
 
@@ -13,7 +13,7 @@ test("a short reply is not compressed, and one of a few kilobytes at once", () =
 });
 
 test("large replies are compressed in another thread, or not at all while that has enough to do", async () => {
-  const [packer, large] = [new Packer(), ascii("v".repeat(PACKING_BYTES_MAX / 2))];
+  const [packer, large] = [new Packer(20_000), ascii("v".repeat(10_000))];
   const replies = [packer.pack(large), packer.pack(large), packer.pack(large)];
   expect(replies.map((reply) => reply instanceof Promise)).toEqual([true, true, false]);
   const [first, , third] = await Promise.all(replies.map(async (reply) => reply));

@@ -11,8 +11,8 @@ import { Turns } from "./turns.ts";
 const PACKED_BYTES_MIN = 1024;
 /** Up to this size, compressing takes no longer than asking another thread to. A megabyte takes up to 50 ms. */
 const PACKED_AT_ONCE_BYTES = 4 * 1024;
-/** While so much waits for that thread, further messages are sent as they are. */
-export const PACKING_BYTES_MAX = 4 * 1024 * 1024;
+/** While so much waits for that thread, further messages are sent as they are. The reads of one connection are slowed down long before. */
+const PACKING_BYTES_MAX = 64 * 1024 * 1024;
 
 const gzipAside = promisify(gzip);
 const framed = (packed: Buffer): Bytes => grpcMessage(packed.toString("latin1") as Bytes, true);
@@ -21,13 +21,18 @@ const framed = (packed: Buffer): Bytes => grpcMessage(packed.toString("latin1") 
 export class Packer {
   /** One at a time, because the same few threads also write the log. */
   readonly #turns = new Turns(1);
+  readonly #bytesMax: number;
   #bytes = 0;
+
+  constructor(bytesMax = PACKING_BYTES_MAX) {
+    this.#bytesMax = bytesMax;
+  }
 
   /** @returns the message with its prefix, compressed if that pays off */
   pack(message: Bytes): Bytes | Promise<Bytes> {
     if (message.length < PACKED_BYTES_MIN) return grpcMessage(message);
     if (message.length <= PACKED_AT_ONCE_BYTES) return framed(gzipSync(Buffer.from(message, "latin1")));
-    return this.#bytes < PACKING_BYTES_MAX ? this.#packAside(message) : grpcMessage(message);
+    return this.#bytes < this.#bytesMax ? this.#packAside(message) : grpcMessage(message);
   }
 
   async #packAside(message: Bytes): Promise<Bytes> {

@@ -50,7 +50,7 @@ export interface CallHost {
   readonly longReplies: Turns;
   readonly largeRequests: LargeRequests;
   readonly packer: Packer;
-  readonly http2: Pick<Http2Connection, "countHeld" | "socket">;
+  readonly http2: Pick<Http2Connection, "countHeld" | "countUnsent" | "socket">;
   /** For the messages of all its streams. */
   readonly share: FairShare;
   readonly traffic: Traffic;
@@ -266,7 +266,12 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
 
   /** Adds the prefix to a message, and compresses it if that is wanted. */
   framed(message: Bytes): Bytes | Promise<Bytes> {
-    return this.packs ? this.#host.packer.pack(message) : grpcMessage(message);
+    if (!this.packs) return grpcMessage(message);
+    const { packer, http2 } = this.#host;
+    const packed = packer.pack(message);
+    if (typeof packed === "string") return packed;
+    http2.countUnsent(message.length); // so that further reads of this client wait
+    return packed.finally(() => http2.countUnsent(-message.length));
   }
 
   /** Whether replies are compressed. They are if the client compresses its own messages, as in gRPC for Go. */

@@ -35,6 +35,7 @@ import { untilTrue } from "../../test/helpers/until-ready.ts";
 import { headerBlock as replyHeaders } from "../http2/header-encoder.ts";
 import { FRAMES_AT_ONCE } from "../http2/http2-connection.ts";
 import { TURN_REQUEST_BYTES } from "../node-turns/large-requests.ts";
+import { Packer } from "./compression.ts";
 import { GrpcServer, type GrpcServerOptions } from "./grpc-server.ts";
 
 const KEEP_ALIVE = { minTimeMs: 5_000, intervalMs: 7_200_000, timeoutMs: 20_000 };
@@ -312,6 +313,21 @@ describe("compression", () => {
     expect(headers["grpc-encoding"]).toBe("gzip");
     const reply = gunzipSync(Buffer.from(messages[0]!, "latin1")).toString("latin1") as Bytes;
     expect(protobufDecoder(m.RANGE_RESPONSE)(reply).kvs[0]!.value).toHaveLength(5_000);
+  });
+
+  test("that falls behind makes further reads of that client wait, so that their replies are compressed too", async () => {
+    const [client, thread] = [open(), Promise.withResolvers<void>()];
+    await client.unary(KV_PUT, putOf("k", "v".repeat(1_000_000)));
+    const pack = vi.spyOn(Packer.prototype, "pack").mockImplementation(() => thread.promise.then(() => grpcMessage(EMPTY)));
+    const read = (): Promise<CallOutcome> => client.unary(KV_RANGE, rangeOf("k"), GZIP);
+    const calls = Array.from({ length: 9 }, read);
+    await untilTrue(() => pack.mock.calls.length === 9, { what: () => "the first replies" });
+    calls.push(read());
+    await new Promise((resolve) => client.session.ping(resolve));
+    await open().unary(KV_RANGE, rangeOf("k"));
+    expect(pack).toHaveBeenCalledTimes(9);
+    thread.resolve();
+    expect((await Promise.all(calls)).filter(({ status }) => status === 0)).toHaveLength(10);
   });
 
   test("in several parts, whose end understates the size, is read whole", async () => {
