@@ -53,6 +53,7 @@ export function configOf(suite: "quick" | "long"): ViteUserConfig {
       // For the programs that tests start by the dozen.
       env: { NODE_COMPILE_CACHE: join(tmpdir(), "node-compile-cache") },
       setupFiles: [fileURLToPath(new URL("test/helpers/verify.ts", import.meta.url))],
+      globalSetup: suite === "long" ? [fileURLToPath(new URL("test/helpers/packed-command.ts", import.meta.url))] : [],
       // A test may wait for several things; what never comes is named by whoever waits for it.
       testTimeout: 3 * PATIENCE_MS,
       hookTimeout: 3 * PATIENCE_MS,

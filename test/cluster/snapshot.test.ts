@@ -8,13 +8,12 @@ import { PATIENCE_MS } from "../helpers/patience.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { writeBackup } from "../helpers/sample-backup.ts";
 import { Cluster } from "../helpers/start-cluster.ts";
-import { PROJECT_ROOT, startQuorate } from "../helpers/start-quorate.ts";
+import { QUORATE_SCRIPT, startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
 import { removeTempDir, tempDir } from "../helpers/temp-dir.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 import { ask, base64, callV3, fromBase64 } from "./http.ts";
 
-const SCRIPT = join(PROJECT_ROOT, "runtime-node", "quorate.js");
 const agent = new Agent({ keepAlive: true });
 const ends: (() => Promise<void>)[] = [];
 let dir = "";
@@ -25,7 +24,7 @@ afterEach(async () => {
   removeTempDir(dir);
 });
 
-const snapshot = (...args: string[]) => runCommand(process.execPath, [SCRIPT, "snapshot", ...args]);
+const snapshot = (...args: string[]) => runCommand(process.execPath, [QUORATE_SCRIPT, "snapshot", ...args]);
 
 async function done(...args: string[]): Promise<string> {
   const { code, stdout, stderr } = await snapshot(...args);
@@ -272,7 +271,7 @@ describe("errors with exit code 1", () => {
   test("restore creates the directory that serve uses by default", async () => {
     const file = join(dir, "backup.snap");
     writeBackup(file);
-    const restored = await runCommand("env", ["-C", dir, process.execPath, SCRIPT, "snapshot", "restore", file]);
+    const restored = await runCommand("env", ["-C", dir, process.execPath, QUORATE_SCRIPT, "snapshot", "restore", file]);
     expect(restored).toMatchObject({ code: 0, stdout: expect.stringContaining(`Restored into ${join(dir, "quorate.data")}\n`) });
   });
 

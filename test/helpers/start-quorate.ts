@@ -7,8 +7,9 @@ import { tempDir } from "./temp-dir.ts";
 
 export const PROJECT_ROOT = join(import.meta.dirname, "..", "..");
 
-/** The `quorate` command, for every runtime. */
-export const QUORATE_SCRIPT = join(PROJECT_ROOT, "runtime-node", "quorate.js");
+const SOURCE_SCRIPT = join(PROJECT_ROOT, "runtime-node", "quorate.js");
+/** The `quorate` command, for every runtime: the sources of this clone, or what packed-command.ts has made of them. */
+export const QUORATE_SCRIPT = process.env["QUORATE_TEST_SCRIPT"] ?? SOURCE_SCRIPT;
 
 export interface QuorateOptions {
   /** Default: a new temporary directory. */
@@ -20,7 +21,7 @@ export interface QuorateOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** Default: Node, or the value of `QUORATE_TEST_RUNTIME`. */
   readonly runtime?: Runtime;
-  /** Default: the sources of this clone. */
+  /** Default: `QUORATE_SCRIPT`, and the sources if a runtime is named, which has to read them too. */
   readonly script?: string;
   /** If false, return immediately after the start. Default: true. */
   readonly waitReady?: boolean;
@@ -39,7 +40,7 @@ export async function startQuorate(options: QuorateOptions = {}): Promise<Server
   return startServer({
     name: "quorate",
     command,
-    args: [...args, options.script ?? QUORATE_SCRIPT, "serve", ...flags],
+    args: [...args, options.script ?? (options.runtime === undefined ? QUORATE_SCRIPT : SOURCE_SCRIPT), "serve", ...flags],
     port,
     dataDir,
     ...(options.env === undefined ? {} : { env: options.env }),

@@ -1,0 +1,25 @@
+/**
+ * Runs before the long suite. Its tests start thousands of servers and commands, each of which takes half the processor time as it is in the
+ * package. That is also what people install; the quick suite runs the sources.
+ */
+import { execFileSync } from "node:child_process";
+import { cpSync, readFileSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { PROJECT_ROOT } from "./start-quorate.ts";
+import { tempDir } from "./temp-dir.ts";
+
+/** Builds the package, and names its command in `QUORATE_TEST_SCRIPT` unless that is set. */
+export function setup(): void {
+  process.env["QUORATE_TEST_SCRIPT"] ??= packedCommand();
+}
+
+/** A copy, because some tests build the package again. */
+function packedCommand(): string {
+  execFileSync("npm", ["run", "build"], { cwd: PROJECT_ROOT, stdio: ["ignore", "ignore", "inherit"] });
+  const folder = tempDir("packed");
+  const { files } = JSON.parse(readFileSync(join(PROJECT_ROOT, "package.json"), "utf8")) as { readonly files: readonly string[] };
+  for (const path of ["package.json", ...files.filter((pattern) => !pattern.startsWith("!"))])
+    cpSync(join(PROJECT_ROOT, path), join(folder, path), { recursive: true });
+  symlinkSync(join(PROJECT_ROOT, "node_modules"), join(folder, "node_modules"));
+  return join(folder, "runtime-node", "quorate.js");
+}
