@@ -316,9 +316,10 @@ describe("compression", () => {
   });
 
   test("that falls behind makes further reads of that client wait, so that their replies are compressed too", async () => {
-    const [client, thread] = [open(), Promise.withResolvers<void>()];
+    const [client, thread] = [open(), new EventEmitter()];
     await client.unary(KV_PUT, putOf("k", "v".repeat(1_000_000)));
-    const pack = vi.spyOn(Packer.prototype, "pack").mockImplementation(() => thread.promise.then(() => grpcMessage(EMPTY)));
+    const free = once(thread, "free");
+    const pack = vi.spyOn(Packer.prototype, "pack").mockImplementation(() => free.then(() => grpcMessage(EMPTY)));
     const read = (): Promise<CallOutcome> => client.unary(KV_RANGE, rangeOf("k"), GZIP);
     const calls = Array.from({ length: 9 }, read);
     await untilTrue(() => pack.mock.calls.length === 9, { what: () => "the first replies" });
@@ -326,7 +327,7 @@ describe("compression", () => {
     await new Promise((resolve) => client.session.ping(resolve));
     await open().unary(KV_RANGE, rangeOf("k"));
     expect(pack).toHaveBeenCalledTimes(9);
-    thread.resolve();
+    thread.emit("free");
     expect((await Promise.all(calls)).filter(({ status }) => status === 0)).toHaveLength(10);
   });
 
