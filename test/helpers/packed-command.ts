@@ -1,6 +1,6 @@
 /**
- * Runs before the long suite. Its tests start thousands of servers and commands, each of which takes half the processor time as it is in the
- * package. That is also what people install; the quick suite runs the sources.
+ * Runs before the long suite. Its tests start many hundreds of servers, and one from the package needs a third less processor time for that.
+ * It is also what people install; the quick suite runs the sources.
  */
 import { execFileSync } from "node:child_process";
 import { cpSync, readFileSync, symlinkSync } from "node:fs";
