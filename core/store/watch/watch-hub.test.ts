@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it, vi } from "vitest";
 import { type Bytes, EMPTY, ascii, prefixEnd } from "../../bytes/bytes.ts";
 import { MemoryVersionStore } from "../mvcc/memory-version-store.ts";
 import { WATCH_LIMITS } from "./watch-group.ts";
-import { HISTORY_SLICE_KEYS, REVISION_LOOKS, WatchHub } from "./watch-hub.ts";
+import { HISTORY_REVISIONS_MAX, HISTORY_SLICE_KEYS, WatchHub } from "./watch-hub.ts";
 import type { WatchOptions, Watcher } from "./watcher.ts";
 
 const { queueEventsMax: QUEUE_EVENTS_MAX, historyLooksMax: HISTORY_LOOKS_MAX } = WATCH_LIMITS;
@@ -122,7 +122,7 @@ describe("take()", () => {
     const revision = put("a");
     const watcher = open("a", { startRevision: 2 });
     const first = watcher.take(MUCH);
-    expect(first).toEqual({ kind: "events", events: [], revision: HISTORY_LOOKS_MAX / (1 + REVISION_LOOKS) + 1 });
+    expect(first).toEqual({ kind: "events", events: [], revision: HISTORY_REVISIONS_MAX + 1 });
     expect(watcher.isSynced()).toBe(false);
     expect(drain(watcher)).toEqual([revision]);
     expect(watcher.isSynced()).toBe(true);

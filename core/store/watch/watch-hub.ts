@@ -27,8 +27,8 @@ const SEARCH_STEPS = 4;
 const DENSE = 8;
 /** Number of changes in a slice of the history. Each is read whole, and kept until the next slice. */
 export const HISTORY_SLICE_KEYS = 1_000;
-/** Reading a revision takes as long as looking at so many keys more than it has. */
-export const REVISION_LOOKS = 3;
+/** Number of revisions that a watcher reads at once. Each takes several times as long as looking at one of its keys. */
+export const HISTORY_REVISIONS_MAX = 2_000;
 
 /** Statistics of a hub. */
 export interface WatchStats {
@@ -389,7 +389,7 @@ export class WatchHub {
     const search = new ReadBudget(0, 2 * historyLooksMax);
     const changed = watcher.isDense || watcher.long !== null ? undefined : this.#store.changedIn?.(group, before, search);
     let examined = Math.floor((2 * historyLooksMax - Math.max(0, search.looksLeft)) / SEARCH_STEPS); // half at most
-    const enough = () => examined + revisions * REVISION_LOOKS >= historyLooksMax || (events.length > 0 && bytes >= bytesMax);
+    const enough = () => examined >= historyLooksMax || revisions >= HISTORY_REVISIONS_MAX || (events.length > 0 && bytes >= bytesMax);
     const batch = (): WatchTake => {
       watcher.isDense = events.length >= Math.max(DENSE, (watcher.next - before) / DENSE);
       const looks = examined - events.length - looksFor(bytes);
