@@ -17,6 +17,9 @@ export const ETCD_OF_GO = /go\.etcd\.io\/etcd\/client\/v3 v(\S+)/.exec(readFileS
 /** Programs of etcd, and the modules that have them. */
 const OF_ETCD = { etcd: "server", etcdctl: "etcdctl", etcdutl: "etcdutl" } as const;
 
+/** Time limit of a test that builds thousands of packages, such as those of Kubernetes, while other tests use the same cores. */
+export const LARGE_BUILD_MS = 30 * 60_000;
+
 const built = new Map<string, Promise<string>>();
 
 /**
@@ -29,15 +32,21 @@ const built = new Map<string, Promise<string>>();
 export function buildGo(source: string, { folder = GO_FOLDER, tests = false } = {}): Promise<string> {
   const path = join(tempDir("go"), basename(join(folder, source)));
   return once(`${tests} ${folder} ${source}`, () =>
-    go(folder, [...(tests ? ["test", "-c"] : ["build"]), "-o", path, source]).then(() => path),
+    go(folder, [...(tests ? ["test", "-c", "-vet=off"] : ["build"]), ...flagsIn(folder), "-o", path, source]).then(() => path),
   );
 }
 
 /** Builds a program of etcd 3.7, unless an earlier run did so. @throws Error as `buildGo` does */
 export function etcdProgram(name: keyof typeof OF_ETCD): Promise<string> {
   const path = join(tmpdir(), `quorate-etcd-${ETCD_OF_GO}`, name);
-  const build = (): Promise<string> => go(GO_FOLDER, ["build", "-o", path, `go.etcd.io/etcd/${OF_ETCD[name]}/v3`]).then(() => path);
+  const build = (): Promise<string> =>
+    go(GO_FOLDER, ["build", ...flagsIn(GO_FOLDER), "-o", path, `go.etcd.io/etcd/${OF_ETCD[name]}/v3`]).then(() => path);
   return once(name, () => (existsSync(path) ? Promise.resolve(path) : build()));
+}
+
+/** Compiling takes longer than the tests, so nothing is made for debuggers. Only what benchmarks use needs inlining, for its full speed. */
+function flagsIn(folder: string): string[] {
+  return [`-gcflags=all=-dwarf=false${folder === GO_FOLDER ? "" : " -l"}`, "-ldflags=-w"];
 }
 
 function once(name: string, build: () => Promise<string>): Promise<string> {
@@ -48,7 +57,7 @@ function once(name: string, build: () => Promise<string>): Promise<string> {
 
 /** Runs Go in the folder of a module. @returns what it prints @throws Error with the end of its complaint */
 export async function go(folder: string, args: readonly string[]): Promise<string> {
-  const { code, stdout, stderr } = await run("go", args, { cwd: folder });
+  const { code, stdout, stderr } = await run("go", args, { cwd: folder, env: { GOGC: "400" } }); // the compiler is a tenth quicker
   if (code !== 0) throw new Error(`go ${args.join(" ")}: ${stderr.trim().split("\n").slice(-3).join("\n")}`);
   return stdout;
 }

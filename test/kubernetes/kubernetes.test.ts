@@ -6,7 +6,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { type GoResults, buildGo, go, runGoTests } from "../helpers/go-program.ts";
+import { type GoResults, LARGE_BUILD_MS, buildGo, go, runGoTests } from "../helpers/go-program.ts";
 import { QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
 import { SERVER_TESTS, STORAGE_TESTS } from "./tests.ts";
 
@@ -15,15 +15,13 @@ const FOLDER = import.meta.dirname;
 const STORE = process.env["STORE"] ?? `${process.execPath} ${QUORATE_SCRIPT} serve`;
 /** Some of Kubernetes' tests wait a tenth of a second for a write, so those that fail are repeated. A fault fails each time. */
 const TRIES = 3;
-/** The first test builds Kubernetes' libraries. */
-const TIMEOUT_MS = 20 * 60_000;
 
 function testsIn(file: string): string[] {
   return [...readFileSync(file, "utf8").matchAll(/^func (Test\w+)\(/gm)].map(([, name]) => name!);
 }
 
 describe("Kubernetes", () => {
-  test.for([...STORAGE_TESTS, ...SERVER_TESTS])("$name", { timeout: TIMEOUT_MS }, async ({ source, file, passed: wanted }, context) => {
+  test.for([...STORAGE_TESTS, ...SERVER_TESTS])("$name", { timeout: LARGE_BUILD_MS }, async ({ source, file, passed: wanted }, context) => {
     const program = await buildGo(source, { folder: FOLDER, tests: true }).catch((reason: Error) => reason);
     if (program instanceof Error) return context.skip(program.message);
     // They read files beside their sources.

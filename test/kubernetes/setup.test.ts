@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { Authority, hasOpenssl } from "../helpers/authority.ts";
 import { freePort } from "../helpers/free-port.ts";
-import { buildGo, go } from "../helpers/go-program.ts";
+import { LARGE_BUILD_MS, buildGo, go } from "../helpers/go-program.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { PROJECT_ROOT, startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
@@ -17,8 +17,6 @@ const PAGE = readFileSync(join(PROJECT_ROOT, "docs/kubernetes.md"), "utf8");
 const FOLDER = join(import.meta.dirname, "kubeadm");
 /** Its releases have no versions that Go knows. */
 const K3S = "github.com/k3s-io/k3s@v1.35.1-0.20260211145931-c5b158798933";
-/** The first test builds a part of kubeadm. */
-const TIMEOUT_MS = 10 * 60_000;
 
 let server: ServerProcess | undefined;
 afterAll(() => server?.stop());
@@ -29,7 +27,7 @@ function blockOf(heading: string): string {
   return block!;
 }
 
-test.skipIf(!hasOpenssl())("kubeadm and kind accept the store", { timeout: TIMEOUT_MS }, async (context) => {
+test.skipIf(!hasOpenssl())("kubeadm and kind accept the store", { timeout: LARGE_BUILD_MS }, async (context) => {
   const program = await buildGo(".", { folder: FOLDER }).catch((reason: Error) => reason);
   if (program instanceof Error) return context.skip(program.message);
   const directory = tempDir("kubeadm");
@@ -58,7 +56,7 @@ test.skipIf(!hasOpenssl())("kubeadm and kind accept the store", { timeout: TIMEO
   }
 });
 
-test("k3s has the flags", { timeout: TIMEOUT_MS }, async (context) => {
+test("k3s has the flags", { timeout: LARGE_BUILD_MS }, async (context) => {
   const found = await go(FOLDER, ["mod", "download", "-json", K3S]).catch((reason: Error) => reason);
   if (found instanceof Error) return context.skip(found.message);
   const { Dir: directory } = JSON.parse(found) as { Dir: string };
