@@ -1,6 +1,7 @@
 /** CoreDNS answers with the names that its plugin `etcd` finds in the store. Built from its module, with only the plugins it needs. */
 import { Resolver } from "node:dns/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { GO_BUILD_MS } from "../helpers/go-program.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
 import type { Program } from "./program.ts";
 import { SIDES, startSide } from "./sides.ts";
@@ -19,7 +20,7 @@ describe.each(SIDES)("CoreDNS on %s", (side) => {
     const { program: started, port } = await startCoredns(program, "names.test", `etcd {\n path /names\n endpoint ${server.url}\n }`);
     dns = started;
     resolver.setServers([`127.0.0.1:${port}`]);
-  });
+  }, GO_BUILD_MS);
   afterAll(async () => {
     await dns?.kill("SIGKILL");
     await server?.stop();

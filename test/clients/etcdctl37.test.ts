@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
 import { PATH } from "../helpers/etcdctl.ts";
 import { freePort } from "../helpers/free-port.ts";
-import { etcdProgram } from "../helpers/go-program.ts";
+import { GO_BUILD_MS, etcdProgram } from "../helpers/go-program.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 import { expectSame, lines } from "./sides.ts";
@@ -20,7 +20,7 @@ describe("etcdctl 3.7", () => {
     } catch (error) {
       missing = (error as Error).message;
     }
-  });
+  }, GO_BUILD_MS);
 
   /** Runs a script with the tools of 3.7. */
   const same = (script: Script): Promise<string> => {

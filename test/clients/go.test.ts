@@ -1,6 +1,6 @@
 /** etcd's own client for Go, of a later version than the `etcdctl` of Debian: runs the tests in `test/go/clients`. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { buildGo, runGoTests } from "../helpers/go-program.ts";
+import { GO_BUILD_MS, buildGo, runGoTests } from "../helpers/go-program.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
 import { tried } from "./clients-page.ts";
 import { SIDES, startSide } from "./sides.ts";
@@ -10,7 +10,7 @@ describe.each(SIDES)("Go's client on %s", (side) => {
   beforeAll(async () => void (server = await startSide(side)));
   afterAll(() => server.stop());
 
-  test("all tests of client and packages pass", async (context) => {
+  test("all tests of client and packages pass", { timeout: GO_BUILD_MS }, async (context) => {
     const program = await buildGo("./clients", { tests: true }).catch((reason: Error) => reason);
     if (program instanceof Error) return context.skip(program.message);
     const { passed, output } = await runGoTests(program, [], { env: { ENDPOINT: server.url } });

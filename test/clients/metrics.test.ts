@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { PATH } from "../helpers/etcdctl.ts";
-import { etcdProgram } from "../helpers/go-program.ts";
+import { GO_BUILD_MS, etcdProgram } from "../helpers/go-program.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { startSide } from "./sides.ts";
@@ -27,7 +27,7 @@ beforeAll(async () => {
   const program = await etcdProgram("etcd").catch((reason: Error) => reason);
   if (program instanceof Error) missing = program.message;
   else servers = await Promise.all([startSide("etcd", { program }), startSide("quorate")]);
-});
+}, GO_BUILD_MS);
 afterAll(() => Promise.all(servers.map((server) => server.stop())));
 
 /** The names of all metrics, with those of their labels. */

@@ -1,11 +1,11 @@
 /** valkeyrie, a library for Go that offers several stores through one interface: runs the tests in `valkeyrie`. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { buildGo, runGoTests } from "../helpers/go-program.ts";
+import { GO_BUILD_MS, buildGo, runGoTests } from "../helpers/go-program.ts";
 import { tried } from "./clients-page.ts";
 import { SIDES, startSide } from "./sides.ts";
 
-test.for(SIDES)("all checks pass on %s", async (side, context) => {
+test.for(SIDES)("all checks pass on %s", { timeout: GO_BUILD_MS }, async (side, context) => {
   const folder = join(import.meta.dirname, "valkeyrie");
   const program = await buildGo(".", { folder, tests: true }).catch((reason: Error) => reason);
   if (program instanceof Error) return context.skip(program.message);

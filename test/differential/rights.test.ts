@@ -5,7 +5,7 @@
 import { Metadata } from "@grpc/grpc-js";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { GrpcGateway } from "../helpers/grpc-gateway.ts";
-import { etcdProgram } from "../helpers/go-program.ts";
+import { GO_BUILD_MS, etcdProgram } from "../helpers/go-program.ts";
 import { startEtcd } from "../helpers/start-etcd.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
@@ -65,7 +65,7 @@ beforeAll(async () => {
   }
   servers = await Promise.all([startEtcd({ program }), startQuorate({ flags: ["--gateway-release", "3.7"] })]);
   await Promise.all(servers.map(prepare));
-});
+}, GO_BUILD_MS);
 afterAll(() => Promise.all(servers.map((server) => server.stop())));
 
 /** How a call ends: its code, and the message of an error. */

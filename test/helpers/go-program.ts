@@ -17,8 +17,8 @@ export const ETCD_OF_GO = /go\.etcd\.io\/etcd\/client\/v3 v(\S+)/.exec(readFileS
 /** Programs of etcd, and the modules that have them. */
 const OF_ETCD = { etcd: "server", etcdctl: "etcdctl", etcdutl: "etcdutl" } as const;
 
-/** Time limit of a test that builds thousands of packages, such as those of Kubernetes, while other tests use the same cores. */
-export const LARGE_BUILD_MS = 30 * 60_000;
+/** Time limit of a test or hook that builds: that can be thousands of packages, while other tests use the same cores. */
+export const GO_BUILD_MS = 30 * 60_000;
 
 const built = new Map<string, Promise<string>>();
 

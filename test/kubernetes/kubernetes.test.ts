@@ -6,7 +6,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { type GoResults, LARGE_BUILD_MS, buildGo, go, runGoTests } from "../helpers/go-program.ts";
+import { GO_BUILD_MS, type GoResults, buildGo, go, runGoTests } from "../helpers/go-program.ts";
 import { QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
 import { SERVER_TESTS, STORAGE_TESTS } from "./tests.ts";
 
@@ -21,7 +21,7 @@ function testsIn(file: string): string[] {
 }
 
 describe("Kubernetes", () => {
-  test.for([...STORAGE_TESTS, ...SERVER_TESTS])("$name", { timeout: LARGE_BUILD_MS }, async ({ source, file, passed: wanted }, context) => {
+  test.for([...STORAGE_TESTS, ...SERVER_TESTS])("$name", { timeout: GO_BUILD_MS }, async ({ source, file, passed: wanted }, context) => {
     const program = await buildGo(source, { folder: FOLDER, tests: true }).catch((reason: Error) => reason);
     if (program instanceof Error) return context.skip(program.message);
     // They read files beside their sources.

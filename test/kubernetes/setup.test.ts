@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { Authority, hasOpenssl } from "../helpers/authority.ts";
 import { freePort } from "../helpers/free-port.ts";
-import { LARGE_BUILD_MS, buildGo, go } from "../helpers/go-program.ts";
+import { GO_BUILD_MS, buildGo, go } from "../helpers/go-program.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { PROJECT_ROOT, startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
@@ -27,7 +27,7 @@ function blockOf(heading: string): string {
   return block!;
 }
 
-test.skipIf(!hasOpenssl())("kubeadm and kind accept the store", { timeout: LARGE_BUILD_MS }, async (context) => {
+test.skipIf(!hasOpenssl())("kubeadm and kind accept the store", { timeout: GO_BUILD_MS }, async (context) => {
   const program = await buildGo(".", { folder: FOLDER }).catch((reason: Error) => reason);
   if (program instanceof Error) return context.skip(program.message);
   const directory = tempDir("kubeadm");
@@ -56,7 +56,7 @@ test.skipIf(!hasOpenssl())("kubeadm and kind accept the store", { timeout: LARGE
   }
 });
 
-test("k3s has the flags", { timeout: LARGE_BUILD_MS }, async (context) => {
+test("k3s has the flags", { timeout: GO_BUILD_MS }, async (context) => {
   const found = await go(FOLDER, ["mod", "download", "-json", K3S]).catch((reason: Error) => reason);
   if (found instanceof Error) return context.skip(found.message);
   const { Dir: directory } = JSON.parse(found) as { Dir: string };
