@@ -1,7 +1,8 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { RecipeLab } from "../../test/helpers/recipe-lab.ts";
 import { isQuorateError } from "../errors.ts";
-import { Session, checkLease } from "./session.ts";
+import { isSharedLease } from "../store/lease/shared-lease-ids.ts";
+import { Session, checkLease, randomLease } from "./session.ts";
 
 let lab: RecipeLab;
 beforeEach(async () => {
@@ -167,4 +168,10 @@ describe("checkLease()", () => {
   test("accepts 63 bits", () => {
     expect(checkLease("9223372036854775807")).toBe("9223372036854775807");
   });
+});
+
+test.each([0x51, 0xd1])("a random ID is never that of a shared lease (first byte %i)", (first) => {
+  const { context } = lab.client();
+  const host = { ...context.host, randomBytes: () => Uint8Array.of(first, 0x53, 1, 2, 3, 4, 5, 6) };
+  expect(isSharedLease(checkLease(randomLease({ ...context, host })))).toBe(false);
 });

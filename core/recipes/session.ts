@@ -241,11 +241,11 @@ export async function finished({ host }: RecipeContext, end: Promise<void>): Pro
   host.background(end.catch(() => {}));
 }
 
-/** Returns a random lease ID: a decimal number of 63 bits. */
+/** Returns a random lease ID: a decimal number of 62 bits, and so below those of shared leases, which everybody may renew. */
 export function randomLease({ host }: RecipeContext): LeaseId {
   let id = 0n;
   for (const byte of host.randomBytes(8)) id = (id << 8n) | BigInt(byte);
-  return ((id & 0x7fff_ffff_ffff_ffffn) | 1n).toString();
+  return ((id >> 2n) | 1n).toString();
 }
 
 /** Returns the lease and the TTL of a session that is open, or of one that is to be opened. @throws QuorateError `badField` */

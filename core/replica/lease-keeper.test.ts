@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { gate } from "../../test/helpers/gate.ts";
 import { type Bytes, EMPTY, ascii } from "../bytes/bytes.ts";
 import type { Command, CommandBody, StoreCommand } from "../store/command.ts";
-import { SHARED_LEASES_FROM } from "../store/lease/shared-lease-ids.ts";
+import { SHARED_LEASES_FROM, isSharedLease } from "../store/lease/shared-lease-ids.ts";
 import { StateMachine } from "../store/state-machine.ts";
 import { LeaseClock } from "./lease-clock.ts";
 import { LeaseKeeper } from "./lease-keeper.ts";
@@ -19,6 +19,7 @@ async function settle(): Promise<void> {
 /** What all leaders share: time, and the log. */
 class World {
   leasesMax = Infinity;
+  random = [1, 1, 1, 1, 1, 1, 1, 1];
   now = 5_000_000;
   term = 1;
   readonly log: { readonly command: Command; readonly term: number }[] = [];
@@ -69,7 +70,7 @@ class Leader {
       isFull: () => this.state.leaseTable.size >= world.leasesMax,
       deadlines: new LeaseClock(),
       clock: { wallMs: () => world.now, monotonicMs: () => world.now },
-      randomBytes: (count) => new Uint8Array(count).fill(1),
+      randomBytes: () => Uint8Array.from(world.random),
       termLed: () => (world.term === this.#term ? this.#term : null),
       propose: (body) => this.propose(body),
       // Waits for what earlier leaders have left, but not for own entries that are not committed yet.
@@ -369,4 +370,10 @@ describe("LeaseKeeper", () => {
     });
     expect([await keeper.remainingSeconds("9"), state.lease("9")?.ttlSeconds]).toEqual([7, TTL]);
   });
+});
+
+test.each([0x51, 0xd1])("a new id is never that of a shared lease (first byte %i)", (first) => {
+  const world = new World();
+  world.random = [first, 0x53, 1, 2, 3, 4, 5, 6];
+  expect(isSharedLease(world.leader.keeper.newId())).toBe(false);
 });

@@ -8,7 +8,7 @@ import { errLeaseNotFound, errTooManyLeases, isQuorateError } from "../errors.ts
 import type { Term } from "../raft/types.ts";
 import type { CommandBody, LeaseId, StoreCommand } from "../store/command.ts";
 import type { Lease } from "../store/lease/lease-table.ts";
-import { isSharedLease } from "../store/lease/shared-lease-ids.ts";
+import { isSharedLease, ownLeaseId } from "../store/lease/shared-lease-ids.ts";
 import type { LeaseTable } from "../store/state-storage-port.ts";
 import type { V2TreeView } from "../store/v2-tree/v2-tree-view.ts";
 import type { Clock } from "./clock-port.ts";
@@ -125,7 +125,7 @@ export class LeaseKeeper {
     for (;;) {
       let id = 0n;
       for (const byte of this.#options.randomBytes(8)) id = (id << 8n) | BigInt(byte);
-      const text = (id & 0x7fff_ffff_ffff_ffffn).toString();
+      const text = ownLeaseId(id & 0x7fff_ffff_ffff_ffffn);
       if (text !== "0" && this.#table.get(text) === undefined) return text;
     }
   }

@@ -1,5 +1,6 @@
 /** Requests that are sent twice, and happen once. */
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { isSharedLease } from "../../core/store/lease/shared-lease-ids.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
 
@@ -29,6 +30,11 @@ test("also one that is made of several acts: the lease of a key is the same", as
   const leases = [await put(), await put()];
   expect(leases[0]).toBe(leases[1]);
   expect((await ask("GET", "/v1/kv/dying")).headers.get("quorate-lease")).toBe(leases[0]);
+});
+
+test("that lease is not shared, also if the digest of the key begins like those that are", async () => {
+  const reply = await ask("PUT", "/v1/kv/unshared?ttl=60s", "x", { "idempotency-key": "key-32028" });
+  expect(isSharedLease(((await reply.json()) as { lease: string }).lease)).toBe(false);
 });
 
 test("and one that says how much it has deleted", async () => {

@@ -6,6 +6,7 @@ import { errBadField, errKeyAbsent, isQuorateError } from "../../errors.ts";
 import { deleteOp, keysUnder, oneKey, putOp, readOf, txnOf } from "../../recipes/requests.ts";
 import { randomLease } from "../../recipes/session.ts";
 import { type KeyValue, type LeaseId, NO_LEASE, type Operation as StoreOperation } from "../../store/command.ts";
+import { ownLeaseId } from "../../store/lease/shared-lease-ids.ts";
 import { type CommandSession, ONE_COMMAND } from "../../store/sessions.ts";
 import { mayHaveHappened } from "../error-table.ts";
 import type { ApiReply } from "../exchange.ts";
@@ -256,7 +257,7 @@ function leaseOfOnce({ client, sequence }: CommandSession): LeaseId {
   const digest = atob(client.slice(ONE_COMMAND.length));
   let id = 0n;
   for (let at = 0; at < 8; at++) id = (id << 8n) | BigInt(digest.charCodeAt(at));
-  return (BigInt.asUintN(63, id ^ BigInt(sequence)) || 1n).toString();
+  return ownLeaseId(BigInt.asUintN(63, id ^ BigInt(sequence)) || 1n);
 }
 
 const append = operation({

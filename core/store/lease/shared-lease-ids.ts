@@ -1,10 +1,15 @@
 /** The IDs of leases that clients share. See core/recipes/shared-lease.ts. */
 import type { LeaseId } from "../command.ts";
 
-/** Prefix of all these IDs. A random ID begins like this with a probability of 1 in 2^15. */
+/** Prefix of all these IDs. */
 export const SHARED_LEASES_FROM = 0x5153_0000_0000_0000n;
 
 /** Whether a lease is shared, so that everybody may renew it and attach keys to it. */
 export function isSharedLease(id: LeaseId): boolean {
   return BigInt(id) >> 48n === SHARED_LEASES_FROM >> 48n;
+}
+
+/** Makes an ID from a random number of 63 bits. One in 2^15 of those would be that of a shared lease, which nobody's rights protect. */
+export function ownLeaseId(random: bigint): LeaseId {
+  return String(random >> 48n === SHARED_LEASES_FROM >> 48n ? random >> 1n : random);
 }
