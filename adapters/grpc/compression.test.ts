@@ -13,10 +13,18 @@ test("a short reply is not compressed, and one of a few kilobytes at once", () =
 });
 
 test("large replies are compressed in another thread, or not at all while that has enough to do", async () => {
-  const [packer, large] = [new Packer(20_000), ascii("v".repeat(10_000))];
+  const [packer, large] = [new Packer(4 * 20_000), ascii("v".repeat(10_000))];
   const replies = [packer.pack(large), packer.pack(large), packer.pack(large)];
   expect(replies.map((reply) => reply instanceof Promise)).toEqual([true, true, false]);
   const [first, , third] = await Promise.all(replies.map(async (reply) => reply));
   expect([unpacked(first!) === large, third === grpcMessage(large)]).toEqual([true, true]);
   expect(unpacked(await packer.pack(large)) === large).toBe(true);
+});
+
+test("a reply is not compressed for a client that has gone while it waited", async () => {
+  const [packer, large] = [new Packer(), ascii("v".repeat(10_000))];
+  let isGone = false;
+  const replies = [packer.pack(large), packer.pack(large, { isGone: () => isGone })];
+  isGone = true;
+  expect((await Promise.all(replies.map(async (reply) => reply))).map((reply) => reply === grpcMessage(large))).toEqual([false, true]);
 });

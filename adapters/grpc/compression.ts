@@ -2,6 +2,7 @@
 import { Buffer } from "node:buffer";
 import { promisify } from "node:util";
 import { gunzipSync, gzip, gzipSync } from "node:zlib";
+import type { Asker } from "../../core/api/read-turns.ts";
 import { grpcMessage } from "../../core/api/v3/grpc-message.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { QuorateError, errMessageTooLarge } from "../../core/errors.ts";
@@ -24,21 +25,24 @@ export class Packer {
   readonly #bytesMax: number;
   #bytes = 0;
 
-  constructor(bytesMax = PACKING_BYTES_MAX) {
-    this.#bytesMax = bytesMax;
+  /** @param unsentBytesMax limit for all replies that are not sent yet. Those that wait here count too, and must leave room for the others. */
+  constructor(unsentBytesMax = Infinity) {
+    this.#bytesMax = Math.min(PACKING_BYTES_MAX, unsentBytesMax / 4);
   }
 
-  /** @returns the message with its prefix, compressed if that pays off */
-  pack(message: Bytes): Bytes | Promise<Bytes> {
+  /** @returns the message with its prefix, compressed if that pays off and somebody still waits for it */
+  pack(message: Bytes, asker?: Pick<Asker, "isGone">): Bytes | Promise<Bytes> {
     if (message.length < PACKED_BYTES_MIN) return grpcMessage(message);
     if (message.length <= PACKED_AT_ONCE_BYTES) return framed(gzipSync(Buffer.from(message, "latin1")));
-    return this.#bytes < this.#bytesMax ? this.#packAside(message) : grpcMessage(message);
+    return this.#bytes < this.#bytesMax ? this.#packAside(message, asker) : grpcMessage(message);
   }
 
-  async #packAside(message: Bytes): Promise<Bytes> {
+  async #packAside(message: Bytes, asker?: Pick<Asker, "isGone">): Promise<Bytes> {
     this.#bytes += message.length;
     try {
-      return framed(await this.#turns.run(() => gzipAside(Buffer.from(message, "latin1"))));
+      return await this.#turns.run(async () =>
+        asker?.isGone?.() === true ? grpcMessage(message) : framed(await gzipAside(Buffer.from(message, "latin1"))),
+      );
     } finally {
       this.#bytes -= message.length;
     }

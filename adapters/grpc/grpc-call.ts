@@ -50,7 +50,7 @@ export interface CallHost {
   readonly longReplies: Turns;
   readonly largeRequests: LargeRequests;
   readonly packer: Packer;
-  readonly http2: Pick<Http2Connection, "countHeld" | "countUnsent" | "socket">;
+  readonly http2: Pick<Http2Connection, "countHeld" | "countUnsent" | "socket" | "unsent">;
   /** For the messages of all its streams. */
   readonly share: FairShare;
   readonly traffic: Traffic;
@@ -73,6 +73,10 @@ const HEADERS = headerBlock("200", ["content-type", "application/grpc"]);
 const PACKED_HEADERS = headerBlock("200", ["content-type", "application/grpc", "grpc-encoding", "gzip"]);
 const OK_TRAILERS = headerBlock(null, ["grpc-status", "0"]);
 const CANCELED = 1;
+/** A reply up to this size takes about as much memory as its refusal. It may confirm a write, which a refused client would repeat. */
+const SHORT_REPLY_BYTES = 1024;
+/** So much of those may wait for a connection, whatever waits for others. */
+const SHORT_REPLIES_BYTES_MAX = 16 * 1024;
 
 export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
   /** Deadline by the monotonic clock, in milliseconds; Infinity if there is none. */
@@ -268,7 +272,7 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
   framed(message: Bytes): Bytes | Promise<Bytes> {
     if (!this.packs) return grpcMessage(message);
     const { packer, http2 } = this.#host;
-    const packed = packer.pack(message);
+    const packed = packer.pack(message, this);
     if (typeof packed === "string") return packed;
     http2.countUnsent(message.length); // so that further reads of this client wait
     return packed.finally(() => http2.countUnsent(-message.length));
@@ -288,7 +292,9 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
   }
 
   #replyWith(message: Bytes): void {
-    if (!this.#host.unsentBytes.hasRoom(message.length)) return this.fail(errTooManyRequests());
+    const { http2, unsentBytes } = this.#host;
+    const isLittle = message.length <= SHORT_REPLY_BYTES && http2.unsent < SHORT_REPLIES_BYTES_MAX;
+    if (!isLittle && !unsentBytes.hasRoom(message.length)) return this.fail(errTooManyRequests());
     this.write(message);
     this.finish(null);
   }

@@ -31,12 +31,14 @@ import { localAuthenticator } from "../../test/helpers/local-authenticator.ts";
 import { LocalMember } from "../../test/helpers/local-member.ts";
 import { type LocalV3, MAX_REQUEST_BYTES, localV3 } from "../../test/helpers/local-v3.ts";
 import { TurnCounter } from "../../test/helpers/turn-counter.ts";
+import { gate } from "../../test/helpers/gate.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
 import { headerBlock as replyHeaders } from "../http2/header-encoder.ts";
 import { FRAMES_AT_ONCE } from "../http2/http2-connection.ts";
 import { TURN_REQUEST_BYTES } from "../node-turns/large-requests.ts";
 import { Packer } from "./compression.ts";
 import { GrpcServer, type GrpcServerOptions } from "./grpc-server.ts";
+import { Turns } from "./turns.ts";
 
 const KEEP_ALIVE = { minTimeMs: 5_000, intervalMs: 7_200_000, timeoutMs: 20_000 };
 const RANGE = { request: m.RANGE_REQUEST, reply: m.RANGE_RESPONSE };
@@ -331,6 +333,21 @@ describe("compression", () => {
     expect((await Promise.all(calls)).filter(({ status }) => status === 0)).toHaveLength(10);
   });
 
+  test("takes no more than a part of a small member's memory for replies", async () => {
+    await grpc.close();
+    listener.close();
+    await start({ bufferedBytesMax: 1_000_000 });
+    const [client, thread] = [open(), gate()];
+    await client.unary(KV_PUT, putOf("k", "v".repeat(100_000)));
+    const waiting = vi.spyOn(Turns.prototype, "run").mockImplementation((work) => thread.promise.then(work));
+    const read = (): Promise<CallOutcome> => client.unary(KV_RANGE, rangeOf("k"), GZIP);
+    const calls = Array.from({ length: 3 }, read);
+    await untilTrue(() => waiting.mock.calls.length === 3, { what: () => "the first replies" });
+    expect(await read()).toMatchObject({ status: 0 });
+    thread.resolve();
+    await Promise.all(calls);
+  });
+
   test("in several parts, whose end understates the size, is read whole", async () => {
     const [client, put] = [open(), putOf("k", "v".repeat(50_000))];
     const call = client.call(KV_PUT, GZIP);
@@ -567,6 +584,15 @@ describe("a connection", () => {
       ]),
     );
     connection.destroy();
+  });
+
+  test("is told that its write has happened, even if there is no room for replies", async () => {
+    await grpc.close();
+    listener.close();
+    await start({ unsentBytesMax: 0 });
+    const client = open();
+    const outcomes = [await client.unary(KV_PUT, putOf("big", "x".repeat(2_000))), await client.unary(KV_RANGE, rangeOf("big"))];
+    expect(outcomes.map(({ status }) => status)).toEqual([0, 8]);
   });
 
   test("refuses requests other than gRPC while too many are incomplete", async () => {

@@ -190,7 +190,7 @@ export class GrpcServer {
   readonly #share = new FairShare(nextTurn, 4 * SHARE_MESSAGES);
   readonly #turns = new RequestTurns();
   readonly #largeRequests = new LargeRequests();
-  readonly #packer = new Packer();
+  readonly #packer: Packer;
   readonly #connections = new Set<Connection>();
   readonly #heldBytes: HeldBytes;
   readonly #unsentBytes: HeldBytes;
@@ -212,6 +212,7 @@ export class GrpcServer {
     const { bufferedBytesMax = Infinity } = options;
     this.#heldBytes = new HeldBytes(Math.min(ALL_HELD_BYTES_MAX, bufferedBytesMax));
     this.#unsentBytes = new HeldBytes(Math.min(ALL_UNSENT_BYTES_MAX, bufferedBytesMax));
+    this.#packer = new Packer(bufferedBytesMax);
     for (const service of options.services) {
       for (const method of service.methods) {
         this.#methods.set(`/${service.name}/${method.name}`, new ServedMethod(service, method, options));
