@@ -1,5 +1,6 @@
 /** Reads what etcd's v2 API answers to `/v2/keys/?recursive=true`. The nodes become what they are here: see docs/ARCHITECTURE.md. */
 import { createHash } from "node:crypto";
+import { ownLeaseId } from "../../core/store/lease/shared-lease-ids.ts";
 import { CommandError, EXIT } from "../commands/exit-codes.ts";
 import type { Lease, Pair } from "./source.ts";
 
@@ -41,7 +42,7 @@ function leaseOf(key: string, ttl: unknown, place: string): Lease {
   const ttlSeconds = Number(ttl);
   if (!Number.isSafeInteger(ttlSeconds) || ttlSeconds < 1) throw new CommandError(`${place}: the ttl of ${key} is not valid`, EXIT.input);
   const id = createHash("sha256").update(key).digest().readBigUInt64BE() >> 1n;
-  return { id: String(id), ttlSeconds };
+  return { id: ownLeaseId(id), ttlSeconds };
 }
 
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
