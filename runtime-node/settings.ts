@@ -218,7 +218,9 @@ const SETTINGS = {
       .describe("Simultaneous calls on one HTTP/2 connection. Clients delay further ones."),
     "max-leases": whole(1, BYTES_MAX)
       .default(1_000_000)
-      .describe("Leases in all namespaces. With little memory, the limit is lower: one for each 4 KiB, or 512 bytes of heap."),
+      .describe(
+        "Leases in all namespaces. With little memory, the limit is lower: one for each 4 KiB, or 512 bytes of heap. Those that recipes share may exceed it by 10,000.",
+      ),
     "max-watches": whole(1, BYTES_MAX)
       .default(1_000_000)
       .describe("Watches on this member. With little memory, the limit is lower: one for each 4 KiB, or 2 KiB of heap."),

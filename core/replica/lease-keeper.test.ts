@@ -7,7 +7,7 @@ import { SHARED_LEASES_FROM, isSharedLease } from "../store/lease/shared-lease-i
 import { StateMachine } from "../store/state-machine.ts";
 import { LeaseClock } from "./lease-clock.ts";
 import { LeaseKeeper } from "./lease-keeper.ts";
-import { LEASE_CHECKPOINT_BATCH, LEASE_LOOKS_AT_ONCE } from "./limits.ts";
+import { LEASE_CHECKPOINT_BATCH, LEASE_LOOKS_AT_ONCE, SHARED_LEASES_RESERVE } from "./limits.ts";
 
 const TTL = 900;
 const MINUTE = 60_000;
@@ -67,7 +67,7 @@ class Leader {
     this.keeper = new LeaseKeeper({
       table: this.state.leaseTable,
       v2: this.state.v2,
-      isFull: () => this.state.leaseTable.size >= world.leasesMax,
+      isFull: (reserve) => this.state.leaseTable.size >= world.leasesMax + reserve,
       deadlines: new LeaseClock(),
       clock: { wallMs: () => world.now, monotonicMs: () => world.now },
       randomBytes: () => Uint8Array.from(world.random),
@@ -338,6 +338,9 @@ describe("LeaseKeeper", () => {
     world.leasesMax = 1;
     expect([isAllowed(grantOf("8")), isAllowed(node)]).toEqual([false, false]);
     expect([isAllowed(grantOf(String(SHARED_LEASES_FROM + 1n))), isAllowed({ ...node, ttlSeconds: null })]).toEqual([true, true]);
+    world.leasesMax = 1 - SHARED_LEASES_RESERVE;
+    expect(isAllowed(grantOf(String(SHARED_LEASES_FROM + 1n)))).toBe(false);
+    world.leasesMax = 1;
     void world.leader.propose(node);
     await world.leader.apply();
     expect([isAllowed(node), isAllowed({ ...node, method: "post" }), isAllowed({ ...node, method: "delete" })]).toEqual([

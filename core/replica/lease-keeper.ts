@@ -20,13 +20,14 @@ import {
   LEASE_LOOKS_AT_ONCE,
   LEASE_REVOKES_AT_ONCE,
   LEASE_REVOKES_PER_SECOND,
+  SHARED_LEASES_RESERVE,
 } from "./limits.ts";
 import type { ReplicaStats } from "./replica-options.ts";
 
 export interface LeaseKeeperOptions {
   readonly table: LeaseTable;
-  /** Whether clients can have no more leases. Those of all namespaces count. */
-  readonly isFull: () => boolean;
+  /** Whether clients can have no more leases. Those of all namespaces count. @param reserve number of leases beyond the limit */
+  readonly isFull: (reserve: number) => boolean;
   readonly v2: Pick<V2TreeView, "node">;
   readonly deadlines: LeaseDeadlines;
   readonly clock: Clock;
@@ -138,7 +139,8 @@ export class LeaseKeeper {
   admit(command: StoreCommand): void {
     const { termLed, isFull, stats } = this.#options;
     if (command.kind === "leaseRevoke" && command.term !== 0 && !this.#isEnding(command.id)) throw errLeaseNotFound();
-    if (termLed() === null || !this.#needsLease(command) || !isFull()) return;
+    if (termLed() === null || !this.#needsLease(command)) return;
+    if (!isFull(command.kind === "leaseGrant" && isSharedLease(command.id) ? SHARED_LEASES_RESERVE : 0)) return;
     stats.leasesRefused++;
     throw errTooManyLeases();
   }
@@ -148,9 +150,8 @@ export class LeaseKeeper {
     return this.#table.get(id) !== undefined && this.#deadlines.deadline(id) === undefined;
   }
 
-  /** Leases that clients share do not count: they are few, and some are needed to free space. */
   #needsLease(command: StoreCommand): boolean {
-    if (command.kind === "leaseGrant") return !isSharedLease(command.id);
+    if (command.kind === "leaseGrant") return true;
     if (command.kind !== "v2" || command.method === "delete" || command.ttlSeconds === null) return false;
     const { expiresAt = null } = this.#options.v2.node(command.path) ?? {};
     return command.method === "post" || expiresAt === null; // otherwise the new TTL replaces the old one

@@ -9,6 +9,8 @@ export const PENDING_PROPOSALS_MAX = 5_000;
 export const PENDING_BYTES_MAX = 64 * 1024 * 1024;
 /** Maximum number of leases in the cluster. Hosts with little memory choose less. */
 export const LEASES_MAX = 1_000_000;
+/** So many more are allowed if they are shared. Recipes need few, and some to free space; but every user can ask for such an ID. */
+export const SHARED_LEASES_RESERVE = 10_000;
 /**
  * Maximum size of the users and roles of all namespaces. Hosts with little memory choose less. A snapshot has those of a store as one JSON
  * text, in which a byte can take six, and V8 has no strings above 512 MiB.

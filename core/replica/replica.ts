@@ -186,7 +186,7 @@ export class Replica implements Member {
     });
     this.#leases = new LeaseKeeper({
       table: this.#store.leaseTable,
-      isFull: () => this.#hasAllLeases,
+      isFull: (reserve) => this.#hasAllLeases(reserve),
       v2: this.#store.v2,
       deadlines,
       clock,
@@ -251,7 +251,7 @@ export class Replica implements Member {
       name,
       store,
       member: this,
-      isFull: () => this.#hasAllLeases,
+      isFull: (reserve) => this.#hasAllLeases(reserve),
       termLed: () => (this.#leadership.leading ? this.#leadership.term : null),
       askLeader: (request, here) => this.#leadership.ask(request, here),
       background: (what, duty) => this.#background(what, duty),
@@ -354,8 +354,8 @@ export class Replica implements Member {
     return leases;
   }
 
-  get #hasAllLeases(): boolean {
-    return this.#leaseCount >= (this.#options.leasesMax ?? LEASES_MAX);
+  #hasAllLeases(reserve: number): boolean {
+    return this.#leaseCount >= (this.#options.leasesMax ?? LEASES_MAX) + reserve;
   }
 
   /** Maximum space for keys and values in bytes. Can be changed at any time, which hosts with separate limits for each namespace need. */

@@ -26,7 +26,9 @@ What each call needs while authentication is on; while it is off, everybody may 
 - **rights for the keys**: a role or a scoped token for all keys that the call reads and writes. Recipes store theirs under \`/quorate/KIND/NAME\`.
 - **\`root\`**: the role \`root\`, and no scoped token.
 
-Renewing or revoking a lease needs the right to write all its keys. Leases whose ID has 16 hexadecimal digits and begins with 5153 are shared by recipes, and every user may renew them: do not choose such an ID. Listing leases needs the right to read the keys of all of them; JSON in the form of etcd 3.4 leaves out those that the user may not read.
+Renewing or revoking a lease needs the right to write all its keys. Listing leases needs the right to read the keys of all of them; JSON in the form of etcd 3.4 leaves out those that the user may not read.
+
+Recipes share the leases with IDs from 5860027540139147264 to 5860309015115857919 (0x5153…). Every user may grant and renew those, and add keys to them in a transaction. Do not choose such an ID: if its TTL is not the one that a recipe expects, that recipe fails with 409 until the lease is revoked. Leases that are imported from etcd keep their IDs, also in this range.
 `;
 
 /** The calls of an API, by what they need. */
