@@ -260,7 +260,7 @@ export function leaseFor(
 
 /** @throws QuorateError `badField` unless it is a decimal number from 1 to 2^63 − 1 */
 export function checkLease(id: string): LeaseId {
-  if (!/^[1-9]\d{0,18}$/.test(id) || BigInt(id) > 0x7fff_ffff_ffff_ffffn) {
+  if (!/^[1-9]\d{0,18}$/.test(id) || BigInt(id) >> 63n) {
     throw errBadField("id", `id must be a decimal number from 1 to 2^63 - 1; it is ${JSON.stringify(id)}`);
   }
   return id;
