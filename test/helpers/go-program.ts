@@ -32,7 +32,7 @@ const built = new Map<string, Promise<string>>();
 export function buildGo(source: string, { folder = GO_FOLDER, tests = false } = {}): Promise<string> {
   const path = join(tempDir("go"), basename(join(folder, source)));
   return once(`${tests} ${folder} ${source}`, () =>
-    go(folder, [...(tests ? ["test", "-c", "-vet=off"] : ["build"]), ...flagsIn(folder), "-o", path, source]).then(() => path),
+    go(folder, [...(tests ? ["test", "-c"] : ["build"]), ...flagsIn(folder), "-o", path, source]).then(() => path),
   );
 }
 
