@@ -6,7 +6,7 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { closest, distance } from "fastest-levenshtein";
 import { toDotPath } from "zod/v4/core"; // by `z.core`, the bundle would get all of it, and texts in 50 languages
-import type { KeepAliveTimes } from "../adapters/grpc/grpc-server.ts";
+import type { KeepAliveTimes } from "../adapters/grpc/grpc-connection.ts";
 import type { AutoCompactionPolicy } from "../core/replica/auto-compaction.ts";
 import { CLIENT_VARIABLES } from "./commands/client-variables.ts";
 import { type NamedMember, parseInitialCluster, sameUrls } from "./cluster/initial-cluster.ts";

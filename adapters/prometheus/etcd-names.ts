@@ -9,7 +9,7 @@ import type { NodeId } from "../../core/raft/types.ts";
 import type { TransportStats } from "../../core/replica/transport-port.ts";
 import type { RouteTable } from "../../core/api/route-table.ts";
 import { CODES } from "../../core/errors.ts";
-import type { MethodCounts } from "../grpc/grpc-server.ts";
+import type { MethodCounts } from "../grpc/served-method.ts";
 import { OK } from "../grpc/grpc-status.ts";
 import { byOutcome, durationsOf } from "./call-durations.ts";
 import { routesOf } from "./method-calls.ts";

@@ -3,7 +3,7 @@
  * gRPC too. Streams through the gateway are left out, since their end is not known here.
  */
 import type { RouteTable, TableRoute } from "../../core/api/route-table.ts";
-import type { MethodCounts } from "../grpc/grpc-server.ts";
+import type { MethodCounts } from "../grpc/served-method.ts";
 import { OK } from "../grpc/grpc-status.ts";
 
 export interface MethodCalls {

@@ -6,7 +6,7 @@
 import { Registry, collectDefaultMetrics } from "prom-client";
 import { hexId } from "../../core/bytes/hex-id.ts";
 import type { Traffic } from "../grpc/grpc-call.ts";
-import type { MethodCounts } from "../grpc/grpc-server.ts";
+import type { MethodCounts } from "../grpc/served-method.ts";
 import { OK, codeName } from "../grpc/grpc-status.ts";
 import type { HealthCounts } from "../../core/api/health.ts";
 import type { Metrics } from "../../core/api/metrics-port.ts";

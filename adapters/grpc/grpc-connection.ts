@@ -1,0 +1,203 @@
+/** The connection of one client: what its calls may hold, when they start, and keepalive pings. */
+import type { Socket } from "node:net";
+import { performance } from "node:perf_hooks";
+import type { TLSSocket } from "node:tls";
+import type { OnInternalError } from "../../core/api/error-table.ts";
+import { addressOf } from "../../core/api/exchange.ts";
+import { FairShare, SHARE_MESSAGES } from "../../core/api/fair-share.ts";
+import { CODE } from "../http2/frames.ts";
+import { HeldBytes } from "../http2/held-bytes.ts";
+import { type ConnectionHost, Http2Connection, type NewConnections } from "../http2/http2-connection.ts";
+import type { Http2Stream } from "../http2/http2-stream.ts";
+import type { LargeRequests } from "../node-turns/large-requests.ts";
+import type { RequestTurns } from "../node-turns/request-turns.ts";
+import { CallList } from "./call-list.ts";
+import type { Packer } from "./compression.ts";
+import type { CallHost, GrpcCall, Traffic } from "./grpc-call.ts";
+import type { CallStarter, MethodDeps } from "./grpc-methods.ts";
+import { PingPolicy } from "./ping-policy.ts";
+import type { ServedMethod } from "./served-method.ts";
+import { Turns } from "./turns.ts";
+
+/** The settings of each connection. */
+export interface ConnectionOptions extends Pick<MethodDeps, "maxRequestBytes" | "onInternalError"> {
+  readonly keepAlive: KeepAliveTimes;
+  /**
+   * Maximum number of concurrent calls of a connection; etcd's flag `--max-concurrent-streams`. A Go client uses one connection for all its
+   * watches.
+   */
+  readonly streamsMax: number;
+  /** Returns the name in the client's certificate; see `Credentials`. */
+  readonly certificateNameOf?: (socket: Socket | TLSSocket) => string | undefined;
+  /** Overrides the limit for unread replies of a connection in tests. */
+  readonly unsentBytesMax?: number;
+}
+
+/** Keepalive settings in milliseconds; etcd's flags `--grpc-keepalive-…`. */
+export interface KeepAliveTimes {
+  /** Minimum time between two pings of a client. */
+  readonly minTimeMs: number;
+  /** A connection that has been silent for this time is pinged. */
+  readonly intervalMs: number;
+  /** The connection is closed if the ping is not answered within this time. */
+  readonly timeoutMs: number;
+}
+
+/** Allowance for the envelope, on top of the limit for requests (etcd's `grpcOverheadBytes`). */
+const ENVELOPE_BYTES = 512 * 1024;
+/** Limits for incomplete messages, and for replies that the client has not read yet. Messages beyond them are refused. */
+const HELD_BYTES_MAX = 128 * 1024 * 1024;
+const UNSENT_BYTES_MAX = 256 * 1024 * 1024;
+/**
+ * While more than this waits for a client to read it, its further unary calls wait too. They may be cancelled before they cost anything, as by
+ * a client with a short timeout that repeats a large read.
+ */
+const AHEAD_BYTES_MAX = 8 * 1024 * 1024;
+/** Time for the ranges of a connection in one turn of the event loop. */
+const READING_MS = 2;
+/** Number of long replies to a connection that are made at the same time. */
+const LONG_REPLIES_AT_ONCE = 16;
+/** Time limit for a new connection to send its HTTP/2 settings. */
+const GREETING_MS = 10_000;
+
+/** Resolves when the event loop has had a turn. */
+export const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
+/** What a connection shares with the others, and tells its server. */
+interface CallOwner {
+  readonly arrivals: NewConnections | undefined;
+  /** Limits for all connections together. */
+  readonly allHeldBytes: HeldBytes;
+  readonly allUnsentBytes: HeldBytes;
+  readonly turns: RequestTurns;
+  readonly allShare: FairShare;
+  readonly largeRequests: LargeRequests;
+  readonly packer: Packer;
+  readonly traffic: Traffic;
+  readonly onEnded: () => void;
+  readonly onRequest: (stream: Http2Stream) => void;
+  readonly onClosed: () => void;
+}
+
+/** Hosts the calls that arrive on one socket. */
+export class Connection implements CallHost, ConnectionHost {
+  readonly http2: Http2Connection;
+  readonly messageBytesMax: number;
+  readonly heldBytes: HeldBytes;
+  readonly unsentBytes: HeldBytes;
+  readonly traffic: Traffic;
+  readonly onInternalError: OnInternalError;
+  readonly certificateName: string | undefined;
+  readonly from: string | undefined;
+  readonly calls = new CallList();
+  readonly longReplies = new Turns(LONG_REPLIES_AT_ONCE);
+  readonly largeRequests: LargeRequests;
+  readonly packer: Packer;
+  readonly share: FairShare;
+  /** Calls that wait until the client has read earlier replies. */
+  #later: { readonly start: CallStarter; readonly call: GrpcCall }[] = [];
+  #isStarting = false;
+  readonly #keepAlive: KeepAliveTimes;
+  readonly #owner: CallOwner;
+  readonly #pings: PingPolicy;
+  readonly #pinging: NodeJS.Timeout;
+
+  constructor(socket: Socket, options: ConnectionOptions, owner: CallOwner) {
+    this.traffic = owner.traffic;
+    this.largeRequests = owner.largeRequests;
+    this.packer = owner.packer;
+    this.share = new FairShare(nextTurn, SHARE_MESSAGES, owner.allShare);
+    this.messageBytesMax = options.maxRequestBytes + ENVELOPE_BYTES;
+    this.onInternalError = options.onInternalError;
+    this.certificateName = options.certificateNameOf?.(socket);
+    this.from = addressOf(socket);
+    this.heldBytes = new HeldBytes(HELD_BYTES_MAX, owner.allHeldBytes);
+    this.unsentBytes = new HeldBytes(options.unsentBytesMax ?? UNSENT_BYTES_MAX, owner.allUnsentBytes);
+    this.#keepAlive = options.keepAlive;
+    this.#owner = owner;
+    this.#pings = new PingPolicy(options.keepAlive.minTimeMs);
+    const { unsentBytes, heldBytes } = this;
+    this.http2 = new Http2Connection(socket, this, {
+      streamsMax: options.streamsMax,
+      greetingMs: GREETING_MS,
+      arrivals: owner.arrivals,
+      turns: owner.turns,
+      unsentBytes,
+      heldBytes,
+    });
+    this.#pinging = setInterval(() => this.#ping(), options.keepAlive.intervalMs).unref();
+  }
+
+  request(stream: Http2Stream): void {
+    this.#owner.onRequest(stream);
+  }
+
+  /**
+   * Starts a call, or lets it wait until the client has read earlier replies. A range is read when all frames that have arrived are handled,
+   * since one of them may cancel it.
+   */
+  start({ isRange, isUnary }: ServedMethod, start: CallStarter, call: GrpcCall): void {
+    const isBehind = this.http2.unsent > AHEAD_BYTES_MAX;
+    if (!isRange && !(isUnary && isBehind)) return start(call);
+    this.#later.push({ start, call });
+    if (this.#isStarting || isBehind) return;
+    this.#isStarting = true;
+    process.nextTick(startLater, this);
+  }
+
+  whenReading(call: GrpcCall): Promise<void> | undefined {
+    if (this.http2.unsent <= AHEAD_BYTES_MAX) return undefined;
+    return new Promise((resolve) => this.#later.push({ start: () => resolve(), call }));
+  }
+
+  sent(): void {
+    if (this.#later.length === 0 || this.#isStarting) return;
+    this.#isStarting = true;
+    setImmediate(startLater, this);
+  }
+
+  /** Starts waiting calls, for a short time. Then the client can cancel further ones. */
+  startLater(): void {
+    this.#isStarting = false;
+    if (this.http2.isCancelling) return this.sent();
+    const all = this.#later;
+    const until = performance.now() + READING_MS;
+    let at = 0;
+    while (at < all.length && this.http2.unsent <= AHEAD_BYTES_MAX && performance.now() < until) {
+      const { start, call } = all[at++]!;
+      if (!call.isOver) start(call);
+    }
+    this.#later = all.slice(at);
+    if (this.http2.unsent <= AHEAD_BYTES_MAX) this.sent();
+  }
+
+  closed(): void {
+    clearInterval(this.#pinging);
+    this.#owner.onClosed();
+  }
+
+  ended(call: GrpcCall): void {
+    this.calls.delete(call);
+    this.#owner.onEnded();
+  }
+
+  pinged(): void {
+    if (this.#pings.ping(performance.now(), this.http2.streams, this.http2.moved)) return;
+    this.http2.fail(CODE.enhanceYourCalm, "too_many_pings");
+  }
+
+  /**
+   * Checks whether a silent client is still connected. Anything that it sends counts as an answer, because the ping may wait behind a large
+   * reply that the client reads slowly.
+   */
+  #ping(): void {
+    const { socket } = this.http2;
+    const { bytesRead } = socket;
+    const cut = setTimeout(() => {
+      if (socket.bytesRead === bytesRead) socket.destroy();
+    }, this.#keepAlive.timeoutMs).unref();
+    this.http2.ping(() => clearTimeout(cut));
+  }
+}
+
+const startLater = (connection: Connection): void => connection.startLater();
