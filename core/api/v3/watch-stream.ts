@@ -98,7 +98,9 @@ export class WatchStream {
   /** How often the client's right may have changed, and the watches that were not checked since; null if there are none. */
   #doubts = 0;
   #unchecked: Iterator<Watch> | null = null;
+  /** Number of watches that want progress in each interval, and the watches that were not looked at in this one; null if there are none. */
   #notifying = 0;
+  #unnotified: Iterator<Watch> | null = null;
   #nextId = 0;
   /** Cost of the current round so far, and its limit. */
   #spent = 0;
@@ -254,14 +256,25 @@ export class WatchStream {
   /** Call this once per progress interval. Sends the current revision to watches that requested it and had no events in the interval. */
   progressInterval(): void {
     if (this.#closed || this.#notifying === 0) return;
-    const revision = this.#progressRevision();
-    for (const watch of this.#watches.values()) {
-      if (!watch.progressNotify) continue;
-      const due = revision !== undefined && watch.quiet && this.#notices.length < NOTICES_MAX && watch.watcher.isSynced();
-      if (due) this.#notice({ watchId: watch.id }, revision);
-      watch.quiet = true;
-    }
+    this.#unnotified ??= this.#watches.values();
     this.#wake();
+  }
+
+  /** Goes on with that, with half of the budget, and as fast as the client reads. */
+  #notifySome(): void {
+    while (this.#unnotified !== null && this.#spent <= this.#budget / 2 && this.#notices.length < NOTICES_MAX / 2) {
+      const next = this.#unnotified.next();
+      if (next.done === true) this.#unnotified = null;
+      else this.#notify(next.value);
+    }
+  }
+
+  #notify(watch: Watch): void {
+    this.#spent += watch.progressNotify ? TURN_BYTES : LOOK_BYTES;
+    if (!watch.progressNotify) return;
+    const revision = this.#progressRevision();
+    if (revision !== undefined && watch.quiet && watch.watcher.isSynced()) this.#notice({ watchId: watch.id }, revision);
+    watch.quiet = true;
   }
 
   // ---- sending
@@ -291,12 +304,14 @@ export class WatchStream {
       this.#unchecked = this.#watches.values();
     }
     this.#checkSome();
+    this.#notifySome();
     while (!this.#closed && !this.#blocked && this.#spent < budget) {
       const text = this.#gather();
       if (text === EMPTY) break;
       if (!this.#sink.write(text)) this.#block();
     }
-    if (this.#row.length > 0 || this.#notices.length > 0 || this.#rest !== null || this.#unchecked !== null) this.#wake();
+    const isLooking = this.#unchecked !== null || this.#unnotified !== null;
+    if (this.#row.length > 0 || this.#notices.length > 0 || this.#rest !== null || isLooking) this.#wake();
     return this.#spent;
   }
 

@@ -327,6 +327,18 @@ describe("progress", () => {
     interval();
     expect((await shortLines(call, 8)).slice(6)).toEqual([{ at: "2" }, { at: "2", watch_id: "7" }]);
   });
+
+  it("reaches each of thousands of such watches on one stream, with pauses", async () => {
+    const count = 3_000;
+    const call = open(...Array.from({ length: count }, () => create("a", { progress_notify: true })));
+    await call.until(count);
+    await settle();
+    const before = pauses;
+    interval();
+    const told = (await shortLines(call, 2 * count)).slice(count);
+    expect(new Set(told.map((line) => line["watch_id"])).size).toBe(count);
+    expect(pauses).toBeGreaterThan(before);
+  });
 });
 
 describe("a slow client", () => {
