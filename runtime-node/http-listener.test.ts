@@ -735,3 +735,14 @@ describe("close()", () => {
     await busy.untilEnded();
   });
 });
+
+test("the streams of hundreds of clients that leave together end in turns", async () => {
+  const count = 3 * TURN_REQUESTS;
+  await fixture.start({ connectionsMax: count });
+  const crowd = Array.from({ length: count }, () => open().send(`GET /watch HTTP/1.1\r\n${HEAD}\r\n`));
+  await untilTrue(() => fixture.sinks.length === count, { what: () => "all streams" });
+  const ends = fixture.sinks.map((sink) => new Promise((resolve) => sink.onClose(() => resolve(fixture.turns.count()))));
+  for (const { socket } of crowd) socket.destroy();
+  await Promise.all(ends);
+  expect(fixture.turns.most).toBeLessThanOrEqual(2 * TURN_REQUESTS);
+});

@@ -15,6 +15,7 @@ import { stoppingReply } from "../core/api/pages.ts";
 import type { RouteTable } from "../core/api/route-table.ts";
 import { casedAs } from "./header-case.ts";
 import { Arrivals } from "./arrivals.ts";
+import { endInTurns } from "./end-in-turns.ts";
 import { hostOf, sharesPorts } from "./host.ts";
 import { HttpExchange, type ResponseSink, headerOf, pageRequestOf } from "./http-exchange.ts";
 import {
@@ -175,8 +176,8 @@ export class HttpListener implements DirectPath {
     // Bun handles all requests itself, and would do so in addition.
     if (sharesPorts(hostOf(process.versions))) {
       this.#closeUnknown = splitProtocols(server, options.tls !== undefined, {
-        onHttp1: (socket, toServer) => this.#regular.serve(socket, toServer),
-        ...(options.onHttp2 === undefined ? {} : { onHttp2: (socket) => options.onHttp2!(socket, arrivals) }),
+        onHttp1: (socket, toServer) => this.#regular.serve(endInTurns(socket), toServer),
+        ...(options.onHttp2 === undefined ? {} : { onHttp2: (socket) => options.onHttp2!(endInTurns(socket), arrivals) }),
         ...(options.onTls === undefined ? {} : { onTls: options.onTls }),
         firstBytesTimeoutMs: this.#times.idle,
         onSilent: () => void this.counts.clientErrors++,

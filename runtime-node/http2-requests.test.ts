@@ -3,6 +3,7 @@ import { type ClientHttp2Session, type IncomingHttpHeaders, connect } from "node
 import { type AddressInfo, type Server, createServer } from "node:net";
 import { text } from "node:stream/consumers";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { CODE } from "../adapters/http2/frames.ts";
 import { HeldBytes } from "../adapters/http2/held-bytes.ts";
 import { RequestTurns } from "../adapters/node-turns/request-turns.ts";
 import { Http2Connection } from "../adapters/http2/http2-connection.ts";
@@ -13,9 +14,13 @@ let server: Server;
 let session: ClientHttp2Session;
 let handler: FetchHandler;
 let errors: unknown[];
+let unsentBytes: HeldBytes;
+
+const UNSENT_BYTES_MAX = 10_000_000;
 
 beforeEach(async () => {
   errors = [];
+  unsentBytes = new HeldBytes(UNSENT_BYTES_MAX);
   server = createServer((socket) => {
     const take = answerHttp2(
       (request, from) => handler(request, from),
@@ -25,7 +30,7 @@ beforeEach(async () => {
       streamsMax: 100,
       turns: new RequestTurns(),
       greetingMs: 60_000,
-      unsentBytes: new HeldBytes(Infinity),
+      unsentBytes,
       heldBytes: new HeldBytes(Infinity),
     };
     const host = {
@@ -113,4 +118,15 @@ test("an error of the handler is reported, and resets the stream", async () => {
   await expect(ask({ ":path": "/" })).rejects.toThrow("INTERNAL_ERROR");
   expect(errors).toEqual([new Error("broken")]);
   expect((await ask({ ":method": "CONNECT", ":authority": "a:1" })).headers[":status"]).toBe(400);
+});
+
+test("replies that are not read are broken off beyond the limit, and those within it arrive whole", async () => {
+  const body = "x".repeat(0.4 * UNSENT_BYTES_MAX);
+  handler = () => new Response(body);
+  const streams = Array.from({ length: 5 }, () => session.request({ ":path": "/" }).on("error", () => {}));
+  const broken = () => streams.filter(({ rstCode }) => rstCode === CODE.enhanceYourCalm);
+  await untilTrue(() => broken().length === 3, { what: () => `three resets, not ${broken().length}` });
+  expect(unsentBytes.bytes).toBeLessThanOrEqual(UNSENT_BYTES_MAX);
+  const read = await Promise.all(streams.filter((stream) => !broken().includes(stream)).map((stream) => text(stream)));
+  expect([read.map(({ length }) => length), errors]).toEqual([[body.length, body.length], []]);
 });

@@ -12,6 +12,8 @@ export type FetchHandler = (request: Request, socket: Socket) => Response | Prom
 
 /** Headers that only have a meaning in HTTP/1.1 (RFC 9113 section 8.2.2). */
 const OF_HTTP1 = new Set(["connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade"]);
+/** Shared, since making an error takes longer than all else at the end of a request. */
+const OVER = new DOMException("the client has cancelled the request", "AbortError");
 const REFUSED = { status: 400, headers: { "content-type": "text/plain; charset=utf-8" } };
 
 /** @param onError called with an error of the handler. The client gets a reset */
@@ -99,9 +101,9 @@ class Exchange implements StreamHandler {
   }
 
   streamOver(): void {
-    this.#body?.error(new Error("the client has cancelled the request"));
+    this.#body?.error(OVER);
     this.#body = null;
-    this.#gone.abort();
+    this.#gone.abort(OVER);
     this.#wake?.();
   }
 
@@ -121,7 +123,9 @@ class Exchange implements StreamHandler {
       if (stream.isOver) return reader.cancel();
       if (done) return stream.end(EMPTY);
       const data = Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString("latin1") as Bytes;
-      if (!stream.write(data)) await this.#room();
+      if (stream.write(data)) continue;
+      if (stream.isOverLimit) stream.reset(CODE.enhanceYourCalm);
+      await this.#room();
     }
   }
 

@@ -4,6 +4,7 @@ import { LargeRequests } from "../adapters/node-turns/large-requests.ts";
 import type { Access } from "../core/api/access.ts";
 import type { ApiReply, ReplySink } from "../core/api/exchange.ts";
 import type { RouteTable, TableRoute } from "../core/api/route-table.ts";
+import { withEachInTurns } from "./end-in-turns.ts";
 import { casedAs } from "./header-case.ts";
 import type { ServedNamespaces } from "./namespaces.ts";
 import { readInTurns } from "./read-in-turns.ts";
@@ -118,6 +119,7 @@ export class RegularServer implements RegularHost {
   /** Called periodically. Node has timeouts for requests that do not become complete, so they are left to it. */
   check(): void {
     this.#checks++;
+    const unused: RegularConnection[] = [];
     for (const connection of this.#connections) {
       if (connection.hasMoved) {
         connection.hasMoved = false;
@@ -126,9 +128,10 @@ export class RegularServer implements RegularHost {
       const checks = this.#checks - connection.checked;
       if (connection.isBusy) continue;
       if (connection.isIdle) {
-        if (checks > this.#options.idleChecks) connection.socket.destroySoon();
+        if (checks > this.#options.idleChecks) unused.push(connection);
       } else if (checks > 1) connection.leave();
     }
+    withEachInTurns(unused, ({ hasMoved, isIdle, socket }) => void (isIdle && !hasMoved && socket.destroySoon()));
   }
 
   /** Ends idle connections. Others end with their next reply. */

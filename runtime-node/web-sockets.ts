@@ -9,6 +9,7 @@ import type { TextSocket } from "../core/api/v1/watch-socket.ts";
 import { EMPTY } from "../core/bytes/bytes.ts";
 import { InvariantError } from "../core/invariant.ts";
 import type { ServedNamespaces } from "./namespaces.ts";
+import { withEachInTurns } from "./end-in-turns.ts";
 import { headerOf, pageRequestOf } from "./http-exchange.ts";
 import { STATUS_CODES } from "./node-http.ts";
 import { NodeTextSocket } from "./text-socket.ts";
@@ -93,13 +94,13 @@ export class WebSockets {
   }
 
   #ping(): void {
-    for (const [socket, answered] of this.#open) {
-      if (!answered) socket.terminate();
-      else {
-        this.#open.set(socket, false);
-        socket.ping();
-      }
-    }
+    withEachInTurns([...this.#open.keys()], (socket) => {
+      const answered = this.#open.get(socket);
+      if (answered === false) socket.terminate();
+      if (answered !== true) return;
+      this.#open.set(socket, false);
+      socket.ping();
+    });
   }
 
   /** Closes all sockets with the code that tells clients to reconnect elsewhere. */

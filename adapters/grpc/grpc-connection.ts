@@ -74,7 +74,7 @@ interface CallOwner {
   readonly largeRequests: LargeRequests;
   readonly packer: Packer;
   readonly traffic: Traffic;
-  readonly onEnded: () => void;
+  readonly onEnded: (call: GrpcCall) => void;
   readonly onRequest: (stream: Http2Stream) => void;
   readonly onClosed: () => void;
 }
@@ -94,6 +94,9 @@ export class Connection implements CallHost, ConnectionHost {
   readonly largeRequests: LargeRequests;
   readonly packer: Packer;
   readonly share: FairShare;
+  /** Resolves when the socket is closed and all streams are over. */
+  readonly untilClosed: Promise<void>;
+  #tellClosed!: () => void;
   /** Calls that wait until the client has read earlier replies. */
   #later: { readonly start: CallStarter; readonly call: GrpcCall }[] = [];
   #isStarting = false;
@@ -103,6 +106,7 @@ export class Connection implements CallHost, ConnectionHost {
   readonly #pinging: NodeJS.Timeout;
 
   constructor(socket: Socket, options: ConnectionOptions, owner: CallOwner) {
+    this.untilClosed = new Promise((resolve) => (this.#tellClosed = resolve));
     this.traffic = owner.traffic;
     this.largeRequests = owner.largeRequests;
     this.packer = owner.packer;
@@ -159,6 +163,7 @@ export class Connection implements CallHost, ConnectionHost {
   /** Starts waiting calls, for a short time. Then the client can cancel further ones. */
   startLater(): void {
     this.#isStarting = false;
+    if (this.http2.isOver) return;
     if (this.http2.isCancelling) return this.sent();
     const all = this.#later;
     const until = performance.now() + READING_MS;
@@ -174,11 +179,12 @@ export class Connection implements CallHost, ConnectionHost {
   closed(): void {
     clearInterval(this.#pinging);
     this.#owner.onClosed();
+    this.#tellClosed();
   }
 
   ended(call: GrpcCall): void {
     this.calls.delete(call);
-    this.#owner.onEnded();
+    this.#owner.onEnded(call);
   }
 
   pinged(): void {

@@ -23,11 +23,12 @@ import type { RequestHead } from "../http2/header-field.ts";
 import { HeldBytes } from "../http2/held-bytes.ts";
 import type { NewConnections } from "../http2/http2-connection.ts";
 import type { Http2Stream } from "../http2/http2-stream.ts";
+import { CallCount, weightOf } from "./call-count.ts";
 import { Packer } from "./compression.ts";
 import { GrpcCall, type Traffic } from "./grpc-call.ts";
 import { Connection, type ConnectionOptions, nextTurn } from "./grpc-connection.ts";
 import { type CallStarter, type MethodDeps, starterOf } from "./grpc-methods.ts";
-import { statusOf, timeoutMs } from "./grpc-status.ts";
+import { type GrpcStatus, statusOf, timeoutMs } from "./grpc-status.ts";
 import { type OtherOptions, OtherRequests } from "./other-requests.ts";
 import { type MethodCounts, ServedMethod } from "./served-method.ts";
 
@@ -90,9 +91,7 @@ export class GrpcServer {
   readonly #timers: NodeJS.Timeout[];
   /** Number of calls by the version of the client's API and the type of the method. */
   readonly #clients = new Map<string, Map<MethodCounts["type"], number>>();
-  /** Number of current calls on all connections. */
-  #calls = 0;
-  #callsRefused = 0;
+  readonly #count: CallCount;
   #leaderless = 0;
   #closing = false;
 
@@ -102,14 +101,8 @@ export class GrpcServer {
     this.#heldBytes = new HeldBytes(Math.min(ALL_HELD_BYTES_MAX, bufferedBytesMax));
     this.#unsentBytes = new HeldBytes(Math.min(ALL_UNSENT_BYTES_MAX, bufferedBytesMax));
     this.#packer = new Packer(bufferedBytesMax);
-    this.#others = new OtherRequests(options, {
-      begin: () => {
-        if (this.#refusesCall(this.#calls + 1)) return false;
-        this.#calls++;
-        return true;
-      },
-      end: () => void this.#calls--,
-    });
+    this.#count = new CallCount(options.callsMax ?? CALLS_MAX);
+    this.#others = new OtherRequests(options, this.#count);
     for (const service of options.services) {
       for (const method of service.methods) {
         this.#methods.set(`/${service.name}/${method.name}`, new ServedMethod(service, method, options));
@@ -134,7 +127,7 @@ export class GrpcServer {
       traffic: this.traffic,
       arrivals,
       turns: this.#turns,
-      onEnded: () => void this.#calls--,
+      onEnded: ({ head }) => this.#count.end(weightOf(head)),
       onRequest: (stream) => this.#request(stream, connection),
       onClosed: () => void this.#connections.delete(connection),
     });
@@ -149,14 +142,7 @@ export class GrpcServer {
 
   /** What all connections use of `callsMax` and `bufferedBytesMax`. */
   get usage(): { readonly calls: number; readonly callsRefused: number; readonly unsentBytes: number } {
-    return { calls: this.#calls, callsRefused: this.#callsRefused, unsentBytes: this.#unsentBytes.bytes };
-  }
-
-  /** @param calls their number with the new one */
-  #refusesCall(calls: number): boolean {
-    const isBeyond = calls > (this.#options.callsMax ?? CALLS_MAX);
-    if (isBeyond) this.#callsRefused++;
-    return isBeyond;
+    return { calls: this.#count.calls, callsRefused: this.#count.refused, unsentBytes: this.#unsentBytes.bytes };
   }
 
   /** Counts of calls by the labels that etcd has for them. */
@@ -176,10 +162,8 @@ export class GrpcServer {
     for (const timer of this.#timers) clearInterval(timer);
     const closed = [...this.#connections].map((connection) => {
       for (const call of connection.calls.all()) call.finish(STOPPED);
-      return new Promise<void>((resolve) => {
-        connection.http2.socket.once("close", () => resolve());
-        connection.http2.close();
-      });
+      connection.http2.close();
+      return connection.untilClosed;
     });
     const cut = setTimeout(() => {
       for (const { http2 } of this.#connections) http2.socket.destroy();
@@ -205,12 +189,12 @@ export class GrpcServer {
     const beganMs = performance.now();
     const call = new GrpcCall(stream, connection, (code) => method?.ended(code, beganMs), method?.messages);
     connection.calls.add(call);
-    this.#calls++;
+    const hasRoom = this.#count.begin(weightOf(head));
     if (method === undefined) return call.finish(this.#unknown(head.path));
     method.started++;
     this.#countClient(head.get("client-api-version") ?? UNKNOWN_VERSION, method.type);
     if (this.#closing) return call.finish(STOPPED);
-    if (this.#refusesCall(this.#calls)) return call.fail(errTooManyRequests());
+    if (!hasRoom) return call.fail(errTooManyRequests());
     if (!this.#admit(call)) return;
     const store = this.#options.storeOf?.(head);
     if (isQuorateError(store)) return call.fail(store);
@@ -303,20 +287,27 @@ export class GrpcServer {
     const now = performance.now();
     if (now < this.#nextDeadlineMs) return;
     this.#nextDeadlineMs = Infinity;
-    for (const call of this.#allCalls()) {
-      if (call.deadlineMs <= now) call.finish(OVERDUE);
-      else this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, call.deadlineMs);
-    }
+    this.#endCalls(OVERDUE, ({ deadlineMs }) => {
+      if (deadlineMs > now) this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, deadlineMs);
+      return deadlineMs <= now;
+    });
   }
 
-  *#allCalls(): Iterable<GrpcCall> {
-    for (const connection of this.#connections) yield* connection.calls.all();
+  /** In turns, since it can be all of them. */
+  #endCalls(status: GrpcStatus, isDue: (call: GrpcCall) => boolean): void {
+    for (const { calls, http2 } of this.#connections) {
+      const due = calls.all().filter(isDue);
+      // So that the next search does not find them again.
+      for (const call of due) [call.deadlineMs, call.needsLeader] = [Infinity, false];
+      this.#turns.each(http2.socket, "ends", due, (call) => call.finish(status));
+    }
   }
 
   #lookForLeader(): void {
     this.#leaderless = this.#options.member.status().leaderId === "0" ? this.#leaderless + 1 : 0;
     if (this.#leaderless < LEADERLESS_MAX) return;
-    for (const call of this.#allCalls()) if (call.needsLeader) call.fail(errNoLeader());
+    const { code, message } = errNoLeader();
+    this.#endCalls(statusOf(code, message), (call) => call.needsLeader);
   }
 }
 

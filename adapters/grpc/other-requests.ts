@@ -3,6 +3,7 @@ import type { Socket } from "node:net";
 import { CODE } from "../http2/frames.ts";
 import type { RequestHead } from "../http2/header-field.ts";
 import type { Http2Stream, StreamHandler } from "../http2/http2-stream.ts";
+import { type CallCount, OTHER_WEIGHT, weightOf } from "./call-count.ts";
 
 /** Who answers these requests. */
 export interface OtherOptions {
@@ -13,13 +14,6 @@ export interface OtherOptions {
   readonly bodyMs: number;
 }
 
-/** The calls of all connections, among which these requests count. */
-interface Calls {
-  /** Counts one. @returns false if there are too many */
-  begin(): boolean;
-  end(): void;
-}
-
 /** Limits for incomplete requests other than gRPC, for each connection and for all together. Each may hold a body of some megabytes. */
 const BODIES_MAX = 128;
 const ALL_BODIES_MAX = 512;
@@ -27,12 +21,13 @@ const ALL_BODIES_MAX = 512;
 /** Those of all connections. */
 export class OtherRequests {
   readonly #options: OtherOptions;
-  readonly #calls: Calls;
+  readonly #calls: CallCount;
   /** Number of incomplete bodies, in all and on each connection. */
   #bodies = 0;
   readonly #bodiesOn = new WeakMap<Socket, number>();
 
-  constructor(options: OtherOptions, calls: Calls) {
+  /** @param calls those of gRPC, among which these requests count */
+  constructor(options: OtherOptions, calls: CallCount) {
     this.#options = options;
     this.#calls = calls;
   }
@@ -41,12 +36,14 @@ export class OtherRequests {
   take(stream: Http2Stream, socket: Socket): void {
     const isHeld = !stream.hasAll && !this.#options.isEndless(stream.head);
     const isFull = isHeld && ((this.#bodiesOn.get(socket) ?? 0) >= BODIES_MAX || this.#bodies >= ALL_BODIES_MAX);
-    if (isFull || !this.#calls.begin()) return stream.reset(CODE.refusedStream);
+    if (isFull) return stream.reset(CODE.refusedStream);
+    const weight = OTHER_WEIGHT * weightOf(stream.head);
     try {
-      this.#options.onOther(stream, socket);
+      if (this.#calls.begin(weight)) this.#options.onOther(stream, socket);
+      else stream.reset(CODE.refusedStream);
     } finally {
-      if (stream.isOver) this.#calls.end();
-      else stream.handler = new Watched(stream.handler, { over: this.#calls.end });
+      if (stream.isOver) this.#calls.end(weight);
+      else stream.handler = new Watched(stream.handler, { over: () => this.#calls.end(weight) });
     }
     if (isHeld && !stream.isOver) stream.handler = this.#holdBody(stream, socket);
   }

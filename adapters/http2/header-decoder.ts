@@ -3,7 +3,7 @@
  * requests that are refused.
  */
 import { Buffer } from "node:buffer";
-import { type Field, fieldLike, fieldOf } from "./header-field.ts";
+import { FIELD_BYTES, type Field, fieldLike, fieldOf } from "./header-field.ts";
 import { decodeHuffman } from "./huffman.ts";
 
 /** Appendix A: the fields with the numbers from 1 on. */
@@ -32,8 +32,6 @@ function bare(name: string): [string, string] {
 
 /** The default size of the table, which the settings of this server do not change. */
 const TABLE_BYTES_MAX = 4096;
-/** What a field counts in addition to its characters (section 4.1). */
-const FIELD_BYTES = 32;
 /** Larger integers are malformed: no table and no block is that large. */
 const INTEGER_BYTES_MAX = 4;
 

@@ -18,6 +18,9 @@ export interface Field {
   readonly kind: (typeof KIND)[keyof typeof KIND];
 }
 
+/** What a field counts in addition to its characters (RFC 7541 section 4.1). */
+export const FIELD_BYTES = 32;
+
 const NAME = /^:?[!#$%&'*+\-.^_`|~0-9a-z]+$/;
 const BROKEN_VALUE = /[\0\r\n]/;
 const PSEUDO: readonly string[] = [":method", ":scheme", ":authority", ":path"];
@@ -53,6 +56,8 @@ export class RequestHead {
   readonly contentLength: number | undefined;
   /** All fields, in the order in which they were sent. */
   readonly fields: readonly Field[];
+  /** Their size, with `FIELD_BYTES` for each. */
+  readonly bytes: number;
 
   private constructor(fields: readonly Field[], [method, scheme, authority, path]: readonly string[], contentLength: number | undefined) {
     this.method = method!;
@@ -61,6 +66,7 @@ export class RequestHead {
     this.path = path!;
     this.contentLength = contentLength;
     this.fields = fields;
+    this.bytes = fields.reduce((sum, { name, value }) => sum + name.length + value.length + FIELD_BYTES, 0);
   }
 
   /** @returns undefined if the request is malformed */

@@ -85,6 +85,8 @@ const SENT_FRAME_BYTES_MAX = 64 * 1024;
 const OUT_BYTES_MAX = 64 * 1024;
 /** The same for data that is not copied, of which a write can take more at little cost. */
 const PART_BYTES_MAX = 256 * 1024;
+/** Number of frames that waiting streams send without a break. */
+export const SENT_AT_ONCE = 128;
 /** Number of frames that are read without a break. */
 export const FRAMES_AT_ONCE = 512;
 /** Fewer if they take a whole turn, as all do before their code is optimized. The clock is read after each group. */
@@ -156,6 +158,7 @@ export class Http2Connection implements StreamOwner {
   #isBlocked = false;
   /** Streams with data to send, in the order of their turns. */
   #waiting: Http2Stream[] = [];
+  #sendsLeft = SENT_AT_ONCE;
   #pings: (() => void)[] = [];
   #isClosing = false;
   /** New requests are ignored, and the client knows it. */
@@ -194,6 +197,11 @@ export class Http2Connection implements StreamOwner {
     return this.#streams.size;
   }
 
+  /** Whether nothing is sent or read any more. Streams may learn that later. */
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
   /** Lets the current requests end, and then closes the connection. Requests that are on their way are still handled (section 6.8). */
   close(): void {
     if (this.#isClosing || this.#isOver) return;
@@ -221,7 +229,7 @@ export class Http2Connection implements StreamOwner {
   #leave(): void {
     this.#flush();
     this.#isOver = true;
-    for (const stream of this.#streams.all()) stream.abandon();
+    this.#abandonAll();
     this.socket.end();
     const cut = setTimeout(() => this.socket.destroy(), FAREWELL_MS).unref();
     this.socket.once("close", () => clearTimeout(cut));
@@ -230,8 +238,12 @@ export class Http2Connection implements StreamOwner {
   #closed(): void {
     clearTimeout(this.#greeting);
     this.#isOver = true;
-    for (const stream of this.#streams.all()) stream.abandon();
-    this.#host.closed();
+    this.#abandonAll(() => this.#host.closed());
+  }
+
+  /** In turns, since the handlers of 100,000 streams take seconds to end. */
+  #abandonAll(done?: () => void): void {
+    this.#limits.turns.each(this.socket, "ends", this.#streams.all(), (stream) => stream.abandon(), done);
   }
 
   /** Asks whether the client is still there. @param answered called with the answer, if one comes */
@@ -294,20 +306,25 @@ export class Http2Connection implements StreamOwner {
   /** Streams with waiting data send one frame each, in turns. */
   #sendWaiting(): void {
     while (this.#waiting.length > 0 && this.#canSendData) {
-      const round = this.#waiting;
-      this.#waiting = [];
+      const round = this.#waiting.splice(0, SENT_AT_ONCE);
       for (const [at, stream] of round.entries()) {
-        if (!this.#canSendData) {
-          this.#waiting = [...round.slice(at), ...this.#waiting];
-          return;
-        }
+        if (!this.#canSendData) return void this.#waiting.unshift(...round.slice(at));
+        if (--this.#sendsLeft === 0) this.#sendLater();
         if (stream.sendFrame()) this.#waiting.push(stream);
       }
     }
   }
 
+  /** One frame of the client can make room for all streams, whose handlers then go on. */
+  #sendLater(): void {
+    this.#limits.turns.wait(this.socket, "sends", () => {
+      this.#sendsLeft = SENT_AT_ONCE;
+      this.#sendWaiting();
+    });
+  }
+
   get #canSendData(): boolean {
-    return !this.#isBlocked && this.window > 0 && !this.#isOver;
+    return !this.#isBlocked && this.#sendsLeft > 0 && this.window > 0 && !this.#isOver;
   }
 
   /** Called at the end of each turn in which something was sent. */
@@ -342,6 +359,10 @@ export class Http2Connection implements StreamOwner {
     this.unsent += bytes;
     this.#limits.unsentBytes.change(bytes);
     if (bytes < 0) this.#host.sent();
+  }
+
+  get hasTooMuchUnsent(): boolean {
+    return !this.#limits.unsentBytes.hasRoom(0);
   }
 
   countHeld(bytes: number): void {
@@ -389,10 +410,13 @@ export class Http2Connection implements StreamOwner {
       const from = at + FRAME_HEAD_BYTES;
       const to = from + length;
       if (to > bytes.length) break;
-      const code = this.#frame(bytes[at + 3]!, bytes[at + 4]!, bytes.readUInt32BE(at + 5) & INT31_MAX, bytes, from, to);
+      const type = bytes[at + 3]!;
+      const code = this.#frame(type, bytes[at + 4]!, bytes.readUInt32BE(at + 5) & INT31_MAX, bytes, from, to);
       if (code !== CODE.none) this.fail(code);
       if (this.#isOver) return;
       at = to;
+      // Settings can concern every stream, which is enough for a turn.
+      if (type === FRAME.settings && this.#streams.size > FRAMES_AT_ONCE) frames = FRAMES_AT_ONCE - 1;
     }
     this.#rest = at === bytes.length ? null : Buffer.from(bytes.subarray(at)); // a copy, because the chunk may be large
   }
@@ -605,10 +629,14 @@ export class Http2Connection implements StreamOwner {
     if (id !== 0) return CODE.protocol;
     if ((flags & FLAG.ack) !== 0) return to === from ? CODE.none : CODE.frameSize;
     if ((to - from) % 6 !== 0) return CODE.frameSize;
+    const windowBefore = this.#streamWindow;
     for (let at = from; at < to; at += 6) {
       const code = this.#setting(bytes.readUInt16BE(at), bytes.readUInt32BE(at + 2));
       if (code !== CODE.none) return code;
     }
+    // Only once, since a frame can change the window thousands of times.
+    const more = this.#streamWindow - windowBefore;
+    if (more !== 0 && !this.#streams.all().every((stream) => stream.widen(more))) return CODE.flowControl;
     if (!this.#hasSettings) {
       this.#hasSettings = true;
       clearTimeout(this.#greeting);
@@ -632,13 +660,10 @@ export class Http2Connection implements StreamOwner {
         if (value < FRAME_BYTES_MAX || value >= 2 ** 24) return CODE.protocol;
         this.frameBytesMax = Math.min(value, SENT_FRAME_BYTES_MAX);
         return CODE.none;
-      case SETTING.initialWindow: {
+      case SETTING.initialWindow:
         if (value > INT31_MAX) return CODE.flowControl;
-        const more = value - this.#streamWindow;
         this.#streamWindow = value;
-        for (const stream of this.#streams.all()) if (!stream.widen(more)) return CODE.flowControl;
         return CODE.none;
-      }
       default:
         return CODE.none;
     }

@@ -27,6 +27,8 @@ export interface StreamOwner {
   readonly frameBytesMax: number;
   /** Whether data can be sent at once, as far as the windows allow it. */
   readonly isClear: boolean;
+  /** Whether unread replies exceed the limit of the connection, or that of all together. */
+  readonly hasTooMuchUnsent: boolean;
   /** Sends frames, in order. */
   put(frames: string): void;
   putHeaders(block: Bytes, stream: number, endsStream: boolean): void;
@@ -99,6 +101,11 @@ export class Http2Stream {
   /** Whether the client has sent its whole request. */
   get hasAll(): boolean {
     return this.#hasAll;
+  }
+
+  /** Whether its data waits for the client, and there is no room for that. */
+  get isOverLimit(): boolean {
+    return this.#hasUnsent && this.#owner.hasTooMuchUnsent;
   }
 
   // ---- the reply

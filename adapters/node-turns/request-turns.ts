@@ -3,7 +3,7 @@
  * each of which can have hundreds of requests, and heartbeats and finished writes would wait for all of them.
  *
  * The rest waits in a line for each address and kind of request. So a client gains nothing by using many connections, and those behind one proxy
- * only wait for each other if they ask for the same. A connection waits with one piece of work at a time, which bounds the lines.
+ * only wait for each other if they ask for the same. A connection waits with one request at a time, which bounds the lines.
  */
 import { performance } from "node:perf_hooks";
 import { setImmediate } from "node:timers"; // not the global one, which tests of programs stop
@@ -13,6 +13,9 @@ import { Lines } from "./lines.ts";
 export const BEGINNING_MS = 4;
 /** No more begin in a turn, however quickly, because most of their work comes later. */
 export const TURN_REQUESTS = 128;
+
+/** Number of items that `each` takes as one piece of work. */
+export const GROUP_ITEMS = 32;
 
 /** Where a request comes from. All clients of a Unix socket count as one. */
 export interface Sender {
@@ -45,6 +48,23 @@ export class RequestTurns {
     this.#lines.join(`${remoteAddress} ${kind}`, work);
     this.#waiting++;
     this.#plan();
+  }
+
+  /**
+   * Does something with each item of a list that may be long, in order, a group at a time. A short list is usually done when this returns.
+   * @param act must not throw
+   * @param done called after the last item
+   */
+  each<T>(sender: Sender, kind: string, items: readonly T[], act: (item: T) => void, done?: () => void): void {
+    if (items.length === 0) done?.();
+    for (let from = 0; from < items.length; from += GROUP_ITEMS) {
+      const work = (): void => {
+        for (const item of items.slice(from, from + GROUP_ITEMS)) act(item);
+        if (from + GROUP_ITEMS >= items.length) done?.();
+      };
+      if (from === 0 && this.take()) work();
+      else this.wait(sender, kind, work);
+    }
   }
 
   #fits(): boolean {

@@ -11,7 +11,7 @@ import * as m from "../../core/api/v3/messages.ts";
 import { protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
 import { ascii } from "../../core/bytes/bytes.ts";
 import { putRequest } from "../load/requests.ts";
-import { GRPC_HEADERS, type Work, ask, atOnce } from "./work.ts";
+import { GRPC_HEADERS, UPGRADE_HEADERS, type Work, ask, atOnce } from "./work.ts";
 
 const PUT = "/etcdserverpb.KV/Put";
 const FIELDS = 60_000;
@@ -40,9 +40,7 @@ const HOST = "Host: 127.0.0.1\r\n";
 const READ = `GET /v1/kv/absent HTTP/1.1\r\n${HOST}\r\n`;
 const HEAD = READ.replace("GET", "HEAD");
 const IN_CHUNKS = `PUT /v1/kv/flood HTTP/1.1\r\n${HOST}Transfer-Encoding: chunked\r\n\r\n${"1\r\nv\r\n".repeat(20_000)}0\r\n\r\n`;
-const UPGRADE =
-  `GET /v1/watch HTTP/1.1\r\n${HOST}Connection: Upgrade\r\nUpgrade: websocket\r\n` +
-  "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n";
+const UPGRADE = `GET /v1/watch HTTP/1.1\r\n${HOST}${UPGRADE_HEADERS}\r\n`;
 /** Empty, with a mask of zeros (RFC 6455 section 5.2). */
 const PONG = "\x8a\x80\0\0\0\0";
 

@@ -21,6 +21,8 @@ export interface Work {
 export const KEYS = 200_000;
 export const ALL = { key: base64("/bench/"), range_end: base64("/bench0") };
 export const GRPC_HEADERS = { ":method": "POST", "content-type": "application/grpc", te: "trailers" };
+export const UPGRADE_HEADERS =
+  "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n";
 export const WATCHES = "/etcdserverpb.Watch/Watch";
 /** Number of puts per transaction while filling the store. */
 const FILL = 100;
@@ -68,10 +70,16 @@ export async function revisionOf({ url }: ServerProcess): Promise<number> {
 }
 
 const encodeWatch = protobufEncoder(m.WATCH_REQUEST);
-export const newWatch = (key: string, end?: string, startRevision = 0): Bytes =>
+export const newWatch = (key: string, end?: string, startRevision = 0, progressNotify = false): Bytes =>
   encodeWatch({
     ...m.WATCH_REQUEST.defaults,
-    createRequest: { ...m.WATCH_CREATE_REQUEST.defaults, key: ascii(key), rangeEnd: end === undefined ? EMPTY : ascii(end), startRevision },
+    createRequest: {
+      ...m.WATCH_CREATE_REQUEST.defaults,
+      key: ascii(key),
+      rangeEnd: end === undefined ? EMPTY : ascii(end),
+      startRevision,
+      progressNotify,
+    },
   });
 
 /** Streams of gRPC on which many messages were sent. */

@@ -5,6 +5,7 @@ import type { ServerProcess } from "../../test/helpers/start-server.ts";
 import { AUDIENCE_WORKS } from "../bystander/audiences.ts";
 import { COMPRESSED_WORKS } from "../bystander/compressed.ts";
 import { CROWD_WORKS } from "../bystander/crowds.ts";
+import { DEPARTURE_FLAGS, DEPARTURE_WORKS } from "../bystander/departures.ts";
 import { FLOOD_WORKS } from "../bystander/floods.ts";
 import { KEY_WORKS } from "../bystander/keys.ts";
 import { LARGE_WORKS } from "../bystander/large.ts";
@@ -36,6 +37,7 @@ const EXTREMES = [
   FLOOD_WORKS,
   TENANT_WORKS,
   AUDIENCE_WORKS,
+  DEPARTURE_WORKS,
   MILLION_WORKS,
 ];
 
@@ -82,7 +84,7 @@ async function inRounds({ rounds }: Effort, measure: (contender: Contender) => P
 /** The longest wait during each work that the contender has, by its name. */
 export function waitsDuring(works: readonly Work[], contender: Contender, progress: Progress): Promise<Waits> {
   const ours = contender.name === "quorate";
-  return withServers([contender], ours ? RECIPE_FLAGS : [], async ([server]) => {
+  return withServers([contender], ours ? [...RECIPE_FLAGS, ...DEPARTURE_FLAGS] : [], async ([server]) => {
     const waits: Waits = [];
     for (const work of works.filter(({ onlyOurs }) => ours || onlyOurs !== true)) {
       const end = await work.prepare?.(server!);

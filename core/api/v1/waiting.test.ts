@@ -1,4 +1,6 @@
 import { expect, test } from "vitest";
+import { settle as turnOfLoop } from "../../../test/helpers/stream-call.ts";
+import { TurnCounter } from "../../../test/helpers/turn-counter.ts";
 import type { Bytes } from "../../bytes/bytes.ts";
 import type { ReplySink } from "../exchange.ts";
 import { EventShare } from "./event-share.ts";
@@ -51,4 +53,33 @@ test("sends a comment every 15 s on an idle stream, together with other streams,
   await ended;
   expect(due).toBeNull();
   expect(written).toEqual(['event: open\nid: 7\ndata: {"a":1}\n\n', ": ping\n\n", ": ping\n\n", ": ping\n\n"]);
+});
+
+test("the comments of thousands of streams are written in turns, and none for a stream that ends meanwhile", async () => {
+  const timers = new Set<() => void>();
+  const services = {
+    shares: { events: new EventShare(turnOfLoop) },
+    after: (_ms: number, act: () => void) => (timers.add(act), () => timers.delete(act)),
+    monotonicMs: () => 0,
+  } as unknown as V1Services;
+  const turns = new TurnCounter();
+  const hangUps: (() => void)[] = [];
+  for (let n = 0; n < 2_000; n++) {
+    const { body } = eventStream(services, async function* (signal) {
+      await new Promise((stop) => signal.addEventListener("abort", stop));
+      yield* [];
+    });
+    const sink: ReplySink = { write: () => turns.count() > 0, onDrain: () => {}, onClose: (closed) => hangUps.push(closed), end: () => {} };
+    if (typeof body === "function") body(sink);
+  }
+  const due = [...timers];
+  timers.clear();
+  for (const act of due) act();
+  for (const hangUp of hangUps.slice(1_000, 1_500)) hangUp();
+  await services.shares.events.run(
+    () => {},
+    () => 0,
+  );
+  expect(timers.size).toBe(1_500);
+  expect(turns.most).toBeLessThan(1_000);
 });

@@ -14,6 +14,7 @@ import type { V1Services } from "./services.ts";
 const PING_MS = 15_000;
 /** Those of all streams are written at the same moments, so that a member with a thousand of them does not wake up for each. */
 const PINGS_TOGETHER_MS = 1_000;
+const PING = utf8Encode(": ping\n\n");
 
 /**
  * Runs `work` with a time limit. Its signal fires when the time is over, or when the client disconnects.
@@ -84,12 +85,16 @@ async function send(services: V1Services, sink: ReplySink, source: (signal: Abor
   const hungUp = new AbortController();
   writer.onClose(() => hungUp.abort(errWaitCanceled()));
   let isBusy = false;
+  let isOver = false;
   let endPing = (): void => {};
   const ping = (): void => {
-    endPing = services.after(PING_MS - Math.floor(services.monotonicMs() % PINGS_TOGETHER_MS), () => {
-      if (!isBusy) sink.write(utf8Encode(": ping\n\n"));
-      ping();
-    });
+    const inMs = PING_MS - Math.floor(services.monotonicMs() % PINGS_TOGETHER_MS);
+    endPing = services.after(inMs, () => void services.shares.events.run(pingNow, () => 0));
+  };
+  const pingNow = (): void => {
+    if (isOver) return;
+    if (!isBusy) sink.write(PING);
+    ping();
   };
   const write = async (event: ServerEvent): Promise<void> => {
     const pieces = formatEvent(event);
@@ -112,6 +117,7 @@ async function send(services: V1Services, sink: ReplySink, source: (signal: Abor
     if (known === undefined) services.onInternalError(error);
     if (!writer.isClosed) await write({ event: "error", data: problemOf(known ?? errInternal()) });
   } finally {
+    isOver = true;
     endPing();
     sink.end();
   }

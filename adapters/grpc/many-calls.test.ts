@@ -1,0 +1,153 @@
+/** One client has thousands of calls, and something concerns them all at once. */
+import { once } from "node:events";
+import { type AddressInfo, type Socket, connect, createServer } from "node:net";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { ascii } from "../../core/bytes/bytes.ts";
+import { FLAG, FRAME, INITIAL_WINDOW, PREFACE, call, frame, headerBlock, readFrames, settings } from "../../test/fuzz/http2-frames.ts";
+import { localAuthenticator } from "../../test/helpers/local-authenticator.ts";
+import { LocalMember } from "../../test/helpers/local-member.ts";
+import { MAX_REQUEST_BYTES, localV3 } from "../../test/helpers/local-v3.ts";
+import { TurnCounter } from "../../test/helpers/turn-counter.ts";
+import { untilTrue } from "../../test/helpers/until-ready.ts";
+import { CODE } from "../http2/frames.ts";
+import { headerBlock as replyHeaders } from "../http2/header-encoder.ts";
+import { SENT_AT_ONCE } from "../http2/http2-connection.ts";
+import { Http2Stream } from "../http2/http2-stream.ts";
+import { GROUP_ITEMS, TURN_REQUESTS } from "../node-turns/request-turns.ts";
+import { OTHER_WEIGHT } from "./call-count.ts";
+import { GrpcServer } from "./grpc-server.ts";
+
+const WATCH = "/etcdserverpb.Watch/Watch";
+const IN_A_TURN = GROUP_ITEMS * TURN_REQUESTS;
+const MANY = 3 * IN_A_TURN;
+
+type Headers = Readonly<Record<string, string>>;
+const watch = (stream: number, headers?: Headers): Buffer => call(stream, WATCH, null, headers);
+const get = (stream: number, headers: Headers = {}): Buffer => {
+  const fields = Object.entries({ ":method": "GET", ":scheme": "http", ":path": "/", ...headers });
+  return frame(FRAME.headers, FLAG.endHeaders | FLAG.endStream, stream, headerBlock(fields));
+};
+
+/** A server whose replies to requests other than gRPC have a byte and no end, and a client that accepts none of it. */
+async function connected(callsMax = Infinity) {
+  const member = new LocalMember();
+  const { services, watch: watches } = localV3(member);
+  const grpc = new GrpcServer({
+    member,
+    services,
+    watch: watches,
+    authenticator: localAuthenticator(member),
+    maxRequestBytes: MAX_REQUEST_BYTES,
+    electionTimeoutMs: 10,
+    keepAlive: { minTimeMs: 5_000, intervalMs: 7_200_000, timeoutMs: 20_000 },
+    streamsMax: MANY,
+    callsMax,
+    onOther: (stream) => {
+      stream.respond(replyHeaders("200", []), false);
+      stream.write(ascii("a"));
+    },
+    isEndless: () => false,
+    bodyMs: 10_000,
+    onInternalError: (error) => expect.unreachable(String(error)),
+  });
+  const listener = createServer(grpc.accept).listen(0, "127.0.0.1");
+  await once(listener, "listening");
+  const socket: Socket = connect((listener.address() as AddressInfo).port, "127.0.0.1").on("error", () => {});
+  const chunks: Buffer[] = [];
+  socket.on("data", (chunk: Buffer) => chunks.push(chunk)).write(Buffer.concat([PREFACE, settings([[INITIAL_WINDOW, 0]])]));
+  onTestFinished(async () => {
+    socket.destroy();
+    listener.close();
+    await grpc.close();
+    vi.restoreAllMocks();
+  });
+  const received = (type: number) => readFrames(Buffer.concat(chunks)).frames.filter((one) => one.type === type);
+  const untilCalls = (calls: number) => untilTrue(() => grpc.usage.calls === calls, { what: () => `${calls}, not ${grpc.usage.calls}` });
+  const open = (request: (stream: number) => Buffer, weight = 1): Promise<unknown> => {
+    socket.write(Buffer.concat(Array.from({ length: MANY }, (_, n) => request(2 * n + 1))));
+    return untilCalls(MANY * weight);
+  };
+  return { member, grpc, socket, received, untilCalls, open };
+}
+
+/** Counts the calls of a method of all streams. */
+function counting(method: "abandon" | "sendFrame" | "widen"): TurnCounter {
+  const turns = new TurnCounter();
+  const usual = Http2Stream.prototype[method] as (this: Http2Stream, ...args: unknown[]) => never;
+  vi.spyOn(Http2Stream.prototype, method).mockImplementation(function (this: Http2Stream, ...args: unknown[]) {
+    turns.count();
+    return usual.apply(this, args);
+  });
+  return turns;
+}
+
+test.each([
+  ["goes away", (socket: Socket) => socket.destroy()],
+  ["breaks the protocol", (socket: Socket) => socket.write(frame(FRAME.data, 0, 0))],
+])("calls end in turns when their client %s", async (_, leave) => {
+  const { socket, open, untilCalls } = await connected();
+  await open(watch);
+  const turns = counting("abandon");
+  leave(socket);
+  await untilCalls(0);
+  expect(turns.most).toBeLessThanOrEqual(2 * IN_A_TURN);
+});
+
+test("a shutdown waits for calls that are still ending", async () => {
+  const { grpc, socket, open } = await connected();
+  await open(get, OTHER_WEIGHT);
+  const closed = new Promise((resolve) => {
+    vi.spyOn(Http2Stream.prototype, "abandon").mockImplementationOnce(function (this: Http2Stream) {
+      this.abandon();
+      setImmediate(() => resolve(grpc.close()));
+    });
+  });
+  socket.destroy();
+  await closed;
+  expect(grpc.usage.calls).toBe(0);
+});
+
+test.each([
+  ["their time is over", { "grpc-timeout": "1H" }],
+  ["there is no leader", { hasleader: "true" }],
+])("calls end in turns when %s, each with its status", async (_, headers) => {
+  const { member, open, received, untilCalls } = await connected();
+  await open((stream) => watch(stream, headers));
+  const turns = counting("abandon");
+  const [now, status] = [performance.now.bind(performance), member.status()];
+  if ("hasleader" in headers) vi.spyOn(member, "status").mockReturnValue({ ...status, leaderId: "0" });
+  else vi.spyOn(performance, "now").mockImplementation(() => now() + 3_600_000);
+  await untilCalls(0);
+  await untilTrue(() => received(FRAME.headers).length === MANY, { what: () => "all statuses" });
+  expect(turns.most).toBeLessThanOrEqual(2 * IN_A_TURN);
+});
+
+test("replies go on in turns when one frame makes room for them all", async () => {
+  const { socket, open, received } = await connected();
+  await open(get, OTHER_WEIGHT);
+  const turns = counting("sendFrame");
+  socket.write(settings([[INITIAL_WINDOW, 1]]));
+  await untilTrue(() => received(FRAME.data).length === MANY, { what: () => "all replies" });
+  expect(turns.most).toBeLessThanOrEqual(2 * SENT_AT_ONCE);
+});
+
+test("their windows change once for each frame of settings, and one frame in a turn", async () => {
+  const { socket, open, received } = await connected();
+  await open(watch);
+  const turns = counting("widen");
+  socket.write(Buffer.concat([1, 2, 3, 4].map((last) => settings([7, 8, 9, last].map((window) => [INITIAL_WINDOW, window])))));
+  await untilTrue(() => received(FRAME.settings).length === 6, { what: () => "the greeting and five acknowledgements" });
+  expect([MANY, 2 * MANY]).toContain(turns.most);
+});
+
+test("requests count by the memory that they take, and one beyond the limit is refused so that it can be repeated", async () => {
+  const long = { "x-long": "a".repeat(9_000) };
+  const all = 1 + 3 + OTHER_WEIGHT * (1 + 3);
+  const { grpc, socket, received, untilCalls } = await connected(all + 1);
+  socket.write(Buffer.concat([watch(1), watch(3, long), get(5), get(7, long), get(9)]));
+  await untilTrue(() => received(FRAME.rstStream).length > 0, { what: () => "a refusal" });
+  expect(received(FRAME.rstStream).map(({ stream, payload }) => [stream, payload.readUInt32BE()])).toEqual([[9, CODE.refusedStream]]);
+  expect(grpc.usage).toMatchObject({ calls: all, callsRefused: 1 });
+  socket.destroy();
+  await untilCalls(0);
+});

@@ -1,0 +1,56 @@
+import { once } from "node:events";
+import { type AddressInfo, type Socket, connect, createServer } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { TURN_REQUESTS } from "../adapters/node-turns/request-turns.ts";
+import { TurnCounter } from "../test/helpers/turn-counter.ts";
+import { untilTrue } from "../test/helpers/until-ready.ts";
+import { endInTurns } from "./end-in-turns.ts";
+
+/** Both ends of each count for the usual limit of 1,024 open files. */
+const CROWD = 3 * TURN_REQUESTS;
+
+async function crowd(): Promise<{ readonly clients: Socket[]; readonly served: Socket[] }> {
+  const served: Socket[] = [];
+  const server = createServer({ allowHalfOpen: true }, (socket) => served.push(endInTurns(socket).on("error", () => {})));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const clients = Array.from({ length: CROWD }, () => connect((server.address() as AddressInfo).port, "127.0.0.1"));
+  await Promise.all(clients.map((client) => once(client, "connect")));
+  await untilTrue(() => served.length === CROWD, { what: () => "all connections" });
+  onTestFinished(async () => {
+    for (const socket of [...clients, ...served]) socket.destroy();
+    await once(server.close(), "close");
+  });
+  return { clients, served };
+}
+
+/** @returns the largest number of sockets that had the event in one turn */
+async function mostAtOnce(sockets: readonly Socket[], event: string): Promise<number> {
+  const turns = new TurnCounter();
+  await Promise.all(sockets.map((socket) => new Promise((resolve) => socket.once(event, () => resolve(turns.count())))));
+  return turns.most;
+}
+
+test.each([
+  ["destroy", "end"],
+  ["resetAndDestroy", "close"],
+] as const)("after %s of all clients, `%s` comes in turns, even if nobody reads", async (leave, event) => {
+  const { clients, served } = await crowd();
+  for (const client of clients) client[leave]();
+  expect(await mostAtOnce(served, event)).toBeLessThanOrEqual(2 * TURN_REQUESTS);
+});
+
+test("a socket that waits for its turn counts as destroyed", async () => {
+  const { served } = await crowd();
+  expect(served.filter((socket) => !socket.destroy().destroyed)).toEqual([]);
+  expect(await mostAtOnce(served, "close")).toBeLessThanOrEqual(2 * TURN_REQUESTS);
+});
+
+test("what a client has sent comes before its end, and it still gets a reply", async () => {
+  const { clients, served } = await crowd();
+  for (const socket of served) {
+    let text = "";
+    socket.on("data", (chunk: Buffer) => (text += chunk.toString())).on("end", () => socket.end(text));
+  }
+  const replies = clients.map((client, n) => once(client.end(String(n)).setEncoding("utf8"), "data"));
+  expect((await Promise.all(replies)).flat()).toEqual(clients.map((_, n) => String(n)));
+});

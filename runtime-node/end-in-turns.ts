@@ -1,0 +1,41 @@
+/**
+ * Lets connections end in turns. When a proxy restarts or a client is killed, thousands end at the same moment, and Node would tell their
+ * handlers and close them all before anything else happens: about a second for ten thousand.
+ */
+import type { Socket } from "node:net";
+import { RequestTurns } from "../adapters/node-turns/request-turns.ts";
+
+/** Not those of requests, which would leave ends ever further behind on a busy member, and with them file descriptors. */
+const turns = new RequestTurns();
+/** All stand in one line, since nobody waits for an answer. */
+const ANYBODY = {};
+
+/** From now on, the socket notices the end of its client, and is closed, in its turn. It counts as destroyed at once, as usual. */
+export function endInTurns(socket: Socket): Socket {
+  socket.push = push;
+  socket._destroy = destroy;
+  return socket;
+}
+
+/** Does something with each of the connections, which may be too many for one turn. */
+export function withEachInTurns<T>(connections: readonly T[], act: (connection: T) => void): void {
+  turns.each(ANYBODY, "each", connections, act);
+}
+
+/** The methods that a socket had before. The replacements are shared, since closures would take memory for each connection. */
+const usual = (socket: Socket): Socket => Object.getPrototypeOf(socket) as Socket;
+
+function push(this: Socket, chunk: unknown, encoding?: BufferEncoding): boolean {
+  if (chunk !== null || turns.take()) return usual(this).push.call(this, chunk, encoding);
+  turns.wait(ANYBODY, "end", () => {
+    if (this.destroyed) return;
+    usual(this).push.call(this, null);
+    this.read(0); // as Node does, so that a socket without readers ends too
+  });
+  return false;
+}
+
+function destroy(this: Socket, error: Error | null, done: (error?: Error | null) => void): void {
+  if (turns.take()) usual(this)._destroy.call(this, error, done);
+  else turns.wait(ANYBODY, "close", () => usual(this)._destroy.call(this, error, done));
+}
