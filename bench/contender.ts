@@ -1,6 +1,7 @@
 /** Starts and stops the servers that are compared. */
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
+import { Cluster } from "../test/helpers/start-cluster.ts";
 import { etcdVersion, startEtcd } from "../test/helpers/start-etcd.ts";
 import { PROJECT_ROOT, startQuorate } from "../test/helpers/start-quorate.ts";
 import type { ServerProcess } from "../test/helpers/start-server.ts";
@@ -14,6 +15,8 @@ export interface Contender {
   readonly api: "quorate" | "etcd";
   /** @param at a stopped server of this contender, whose port and data the new one gets */
   start(at?: ServerPlace, options?: { readonly flags?: readonly string[]; readonly waitReady?: boolean }): Promise<ServerProcess>;
+  /** Starts three members. */
+  startCluster(): Promise<Cluster>;
 }
 
 /** What is measured is what people install, which needs less memory and starts faster than the sources. */
@@ -21,6 +24,7 @@ const quorate: Contender = {
   name: "quorate",
   api: "quorate",
   start: (at, options) => startQuorate({ ...placeOf(at), ...options, script: builtCommand() }),
+  startCluster: () => Cluster.start({ size: 3, script: builtCommand }),
 };
 
 let built: string | undefined;
@@ -31,11 +35,12 @@ export function builtCommand(): string {
   return (built ??= join(PROJECT_ROOT, "bench", "built.js"));
 }
 
-/** @param program default: the installed one */
+/** @param program for single servers. Default: the installed one */
 const etcd = (program?: string): Contender => ({
   name: "etcd",
   api: "etcd",
   start: (at, options) => startEtcd({ ...placeOf(at), ...options, ...(program !== undefined && { program }) }),
+  startCluster: () => Cluster.start({ size: 3, kind: "etcd" }),
 });
 
 function placeOf(at: ServerPlace | undefined): { port?: number; dataDir?: string } {
@@ -46,8 +51,11 @@ function placeOf(at: ServerPlace | undefined): { port?: number; dataDir?: string
 const earlier = (clone: string): Contender => ({
   name: "earlier",
   api: "quorate",
-  start: (at, options) => startQuorate({ ...placeOf(at), ...options, script: join(clone, "runtime-node", "quorate.js") }),
+  start: (at, options) => startQuorate({ ...placeOf(at), ...options, script: commandIn(clone) }),
+  startCluster: () => Cluster.start({ size: 3, script: () => commandIn(clone) }),
 });
+
+const commandIn = (clone: string): string => join(clone, "runtime-node", "quorate.js");
 
 /**
  * Quorate, and etcd if it is installed. `QUORATE_BENCH_OURS=etcd` compares etcd with itself, which shows the noise of the method, and

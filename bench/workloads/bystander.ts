@@ -1,6 +1,5 @@
 /** How long a small write waits, at most, while another client does the worst that it may: see bench/bystander. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { Cluster } from "../../test/helpers/start-cluster.ts";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
 import { AUDIENCE_WORKS } from "../bystander/audiences.ts";
 import { COMPRESSED_WORKS } from "../bystander/compressed.ts";
@@ -52,7 +51,7 @@ type Waits = [name: string, ms: number][];
 export const bystander = (effort: Effort): Promise<Row[]> =>
   inRounds(effort, async (contender) => {
     const waits = await waitsDuring(KEY_WORKS, contender, effort.progress);
-    return contender.name === "earlier" ? waits : [...waits, [IN_CLUSTER, await inCluster(contender.name)]];
+    return contender.name === "earlier" ? waits : [...waits, [IN_CLUSTER, await inCluster(contender)]];
   });
 
 /** The same kinds at their limits, and floods of requests. A round takes a quarter of an hour for each server. */
@@ -104,8 +103,8 @@ const evenIfRefused = (work: Work, progress: Progress): Work => ({
 });
 
 /** @returns the longest wait at any member @throws Error if the leader was replaced */
-async function inCluster(kind: "quorate" | "etcd"): Promise<number> {
-  const cluster = await Cluster.start({ size: 3, kind });
+async function inCluster(contender: Contender): Promise<number> {
+  const cluster = await contender.startCluster();
   try {
     const leader = cluster.member(await cluster.untilLeader()).process;
     await fill(leader);
@@ -115,7 +114,7 @@ async function inCluster(kind: "quorate" | "etcd"): Promise<number> {
     await read.catch(() => {}); // thrown when the writers have ended
     const waits = await Promise.all(stops.map((stop) => stop()));
     await read;
-    if (cluster.member(await cluster.untilLeader()).process !== leader) throw new Error(`${kind} has lost its leader`);
+    if (cluster.member(await cluster.untilLeader()).process !== leader) throw new Error(`${contender.name} has lost its leader`);
     return Math.max(...waits);
   } finally {
     await cluster.stop();

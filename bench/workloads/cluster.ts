@@ -2,8 +2,8 @@
  * Three members on this machine: load through the leader and through a follower, and the time without writes after the leader is killed.
  * Both clusters run all the time, and rounds alternate, as in `throughput.ts`.
  */
-import { Cluster } from "../../test/helpers/start-cluster.ts";
-import { etcdVersion } from "../../test/helpers/start-etcd.ts";
+import type { Cluster } from "../../test/helpers/start-cluster.ts";
+import { type Contender, contenders } from "../contender.ts";
 import { type LoadResult, median } from "../load/load-result.ts";
 import { type PlainRequest, putRequest, requestsOf } from "../load/requests.ts";
 import { hasWrk, runLoad } from "../load/run-load.ts";
@@ -26,13 +26,12 @@ const ATTEMPT_MS = 200;
 /** Pause between two attempts. */
 const RETRY_MS = 5;
 
-type Kind = "quorate" | "etcd";
+type Kind = Contender["name"];
 
 async function withClusters<T>(work: (clusters: ReadonlyMap<Kind, Cluster>) => Promise<T>): Promise<T> {
-  const kinds: Kind[] = etcdVersion() === undefined ? ["quorate"] : ["quorate", "etcd"];
   const clusters = new Map<Kind, Cluster>();
   try {
-    for (const kind of kinds) clusters.set(kind, await Cluster.start({ size: 3, kind }));
+    for (const contender of contenders()) clusters.set(contender.name, await contender.startCluster());
     return await work(clusters);
   } finally {
     for (const cluster of clusters.values()) await cluster.stop();
@@ -54,7 +53,7 @@ export function clusterThroughput(options: ClusterOptions): Promise<Row[]> {
         const results = await alternate(places, at, requestsOf(workload), `${workload} at the ${at}`, options);
         const title = `three members, v3 ${workload} at the ${at}`;
         const compare = (measure: string, of: (result: LoadResult) => number, target?: Target) => {
-          const theirs = results.get("etcd");
+          const theirs = results.get("etcd") ?? results.get("earlier");
           const figures = {
             ours: median(results.get("quorate")!.map(of)),
             etcd: theirs === undefined ? undefined : median(theirs.map(of)),
@@ -102,7 +101,7 @@ export function failover({ progress }: Pick<ClusterOptions, "progress">): Promis
         times.get(kind)!.push(took);
       }
     }
-    const theirs = times.get("etcd");
+    const theirs = times.get("etcd") ?? times.get("earlier");
     const figures = { ours: median(times.get("quorate")!), etcd: theirs === undefined ? undefined : median(theirs) };
     return [{ workload: "three members, leader killed", measure: "ms without writes", ...figures, target: NO_WORSE }];
   });
