@@ -20,7 +20,8 @@ import {
 } from "../core/api/exchange.ts";
 import type { PageRequest } from "../core/api/page-guard.ts";
 import { isQuorateError } from "../core/errors.ts";
-import { bodyTooLargeReply, internalErrorReply, slowBodyReply } from "../core/api/pages.ts";
+import { bodyTooLargeReply, internalErrorReply, noRoomReply, slowBodyReply } from "../core/api/pages.ts";
+import { Begun, type Room } from "../core/api/room.ts";
 import { type TableRoute, countReply } from "../core/api/route-table.ts";
 import type { DirectPath } from "./http-listener.ts";
 import { LINGER_MS } from "./limits.ts";
@@ -41,6 +42,8 @@ export class HttpExchange implements ApiRequest {
   /** The body so far, and its length. */
   readonly #pieces: Bytes[] = [];
   #arrived = 0;
+  /** null unless it comes in several parts. */
+  #begun: Begun | null = null;
   #dispatched = false;
   /** 0: not dispatched. */
   #dispatchedMs = 0;
@@ -72,6 +75,10 @@ export class HttpExchange implements ApiRequest {
 
   header(name: string): string | undefined {
     return headerOf(this.#request, name);
+  }
+
+  get room(): Room {
+    return this.#direct.room;
   }
 
   get certificateName(): string | undefined {
@@ -147,6 +154,8 @@ export class HttpExchange implements ApiRequest {
     this.#arrived += text.length;
     if (this.#arrived === this.#length) return this.#dispatch();
     if (this.#arrived > this.#direct.bodyBytesMax) return this.#refuseBody(bodyTooLargeReply(this.path));
+    if (this.#begun === null) this.#request.once("close", () => this.#begun!.end());
+    if (!(this.#begun ??= new Begun(this.room)).add(text.length)) this.#refuseBody(noRoomReply(this.path));
   }
 
   /** Refuses the request. The rest of the body is ignored, so the connection cannot be reused. */
@@ -155,6 +164,7 @@ export class HttpExchange implements ApiRequest {
     lingerAtEnd(this.#request.socket);
     this.#direct.bodyDone(this);
     this.#pieces.length = 0;
+    this.#begun?.end();
     this.#send({ ...reply, headers: { ...reply.headers, connection: "close" } });
   }
 
@@ -164,6 +174,7 @@ export class HttpExchange implements ApiRequest {
     this.#dispatchedMs = performance.now();
     if (this.#length !== 0) this.#direct.bodyDone(this);
     this.body = joinBytes(this.#pieces.splice(0));
+    this.#begun?.end();
     if (this.body.length <= SMALL_REQUEST_BYTES) return this.#handle();
     this.#direct.largeRequests.resume(this.#request.socket, this.body.length, (end) => {
       this.#endTurn = end;

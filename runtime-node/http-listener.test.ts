@@ -1,9 +1,11 @@
 import { once } from "node:events";
 import { type Socket, connect } from "node:net";
+import { Duplex } from "node:stream";
 import { text as textOf } from "node:stream/consumers";
 import { setImmediate as turnOfLoop } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { HeldBytes } from "../adapters/http2/held-bytes.ts";
 import { TURN_REQUEST_BYTES } from "../adapters/node-turns/large-requests.ts";
 import { TURN_REQUESTS } from "../adapters/node-turns/request-turns.ts";
 import { Access } from "../core/api/access.ts";
@@ -81,6 +83,7 @@ class Fixture {
       access: new Access({ corsOrigins: ["*"], hosts: ["*"] }),
       bodyBytesMax: BODY_MAX,
       connectionsMax: 100,
+      room: new HeldBytes(Infinity),
       fallback: (_request, response) => void response.writeHead(404).end("fallback"),
       onError: (error) => this.errors.push(error),
       ...options,
@@ -444,6 +447,18 @@ describe("bounds", () => {
     expect(await received).toContain("later half");
   });
 
+  test("over TLS, greetings that arrive together are answered in turns", async () => {
+    const count = 3 * TURN_REQUESTS;
+    await startTls({ connectionsMax: count });
+    const hello = await new Promise<Buffer>((resolve) => connectTls({ socket: new Duplex({ read: () => {}, write: resolve }) }));
+    const crowd = Array.from({ length: count }, open);
+    await expect.poll(() => fixture.listener.connections()).toBe(count);
+    const answers = crowd.map(({ socket }) => once(socket, "data").then(() => fixture.turns.count()));
+    for (const { socket } of crowd) socket.write(hello);
+    await Promise.all(answers);
+    expect(fixture.turns.most).toBeLessThanOrEqual(2 * TURN_REQUESTS);
+  });
+
   test("over TLS, handshakes count as connections, and close() does not wait for them", async () => {
     await startTls({ connectionsMax: 2, times: { grace: 20, handshake: 600_000 } });
     const [silent, begun] = [open(), open().send(HALF_A_HELLO)];
@@ -734,6 +749,17 @@ describe("close()", () => {
     await fixture.listener.close();
     await busy.untilEnded();
   });
+});
+
+test("an incomplete body for which there is no room is refused at once, and one that is completed gives its room back", async () => {
+  const room = new HeldBytes(7_000);
+  await fixture.start({ room, times: { check: 600_000 } });
+  const begun = `POST /echo HTTP/1.1\r\n${HEAD}Content-Length: 9001\r\n\r\n${"x".repeat(9_000)}`;
+  const first = open().send(begun);
+  await expect.poll(() => room.bytes).toBeGreaterThan(0);
+  await open().send(begun).receive("429 Too Many Requests");
+  await first.send("y").receive("xy");
+  expect(room.bytes).toBe(0);
 });
 
 test("the streams of hundreds of clients that leave together end in turns", async () => {

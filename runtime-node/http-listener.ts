@@ -11,11 +11,13 @@ import { LargeRequests } from "../adapters/node-turns/large-requests.ts";
 import { RequestTurns } from "../adapters/node-turns/request-turns.ts";
 import type { Access } from "../core/api/access.ts";
 import type { ApiReply, ApiRequest, ReplySink } from "../core/api/exchange.ts";
-import { stoppingReply } from "../core/api/pages.ts";
+import { noRoomReply, stoppingReply } from "../core/api/pages.ts";
+import { Begun, FREE_BYTES, type Room } from "../core/api/room.ts";
 import type { RouteTable } from "../core/api/route-table.ts";
 import { casedAs } from "./header-case.ts";
 import { Arrivals } from "./arrivals.ts";
 import { endInTurns } from "./end-in-turns.ts";
+import { handshakesInTurns } from "./handshakes-in-turns.ts";
 import { hostOf, sharesPorts } from "./host.ts";
 import { HttpExchange, type ResponseSink, headerOf, pageRequestOf } from "./http-exchange.ts";
 import {
@@ -39,7 +41,7 @@ import type { Refusal } from "./refusal-notices.ts";
 import { RegularServer } from "./regular-server.ts";
 import { baseOf } from "./request-base.ts";
 import { removeAbandoned } from "./socket-file.ts";
-import type { WebSockets } from "./web-sockets.ts";
+import { type WebSockets, refuseSocket } from "./web-sockets.ts";
 import type { ListenerTls } from "./tls/listener-tls.ts";
 import { loadHttps } from "../adapters/node-tls/late-modules.ts";
 
@@ -48,6 +50,8 @@ export interface HttpListenerOptions {
   readonly access: Access;
   readonly bodyBytesMax: number;
   readonly connectionsMax: number;
+  /** For bodies and messages that are incomplete, and for long headers. */
+  readonly room: Room;
   /** Answers requests that no route in the table matches. */
   readonly fallback: (request: IncomingMessage, response: ServerResponse) => void;
   /** Called with errors that handlers throw. */
@@ -95,6 +99,7 @@ const TIMES: ListenerTimes = {
 
 /** What an exchange needs from its listener. */
 export interface DirectPath {
+  readonly room: Room;
   readonly bodyBytesMax: number;
   readonly onError: HttpListenerOptions["onError"];
   readonly largeRequests: LargeRequests;
@@ -118,6 +123,7 @@ export interface ListenerCounts {
 }
 
 export class HttpListener implements DirectPath {
+  readonly room: Room;
   readonly bodyBytesMax: number;
   readonly onError: HttpListenerOptions["onError"];
   readonly counts: ListenerCounts = { connectionsDropped: 0, clientErrors: 0, openStreams: 0 };
@@ -150,11 +156,13 @@ export class HttpListener implements DirectPath {
     this.#options = options;
     this.#times = { ...TIMES, ...options.times };
     this.bodyBytesMax = options.bodyBytesMax;
+    this.room = options.room;
     this.onError = options.onError;
     const { table, access, tls } = options;
     const arrivals = new Arrivals(() => performance.now());
     this.#regular = new RegularServer({
       arrivals,
+      room: options.room,
       turns: this.#turns,
       largeRequests: this.largeRequests,
       table,
@@ -173,11 +181,14 @@ export class HttpListener implements DirectPath {
     (server as HttpServer & { httpAllowHalfOpen: boolean }).httpAllowHalfOpen = true;
     server.on("drop", () => this.#dropped("too many connections are open"));
     server.on("clientError", (error: NodeJS.ErrnoException, socket: Socket) => this.#clientError(error, socket));
+    const host = hostOf(process.versions);
+    if (tls !== undefined && host.name === "Node")
+      handshakesInTurns(server, { timeoutMs: this.#times.handshake, onFailed: (socket, why) => this.#refused(socket, `TLS: ${why}`) });
     // Bun handles all requests itself, and would do so in addition.
-    if (sharesPorts(hostOf(process.versions))) {
+    if (sharesPorts(host)) {
       this.#closeUnknown = splitProtocols(server, options.tls !== undefined, {
-        onHttp1: (socket, toServer) => this.#regular.serve(endInTurns(socket), toServer),
-        ...(options.onHttp2 === undefined ? {} : { onHttp2: (socket) => options.onHttp2!(endInTurns(socket), arrivals) }),
+        onHttp1: (socket, toServer) => this.#regular.serve(socket, toServer),
+        ...(options.onHttp2 === undefined ? {} : { onHttp2: (socket) => options.onHttp2!(socket, arrivals) }),
         ...(options.onTls === undefined ? {} : { onTls: options.onTls }),
         firstBytesTimeoutMs: this.#times.idle,
         onSilent: () => void this.counts.clientErrors++,
@@ -188,16 +199,24 @@ export class HttpListener implements DirectPath {
     if (options.webSockets !== undefined) {
       onUpgrade(server, {
         isWanted: (request) => this.#becomesSocket(request),
-        take: (request, socket, head) => options.webSockets!.take(request, socket, head, this.certificateNameOf(request)),
+        take: (request, socket, head) => {
+          if (this.#holdHead(request)) options.webSockets!.take(request, socket, head, this.certificateNameOf(request));
+          else
+            refuseSocket(
+              socket.on("error", () => {}),
+              noRoomReply(request.url!),
+            );
+        },
       });
     }
     server.prependListener("connection", (socket: Socket) => {
       arrivals.arrived();
+      if (sharesPorts(host)) endInTurns(socket);
       this.#incoming.add(socket);
       socket.once("close", () => this.#incoming.delete(socket));
     });
     server.prependListener("secureConnection", (socket: Socket) => {
-      this.#secure.add(socket);
+      this.#secure.add(endInTurns(socket));
       socket.once("close", () => this.#secure.delete(socket));
     });
     this.#server = server;
@@ -249,7 +268,7 @@ export class HttpListener implements DirectPath {
     this.#options.onDropped?.(reason);
   }
 
-  #refused(socket: TLSSocket, reason: string): void {
+  #refused(socket: Socket, reason: string): void {
     this.counts.clientErrors++;
     this.#options.onRefused?.({ remote: remoteOf(socket), reason });
     socket.destroy();
@@ -366,6 +385,10 @@ export class HttpListener implements DirectPath {
     const mark = url.indexOf("?");
     const path = mark < 0 ? url : url.slice(0, mark);
     if (this.#closing) return this.#answer(request, response, stoppingReply(path));
+    if (!this.#holdHead(request, response)) {
+      response.shouldKeepAlive = false; // the parser would keep its memory for them
+      return this.#answer(request, response, noRoomReply(path));
+    }
     if (!access.anyHost && this.#options.tls === undefined) {
       const refusal = access.refuseHost(headerOf(request, "host"));
       if (refusal !== undefined) return this.#answer(request, response, refusal);
@@ -378,6 +401,22 @@ export class HttpListener implements DirectPath {
     const route = table.find(request.method!, path);
     if (route === undefined) return fallback(request, response);
     new HttpExchange(request, response, route, this, { path, query: mark < 0 ? "" : url.slice(mark + 1) }).run();
+  }
+
+  /** Counts long headers, which a request keeps while it waits or streams. @returns false if there is no room for them */
+  #holdHead({ url = "", rawHeaders, socket }: IncomingMessage, response?: ServerResponse): boolean {
+    const bytes = rawHeaders.reduce((sum, { length }) => sum + length, url.length);
+    if (bytes <= FREE_BYTES || socket.destroyed) return true;
+    const head = new Begun(this.room);
+    if (!head.add(bytes)) return false;
+    // By either, since a reply that waits behind others is not told when its connection is closed.
+    const release = (): void => {
+      socket.off("close", release);
+      head.end();
+    };
+    socket.on("close", release);
+    response?.on("close", release);
+    return true;
   }
 
   #answer(request: IncomingMessage, response: ServerResponse, reply: ApiReply): void {
@@ -483,7 +522,7 @@ export class HttpListener implements DirectPath {
 }
 
 /** The client's address. A TLS socket that Node has closed no longer knows it, but the plain socket below has cached it. */
-function remoteOf(socket: TLSSocket & { readonly _parent?: Socket }): string {
+function remoteOf(socket: Socket & { readonly _parent?: Socket }): string {
   return socket.remoteAddress ?? socket._parent?.remoteAddress ?? "?";
 }
 

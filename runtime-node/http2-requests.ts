@@ -1,14 +1,16 @@
 /** Passes HTTP/2 requests to a handler for the Fetch API, and its responses back, both only as fast as the other side reads. */
 import { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
+import type { RequestLimits } from "../adapters/grpc/other-requests.ts";
 import { CODE } from "../adapters/http2/frames.ts";
 import { headerBlock } from "../adapters/http2/header-encoder.ts";
 import { KIND } from "../adapters/http2/header-field.ts";
 import type { Http2Stream, StreamHandler } from "../adapters/http2/http2-stream.ts";
 import { type Bytes, EMPTY } from "../core/bytes/bytes.ts";
+import { whenAborted } from "../core/recipes/when-aborted.ts";
 
 /** Answers a request. Its socket tells who sent it. */
-export type FetchHandler = (request: Request, socket: Socket) => Response | Promise<Response>;
+export type FetchHandler = (request: Request, socket: Socket, limits?: RequestLimits) => Response | Promise<Response>;
 
 /** Headers that only have a meaning in HTTP/1.1 (RFC 9113 section 8.2.2). */
 const OF_HTTP1 = new Set(["connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade"]);
@@ -18,10 +20,10 @@ const REFUSED = { status: 400, headers: { "content-type": "text/plain; charset=u
 
 /** @param onError called with an error of the handler. The client gets a reset */
 export function answerHttp2(handler: FetchHandler, onError: (error: unknown, request: { method: string; path: string }) => void) {
-  return (stream: Http2Stream, socket: Socket): void => {
+  return (stream: Http2Stream, socket: Socket, limits?: RequestLimits): void => {
     const exchange = new Exchange(stream);
     exchange
-      .run((request) => handler(request, socket))
+      .run((request) => handler(request, socket, limits && { ...limits, whenReading: () => exchange.orOver(limits.whenReading?.()) }))
       .catch((error: unknown) => {
         if (!exchange.isOver) onError(error, stream.head);
         exchange.cancel();
@@ -55,6 +57,11 @@ class Exchange implements StreamHandler {
       return this.#send(new Response("400 Bad Request\n", REFUSED)); // such as the method CONNECT
     }
     await this.#send(await answer(request));
+  }
+
+  /** Ends a wait with the stream at the latest, so that the handler can let go of what it holds. */
+  orOver(wait: Promise<void> | undefined): Promise<void> | undefined {
+    return wait && new Promise((resolve) => void wait.then(whenAborted(this.#gone.signal, resolve)).then(resolve));
   }
 
   cancel(): void {

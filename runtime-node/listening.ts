@@ -15,6 +15,8 @@ interface ListenOptions {
   readonly served: App;
   /** For each address. */
   readonly connectionsMax: number;
+  /** For all together. */
+  readonly room: HttpListenerOptions["room"];
   readonly shared: Pick<Parameters<typeof createApp>[0], "bodyBytesMax" | "onError">;
   /** New listeners are added to it. */
   readonly listeners: HttpListener[];
@@ -44,6 +46,7 @@ export async function listenOn(options: ListenOptions) {
       bodyBytesMax: shared.bodyBytesMax,
       onError: shared.onError,
       connectionsMax,
+      room: options.room,
       fallback,
       ...(onHttp2 === undefined ? {} : { onHttp2 }),
       ...(webSockets === undefined ? {} : { webSockets }),

@@ -9,12 +9,10 @@ import type { Server } from "node:net";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { PREFACE } from "../adapters/http2/frames.ts";
+import { TLS_HANDSHAKE } from "./handshakes-in-turns.ts";
 
 /** Number of bytes after which the preface differs from every method of HTTP/1.1. */
 const TELLING_BYTES = 3;
-
-/** The first byte of a TLS handshake. No HTTP method starts with it. */
-const TLS_HANDSHAKE = 0x16;
 
 export interface SplitOptions {
   /**

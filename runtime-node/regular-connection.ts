@@ -20,6 +20,7 @@ import {
   traceIdOf,
 } from "../core/api/exchange.ts";
 import { internalErrorReply } from "../core/api/pages.ts";
+import { Begun, type Room } from "../core/api/room.ts";
 import { type TableRoute, countReply, isWait } from "../core/api/route-table.ts";
 import { type Bytes, EMPTY } from "../core/bytes/bytes.ts";
 import { freeMemory } from "../core/bytes/free-memory.ts";
@@ -55,6 +56,7 @@ export interface RegularHost {
   certificateNameOf(socket: Socket): string | undefined;
   onError(error: unknown, request: Pick<ApiRequest, "method" | "path" | "source">): void;
   readonly arrivals: Arrivals;
+  readonly room: Room;
   readonly turns: RequestTurns;
   readonly largeRequests: LargeRequests;
   /** For small requests that are prepared to wait, which must not stand behind large ones. */
@@ -69,6 +71,8 @@ export interface RegularHost {
 
 export class RegularConnection {
   readonly socket: Socket;
+  /** A request whose body is not complete. End it when the socket is closed. */
+  readonly begun: Begun;
   /** Whether something has arrived or was sent since the last check for timeouts, and the number of that check. */
   hasMoved = false;
   checked = 0;
@@ -107,6 +111,7 @@ export class RegularConnection {
   /** @param toServer passes the connection to Node's server. What was not handled has been put back */
   constructor(socket: Socket, host: RegularHost, toServer: (socket: Socket) => void) {
     this.socket = socket;
+    this.begun = new Begun(host.room);
     this.#host = host;
     this.#toServer = toServer;
     socket.on("data", this.#data);
@@ -167,7 +172,11 @@ export class RegularConnection {
       if (request === undefined || request.length > this.#host.bodyBytesMax) return this.leave();
       const from = end + END_OF_HEAD.length;
       const to = from + request.length;
-      if (text.length < to) break;
+      if (text.length < to) {
+        if (this.begun.add(text.length - this.begun.bytes)) break;
+        return this.leave(); // Node's server refuses it
+      }
+      this.begun.end();
       const mark = request.target.indexOf("?");
       const path = mark < 0 ? request.target : request.target.slice(0, mark);
       const route = this.#host.routeFor(request, path);
@@ -184,6 +193,7 @@ export class RegularConnection {
   /** Hands the connection over to Node's server. Called when nothing is being answered. */
   leave(): void {
     const { socket } = this;
+    this.begun.end();
     this.#flush();
     socket.off("data", this.#data);
     socket.off("end", this.#end);

@@ -13,7 +13,7 @@ import type { RegularRequest } from "./regular-request.ts";
 
 export interface RegularServerOptions extends Pick<
   RegularHost,
-  "arrivals" | "turns" | "largeRequests" | "certificateNameOf" | "onError" | "streams"
+  "arrivals" | "room" | "turns" | "largeRequests" | "certificateNameOf" | "onError" | "streams"
 > {
   readonly table: RouteTable;
   readonly access: Access;
@@ -40,6 +40,7 @@ export class RegularServer implements RegularHost {
   readonly bodyBytesMax: number;
   readonly onError: RegularHost["onError"];
   readonly arrivals: RegularHost["arrivals"];
+  readonly room: RegularHost["room"];
   readonly turns: RegularHost["turns"];
   readonly largeRequests: RegularHost["largeRequests"];
   readonly waits = new LargeRequests();
@@ -55,6 +56,7 @@ export class RegularServer implements RegularHost {
     this.#options = options;
     this.onError = options.onError;
     this.arrivals = options.arrivals;
+    this.room = options.room;
     this.turns = options.turns;
     this.largeRequests = options.largeRequests;
     this.bodyBytesMax = Math.min(BODY_BYTES_MAX, options.bodyBytesMax);
@@ -72,7 +74,10 @@ export class RegularServer implements RegularHost {
     });
     connection.checked = this.#checks;
     this.#connections.add(connection);
-    socket.once("close", () => this.#connections.delete(connection));
+    socket.once("close", () => {
+      this.#connections.delete(connection);
+      connection.begun.end();
+    });
   }
 
   routeFor({ method, target, fields }: RegularRequest, path: string): TableRoute | undefined {

@@ -8,6 +8,7 @@ import { FileLogStorage } from "../adapters/file-storage/file-log-storage.ts";
 import type { FileSystem } from "../adapters/file-storage/file-system.ts";
 import { NodeFileSystem } from "../adapters/file-storage/node-file-system.ts";
 import { GrpcServer } from "../adapters/grpc/grpc-server.ts";
+import { HeldBytes } from "../adapters/http2/held-bytes.ts";
 import { MeasuredConsensus, MeasuredFileSystem, Measures } from "../adapters/prometheus/measures.ts";
 import type { MetricsSources } from "../adapters/prometheus/prometheus-metrics.ts";
 import { matchesBcrypt } from "../adapters/node-crypto/bcrypt-thread.ts";
@@ -205,10 +206,11 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
   });
   await replica.start();
   const listeners: HttpListener[] = [];
+  let grpc: GrpcServer | null = null;
   const replyMemory = new ReplyMemory(shares.keptBytes);
   const guard = new MemoryGuard({
     memory,
-    shed: () => listeners.reduce((ended, listener) => ended + listener.shed(), replyMemory.shed() + (replica.store.shedWatchers?.() ?? 0)),
+    shed: () => [replyMemory, grpc, ...listeners].reduce((ended, one) => ended + (one?.shed() ?? 0), replica.store.shedWatchers?.() ?? 0),
     ...(settings.namespaces === undefined ? { quotaBytes: quota, replica } : allStores(replica, quota, namespaceQuota)),
     onNotice,
   });
@@ -218,7 +220,6 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
   const tickMs = Math.min(BEAT_MS, settings["heartbeat-interval"]);
   const endTicks = (tickMs < BEAT_MS ? every : onBeat)(tickMs, () => replica.tick());
   const staying = setInterval(() => {}, DAY_MS); // the process lives until this member is closed
-  let grpc: GrpcServer | null = null;
   let webSockets: WebSockets | null = null;
   let namespaces: ServedNamespaces | undefined;
   const authentication: Omit<AuthenticatorOptions, "member" | "signedTokens"> = {
@@ -386,6 +387,7 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
     );
     const listening = {
       connectionsMax: limits.connections,
+      room: new HeldBytes(limits.buffered_bytes),
       shared,
       listeners,
       onRefused,
@@ -488,8 +490,8 @@ function grpcServer({ settings, views, member, authenticator, logger, tls, serve
     certificateNameOf: (socket) => tls?.certificateNameOf(socket),
     refusePage: (request) => served.access.refusePage(request),
     storeOf: (head) => namespaces?.ofCall(head),
-    onOther: answerHttp2((request, socket) => {
-      const answer = (from: Request, { app } = served) => app.fetch(from, factsOf(socket, tls));
+    onOther: answerHttp2((request, socket, its) => {
+      const answer = (from: Request, { app } = served) => app.fetch(from, { ...factsOf(socket, tls), ...its });
       return namespaces === undefined ? answer(request) : namespaces.fetch(request, answer);
     }, shared.onError),
     isEndless: ({ method, path }) => {

@@ -223,7 +223,9 @@ const SETTINGS = {
       ),
     "max-watches": whole(1, BYTES_MAX)
       .default(1_000_000)
-      .describe("Watches on this member. With little memory, the limit is lower: one for each 4 KiB, or 2 KiB of heap."),
+      .describe(
+        "Watches on this member. With little memory, the limit is lower: one for each 4 KiB, or 2 KiB of heap. A watch counts once more for each KiB of its key.",
+      ),
     "max-connections": whole(1, 1_000_000)
       .default(20_000)
       .describe(

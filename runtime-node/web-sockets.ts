@@ -80,9 +80,9 @@ export class WebSockets {
     const at = pathOf(request);
     const { access, sockets } = this.#placeOf(request);
     const refusal = access.refuseSocket(pageRequestOf(request, at.path, certificateName));
-    if (refusal !== undefined) return refuse(socket, refusal);
+    if (refusal !== undefined) return refuseSocket(socket, refusal);
     const opened = await sockets.open({ method: "GET", ...at, header, certificateName, body: EMPTY });
-    if (typeof opened !== "function") return refuse(socket, opened);
+    if (typeof opened !== "function") return refuseSocket(socket, opened);
     const server = await (this.#server ??= createWebSocketServer());
     server.handleUpgrade(request, socket, head, (made) => {
       this.#open.set(made, true);
@@ -122,9 +122,9 @@ function pathOf({ url }: IncomingMessage): { path: string; query: string } {
 }
 
 /** Sends a reply and closes the connection. */
-function refuse(socket: Duplex, { status, headers, body }: ApiReply): void {
+export function refuseSocket(socket: Duplex, { status, headers, body }: ApiReply): void {
   const text = typeof body === "string" ? body : EMPTY;
   const head = Object.entries({ ...headers, "content-length": String(text.length), connection: "close" });
   const lines = [`HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ""}`, ...head.map(([name, value]) => `${name}: ${value}`), "", text];
-  socket.end(lines.join("\r\n"), "latin1");
+  socket.end(lines.join("\r\n"), "latin1", () => socket.destroy());
 }

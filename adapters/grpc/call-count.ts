@@ -1,13 +1,10 @@
 /** Counts the requests of all HTTP/2 connections by the memory that they take, so that one limit fits them all. */
-import type { RequestHead } from "../http2/header-field.ts";
+import type { Http2Stream } from "../http2/http2-stream.ts";
 
-/** A call takes about so much besides its headers, which it keeps until its end. */
+/** A call takes about so much besides its headers, which it keeps. It counts once more for each so many bytes of these. */
 const CALL_BYTES = 4 * 1024;
 /** A request other than gRPC takes four times as much, with the objects of the Fetch API. */
 export const OTHER_WEIGHT = 4;
-
-/** As how many calls one with these headers counts. */
-export const weightOf = ({ bytes }: RequestHead): number => 1 + Math.floor(bytes / CALL_BYTES);
 
 /** The current calls, within a limit. */
 export class CallCount {
@@ -28,14 +25,15 @@ export class CallCount {
     return this.#refused;
   }
 
-  /** Counts a request until `end` is called for it. @returns false if it has to be refused, which ends it too */
-  begin(weight: number): boolean {
-    this.#calls += weight;
+  /** Counts a request until its stream is over, which for an unread reply is long after its end. @returns false if it has to be refused */
+  begin(stream: Http2Stream, weight: number): boolean {
+    stream.weight = weight * (1 + Math.floor(stream.head.bytes / CALL_BYTES));
+    this.#calls += stream.weight;
     if (this.#calls > this.#callsMax) this.#refused++;
     return this.#calls <= this.#callsMax;
   }
 
-  end(weight: number): void {
+  end({ weight }: Http2Stream): void {
     this.#calls -= weight;
   }
 }

@@ -18,6 +18,7 @@ import type { CallStarter, MethodDeps } from "./grpc-methods.ts";
 import { PingPolicy } from "./ping-policy.ts";
 import type { ServedMethod } from "./served-method.ts";
 import { Turns } from "./turns.ts";
+import { UnreadLine } from "./unread-line.ts";
 
 /** The settings of each connection. */
 export interface ConnectionOptions extends Pick<MethodDeps, "maxRequestBytes" | "onInternalError"> {
@@ -53,8 +54,8 @@ const UNSENT_BYTES_MAX = 256 * 1024 * 1024;
  * a client with a short timeout that repeats a large read.
  */
 const AHEAD_BYTES_MAX = 8 * 1024 * 1024;
-/** Time for the ranges of a connection in one turn of the event loop. */
-const READING_MS = 2;
+/** The same for other requests, as a part of the limit. It is more, since clients of `fetch` often wait for all replies before they read one. */
+const OTHER_AHEAD_PART = 1 / 2;
 /** Number of long replies to a connection that are made at the same time. */
 const LONG_REPLIES_AT_ONCE = 16;
 /** Time limit for a new connection to send its HTTP/2 settings. */
@@ -74,7 +75,7 @@ interface CallOwner {
   readonly largeRequests: LargeRequests;
   readonly packer: Packer;
   readonly traffic: Traffic;
-  readonly onEnded: (call: GrpcCall) => void;
+  readonly onOver: (stream: Http2Stream) => void;
   readonly onRequest: (stream: Http2Stream) => void;
   readonly onClosed: () => void;
 }
@@ -97,9 +98,9 @@ export class Connection implements CallHost, ConnectionHost {
   /** Resolves when the socket is closed and all streams are over. */
   readonly untilClosed: Promise<void>;
   #tellClosed!: () => void;
-  /** Calls that wait until the client has read earlier replies. */
-  #later: { readonly start: CallStarter; readonly call: GrpcCall }[] = [];
-  #isStarting = false;
+  /** Of gRPC, and of other requests. */
+  readonly #line: UnreadLine;
+  readonly otherLine: UnreadLine;
   readonly #keepAlive: KeepAliveTimes;
   readonly #owner: CallOwner;
   readonly #pings: PingPolicy;
@@ -129,6 +130,8 @@ export class Connection implements CallHost, ConnectionHost {
       unsentBytes,
       heldBytes,
     });
+    this.#line = new UnreadLine(this.http2, AHEAD_BYTES_MAX);
+    this.otherLine = new UnreadLine(this.http2, OTHER_AHEAD_PART * unsentBytes.bytesMax);
     this.#pinging = setInterval(() => this.#ping(), options.keepAlive.intervalMs).unref();
   }
 
@@ -141,39 +144,17 @@ export class Connection implements CallHost, ConnectionHost {
    * since one of them may cancel it.
    */
   start({ isRange, isUnary }: ServedMethod, start: CallStarter, call: GrpcCall): void {
-    const isBehind = this.http2.unsent > AHEAD_BYTES_MAX;
-    if (!isRange && !(isUnary && isBehind)) return start(call);
-    this.#later.push({ start, call });
-    if (this.#isStarting || isBehind) return;
-    this.#isStarting = true;
-    process.nextTick(startLater, this);
+    if (isRange || (isUnary && this.#line.isBehind)) this.#line.join(call, () => start(call));
+    else start(call);
   }
 
   whenReading(call: GrpcCall): Promise<void> | undefined {
-    if (this.http2.unsent <= AHEAD_BYTES_MAX) return undefined;
-    return new Promise((resolve) => this.#later.push({ start: () => resolve(), call }));
+    return this.#line.whenReading(call);
   }
 
   sent(): void {
-    if (this.#later.length === 0 || this.#isStarting) return;
-    this.#isStarting = true;
-    setImmediate(startLater, this);
-  }
-
-  /** Starts waiting calls, for a short time. Then the client can cancel further ones. */
-  startLater(): void {
-    this.#isStarting = false;
-    if (this.http2.isOver) return;
-    if (this.http2.isCancelling) return this.sent();
-    const all = this.#later;
-    const until = performance.now() + READING_MS;
-    let at = 0;
-    while (at < all.length && this.http2.unsent <= AHEAD_BYTES_MAX && performance.now() < until) {
-      const { start, call } = all[at++]!;
-      if (!call.isOver) start(call);
-    }
-    this.#later = all.slice(at);
-    if (this.http2.unsent <= AHEAD_BYTES_MAX) this.sent();
+    this.#line.sent();
+    this.otherLine.sent();
   }
 
   closed(): void {
@@ -184,7 +165,10 @@ export class Connection implements CallHost, ConnectionHost {
 
   ended(call: GrpcCall): void {
     this.calls.delete(call);
-    this.#owner.onEnded(call);
+  }
+
+  over(stream: Http2Stream): void {
+    this.#owner.onOver(stream);
   }
 
   pinged(): void {
@@ -205,5 +189,3 @@ export class Connection implements CallHost, ConnectionHost {
     this.http2.ping(() => clearTimeout(cut));
   }
 }
-
-const startLater = (connection: Connection): void => connection.startLater();

@@ -23,7 +23,7 @@ import type { RequestHead } from "../http2/header-field.ts";
 import { HeldBytes } from "../http2/held-bytes.ts";
 import type { NewConnections } from "../http2/http2-connection.ts";
 import type { Http2Stream } from "../http2/http2-stream.ts";
-import { CallCount, weightOf } from "./call-count.ts";
+import { CallCount, OTHER_WEIGHT } from "./call-count.ts";
 import { Packer } from "./compression.ts";
 import { GrpcCall, type Traffic } from "./grpc-call.ts";
 import { Connection, type ConnectionOptions, nextTurn } from "./grpc-connection.ts";
@@ -56,6 +56,8 @@ const CALLS_MAX = 100_000;
 /** Limits for all connections together: incomplete messages, and replies that clients have not read yet. */
 const ALL_HELD_BYTES_MAX = 512 * 1024 * 1024;
 const ALL_UNSENT_BYTES_MAX = 1024 * 1024 * 1024;
+/** A client that reads may still be so far behind. */
+const SHED_BYTES = 64 * 1024;
 /** Interval at which deadlines are checked. Clients check their own as well. */
 const DEADLINE_CHECK_MS = 50;
 /** Number of election timeouts without a leader after which calls that require one end, as in etcd. */
@@ -102,7 +104,7 @@ export class GrpcServer {
     this.#unsentBytes = new HeldBytes(Math.min(ALL_UNSENT_BYTES_MAX, bufferedBytesMax));
     this.#packer = new Packer(bufferedBytesMax);
     this.#count = new CallCount(options.callsMax ?? CALLS_MAX);
-    this.#others = new OtherRequests(options, this.#count);
+    this.#others = new OtherRequests(options);
     for (const service of options.services) {
       for (const method of service.methods) {
         this.#methods.set(`/${service.name}/${method.name}`, new ServedMethod(service, method, options));
@@ -127,7 +129,7 @@ export class GrpcServer {
       traffic: this.traffic,
       arrivals,
       turns: this.#turns,
-      onEnded: ({ head }) => this.#count.end(weightOf(head)),
+      onOver: (stream) => this.#count.end(stream),
       onRequest: (stream) => this.#request(stream, connection),
       onClosed: () => void this.#connections.delete(connection),
     });
@@ -156,6 +158,13 @@ export class GrpcServer {
     this.#clients.set(known, types.set(type, (types.get(type) ?? 0) + 1));
   }
 
+  /** Closes the connections whose clients have not read what was sent, because the heap is nearly used up. @returns their number */
+  shed(): number {
+    const behind = [...this.#connections].filter(({ http2 }) => !http2.isOver && http2.unsent > SHED_BYTES);
+    for (const { http2 } of behind) http2.socket.destroy();
+    return behind.length;
+  }
+
   /** Refuses new calls, ends streaming ones, and gives replies in progress some time to finish. */
   async close(): Promise<void> {
     this.#closing = true;
@@ -173,23 +182,34 @@ export class GrpcServer {
   }
 
   #request(stream: Http2Stream, connection: Connection): void {
+    const isCall = isGrpc(stream.head.get("content-type"));
+    const hasRoom = this.#count.begin(stream, isCall ? 1 : OTHER_WEIGHT);
+    if (isCall) this.#guarded(stream, () => this.#call(stream, connection, hasRoom));
+    else if (!hasRoom) stream.reset(CODE.refusedStream);
+    else if (connection.otherLine.isBehind) connection.otherLine.join(stream, () => this.#other(stream, connection));
+    else this.#other(stream, connection);
+  }
+
+  #other(stream: Http2Stream, connection: Connection): void {
+    this.#guarded(stream, () => this.#others.take(stream, connection));
+  }
+
+  #guarded(stream: Http2Stream, handle: () => void): void {
     try {
-      if (isGrpc(stream.head.get("content-type"))) this.#call(stream, connection);
-      else this.#others.take(stream, connection.http2.socket);
+      handle();
     } catch (error) {
       this.#options.onInternalError(error, { request: stream.head.path });
       stream.reset(CODE.internal);
     }
   }
 
-  #call(stream: Http2Stream, connection: Connection): void {
+  #call(stream: Http2Stream, connection: Connection, hasRoom: boolean): void {
     const { head } = stream;
     if (head.get("origin") !== undefined && this.#refusesPage(stream, connection)) return;
     const method = this.#methods.get(head.path);
     const beganMs = performance.now();
     const call = new GrpcCall(stream, connection, (code) => method?.ended(code, beganMs), method?.messages);
     connection.calls.add(call);
-    const hasRoom = this.#count.begin(weightOf(head));
     if (method === undefined) return call.finish(this.#unknown(head.path));
     method.started++;
     this.#countClient(head.get("client-api-version") ?? UNKNOWN_VERSION, method.type);

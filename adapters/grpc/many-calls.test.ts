@@ -3,7 +3,19 @@ import { once } from "node:events";
 import { type AddressInfo, type Socket, connect, createServer } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ascii } from "../../core/bytes/bytes.ts";
-import { FLAG, FRAME, INITIAL_WINDOW, PREFACE, call, frame, headerBlock, readFrames, settings } from "../../test/fuzz/http2-frames.ts";
+import {
+  FLAG,
+  FRAME,
+  INITIAL_WINDOW,
+  PREFACE,
+  call,
+  callHeaders,
+  frame,
+  grpcFrame,
+  headerBlock,
+  readFrames,
+  settings,
+} from "../../test/fuzz/http2-frames.ts";
 import { localAuthenticator } from "../../test/helpers/local-authenticator.ts";
 import { LocalMember } from "../../test/helpers/local-member.ts";
 import { MAX_REQUEST_BYTES, localV3 } from "../../test/helpers/local-v3.ts";
@@ -18,6 +30,7 @@ import { OTHER_WEIGHT } from "./call-count.ts";
 import { GrpcServer } from "./grpc-server.ts";
 
 const WATCH = "/etcdserverpb.Watch/Watch";
+const LOCK = "/v3lockpb.Lock/Lock";
 const IN_A_TURN = GROUP_ITEMS * TURN_REQUESTS;
 const MANY = 3 * IN_A_TURN;
 
@@ -44,7 +57,7 @@ async function connected(callsMax = Infinity) {
     callsMax,
     onOther: (stream) => {
       stream.respond(replyHeaders("200", []), false);
-      stream.write(ascii("a"));
+      stream.write(ascii("a".repeat(Number(stream.head.get("bytes") ?? 1))));
     },
     isEndless: () => false,
     bodyMs: 10_000,
@@ -63,9 +76,9 @@ async function connected(callsMax = Infinity) {
   });
   const received = (type: number) => readFrames(Buffer.concat(chunks)).frames.filter((one) => one.type === type);
   const untilCalls = (calls: number) => untilTrue(() => grpc.usage.calls === calls, { what: () => `${calls}, not ${grpc.usage.calls}` });
-  const open = (request: (stream: number) => Buffer, weight = 1): Promise<unknown> => {
+  const open = (request: (stream: number) => Buffer, weight = 1, more = 0): Promise<unknown> => {
     socket.write(Buffer.concat(Array.from({ length: MANY }, (_, n) => request(2 * n + 1))));
-    return untilCalls(MANY * weight);
+    return untilCalls(MANY * weight + more);
   };
   return { member, grpc, socket, received, untilCalls, open };
 }
@@ -91,6 +104,36 @@ test.each([
   leave(socket);
   await untilCalls(0);
   expect(turns.most).toBeLessThanOrEqual(2 * IN_A_TURN);
+});
+
+test("those that still wait for their reply end first, so that none gets a lock meanwhile", async () => {
+  const { socket, open, untilCalls } = await connected();
+  const waiting = frame(FRAME.headers, FLAG.endHeaders, MANY + 1, headerBlock(callHeaders(LOCK)));
+  await open((stream) => (stream === MANY + 1 ? waiting : get(stream)), OTHER_WEIGHT, 1 - OTHER_WEIGHT);
+  const abandon = vi.spyOn(Http2Stream.prototype, "abandon");
+  socket.destroy();
+  await untilCalls(0);
+  expect((abandon.mock.contexts[0] as Http2Stream).head.path).toBe(LOCK);
+});
+
+test("a call counts until its reply is read", async () => {
+  const { grpc, socket, received, untilCalls } = await connected();
+  socket.write(call(1, "/etcdserverpb.Maintenance/Status", grpcFrame(new Uint8Array())));
+  await untilTrue(() => received(FRAME.headers).length === 1, { what: () => "the reply" });
+  expect(grpc.usage.calls).toBe(1);
+  socket.write(settings([[INITIAL_WINDOW, 10_000]]));
+  await untilCalls(0);
+});
+
+test("a connection whose client is far behind is closed when the heap is nearly used up", async () => {
+  const { grpc, socket, untilCalls } = await connected();
+  socket.write(get(1));
+  await untilCalls(OTHER_WEIGHT);
+  expect(grpc.shed()).toBe(0);
+  socket.write(get(3, { bytes: "100000" }));
+  await untilCalls(2 * OTHER_WEIGHT);
+  expect(grpc.shed()).toBe(1);
+  await untilCalls(0);
 });
 
 test("a shutdown waits for calls that are still ending", async () => {

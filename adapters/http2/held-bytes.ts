@@ -14,6 +14,11 @@ export class HeldBytes {
     return this.#bytes;
   }
 
+  /** How many there is room for if others have none. */
+  get bytesMax(): number {
+    return Math.min(this.#bytesMax, this.#whole?.bytesMax ?? Infinity);
+  }
+
   /** Whether so many more are within the limits. */
   hasRoom(bytes: number): boolean {
     return this.#bytes + bytes <= this.#bytesMax && this.#whole?.hasRoom(bytes) !== false;

@@ -38,6 +38,8 @@ import { StreamTable } from "./stream-table.ts";
 export interface ConnectionHost {
   /** A request has begun. Its stream needs a handler when this returns. */
   request(stream: Http2Stream): void;
+  /** Its stream is over. */
+  over?(stream: Http2Stream): void;
   /** The client has sent a ping, which is answered. */
   pinged(): void;
   /** A part of what was waiting has been sent, or is not wanted any more. */
@@ -241,9 +243,11 @@ export class Http2Connection implements StreamOwner {
     this.#abandonAll(() => this.#host.closed());
   }
 
-  /** In turns, since the handlers of 100,000 streams take seconds to end. */
+  /** In turns, since the handlers of 100,000 streams take seconds to end. Those that still wait come first, or they might get a lock. */
   #abandonAll(done?: () => void): void {
-    this.#limits.turns.each(this.socket, "ends", this.#streams.all(), (stream) => stream.abandon(), done);
+    const all = this.#streams.all();
+    const ordered = all.filter((stream) => !stream.hasResponded).concat(all.filter((stream) => stream.hasResponded));
+    this.#limits.turns.each(this.socket, "ends", ordered, (stream) => stream.abandon(), done);
   }
 
   /** Asks whether the client is still there. @param answered called with the answer, if one comes */
@@ -362,7 +366,7 @@ export class Http2Connection implements StreamOwner {
   }
 
   get hasTooMuchUnsent(): boolean {
-    return !this.#limits.unsentBytes.hasRoom(0);
+    return this.unsent > this.#limits.unsentBytes.bytesMax;
   }
 
   countHeld(bytes: number): void {
@@ -373,6 +377,7 @@ export class Http2Connection implements StreamOwner {
 
   removed(stream: Http2Stream): void {
     this.#streams.delete(stream);
+    this.#host.over?.(stream);
     this.#endIfIdle();
   }
 

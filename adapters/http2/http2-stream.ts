@@ -27,7 +27,7 @@ export interface StreamOwner {
   readonly frameBytesMax: number;
   /** Whether data can be sent at once, as far as the windows allow it. */
   readonly isClear: boolean;
-  /** Whether unread replies exceed the limit of the connection, or that of all together. */
+  /** Whether its unread replies exceed a limit by themselves, so that its client is to blame. */
   readonly hasTooMuchUnsent: boolean;
   /** Sends frames, in order. */
   put(frames: string): void;
@@ -59,6 +59,8 @@ export class Http2Stream {
    * report the reset instead of the reply.
    */
   resetsLate = false;
+  /** As how many calls the host counts it. */
+  weight = 0;
   /** Set by whoever handles the request, before anything else. */
   handler: StreamHandler = IGNORED;
   readonly #owner: StreamOwner;
@@ -80,6 +82,7 @@ export class Http2Stream {
   #held: Buffer[] | null = null;
   #isPaused = true;
   #hasAll = false;
+  #hasResponded = false;
   /** The handler knows that it has all. */
   #hasEnded = false;
   #isOver = false;
@@ -103,6 +106,10 @@ export class Http2Stream {
     return this.#hasAll;
   }
 
+  get hasResponded(): boolean {
+    return this.#hasResponded;
+  }
+
   /** Whether its data waits for the client, and there is no room for that. */
   get isOverLimit(): boolean {
     return this.#hasUnsent && this.#owner.hasTooMuchUnsent;
@@ -113,6 +120,7 @@ export class Http2Stream {
   /** Sends the first headers. @param isWhole whether they are the whole reply */
   respond(block: Bytes, isWhole: boolean): void {
     if (this.#isOver) return;
+    this.#hasResponded = true;
     this.#owner.putHeaders(block, this.id, isWhole);
     if (isWhole) this.#sentAll();
   }

@@ -94,6 +94,8 @@ export async function answerFetch(
         body: EMPTY,
         onHangUp,
         isGone: () => request.signal.aborted,
+        whenReading: connection?.whenReading,
+        room: connection?.room,
       },
       binding,
     );

@@ -4,6 +4,7 @@
  */
 import type { Bytes } from "../bytes/bytes.ts";
 import type { QuorateError } from "../errors.ts";
+import type { Room } from "./room.ts";
 
 /** Header that identifies a request in replies and logs. It is returned to the client. */
 export const REQUEST_ID = "x-request-id";
@@ -55,7 +56,7 @@ export interface Credentials {
 }
 
 /** What a host knows about the connection of a request. */
-export interface ConnectionFacts {
+export interface ConnectionFacts extends Pick<ApiRequest, "whenReading" | "room"> {
   /** Whether the connection uses TLS. */
   readonly isSecure: boolean;
   readonly certificateName?: string | undefined;
@@ -84,6 +85,10 @@ export interface ApiRequest extends Credentials {
   hasLeft?(): boolean;
   /** Lets pipelined requests wait for the reply to a large one whose handler pauses before it acts. Left out if they always wait. */
   keepOrder?(): void;
+  /** See `Asker`. Left out if the connection has one reply at a time. */
+  readonly whenReading?: (() => Promise<void> | undefined) | undefined;
+  /** For the incomplete messages of a streaming route. Left out if the host has no limit. */
+  readonly room?: Room | undefined;
 }
 
 /** Receives a streaming reply. */

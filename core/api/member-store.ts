@@ -11,7 +11,7 @@ import { LEASE_TTL_SECONDS_MAX } from "../store/lease/lease-table.ts";
 import { KeptKeys, LOOKS_AT_ONCE, LongRange } from "../store/mvcc/long-range.ts";
 import { ReadBudget } from "../store/mvcc/read-budget.ts";
 import { checkRange, checkTxn, isReadOnly } from "../store/mvcc/transaction.ts";
-import { type ReadTurns, TURN_BYTES, inTurn, replyBytes } from "./read-turns.ts";
+import { type Asker, type ReadTurns, TURN_BYTES, inTurn, replyBytes } from "./read-turns.ts";
 import { isKnownToBeLong, isUnread, listsOf, prepareAll } from "../store/long-result.ts";
 import { checkPrevious } from "./auth/previous-values.ts";
 import { eventsBytes } from "../store/watch/record-events.ts";
@@ -32,6 +32,8 @@ export interface MemberStoreOptions {
 export interface MemberReadOptions extends ReadOptions {
   /** Size of the keys and values at which the result ends, with `more`. The first one may be larger. */
   readonly bytesMax?: number;
+  /** The client that gets the result of a range, and nobody else: a heavy one waits until it has read its earlier replies. */
+  readonly asker?: Asker;
 }
 
 /** Options of `txn`. `serializable` applies to reads only: they are answered at once, from local data. */
@@ -64,7 +66,7 @@ export class MemberStore implements Store {
 
   async range(
     request: RangeRequest,
-    { signal, serializable = false, minRevision = 0, bytesMax }: MemberReadOptions = {},
+    { signal, serializable = false, minRevision = 0, bytesMax, asker }: MemberReadOptions = {},
   ): Promise<RangeResult & AsOf> {
     signal?.throwIfAborted();
     checkRange(request);
@@ -79,7 +81,7 @@ export class MemberStore implements Store {
         ? this.#readInSlices(found, bytesMax ?? Infinity, signal).then((all) => ({ ...all, revision }))
         : { ...found, revision };
     };
-    return this.#inTurn(request, signal, read, (found) => (found instanceof Promise ? TURN_BYTES : replyBytes([found.kvs])));
+    return this.#inTurn(request, signal, read, (found) => (found instanceof Promise ? TURN_BYTES : replyBytes([found.kvs])), asker);
   }
 
   #inTurn<T>(
@@ -87,10 +89,11 @@ export class MemberStore implements Store {
     signal: AbortSignal | undefined,
     read: () => T,
     bytesOf: (result: T) => number,
+    asker?: Asker,
   ): T | Promise<T> {
     const isLight = (): boolean => this.#member.store.isLight?.(request) !== false;
     const unlessGone = (): T => (signal?.throwIfAborted(), read());
-    return inTurn(this.#options.turns, { read: unlessGone, isLight, bytesOf });
+    return inTurn(this.#options.turns, { read: unlessGone, isLight, bytesOf, asker });
   }
 
   /** A page takes long only at an earlier revision, at which many of the keys may not have existed. */

@@ -64,6 +64,11 @@ export function bodyTooLargeReply(path: string): ApiReply {
   return faultReply(path, { status: 413, code: 3, reason: "requestTooLarge", message: "etcdserver: request is too large" });
 }
 
+/** What all clients have begun to send takes as much memory as it may. */
+export function noRoomReply(path: string): ApiReply {
+  return faultReply(path, { status: 429, code: 8, reason: "tooManyRequests", message: "etcdserver: too many requests" });
+}
+
 export function slowBodyReply(path: string): ApiReply {
   return faultReply(path, { status: 408, code: 4, reason: "slowBody", message: "the request body did not arrive in time" });
 }

@@ -34,8 +34,8 @@ export interface Asker {
   /** See `ApiRequest`. */
   hasLeft?(): boolean;
   keepOrder?(): void;
-  /** If the client has not read its earlier replies: resolves when it has, and never if it is gone before. */
-  whenReading?(): Promise<void> | undefined;
+  /** If the client has not read its earlier replies: resolves when it has. If it is gone before, that may be never. */
+  readonly whenReading?: (() => Promise<void> | undefined) | undefined;
 }
 
 /** Whether long work for this client is in vain. */

@@ -102,7 +102,7 @@ async function readOne(call: ReadCall): Promise<ApiReply> {
   } = call;
   checkKey(key);
   const known = headers["if-none-match"] === undefined ? undefined : matcherOf(headers["if-none-match"]);
-  const options = { serializable: query.serializable };
+  const options = { serializable: query.serializable, asker: call.request };
   const look = async (): Promise<{ kv: KeyValue | undefined; revision: number }> => {
     const { kvs, revision } = await store.range(readOf(oneKey(key), { revision: query.revision ?? 0 }), options);
     return { kv: kvs[0], revision };
@@ -137,7 +137,7 @@ function headOf({ modRevision, createRevision, version, lease }: KeyValue): Reco
   };
 }
 
-async function list({ params: { key: prefix }, query, store }: ReadCall): Promise<ApiReply> {
+async function list({ params: { key: prefix }, query, store, request: asker }: ReadCall): Promise<ApiReply> {
   if (query.wait !== undefined) throw errBadField("wait", "wait: is not supported with prefix; use /v1/watch instead");
   const page = query.cursor === undefined ? null : readCursor(query.cursor, prefix);
   const limit = query.limit ?? PAGE;
@@ -154,6 +154,7 @@ async function list({ params: { key: prefix }, query, store }: ReadCall): Promis
   } = await store.range(request, {
     serializable: query.serializable,
     bytesMax: PAGE_BYTES,
+    asker,
   });
   const revision = request.revision === 0 ? now : request.revision;
   const before = page?.before ?? 0;

@@ -2,7 +2,7 @@
  * The messages of a streaming request. etcd's gateway replies after it has read the first message, with an error if that is invalid. An
  * invalid later message only ends reading, and the reply continues.
  */
-import { isQuorateError } from "../../errors.ts";
+import { isQuorateError, isReason } from "../../errors.ts";
 import type { ApiRequest } from "../exchange.ts";
 import { FairShare } from "../fair-share.ts";
 import type { JsonDecoder } from "./json-codec.ts";
@@ -18,9 +18,9 @@ export class StreamBody<T> {
     this.#rest = rest;
   }
 
-  /** Waits for the first message. @param bytesMax maximum size of a message @throws QuorateError badJson, requestTooLarge */
+  /** Waits for the first message. @param bytesMax maximum size of a message @throws QuorateError badJson, requestTooLarge, tooManyRequests */
   static async open<T>(request: ApiRequest, decode: JsonDecoder<T>, bytesMax: number): Promise<StreamBody<T>> {
-    const messages = jsonMessages(request.chunks ?? noChunks(), decode, bytesMax);
+    const messages = jsonMessages(request.chunks ?? noChunks(), decode, bytesMax, request.room);
     const { done, value } = await messages.next();
     return new StreamBody(done ? undefined : value, messages);
   }
@@ -28,7 +28,7 @@ export class StreamBody<T> {
   /**
    * The messages after the first one as they arrive, up to the end of the request or the first invalid message.
    * @param pause lets others work when many have come
-   * @throws errors of the connection
+   * @throws errors of the connection, and QuorateError tooManyRequests, for which the message is not to blame
    */
   async *rest(pause: () => Promise<void>): AsyncGenerator<T, void, void> {
     const share = new FairShare(pause);
@@ -38,7 +38,7 @@ export class StreamBody<T> {
         yield message;
       }
     } catch (error) {
-      if (!isQuorateError(error)) throw error;
+      if (!isQuorateError(error) || isReason(error, "tooManyRequests")) throw error;
     }
   }
 }

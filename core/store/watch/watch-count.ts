@@ -1,5 +1,12 @@
 /** Counts the watches of a member. Those of all APIs and all namespaces have one limit, since they take the same memory. */
 import { errTooManyWatches } from "../../errors.ts";
+import type { KeyRange } from "../command.ts";
+
+/** A watch counts once more for each so many bytes of its key, which it keeps. */
+const KEY_BYTES = 1024;
+
+/** As how many watches one of this range counts. The same for a single key with an end and without, since these share their group. */
+export const weightOf = ({ key, end }: KeyRange): number => 1 + Math.floor(Math.max(key.length, end.length - 1) / KEY_BYTES);
 
 export class WatchCount {
   readonly #max: number;
@@ -16,17 +23,17 @@ export class WatchCount {
   }
 
   /** Called before a client opens a watch. @throws QuorateError tooManyWatches */
-  admit(): void {
-    if (this.#open < this.#max) return;
+  admit(weight = 1): void {
+    if (this.#open + weight <= this.#max) return;
     this.#refused++;
     throw errTooManyWatches();
   }
 
-  opened(): void {
-    this.#open++;
+  opened(weight = 1): void {
+    this.#open += weight;
   }
 
-  closed(): void {
-    this.#open--;
+  closed(weight = 1): void {
+    this.#open -= weight;
   }
 }

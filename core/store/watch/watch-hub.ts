@@ -15,7 +15,7 @@ import { Distributor } from "./distributor.ts";
 import { LongEvents } from "./long-revision.ts";
 import { RangeIndex } from "./range-index.ts";
 import { type Before, NO_DELETE, NO_PUT, PREV_KV, RecordEvents, eventBytes } from "./record-events.ts";
-import { WatchCount } from "./watch-count.ts";
+import { WatchCount, weightOf } from "./watch-count.ts";
 import { type Tally, WATCH_LIMITS, WatchGroup, type WatchLimits } from "./watch-group.ts";
 import type { WatchEvent, WatchOptions, WatchTake, Watcher } from "./watcher.ts";
 
@@ -319,7 +319,7 @@ export class WatchHub {
    * @throws QuorateError tooManyWatches
    */
   open(options: WatchOptions): Watcher {
-    if (options.isBrief !== true) this.#count.admit();
+    if (options.isBrief !== true) this.#count.admit(weightOf(options));
     const { revision } = this.#store;
     const next = options.startRevision > 0 ? options.startRevision : revision + 1;
     const flags = (options.noPut ? NO_PUT : 0) | (options.noDelete ? NO_DELETE : 0) | (options.prevKv ? PREV_KV : 0);
@@ -336,14 +336,14 @@ export class WatchHub {
     }
     watcher.group = group;
     this.#watchers++;
-    this.#count.opened();
+    this.#count.opened(weightOf(options));
     return watcher;
   }
 
   /** Removes a closed watcher. Only for `HubWatcher`. */
   leave(watcher: HubWatcher, group: WatchGroup<HubWatcher>): void {
     this.#watchers--;
-    this.#count.closed();
+    this.#count.closed(weightOf(group));
     group.remove(watcher);
     if (group.places.length > 0) return;
     this.#groups--;

@@ -1,0 +1,123 @@
+/** A member with a small heap, and a client that sends or asks for far more than fits. Others are served, and all is given back. */
+import { once } from "node:events";
+import { type ClientHttp2Session, type ClientHttp2Stream, connect as connectHttp2, constants } from "node:http2";
+import { type Socket, connect } from "node:net";
+import { text } from "node:stream/consumers";
+import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from "vitest";
+import { startQuorate } from "../test/helpers/start-quorate.ts";
+import type { ServerProcess } from "../test/helpers/start-server.ts";
+import { untilTrue } from "../test/helpers/until-ready.ts";
+
+/** Clients may buffer a quarter of it. */
+const HEAP_MIB = 128;
+const ROOM_BYTES = (HEAP_MIB / 4) * 2 ** 20;
+const LARGE = "x".repeat(1_000_000);
+const HOST = "Host: 127.0.0.1\r\n";
+
+let server: ServerProcess;
+const sessions: ClientHttp2Session[] = [];
+
+beforeAll(async () => {
+  server = await startQuorate({ env: { NODE_OPTIONS: `--max-old-space-size=${HEAP_MIB}` } });
+  expect(await put("large", LARGE)).toBe(201);
+});
+afterAll(() => server.stop());
+afterEach(() => {
+  for (const one of sessions.splice(0)) one.destroy();
+  return untilUsed("calls", (calls) => calls === 0);
+});
+
+const put = async (key: string, body: string): Promise<number> => {
+  const reply = await fetch(`${server.url}/v1/kv/${key}`, { method: "PUT", body });
+  await reply.arrayBuffer();
+  return reply.status;
+};
+
+async function used(of: string): Promise<number> {
+  const page = await (await fetch(`${server.url}/metrics`)).text();
+  return Number(new RegExp(`^quorate_limit_used\\{of="${of}"\\} (\\d+)`, "m").exec(page)![1]);
+}
+
+const untilUsed = (of: string, isRight: (count: number) => boolean) =>
+  untilTrue(async () => isRight(await used(of)), { what: () => `the right use of ${of}` });
+
+function session(): ClientHttp2Session {
+  const made = connectHttp2(server.url, { maxSessionMemory: 1_000 }).on("error", () => {});
+  sessions.push(made);
+  return made;
+}
+
+const head = (line: string, more: string): string => `${line} HTTP/1.1\r\n${HOST}${more}\r\n`;
+const begunPut = (bytes: number): string => head("PUT /v1/kv/begun", `Content-Length: ${bytes + 1}\r\n`) + "x".repeat(bytes);
+const LONG_HEADER = `X-Long: ${"x".repeat(60_000)}\r\n`;
+const UPGRADE = "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n";
+
+test.each([
+  ["large bodies without an end", begunPut(LARGE.length)],
+  ["small bodies without an end", begunPut(60_000)],
+  ["messages of a stream without an end", `${head("POST /v3/watch", "Content-Length: 2000000\r\n")}{"create_request":{"key":"${LARGE}`],
+  ["long headers of streams", head("GET /v1/watch?key=a", `Accept: text/event-stream\r\n${LONG_HEADER}`)],
+  ["long headers of WebSockets", head("GET /v1/watch", UPGRADE + LONG_HEADER)],
+])("%s are refused when they fill their memory, which is free again when their clients have left", async (_, request) => {
+  const sockets: Socket[] = [];
+  let replies = "";
+  const open = async (): Promise<void> => {
+    const socket = connect(server.port, "127.0.0.1").on("error", () => {});
+    sockets.push(socket.setEncoding("latin1").on("data", (part: string) => (replies += part)));
+    await new Promise((resolve) => socket.write(request, resolve));
+  };
+  onTestFinished(() => sockets.forEach((socket) => socket.destroy()));
+  while (sockets.length < (1.2 * ROOM_BYTES) / request.length) await open();
+  await untilTrue(() => replies.includes("etcdserver: too many requests"), { what: () => `a refusal in ${replies.slice(-300)}` });
+  expect(replies.split("etcdserver: too many requests").length).toBeLessThan(sockets.length);
+  expect(await put("small", "v")).toBeLessThan(300);
+  for (const socket of sockets) socket.destroy();
+  await untilUsed("connections", (count) => count < 10);
+  expect(await put("large", LARGE)).toBe(200);
+});
+
+test("so are bodies over HTTP/2, in a way that lets their client repeat them", async () => {
+  const client = session();
+  const streams = Array.from({ length: (1.2 * ROOM_BYTES) / LARGE.length }, () =>
+    client.request({ ":method": "PUT", ":path": "/v1/kv/begun" }).on("error", () => {}),
+  );
+  for (const stream of streams) stream.write(LARGE);
+  await untilTrue(() => streams.some(({ rstCode }) => rstCode === constants.NGHTTP2_REFUSED_STREAM), { what: () => "a refusal" });
+  client.destroy();
+  await untilUsed("calls", (calls) => calls === 0);
+  const again = session().request({ ":method": "PUT", ":path": "/v1/kv/large" }).end(LARGE);
+  expect(await text(again)).toContain('"created":false');
+});
+
+const reads = (count: number): ClientHttp2Stream[] => {
+  const client = session();
+  return Array.from({ length: count }, () => client.request({ ":path": "/v1/kv/large" }).on("error", () => {}));
+};
+const lengthOf = async (stream: ClientHttp2Stream): Promise<number> => (await text(stream)).length;
+
+test("reads over HTTP/2 wait while their client is behind, hold up nobody else, and all arrive when it reads", async () => {
+  const streams = reads((2 * ROOM_BYTES) / LARGE.length);
+  await untilUsed("buffered_bytes", (bytes) => bytes > ROOM_BYTES / 2);
+  expect(await lengthOf(reads(1)[0]!)).toBe(LARGE.length);
+  expect(new Set(await Promise.all(streams.map(lengthOf)))).toEqual(new Set([LARGE.length]));
+});
+
+test("a client may wait for a dozen large replies before it reads one", async () => {
+  const streams = reads(12);
+  await Promise.all(streams.map((stream) => once(stream, "response")));
+  expect(new Set(await Promise.all(streams.map(lengthOf)))).toEqual(new Set([LARGE.length]));
+});
+
+test("clients that fill the memory for replies do not cut that of one who reads", async () => {
+  for (let n = 0; n < 3; n++) reads(15);
+  await untilUsed("buffered_bytes", (bytes) => bytes > ROOM_BYTES);
+  expect(await lengthOf(reads(1)[0]!)).toBe(LARGE.length);
+});
+
+test("a watch counts by the length of its key", async () => {
+  const reply = await fetch(`${server.url}/v1/watch?key=${"k".repeat(3_000)}`, { headers: { accept: "text/event-stream" } });
+  await untilUsed("watches", (count) => count === 3);
+  await reply.body!.cancel();
+  await untilUsed("watches", (count) => count === 0);
+  expect(server.output()).not.toMatch(/"stack"|FATAL/);
+});
