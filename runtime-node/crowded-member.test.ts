@@ -70,9 +70,10 @@ test.each([
   while (sockets.length < (1.2 * ROOM_BYTES) / request.length) await open();
   await untilTrue(() => replies.includes("etcdserver: too many requests"), { what: () => `a refusal in ${replies.slice(-300)}` });
   expect(replies.split("etcdserver: too many requests").length).toBeLessThan(sockets.length);
+  expect(await used("incomplete_bytes")).toBeGreaterThan(ROOM_BYTES / 2);
   expect(await put("small", "v")).toBeLessThan(300);
   for (const socket of sockets) socket.destroy();
-  await untilUsed("connections", (count) => count < 10);
+  await untilUsed("incomplete_bytes", (bytes) => bytes === 0);
   expect(await put("large", LARGE)).toBe(200);
 });
 
@@ -100,6 +101,17 @@ test("reads over HTTP/2 wait while their client is behind, hold up nobody else, 
   await untilUsed("buffered_bytes", (bytes) => bytes > ROOM_BYTES / 2);
   expect(await lengthOf(reads(1)[0]!)).toBe(LARGE.length);
   expect(new Set(await Promise.all(streams.map(lengthOf)))).toEqual(new Set([LARGE.length]));
+});
+
+test("a write that waits behind them keeps its body", async () => {
+  const streams = reads(ROOM_BYTES / LARGE.length);
+  await untilUsed("buffered_bytes", (bytes) => bytes > ROOM_BYTES / 2);
+  const client = sessions.at(-1)!;
+  const write = client.request({ ":method": "PUT", ":path": "/v1/kv/waited" }).end("whole");
+  await once(write, "finish");
+  await new Promise((resolve) => client.ping(resolve)); // so it has arrived
+  await Promise.all([...streams, write].map(lengthOf));
+  expect(await (await fetch(`${server.url}/v1/kv/waited`)).text()).toBe("whole");
 });
 
 test("a client may wait for a dozen large replies before it reads one", async () => {

@@ -39,8 +39,16 @@ test.each([
   expect(await mostAtOnce(served, event)).toBeLessThanOrEqual(2 * TURN_REQUESTS);
 });
 
-test("a socket that waits for its turn counts as destroyed", async () => {
-  const { served } = await crowd();
+test("sockets are closed at once while their clients may still send, since Node would throw when that arrives", async () => {
+  const { clients, served } = await crowd();
+  for (const client of clients) client.on("error", () => {}).write("late");
+  expect(served.filter((socket) => !socket.destroy().closed)).toEqual([]);
+});
+
+test("after their end, they are closed in turns, and count as destroyed meanwhile", async () => {
+  const { clients, served } = await crowd();
+  for (const client of clients) client.end();
+  await mostAtOnce(served, "end");
   expect(served.filter((socket) => !socket.destroy().destroyed)).toEqual([]);
   expect(await mostAtOnce(served, "close")).toBeLessThanOrEqual(2 * TURN_REQUESTS);
 });

@@ -10,7 +10,7 @@ const turns = new RequestTurns();
 /** All stand in one line, since nobody waits for an answer. */
 const ANYBODY = {};
 
-/** From now on, the socket notices the end of its client, and is closed, in its turn. It counts as destroyed at once, as usual. */
+/** From now on, the socket notices the end of its client, and is closed after it, in its turn. It counts as destroyed at once, as usual. */
 export function endInTurns(socket: Socket): Socket {
   socket.push = push;
   socket._destroy = destroy;
@@ -35,7 +35,12 @@ function push(this: Socket, chunk: unknown, encoding?: BufferEncoding): boolean 
   return false;
 }
 
+/** Such a socket cannot wait: Node throws if data arrives for one that is destroyed. After a failed read, only TLS may have some left. */
+function mayReceive(socket: Socket, error: NodeJS.ErrnoException | null): boolean {
+  return !socket.readableEnded && (error?.syscall !== "read" || "encrypted" in socket);
+}
+
 function destroy(this: Socket, error: Error | null, done: (error?: Error | null) => void): void {
-  if (turns.take()) usual(this)._destroy.call(this, error, done);
+  if (mayReceive(this, error) || turns.take()) usual(this)._destroy.call(this, error, done);
   else turns.wait(ANYBODY, "close", () => usual(this)._destroy.call(this, error, done));
 }

@@ -74,7 +74,7 @@ class Exchange implements StreamHandler {
     for (const { name, value, kind } of fields) if (kind !== KIND.pseudo) headers.append(name, value);
     if (!headers.has("host")) headers.set("host", authority);
     const host = URL.canParse(`http://${authority}`) ? authority : "localhost";
-    const hasBody = method !== "GET" && method !== "HEAD" && !this.#stream.hasAll;
+    const hasBody = method !== "GET" && method !== "HEAD" && !this.#stream.isExhausted;
     // The rest of a request without a meaning for its body is ignored.
     if (!hasBody) this.#stream.resume();
     return new Request(`${scheme}://${host}${path}`, {

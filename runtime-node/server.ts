@@ -163,6 +163,7 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
     auth_bytes: shares.authBytes,
     calls: shares.calls,
     buffered_bytes: shares.bufferedBytes,
+    incomplete_bytes: shares.bufferedBytes,
     kept_reply_bytes: shares.keptBytes,
   };
   const { consensus, transport } = consensusOf(settings, tracing.storage(storage), logger, {
@@ -207,6 +208,7 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
   await replica.start();
   const listeners: HttpListener[] = [];
   let grpc: GrpcServer | null = null;
+  const room = new HeldBytes(limits.incomplete_bytes);
   const replyMemory = new ReplyMemory(shares.keptBytes);
   const guard = new MemoryGuard({
     memory,
@@ -356,7 +358,7 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
       table: app.table,
       health: app.healthCounts,
       limits,
-      usage: () => usageOf({ replica, grpc: grpc!, listeners, replyMemory }),
+      usage: () => usageOf({ replica, grpc: grpc!, listeners, replyMemory, room }),
       version,
       etcdVersion: ETCD_VERSION,
       listeners: () => sumOf(listeners),
@@ -387,7 +389,7 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
     );
     const listening = {
       connectionsMax: limits.connections,
-      room: new HeldBytes(limits.buffered_bytes),
+      room,
       shared,
       listeners,
       onRefused,

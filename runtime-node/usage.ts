@@ -1,5 +1,6 @@
 /** Collects how much of each limit of a member is used, for its metrics. */
 import type { GrpcServer } from "../adapters/grpc/grpc-server.ts";
+import type { HeldBytes } from "../adapters/http2/held-bytes.ts";
 import type { Usage } from "../adapters/prometheus/limit-metrics.ts";
 import type { ReplyMemory } from "../core/api/reply-memory.ts";
 import type { Replica } from "../core/replica/replica.ts";
@@ -10,10 +11,12 @@ interface Users {
   readonly grpc: GrpcServer;
   readonly listeners: readonly HttpListener[];
   readonly replyMemory: ReplyMemory;
+  /** Of all listeners for HTTP/1.1. */
+  readonly room: HeldBytes;
 }
 
 /** By the names of the limits. Each address has a limit of connections of its own, so the busiest one counts. */
-export async function usageOf({ replica, grpc, listeners, replyMemory }: Users): Promise<Record<string, Usage>> {
+export async function usageOf({ replica, grpc, listeners, replyMemory, room }: Users): Promise<Record<string, Usage>> {
   const connections = await Promise.all(listeners.map((listener) => listener.connections()));
   const { calls, callsRefused, unsentBytes } = grpc.usage;
   return {
@@ -21,6 +24,7 @@ export async function usageOf({ replica, grpc, listeners, replyMemory }: Users):
     connections: { used: Math.max(0, ...connections), refused: listeners.reduce((sum, { counts }) => sum + counts.connectionsDropped, 0) },
     calls: { used: calls, refused: callsRefused },
     buffered_bytes: { used: unsentBytes },
+    incomplete_bytes: { used: room.bytes },
     kept_reply_bytes: { used: replyMemory.bytes },
   };
 }

@@ -99,8 +99,8 @@ export class Connection implements CallHost, ConnectionHost {
   readonly untilClosed: Promise<void>;
   #tellClosed!: () => void;
   /** Of gRPC, and of other requests. */
-  readonly #line: UnreadLine;
-  readonly otherLine: UnreadLine;
+  readonly #line: UnreadLine<GrpcCall>;
+  readonly otherLine: UnreadLine<Http2Stream>;
   readonly #keepAlive: KeepAliveTimes;
   readonly #owner: CallOwner;
   readonly #pings: PingPolicy;
@@ -131,7 +131,9 @@ export class Connection implements CallHost, ConnectionHost {
       heldBytes,
     });
     this.#line = new UnreadLine(this.http2, AHEAD_BYTES_MAX);
-    this.otherLine = new UnreadLine(this.http2, OTHER_AHEAD_PART * unsentBytes.bytesMax);
+    this.otherLine = new UnreadLine(this.http2, OTHER_AHEAD_PART * unsentBytes.bytesMax, (streams) =>
+      owner.turns.each(socket, "ends", streams, (stream) => stream.reset(CODE.enhanceYourCalm)),
+    );
     this.#pinging = setInterval(() => this.#ping(), options.keepAlive.intervalMs).unref();
   }
 

@@ -5,20 +5,33 @@ import type { Http2Connection } from "../http2/http2-connection.ts";
 /** Time for starting them in one turn of the event loop. */
 const STARTING_MS = 2;
 
+/** A client that reads nothing for so long may be waiting for the requests in the line. */
+export const STALL_MS = 10_000;
+
 /** A call or a stream. */
 interface Request {
   readonly isOver: boolean;
 }
 
 /** Starts them in the order in which they came. */
-export class UnreadLine {
+export class UnreadLine<R extends Request> {
   readonly #http2: Pick<Http2Connection, "unsent" | "isOver" | "isCancelling">;
   readonly #aheadBytesMax: number;
-  #waiting: { readonly start: () => void; readonly request: Request }[] = [];
+  #waiting: { readonly start: () => void; readonly request: R }[] = [];
   #isStarting = false;
+  readonly #onStalled: ((requests: readonly R[]) => void) | undefined;
+  #stalled: NodeJS.Timeout | null = null;
 
-  /** @param aheadBytesMax they wait while more than this is unread */
-  constructor(http2: Http2Connection, aheadBytesMax: number) {
+  /**
+   * @param aheadBytesMax they wait while more than this is unread
+   * @param onStalled has to end the waiting requests of a client that reads nothing, since it may wait for them. Default: they go on waiting
+   */
+  constructor(
+    http2: Pick<Http2Connection, "unsent" | "isOver" | "isCancelling">,
+    aheadBytesMax: number,
+    onStalled?: (requests: readonly R[]) => void,
+  ) {
+    this.#onStalled = onStalled;
     this.#http2 = http2;
     this.#aheadBytesMax = aheadBytesMax;
   }
@@ -28,23 +41,30 @@ export class UnreadLine {
   }
 
   /** Starts a request when the client has read enough, but not before the frames that have arrived are handled. Never if it is over then. */
-  join(request: Request, start: () => void): void {
+  join(request: R, start: () => void): void {
     this.#waiting.push({ start, request });
+    if (this.#onStalled !== undefined) this.#stalled ??= setTimeout(() => this.#giveUp(), STALL_MS).unref();
     if (this.#isStarting || this.isBehind) return;
     this.#isStarting = true;
     process.nextTick(startSome, this);
   }
 
   /** See `Asker`. */
-  whenReading(request: Request): Promise<void> | undefined {
+  whenReading(request: R): Promise<void> | undefined {
     return this.isBehind ? new Promise((resolve) => this.join(request, resolve)) : undefined;
   }
 
   /** Call this when less is unread than before. */
   sent(): void {
+    this.#stalled?.refresh();
     if (this.#waiting.length === 0 || this.#isStarting) return;
     this.#isStarting = true;
     setImmediate(startSome, this);
+  }
+
+  #giveUp(): void {
+    this.#stalled = null;
+    if (this.isBehind) this.#onStalled!(this.#waiting.splice(0).map(({ request }) => request));
   }
 
   /** Starts requests for a short time. Then the client can cancel further ones. */
@@ -64,4 +84,4 @@ export class UnreadLine {
   }
 }
 
-const startSome = (line: UnreadLine): void => line.startSome();
+const startSome = (line: { startSome(): void }): void => line.startSome();

@@ -106,6 +106,11 @@ export class Http2Stream {
     return this.#hasAll;
   }
 
+  /** Whether no part of a body is left to be taken. A request that has waited can have all, and still a body. */
+  get isExhausted(): boolean {
+    return this.#hasAll && this.#held === null;
+  }
+
   get hasResponded(): boolean {
     return this.#hasResponded;
   }

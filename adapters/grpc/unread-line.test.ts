@@ -1,0 +1,17 @@
+import { expect, onTestFinished, test, vi } from "vitest";
+import { STALL_MS, UnreadLine } from "./unread-line.ts";
+
+test("requests are given up when their client has read nothing for long, and not while it reads slowly", () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const [start, onStalled] = [vi.fn<() => void>(), vi.fn<(requests: readonly object[]) => void>()];
+  const line = new UnreadLine({ unsent: 2, isOver: false, isCancelling: false }, 1, onStalled);
+  const request = { isOver: false };
+  line.join(request, start);
+  vi.advanceTimersByTime(STALL_MS - 1);
+  line.sent();
+  vi.advanceTimersByTime(STALL_MS - 1);
+  expect(onStalled).not.toHaveBeenCalled();
+  vi.advanceTimersByTime(1);
+  expect([onStalled.mock.calls, start.mock.calls]).toEqual([[[[request]]], []]);
+});
