@@ -42,7 +42,7 @@ export class UnreadLine<R extends Request> {
 
   /** Starts a request when the client has read enough, but not before the frames that have arrived are handled. Never if it is over then. */
   join(request: R, start: () => void): void {
-    this.#waiting.push({ start, request });
+    if (this.#waiting.push({ start, request }) === 1) this.#stalled?.refresh(); // that of earlier requests may be nearly over
     if (this.#onStalled !== undefined) this.#stalled ??= setTimeout(() => this.#giveUp(), STALL_MS).unref();
     if (this.#isStarting || this.isBehind) return;
     this.#isStarting = true;
