@@ -31,8 +31,9 @@ export interface FetchBinding {
   readonly monotonicMs?: (() => number) | undefined;
 }
 
-/** Number of unread chunks at which `write` reports a slow reader. */
-const CHUNKS_WAITING = 16;
+/** Unread bytes at which `write` reports a slow reader, and what a small chunk counts as. */
+const WAITING_BYTES = 256 * 1024;
+const CHUNK_BYTES_MIN = WAITING_BYTES / 16;
 
 /** Path and query of a URL as sent, still encoded. */
 export function pathAndQuery(url: string): { path: string; query: string } {
@@ -235,6 +236,6 @@ function streamOf(write: (sink: ReplySink) => void, hungUp: AbortSignal): Readab
       },
       cancel: close,
     },
-    { highWaterMark: CHUNKS_WAITING },
+    { highWaterMark: WAITING_BYTES, size: ({ length }) => Math.max(length, CHUNK_BYTES_MIN) },
   );
 }

@@ -3,6 +3,7 @@
  * keys. A few dozen of them at once would fill the heap. They ask for memory slice by slice, and wait when it is used up. None is refused while
  * the heap has room, since it may be the answer to a write. But nobody waits for a client that does not read: its reply is broken off.
  */
+import { PieceLine } from "./piece-line.ts";
 
 /** Default of the limit. Enough for two listings of 200,000 keys. */
 export const REPLY_MEMORY_BYTES = 64 * 1024 * 1024;
@@ -29,6 +30,8 @@ interface Holder {
 
 export class ReplyMemory {
   readonly bytesMax: number;
+  /** For the pieces of all long replies and events, which may take as much again. */
+  readonly pieces: PieceLine;
   /** Those that may need more, the oldest first. */
   readonly #growing = new Set<Holder>();
   readonly #late = new Set<Holder>();
@@ -40,6 +43,7 @@ export class ReplyMemory {
 
   constructor(bytesMax = REPLY_MEMORY_BYTES) {
     this.bytesMax = bytesMax;
+    this.pieces = new PieceLine(bytesMax);
   }
 
   /** What all replies keep now. It can exceed the limit by about two of them. */

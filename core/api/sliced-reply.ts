@@ -2,6 +2,7 @@
 import { type Bytes, EMPTY } from "../bytes/bytes.ts";
 import { QuorateError, errWaitCanceled } from "../errors.ts";
 import type { Steps } from "../store/command.ts";
+import { FREE_TURNS } from "./piece-line.ts";
 import type { ReadTurns } from "./read-turns.ts";
 import type { Claim, ReplyMemory } from "./reply-memory.ts";
 
@@ -107,15 +108,18 @@ export class SlicedReply {
   }
 
   async *#pieces(): AsyncGenerator<Bytes, void, void> {
+    const { pause, replyMemory } = this.#host;
+    const turns = replyMemory?.pieces.open() ?? FREE_TURNS;
     try {
       for (;;) {
+        await turns.next(pause);
         const next = this.#encoded?.next();
         if (next === undefined) throw errBrokenOff();
         if (next.done === true) return;
+        turns.made(next.value.length);
         this.#isWaiting = true;
         if (next.value !== EMPTY) yield next.value;
         [this.#isWaiting, this.#hasMoved] = [false, true];
-        await this.#host.pause();
       }
     } finally {
       this.end();

@@ -2,6 +2,9 @@
  * Lets others work between the events of watchers. One write can be due for thousands of them at once, each encodes it for itself, and only
  * then is its size known.
  */
+import { PieceLine } from "../piece-line.ts";
+
+type Piece = IteratorResult<string, string>;
 
 /** Characters that are encoded without a break. They take a few milliseconds, with sending them. */
 export const SHARE_CHARS = 512 * 1024;
@@ -10,13 +13,15 @@ const PIECE_CHARS = 2 * 1024;
 
 export class EventShare {
   readonly #pause: () => Promise<void>;
+  readonly #line: PieceLine;
   #left = SHARE_CHARS;
   /** The longest first. */
   readonly #waiting: (() => void)[] = [];
 
   /** @param pause resolves when others have had their turn */
-  constructor(pause: () => Promise<void>) {
+  constructor(pause: () => Promise<void>, line = new PieceLine()) {
     this.#pause = pause;
+    this.#line = line;
   }
 
   /** Encodes something now, or in its turn. @throws what `encode` throws */
@@ -34,12 +39,24 @@ export class EventShare {
     });
   }
 
-  /** The same for the next piece of a text, of which the last one is returned. */
-  next(pieces: Iterator<string, string, void>): IteratorResult<string, string> | Promise<IteratorResult<string, string>> {
-    return this.run(
-      () => pieces.next(),
-      ({ value }) => value.length,
-    );
+  /**
+   * The same for the pieces of a text, of which the last one is returned.
+   * @param isLong whether it may have several
+   * @returns a function that makes the next one, after a wait if it is given one
+   */
+  pieces(pieces: Iterator<string, string, void>, isLong: boolean): (wait?: () => Promise<void>) => Piece | Promise<Piece> {
+    const next = (): Piece | Promise<Piece> =>
+      this.run(
+        () => pieces.next(),
+        ({ value }) => value.length,
+      );
+    if (!isLong) return next;
+    const turns = this.#line.open();
+    return async (wait) => {
+      const piece = await turns.next(() => wait?.().then(next) ?? next());
+      turns.made(piece.value.length);
+      return piece;
+    };
   }
 
   async #renew(): Promise<void> {

@@ -139,7 +139,8 @@ export class Listing {
 const entriesOf = (value: object): Iterable<readonly [unknown, unknown]> =>
   Array.isArray(value) || value instanceof Map ? value.entries() : Object.entries(value);
 
-const hasLong = (value: unknown): value is object =>
+/** Whether the text of a value may have several pieces. */
+export const hasLong = (value: unknown): value is object =>
   value instanceof Listing || value instanceof InParts
     ? true
     : value instanceof LazyList

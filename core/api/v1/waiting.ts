@@ -6,7 +6,7 @@ import { utf8Encode } from "../../bytes/utf8.ts";
 import { errInternal, errWaitCanceled, isQuorateError } from "../../errors.ts";
 import type { ApiReply, ApiRequest, ReplySink } from "../exchange.ts";
 import { SinkWriter } from "../sink-writer.ts";
-import { jsonSteps } from "./long-json.ts";
+import { hasLong, jsonSteps } from "./long-json.ts";
 import { problemOf } from "./problem.ts";
 import type { V1Services } from "./services.ts";
 
@@ -97,9 +97,9 @@ async function send(services: V1Services, sink: ReplySink, source: (signal: Abor
     ping();
   };
   const write = async (event: ServerEvent): Promise<void> => {
-    const pieces = formatEvent(event);
+    const nextPiece = services.shares.events.pieces(formatEvent(event), hasLong(event.data));
     for (let isLast = false; !isLast && !writer.isClosed;) {
-      const next = await services.shares.events.next(pieces);
+      const next = await nextPiece();
       isLast = next.done === true;
       isBusy = true;
       await writer.write(utf8Encode(next.value));

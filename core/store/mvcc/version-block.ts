@@ -18,6 +18,7 @@ import { freeMemory } from "../../bytes/free-memory.ts";
 import { newMemory } from "../../bytes/large-memory.ts";
 import { assert } from "../../invariant.ts";
 import { type KeyValue, type LeaseId, NO_LEASE, type SortTarget } from "../command.ts";
+import { SHARED_VALUE_BYTES, type ValueMemory, sharedValue } from "./shared-values.ts";
 import { HASH_SEED, type VersionNumbers, finishHash, hashNumber, hashPart, makeTombstone, makeVersion } from "./version.ts";
 
 /** The place of a version: the number of its block, and its position there in units of eight bytes. Never 0. */
@@ -59,8 +60,11 @@ export const BORROWED_LENGTH = 5;
 const COMPARED_BYTES_MAX = 16;
 const PIECE_BYTES = 32 * 1024;
 
+let blocksMade = 0;
+
 /** A part of the memory. Nothing in it is written twice, except for the links, the hash and the mark that a version was removed. */
-export class Block {
+export class Block implements ValueMemory {
+  readonly serial = ++blocksMade;
   readonly words: Uint32Array;
   readonly bytes: Uint8Array;
   readonly view: DataView;
@@ -142,13 +146,16 @@ export function versionAt(block: Block, word: number, known?: Bytes, keyOnly = f
   if (version === 0) return makeTombstone(key, modRevision);
   const createRevision = (words[word + 4]! & HIGH_MASK) * WORD + words[word + 1]!;
   const valueEnd = valueAt + words[word + 9]!;
-  const value = keyOnly || valueEnd === valueAt ? EMPTY : bytesFrom(bytes, valueAt, valueEnd);
+  const value = keyOnly || valueEnd === valueAt ? EMPTY : valueIn(block, valueAt, valueEnd);
   const lease = leaseAt(block, word);
   if ((words[word + 8]! & TYPED) === 0) return makeVersion(key, value, createRevision, modRevision, version, lease);
   const typeAt = valueEnd + (words[word + 3]! >>> HIGH_BITS) + TYPE_LENGTH_BYTES;
   const contentType = bytesFrom(bytes, typeAt, typeAt + typeLengthAt(block, word));
   return makeVersion(key, value, createRevision, modRevision, version, lease, contentType);
 }
+
+const valueIn = (block: Block, from: number, to: number): Bytes =>
+  to - from < SHARED_VALUE_BYTES ? bytesFrom(block.bytes, from, to) : sharedValue(block, from, to);
 
 /** Reads one field of the version that begins at this word. */
 export function fieldAt({ words, bytes }: Block, word: number, field: SortTarget): number | Bytes {

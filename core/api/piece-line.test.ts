@@ -1,0 +1,52 @@
+import { expect, test } from "vitest";
+import { gate } from "../../test/helpers/gate.ts";
+import { PieceLine, UNKNOWN_BYTES } from "./piece-line.ts";
+
+const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
+/** Makes texts of pieces with these lengths, all at once. @returns the largest number that were in the making together */
+async function mostAtOnce(line: PieceLine, texts: number, lengths: readonly number[]): Promise<number> {
+  let [now, most] = [0, 0];
+  const make = async (): Promise<void> => {
+    const turns = line.open();
+    for (const [at, length] of lengths.entries()) {
+      await turns.next(turn);
+      if (at === 0) most = Math.max(most, ++now);
+      turns.made(length);
+    }
+    now--;
+  };
+  await Promise.all(Array.from({ length: texts }, make));
+  return most;
+}
+
+test.each([
+  ["large pieces", [UNKNOWN_BYTES, UNKNOWN_BYTES, 10], 4, 10],
+  ["large pieces behind a small head", [10, 10, UNKNOWN_BYTES, 10], 4, 10],
+  ["many small pieces", Array.from({ length: 100 }, () => UNKNOWN_BYTES / 16), 32, 70],
+])("texts of %s begin only while there is room", async (_, lengths, least, most) => {
+  const found = await mostAtOnce(new PieceLine(4 * UNKNOWN_BYTES), 200, lengths);
+  expect(found).toBeGreaterThanOrEqual(least);
+  expect(found).toBeLessThanOrEqual(most);
+});
+
+test("a text that is given up, fails, or waits for its client holds up no other", async () => {
+  const line = new PieceLine(UNKNOWN_BYTES);
+  const stalled = line.open();
+  await stalled.next(turn);
+  stalled.made(10 * UNKNOWN_BYTES);
+  await expect(line.open().next(() => Promise.reject(new Error("planted")))).rejects.toThrow("planted");
+  expect(await mostAtOnce(line, 3, [UNKNOWN_BYTES])).toBe(1);
+});
+
+test("texts begin in the order in which they came", async () => {
+  const line = new PieceLine(UNKNOWN_BYTES);
+  const first = gate();
+  const order: number[] = [];
+  const all = [line.open().next(() => first.promise), ...[0, 1, 2].map(async (n) => line.open().next(() => order.push(n)))];
+  await turn();
+  expect(order).toEqual([]);
+  first.resolve();
+  await Promise.all(all);
+  expect(order).toEqual([0, 1, 2]);
+});

@@ -1,0 +1,67 @@
+/**
+ * Limits how many long texts are being made at the same time. Each keeps its last piece while it waits to make the next, and a piece with a
+ * large value has a megabyte. If all took turns from the start, a thousand readers of that value would fill the heap. So further texts begin
+ * only while those that wait keep little. A text that waits for its client does not count, so nobody waits for a slow reader.
+ */
+
+/** Default of the limit. What the pieces were made of is kept too, which is about twice as much again. */
+const BYTES_MAX = 8 * 1024 * 1024;
+/** What a text counts as until the size of its pieces is known, which its first bytes do not tell. */
+export const UNKNOWN_BYTES = 1024 * 1024;
+const TELLING_BYTES = 16 * 1024;
+
+/** The turns of one text. */
+export interface PieceTurns {
+  /**
+   * Waits to make the next piece. The first time, it also waits until the text may begin.
+   * @param turn resolves when it is time
+   */
+  next<T>(turn: () => T | Promise<T>): T | Promise<T>;
+  /** Tells the length of that piece. */
+  made(length: number): void;
+}
+
+/** For a text that keeps nothing, or where there is no limit. */
+export const FREE_TURNS: PieceTurns = { next: (turn) => turn(), made: () => {} };
+
+/** The long texts of one store or member. */
+export class PieceLine {
+  readonly #bytesMax: number;
+  #bytes = 0;
+  /** Those that have not begun, the longest waiting first. */
+  readonly #waiting: (() => void)[] = [];
+
+  constructor(bytesMax = BYTES_MAX) {
+    this.#bytesMax = bytesMax;
+  }
+
+  /** Returns the turns of a new text. It may be given up between any two of them. */
+  open(): PieceTurns {
+    let [hasBegun, all, kept] = [false, 0, UNKNOWN_BYTES];
+    return {
+      next: async (turn) => {
+        const bytes = kept;
+        if (hasBegun || this.#bytes < this.#bytesMax) this.#bytes += bytes;
+        else await new Promise<void>((resolve) => this.#waiting.push(resolve));
+        hasBegun = true;
+        try {
+          return await turn();
+        } finally {
+          this.#release(bytes);
+        }
+      },
+      made: (length) => {
+        all += length;
+        if (all >= TELLING_BYTES) kept = length;
+      },
+    };
+  }
+
+  #release(bytes: number): void {
+    this.#bytes -= bytes;
+    while (this.#bytes < this.#bytesMax && this.#waiting.length > 0) {
+      this.#bytes += UNKNOWN_BYTES;
+      this.#waiting.shift()!();
+    }
+  }
+}
