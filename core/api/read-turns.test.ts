@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { gate } from "../../test/helpers/gate.ts";
 import { settle } from "../../test/helpers/stream-call.ts";
-import { type Asker, ReadTurns, TURN_BYTES } from "./read-turns.ts";
+import { type Asker, GONE_AT_ONCE, ReadTurns, TURN_BYTES } from "./read-turns.ts";
 
 /** A host whose event loop and timers the test moves on. */
 function host() {
@@ -72,4 +72,15 @@ test("nothing is read for a client that is gone, or that does not read its repli
   room.resolve();
   await settle().then(idle);
   expect(done.at(-1)).toBe("slow");
+});
+
+test("reads whose clients are gone end together, and take no turn from those behind them", async () => {
+  const { read, round, idle, done } = host();
+  void read("first", { bytes: TURN_BYTES });
+  const gone = Array.from({ length: GONE_AT_ONCE + 10 }, () => read("gone", { asker: { isGone: () => true } }).catch(() => "ended"));
+  void read("wanted");
+  await round().then(round).then(round);
+  expect(done).toEqual(["first", "wanted"]);
+  expect(new Set(await Promise.all(gone))).toEqual(new Set(["ended"]));
+  await idle();
 });

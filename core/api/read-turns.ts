@@ -17,6 +17,8 @@ const LIGHT_MS = 0.1;
 const BYTES_PER_MS = 64 * 1024;
 /** What a key takes in a reply besides its name and value. */
 const KEY_BYTES = 100;
+/** So many reads whose clients are gone are ended in a turn, which is as many as can begin in one. */
+export const GONE_AT_ONCE = 128;
 /** The size of a reply that uses up all the time, such as one that begins to be made in slices. */
 export const TURN_BYTES = BUSY_MS * BYTES_PER_MS;
 
@@ -57,6 +59,9 @@ export class ReadTurns {
   /** Time of the reads that were mistaken for light ones, and have passed others lately. */
   #mistakenMs = 0;
   #rest: Promise<void> | null = null;
+  /** The reads that wait, the longest first, and the number of pauses that were asked for. There is at least one for each. */
+  readonly #line: { readonly asker: Asker | undefined; readonly resolve: () => void }[] = [];
+  #pauses = 0;
 
   constructor(host: TurnsHost) {
     this.#host = host;
@@ -87,11 +92,29 @@ export class ReadTurns {
 
   async #later<T>(read: Read<T>): Promise<T> {
     for (;;) {
-      await this.#host.pause();
+      await this.#untilTurn(read.asker);
       if (read.asker?.isGone?.() === true) throw errWaitCanceled();
       const wait = this.#rest ?? read.asker?.whenReading?.();
       if (wait === undefined) return this.#now(read);
       await wait;
+    }
+  }
+
+  #untilTurn(asker: Asker | undefined): Promise<void> {
+    const turn = new Promise<void>((resolve) => this.#line.push({ asker, resolve }));
+    if (this.#pauses >= this.#line.length) return turn;
+    this.#pauses++;
+    void this.#host.pause().then(() => this.#giveTurn());
+    return turn;
+  }
+
+  /** Reads whose clients are gone get no turn of their own. They could come faster than turns do, and would fill the heap. */
+  #giveTurn(): void {
+    this.#pauses--;
+    for (let given = 0; given < GONE_AT_ONCE && this.#line.length > 0; given++) {
+      const { asker, resolve } = this.#line.shift()!;
+      resolve();
+      if (asker?.isGone?.() !== true) return;
     }
   }
 
