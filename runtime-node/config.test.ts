@@ -66,7 +66,7 @@ describe("readSettings()", () => {
       "max-request-bytes": 1_572_864,
       "max-txn-ops": 128,
       "max-concurrent-streams": 100_000,
-      "max-connections": 20_000,
+      "max-connections": 0,
       "max-leases": 1_000_000,
       "max-watches": 1_000_000,
       "auto-compaction-mode": "periodic",

@@ -12,7 +12,7 @@ const ANYBODY = {};
 
 /** From now on, the socket notices the end of its client, and is closed after it, in its turn. It counts as destroyed at once, as usual. */
 export function endInTurns(socket: Socket): Socket {
-  socket.push = push;
+  socket.push = pushInTurns;
   socket._destroy = destroy;
   return socket;
 }
@@ -25,7 +25,8 @@ export function withEachInTurns<T>(connections: readonly T[], act: (connection: 
 /** The methods that a socket had before. The replacements are shared, since closures would take memory for each connection. */
 const usual = (socket: Socket): Socket => Object.getPrototypeOf(socket) as Socket;
 
-function push(this: Socket, chunk: unknown, encoding?: BufferEncoding): boolean {
+/** What `endInTurns` makes the method `push` of a socket. */
+export function pushInTurns(this: Socket, chunk: unknown, encoding?: BufferEncoding): boolean {
   if (chunk !== null || turns.take()) return usual(this).push.call(this, chunk, encoding);
   turns.wait(ANYBODY, "end", () => {
     if (this.destroyed) return;

@@ -247,6 +247,7 @@ export class HttpExchange implements ApiRequest {
       if (!bare) head.push("content-length", String(body.length));
       response.writeHead(status, head);
       response.end(bare ? undefined : body, "latin1");
+      if (response.socket === null) this.#direct.buffers.grew(this.#request.socket);
       return;
     }
     response.writeHead(status, head);

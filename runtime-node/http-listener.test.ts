@@ -1,161 +1,20 @@
 import { once } from "node:events";
-import { type Socket, connect } from "node:net";
-import { Duplex } from "node:stream";
-import { text as textOf } from "node:stream/consumers";
 import { setImmediate as turnOfLoop } from "node:timers/promises";
-import { connect as connectTls } from "node:tls";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { HeldBytes } from "../adapters/http2/held-bytes.ts";
 import { TURN_REQUEST_BYTES } from "../adapters/node-turns/large-requests.ts";
 import { TURN_REQUESTS } from "../adapters/node-turns/request-turns.ts";
 import { Access } from "../core/api/access.ts";
-import { tempDir } from "../test/helpers/temp-dir.ts";
-import { TurnCounter } from "../test/helpers/turn-counter.ts";
+import { BODY_MAX, type Client, Fixture, HEAD, UNUSUAL } from "../test/helpers/listener-fixture.ts";
 import { untilTrue } from "../test/helpers/until-ready.ts";
-import type { Refusal } from "./refusal-notices.ts";
-import { ListenerTls } from "./tls/listener-tls.ts";
-import { selfSigned } from "./tls/self-signed.ts";
-import { TlsSource } from "./tls/tls-source.ts";
-import type { ApiRequest, ReplySink, Route } from "../core/api/exchange.ts";
-import { RouteTable } from "../core/api/route-table.ts";
 import { type Bytes, ascii } from "../core/bytes/bytes.ts";
-import { HttpListener, type HttpListenerOptions } from "./http-listener.ts";
-import { readSettings } from "./config.ts";
 import { HEADER_BYTES_MAX, HEADER_LINES_MAX, PIPELINED_MAX } from "./limits.ts";
 
-/** Makes a request one that Node's server handles; see regular-request.ts. */
-const UNUSUAL = "Trailer: a\r\n";
-const BODY_MAX = 10_000;
-const PIECE_BYTES = 100_000;
-const TEXT = Object.freeze({ "content-type": "text/plain" });
-
-/** State that the handlers of the tests share. */
-class Fixture {
-  readonly seen: ApiRequest[] = [];
-  readonly turns = new TurnCounter();
-  readonly errors: unknown[] = [];
-  readonly sinks: ReplySink[] = [];
-  closed = 0;
-  /** Pieces of the last reply that was made in pieces, and whether its source has ended. */
-  pieces = { made: 0, ended: false };
-  release: (() => void)[] = [];
-  listener!: HttpListener;
-  port = 0;
-
-  async start(options: Partial<HttpListenerOptions> = {}): Promise<void> {
-    const route = (path: string, handle: Route["handle"], kind: Route["kind"] = "unary"): Route => ({ method: "*", path, kind, handle });
-    const table = new RouteTable([
-      route("/echo", (request) => {
-        this.seen.push(request);
-        this.turns.count();
-        return { status: 200, headers: TEXT, body: `${request.method} ${request.query} ${request.body}` as Bytes };
-      }),
-      route("/v3/kv/throws", () => {
-        throw new Error("planted");
-      }),
-      route("/v2/keys/rejects", () => Promise.reject(new Error("planted too"))),
-      route("/later", async (request) => {
-        if (request.query === "ordered") request.keepOrder?.();
-        await new Promise<void>((resolve) => this.release.push(resolve));
-        return { status: 200, headers: TEXT, body: ascii(`later ${request.query}`) };
-      }),
-      route("/watch", () => ({
-        status: 200,
-        headers: TEXT,
-        body: (sink) => {
-          this.sinks.push(sink);
-          sink.onClose(() => this.closed++);
-        },
-      })),
-      route("/pieces", ({ query }) => ({ status: 200, headers: TEXT, body: this.makePieces(Number(query)) })),
-      route(
-        "/upload",
-        async (request) => {
-          let bytes = 0;
-          for await (const chunk of request.chunks!) bytes += chunk.length;
-          return { status: 200, headers: TEXT, body: ascii(String(bytes)) };
-        },
-        "stream",
-      ),
-    ]);
-    this.listener = new HttpListener({
-      table,
-      access: new Access({ corsOrigins: ["*"], hosts: ["*"] }),
-      bodyBytesMax: BODY_MAX,
-      connectionsMax: 100,
-      room: new HeldBytes(Infinity),
-      fallback: (_request, response) => void response.writeHead(404).end("fallback"),
-      onError: (error) => this.errors.push(error),
-      ...options,
-    });
-    this.port = await this.listener.listen("127.0.0.1", 0);
-  }
-
-  open(): Client {
-    return new Client(this.port);
-  }
-
-  /** @param count number of pieces; if it is negative, the source fails after them */
-  async *makePieces(count: number): AsyncGenerator<Bytes, void, void> {
-    const pieces = { made: 0, ended: false };
-    this.pieces = pieces;
-    try {
-      for (; pieces.made < Math.abs(count); pieces.made++) {
-        yield ascii(`<${pieces.made}>`.padEnd(PIECE_BYTES, "."));
-        await turnOfLoop();
-      }
-      if (count < 0) throw new Error("planted");
-    } finally {
-      pieces.ended = true;
-    }
-  }
-}
-
-/** A raw connection that sends given bytes and records the response. */
-class Client {
-  readonly socket: Socket;
-  received = "";
-  ended = false;
-
-  constructor(port: number) {
-    this.socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
-    this.socket.on("data", (chunk) => (this.received += chunk.toString("latin1")));
-    this.socket.on("error", () => (this.ended = true)); // a reset is an end too
-    this.socket.on("end", () => (this.ended = true));
-    this.socket.on("close", () => (this.ended = true));
-  }
-
-  send(text: string): this {
-    this.socket.write(text, "latin1");
-    return this;
-  }
-
-  async until(condition: () => boolean, what: string): Promise<void> {
-    await untilTrue(condition, { what: () => `${what}; received: ${this.received.slice(0, 500)}` });
-  }
-
-  receive(text: string): Promise<void> {
-    return this.until(() => this.received.includes(text), JSON.stringify(text));
-  }
-
-  untilEnded(): Promise<void> {
-    return this.until(() => this.ended, "end");
-  }
-}
-
-const HEAD = "Host: x\r\n";
 let fixture = new Fixture();
-const clients: Client[] = [];
-const open = (): Client => {
-  const client = fixture.open();
-  clients.push(client);
-  return client;
-};
+const open = (): Client => fixture.open();
 
 afterEach(async () => {
-  for (const resolve of fixture.release) resolve();
-  for (const client of clients.splice(0)) client.socket.destroy();
-  await fixture.listener.close();
+  await fixture.close();
   fixture = new Fixture();
 });
 
@@ -405,69 +264,6 @@ describe("bounds", () => {
     await client.receive("HTTP/1.1 408 ");
     await client.untilEnded();
     expect(fixture.seen).toEqual([]);
-  });
-
-  /** Listens over TLS with a self-signed certificate. @returns the refused connections */
-  async function startTls(options: Partial<HttpListenerOptions>): Promise<Refusal[]> {
-    const files = await selfSigned({ directory: tempDir("tls"), hosts: [], validYears: 1, nowMs: Date.now() });
-    const source = new TlsSource({
-      name: "clients",
-      files: { cert: { flag: "cert-file", path: files.cert }, key: { flag: "key-file", path: files.key } },
-      base: {},
-      notice: () => {},
-      nowMs: Date.now,
-    });
-    const refusals: Refusal[] = [];
-    await fixture.start({
-      tls: new ListenerTls(source, readSettings({}, {})),
-      onRefused: (refusal) => refusals.push(refusal),
-      ...options,
-    });
-    return refusals;
-  }
-  const HALF_A_HELLO = "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03";
-
-  test("over TLS, missing and incomplete handshakes are disconnected and logged", async () => {
-    const refusals = await startTls({ times: { handshake: 60 } });
-    const clients = [open(), open().send(HALF_A_HELLO)];
-    await Promise.all(clients.map((client) => client.untilEnded()));
-    const refusal = { remote: "127.0.0.1", reason: expect.stringContaining("TLS: ") };
-    await expect.poll(() => refusals).toEqual([refusal, refusal]);
-    expect(clients.map(({ received }) => received).join("")).not.toContain("HTTP");
-  });
-
-  test.each(["", UNUSUAL])("over TLS, a client that half-closes the connection after a request gets the reply (%j)", async (more) => {
-    await startTls({});
-    const socket = connectTls({ port: fixture.port, host: "127.0.0.1", rejectUnauthorized: false });
-    socket.end(`GET /later?half HTTP/1.1\r\n${HEAD}${more}\r\n`);
-    const received = textOf(socket);
-    await Promise.all([once(socket, "finish"), expect.poll(() => fixture.release.length).toBe(1)]);
-    await turnOfLoop();
-    fixture.release[0]!();
-    expect(await received).toContain("later half");
-  });
-
-  test("over TLS, greetings that arrive together are answered in turns", async () => {
-    const count = 3 * TURN_REQUESTS;
-    await startTls({ connectionsMax: count });
-    const hello = await new Promise<Buffer>((resolve) => connectTls({ socket: new Duplex({ read: () => {}, write: resolve }) }));
-    const crowd = Array.from({ length: count }, open);
-    await expect.poll(() => fixture.listener.connections()).toBe(count);
-    const answers = crowd.map(({ socket }) => once(socket, "data").then(() => fixture.turns.count()));
-    for (const { socket } of crowd) socket.write(hello);
-    await Promise.all(answers);
-    expect(fixture.turns.most).toBeLessThanOrEqual(2 * TURN_REQUESTS);
-  });
-
-  test("over TLS, handshakes count as connections, and close() does not wait for them", async () => {
-    await startTls({ connectionsMax: 2, times: { grace: 20, handshake: 600_000 } });
-    const [silent, begun] = [open(), open().send(HALF_A_HELLO)];
-    await expect.poll(() => fixture.listener.connections()).toBe(2);
-    await open().untilEnded();
-    expect(fixture.listener.counts.connectionsDropped).toBe(1);
-    expect([silent.ended, begun.ended]).toEqual([false, false]);
-    await fixture.listener.close();
-    await Promise.all([silent.untilEnded(), begun.untilEnded()]);
   });
 
   test("incomplete headers are refused after a timeout", async () => {

@@ -16,7 +16,8 @@ import { Begun, FREE_BYTES, type Room } from "../core/api/room.ts";
 import type { RouteTable } from "../core/api/route-table.ts";
 import { casedAs } from "./header-case.ts";
 import { Arrivals } from "./arrivals.ts";
-import { endInTurns } from "./end-in-turns.ts";
+import type { ConnectionBuffers, Keeper } from "./connection-buffers.ts";
+import { endInTurns, withEachInTurns } from "./end-in-turns.ts";
 import { handshakesInTurns } from "./handshakes-in-turns.ts";
 import { hostOf, sharesPorts } from "./host.ts";
 import { HttpExchange, type ResponseSink, headerOf, pageRequestOf } from "./http-exchange.ts";
@@ -40,6 +41,7 @@ import type { ServedNamespaces } from "./namespaces.ts";
 import type { Refusal } from "./refusal-notices.ts";
 import { RegularServer } from "./regular-server.ts";
 import { baseOf } from "./request-base.ts";
+import { ServerBuffers, headBytesOf } from "./server-buffers.ts";
 import { removeAbandoned } from "./socket-file.ts";
 import { type WebSockets, refuseSocket } from "./web-sockets.ts";
 import type { ListenerTls } from "./tls/listener-tls.ts";
@@ -52,12 +54,13 @@ export interface HttpListenerOptions {
   readonly connectionsMax: number;
   /** For bodies and messages that are incomplete, and for long headers. */
   readonly room: Room;
+  readonly buffers: ConnectionBuffers;
   /** Answers requests that no route in the table matches. */
   readonly fallback: (request: IncomingMessage, response: ServerResponse) => void;
   /** Called with errors that handlers throw. */
   readonly onError: (error: unknown, request: Pick<ApiRequest, "method" | "path" | "source">) => void;
   /** Handles HTTP/2 connections. Default: HTTP/2 is not supported. */
-  readonly onHttp2?: (socket: Socket, arrivals: Arrivals) => void;
+  readonly onHttp2?: (socket: Socket, arrivals: Arrivals) => Keeper | undefined;
   /** Handles TLS connections to a plain port; see {@link HttpListener.take}. Default: they are refused. */
   readonly onTls?: (socket: Socket) => void;
   /** Handles requests for WebSockets. Default: WebSockets are not supported. */
@@ -100,6 +103,7 @@ const TIMES: ListenerTimes = {
 /** What an exchange needs from its listener. */
 export interface DirectPath {
   readonly room: Room;
+  readonly buffers: ConnectionBuffers;
   readonly bodyBytesMax: number;
   readonly onError: HttpListenerOptions["onError"];
   readonly largeRequests: LargeRequests;
@@ -124,6 +128,7 @@ export interface ListenerCounts {
 
 export class HttpListener implements DirectPath {
   readonly room: Room;
+  readonly buffers: ConnectionBuffers;
   readonly bodyBytesMax: number;
   readonly onError: HttpListenerOptions["onError"];
   readonly counts: ListenerCounts = { connectionsDropped: 0, clientErrors: 0, openStreams: 0 };
@@ -139,6 +144,8 @@ export class HttpListener implements DirectPath {
   readonly #heads = new WeakMap<object, readonly string[]>();
   /** Number of pipelined requests whose replies wait for earlier ones. */
   readonly #queued = new WeakMap<Socket, number>();
+  /** Of the connections that the fast path has left to Node's server. */
+  readonly #kept = new WeakMap<Socket, ServerBuffers>();
   /** Requests with an incomplete body. They are checked periodically, which is cheaper than one timer for each. */
   readonly #bodies = new Set<HttpExchange>();
   /** Number of periodic checks so far. */
@@ -157,12 +164,14 @@ export class HttpListener implements DirectPath {
     this.#times = { ...TIMES, ...options.times };
     this.bodyBytesMax = options.bodyBytesMax;
     this.room = options.room;
+    this.buffers = options.buffers;
     this.onError = options.onError;
     const { table, access, tls } = options;
     const arrivals = new Arrivals(() => performance.now());
     this.#regular = new RegularServer({
       arrivals,
       room: options.room,
+      buffers: options.buffers,
       turns: this.#turns,
       largeRequests: this.largeRequests,
       table,
@@ -187,8 +196,8 @@ export class HttpListener implements DirectPath {
     // Bun handles all requests itself, and would do so in addition.
     if (sharesPorts(host)) {
       this.#closeUnknown = splitProtocols(server, options.tls !== undefined, {
-        onHttp1: (socket, toServer) => this.#regular.serve(socket, toServer),
-        ...(options.onHttp2 === undefined ? {} : { onHttp2: (socket) => options.onHttp2!(socket, arrivals) }),
+        onHttp1: (socket, toServer) => this.#regular.serve(socket, () => this.#handOver(socket, toServer)),
+        ...(options.onHttp2 === undefined ? {} : { onHttp2: (socket) => this.buffers.keptBy(socket, options.onHttp2!(socket, arrivals)) }),
         ...(options.onTls === undefined ? {} : { onTls: options.onTls }),
         firstBytesTimeoutMs: this.#times.idle,
         onSilent: () => void this.counts.clientErrors++,
@@ -200,6 +209,8 @@ export class HttpListener implements DirectPath {
       onUpgrade(server, {
         isWanted: (request) => this.#becomesSocket(request),
         take: (request, socket, head) => {
+          const kept = this.#kept.get(request.socket);
+          if (kept !== undefined) socket.off("data", kept.arrives);
           if (this.#holdHead(request)) options.webSockets!.take(request, socket, head, this.certificateNameOf(request));
           else
             refuseSocket(
@@ -211,16 +222,26 @@ export class HttpListener implements DirectPath {
     }
     server.prependListener("connection", (socket: Socket) => {
       arrivals.arrived();
-      if (sharesPorts(host)) endInTurns(socket);
+      if (sharesPorts(host)) this.buffers.watch(endInTurns(socket));
       this.#incoming.add(socket);
       socket.once("close", () => this.#incoming.delete(socket));
     });
     server.prependListener("secureConnection", (socket: Socket) => {
       this.#secure.add(endInTurns(socket));
+      if (sharesPorts(host)) this.buffers.watch(socket);
+      if (host.name === "Node") this.buffers.tlsWrites.watch(socket);
       socket.once("close", () => this.#secure.delete(socket));
     });
     this.#server = server;
     this.#looking = setInterval(() => this.#look(), this.#times.check).unref();
+  }
+
+  #handOver(socket: Socket, toServer: (socket: Socket) => void): void {
+    const kept = new ServerBuffers();
+    this.#kept.set(socket, kept);
+    this.buffers.keptBy(socket, kept);
+    socket.prependListener("data", kept.arrives);
+    toServer(socket);
   }
 
   #createServer(tls: ListenerTls | undefined): HttpServer | HttpsServer {
@@ -363,7 +384,9 @@ export class HttpListener implements DirectPath {
   }
 
   #handle(request: IncomingMessage, response: ServerResponse): void {
+    this.#kept.get(request.socket)?.began(request, response);
     if (response.socket !== null) return this.#inTurn(request, response);
+    this.buffers.grew(request.socket);
     if (this.#countQueued(request.socket, response)) this.pipelines.enter(request.socket, () => this.#inTurn(request, response));
   }
 
@@ -404,8 +427,9 @@ export class HttpListener implements DirectPath {
   }
 
   /** Counts long headers, which a request keeps while it waits or streams. @returns false if there is no room for them */
-  #holdHead({ url = "", rawHeaders, socket }: IncomingMessage, response?: ServerResponse): boolean {
-    const bytes = rawHeaders.reduce((sum, { length }) => sum + length, url.length);
+  #holdHead(request: IncomingMessage, response?: ServerResponse): boolean {
+    const { socket } = request;
+    const bytes = headBytesOf(request);
     if (bytes <= FREE_BYTES || socket.destroyed) return true;
     const head = new Begun(this.room);
     if (!head.add(bytes)) return false;
@@ -472,6 +496,7 @@ export class HttpListener implements DirectPath {
   #look(): void {
     this.#regular.check();
     this.#lookForSlowBodies();
+    withEachInTurns(this.buffers.deaf(this.#times.body), (socket) => socket.destroy());
   }
 
   #lookForSlowBodies(): void {

@@ -8,6 +8,7 @@ import { KIND } from "../adapters/http2/header-field.ts";
 import type { Http2Stream, StreamHandler } from "../adapters/http2/http2-stream.ts";
 import { type Bytes, EMPTY } from "../core/bytes/bytes.ts";
 import { whenAborted } from "../core/recipes/when-aborted.ts";
+import type { ConnectionBuffers } from "./connection-buffers.ts";
 
 /** Answers a request. Its socket tells who sent it. */
 export type FetchHandler = (request: Request, socket: Socket, limits?: RequestLimits) => Response | Promise<Response>;
@@ -18,10 +19,14 @@ const OF_HTTP1 = new Set(["connection", "keep-alive", "proxy-connection", "trans
 const OVER = new DOMException("the client has cancelled the request", "AbortError");
 const REFUSED = { status: 400, headers: { "content-type": "text/plain; charset=utf-8" } };
 
-/** @param onError called with an error of the handler. The client gets a reset */
-export function answerHttp2(handler: FetchHandler, onError: (error: unknown, request: { method: string; path: string }) => void) {
+/** @param onError called with an error of the handler. The client gets a reset @param buffers counts the replies that are not read */
+export function answerHttp2(
+  handler: FetchHandler,
+  onError: (error: unknown, request: { method: string; path: string }) => void,
+  buffers?: Pick<ConnectionBuffers, "hold">,
+) {
   return (stream: Http2Stream, socket: Socket, limits?: RequestLimits): void => {
-    const exchange = new Exchange(stream);
+    const exchange = new Exchange(stream, (bytes) => buffers?.hold(socket, bytes));
     exchange
       .run((request) => handler(request, socket, limits && { ...limits, whenReading: () => exchange.orOver(limits.whenReading?.()) }))
       .catch((error: unknown) => {
@@ -31,14 +36,18 @@ export function answerHttp2(handler: FetchHandler, onError: (error: unknown, req
   };
 }
 
+type Hold = (bytes: number) => (() => void) | undefined;
+
 class Exchange implements StreamHandler {
   readonly #stream: Http2Stream;
+  readonly #hold: Hold;
   readonly #gone = new AbortController();
   #body: ReadableStreamDefaultController<Uint8Array> | null = null;
   #wake: (() => void) | null = null;
 
-  constructor(stream: Http2Stream) {
+  constructor(stream: Http2Stream, hold: Hold) {
     this.#stream = stream;
+    this.#hold = hold;
     stream.handler = this;
     stream.resetsLate = true;
   }
@@ -56,7 +65,7 @@ class Exchange implements StreamHandler {
     } catch {
       return this.#send(new Response("400 Bad Request\n", REFUSED)); // such as the method CONNECT
     }
-    await this.#send(await answer(request));
+    return this.#send(await answer(request));
   }
 
   /** Ends a wait with the stream at the latest, so that the handler can let go of what it holds. */
@@ -124,16 +133,25 @@ class Exchange implements StreamHandler {
       await body?.cancel();
       return;
     }
-    const reader = body.getReader();
+    return this.#sendBody(body.getReader());
+  }
+
+  /** Keeps neither the response nor a chunk while it waits, since each may have a copy of a large value. */
+  async #sendBody(reader: ReadableStreamDefaultReader<Uint8Array>): Promise<void> {
+    const stream = this.#stream;
     for (;;) {
-      const { done, value } = await reader.read();
+      const isDone = await reader.read().then<boolean | void>(({ done, value }) => done || this.#write(value));
       if (stream.isOver) return reader.cancel();
-      if (done) return stream.end(EMPTY);
-      const data = Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString("latin1") as Bytes;
-      if (stream.write(data)) continue;
-      if (stream.isOverLimit) stream.reset(CODE.enhanceYourCalm);
-      await this.#room();
+      if (isDone === true) return stream.end(EMPTY);
     }
+  }
+
+  /** @returns a promise if the client has to read before more is written */
+  #write({ buffer, byteOffset, byteLength }: Uint8Array): Promise<void> | undefined {
+    const stream = this.#stream;
+    if (stream.write(Buffer.from(buffer, byteOffset, byteLength).toString("latin1") as Bytes)) return undefined;
+    if (stream.isOverLimit) stream.reset(CODE.enhanceYourCalm);
+    return stream.isOver ? undefined : this.#room().then(this.#hold(byteLength));
   }
 
   /** Resolves when the client has read what was sent, or is gone. */

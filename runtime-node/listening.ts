@@ -4,6 +4,7 @@ import type { App, createApp } from "../core/api/create-app.ts";
 import { type ClientUrl, addressesOf } from "./client-url.ts";
 import { fetchFallback } from "./fetch-fallback.ts";
 import { HttpListener, type HttpListenerOptions } from "./http-listener.ts";
+import type { MemoryShares } from "./memory.ts";
 import type { ServedNamespaces } from "./namespaces.ts";
 import type { Refusal } from "./refusal-notices.ts";
 import type { Settings } from "./settings.ts";
@@ -17,6 +18,7 @@ interface ListenOptions {
   readonly connectionsMax: number;
   /** For all together. */
   readonly room: HttpListenerOptions["room"];
+  readonly buffers: HttpListenerOptions["buffers"];
   readonly shared: Pick<Parameters<typeof createApp>[0], "bodyBytesMax" | "onError">;
   /** New listeners are added to it. */
   readonly listeners: HttpListener[];
@@ -28,11 +30,15 @@ interface ListenOptions {
   readonly onDropped: (reason: string) => void;
 }
 
-/** What `--max-connections` and the file descriptors for clients allow each address. */
-export function connectionsMaxOf(settings: Settings, descriptors: number): number {
+/**
+ * What `--max-connections` and the file descriptors for clients allow each address.
+ * @param fitting what the memory can hold, which is the default
+ */
+export function connectionsMaxOf(settings: Settings, descriptors: number, fitting: MemoryShares["connections"]): number {
   const { "listen-client-http-urls": others = [], "listen-metrics-urls": metrics = [] } = settings;
-  const addresses = addressesOf([...settings["listen-client-urls"], ...others, ...metrics]).length;
-  return Math.min(settings["max-connections"], Math.max(1, Math.floor(descriptors / addresses)));
+  const addresses = addressesOf([...settings["listen-client-urls"], ...others, ...metrics]);
+  const wanted = settings["max-connections"] || (addresses.some(({ secure }) => secure) ? fitting.secure : fitting.plain);
+  return Math.min(wanted, Math.max(1, Math.floor(descriptors / addresses.length)));
 }
 
 /** Opens addresses. @returns them with the ports that the system has chosen */
@@ -47,6 +53,7 @@ export async function listenOn(options: ListenOptions) {
       onError: shared.onError,
       connectionsMax,
       room: options.room,
+      buffers: options.buffers,
       fallback,
       ...(onHttp2 === undefined ? {} : { onHttp2 }),
       ...(webSockets === undefined ? {} : { webSockets }),

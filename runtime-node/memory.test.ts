@@ -45,3 +45,12 @@ test.each([
   const { leases, items, calls } = sharesOf({ totalBytes: total * MIB, heapBytes: heap * MIB });
   expect([leases, items, calls]).toEqual(expected);
 });
+
+test.each([
+  [512, 259, [16_384, 3_276, 64]],
+  [2_048, 1_048, [20_000, 13_107, 256]],
+  [16_384, 128, [8_192, 8_192, 64]],
+])("with %d MiB and a heap of %d, connections without and with TLS and the MiB of their buffers are %j", (total, heap, expected) => {
+  const { connections, connectionBytes } = sharesOf({ totalBytes: total * MIB, heapBytes: heap * MIB });
+  expect([connections.plain, connections.secure, connectionBytes / MIB]).toEqual(expected);
+});

@@ -43,6 +43,12 @@ const CALL_BYTES = 16 * 1024;
 const LEASE_HEAP_BYTES = 512;
 /** Above it, other resources are used up first. */
 const CALLS_MAX = 1_000_000;
+/** The same for connections. One takes 3 to 12 KiB. With TLS it takes 50 KiB, and 110 KiB after a large request. */
+const CONNECTION_BYTES = 32 * 1024;
+const SECURE_CONNECTION_BYTES = 160 * 1024;
+const CONNECTIONS_MAX = 20_000;
+/** For the buffers of connections, which are mostly outside of the heap. */
+const CONNECTION_BUFFERS_PART = 1 / 8;
 const BUFFERED_PART = 1 / 8;
 const BUFFERED_BYTES_MAX = 1024 * MIB;
 const KEPT_PART = 1 / 32;
@@ -74,6 +80,10 @@ export interface MemoryShares {
   readonly bufferedBytes: number;
   /** What replies keep in the heap while they are made in slices. */
   readonly keptBytes: number;
+  /** Number of connections to an address, without and with TLS. */
+  readonly connections: { readonly plain: number; readonly secure: number };
+  /** What all connections keep in their buffers. */
+  readonly connectionBytes: number;
 }
 
 /** The limits of this process, set by its control group, by the machine, and by `--max-old-space-size`. */
@@ -112,6 +122,11 @@ export function sharesOf({ totalBytes, heapBytes }: Memory): MemoryShares {
     calls: Math.min(CALLS_MAX, Math.floor(forClients / CALL_BYTES)),
     bufferedBytes: Math.min(BUFFERED_BYTES_MAX, Math.floor(forClients * BUFFERED_PART)),
     keptBytes: Math.min(REPLY_MEMORY_BYTES, Math.floor(Math.min(totalBytes, heapBytes) * KEPT_PART)),
+    connections: {
+      plain: Math.min(CONNECTIONS_MAX, Math.floor(forClients / CONNECTION_BYTES)),
+      secure: Math.min(CONNECTIONS_MAX, Math.floor(forClients / CONNECTION_BYTES), Math.floor(totalBytes / SECURE_CONNECTION_BYTES)),
+    },
+    connectionBytes: Math.floor(Math.min(totalBytes * CONNECTION_BUFFERS_PART, heapBytes / 2)),
   };
 }
 

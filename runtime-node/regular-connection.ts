@@ -26,6 +26,7 @@ import { type Bytes, EMPTY } from "../core/bytes/bytes.ts";
 import { freeMemory } from "../core/bytes/free-memory.ts";
 import { isQuorateError } from "../core/errors.ts";
 import type { Arrivals } from "./arrivals.ts";
+import type { Keeper } from "./connection-buffers.ts";
 import { KEEP_ALIVE } from "./limits.ts";
 import { STATUS_CODES } from "./node-http.ts";
 import { hasLeft } from "./half-closed.ts";
@@ -69,7 +70,7 @@ export interface RegularHost {
   streams(sink: ReplySink): () => void;
 }
 
-export class RegularConnection {
+export class RegularConnection implements Keeper {
   readonly socket: Socket;
   /** A request whose body is not complete. End it when the socket is closed. */
   readonly begun: Begun;
@@ -131,6 +132,10 @@ export class RegularConnection {
   /** Whether nothing is being answered, and no part of a request has arrived. */
   get isIdle(): boolean {
     return !this.isBusy && this.#text === "";
+  }
+
+  get keptBytes(): number {
+    return this.#text.length;
   }
 
   get isBusy(): boolean {

@@ -4,6 +4,7 @@ import { LargeRequests } from "../adapters/node-turns/large-requests.ts";
 import type { Access } from "../core/api/access.ts";
 import type { ApiReply, ReplySink } from "../core/api/exchange.ts";
 import type { RouteTable, TableRoute } from "../core/api/route-table.ts";
+import type { ConnectionBuffers } from "./connection-buffers.ts";
 import { withEachInTurns } from "./end-in-turns.ts";
 import { casedAs } from "./header-case.ts";
 import type { ServedNamespaces } from "./namespaces.ts";
@@ -18,6 +19,7 @@ export interface RegularServerOptions extends Pick<
   readonly table: RouteTable;
   readonly access: Access;
   readonly isTls: boolean;
+  readonly buffers: ConnectionBuffers;
   /** Requests for namespaces are left to Node. */
   readonly namespaces?: Pick<ServedNamespaces, "isElsewhere">;
   /** Maximum size of a request body. */
@@ -73,6 +75,7 @@ export class RegularServer implements RegularHost {
       readInTurns(left, this.turns);
     });
     connection.checked = this.#checks;
+    this.#options.buffers.keptBy(socket, connection);
     this.#connections.add(connection);
     socket.once("close", () => {
       this.#connections.delete(connection);

@@ -51,6 +51,7 @@ import { hostOf, lackOf, refuseOn, servesGrpc } from "./host.ts";
 import { consoleFiles } from "./console-files.ts";
 import type { HttpListener } from "./http-listener.ts";
 import { BODY_TIMEOUT_MS, bodyBytesMaxFor, namespacesMaxFor } from "./limits.ts";
+import { ConnectionBuffers } from "./connection-buffers.ts";
 import { connectionsMaxOf, listenOn, sumOf } from "./listening.ts";
 import { logLevelRoute } from "./log-level-route.ts";
 import { type Logger, createLogger, noticesTo } from "./logger.ts";
@@ -159,7 +160,8 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
   const limits = {
     leases: Math.min(settings["max-leases"], shares.leases),
     watches: Math.min(settings["max-watches"], shares.items),
-    connections: connectionsMaxOf(settings, descriptors.clients),
+    connections: connectionsMaxOf(settings, descriptors.clients, shares.connections),
+    connection_bytes: shares.connectionBytes,
     auth_bytes: shares.authBytes,
     calls: shares.calls,
     buffered_bytes: shares.bufferedBytes,
@@ -209,6 +211,14 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
   const listeners: HttpListener[] = [];
   let grpc: GrpcServer | null = null;
   const room = new HeldBytes(limits.incomplete_bytes);
+  const onFull = minuteNotices(
+    (reason, connections) => onNotice("warn", "closed client connections", { connections, reason }),
+    () => clock.monotonicMs(),
+  );
+  const buffers = new ConnectionBuffers({
+    bytesMax: limits.connection_bytes,
+    onClosed: () => onFull("unread replies and waiting requests have filled the buffers of connections"),
+  });
   const replyMemory = new ReplyMemory(shares.keptBytes);
   const guard = new MemoryGuard({
     memory,
@@ -358,7 +368,7 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
       table: app.table,
       health: app.healthCounts,
       limits,
-      usage: () => usageOf({ replica, grpc: grpc!, listeners, replyMemory, room }),
+      usage: () => usageOf({ replica, grpc: grpc!, listeners, replyMemory, room, buffers }),
       version,
       etcdVersion: ETCD_VERSION,
       listeners: () => sumOf(listeners),
@@ -375,14 +385,14 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
       clientCalls: () => grpc!.clientCalls(),
       v2: views.v2Counters,
     });
-    grpc = grpcServer({ settings, views, member, authenticator, logger, tls, served: app, shared, limits, namespaces });
+    grpc = grpcServer({ settings, views, member, authenticator, logger, tls, served: app, shared, limits, namespaces, buffers });
     const { accept } = grpc;
     const onRefused = refusalNotices(
       (refusal) => onNotice("warn", "refused a client connection", { ...refusal }),
       () => clock.monotonicMs(),
     );
     const sockets = socketsOf(app, views.sockets, shared.onError);
-    webSockets = new WebSockets({ sockets, access: app.access, every, onError: shared.onError, namespaces });
+    webSockets = new WebSockets({ sockets, access: app.access, buffers, every, onError: shared.onError, namespaces });
     const onDropped = minuteNotices(
       (reason, connections) => onNotice("warn", "closed new client connections at once", { connections, reason }),
       () => clock.monotonicMs(),
@@ -390,6 +400,7 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
     const listening = {
       connectionsMax: limits.connections,
       room,
+      buffers,
       shared,
       listeners,
       onRefused,
@@ -473,10 +484,23 @@ interface GrpcOptions {
   readonly served: App;
   readonly shared: Pick<Parameters<typeof createApp>[0], "onError">;
   readonly limits: { readonly calls: number; readonly buffered_bytes: number };
+  readonly buffers: ConnectionBuffers;
   readonly namespaces: ServedNamespaces | undefined;
 }
 
-function grpcServer({ settings, views, member, authenticator, logger, tls, served, shared, limits, namespaces }: GrpcOptions): GrpcServer {
+function grpcServer({
+  settings,
+  views,
+  member,
+  authenticator,
+  logger,
+  tls,
+  served,
+  shared,
+  limits,
+  namespaces,
+  buffers,
+}: GrpcOptions): GrpcServer {
   const { services, watch } = views;
   return new GrpcServer({
     member,
@@ -492,10 +516,14 @@ function grpcServer({ settings, views, member, authenticator, logger, tls, serve
     certificateNameOf: (socket) => tls?.certificateNameOf(socket),
     refusePage: (request) => served.access.refusePage(request),
     storeOf: (head) => namespaces?.ofCall(head),
-    onOther: answerHttp2((request, socket, its) => {
-      const answer = (from: Request, { app } = served) => app.fetch(from, { ...factsOf(socket, tls), ...its });
-      return namespaces === undefined ? answer(request) : namespaces.fetch(request, answer);
-    }, shared.onError),
+    onOther: answerHttp2(
+      (request, socket, its) => {
+        const answer = (from: Request, { app } = served) => app.fetch(from, { ...factsOf(socket, tls), ...its });
+        return namespaces === undefined ? answer(request) : namespaces.fetch(request, answer);
+      },
+      shared.onError,
+      buffers,
+    ),
     isEndless: ({ method, path }) => {
       // Namespaces have the same routes.
       const within = namespaces === undefined ? path : path.replace(/^\/ns\/[^/?]*/, "");

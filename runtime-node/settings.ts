@@ -226,10 +226,10 @@ const SETTINGS = {
       .describe(
         "Watches on this member. With little memory, the limit is lower: one for each 4 KiB, or 2 KiB of heap. A watch counts once more for each KiB of its key.",
       ),
-    "max-connections": whole(1, 1_000_000)
-      .default(20_000)
+    "max-connections": whole(0, 1_000_000)
+      .default(0)
       .describe(
-        "Client connections to each address. Further ones are closed at once. The limit is lower if the system allows fewer open files (`ulimit -n`).",
+        "Client connections to each address. Further ones are closed at once. 0 means 20,000, but at most one for each 32 KiB of memory, or 160 KiB if an address has TLS. The limit is lower if the system allows fewer open files (`ulimit -n`).",
       ),
   },
   Compaction: {

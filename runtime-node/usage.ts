@@ -4,6 +4,7 @@ import type { HeldBytes } from "../adapters/http2/held-bytes.ts";
 import type { Usage } from "../adapters/prometheus/limit-metrics.ts";
 import type { ReplyMemory } from "../core/api/reply-memory.ts";
 import type { Replica } from "../core/replica/replica.ts";
+import type { ConnectionBuffers } from "./connection-buffers.ts";
 import type { HttpListener } from "./http-listener.ts";
 
 interface Users {
@@ -13,10 +14,11 @@ interface Users {
   readonly replyMemory: ReplyMemory;
   /** Of all listeners for HTTP/1.1. */
   readonly room: HeldBytes;
+  readonly buffers: ConnectionBuffers;
 }
 
 /** By the names of the limits. Each address has a limit of connections of its own, so the busiest one counts. */
-export async function usageOf({ replica, grpc, listeners, replyMemory, room }: Users): Promise<Record<string, Usage>> {
+export async function usageOf({ replica, grpc, listeners, replyMemory, room, buffers }: Users): Promise<Record<string, Usage>> {
   const connections = await Promise.all(listeners.map((listener) => listener.connections()));
   const { calls, callsRefused, unsentBytes } = grpc.usage;
   return {
@@ -25,6 +27,7 @@ export async function usageOf({ replica, grpc, listeners, replyMemory, room }: U
     calls: { used: calls, refused: callsRefused },
     buffered_bytes: { used: unsentBytes },
     incomplete_bytes: { used: room.bytes },
+    connection_bytes: { used: buffers.bytes, refused: buffers.closed },
     kept_reply_bytes: { used: replyMemory.bytes },
   };
 }

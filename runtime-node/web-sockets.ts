@@ -8,6 +8,7 @@ import { FairShare } from "../core/api/fair-share.ts";
 import type { TextSocket } from "../core/api/v1/watch-socket.ts";
 import { EMPTY } from "../core/bytes/bytes.ts";
 import { InvariantError } from "../core/invariant.ts";
+import type { ConnectionBuffers, Keeper } from "./connection-buffers.ts";
 import type { ServedNamespaces } from "./namespaces.ts";
 import { withEachInTurns } from "./end-in-turns.ts";
 import { headerOf, pageRequestOf } from "./http-exchange.ts";
@@ -22,6 +23,8 @@ const MESSAGES_AT_ONCE = 128;
 const PING_MS = 30_000;
 /** Source: RFC 6455 section 7.4.1. */
 const GOING_AWAY = 1001;
+/** What a client's ping or pong has besides its data: two bytes and the mask (RFC 6455 section 5.2). */
+const CONTROL_HEAD_BYTES = 6;
 
 /** The routes that serve WebSockets. */
 interface Sockets {
@@ -34,6 +37,7 @@ const NO_SOCKETS: Sockets = { isAt: () => false, open: () => Promise.reject(new 
 export interface WebSocketsOptions {
   readonly sockets: Sockets;
   readonly access: Access;
+  readonly buffers: Pick<ConnectionBuffers, "keptBy">;
   /** Serves requests for other stores than the default one. */
   readonly namespaces?: Pick<ServedNamespaces, "of"> | undefined;
   readonly every: (ms: number, act: () => void) => () => void;
@@ -86,6 +90,7 @@ export class WebSockets {
     const server = await (this.#server ??= createWebSocketServer());
     server.handleUpgrade(request, socket, head, (made) => {
       this.#open.set(made, true);
+      this.#options.buffers.keptBy(request.socket, incompleteMessage(socket, made));
       made.on("pong", () => this.#open.set(made, true));
       made.on("close", () => this.#open.delete(made));
       made.on("error", () => {}); // `ws` closes the socket itself, and first tells the client the code, such as 1009 for a large message
@@ -108,6 +113,16 @@ export class WebSockets {
     this.#endPings();
     for (const socket of this.#open.keys()) socket.close(GOING_AWAY, "the server is shutting down");
   }
+}
+
+/** Follows how much has arrived of the next message, which the library keeps. */
+function incompleteMessage(socket: Duplex, made: WebSocket): Keeper {
+  const message = { keptBytes: 0 };
+  const other = ({ length }: Buffer): void => void (message.keptBytes = Math.max(0, message.keptBytes - CONTROL_HEAD_BYTES - length));
+  socket.prependListener("data", ({ length }: Buffer) => (message.keptBytes += length));
+  made.on("message", () => (message.keptBytes = 0));
+  made.on("ping", other).on("pong", other);
+  return message;
 }
 
 /** The library is only loaded for the first socket, because it loads Node's modules for TLS. They take 5 MB, which most members need for nothing else. */

@@ -21,7 +21,7 @@ import { CODE } from "../http2/frames.ts";
 import { headerBlock } from "../http2/header-encoder.ts";
 import type { RequestHead } from "../http2/header-field.ts";
 import { HeldBytes } from "../http2/held-bytes.ts";
-import type { NewConnections } from "../http2/http2-connection.ts";
+import type { Http2Connection, NewConnections } from "../http2/http2-connection.ts";
 import type { Http2Stream } from "../http2/http2-stream.ts";
 import { CallCount, OTHER_WEIGHT } from "./call-count.ts";
 import { Packer } from "./compression.ts";
@@ -117,9 +117,9 @@ export class GrpcServer {
     ];
   }
 
-  /** Serves a connection that uses HTTP/2 from the start. */
-  readonly accept = (socket: Socket, arrivals?: NewConnections): void => {
-    if (socket.destroyed) return;
+  /** Serves a connection that uses HTTP/2 from the start. @returns undefined if it is closed */
+  readonly accept = (socket: Socket, arrivals?: NewConnections): Pick<Http2Connection, "keptBytes"> | undefined => {
+    if (socket.destroyed) return undefined;
     const connection = new Connection(socket, this.#options, {
       allHeldBytes: this.#heldBytes,
       allUnsentBytes: this.#unsentBytes,
@@ -135,6 +135,7 @@ export class GrpcServer {
     });
     this.#connections.add(connection);
     if (this.#closing) connection.http2.close();
+    return connection.http2;
   };
 
   /** Returns the counts of all methods. */

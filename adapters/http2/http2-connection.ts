@@ -199,6 +199,11 @@ export class Http2Connection implements StreamOwner {
     return this.#streams.size;
   }
 
+  /** Number of bytes of frames and headers that have arrived, but cannot be read yet. */
+  get keptBytes(): number {
+    return (this.#rest?.length ?? 0) + (this.#block?.bytes ?? 0);
+  }
+
   /** Whether nothing is sent or read any more. Streams may learn that later. */
   get isOver(): boolean {
     return this.#isOver;

@@ -19,7 +19,7 @@ export function addLimits(page: Page, { limits, usage }: LimitSources): void {
   page.labelled(
     "gauge",
     "quorate_limit",
-    "Largest number of leases, watches, calls over HTTP/2, connections to each address, bytes of unread replies over HTTP/2 and of incomplete requests over HTTP/1.1, bytes that long replies keep, and bytes of users and roles.",
+    "Largest number of leases, watches, calls over HTTP/2, connections to each address, bytes in their buffers, bytes of unread replies over HTTP/2 and of incomplete requests over HTTP/1.1, bytes that long replies keep, and bytes of users and roles.",
     ["of"],
     () => Object.entries(limits).map(([of, limit]) => [{ of }, limit] as const),
   );
@@ -29,7 +29,7 @@ export function addLimits(page: Page, { limits, usage }: LimitSources): void {
   page.labelled(
     "counter",
     "quorate_limit_refused_total",
-    "Leases, watches, calls, connections, and additions to users and roles refused at their limit.",
+    "Leases, watches, calls, connections, and additions to users and roles refused at their limit, and connections closed because the buffers were full.",
     ["of"],
     each("refused"),
   );

@@ -1,0 +1,183 @@
+/** An `HttpListener` with small routes, and raw clients for it. */
+import { type Socket, connect } from "node:net";
+import { setImmediate as turnOfLoop } from "node:timers/promises";
+import { connect as connectTls } from "node:tls";
+import { HeldBytes } from "../../adapters/http2/held-bytes.ts";
+import { Access } from "../../core/api/access.ts";
+import type { ApiRequest, ReplySink, Route } from "../../core/api/exchange.ts";
+import { RouteTable } from "../../core/api/route-table.ts";
+import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
+import { readSettings } from "../../runtime-node/config.ts";
+import { ConnectionBuffers } from "../../runtime-node/connection-buffers.ts";
+import { HttpListener, type HttpListenerOptions } from "../../runtime-node/http-listener.ts";
+import type { Refusal } from "../../runtime-node/refusal-notices.ts";
+import { ListenerTls } from "../../runtime-node/tls/listener-tls.ts";
+import { selfSigned } from "../../runtime-node/tls/self-signed.ts";
+import { TlsSource } from "../../runtime-node/tls/tls-source.ts";
+import { tempDir } from "./temp-dir.ts";
+import { TurnCounter } from "./turn-counter.ts";
+import { untilTrue } from "./until-ready.ts";
+
+/** Makes a request one that Node's server handles; see regular-request.ts. */
+export const UNUSUAL = "Trailer: a\r\n";
+export const HEAD = "Host: x\r\n";
+export const BODY_MAX = 10_000;
+const PIECE_BYTES = 100_000;
+const TEXT = Object.freeze({ "content-type": "text/plain" });
+
+/** State that the handlers of the tests share. */
+export class Fixture {
+  readonly seen: ApiRequest[] = [];
+  readonly turns = new TurnCounter();
+  readonly errors: unknown[] = [];
+  readonly sinks: ReplySink[] = [];
+  closed = 0;
+  /** Pieces of the last reply that was made in pieces, and whether its source has ended. */
+  pieces = { made: 0, ended: false };
+  release: (() => void)[] = [];
+  listener!: HttpListener;
+  port = 0;
+  readonly #clients: Client[] = [];
+
+  async start(options: Partial<HttpListenerOptions> = {}): Promise<void> {
+    const route = (path: string, handle: Route["handle"], kind: Route["kind"] = "unary"): Route => ({ method: "*", path, kind, handle });
+    const table = new RouteTable([
+      route("/echo", (request) => {
+        this.seen.push(request);
+        this.turns.count();
+        return { status: 200, headers: TEXT, body: `${request.method} ${request.query} ${request.body}` as Bytes };
+      }),
+      route("/v3/kv/throws", () => {
+        throw new Error("planted");
+      }),
+      route("/v2/keys/rejects", () => Promise.reject(new Error("planted too"))),
+      route("/later", async (request) => {
+        if (request.query === "ordered") request.keepOrder?.();
+        await new Promise<void>((resolve) => this.release.push(resolve));
+        return { status: 200, headers: TEXT, body: ascii(`later ${request.query}`) };
+      }),
+      route("/waits", (request) => {
+        this.seen.push(request);
+        return new Promise(() => request.onHangUp?.(() => this.closed++));
+      }),
+      route("/large", ({ query }) => ({ status: 200, headers: TEXT, body: ascii("x".repeat(Number(query))) })),
+      route("/watch", () => ({
+        status: 200,
+        headers: TEXT,
+        body: (sink) => {
+          this.sinks.push(sink);
+          sink.onClose(() => this.closed++);
+        },
+      })),
+      route("/pieces", ({ query }) => ({ status: 200, headers: TEXT, body: this.makePieces(Number(query)) })),
+      route(
+        "/upload",
+        async (request) => {
+          let bytes = 0;
+          for await (const chunk of request.chunks!) bytes += chunk.length;
+          return { status: 200, headers: TEXT, body: ascii(String(bytes)) };
+        },
+        "stream",
+      ),
+    ]);
+    this.listener = new HttpListener({
+      table,
+      access: new Access({ corsOrigins: ["*"], hosts: ["*"] }),
+      bodyBytesMax: BODY_MAX,
+      connectionsMax: 100,
+      room: new HeldBytes(Infinity),
+      buffers: new ConnectionBuffers({ bytesMax: Infinity }),
+      fallback: (_request, response) => void response.writeHead(404).end("fallback"),
+      onError: (error) => this.errors.push(error),
+      ...options,
+    });
+    this.port = await this.listener.listen("127.0.0.1", 0);
+  }
+
+  /** Listens over TLS with a self-signed certificate. @returns the refused connections */
+  async startTls(options: Partial<HttpListenerOptions> = {}): Promise<Refusal[]> {
+    const files = await selfSigned({ directory: tempDir("tls"), hosts: [], validYears: 1, nowMs: Date.now() });
+    const source = new TlsSource({
+      name: "clients",
+      files: { cert: { flag: "cert-file", path: files.cert }, key: { flag: "key-file", path: files.key } },
+      base: {},
+      notice: () => {},
+      nowMs: Date.now,
+    });
+    const refusals: Refusal[] = [];
+    await this.start({
+      tls: new ListenerTls(source, readSettings({}, {})),
+      onRefused: (refusal) => refusals.push(refusal),
+      ...options,
+    });
+    return refusals;
+  }
+
+  open(): Client {
+    return this.#kept(connect({ port: this.port, host: "127.0.0.1", allowHalfOpen: true }));
+  }
+
+  openTls(): Client {
+    return this.#kept(connectTls({ port: this.port, host: "127.0.0.1", rejectUnauthorized: false }));
+  }
+
+  #kept(socket: Socket): Client {
+    const client = new Client(socket);
+    this.#clients.push(client);
+    return client;
+  }
+
+  /** Ends the waiting handlers, the clients and the listener. */
+  async close(): Promise<void> {
+    for (const resolve of this.release) resolve();
+    for (const client of this.#clients) client.socket.destroy();
+    await this.listener.close();
+  }
+
+  /** @param count number of pieces; if it is negative, the source fails after them */
+  async *makePieces(count: number): AsyncGenerator<Bytes, void, void> {
+    const pieces = { made: 0, ended: false };
+    this.pieces = pieces;
+    try {
+      for (; pieces.made < Math.abs(count); pieces.made++) {
+        yield ascii(`<${pieces.made}>`.padEnd(PIECE_BYTES, "."));
+        await turnOfLoop();
+      }
+      if (count < 0) throw new Error("planted");
+    } finally {
+      pieces.ended = true;
+    }
+  }
+}
+
+/** A raw connection that sends given bytes and records the response. */
+export class Client {
+  readonly socket: Socket;
+  received = "";
+  ended = false;
+
+  constructor(socket: Socket) {
+    this.socket = socket;
+    this.socket.on("data", (chunk) => (this.received += chunk.toString("latin1")));
+    this.socket.on("error", () => (this.ended = true)); // a reset is an end too
+    this.socket.on("end", () => (this.ended = true));
+    this.socket.on("close", () => (this.ended = true));
+  }
+
+  send(text: string): this {
+    this.socket.write(text, "latin1");
+    return this;
+  }
+
+  async until(condition: () => boolean, what: string): Promise<void> {
+    await untilTrue(condition, { what: () => `${what}; received: ${this.received.slice(0, 500)}` });
+  }
+
+  receive(text: string): Promise<void> {
+    return this.until(() => this.received.includes(text), JSON.stringify(text));
+  }
+
+  untilEnded(): Promise<void> {
+    return this.until(() => this.ended, "end");
+  }
+}
