@@ -8,9 +8,9 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 
 describe("beyond the limit", () => {
-  function filled(bytesMax: number) {
+  function filled(bytesMax: number, isShort = () => true) {
     const clock = { nowMs: 0 };
-    const buffers = new ConnectionBuffers({ bytesMax, nowMs: () => clock.nowMs });
+    const buffers = new ConnectionBuffers({ bytesMax, isShort, nowMs: () => clock.nowMs });
     const sockets: Socket[] = [];
     const add = (bytes: number): (() => void) => buffers.hold(sockets[sockets.push(new Socket()) - 1]!, bytes);
     return { buffers, clock, sockets, add, closed: () => [...sockets.keys()].filter((at) => sockets[at]!.destroyed) };
@@ -36,6 +36,31 @@ describe("beyond the limit", () => {
     sockets[0]!.push("moved");
     add(1.2 * MIB);
     expect(closed()).toEqual([1]);
+  });
+
+  test("none is closed while there is memory, and not all at once when something else has taken it", () => {
+    let isShort = false;
+    const { add, closed, buffers } = filled(8 * MIB, () => isShort);
+    for (let count = 0; count < 40; count++) add(MIB);
+    expect(closed()).toEqual([]);
+    isShort = true;
+    buffers.check();
+    expect(buffers.bytes).toBe(23 * MIB);
+    buffers.check();
+    expect(buffers.bytes).toBe(7 * MIB);
+  });
+
+  test("large replies wait before that, but not for clients that have had their time", async () => {
+    const { add, clock, buffers } = filled(8 * MIB);
+    add(2 * MIB);
+    expect(buffers.backlog()).toBeUndefined();
+    const sent = add(MIB);
+    await expect(buffers.backlog()).resolves.toBeUndefined();
+    sent();
+    expect(buffers.backlog()).toBeUndefined();
+    clock.nowMs += STALL_MS;
+    add(MIB);
+    expect([buffers.backlog(), buffers.bytes]).toEqual([undefined, 3 * MIB]);
   });
 
   test("none is closed for what has been sent meanwhile", () => {

@@ -1,6 +1,9 @@
 /**
  * Limits what all client connections together keep in their buffers: replies that are not read, and requests that cannot be handled yet. Each
  * connection has little of it, but thousands would use up the memory. Much of it is outside of the heap, where no collection reports it.
+ *
+ * A crowd behind a slow network is no fault of anybody. So large replies wait before the limit is reached, and beyond it connections are only
+ * closed while the memory is short.
  */
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
@@ -15,6 +18,12 @@ const LARGE_BYTES = 256 * 1024;
 /** So much more is freed than is needed, because it takes a look at every connection. */
 const SLACK_BYTES_MAX = 16 * 1024 * 1024;
 
+/** Large replies wait while this part of the limit was filled during the last `STALL_MS`. What is older holds up nobody. */
+const BACKLOG_PART = 1 / 4;
+const BACKLOG_LOOK_MS = 5;
+/** Beyond the limit, the memory is looked at whenever the buffers have grown by so much. */
+const STEP_BYTES = 1024 * 1024;
+
 /** Who has taken bytes from a socket and still keeps them, or keeps some for it. */
 export interface Keeper {
   readonly keptBytes: number;
@@ -26,12 +35,15 @@ interface Account {
   /** Changes whenever bytes move. */
   mark: string;
   movedMs: number;
+  readonly openedMs: number;
   /** The client has closed its side, but the socket has not told its readers. */
   hasEnded: boolean;
 }
 
 export interface ConnectionBuffersOptions {
   readonly bytesMax: number;
+  /** Whether the process is near the end of its memory. Default: always. */
+  readonly isShort?: () => boolean;
   /** Called for each connection that is closed at the limit. */
   readonly onClosed?: () => void;
   /** Default: the monotonic clock. */
@@ -51,6 +63,9 @@ export class ConnectionBuffers {
   readonly #keepers = new WeakMap<Socket, Keeper | undefined>();
   readonly #held = new WeakMap<Socket, number>();
   #bytes = 0;
+  /** There was enough memory for up to so many. */
+  #allowedBytes = 0;
+  #backlogLookedMs = -Infinity;
   /** Replace those of the sockets. They are shared, since closures would take memory for each connection. */
   readonly #methods = noticing(this);
 
@@ -89,7 +104,24 @@ export class ConnectionBuffers {
     const bytes = this.#bytesOf(socket);
     if (bytes <= FREE_BYTES) return;
     this.#set(this.#accountOf(socket), bytes);
-    if (this.#bytes > this.#options.bytesMax) this.#makeRoom();
+    if (this.#bytes > this.#allowedBytes) this.#makeRoom();
+  }
+
+  /** See `Backlog`. */
+  readonly backlog = (): Promise<void> | undefined => {
+    const [most, nowMs] = [this.#options.bytesMax * BACKLOG_PART, this.#nowMs()];
+    if (this.#bytes <= most || nowMs - this.#backlogLookedMs < BACKLOG_LOOK_MS) return undefined;
+    this.#recount();
+    let bytes = 0;
+    for (const account of this.#accounts.values()) if (nowMs - account.openedMs < STALL_MS) bytes += account.bytes;
+    if (bytes > most) return new Promise((resolve) => setTimeout(resolve, BACKLOG_LOOK_MS));
+    this.#backlogLookedMs = nowMs;
+    return undefined;
+  };
+
+  /** Call this periodically, since something else may have taken the memory. */
+  check(): void {
+    this.#makeRoom();
   }
 
   /** The client has closed its side. */
@@ -117,7 +149,8 @@ export class ConnectionBuffers {
 
   #accountOf(socket: Socket): Account {
     let account = this.#accounts.get(socket);
-    if (account === undefined) this.#accounts.set(socket, (account = { bytes: 0, mark: "", movedMs: 0, hasEnded: false }));
+    if (account === undefined)
+      this.#accounts.set(socket, (account = { bytes: 0, mark: "", movedMs: 0, openedMs: this.#nowMs(), hasEnded: false }));
     return account;
   }
 
@@ -150,9 +183,13 @@ export class ConnectionBuffers {
    * otherwise. Of the rest, the oldest go first, since clients that behave are through within moments.
    */
   #makeRoom(): void {
+    const { bytesMax, isShort, onClosed } = this.#options;
+    this.#allowedBytes = bytesMax;
+    if (this.#bytes <= bytesMax) return;
+    if (isShort?.() === false) return void (this.#allowedBytes = this.#bytes + STEP_BYTES);
     this.#recount();
-    const { bytesMax, onClosed } = this.#options;
-    const wanted = bytesMax - Math.min(SLACK_BYTES_MAX, bytesMax / 8);
+    // In steps if they are far beyond the limit, since the memory may then suffice again.
+    const wanted = Math.max(bytesMax, this.#bytes - SLACK_BYTES_MAX) - Math.min(SLACK_BYTES_MAX, bytesMax / 8);
     if (this.#bytes <= wanted) return;
     const all = [...this.#accounts];
     const before = this.#nowMs() - STALL_MS;

@@ -4,6 +4,8 @@ import { type ClientHttp2Session, type ClientHttp2Stream, connect as connectHttp
 import { type Socket, connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from "vitest";
+import { WebSocket } from "ws";
+import { FRAME, PREFACE, frame, settingsFrame } from "../adapters/http2/frames.ts";
 import { startQuorate } from "../test/helpers/start-quorate.ts";
 import type { ServerProcess } from "../test/helpers/start-server.ts";
 import { untilTrue } from "../test/helpers/until-ready.ts";
@@ -124,6 +126,46 @@ test("clients that fill the memory for replies do not cut that of one who reads"
   for (let n = 0; n < 3; n++) reads(15);
   await untilUsed("buffered_bytes", (bytes) => bytes > ROOM_BYTES);
   expect(await lengthOf(reads(1)[0]!)).toBe(LARGE.length);
+});
+
+test("replies over HTTP/2 that are not read count for the buffers of their connection", async () => {
+  const streams = reads(3);
+  await untilUsed("connection_bytes", (bytes) => bytes >= 3 * LARGE.length);
+  await Promise.all(streams.map(lengthOf));
+  await untilUsed("connection_bytes", (bytes) => bytes === 0);
+});
+
+const BEGUN = "x".repeat(16_000);
+const GREETING = PREFACE + settingsFrame([]);
+/** The head of a frame with 65,280 bytes of text, and a mask that changes nothing. */
+const SOCKET_FRAME = "\x81\xfe\xff\0\0\0\0\0";
+
+test.each([
+  ["headers of HTTP/2", GREETING, frame(FRAME.headers, 0, 1, BEGUN)],
+  ["frames of HTTP/2", GREETING, frame(FRAME.headers, 0, 1, `${BEGUN}x`).slice(0, -1)],
+  ["messages of WebSockets", head("GET /v1/watch", UPGRADE), SOCKET_FRAME + BEGUN],
+])("so do incomplete %s", async (_, first, begun) => {
+  const socket = connect(server.port, "127.0.0.1");
+  onTestFinished(() => void socket.destroy());
+  socket.write(first, "latin1");
+  await once(socket, "data");
+  socket.write(begun, "latin1");
+  await untilUsed("connection_bytes", (bytes) => bytes >= BEGUN.length);
+  socket.destroy();
+  await untilUsed("connection_bytes", (bytes) => bytes === 0);
+});
+
+test("the messages and pings of a WebSocket do not add up", async () => {
+  const socket = new WebSocket(`${server.url.replace("http", "ws")}/v1/watch`);
+  onTestFinished(() => socket.terminate());
+  await once(socket, "open");
+  socket.send(BEGUN);
+  await once(socket, "message");
+  for (let count = 0; count < 100; count++) {
+    socket.ping("x".repeat(100));
+    await once(socket, "pong");
+  }
+  expect(await used("connection_bytes")).toBe(0);
 });
 
 test("a watch counts by the length of its key", async () => {

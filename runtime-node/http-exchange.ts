@@ -302,6 +302,8 @@ async function* chunksOf(request: IncomingMessage): AsyncIterable<Uint8Array> {
     for await (const chunk of request.iterator({ destroyOnReturn: false })) yield chunk as Uint8Array;
   } catch (error) {
     if (!request.destroyed) throw error;
+  } finally {
+    request.resume(); // behind a rest that nobody reads, the end of the client would not be noticed
   }
 }
 

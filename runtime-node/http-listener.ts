@@ -209,8 +209,6 @@ export class HttpListener implements DirectPath {
       onUpgrade(server, {
         isWanted: (request) => this.#becomesSocket(request),
         take: (request, socket, head) => {
-          const kept = this.#kept.get(request.socket);
-          if (kept !== undefined) socket.off("data", kept.arrives);
           if (this.#holdHead(request)) options.webSockets!.take(request, socket, head, this.certificateNameOf(request));
           else
             refuseSocket(
@@ -496,6 +494,7 @@ export class HttpListener implements DirectPath {
   #look(): void {
     this.#regular.check();
     this.#lookForSlowBodies();
+    this.buffers.check();
     withEachInTurns(this.buffers.deaf(this.#times.body), (socket) => socket.destroy());
   }
 

@@ -30,9 +30,9 @@ function open(target: string, headers: string): Readable {
   return socket;
 }
 
-/** @returns whether as much as the value has arrived */
-function gets(reply: Readable): Promise<boolean> {
-  let left = VALUE.length;
+/** @returns whether as much as so many values has arrived */
+function gets(reply: Readable, values = 1): Promise<boolean> {
+  let left = values * VALUE.length;
   reply.on("error", () => {}).on("data", ({ length }: Buffer) => void ((left -= length) <= 0 && reply.destroy()));
   return new Promise((resolve) => reply.on("close", () => resolve(left <= 0)));
 }
@@ -55,7 +55,7 @@ test.each([
   ],
 ])("a write reaches watchers over %s", async (_, watch) => {
   const replies = Array.from({ length: READERS }, watch);
-  const got = replies.map(gets);
+  const got = replies.map((reply) => gets(reply));
   await Promise.all(replies.map((reply) => once(reply, "data")));
   await write("PUT", "/v1/kv/live");
   await expectAll(got);
@@ -66,7 +66,8 @@ test.each([
   ["WebSockets", "PUT", "/v1/kv/past", "/v1/watch?key=past&after=", SOCKET],
   ["pages of a topic", "POST", "/v1/topics/past", "/v1/topics/past?after=", ""],
   ["streams of a topic", "POST", "/v1/topics/past", "/v1/topics/past?after=", EVENTS],
-])("%s get an earlier write", async (_, method, path, target, headers) => {
+])("%s get earlier writes", async (_, method, path, target, headers) => {
   const before = await write(method, path);
-  await expectAll(Array.from({ length: READERS }, () => gets(open(target + before, headers))));
+  await write(method, path);
+  await expectAll(Array.from({ length: READERS }, () => gets(open(target + before, headers), headers === "" ? 1 : 2)));
 });

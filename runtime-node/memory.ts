@@ -49,6 +49,8 @@ const SECURE_CONNECTION_BYTES = 160 * 1024;
 const CONNECTIONS_MAX = 20_000;
 /** For the buffers of connections, which are mostly outside of the heap. */
 const CONNECTION_BUFFERS_PART = 1 / 8;
+const SHORT_PART = 0.7;
+const SHORT_HEAP_PART = 0.6;
 const BUFFERED_PART = 1 / 8;
 const BUFFERED_BYTES_MAX = 1024 * MIB;
 const KEPT_PART = 1 / 32;
@@ -128,6 +130,11 @@ export function sharesOf({ totalBytes, heapBytes }: Memory): MemoryShares {
     },
     connectionBytes: Math.floor(Math.min(totalBytes * CONNECTION_BUFFERS_PART, heapBytes / 2)),
   };
+}
+
+/** Whether the process has taken most of its memory or of its heap. Garbage counts too, since it is there until it is collected. */
+export function isShort({ totalBytes, heapBytes }: Memory): boolean {
+  return process.memoryUsage.rss() > totalBytes * SHORT_PART || getHeapStatistics().used_heap_size > heapBytes * SHORT_HEAP_PART;
 }
 
 /** What is in use after a collection of all garbage, in bytes. */

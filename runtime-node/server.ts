@@ -56,7 +56,7 @@ import { connectionsMaxOf, listenOn, sumOf } from "./listening.ts";
 import { logLevelRoute } from "./log-level-route.ts";
 import { type Logger, createLogger, noticesTo } from "./logger.ts";
 import { MemoryGuard } from "./memory-guard.ts";
-import { memoryOfProcess, sharesOf as memorySharesOf } from "./memory.ts";
+import { isShort, memoryOfProcess, sharesOf as memorySharesOf } from "./memory.ts";
 import { allStores } from "./all-stores.ts";
 import { type OpenNamespace, ServedNamespaces } from "./namespaces.ts";
 import { openWarning } from "./open-addresses.ts";
@@ -217,9 +217,10 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
   );
   const buffers = new ConnectionBuffers({
     bytesMax: limits.connection_bytes,
+    isShort: () => isShort(memory),
     onClosed: () => onFull("unread replies and waiting requests have filled the buffers of connections"),
   });
-  const replyMemory = new ReplyMemory(shares.keptBytes);
+  const replyMemory = new ReplyMemory(shares.keptBytes, buffers.backlog);
   const guard = new MemoryGuard({
     memory,
     shed: () => [replyMemory, grpc, ...listeners].reduce((ended, one) => ended + (one?.shed() ?? 0), replica.store.shedWatchers?.() ?? 0),

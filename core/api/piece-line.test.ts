@@ -50,3 +50,19 @@ test("texts begin in the order in which they came", async () => {
   await Promise.all(all);
   expect(order).toEqual([0, 1, 2]);
 });
+
+test("while the host has a backlog, texts that have begun go on, and others wait", async () => {
+  let backlog: Promise<void> | undefined;
+  const line = new PieceLine(10 * UNKNOWN_BYTES, () => backlog);
+  const [begun, sent, made] = [line.open(), gate(), [] as string[]];
+  await begun.next(turn);
+  backlog = sent.promise;
+  const other = line.open().next(() => made.push("other"));
+  await begun.next(() => turn().then(() => made.push("begun")));
+  await turn();
+  expect(made).toEqual(["begun"]);
+  backlog = undefined;
+  sent.resolve();
+  await other;
+  expect(made).toEqual(["begun", "other"]);
+});

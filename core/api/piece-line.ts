@@ -1,7 +1,7 @@
 /**
  * Limits how many long texts are being made at the same time. Each keeps its last piece while it waits to make the next, and a piece with a
  * large value has a megabyte. If all took turns from the start, a thousand readers of that value would fill the heap. So further texts begin
- * only while those that wait keep little. A text that waits for its client does not count, so nobody waits for a slow reader.
+ * only while those that wait keep little, and while the host gets rid of what was made. A text that waits for its client does not count.
  */
 
 /** Default of the limit. What the pieces were made of is kept too, which is about twice as much again. */
@@ -24,15 +24,22 @@ export interface PieceTurns {
 /** For a text that keeps nothing, or where there is no limit. */
 export const FREE_TURNS: PieceTurns = { next: (turn) => turn(), made: () => {} };
 
+/** @returns a promise if so much is being sent that further large texts should wait. It must not depend on any client to resolve */
+export type Backlog = () => Promise<void> | undefined;
+
 /** The long texts of one store or member. */
 export class PieceLine {
   readonly #bytesMax: number;
+  readonly #backlog: Backlog | undefined;
+  #isBacklogged = false;
   #bytes = 0;
   /** Those that have not begun, the longest waiting first. */
   readonly #waiting: (() => void)[] = [];
 
-  constructor(bytesMax = BYTES_MAX) {
+  /** @param backlog default: the host takes all at once */
+  constructor(bytesMax = BYTES_MAX, backlog?: Backlog) {
     this.#bytesMax = bytesMax;
+    this.#backlog = backlog;
   }
 
   /** Returns the turns of a new text. It may be given up between any two of them. */
@@ -41,13 +48,14 @@ export class PieceLine {
     return {
       next: async (turn) => {
         const bytes = kept;
-        if (hasBegun || this.#bytes < this.#bytesMax) this.#bytes += bytes;
+        if (hasBegun || (this.#waiting.length === 0 && this.#hasRoom())) this.#bytes += bytes;
         else await new Promise<void>((resolve) => this.#waiting.push(resolve));
         hasBegun = true;
         try {
           return await turn();
         } finally {
-          this.#release(bytes);
+          this.#bytes -= bytes;
+          this.#admit();
         }
       },
       made: (length) => {
@@ -57,9 +65,21 @@ export class PieceLine {
     };
   }
 
-  #release(bytes: number): void {
-    this.#bytes -= bytes;
-    while (this.#bytes < this.#bytesMax && this.#waiting.length > 0) {
+  /** If there is none, `#admit` is called when there may be. */
+  #hasRoom(): boolean {
+    if (this.#bytes >= this.#bytesMax || this.#isBacklogged) return false;
+    const sent = this.#backlog?.();
+    if (sent === undefined) return true;
+    this.#isBacklogged = true;
+    void sent.then(() => {
+      this.#isBacklogged = false;
+      this.#admit();
+    });
+    return false;
+  }
+
+  #admit(): void {
+    while (this.#waiting.length > 0 && this.#hasRoom()) {
       this.#bytes += UNKNOWN_BYTES;
       this.#waiting.shift()!();
     }

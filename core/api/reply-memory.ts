@@ -3,7 +3,7 @@
  * keys. A few dozen of them at once would fill the heap. They ask for memory slice by slice, and wait when it is used up. None is refused while
  * the heap has room, since it may be the answer to a write. But nobody waits for a client that does not read: its reply is broken off.
  */
-import { PieceLine } from "./piece-line.ts";
+import { type Backlog, PieceLine } from "./piece-line.ts";
 
 /** Default of the limit. Enough for two listings of 200,000 keys. */
 export const REPLY_MEMORY_BYTES = 64 * 1024 * 1024;
@@ -41,9 +41,9 @@ export class ReplyMemory {
   /** The part of those that are complete. */
   #completeBytes = 0;
 
-  constructor(bytesMax = REPLY_MEMORY_BYTES) {
+  constructor(bytesMax = REPLY_MEMORY_BYTES, backlog?: Backlog) {
     this.bytesMax = bytesMax;
-    this.pieces = new PieceLine(bytesMax);
+    this.pieces = new PieceLine(bytesMax, backlog);
   }
 
   /** What all replies keep now. It can exceed the limit by about two of them. */

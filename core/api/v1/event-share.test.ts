@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
+import { gate } from "../../../test/helpers/gate.ts";
+import { settle } from "../../../test/helpers/stream-call.ts";
 import type { ReplySink } from "../exchange.ts";
+import { PieceLine, UNKNOWN_BYTES } from "../piece-line.ts";
 import { EventShare, SHARE_CHARS } from "./event-share.ts";
 import type { V1Services } from "./services.ts";
 import { eventStream } from "./waiting.ts";
@@ -49,4 +52,22 @@ test("streams encode a large event one after another, and each gets all of it", 
     });
   expect(new Set(await Promise.all(Array.from({ length: 20 }, read)))).toEqual(new Set([`data: "${value}"\n\n`]));
   expect(Math.max(...turns)).toBe(1);
+});
+
+test("while a long text keeps a large piece and waits, only short ones begin", async () => {
+  const share = new EventShare(() => Promise.resolve(), new PieceLine(UNKNOWN_BYTES));
+  const begun: string[] = [];
+  const text = function* (name: string): Generator<string, string, void> {
+    begun.push(name);
+    yield "x".repeat(UNKNOWN_BYTES);
+    return "";
+  };
+  const [first, pause] = [share.pieces(text("first"), true), gate()];
+  await first();
+  const all = [first(() => pause.promise), share.pieces(text("long"), true)(), share.pieces(text("short"), false)()];
+  await settle();
+  expect(begun).toEqual(["first", "short"]);
+  pause.resolve();
+  await Promise.all(all.map(async (piece) => piece));
+  expect(begun).toEqual(["first", "short", "long"]);
 });

@@ -41,16 +41,16 @@ export class EventShare {
 
   /**
    * The same for the pieces of a text, of which the last one is returned.
-   * @param isLong whether it may have several
+   * @param isLarge whether it may have several, or a large one
    * @returns a function that makes the next one, after a wait if it is given one
    */
-  pieces(pieces: Iterator<string, string, void>, isLong: boolean): (wait?: () => Promise<void>) => Piece | Promise<Piece> {
+  pieces(pieces: Iterator<string, string, void>, isLarge: boolean): (wait?: () => Promise<void>) => Piece | Promise<Piece> {
     const next = (): Piece | Promise<Piece> =>
       this.run(
         () => pieces.next(),
         ({ value }) => value.length,
       );
-    if (!isLong) return next;
+    if (!isLarge) return next;
     const turns = this.#line.open();
     return async (wait) => {
       const piece = await turns.next(() => wait?.().then(next) ?? next());

@@ -15,7 +15,7 @@ const LONG_BYTES = 512 * 1024;
 /** See `Listing.isShort`. */
 const FEW_ENTRIES = 64;
 /** Length of the text of a slice. */
-const SLICE_CHARS = 64 * 1024;
+export const SLICE_CHARS = 64 * 1024;
 
 /** A list whose elements are converted only when they are encoded. `JSON.stringify` accepts it like any other list. */
 export class LazyList<T> {
@@ -139,13 +139,18 @@ export class Listing {
 const entriesOf = (value: object): Iterable<readonly [unknown, unknown]> =>
   Array.isArray(value) || value instanceof Map ? value.entries() : Object.entries(value);
 
-/** Whether the text of a value may have several pieces. */
-export const hasLong = (value: unknown): value is object =>
+const hasLong = (value: unknown): value is object =>
   value instanceof Listing || value instanceof InParts
     ? true
     : value instanceof LazyList
       ? value.isLong
       : typeof value === "object" && value !== null && !isNoted(value) && Object.values(value).some(hasLong);
+
+const hasOnlyShortLists = (value: unknown): boolean =>
+  [value, ...(Object.values(value ?? {}) as unknown[])].every((one) => !(one instanceof LazyList) || one.isShort);
+
+/** Whether the text of a value may have several pieces, or has a list that is not short. */
+export const isLarge = (value: unknown): boolean => hasLong(value) || (typeof value === "object" && !hasOnlyShortLists(value));
 
 function* partsOf(value: unknown): Generator<string, void, void> {
   if (!hasLong(value)) return yield stringify(value);
@@ -218,7 +223,7 @@ export function lazyJson(
   headers?: ApiReply["headers"],
 ): ApiReply | Promise<ApiReply> {
   if (hasLong(value)) return longJson(call, { value: () => value }, revision, headers);
-  const isLight = (): boolean => [value, ...(Object.values(value) as unknown[])].every((one) => !(one instanceof LazyList) || one.isShort);
+  const isLight = (): boolean => hasOnlyShortLists(value);
   return inTurn(call.services.turns, { read: () => json(200, value, revision, headers), isLight, bytesOf: () => 0 });
 }
 

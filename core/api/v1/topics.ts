@@ -16,7 +16,7 @@ import {
 import type { ApiReply } from "../exchange.ts";
 import { idempotencyKey, ifMatching } from "./conditions.ts";
 import { PAGE_BYTES_MAX, durationField, leaseParam, nameParam, ttlParam, waitParam } from "./fields.ts";
-import { LazyList, lazyJson } from "./long-json.ts";
+import { LazyList, SLICE_CHARS, lazyJson } from "./long-json.ts";
 import { BYTES, type Call, type Operation, operation } from "./operation.ts";
 import { bytes, empty, etagOf, json } from "./reply.ts";
 import { type ServerEvent, eventStream, lastEventId, wantsEvents, within } from "./waiting.ts";
@@ -112,7 +112,8 @@ async function stream({ params: { name }, query, request, context, services, sig
   return eventStream(services, async function* (until): AsyncGenerator<ServerEvent> {
     for await (const step of subscribe(context, name, { after, signal: until })) {
       // Converted only in the turn of this stream.
-      if (step.kind === "event") yield { event: "event", id: step.revision, data: { toJSON: () => eventToJson(step) } };
+      if (step.kind === "event")
+        yield { event: "event", id: step.revision, data: { toJSON: () => eventToJson(step) }, isLarge: step.value.length > SLICE_CHARS };
       else yield { event: "reset", id: step.revision, data: { revision: step.revision } };
     }
   });

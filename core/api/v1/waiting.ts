@@ -6,7 +6,7 @@ import { utf8Encode } from "../../bytes/utf8.ts";
 import { errInternal, errWaitCanceled, isQuorateError } from "../../errors.ts";
 import type { ApiReply, ApiRequest, ReplySink } from "../exchange.ts";
 import { SinkWriter } from "../sink-writer.ts";
-import { hasLong, jsonSteps } from "./long-json.ts";
+import { isLarge, jsonSteps } from "./long-json.ts";
 import { problemOf } from "./problem.ts";
 import type { V1Services } from "./services.ts";
 
@@ -63,6 +63,8 @@ export interface ServerEvent {
   readonly id?: number;
   /** Sent as JSON. */
   readonly data: unknown;
+  /** For data that does not show it; see `isLarge`. */
+  readonly isLarge?: boolean;
 }
 
 /** The revision after which to resume a stream; undefined if the header is missing, or does not come from this API. */
@@ -97,7 +99,7 @@ async function send(services: V1Services, sink: ReplySink, source: (signal: Abor
     ping();
   };
   const write = async (event: ServerEvent): Promise<void> => {
-    const nextPiece = services.shares.events.pieces(formatEvent(event), hasLong(event.data));
+    const nextPiece = services.shares.events.pieces(formatEvent(event), event.isLarge ?? isLarge(event.data));
     for (let isLast = false; !isLast && !writer.isClosed;) {
       const next = await nextPiece();
       isLast = next.done === true;

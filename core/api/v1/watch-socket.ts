@@ -17,7 +17,7 @@ import { utf8Encode } from "../../bytes/utf8.ts";
 import { errBadField, errEventTooLarge, errInternal, errPermissionDenied, errWaitCanceled, isQuorateError } from "../../errors.ts";
 import type { V1Services } from "./services.ts";
 import { FIELD_MESSAGES, badField } from "./field-messages.ts";
-import { hasLong, jsonSteps } from "./long-json.ts";
+import { isLarge, jsonSteps } from "./long-json.ts";
 import { problemOf } from "./problem.ts";
 import type { ServerEvent } from "./waiting.ts";
 import { type WatchAsked, type Watching, changesOf, checkWatch, isLongAgo } from "./watch.ts";
@@ -270,7 +270,7 @@ export class WatchSocket {
     const socket = this.#socket;
     let text = `${JSON.stringify(message).slice(0, -1)},"data":`;
     let sent = 0;
-    const nextPiece = this.#services.shares.events.pieces(jsonSteps(data), hasLong(data));
+    const nextPiece = this.#services.shares.events.pieces(jsonSteps(data), isLarge(data));
     for (let next = await nextPiece(); ; next = await nextPiece(() => this.#services.pause())) {
       if (this.#isClosed) return sent;
       text += next.value;
