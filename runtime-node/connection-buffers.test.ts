@@ -118,7 +118,7 @@ describe("on a listener", () => {
     expect([buffers.closed, buffers.bytes]).toEqual([0, 0]);
   });
 
-  const QUICK = { body: 100, check: 20, grace: 20 };
+  const QUICK = { deaf: 100, check: 20, grace: 20 };
   describe.each([false, true])("with TLS: %s", (isTls) => {
     test.each([
       ["one piece", [10]],

@@ -23,6 +23,7 @@ import { hostOf, sharesPorts } from "./host.ts";
 import { HttpExchange, type ResponseSink, headerOf, pageRequestOf } from "./http-exchange.ts";
 import {
   BODY_TIMEOUT_MS,
+  DEAF_TIMEOUT_MS,
   HEADERS_TIMEOUT_MS,
   HEADER_BYTES_MAX,
   HEADER_LINES_MAX,
@@ -87,6 +88,7 @@ export interface ListenerTimes {
   readonly headers: number;
   readonly idle: number;
   readonly body: number;
+  readonly deaf: number;
   readonly check: number;
   readonly grace: number;
 }
@@ -96,6 +98,7 @@ const TIMES: ListenerTimes = {
   headers: HEADERS_TIMEOUT_MS,
   idle: IDLE_TIMEOUT_MS,
   body: BODY_TIMEOUT_MS,
+  deaf: DEAF_TIMEOUT_MS,
   check: TIMEOUT_CHECK_MS,
   grace: SHUTDOWN_GRACE_MS,
 };
@@ -495,7 +498,7 @@ export class HttpListener implements DirectPath {
     this.#regular.check();
     this.#lookForSlowBodies();
     this.buffers.check();
-    withEachInTurns(this.buffers.deaf(this.#times.body), (socket) => socket.destroy());
+    withEachInTurns(this.buffers.deaf(this.#times.deaf), (socket) => socket.destroy());
   }
 
   #lookForSlowBodies(): void {

@@ -4,6 +4,11 @@ import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:net";
 import type { Readable } from "node:stream";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { grpcMessage } from "../core/api/v3/grpc-message.ts";
+import { WATCH_CREATE_REQUEST, WATCH_REQUEST } from "../core/api/v3/messages.ts";
+import { protobufEncoder } from "../core/api/v3/protobuf-codec.ts";
+import { ascii } from "../core/bytes/bytes.ts";
+import { GrpcClient } from "../test/helpers/grpc-client.ts";
 import { startQuorate } from "../test/helpers/start-quorate.ts";
 import type { ServerProcess } from "../test/helpers/start-server.ts";
 
@@ -51,6 +56,17 @@ test.each([
       const session = connectHttp2(server.url).on("error", () => {});
       onTestFinished(() => session.destroy());
       return session.request({ ":path": "/v1/watch?key=live", accept: "text/event-stream" });
+    },
+  ],
+  [
+    "gRPC",
+    () => {
+      const client = new GrpcClient(server.url);
+      onTestFinished(() => client.close());
+      const stream = client.session.request({ ":method": "POST", ":path": "/etcdserverpb.Watch/Watch", "content-type": "application/grpc" });
+      const createRequest = { ...WATCH_CREATE_REQUEST.defaults, key: ascii("live") };
+      stream.write(grpcMessage(protobufEncoder(WATCH_REQUEST)({ ...WATCH_REQUEST.defaults, createRequest })), "latin1");
+      return stream;
     },
   ],
 ])("a write reaches watchers over %s", async (_, watch) => {

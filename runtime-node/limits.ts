@@ -19,6 +19,11 @@ export const LINGER_MS = 2_000;
 export const IDLE_TIMEOUT_MS = 75_000;
 /** The same as the value of the header `Keep-Alive`, for clients that would close earlier. */
 export const KEEP_ALIVE = `timeout=${IDLE_TIMEOUT_MS / 1_000}`;
+/**
+ * Time after which a connection is closed whose client may have left unnoticed; see `ConnectionBuffers.deaf`. It is longer than the longest
+ * wait that has an end.
+ */
+export const DEAF_TIMEOUT_MS = 75_000;
 /** How often connections are checked for timeouts. */
 export const TIMEOUT_CHECK_MS = 2_000;
 /** Number of pipelined requests of a connection that may wait for earlier replies. A client that sends more is disconnected. */

@@ -21,6 +21,8 @@ const OVERHEAD_BYTES_MAX = 160;
 /** Number of events, and bytes of their keys and values, that are encoded in one slice. Takes a few milliseconds at most. */
 const EVENTS_AT_ONCE = 1_500;
 const BYTES_AT_ONCE = 1024 * 1024;
+/** See `WatchFormat.isInParts`. Twice what a watch takes in a turn, so that only a large revision has more. */
+const WHOLE_BYTES_MAX = 128 * 1024;
 /** Of a longer text, only the length is kept. The rest is encoded again as fast as each client reads. */
 const LONG_KEPT_BYTES_MAX = 8 * 1024 * 1024;
 
@@ -119,8 +121,17 @@ export class WatchEncoder {
 
   /** Encodes a batch of events. @param revision revision for the header */
   events(watchId: string, revision: number, events: readonly WatchEvent[]): Encoded {
-    if (events.length <= EVENTS_AT_ONCE && eventsBytes(events) <= BYTES_AT_ONCE) return this.#answer(watchId, revision, false, events);
-    return this.#longAnswer({ ...WATCH_RESPONSE.defaults, header: this.#header(revision), watchId }, events);
+    const bytes = events.length <= EVENTS_AT_ONCE ? eventsBytes(events) : Infinity;
+    if (bytes <= (this.#format.isInParts ? WHOLE_BYTES_MAX : BYTES_AT_ONCE)) return this.#answer(watchId, revision, false, events);
+    const response = { ...WATCH_RESPONSE.defaults, header: this.#header(revision), watchId };
+    return bytes <= BYTES_AT_ONCE ? this.#inParts(response, this.#listText(events)) : this.#longAnswer(response, events);
+  }
+
+  *#inParts(response: WatchResponseMessage, text: Bytes): Generator<Bytes, void, void> {
+    const [before, after] = this.#format.around(response, text.length);
+    yield before;
+    yield text;
+    if (after !== EMPTY) yield after;
   }
 
   *#longAnswer(response: WatchResponseMessage, events: readonly WatchEvent[]): Generator<Bytes, void, void> {

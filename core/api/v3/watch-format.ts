@@ -15,6 +15,8 @@ export interface WatchFormat {
   event(event: WatchEvent): Bytes;
   /** Separator between the elements of a list. */
   readonly separator: string;
+  /** Whether a large reply is written in parts, so that the streams of slow clients all keep the same text of its events. */
+  readonly isInParts: boolean;
   /** Encodes a reply without events. */
   notice(response: WatchResponseMessage): Bytes;
   /** The text before and after the list of events of a reply. @param bytes length of the encoded list, which is not in `response` */
@@ -39,6 +41,7 @@ export const JSON_WATCH: WatchFormat = {
     return (lead + jsonOfKeyValue(kv) + (prev === null ? "}" : `,"prev_kv":${jsonOfKeyValue(prev)}}`)) as Bytes;
   },
   separator: ",",
+  isInParts: false, // some clients take each chunk for a message
   notice: (response) => streamMessage(jsonOfResponse(response)),
   /** The list is the last field of the message. */
   around(response) {
@@ -55,6 +58,7 @@ const EVENTS_FIELD = WATCH_RESPONSE.fields.find(({ property }) => property === "
 export const GRPC_WATCH: WatchFormat = {
   event: (event) => delimitedField(EVENTS_FIELD, protobufOfEvent(eventMessage(event))),
   separator: "",
+  isInParts: true,
   notice: (response) => grpcMessage(protobufOfResponse(response)),
   around(response, bytes) {
     const before = protobufOfResponse(response);
