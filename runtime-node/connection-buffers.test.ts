@@ -8,9 +8,9 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 
 describe("beyond the limit", () => {
-  function filled(bytesMax: number, isShort = () => true) {
+  function filled(bytesMax: number, pressure = () => 1) {
     const clock = { nowMs: 0 };
-    const buffers = new ConnectionBuffers({ bytesMax, isShort, nowMs: () => clock.nowMs });
+    const buffers = new ConnectionBuffers({ bytesMax, pressure, nowMs: () => clock.nowMs });
     const sockets: Socket[] = [];
     const add = (bytes: number): (() => void) => buffers.hold(sockets[sockets.push(new Socket()) - 1]!, bytes);
     return { buffers, clock, sockets, add, closed: () => [...sockets.keys()].filter((at) => sockets[at]!.destroyed) };
@@ -39,15 +39,21 @@ describe("beyond the limit", () => {
   });
 
   test("none is closed while there is memory, and not all at once when something else has taken it", () => {
-    let isShort = false;
-    const { add, closed, buffers } = filled(8 * MIB, () => isShort);
+    let pressure = 0.9;
+    const { add, closed, buffers } = filled(8 * MIB, () => pressure);
     for (let count = 0; count < 40; count++) add(MIB);
     expect(closed()).toEqual([]);
-    isShort = true;
+    pressure = 1;
     buffers.check();
     expect(buffers.bytes).toBe(23 * MIB);
     buffers.check();
     expect(buffers.bytes).toBe(7 * MIB);
+  });
+
+  test("nor does a reply wait while there is much memory", () => {
+    const { add, buffers } = filled(8 * MIB, () => 0.5);
+    add(20 * MIB);
+    expect(buffers.backlog()).toBeUndefined();
   });
 
   test("large replies wait before that, but not for clients that have had their time", async () => {

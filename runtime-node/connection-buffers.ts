@@ -20,6 +20,8 @@ const SLACK_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Large replies wait while this part of the limit was filled during the last `STALL_MS`. What is older holds up nobody. */
 const BACKLOG_PART = 1 / 4;
+/** Nor does anything below this pressure. */
+const BACKLOG_PRESSURE = 0.75;
 const BACKLOG_LOOK_MS = 5;
 /** Beyond the limit, the memory is looked at whenever the buffers have grown by so much. */
 const STEP_BYTES = 1024 * 1024;
@@ -42,8 +44,8 @@ interface Account {
 
 export interface ConnectionBuffersOptions {
   readonly bytesMax: number;
-  /** Whether the process is near the end of its memory. Default: always. */
-  readonly isShort?: () => boolean;
+  /** How near the process is to being short of memory; from 1 on, it is. Default: always 1. */
+  readonly pressure?: () => number;
   /** Called for each connection that is closed at the limit. */
   readonly onClosed?: () => void;
   /** Default: the monotonic clock. */
@@ -58,6 +60,7 @@ export class ConnectionBuffers {
   readonly tlsWrites: TlsWrites;
   readonly #options: ConnectionBuffersOptions;
   readonly #nowMs: () => number;
+  readonly #pressure: () => number;
   /** Of the connections that had more than `FREE_BYTES` lately, in the order in which they came to that. */
   readonly #accounts = new Map<Socket, Account>();
   readonly #keepers = new WeakMap<Socket, Keeper | undefined>();
@@ -65,13 +68,16 @@ export class ConnectionBuffers {
   #bytes = 0;
   /** There was enough memory for up to so many. */
   #allowedBytes = 0;
+  /** When there was found to be no backlog; and while there is one, the wait for the next look. */
   #backlogLookedMs = -Infinity;
+  #nextLook: Promise<void> | undefined;
   /** Replace those of the sockets. They are shared, since closures would take memory for each connection. */
   readonly #methods = noticing(this);
 
   constructor(options: ConnectionBuffersOptions) {
     this.#options = options;
     this.tlsWrites = new TlsWrites(options.bytesMax / 2);
+    this.#pressure = options.pressure ?? (() => 1);
     this.#nowMs = options.nowMs ?? (() => performance.now());
   }
 
@@ -109,14 +115,12 @@ export class ConnectionBuffers {
 
   /** See `Backlog`. */
   readonly backlog = (): Promise<void> | undefined => {
-    const [most, nowMs] = [this.#options.bytesMax * BACKLOG_PART, this.#nowMs()];
-    if (this.#bytes <= most || nowMs - this.#backlogLookedMs < BACKLOG_LOOK_MS) return undefined;
-    this.#recount();
-    let bytes = 0;
-    for (const account of this.#accounts.values()) if (nowMs - account.openedMs < STALL_MS) bytes += account.bytes;
-    if (bytes > most) return new Promise((resolve) => setTimeout(resolve, BACKLOG_LOOK_MS));
-    this.#backlogLookedMs = nowMs;
-    return undefined;
+    const most = this.#options.bytesMax * BACKLOG_PART;
+    if (this.#bytes <= most) return undefined;
+    const nowMs = this.#nowMs();
+    if (this.#nextLook !== undefined || nowMs - this.#backlogLookedMs < BACKLOG_LOOK_MS) return this.#nextLook;
+    if (this.#pressure() < BACKLOG_PRESSURE || this.#bytesSince(nowMs - STALL_MS) <= most) return void (this.#backlogLookedMs = nowMs);
+    return (this.#nextLook = new Promise((resolve) => setTimeout(() => resolve((this.#nextLook = undefined)), BACKLOG_LOOK_MS)));
   };
 
   /** Call this periodically, since something else may have taken the memory. */
@@ -140,6 +144,13 @@ export class ConnectionBuffers {
     const isDeaf = (socket: Socket, { hasEnded }: Account): boolean =>
       socket.writableLength === 0 && (hasEnded || socket.readableLength >= socket.readableHighWaterMark);
     return [...this.#accounts].filter(([socket, account]) => account.movedMs < before && isDeaf(socket, account)).map(([socket]) => socket);
+  }
+
+  #bytesSince(sinceMs: number): number {
+    this.#recount();
+    let bytes = 0;
+    for (const account of this.#accounts.values()) if (account.openedMs > sinceMs) bytes += account.bytes;
+    return bytes;
   }
 
   #bytesOf(socket: Socket): number {
@@ -183,10 +194,10 @@ export class ConnectionBuffers {
    * otherwise. Of the rest, the oldest go first, since clients that behave are through within moments.
    */
   #makeRoom(): void {
-    const { bytesMax, isShort, onClosed } = this.#options;
+    const { bytesMax, onClosed } = this.#options;
     this.#allowedBytes = bytesMax;
     if (this.#bytes <= bytesMax) return;
-    if (isShort?.() === false) return void (this.#allowedBytes = this.#bytes + STEP_BYTES);
+    if (this.#pressure() < 1) return void (this.#allowedBytes = this.#bytes + STEP_BYTES);
     this.#recount();
     // In steps if they are far beyond the limit, since the memory may then suffice again.
     const wanted = Math.max(bytesMax, this.#bytes - SLACK_BYTES_MAX) - Math.min(SLACK_BYTES_MAX, bytesMax / 8);

@@ -35,11 +35,14 @@ function open(target: string, headers: string): Readable {
   return socket;
 }
 
-/** @returns whether as much as so many values has arrived */
+/** @returns whether as much as so many values has arrived. The client stays, as a follower would */
 function gets(reply: Readable, values = 1): Promise<boolean> {
   let left = values * VALUE.length;
-  reply.on("error", () => {}).on("data", ({ length }: Buffer) => void ((left -= length) <= 0 && reply.destroy()));
-  return new Promise((resolve) => reply.on("close", () => resolve(left <= 0)));
+  onTestFinished(() => void reply.destroy());
+  return new Promise((resolve) => {
+    reply.on("error", () => {}).on("close", () => resolve(false));
+    reply.on("data", ({ length }: Buffer) => void ((left -= length) <= 0 && resolve(true)));
+  });
 }
 
 async function expectAll(got: readonly Promise<boolean>[]): Promise<void> {
@@ -63,7 +66,11 @@ test.each([
     () => {
       const client = new GrpcClient(server.url);
       onTestFinished(() => client.close());
-      const stream = client.session.request({ ":method": "POST", ":path": "/etcdserverpb.Watch/Watch", "content-type": "application/grpc" });
+      const stream = client.session.request({
+        ":method": "POST",
+        ":path": "/etcdserverpb.Watch/Watch",
+        "content-type": "application/grpc",
+      });
       const createRequest = { ...WATCH_CREATE_REQUEST.defaults, key: ascii("live") };
       stream.write(grpcMessage(protobufEncoder(WATCH_REQUEST)({ ...WATCH_REQUEST.defaults, createRequest })), "latin1");
       return stream;
@@ -86,4 +93,19 @@ test.each([
   const before = await write(method, path);
   await write(method, path);
   await expectAll(Array.from({ length: READERS }, () => gets(open(target + before, headers), headers === "" ? 1 : 2)));
+});
+
+test.each([
+  ["a group", "/v1/groups/g", EVENTS],
+  ["a service", "/v1/services/s", EVENTS],
+  ["a service, once", "/v1/services/s", ""],
+])("readers of %s get its long list", async (_, path, headers) => {
+  const text = "x".repeat(VALUE.length / 100);
+  const body = JSON.stringify(path.includes("groups") ? text : { address: "a", meta: { text } });
+  const enter = async (n: number): Promise<void> => {
+    const reply = await fetch(`${server.url}${path}/${n}?ttl=1h`, { method: "PUT", body });
+    expect(reply.ok, await reply.text()).toBe(true);
+  };
+  await Promise.all(Array.from({ length: 100 }, (_none, n) => enter(n)));
+  await expectAll(Array.from({ length: READERS }, () => gets(open(path, headers))));
 });

@@ -49,6 +49,7 @@ const SECURE_CONNECTION_BYTES = 160 * 1024;
 const CONNECTIONS_MAX = 20_000;
 /** For the buffers of connections, which are mostly outside of the heap. */
 const CONNECTION_BUFFERS_PART = 1 / 8;
+/** With more of the memory or of the heap in use, there is none for these buffers beyond their limit. */
 const SHORT_PART = 0.7;
 const SHORT_HEAP_PART = 0.6;
 const BUFFERED_PART = 1 / 8;
@@ -132,9 +133,12 @@ export function sharesOf({ totalBytes, heapBytes }: Memory): MemoryShares {
   };
 }
 
-/** Whether the process has taken most of its memory or of its heap. Garbage counts too, since it is there until it is collected. */
-export function isShort({ totalBytes, heapBytes }: Memory): boolean {
-  return process.memoryUsage.rss() > totalBytes * SHORT_PART || getHeapStatistics().used_heap_size > heapBytes * SHORT_HEAP_PART;
+/** How near the process is to being short of memory or heap; from 1 on, it is. Garbage counts too, since it is there until it is collected. */
+export function pressureOn({ totalBytes, heapBytes }: Memory): number {
+  return Math.max(
+    process.memoryUsage.rss() / (totalBytes * SHORT_PART),
+    getHeapStatistics().used_heap_size / (heapBytes * SHORT_HEAP_PART),
+  );
 }
 
 /** What is in use after a collection of all garbage, in bytes. */

@@ -56,7 +56,7 @@ import { connectionsMaxOf, listenOn, sumOf } from "./listening.ts";
 import { logLevelRoute } from "./log-level-route.ts";
 import { type Logger, createLogger, noticesTo } from "./logger.ts";
 import { MemoryGuard } from "./memory-guard.ts";
-import { isShort, memoryOfProcess, sharesOf as memorySharesOf } from "./memory.ts";
+import { memoryOfProcess, pressureOn, sharesOf as memorySharesOf } from "./memory.ts";
 import { allStores } from "./all-stores.ts";
 import { type OpenNamespace, ServedNamespaces } from "./namespaces.ts";
 import { openWarning } from "./open-addresses.ts";
@@ -217,7 +217,7 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
   );
   const buffers = new ConnectionBuffers({
     bytesMax: limits.connection_bytes,
-    isShort: () => isShort(memory),
+    pressure: () => pressureOn(memory),
     onClosed: () => onFull("unread replies and waiting requests have filled the buffers of connections"),
   });
   const replyMemory = new ReplyMemory(shares.keptBytes, buffers.backlog);

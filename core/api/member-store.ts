@@ -11,6 +11,8 @@ import { LEASE_TTL_SECONDS_MAX } from "../store/lease/lease-table.ts";
 import { KeptKeys, LOOKS_AT_ONCE, LongRange } from "../store/mvcc/long-range.ts";
 import { ReadBudget } from "../store/mvcc/read-budget.ts";
 import { checkRange, checkTxn, isReadOnly } from "../store/mvcc/transaction.ts";
+import { FREE_TURNS } from "./piece-line.ts";
+import type { ReplyMemory } from "./reply-memory.ts";
 import { type Asker, type ReadTurns, TURN_BYTES, inTurn, replyBytes } from "./read-turns.ts";
 import { isKnownToBeLong, isUnread, listsOf, prepareAll } from "../store/long-result.ts";
 import { checkPrevious } from "./auth/previous-values.ts";
@@ -27,6 +29,8 @@ export interface MemberStoreOptions {
   readonly pause: () => Promise<void>;
   /** Where reads take turns. Default: they never wait. */
   readonly turns?: ReadTurns | undefined;
+  /** Default: any number of long lists are read at the same time. */
+  readonly replyMemory?: ReplyMemory | undefined;
 }
 
 export interface MemberReadOptions extends ReadOptions {
@@ -93,7 +97,7 @@ export class MemberStore implements Store {
   ): T | Promise<T> {
     const isLight = (): boolean => this.#member.store.isLight?.(request) !== false;
     const unlessGone = (): T => (signal?.throwIfAborted(), read());
-    return inTurn(this.#options.turns, { read: unlessGone, isLight, bytesOf, asker });
+    return inTurn(this.#options.turns, { read: unlessGone, isLight, bytesOf, asker, heedsBacklog: asker !== undefined });
   }
 
   /** A page takes long only at an earlier revision, at which many of the keys may not have existed. */
@@ -144,10 +148,14 @@ export class MemberStore implements Store {
     for (const _ of preparing) await pause();
     const budget = new ReadBudget(bytesMax);
     const kvs: KeyValue[] = [];
+    const turns = this.#options.replyMemory?.lists.open() ?? FREE_TURNS;
+    let bytes = 0;
+    await turns.next(() => signal?.throwIfAborted());
     for (const slice of slices) {
       for (const kv of slice) if (budget.take(kv.key.length + kv.value.length)) kvs.push(kv);
       if (budget.isSpent) break;
-      await pause();
+      turns.made((bytes += replyBytes([slice])));
+      await turns.next(pause);
     }
     return { kvs, isCut: budget.isSpent };
   }

@@ -43,7 +43,10 @@ test("texts begin in the order in which they came", async () => {
   const line = new PieceLine(UNKNOWN_BYTES);
   const first = gate();
   const order: number[] = [];
-  const all = [line.open().next(() => first.promise), ...[0, 1, 2].map(async (n) => line.open().next(() => order.push(n)))];
+  const all = [
+    Promise.resolve(line.open().next(() => first.promise)),
+    ...[0, 1, 2].map(async (n) => line.open().next(() => order.push(n))),
+  ];
   await turn();
   expect(order).toEqual([]);
   first.resolve();

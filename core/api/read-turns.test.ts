@@ -4,16 +4,21 @@ import { settle } from "../../test/helpers/stream-call.ts";
 import { type Asker, GONE_AT_ONCE, ReadTurns, TURN_BYTES } from "./read-turns.ts";
 
 /** A host whose event loop and timers the test moves on. */
-function host() {
+function host(backlog?: () => Promise<void> | undefined) {
   let now = 0;
   const [pauses, timers, done]: [(() => void)[], (() => void)[], string[]] = [[], [], []];
-  const turns = new ReadTurns({
-    pause: () => new Promise((resolve) => pauses.push(resolve)),
-    after: (_ms, call) => timers.push(call),
-    monotonicMs: () => now,
-  });
-  const read = (name: string, { ms = 0, bytes = 0, isLight = false, asker = {} as Asker } = {}): Promise<unknown> =>
-    Promise.resolve(turns.run({ read: () => ((now += ms), done.push(name)), isLight: () => isLight, bytesOf: () => bytes, asker }));
+  const turns = new ReadTurns(
+    {
+      pause: () => new Promise((resolve) => pauses.push(resolve)),
+      after: (_ms, call) => timers.push(call),
+      monotonicMs: () => now,
+    },
+    backlog,
+  );
+  const read = (name: string, { ms = 0, bytes = 0, isLight = false, heedsBacklog = false, asker = {} as Asker } = {}): Promise<unknown> =>
+    Promise.resolve(
+      turns.run({ read: () => ((now += ms), done.push(name)), isLight: () => isLight, bytesOf: () => bytes, asker, heedsBacklog }),
+    );
   const round = (): Promise<void> => (pauses.shift()?.(), settle());
   const idle = async (): Promise<void> => {
     while (pauses.length > 0) await round();
@@ -83,4 +88,19 @@ test("reads whose clients are gone end together, and take no turn from those beh
   expect(done).toEqual(["first", "wanted"]);
   expect(new Set(await Promise.all(gone))).toEqual(new Set(["ended"]));
   await idle();
+});
+
+test("while the host has a backlog, large reads for clients wait, but neither light ones nor the replies to writes", async () => {
+  const sent = gate();
+  let backlog: Promise<void> | undefined = sent.promise;
+  const { read, idle, done } = host(() => backlog);
+  void read("large", { heedsBacklog: true });
+  void read("light", { heedsBacklog: true, isLight: true });
+  void read("write");
+  await idle();
+  expect(done).toEqual(["light", "write"]);
+  backlog = undefined;
+  sent.resolve();
+  await settle().then(idle);
+  expect(done).toEqual(["light", "write", "large"]);
 });

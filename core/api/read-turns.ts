@@ -5,6 +5,7 @@
  */
 import { errWaitCanceled } from "../errors.ts";
 import type { KeyList } from "../store/command.ts";
+import type { Backlog } from "./piece-line.ts";
 
 /** For so long reads go on without a break. */
 const BUSY_MS = 8;
@@ -51,10 +52,13 @@ export interface Read<T> {
   /** Size of its reply. */
   readonly bytesOf: (result: T) => number;
   readonly asker?: Asker | undefined;
+  /** Whether it waits for the backlog of the host, unless it is light. Never for the reply to a write. */
+  readonly heedsBacklog?: boolean;
 }
 
 export class ReadTurns {
   readonly #host: TurnsHost;
+  readonly #backlog: Backlog | undefined;
   #spentMs = 0;
   /** Time of the reads that were mistaken for light ones, and have passed others lately. */
   #mistakenMs = 0;
@@ -63,14 +67,21 @@ export class ReadTurns {
   readonly #line: { readonly asker: Asker | undefined; readonly resolve: () => void }[] = [];
   #pauses = 0;
 
-  constructor(host: TurnsHost) {
+  constructor(host: TurnsHost, backlog?: Backlog) {
     this.#host = host;
+    this.#backlog = backlog;
   }
 
   /** Does a read now, or in its turn. @throws QuorateError waitCanceled, and what the read throws */
   run<T>(read: Read<T>): T | Promise<T> {
+    if (this.#untilSent(read) !== undefined) return this.#later(read);
     if (this.#spentMs < BUSY_MS && this.#rest === null) return this.#now(read);
     return this.#mistakenMs < BUSY_MS && read.isLight() ? this.#pass(read) : this.#later(read);
+  }
+
+  #untilSent<T>({ heedsBacklog, isLight }: Read<T>): Promise<void> | undefined {
+    const sent = heedsBacklog === true ? this.#backlog?.() : undefined;
+    return sent === undefined || isLight() ? undefined : sent;
   }
 
   #pass<T>(read: Read<T>): T {
@@ -94,7 +105,7 @@ export class ReadTurns {
     for (;;) {
       await this.#untilTurn(read.asker);
       if (read.asker?.isGone?.() === true) throw errWaitCanceled();
-      const wait = this.#rest ?? read.asker?.whenReading?.();
+      const wait = this.#rest ?? read.asker?.whenReading?.() ?? this.#untilSent(read);
       if (wait === undefined) return this.#now(read);
       await wait;
     }

@@ -30,8 +30,11 @@ interface Holder {
 
 export class ReplyMemory {
   readonly bytesMax: number;
+  readonly backlog: Backlog | undefined;
   /** For the pieces of all long replies and events, which may take as much again. */
   readonly pieces: PieceLine;
+  /** The same for the long lists that recipes read, whose piece is all that was read so far. */
+  readonly lists: PieceLine;
   /** Those that may need more, the oldest first. */
   readonly #growing = new Set<Holder>();
   readonly #late = new Set<Holder>();
@@ -43,7 +46,9 @@ export class ReplyMemory {
 
   constructor(bytesMax = REPLY_MEMORY_BYTES, backlog?: Backlog) {
     this.bytesMax = bytesMax;
+    this.backlog = backlog;
     this.pieces = new PieceLine(bytesMax, backlog);
+    this.lists = new PieceLine(bytesMax);
   }
 
   /** What all replies keep now. It can exceed the limit by about two of them. */

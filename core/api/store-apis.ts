@@ -40,7 +40,7 @@ export interface StoreApis {
 }
 
 export function storeApis({ every, sha256, quotaBytes, onNotice, release, ...options }: StoreApisOptions): StoreApis {
-  const turns = options.v1.turns ?? new ReadTurns(options.v1);
+  const turns = options.v1.turns ?? new ReadTurns(options.v1, options.v1.replyMemory?.backlog);
   const replyMemory = options.v1.replyMemory ?? new ReplyMemory();
   const v1 = { ...options.v1, turns, replyMemory };
   const { member, authenticator, maxRequestBytes, maxTxnOps, minLeaseTtlSeconds, pause } = v1;

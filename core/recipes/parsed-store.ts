@@ -1,6 +1,7 @@
 /**
  * The store for the recipes of rosters, whose entries carry JSON of users. Recipes parse an entry without a break, and clients have no room for
- * code that does it otherwise. So long entries are parsed here, in steps, before a recipe gets them.
+ * code that does it otherwise. So long entries are parsed here, in steps, before a recipe gets them. Those of lists and events
+ * are shared among their readers (shared-entries.ts).
  */
 import { type Bytes, EMPTY } from "../bytes/bytes.ts";
 import { utf8Decode } from "../bytes/utf8.ts";
@@ -8,7 +9,8 @@ import { NESTING_MAX } from "../json-text.ts";
 import { overlay } from "../overlay.ts";
 import type { Host, Store, WatchBatch } from "./client-port.ts";
 import type { EntryKey, Value } from "./roster.ts";
-import { type Sliced, inSlices } from "./slices.ts";
+import { type SharedKey, SharedKeys } from "./shared-entries.ts";
+import { type Sliced, converted, inSlices } from "./slices.ts";
 import type { KeyValue, OperationResult } from "../store/command.ts";
 import { faultOf, parseInRuns, shapeOf } from "../json/dense-json.ts";
 
@@ -57,13 +59,44 @@ function* objectInSteps(value: Bytes): Sliced<Value | undefined> {
   return (yield* parseInRuns(text, long)) as Value;
 }
 
-/** Wraps a store, so that the keys of its ranges and events go through `parsedKeys`. */
+/** Each store has a host of its own. */
+const sharedByHost = new WeakMap<Host, SharedKeys>();
+/** Finding so many takes about a millisecond. A reader that had to wait for that would keep its own copies meanwhile. */
+const SHARED_AT_ONCE = 2_000;
+/** Longer lists are not shared, because the weak references to their keys would lengthen the pauses for garbage. */
+const SHARED_MAX = 10_000;
+
+const isUnparsed = (kv: SharedKey): boolean => isLongEntry(kv) && !kv.isParsed;
+
+function* parseLong(kvs: readonly SharedKey[]): Sliced<void> {
+  for (const kv of kvs) {
+    if (!isUnparsed(kv)) continue;
+    const parsed = yield* parsedKey(kv);
+    if (!kv.isParsed) kv.parsed(parsed);
+  }
+}
+
+/** The same keys as objects that are shared, with the long ones parsed. */
+async function sharedKeys(host: Host, kvs: readonly KeyValue[]): Promise<readonly EntryKey[]> {
+  if (kvs.length > SHARED_MAX) return kvs.some(isLongEntry) ? inSlices(host, Infinity, parsedKeys(kvs)) : kvs;
+  const shared = sharedByHost.get(host) ?? new SharedKeys();
+  sharedByHost.set(host, shared);
+  const of = (kv: KeyValue): SharedKey => shared.of(kv);
+  const all = kvs.length <= SHARED_AT_ONCE ? kvs.map(of) : await inSlices(host, kvs.length, converted(kvs, of));
+  if (all.some(isUnparsed)) await inSlices(host, Infinity, parseLong(all));
+  return all;
+}
+
+/** Wraps a store, so that the keys of its ranges and events are shared, and the long ones are as `parsedKeys` returns them. */
 export function parsedStore(store: Store, host: Host): Store {
+  // A single short key is mostly read for a heartbeat, which keeps nothing.
   const withKeys = async <R extends { readonly kvs: readonly KeyValue[] }>(found: R): Promise<R> =>
-    found.kvs.some(isLongEntry) ? { ...found, kvs: await inSlices(host, Infinity, parsedKeys(found.kvs)) } : found;
+    found.kvs.length > 1 || found.kvs.some(isLongEntry) ? { ...found, kvs: await sharedKeys(host, found.kvs) } : found;
   const withEvents = async (batch: WatchBatch): Promise<WatchBatch> => {
-    if (!batch.events.some(({ kv }) => isLongEntry(kv))) return batch;
-    const { kvs } = await withKeys({ kvs: batch.events.map(({ kv }) => kv) });
+    const kvs = await sharedKeys(
+      host,
+      batch.events.map(({ kv }) => kv),
+    );
     return { ...batch, events: batch.events.map((event, at) => ({ ...event, kv: kvs[at]! })) };
   };
   return overlay(store, {

@@ -91,17 +91,19 @@ export const LEFT = ".left";
 /** A key of a roster. */
 export interface EntryKey extends KeyValue {
   /** Its value, if the store has parsed it already. A member does so in steps for long ones. */
-  readonly said?: Value;
+  readonly said?: Value | undefined;
+  /** Its entry, if the store has one that its readers share. */
+  readonly entry?: Entry | undefined;
 }
 
 /** undefined if the key or its value is not an entry. */
 export function entryIn(
   prefix: Bytes,
-  { key, value, lease, createRevision, modRevision, said = objectIn(value) }: EntryKey,
+  { key, value, lease, createRevision, modRevision, entry, said = objectIn(value) }: EntryKey,
 ): Entry | undefined {
   const segment = key.slice(prefix.length) as Bytes;
   if (segment === LEFT || segment === "" || segment.includes("/")) return undefined;
-  return said && { id: nameOfSegment(segment), value: said, lease, incarnation: createRevision, revision: modRevision };
+  return entry ?? (said && { id: nameOfSegment(segment), value: said, lease, incarnation: createRevision, revision: modRevision });
 }
 
 /** @throws QuorateError `badField` */

@@ -136,7 +136,7 @@ export async function listServices(
   options: ReadOptions = {},
 ): Promise<ServiceList> {
   const roster = await readRoster(context, servicePrefix(name), options);
-  return inSlices(context.host, roster.entries.size, listOf(roster, filter, instanceOf));
+  return inSlices(context.host, roster.entries.size, listOf(roster, filter));
 }
 
 /** The last catalogue of each store. Programs ask for all instances every few seconds, and reading their JSON is most of the work. */
@@ -219,16 +219,10 @@ export async function* watchServices(
   filter: ServiceFilter = {},
   options: FollowOptions = {},
 ): AsyncGenerator<ServiceStep, void, void> {
-  // Of thousands of entries, one changes at a time.
-  const known = new WeakMap<Entry, Instance | undefined>();
-  const instanceIn = (entry: Entry): Instance | undefined => {
-    if (!known.has(entry)) known.set(entry, instanceOf(entry));
-    return known.get(entry);
-  };
   const shown = (entry: Entry | undefined): Instance | undefined => chosen(filter, entry && instanceIn(entry));
   let before: Roster["entries"] = new Map();
   for await (const roster of watchRoster(context, servicePrefix(name), options)) {
-    const list = await inSlices(context.host, roster.entries.size, listOf(roster, filter, instanceIn));
+    const list = await inSlices(context.host, roster.entries.size, listOf(roster, filter));
     const changeOf = ({ type, entry: { id } }: RosterChange) => changeBetween(shown(before.get(id)), shown(roster.entries.get(id)), type);
     const changes = roster.changes && (await inSlices(context.host, roster.changes.length, converted(roster.changes, changeOf)));
     before = roster.entries;
@@ -241,7 +235,15 @@ function changeBetween(was: Instance | undefined, now: Instance | undefined, typ
   return was && { type: "down", instance: was, cause: type === "leave" ? "delete" : type === "fail" ? "expire" : "changed" };
 }
 
-function* listOf({ entries, revision }: Roster, filter: ServiceFilter, instanceIn: typeof instanceOf): Sliced<ServiceList> {
+/**
+ * Notes the instance in its entry: of thousands, one changes at a time, and on a member all readers have the same ones. A `WeakMap` of that size
+ * would lengthen the pauses for garbage.
+ */
+function instanceIn(entry: Entry & { instance?: Instance | undefined }): Instance | undefined {
+  return (entry.instance ??= instanceOf(entry));
+}
+
+function* listOf({ entries, revision }: Roster, filter: ServiceFilter): Sliced<ServiceList> {
   const instances = yield* converted(entries.values(), (entry) => chosen(filter, instanceIn(entry)));
   return { instances, revision, etag: tagOf(instances) };
 }

@@ -75,7 +75,13 @@ export class Dispatcher {
     const { maxTxnOps, minLeaseTtlSeconds, pause, turns } = services;
     this.#checkInTurns = workInTurns(new ReadTurns(services), services.monotonicMs);
     this.#denseBodies = services.denseBodies ?? new DenseBodies(services.after);
-    this.#recipeOptions = { maxTxnOps: Math.max(maxTxnOps, RECIPE_OPS_MAX), minLeaseTtlSeconds, pause, turns };
+    this.#recipeOptions = {
+      maxTxnOps: Math.max(maxTxnOps, RECIPE_OPS_MAX),
+      minLeaseTtlSeconds,
+      pause,
+      turns,
+      replyMemory: services.replyMemory,
+    };
     // Literal segments take precedence over parameters.
     for (const entry of operations.map(entryOf).sort(bySpeciality)) {
       const [, first] = entry.segments;

@@ -151,7 +151,7 @@ export class KeysHandler {
     const isLight = (): boolean =>
       this.#member.store.isLight?.(readOf({ key: asked.path, end: prefixEnd(directoryKey(asked.path)) })) !== false;
     const read = (): Read => ({ reply: this.#readAtOnce(asked, request) });
-    const done = inTurn(this.#host.turns, { read, isLight, bytesOf: sizeOf, asker: request });
+    const done = inTurn(this.#host.turns, { read, isLight, bytesOf: sizeOf, asker: request, heedsBacklog: true });
     if (!(done instanceof Promise)) return done.reply;
     return done.then(
       ({ reply }) => (reply instanceof Promise ? reply : forgetful(reply)),

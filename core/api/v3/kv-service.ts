@@ -97,6 +97,7 @@ export class KvService {
       isLight: () => store.isLight?.(request) !== false,
       bytesOf: (reply) => (reply instanceof LongReply ? TURN_BYTES : replyBytes([reply.kvs])),
       asker,
+      heedsBacklog: true,
     });
   }
 
@@ -187,7 +188,7 @@ export class KvService {
 
   #readTxn(request: TxnRequest, asker: Asker | undefined): Answer<TxnResponseMessage> {
     const isLight = (): boolean => this.#member.store.isLight?.(request) !== false;
-    return inTurn(this.#host.turns, { read: () => this.#readAtOnce(request), isLight, bytesOf: txnBytes, asker });
+    return inTurn(this.#host.turns, { read: () => this.#readAtOnce(request), isLight, bytesOf: txnBytes, asker, heedsBacklog: true });
   }
 
   #readAtOnce(request: TxnRequest): TxnResponseMessage | LongReply {
