@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
-import { expect, test } from "vitest";
-import { type Memory, dataBytesMax, memoryOfProcess, sharesOf } from "./memory.ts";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { type Memory, dataBytesMax, memoryOfProcess, pressureOn, sharesOf } from "./memory.ts";
 
 const MIB = 2 ** 20;
 const GIB = 2 ** 30;
@@ -53,4 +53,15 @@ test.each([
 ])("with %d MiB and a heap of %d, connections without and with TLS and the MiB of their buffers are %j", (total, heap, expected) => {
   const { connections, connectionBytes } = sharesOf({ totalBytes: total * MIB, heapBytes: heap * MIB });
   expect([connections.plain, connections.secure, connectionBytes / MIB]).toEqual(expected);
+});
+
+test("the memory is short when most of it or of the heap is taken, or when that cannot be found out", () => {
+  const isShort = (memory: Partial<Memory>): boolean => pressureOn({ totalBytes: 1_000 * GIB, heapBytes: 1_000 * GIB, ...memory }) >= 1;
+  const { rss, heapUsed } = process.memoryUsage();
+  expect([isShort({}), isShort({ totalBytes: rss }), isShort({ heapBytes: heapUsed / 10 })]).toEqual([false, true, true]);
+  const failing = vi.spyOn(process.memoryUsage, "rss").mockImplementation(() => {
+    throw new Error("EMFILE");
+  });
+  onTestFinished(() => failing.mockRestore());
+  expect(isShort({})).toBe(true);
 });

@@ -135,10 +135,15 @@ export function sharesOf({ totalBytes, heapBytes }: Memory): MemoryShares {
 
 /** How near the process is to being short of memory or heap; from 1 on, it is. Garbage counts too, since it is there until it is collected. */
 export function pressureOn({ totalBytes, heapBytes }: Memory): number {
-  return Math.max(
-    process.memoryUsage.rss() / (totalBytes * SHORT_PART),
-    getHeapStatistics().used_heap_size / (heapBytes * SHORT_HEAP_PART),
-  );
+  return Math.max(residentBytes() / (totalBytes * SHORT_PART), getHeapStatistics().used_heap_size / (heapBytes * SHORT_HEAP_PART));
+}
+
+function residentBytes(): number {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    return Number.POSITIVE_INFINITY; // on Linux, it takes a file descriptor, and so many connections may be open that none is left
+  }
 }
 
 /** What is in use after a collection of all garbage, in bytes. */

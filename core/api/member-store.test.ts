@@ -2,8 +2,9 @@ import { expect, test } from "vitest";
 import { clientContract } from "../../test/contract/client-port.ts";
 import { LocalMember } from "../../test/helpers/local-member.ts";
 import { ascii } from "../bytes/bytes.ts";
-import { oneKey, putOp, txnOf } from "../recipes/requests.ts";
+import { keysUnder, oneKey, putOp, readOf, txnOf } from "../recipes/requests.ts";
 import { MemberStore } from "./member-store.ts";
+import { ReplyMemory } from "./reply-memory.ts";
 
 clientContract("on a member", async () => {
   const member = new LocalMember();
@@ -23,4 +24,17 @@ test("a watch that reads the past lets others take their turn", async () => {
   let seen = 0;
   for await (const { events } of store.watch({ ...oneKey(ascii("a")), startRevision: 2 })) if ((seen += events.length) === 20) break;
   expect(pauses).toBeGreaterThan(5);
+});
+
+test("long lists for which there is no room together are read one after another", async () => {
+  let pauses = 0;
+  const pause = (): Promise<void> => new Promise((resolve) => setImmediate(() => resolve(void pauses++)));
+  const store = new MemberStore(new LocalMember(), { maxTxnOps: 128, minLeaseTtlSeconds: 2, pause, replyMemory: new ReplyMemory(1) });
+  for (let at = 0; at < 100; at++) await store.txn(txnOf([], [putOp(ascii(`k${at}`), ascii("x".repeat(50_000)), "0")]));
+  const read = async (): Promise<number> => {
+    expect((await store.range(readOf(keysUnder(ascii("k"))))).kvs).toHaveLength(100);
+    return pauses;
+  };
+  const ends = await Promise.all(Array.from({ length: 10 }, read));
+  expect(ends[0]).toBeLessThan(0.75 * ends.at(-1)!);
 });
