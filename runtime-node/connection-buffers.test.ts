@@ -50,23 +50,23 @@ describe("beyond the limit", () => {
     expect(buffers.bytes).toBe(7 * MIB);
   });
 
-  test("nor does a reply wait while there is much memory", () => {
+  test("nor is there a backlog while there is much memory", () => {
     const { add, buffers } = filled(8 * MIB, () => 0.5);
     add(20 * MIB);
-    expect(buffers.backlog()).toBeUndefined();
+    expect(buffers.hasBacklog).toBe(false);
   });
 
-  test("large replies wait before that, but not for clients that have had their time", async () => {
+  test("there is a backlog before that, but not by clients that have had their time", () => {
     const { add, clock, buffers } = filled(8 * MIB);
     add(2 * MIB);
-    expect(buffers.backlog()).toBeUndefined();
+    expect(buffers.hasBacklog).toBe(false);
     const sent = add(MIB);
-    await expect(buffers.backlog()).resolves.toBeUndefined();
+    expect(buffers.hasBacklog).toBe(true);
     sent();
-    expect(buffers.backlog()).toBeUndefined();
+    expect(buffers.hasBacklog).toBe(false);
     clock.nowMs += STALL_MS;
     add(MIB);
-    expect([buffers.backlog(), buffers.bytes]).toEqual([undefined, 3 * MIB]);
+    expect([buffers.hasBacklog, buffers.bytes]).toEqual([false, 3 * MIB]);
   });
 
   test("none is closed for what has been sent meanwhile", () => {

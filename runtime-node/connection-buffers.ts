@@ -2,7 +2,7 @@
  * Limits what all client connections together keep in their buffers: replies that are not read, and requests that cannot be handled yet. Each
  * connection has little of it, but thousands would use up the memory. Much of it is outside of the heap, where no collection reports it.
  *
- * A crowd behind a slow network is no fault of anybody. So large replies wait before the limit is reached, and beyond it connections are only
+ * A crowd behind a slow network is no fault of anybody. So large replies slow down before the limit is reached (paced-backlog.ts), and beyond it connections are only
  * closed while the memory is short.
  */
 import type { Socket } from "node:net";
@@ -18,11 +18,10 @@ const LARGE_BYTES = 256 * 1024;
 /** So much more is freed than is needed, because it takes a look at every connection. */
 const SLACK_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Large replies wait while this part of the limit was filled during the last `STALL_MS`. What is older holds up nobody. */
+/** There is a backlog while this part of the limit was filled during the last `STALL_MS`. What is older holds up nobody. */
 const BACKLOG_PART = 1 / 4;
 /** Nor does anything below this pressure. */
 const BACKLOG_PRESSURE = 0.75;
-const BACKLOG_LOOK_MS = 5;
 /** Beyond the limit, the memory is looked at whenever the buffers have grown by so much. */
 const STEP_BYTES = 1024 * 1024;
 
@@ -68,9 +67,6 @@ export class ConnectionBuffers {
   #bytes = 0;
   /** There was enough memory for up to so many. */
   #allowedBytes = 0;
-  /** When there was found to be no backlog; and while there is one, the wait for the next look. */
-  #backlogLookedMs = -Infinity;
-  #nextLook: Promise<void> | undefined;
   /** Replace those of the sockets. They are shared, since closures would take memory for each connection. */
   readonly #methods = noticing(this);
 
@@ -113,15 +109,11 @@ export class ConnectionBuffers {
     if (this.#bytes > this.#allowedBytes) this.#makeRoom();
   }
 
-  /** See `Backlog`. */
-  readonly backlog = (): Promise<void> | undefined => {
+  /** Whether more is being sent than the network takes, and the memory matters. */
+  get hasBacklog(): boolean {
     const most = this.#options.bytesMax * BACKLOG_PART;
-    if (this.#bytes <= most) return undefined;
-    const nowMs = this.#nowMs();
-    if (this.#nextLook !== undefined || nowMs - this.#backlogLookedMs < BACKLOG_LOOK_MS) return this.#nextLook;
-    if (this.#pressure() < BACKLOG_PRESSURE || this.#bytesSince(nowMs - STALL_MS) <= most) return void (this.#backlogLookedMs = nowMs);
-    return (this.#nextLook = new Promise((resolve) => setTimeout(() => resolve((this.#nextLook = undefined)), BACKLOG_LOOK_MS)));
-  };
+    return this.#bytes > most && this.#pressure() >= BACKLOG_PRESSURE && this.#bytesSince(this.#nowMs() - STALL_MS) > most;
+  }
 
   /** Call this periodically, since something else may have taken the memory. */
   check(): void {

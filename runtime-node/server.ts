@@ -67,6 +67,7 @@ import { packageVersion } from "./package-version.ts";
 import { minuteNotices } from "./minute-notices.ts";
 import { answerHttp2 } from "./http2-requests.ts";
 import { refusalNotices } from "./refusal-notices.ts";
+import { PacedBacklog } from "./paced-backlog.ts";
 import { PauseMeter, measurePauses } from "./pause-meter.ts";
 import type { TransportStats } from "../core/replica/transport-port.ts";
 import type { Settings } from "./settings.ts";
@@ -220,7 +221,7 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
     pressure: () => pressureOn(memory),
     onClosed: () => onFull("unread replies and waiting requests have filled the buffers of connections"),
   });
-  const replyMemory = new ReplyMemory(shares.keptBytes, buffers.backlog);
+  const replyMemory = new ReplyMemory(shares.keptBytes, new PacedBacklog(() => buffers.hasBacklog));
   const guard = new MemoryGuard({
     memory,
     shed: () => [replyMemory, grpc, ...listeners].reduce((ended, one) => ended + (one?.shed() ?? 0), replica.store.shedWatchers?.() ?? 0),

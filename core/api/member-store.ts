@@ -116,6 +116,7 @@ export class MemberStore implements Store {
         range.slices(),
         bytesMax,
         signal,
+        this.#options.replyMemory?.lists.open(),
       );
       return { kvs, more: range.more || isCut, count: range.count };
     } finally {
@@ -140,6 +141,7 @@ export class MemberStore implements Store {
     slices: Iterable<readonly KeyValue[]>,
     bytesMax: number,
     signal: AbortSignal | undefined,
+    turns = FREE_TURNS,
   ): Promise<{ kvs: KeyValue[]; isCut: boolean }> {
     const pause = async (): Promise<void> => {
       await this.#options.pause();
@@ -148,7 +150,6 @@ export class MemberStore implements Store {
     for (const _ of preparing) await pause();
     const budget = new ReadBudget(bytesMax);
     const kvs: KeyValue[] = [];
-    const turns = this.#options.replyMemory?.lists.open() ?? FREE_TURNS;
     let bytes = 0;
     await turns.next(() => signal?.throwIfAborted());
     for (const slice of slices) {

@@ -56,7 +56,7 @@ test("texts begin in the order in which they came", async () => {
 
 test("while the host has a backlog, texts that have begun go on, and others wait", async () => {
   let backlog: Promise<void> | undefined;
-  const line = new PieceLine(10 * UNKNOWN_BYTES, () => backlog);
+  const line = new PieceLine(10 * UNKNOWN_BYTES, { wait: () => backlog, made: () => {} });
   const [begun, sent, made] = [line.open(), gate(), [] as string[]];
   await begun.next(turn);
   backlog = sent.promise;
@@ -68,4 +68,11 @@ test("while the host has a backlog, texts that have begun go on, and others wait
   sent.resolve();
   await other;
   expect(made).toEqual(["begun", "other"]);
+});
+
+test("the host is told of the beginning of a text", () => {
+  const told: number[] = [];
+  const turns = new PieceLine(1, { wait: () => undefined, made: (bytes) => told.push(bytes) }).open();
+  for (const length of [10, UNKNOWN_BYTES, 20]) turns.made(length);
+  expect(told).toEqual([10, UNKNOWN_BYTES]);
 });

@@ -24,8 +24,13 @@ export interface PieceTurns {
 /** For a text that keeps nothing, or where there is no limit. */
 export const FREE_TURNS: PieceTurns = { next: (turn) => turn(), made: () => {} };
 
-/** @returns a promise if so much is being sent that further large texts should wait. It must not depend on any client to resolve */
-export type Backlog = () => Promise<void> | undefined;
+/** Slows down large texts while the host has much to send. No client can stop them by that. */
+export interface Backlog {
+  /** @returns a promise if they should wait. Ask again when it has resolved */
+  wait(): Promise<void> | undefined;
+  /** Tells how much was made after asking. */
+  made(bytes: number): void;
+}
 
 /** The long texts of one store or member. */
 export class PieceLine {
@@ -59,6 +64,8 @@ export class PieceLine {
         }
       },
       made: (length) => {
+        // Only its beginning, or one very long text would hold up all others.
+        if (all < UNKNOWN_BYTES) this.#backlog?.made(length);
         all += length;
         if (all >= TELLING_BYTES) kept = length;
       },
@@ -68,7 +75,7 @@ export class PieceLine {
   /** If there is none, `#admit` is called when there may be. */
   #hasRoom(): boolean {
     if (this.#bytes >= this.#bytesMax || this.#isBacklogged) return false;
-    const sent = this.#backlog?.();
+    const sent = this.#backlog?.wait();
     if (sent === undefined) return true;
     this.#isBacklogged = true;
     void sent.then(() => {

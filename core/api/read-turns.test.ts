@@ -1,10 +1,11 @@
 import { expect, test } from "vitest";
 import { gate } from "../../test/helpers/gate.ts";
 import { settle } from "../../test/helpers/stream-call.ts";
+import type { Backlog } from "./piece-line.ts";
 import { type Asker, GONE_AT_ONCE, ReadTurns, TURN_BYTES } from "./read-turns.ts";
 
 /** A host whose event loop and timers the test moves on. */
-function host(backlog?: () => Promise<void> | undefined) {
+function host(backlog?: Backlog) {
   let now = 0;
   const [pauses, timers, done]: [(() => void)[], (() => void)[], string[]] = [[], [], []];
   const turns = new ReadTurns(
@@ -92,15 +93,16 @@ test("reads whose clients are gone end together, and take no turn from those beh
 
 test("while the host has a backlog, large reads for clients wait, but neither light ones nor the replies to writes", async () => {
   const sent = gate();
+  const made: number[] = [];
   let backlog: Promise<void> | undefined = sent.promise;
-  const { read, idle, done } = host(() => backlog);
-  void read("large", { heedsBacklog: true });
+  const { read, idle, done } = host({ wait: () => backlog, made: (bytes) => made.push(bytes) });
+  void read("large", { heedsBacklog: true, bytes: 400_000 });
   void read("light", { heedsBacklog: true, isLight: true });
-  void read("write");
+  void read("write", { bytes: 300_000 });
   await idle();
   expect(done).toEqual(["light", "write"]);
   backlog = undefined;
   sent.resolve();
   await settle().then(idle);
-  expect(done).toEqual(["light", "write", "large"]);
+  expect([done, made]).toEqual([["light", "write", "large"], [400_000]]);
 });

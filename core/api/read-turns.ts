@@ -5,6 +5,7 @@
  */
 import { errWaitCanceled } from "../errors.ts";
 import type { KeyList } from "../store/command.ts";
+import { FEW_BYTES } from "../store/mvcc/read-budget.ts";
 import type { Backlog } from "./piece-line.ts";
 
 /** For so long reads go on without a break. */
@@ -80,7 +81,7 @@ export class ReadTurns {
   }
 
   #untilSent<T>({ heedsBacklog, isLight }: Read<T>): Promise<void> | undefined {
-    const sent = heedsBacklog === true ? this.#backlog?.() : undefined;
+    const sent = heedsBacklog === true ? this.#backlog?.wait() : undefined;
     return sent === undefined || isLight() ? undefined : sent;
   }
 
@@ -129,12 +130,13 @@ export class ReadTurns {
     }
   }
 
-  #now<T>({ read, isLight, bytesOf }: Read<T>): T {
+  #now<T>({ read, isLight, bytesOf, heedsBacklog }: Read<T>): T {
     const began = this.#host.monotonicMs();
     let bytes = 0;
     try {
       const result = read();
       bytes = bytesOf(result);
+      if (heedsBacklog === true && bytes > FEW_BYTES) this.#backlog?.made(bytes);
       return result;
     } finally {
       const tookMs = this.#host.monotonicMs() - began;

@@ -33,6 +33,8 @@ export interface SlicingHost {
 
 /** What a reply is made of. */
 export interface HeldContent {
+  /** The reply to a write never waits for the end of others: its client may need it in time, as for a message of a queue. */
+  readonly isOfWrite?: boolean;
   /** Does everything that can fail. Must be run to its end before anything else, with pauses between its steps. */
   prepare(): Steps;
   /** Must be called at the end, and as soon as a reader takes so long that history must not wait for it. Reading may still go on. */
@@ -109,7 +111,7 @@ export class SlicedReply {
 
   async *#pieces(): AsyncGenerator<Bytes, void, void> {
     const { pause, replyMemory } = this.#host;
-    const turns = replyMemory?.pieces.open() ?? FREE_TURNS;
+    const turns = replyMemory === undefined || this.#content?.isOfWrite === true ? FREE_TURNS : replyMemory.pieces.open();
     try {
       for (;;) {
         await turns.next(pause);

@@ -17,6 +17,9 @@ const FEW_ENTRIES = 64;
 /** Length of the text of a slice. */
 export const SLICE_CHARS = 64 * 1024;
 
+/** About what a number takes, or a string besides its characters. */
+const VALUE_CHARS = 8;
+
 /** A list whose elements are converted only when they are encoded. `JSON.stringify` accepts it like any other list. */
 export class LazyList<T> {
   #items: Iterable<T>;
@@ -117,6 +120,19 @@ export class Listing {
     return fits(this.#value, this.#depth);
   }
 
+  /** Whether its text is about a slice at most. Finding out takes no longer than making that. */
+  get isSmall(): boolean {
+    let left = SLICE_CHARS;
+    const fits = (value: unknown): boolean => {
+      if (typeof value !== "object" || value === null)
+        return (left -= typeof value === "string" ? value.length + VALUE_CHARS : VALUE_CHARS) >= 0;
+      if (isNoted(value)) return false;
+      for (const [name, part] of entriesOf(value)) if (!fits(name) || !fits(part)) return false;
+      return true;
+    };
+    return fits(this.#value);
+  }
+
   /** The value as text. */
   *slices(value = this.#value, depth = this.#depth): Generator<string, void, void> {
     if (depth === 0 || typeof value !== "object" || value === null) return yield entryText(value);
@@ -150,7 +166,8 @@ const hasOnlyShortLists = (value: unknown): boolean =>
   [value, ...(Object.values(value ?? {}) as unknown[])].every((one) => !(one instanceof LazyList) || one.isShort);
 
 /** Whether the text of a value may have several pieces, or has a list that is not short. */
-export const isLarge = (value: unknown): boolean => hasLong(value) || (typeof value === "object" && !hasOnlyShortLists(value));
+export const isLarge = (value: unknown): boolean =>
+  value instanceof Listing ? !value.isSmall : hasLong(value) || (typeof value === "object" && !hasOnlyShortLists(value));
 
 function* partsOf(value: unknown): Generator<string, void, void> {
   if (!hasLong(value)) return yield stringify(value);
@@ -202,7 +219,10 @@ export async function longJson(
   const prepare = function* (): Steps {
     yield* content.prepare?.() ?? [];
   };
-  const reply = new SlicedReply({ prepare, release: () => {} }, { pause, every: after, replyMemory });
+  const reply = new SlicedReply(
+    { isOfWrite: request.method !== "GET" && request.method !== "HEAD", prepare, release: () => {} },
+    { pause, every: after, replyMemory },
+  );
   await reply.prepare(() => !hasLeft(request));
   const head = json(200, null, revision, headers);
   const encoded = function* (): Generator<Bytes, void, void> {

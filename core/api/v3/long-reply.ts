@@ -389,7 +389,7 @@ export class LongReply {
     this.isOfWrite = isOfWrite;
     this.#message = message;
     this.#reply = new SlicedReply(
-      { prepare: () => message.prepare(), release: () => message.release(), drop: () => (this.#message = null) },
+      { isOfWrite, prepare: () => message.prepare(), release: () => message.release(), drop: () => (this.#message = null) },
       host,
     );
   }
