@@ -67,7 +67,9 @@ export class Http2Stream {
   /** What the client accepts. Negative if it has made its windows smaller. */
   #window: number;
   #unsent: Bytes = EMPTY;
-  /** Follows that. */
+  /** Follows that. It is not joined to it, because other streams may have the same text, and each would get a copy. */
+  #unsentTail: Bytes = EMPTY;
+  /** Follows both. */
   #unsentMemory: Uint8Array | null = null;
   /** The last headers, while data before them is waiting; null if the reply is not complete. */
   #ending: Bytes | null = null;
@@ -142,7 +144,8 @@ export class Http2Stream {
       owner.putData(this.id, data);
       return true;
     }
-    this.#unsent = (this.#unsent + data) as Bytes;
+    const before = (this.#unsent + this.#unsentTail) as Bytes;
+    [this.#unsent, this.#unsentTail] = before === EMPTY ? [data, EMPTY] : [before, data];
     owner.countUnsent(length);
     this.#queue();
     return (this.#unsent as string) === EMPTY;
@@ -166,7 +169,11 @@ export class Http2Stream {
 
   /** Takes the next bytes to be sent, at most so many. */
   #takeUnsent(bytes: number): Bytes | Uint8Array {
-    const [text, memory] = [this.#unsent, this.#unsentMemory];
+    const [text, tail, memory] = [this.#unsent, this.#unsentTail, this.#unsentMemory];
+    if (tail !== EMPTY && bytes >= text.length) {
+      [this.#unsent, this.#unsentTail] = [tail.slice(bytes - text.length) as Bytes, EMPTY];
+      return (text + tail.slice(0, bytes - text.length)) as Bytes;
+    }
     if (text !== EMPTY || memory === null) {
       this.#unsent = text.slice(bytes) as Bytes;
       return text.slice(0, bytes) as Bytes;
@@ -316,8 +323,8 @@ export class Http2Stream {
   abandon(): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#owner.countUnsent(-this.#unsent.length - (this.#unsentMemory?.length ?? 0));
-    this.#unsent = EMPTY;
+    this.#owner.countUnsent(-this.#unsent.length - this.#unsentTail.length - (this.#unsentMemory?.length ?? 0));
+    this.#unsent = this.#unsentTail = EMPTY;
     this.#unsentMemory = null;
     for (const chunk of this.#held ?? []) this.#owner.countHeld(-chunk.length);
     this.#held = null;

@@ -21,8 +21,8 @@ const OVERHEAD_BYTES_MAX = 160;
 /** Number of events, and bytes of their keys and values, that are encoded in one slice. Takes a few milliseconds at most. */
 const EVENTS_AT_ONCE = 1_500;
 const BYTES_AT_ONCE = 1024 * 1024;
-/** See `WatchFormat.isInParts`. Twice what a watch takes in a turn, so that only a large revision has more. */
-const WHOLE_BYTES_MAX = 128 * 1024;
+/** See `WatchFormat.isInParts`. Copying less costs no more than another write. */
+const WHOLE_BYTES_MAX = 4 * 1024;
 /** Of a longer text, only the length is kept. The rest is encoded again as fast as each client reads. */
 const LONG_KEPT_BYTES_MAX = 8 * 1024 * 1024;
 
@@ -33,7 +33,13 @@ export type WatchNotice = Partial<Omit<WatchResponseMessage, "header" | "events"
  * A text, or the pieces of one that takes long. An empty piece means that more work is needed before the next one. Whoever does not read all
  * pieces has to end the iteration.
  */
-export type Encoded = Bytes | Generator<Bytes, void, void>;
+export type Encoded = Bytes | Parts | Generator<Bytes, void, void>;
+
+/** A message of which most is the same for many streams. Both parts are written at once, but not joined. */
+export interface Parts {
+  readonly head: Bytes;
+  readonly shared: Bytes;
+}
 
 /** The events of a long batch, which are encoded in slices and once for all watchers that read them at the same time. */
 class LongText {
@@ -127,11 +133,9 @@ export class WatchEncoder {
     return bytes <= BYTES_AT_ONCE ? this.#inParts(response, this.#listText(events)) : this.#longAnswer(response, events);
   }
 
-  *#inParts(response: WatchResponseMessage, text: Bytes): Generator<Bytes, void, void> {
-    const [before, after] = this.#format.around(response, text.length);
-    yield before;
-    yield text;
-    if (after !== EMPTY) yield after;
+  #inParts(response: WatchResponseMessage, text: Bytes): Parts {
+    const [head, after] = this.#format.around(response, text.length);
+    return { head, shared: (text + after) as Bytes };
   }
 
   *#longAnswer(response: WatchResponseMessage, events: readonly WatchEvent[]): Generator<Bytes, void, void> {

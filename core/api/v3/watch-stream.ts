@@ -30,6 +30,8 @@ const EMPTY_TURN_BYTES = 256 * 1024;
 /** Cost of each key that a turn has looked at in vain, and of checking the right to a watch again. */
 const LOOK_BYTES = 64;
 const CHECK_BYTES = 2 * 1024;
+/** With more, the `Parts` of messages are joined: each would end the gathering, which goes through all watches that wait. */
+const FEW_WATCHES = 64;
 /** Maximum number of notices for a slow client. Beyond it, its requests are no longer read. */
 const NOTICES_MAX = 1000;
 /** Number of watches that are closed when their stream ends, and in each turn after that. All streams of a connection may end together. */
@@ -87,6 +89,8 @@ export class WatchStream {
   #notices: Bytes[] = [];
   /** The rest of a message that takes long. Nothing else is sent before its end. */
   #rest: Generator<Bytes, void, void> | null = null;
+  /** The second of the `Parts` with which the gathered text ends. */
+  #shared = EMPTY;
   /** Number of progress requests to answer when everything has been sent. */
   #progressAsked = 0;
   /** Number of watches that start in the past and have not begun to read it. */
@@ -308,7 +312,10 @@ export class WatchStream {
     while (!this.#closed && !this.#blocked && this.#spent < budget) {
       const text = this.#gather();
       if (text === EMPTY) break;
-      if (!this.#sink.write(text)) this.#block();
+      const shared = this.#shared;
+      this.#shared = EMPTY;
+      const hasRoom = this.#sink.write(text);
+      if (!(shared === EMPTY ? hasRoom : this.#sink.write(shared))) this.#block();
     }
     const isLooking = this.#unchecked !== null || this.#unnotified !== null;
     if (this.#row.length > 0 || this.#notices.length > 0 || this.#rest !== null || isLooking) this.#wake();
@@ -332,7 +339,7 @@ export class WatchStream {
     }
     this.#rest = null;
     let text = this.#takeNotices();
-    const enough = () => text.length >= WRITE_BYTES_MAX || this.#spent >= this.#budget || this.#rest !== null;
+    const enough = () => text.length >= WRITE_BYTES_MAX || this.#spent >= this.#budget || this.#isInMessage;
     while (this.#row.length > 0 && !enough()) {
       const row = this.#row;
       this.#row = [];
@@ -350,7 +357,7 @@ export class WatchStream {
     }
     if (
       this.#row.length === 0 &&
-      this.#rest === null &&
+      !this.#isInMessage &&
       this.#starting === 0 &&
       this.#unchecked === null &&
       this.#progressAsked > 0 &&
@@ -358,6 +365,11 @@ export class WatchStream {
     )
       text = (text + this.#answerProgress()) as Bytes;
     return text;
+  }
+
+  /** Whether the gathered text ends before the end of a message. */
+  get #isInMessage(): boolean {
+    return this.#rest !== null || this.#shared !== EMPTY;
   }
 
   #takeNotices(): Bytes {
@@ -394,6 +406,11 @@ export class WatchStream {
     this.#known = Math.max(this.#known, taken.revision);
     const encoded = encoder[watch.fragment ? "fragments" : "events"](watch.id, taken.revision, taken.events);
     if (typeof encoded === "string") return encoded;
+    if ("shared" in encoded) {
+      if (this.#watches.size > FEW_WATCHES) return (encoded.head + encoded.shared) as Bytes;
+      this.#spent += (this.#shared = encoded.shared).length;
+      return encoded.head;
+    }
     this.#rest = encoded;
     return EMPTY;
   }
