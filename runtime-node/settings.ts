@@ -229,7 +229,7 @@ const SETTINGS = {
     "max-connections": whole(0, 1_000_000)
       .default(0)
       .describe(
-        "Client connections to each address. Further ones are closed at once. 0 means 20,000, but at most one for each 32 KiB of memory, or 160 KiB if an address has TLS. The limit is lower if the system allows fewer open files (`ulimit -n`).",
+        "Client connections to each address. Further ones are closed at once. 0 means 20,000, but at most one for each 32 KiB of memory or 16 KiB of heap, and for each 160 KiB of memory if an address has TLS. The limit is lower if the system allows fewer open files (`ulimit -n`).",
       ),
   },
   Compaction: {
