@@ -42,6 +42,8 @@ const IS_RECENT = Number.parseInt(process.versions.v8, 10) >= 13;
 const COMPILERS = IS_RECENT ? ["maglev", "opt"] : ["opt"];
 /** With no more than these, each compiler gets one thread. */
 const FEW_PROCESSORS = 4;
+/** With no more than these, so does the garbage collector. */
+const FEWEST_PROCESSORS = 2;
 
 /** Part of one processor below which a load is over. */
 const RESTING_PART = 0.05;
@@ -176,11 +178,14 @@ export function expectLoad(): void {
 
 /**
  * Keeps V8's other threads from holding up requests on a small machine. Little survives a collection of the young generation, so help saves no
- * time, but the main thread waits for a helper that has lost its processor. And the compilers would take up to six at once.
+ * time, but the main thread waits for a helper that has lost its processor. The compilers would take up to six at once, and a full collection
+ * four.
  */
 function leaveProcessors(): void {
   if (!IS_RECENT) return;
   setFlagsFromString("--no-parallel-scavenge");
   if (availableParallelism() > FEW_PROCESSORS) return;
   for (const compiler of ["maglev", "turbofan"]) setFlagsFromString(`--concurrent-${compiler}-max-threads=1`);
+  // Its only effect is a single helper. The flag that is named after their number is only read before any program runs.
+  if (availableParallelism() <= FEWEST_PROCESSORS) setFlagsFromString("--optimize-gc-for-battery");
 }
