@@ -19,7 +19,7 @@ import { untilTrue } from "../../test/helpers/until-ready.ts";
 import { headerBlock as replyHeaders } from "./header-encoder.ts";
 import { HeldBytes } from "./held-bytes.ts";
 import { RequestTurns } from "../node-turns/request-turns.ts";
-import { FRAMES_AT_ONCE, Http2Connection, type NewConnections } from "./http2-connection.ts";
+import { FRAMES_AT_ONCE, Http2Connection, type NewConnections, READS_IN_TURN } from "./http2-connection.ts";
 import type { Http2Stream, StreamHandler } from "./http2-stream.ts";
 
 let server: Server;
@@ -147,7 +147,7 @@ test("others have their turn between thousands of requests that come at once, wh
   client.send(...ids.map((id) => request(id, "/")));
   await client.until(isEndOf(ids.at(-1)!), "the last reply");
   expect(seen).toEqual(ids);
-  expect(turns.most).toBeLessThanOrEqual(3 * FRAMES_AT_ONCE);
+  expect(turns.most).toBeLessThanOrEqual(3 * READS_IN_TURN * FRAMES_AT_ONCE);
 });
 
 test("and between those of many connections", async () => {
@@ -182,6 +182,27 @@ test("and between few, if these take long", async () => {
   client.send(...ids.map((id) => request(id, "/")));
   await client.until(isEndOf(ids.at(-1)!), "the last reply");
   expect(turns.most).toBeLessThanOrEqual(100);
+});
+
+test.each([
+  ["requests", 0, FRAMES_AT_ONCE],
+  ["requests that count as several frames", 7, FRAMES_AT_ONCE / 8],
+])("and between %s whose work follows an await", async (_, more, atOnce) => {
+  const turns = new TurnCounter();
+  let nowMs = performance.now();
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  onTestFinished(() => clock.mockRestore());
+  handle = (stream) => {
+    turns.count();
+    connection.countFrames(more);
+    queueMicrotask(() => nowMs++);
+    echo(stream);
+  };
+  const ids = Array.from({ length: 2_000 }, (__, n) => 2 * n + 1);
+  const client = open();
+  client.send(...ids.map((id) => request(id, "/")));
+  await client.until(isEndOf(ids.at(-1)!), "the last reply");
+  expect(turns.most).toBeLessThanOrEqual(2 * atOnce); // the counter's turns end within those of the server
 });
 
 describe("header tables", () => {

@@ -90,7 +90,9 @@ const PART_BYTES_MAX = 256 * 1024;
 /** Number of frames that waiting streams send without a break. */
 export const SENT_AT_ONCE = 128;
 /** Number of frames that are read without a break. */
-export const FRAMES_AT_ONCE = 512;
+export const FRAMES_AT_ONCE = 128;
+/** So many times in a turn, unless the handlers have used up its time meanwhile. Much of their work follows an `await`. */
+export const READS_IN_TURN = 4;
 /** Fewer if they take a whole turn, as all do before their code is optimized. The clock is read after each group. */
 const FRAMES_IN_GROUP = 32;
 /** A connection with no more to be read has only a few calls, which do not wait behind crowds from the same address. */
@@ -135,6 +137,10 @@ export class Http2Connection implements StreamOwner {
   #rest: Buffer | null = null;
   /** Whether the rest is read after a break. */
   #willRead = false;
+  /** Number of places that it has in the line for that. */
+  #places = 0;
+  /** What is left of `FRAMES_AT_ONCE`. */
+  #framesLeft = 0;
   #hasPreface = false;
   #hasSettings = false;
   #block: Block | null = null;
@@ -393,6 +399,11 @@ export class Http2Connection implements StreamOwner {
     return this.#willRead && this.#rest?.[3] === FRAME.resetStream;
   }
 
+  /** Counts the frame that is being read as so many more, because its handler has much to do. */
+  countFrames(frames: number): void {
+    this.#framesLeft -= frames;
+  }
+
   #arrived(chunk: Buffer): void {
     if (this.#isOver) return;
     const bytes = this.#rest === null ? chunk : Buffer.concat([this.#rest, chunk]);
@@ -409,10 +420,11 @@ export class Http2Connection implements StreamOwner {
       at = this.#hasPreface ? PREFACE.length : 0;
     }
     const beganMs = performance.now();
+    this.#framesLeft = FRAMES_AT_ONCE;
     for (let frames = 0; this.#hasPreface && bytes.length - at >= FRAME_HEAD_BYTES; frames++) {
       const isLate = frames > 0 && frames % FRAMES_IN_GROUP === 0 && performance.now() - beganMs >= BEGINNING_MS;
-      if (isLate || frames === FRAMES_AT_ONCE) {
-        this.#limits.turns.spend(BEGINNING_MS);
+      if (isLate || this.#framesLeft-- <= 0) {
+        this.#limits.turns.spend(isLate ? BEGINNING_MS : BEGINNING_MS / READS_IN_TURN);
         return this.#readLater(bytes.subarray(at));
       }
       const length = bytes.readUIntBE(at, 3);
@@ -425,8 +437,8 @@ export class Http2Connection implements StreamOwner {
       if (code !== CODE.none) this.fail(code);
       if (this.#isOver) return;
       at = to;
-      // Settings can concern every stream, which is enough for a turn.
-      if (type === FRAME.settings && this.#streams.size > FRAMES_AT_ONCE) frames = FRAMES_AT_ONCE - 1;
+      // Settings can concern every stream, which is enough without a break.
+      if (type === FRAME.settings && this.#streams.size > FRAMES_AT_ONCE) this.#framesLeft = 0;
     }
     this.#rest = at === bytes.length ? null : Buffer.from(bytes.subarray(at)); // a copy, because the chunk may be large
   }
@@ -437,11 +449,16 @@ export class Http2Connection implements StreamOwner {
     if (this.#willRead) return; // a chunk that was held back
     this.#willRead = true;
     this.socket.pause();
-    this.#limits.turns.wait(this.socket, rest.length > FEW_BYTES ? "many" : "few", () => {
-      this.#willRead = false;
-      this.socket.resume(); // takes effect only after this function
-      if (!this.#isOver) this.#read(this.#rest!);
-    });
+    const [line, places] = rest.length > FEW_BYTES ? ["many", READS_IN_TURN] : ["few", this.#places + 1];
+    for (; this.#places < places; this.#places++) this.#limits.turns.wait(this.socket, line, () => this.#readOn());
+  }
+
+  #readOn(): void {
+    this.#places--;
+    if (!this.#willRead) return;
+    this.#willRead = false;
+    this.socket.resume(); // takes effect only after this function
+    if (!this.#isOver) this.#read(this.#rest!);
   }
 
   /** @returns the error that ends the connection, if there is one */
