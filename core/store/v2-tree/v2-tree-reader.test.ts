@@ -104,6 +104,19 @@ describe("a revision with thousands of keys", () => {
     expect(notes).toMatchObject([{ action: "delete", prev: { value: "old" } }]);
   });
 
+  test("a short one keeps its previous value too, if it is compacted before watches are notified", () => {
+    put3("/k", "old");
+    const notes: unknown[] = [];
+    machine.v2.watch({ path: ascii("/k"), recursive: false, sinceIndex: 0, once: true, onEvent: (note) => void notes.push(note) });
+    machine.apply({ ...deleteAll, key: ascii("/k"), end: ascii("") }, { index: ++index, term: 1 });
+    machine.apply({ kind: "compact", revision: machine.revision, time: 1 }, { index: ++index, term: 1 });
+    machine.compactStep(Infinity);
+    machine.flush();
+    expect(notes).toMatchObject([{ action: "delete", prev: { value: "old" } }]);
+    machine.compactStep(Infinity);
+    expect(machine.sizeBytes()).toBe(machine.sizeInUseBytes());
+  });
+
   test("is read from the history in slices", () => {
     const since = remove();
     withoutVerify(() => apply(deleteAll));

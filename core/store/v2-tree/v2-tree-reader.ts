@@ -1,8 +1,8 @@
 /**
  * Read access to the v2 tree: nodes, directory listings, and watches that receive the same events as in etcd.
  *
- * The state machine passes each revision to `committed` and calls `flushSlice` after a batch, which notifies the watches. Without watches, a
- * revision costs almost nothing. A watch on a path receives:
+ * The state machine passes each revision to `committed` and calls `flushSlice` soon after a batch, which notifies the watches. Without
+ * watches, a revision costs almost nothing. A watch on a path receives:
  * - events of the node itself;
  * - if it is recursive, events of all nodes below it, unless a name in between begins with an underscore;
  * - the removal of its node when a directory above it is removed.
@@ -59,7 +59,7 @@ export class V2Tree implements V2TreeView {
   readonly #ofMember: WatchCount;
   #expired = 0;
   /** Committed revisions that watches were not notified of yet. Only filled while there are watches. */
-  #untold: { readonly told: ToldRevision; readonly release: (() => void) | undefined }[] = [];
+  #untold: { readonly told: ToldRevision; readonly release: () => void }[] = [];
   readonly #backlog: Backlog;
   /** The last revision that was passed to `committed`, or that existed before. */
   #known: number;
@@ -110,7 +110,7 @@ export class V2Tree implements V2TreeView {
     this.#history.add(record);
     if (this.#watchCount === 0) return;
     const told = new ToldRevision(this.#context.store, record);
-    this.#untold.push({ told, release: record.parts && told.keep() });
+    this.#untold.push({ told, release: told.keep() });
   }
 
   /** Notifies watches of what was committed, for a few milliseconds. @returns whether that was all. If not, call it again soon */
@@ -122,7 +122,7 @@ export class V2Tree implements V2TreeView {
       const isRare = told.record.parts !== undefined;
       const wait = (): Waiting => ({ size: this.#sizeOf(told.record), bytes: told.bytes, isRare, release: told.keep() });
       this.#backlog.add(this.#tellAll(told), wait);
-      release?.();
+      release();
     }
     return this.#backlog.work();
   }
