@@ -17,7 +17,7 @@ import type { StateWriter } from "../store/snapshot.ts";
 import { type Outcome, StateMachine } from "../store/state-machine.ts";
 import { checkSession } from "../store/sessions.ts";
 import type { StoreView } from "../store/store-view.ts";
-import type { WatchStats } from "../store/watch/watch-hub.ts";
+import { FLUSH_SLICES, type WatchStats } from "../store/watch/watch-hub.ts";
 import { AlarmKeeper } from "./alarm-keeper.ts";
 import { AuthLimit } from "./auth-limit.ts";
 import { AutoCompaction } from "./auto-compaction.ts";
@@ -32,11 +32,14 @@ import { Namespace } from "./namespace.ts";
 import { Proposals } from "./proposals.ts";
 import type { ReplicaOptions, ReplicaStats } from "./replica-options.ts";
 import { RulesKeeper } from "./rules-keeper.ts";
-import { SliceWork } from "./slice-work.ts";
+import { SliceWork, joined } from "./slice-work.ts";
 import { SnapshotTaker } from "./snapshot-taker.ts";
 import { SpaceKeeper } from "./space-keeper.ts";
 import type { StoreTime } from "./store-clock.ts";
 import { TimeKeeper } from "./time-keeper.ts";
+
+/** After entries that took so long to apply, other writes are waiting already, and come before the watchers. */
+const LONG_BATCH_MS = 20;
 
 /** A running member. Call `start` first, then `tick` regularly. */
 export class Replica implements Member {
@@ -108,7 +111,7 @@ export class Replica implements Member {
     const inSlices = (slice: () => boolean, isOver: () => boolean): SliceWork =>
       new SliceWork({ slice, isOver, pause: options.pause, onFailed: (error) => this.#fail(error) });
     this.#telling = inSlices(
-      () => store.flushSlice(),
+      joined(() => store.flushSlice(), FLUSH_SLICES, clock),
       () => this.#failure !== null,
     );
     this.#freeing = inSlices(
@@ -402,6 +405,7 @@ export class Replica implements Member {
   // ---- applying
 
   #apply(entries: readonly Entry[]): void {
+    const beganMs = this.#options.clock.monotonicMs();
     for (const entry of entries) {
       if (entry.index !== this.#appliedIndex + 1) {
         throw new InvariantError(`entry ${entry.index} cannot be applied after entry ${this.#appliedIndex}`);
@@ -411,7 +415,8 @@ export class Replica implements Member {
       this.#snapshots.count(entry);
       if (entry.kind === "data") this.#proposals.settle(entry, this.#applyOne(entry));
     }
-    this.#telling.run();
+    if (this.#options.clock.monotonicMs() - beganMs < LONG_BATCH_MS) this.#telling.keepUp();
+    else this.#telling.runLater();
     this.#proposals.release();
   }
 

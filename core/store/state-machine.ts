@@ -385,7 +385,7 @@ export class StateMachine implements StoreView {
     while (!this.flushSlice());
   }
 
-  /** Does as much of `flush` as takes a few milliseconds. @returns whether that was all. If not, call it again soon */
+  /** Does as much of `flush` as takes a few milliseconds at most. @returns whether that was all. If not, call it again soon */
   flushSlice(): boolean {
     const [v3, v2, others] = [this.#hub.flushSlice(), this.v2.flushSlice(), this.#namespaces.flushSlice()];
     return v3 && v2 && others;

@@ -225,6 +225,8 @@ export interface VersionStore {
    * than `revisions`. @returns undefined if they are thousands, or the budget has too few looks
    */
   changedIn?(range: KeyRange, since: number, budget: ReadBudget): readonly number[] | undefined;
+  /** What one of these revisions, if it is after `compactedRevision`, has written to a key. Left out together with `changedIn`. */
+  changeOf?(key: Bytes, revision: number): KeyValue;
 
   /** The version of the key just before `kv`; undefined if it did not exist or is compacted. */
   before(kv: KeyValue): KeyValue | undefined;

@@ -27,7 +27,9 @@ export const ROUND_BYTES_MAX = 1024 * 1024;
 const TURN_BYTES = 1024;
 /** Cost of a turn that read history without finding events. It takes about as long as sending this amount. */
 const EMPTY_TURN_BYTES = 256 * 1024;
-/** Cost of each key that a turn has looked at in vain, and of checking the right to a watch again. */
+/** Cost of each version in the history that a turn has read in vain. */
+const VERSION_BYTES = 256;
+/** Cost of passing over a watch, and of checking the right to one again. */
 const LOOK_BYTES = 64;
 const CHECK_BYTES = 2 * 1024;
 /** With more, the `Parts` of messages are joined: each would end the gathering, which goes through all watches that wait. */
@@ -397,11 +399,11 @@ export class WatchStream {
       return this.#takeNotices();
     }
     if (!watch.isUnfinished) this.#row.push(watch);
+    this.#spent += (taken.looks ?? 0) * VERSION_BYTES;
     if (taken.events.length === 0) {
       this.#spent += EMPTY_TURN_BYTES;
       return EMPTY;
     }
-    this.#spent += (taken.looks ?? 0) * LOOK_BYTES;
     watch.quiet = false;
     this.#known = Math.max(this.#known, taken.revision);
     const encoded = encoder[watch.fragment ? "fragments" : "events"](watch.id, taken.revision, taken.events);

@@ -495,6 +495,12 @@ export class MemoryVersionStore implements StateVersions {
     return changedRevisions(range, since, this.#parts, budget);
   }
 
+  changeOf(key: Bytes, revision: number): KeyValue {
+    const { blocks, tree, histories } = this.#parts;
+    const newest = must(tree.get(key), () => `revision ${revision} has not written ${JSON.stringify(key)}`);
+    return blocks.read(histories.at(key, newest, revision), key);
+  }
+
   outline(revision: number): RevisionOutline {
     const { blocks, log } = this.#parts;
     const entry = log.entry(revision);

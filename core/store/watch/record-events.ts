@@ -19,9 +19,11 @@ export type EventBatch = WatchTake & { readonly kind: "events" };
 /** Returns the previous version of a key. */
 export type Before = (kv: KeyValue) => KeyValue | undefined;
 
+type Changes = Pick<RevisionRecord, "revision" | "kvs">;
+
 /** Creates the events of one revision on demand. */
 export class RecordEvents {
-  readonly #record: RevisionRecord;
+  readonly #record: Changes;
   readonly #before: Before;
   readonly #parts: RecordParts | undefined;
   #plain: (WatchEvent | undefined)[] | null = null;
@@ -31,7 +33,7 @@ export class RecordEvents {
   #onlyWithPrev: EventBatch | null = null;
 
   /** @param parts set if the record is so long that its keys are read one by one */
-  constructor(record: RevisionRecord, before: Before, parts?: RecordParts) {
+  constructor(record: Changes, before: Before, parts?: RecordParts) {
     this.#record = record;
     this.#before = before;
     this.#parts = parts;

@@ -30,7 +30,7 @@ export interface WatchLimits {
   readonly queuedEventsMax: number;
   /** Size of the slices in which history is read, in bytes. The last one is cached for other watchers at the same position. */
   readonly historySliceBytes: number;
-  /** Maximum number of historic events that one call of `take` examines, whether they match or not, and the size of a slice of `flush`. */
+  /** Maximum number of historic events that one call of `take` examines, whether they match or not. Slices of `flush` follow it. */
   readonly historyLooksMax: number;
 }
 

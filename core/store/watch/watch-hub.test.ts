@@ -122,7 +122,7 @@ describe("take()", () => {
     const revision = put("a");
     const watcher = open("a", { startRevision: 2 });
     const first = watcher.take(MUCH);
-    expect(first).toEqual({ kind: "events", events: [], revision: HISTORY_REVISIONS_MAX + 1 });
+    expect(first).toEqual({ kind: "events", events: [], revision: HISTORY_REVISIONS_MAX + 1, looks: HISTORY_REVISIONS_MAX });
     expect(watcher.isSynced()).toBe(false);
     expect(drain(watcher)).toEqual([revision]);
     expect(watcher.isSynced()).toBe(true);
@@ -165,7 +165,23 @@ describe("take()", () => {
     const read = vi.spyOn(store, "revisions");
     expect(drain(open("a1", { end: ascii("b"), startRevision: changed[1]! }))).toEqual(changed.slice(1));
     expect(drain(open("a2", { startRevision: 2 }))).toEqual([changed[1], changed[3]]);
-    expect(read.mock.results.flatMap(({ value }) => value as unknown[])).toHaveLength(5);
+    expect(read.mock.results.flatMap(({ value }) => value as unknown[])).toHaveLength(3); // the single key shares the last one
+  });
+
+  it("reads no other keys of a transaction for a watch of one, whether it was written, written twice or deleted", () => {
+    const others = Array.from({ length: 6_000 }, (_, n) => `other${n}`);
+    const [created, twice] = [put("b", "a", "c"), put("a", ...others, "a")];
+    store.deleteRange({ key: ascii("a"), end: ascii("d") });
+    hub.committed(store.commit(null, 0)!);
+    const read = vi.spyOn(store, "revisions");
+    expect(open("a", { startRevision: 2, prevKv: true }).take(MUCH)).toMatchObject({
+      events: [
+        { type: "put", kv: { key: "a", value: "v", modRevision: created, version: 1 }, prev: null },
+        { type: "put", kv: { key: "a", modRevision: twice, version: 2 }, prev: { modRevision: created } },
+        { type: "delete", kv: { key: "a", modRevision: twice + 1 }, prev: { modRevision: twice } },
+      ],
+    });
+    expect(read).not.toHaveBeenCalled();
   });
 
   it("returns the revision up to which the history was read, even after the last event", () => {

@@ -6,8 +6,9 @@
  * (`WatchGroup`). If a watcher starts in the past or is too slow, its position is no longer in the queue, and it reads the history of the
  * store until it has caught up. There is no transition in which events could be lost or repeated, and a slow watcher affects no other one.
  */
-import type { Bytes } from "../../bytes/bytes.ts";
+import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { assert, must, verify } from "../../invariant.ts";
+import type { KeyRange } from "../command.ts";
 import { isInRange } from "../mvcc/key-range.ts";
 import { FEW_KEYS, ReadBudget, looksFor } from "../mvcc/read-budget.ts";
 import type { RevisionRecord, VersionStore } from "../version-store-port.ts";
@@ -19,6 +20,8 @@ import { WatchCount, weightOf } from "./watch-count.ts";
 import { type Tally, WATCH_LIMITS, WatchGroup, type WatchLimits } from "./watch-group.ts";
 import type { WatchEvent, WatchOptions, WatchTake, Watcher } from "./watcher.ts";
 
+/** So many slices of a flush take about as long as one call of `take` may. */
+export const FLUSH_SLICES = 5;
 /** Notifying a watcher takes as long as looking at so many keys. */
 const LISTENER_SIZE = 20;
 /** Following so many versions of a key takes as long as looking at one in the history. */
@@ -230,12 +233,12 @@ export class WatchHub {
     while (!this.flushSlice());
   }
 
-  /** Does as much of `flush` as takes a few milliseconds. @returns whether that was all. If not, call it again soon */
+  /** Does as much of `flush` as takes about a millisecond. @returns whether that was all. If not, call it again soon */
   flushSlice(): boolean {
     if (this.#distributor.backlog.isEmpty) this.#distributor.forgetAdmitted();
     if (this.#isTold) return true;
-    const slice = this.#tally.limits.historyLooksMax;
-    this.#distributor.backlog.work();
+    const slice = Math.ceil(this.#tally.limits.historyLooksMax / FLUSH_SLICES);
+    this.#distributor.backlog.work(slice / 2);
     for (const group of this.#dirty.splice(0, slice)) {
       group.dirty = false;
       for (const place of group.places) {
@@ -393,7 +396,7 @@ export class WatchHub {
     const batch = (): WatchTake => {
       watcher.isDense = events.length >= Math.max(DENSE, (watcher.next - before) / DENSE);
       const looks = examined - events.length - looksFor(bytes);
-      return { kind: "events", events, revision: watcher.next - 1, ...(events.length > 0 && looks >= FEW_KEYS && { looks }) };
+      return { kind: "events", events, revision: watcher.next - 1, ...(looks >= FEW_KEYS && { looks }) };
     };
     for (let passed = 0; watcher.next < group.from && !enough();) {
       if (changed !== undefined) {
@@ -401,7 +404,8 @@ export class WatchHub {
         watcher.next = Math.min(changed[passed] ?? Infinity, group.from);
         if (watcher.next === group.from) break;
       }
-      const { records, end } = this.#history(watcher.next, changed === undefined ? historySliceBytes : 0);
+      const { records, end } =
+        changed === undefined ? this.#history(watcher.next, historySliceBytes) : this.#changeFor(group, watcher.next);
       for (let at = firstAtOrAfter(records, watcher.next); at < records.length && !enough(); at++) {
         const record = records[at]!;
         if (record.isLong) {
@@ -433,6 +437,15 @@ export class WatchHub {
     watcher.long = null;
     watcher.next = revision + 1;
     return { kind: "events", events: long.events, revision };
+  }
+
+  /** Returns a revision in which a key of the range has changed. For a single key, the others of a transaction are not read. */
+  #changeFor({ key, end }: KeyRange, revision: number): HistorySlice {
+    const store = this.#store;
+    const isOneOfMany = end === EMPTY && revision > store.compactedRevision && (store.outline?.(revision).length ?? 1) > 1;
+    const kv = isOneOfMany ? store.changeOf?.(key, revision) : undefined;
+    if (kv === undefined) return this.#history(revision, 0);
+    return { from: revision, end: revision + 1, records: [new RecordEvents({ revision, kvs: [kv] }, this.#before)] };
   }
 
   /** Returns a slice of the history that contains `revision`, which must not be after the store's. */
