@@ -58,8 +58,6 @@ const ALL_HELD_BYTES_MAX = 512 * 1024 * 1024;
 const ALL_UNSENT_BYTES_MAX = 1024 * 1024 * 1024;
 /** A client that reads may still be so far behind. */
 const SHED_BYTES = 64 * 1024;
-/** A request other than gRPC takes as long as so many more frames of calls, most of it after an `await`. */
-const OTHER_FRAMES = 7;
 /** Interval at which deadlines are checked. Clients check their own as well. */
 const DEADLINE_CHECK_MS = 50;
 /** Number of election timeouts without a leader after which calls that require one end, as in etcd. */
@@ -187,7 +185,6 @@ export class GrpcServer {
   #request(stream: Http2Stream, connection: Connection): void {
     const isCall = isGrpc(stream.head.get("content-type"));
     const hasRoom = this.#count.begin(stream, isCall ? 1 : OTHER_WEIGHT);
-    if (!isCall) connection.http2.countFrames(OTHER_FRAMES);
     if (isCall) this.#guarded(stream, () => this.#call(stream, connection, hasRoom));
     else if (!hasRoom) stream.reset(CODE.refusedStream);
     else if (connection.otherLine.isBehind) connection.otherLine.join(stream, () => this.#other(stream, connection));

@@ -23,7 +23,7 @@ import { TurnCounter } from "../../test/helpers/turn-counter.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
 import { CODE } from "../http2/frames.ts";
 import { headerBlock as replyHeaders } from "../http2/header-encoder.ts";
-import { FRAMES_AT_ONCE, SENT_AT_ONCE } from "../http2/http2-connection.ts";
+import { SENT_AT_ONCE } from "../http2/http2-connection.ts";
 import { Http2Stream } from "../http2/http2-stream.ts";
 import { GROUP_ITEMS, TURN_REQUESTS } from "../node-turns/request-turns.ts";
 import { OTHER_WEIGHT } from "./call-count.ts";
@@ -84,7 +84,7 @@ async function connected(callsMax = Infinity) {
 }
 
 /** Counts the calls of a method of all streams. */
-function counting(method: "abandon" | "respond" | "sendFrame" | "widen"): TurnCounter {
+function counting(method: "abandon" | "sendFrame" | "widen"): TurnCounter {
   const turns = new TurnCounter();
   const usual = Http2Stream.prototype[method] as (this: Http2Stream, ...args: unknown[]) => never;
   vi.spyOn(Http2Stream.prototype, method).mockImplementation(function (this: Http2Stream, ...args: unknown[]) {
@@ -104,13 +104,6 @@ test.each([
   leave(socket);
   await untilCalls(0);
   expect(turns.most).toBeLessThanOrEqual(2 * IN_A_TURN);
-});
-
-test("fewer requests begin in a turn if they are not gRPC", async () => {
-  const { open } = await connected();
-  const turns = counting("respond");
-  await open(get, OTHER_WEIGHT);
-  expect(turns.most).toBeLessThanOrEqual(FRAMES_AT_ONCE);
 });
 
 test("those that still wait for their reply end first, so that none gets a lock meanwhile", async () => {

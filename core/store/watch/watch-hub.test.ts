@@ -184,6 +184,15 @@ describe("take()", () => {
     expect(read).not.toHaveBeenCalled();
   });
 
+  it("has no deletion in the compacted revision for such a watch either", () => {
+    put("a");
+    store.delete(ascii("a"));
+    const compacted = put("b");
+    const later = put("a", "b");
+    store.compact(compacted);
+    expect(drain(open("a", { startRevision: compacted }))).toEqual([later]);
+  });
+
   it("returns the revision up to which the history was read, even after the last event", () => {
     put("a");
     put("b");
