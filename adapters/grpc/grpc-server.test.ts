@@ -34,7 +34,7 @@ import { TurnCounter } from "../../test/helpers/turn-counter.ts";
 import { gate } from "../../test/helpers/gate.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
 import { headerBlock as replyHeaders } from "../http2/header-encoder.ts";
-import { FRAMES_AT_ONCE } from "../http2/http2-connection.ts";
+import { TURN_FRAMES } from "../http2/frame-reader.ts";
 import { TURN_REQUEST_BYTES } from "../node-turns/large-requests.ts";
 import { Packer } from "./compression.ts";
 import { GrpcServer, type GrpcServerOptions } from "./grpc-server.ts";
@@ -635,7 +635,7 @@ describe("a connection", () => {
     expect(await connection.probe()).toBe("alive");
     const cancel = (id: number): Buffer => frame(FRAME.rstStream, 0, id, Buffer.from([0, 0, 0, 8]));
     // So many that the last ones are read in a later turn.
-    const again = Array.from({ length: FRAMES_AT_ONCE }, () => cancel(1));
+    const again = Array.from({ length: TURN_FRAMES }, () => cancel(1));
     connection.send(...ids.slice(0, ahead).map(cancel), ...again, ...ids.slice(ahead, -1).map(cancel));
     await untilTrue(() => reads > ahead, { what: () => `${reads} reads` });
     expect([await connection.probe(), reads]).toEqual(["alive", ahead + 1]); // the last one, which is still wanted

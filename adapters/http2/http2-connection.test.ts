@@ -19,7 +19,8 @@ import { untilTrue } from "../../test/helpers/until-ready.ts";
 import { headerBlock as replyHeaders } from "./header-encoder.ts";
 import { HeldBytes } from "./held-bytes.ts";
 import { RequestTurns } from "../node-turns/request-turns.ts";
-import { FRAMES_AT_ONCE, Http2Connection, type NewConnections, READS_IN_TURN } from "./http2-connection.ts";
+import { FRAMES_AT_ONCE, TURN_FRAMES } from "./frame-reader.ts";
+import { Http2Connection, type NewConnections } from "./http2-connection.ts";
 import type { Http2Stream, StreamHandler } from "./http2-stream.ts";
 
 let server: Server;
@@ -147,7 +148,22 @@ test("others have their turn between thousands of requests that come at once, wh
   client.send(...ids.map((id) => request(id, "/")));
   await client.until(isEndOf(ids.at(-1)!), "the last reply");
   expect(seen).toEqual(ids);
-  expect(turns.most).toBeLessThanOrEqual(3 * READS_IN_TURN * FRAMES_AT_ONCE);
+  expect(turns.most).toBeLessThanOrEqual(3 * TURN_FRAMES);
+});
+
+test("more of them are read at once while they take no time", async () => {
+  const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now());
+  onTestFinished(() => clock.mockRestore());
+  let [inRow, most] = [0, 0];
+  handle = (stream) => {
+    if (inRow === 0) queueMicrotask(() => (inRow = 0));
+    most = Math.max(most, ++inRow);
+    echo(stream);
+  };
+  const client = open();
+  client.send(...Array.from({ length: 2_000 }, (_, n) => request(2 * n + 1, "/")));
+  await client.until(isEndOf(3_999), "the last reply");
+  expect(most).toBeGreaterThan(FRAMES_AT_ONCE);
 });
 
 test("and between those of many connections", async () => {
@@ -167,6 +183,23 @@ test("and between those of many connections", async () => {
   expect(turns.most).toBeLessThanOrEqual(200);
 });
 
+test("a request waits for one portion of each busy connection, however large it is", async () => {
+  let nowMs = performance.now();
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  onTestFinished(() => clock.mockRestore());
+  const [busy, other] = [open(), open()];
+  await Promise.all([busy, other].map((client) => client.until(({ type }) => type === FRAME.settings, "the greeting")));
+  const paths: string[] = [];
+  handle = (stream) => {
+    if (paths.push(stream.head.path) === 2 * FRAMES_AT_ONCE) other.send(request(1, "/other".padEnd(2_000, "r")));
+    queueMicrotask(() => nowMs++);
+    echo(stream);
+  };
+  busy.send(...Array.from({ length: 20 * FRAMES_AT_ONCE }, (_, n) => request(2 * n + 1, "/")));
+  await other.until(isEndOf(1), "the reply");
+  expect(paths.findIndex((path) => path !== "/")).toBeLessThanOrEqual(4 * FRAMES_AT_ONCE);
+});
+
 test("and between few, if these take long", async () => {
   const turns = new TurnCounter();
   let nowMs = performance.now();
@@ -184,25 +217,21 @@ test("and between few, if these take long", async () => {
   expect(turns.most).toBeLessThanOrEqual(100);
 });
 
-test.each([
-  ["requests", 0, FRAMES_AT_ONCE],
-  ["requests that count as several frames", 7, FRAMES_AT_ONCE / 8],
-])("and between %s whose work follows an await", async (_, more, atOnce) => {
+test("and between few whose work follows an await", async () => {
   const turns = new TurnCounter();
   let nowMs = performance.now();
   const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
   onTestFinished(() => clock.mockRestore());
   handle = (stream) => {
     turns.count();
-    connection.countFrames(more);
     queueMicrotask(() => nowMs++);
     echo(stream);
   };
-  const ids = Array.from({ length: 2_000 }, (__, n) => 2 * n + 1);
+  const ids = Array.from({ length: 2_000 }, (_, n) => 2 * n + 1);
   const client = open();
   client.send(...ids.map((id) => request(id, "/")));
   await client.until(isEndOf(ids.at(-1)!), "the last reply");
-  expect(turns.most).toBeLessThanOrEqual(2 * atOnce); // the counter's turns end within those of the server
+  expect(turns.most).toBeLessThanOrEqual(3 * FRAMES_AT_ONCE); // the counter's turns end within those of the server
 });
 
 describe("header tables", () => {
@@ -386,10 +415,10 @@ describe("the end of a connection", () => {
     let requests = 0;
     handle = (stream) => (requests++, stream.respond(replyHeaders("200", []), true));
     const client = open();
-    client.send(...Array.from({ length: 3 * FRAMES_AT_ONCE }, (_, n) => request(2 * n + 1, "/")));
+    client.send(...Array.from({ length: 3 * TURN_FRAMES }, (_, n) => request(2 * n + 1, "/")));
     client.end();
     await untilTrue(() => requests > 0 && connection?.socket.destroyed === true, { what: () => "the end of the connection" });
-    expect(requests).toBe(3 * FRAMES_AT_ONCE);
+    expect(requests).toBe(3 * TURN_FRAMES);
   });
 
   test("tells the client its error before the connection is closed", async () => {

@@ -1,5 +1,5 @@
 /**
- * The server's side of an HTTP/2 connection (RFC 9113): reads frames, keeps the rules of the protocol, and collects what is sent in one turn
+ * The server's side of an HTTP/2 connection (RFC 9113): handles frames, keeps the rules of the protocol, and collects what is sent in one turn
  * of the event loop into one write.
  *
  * What a client can make the server do or keep is bounded: streams, headers, bodies that nobody takes, replies that it does not read, and
@@ -10,17 +10,16 @@ import { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import type { Bytes } from "../../core/bytes/bytes.ts";
-import { BEGINNING_MS, type RequestTurns } from "../node-turns/request-turns.ts";
+import type { RequestTurns } from "../node-turns/request-turns.ts";
 import { Allowance } from "./allowance.ts";
+import { FRAMES_AT_ONCE, FrameReader, type FrameTaker } from "./frame-reader.ts";
 import {
   CODE,
   type Code,
   FLAG,
   FRAME,
   FRAME_BYTES_MAX,
-  FRAME_HEAD_BYTES,
   INT31_MAX,
-  PREFACE,
   SETTING,
   frame,
   frameHead,
@@ -89,14 +88,6 @@ const OUT_BYTES_MAX = 64 * 1024;
 const PART_BYTES_MAX = 256 * 1024;
 /** Number of frames that waiting streams send without a break. */
 export const SENT_AT_ONCE = 128;
-/** Number of frames that are read without a break. */
-export const FRAMES_AT_ONCE = 128;
-/** So many times in a turn, unless the handlers have used up its time meanwhile. Much of their work follows an `await`. */
-export const READS_IN_TURN = 4;
-/** Fewer if they take a whole turn, as all do before their code is optimized. The clock is read after each group. */
-const FRAMES_IN_GROUP = 32;
-/** A connection with no more to be read has only a few calls, which do not wait behind crowds from the same address. */
-const FEW_BYTES = 1024;
 /** Answers to pings and settings, which no window limits, for a client that does not read. */
 const UNREAD_BYTES_MAX = 4 * 1024 * 1024;
 /** Resets and other frames that make work and carry nothing: at once, and a second. Clients that cancel many calls stay far below. */
@@ -119,7 +110,7 @@ interface Block {
   bytes: number;
 }
 
-export class Http2Connection implements StreamOwner {
+export class Http2Connection implements StreamOwner, FrameTaker {
   readonly socket: Socket;
   /** Number of bytes of replies that are waiting until the client reads. */
   unsent = 0;
@@ -133,15 +124,7 @@ export class Http2Connection implements StreamOwner {
   readonly #headers = new HeaderDecoder(HEADER_LIST_BYTES_MAX);
   readonly #idleFrames = new Allowance(IDLE_FRAMES_AT_ONCE, IDLE_FRAMES_PER_SECOND);
   readonly #greeting: NodeJS.Timeout;
-  /** Bytes of an incomplete frame. */
-  #rest: Buffer | null = null;
-  /** Whether the rest is read after a break. */
-  #willRead = false;
-  /** Number of places that it has in the line for that. */
-  #places = 0;
-  /** What is left of `FRAMES_AT_ONCE`. */
-  #framesLeft = 0;
-  #hasPreface = false;
+  readonly #frames: FrameReader;
   #hasSettings = false;
   #block: Block | null = null;
   #lastId = 0;
@@ -177,6 +160,7 @@ export class Http2Connection implements StreamOwner {
     this.socket = socket;
     this.#host = host;
     this.#limits = limits;
+    const frames = (this.#frames = new FrameReader(this, limits.turns));
     this.#greeting = setTimeout(() => socket.destroy(), limits.greetingMs).unref();
     this.put(
       settingsFrame([
@@ -187,14 +171,14 @@ export class Http2Connection implements StreamOwner {
     );
     this.#allow(CONNECTION_WINDOW - FIRST_WINDOW);
     const { arrivals } = limits;
-    socket.on("data", (chunk: Buffer) => (arrivals?.areComing ? arrivals.holdBack(() => this.#arrived(chunk)) : this.#arrived(chunk)));
+    socket.on("data", (chunk: Buffer) => (arrivals?.areComing ? arrivals.holdBack(() => frames.arrived(chunk)) : frames.arrived(chunk)));
     socket.on("drain", () => {
       this.#isBlocked = false;
       this.#sendWaiting();
     });
     // A client that has closed its side can neither open windows nor acknowledge, so its connection is over, as in Go's servers.
     // What it has sent is read first.
-    const end = (): void => void (this.#willRead ? setImmediate(end) : socket.destroy());
+    const end = (): void => void (frames.willRead ? setImmediate(end) : socket.destroy());
     socket.once("end", () => (arrivals?.areComing ? arrivals.holdBack(end) : end()));
     socket.on("error", () => {}); // `close` follows
     socket.once("close", () => this.#closed());
@@ -207,7 +191,7 @@ export class Http2Connection implements StreamOwner {
 
   /** Number of bytes of frames and headers that have arrived, but cannot be read yet. */
   get keptBytes(): number {
-    return (this.#rest?.length ?? 0) + (this.#block?.bytes ?? 0);
+    return this.#frames.keptBytes + (this.#block?.bytes ?? 0);
   }
 
   /** Whether nothing is sent or read any more. Streams may learn that later. */
@@ -396,73 +380,10 @@ export class Http2Connection implements StreamOwner {
 
   /** Whether the next of the frames that have arrived, but were left for a later turn, cancels a stream. */
   get isCancelling(): boolean {
-    return this.#willRead && this.#rest?.[3] === FRAME.resetStream;
+    return this.#frames.nextType === FRAME.resetStream;
   }
 
-  /** Counts the frame that is being read as so many more, because its handler has much to do. */
-  countFrames(frames: number): void {
-    this.#framesLeft -= frames;
-  }
-
-  #arrived(chunk: Buffer): void {
-    if (this.#isOver) return;
-    const bytes = this.#rest === null ? chunk : Buffer.concat([this.#rest, chunk]);
-    if (!this.#willRead && this.#limits.turns.take()) this.#read(bytes);
-    else this.#readLater(bytes);
-  }
-
-  #read(bytes: Buffer): void {
-    let at = 0;
-    if (!this.#hasPreface) {
-      const begin = bytes.toString("latin1", 0, PREFACE.length);
-      if (!PREFACE.startsWith(begin)) return this.fail(CODE.protocol);
-      this.#hasPreface = begin.length === PREFACE.length;
-      at = this.#hasPreface ? PREFACE.length : 0;
-    }
-    const beganMs = performance.now();
-    this.#framesLeft = FRAMES_AT_ONCE;
-    for (let frames = 0; this.#hasPreface && bytes.length - at >= FRAME_HEAD_BYTES; frames++) {
-      const isLate = frames > 0 && frames % FRAMES_IN_GROUP === 0 && performance.now() - beganMs >= BEGINNING_MS;
-      if (isLate || this.#framesLeft-- <= 0) {
-        this.#limits.turns.spend(isLate ? BEGINNING_MS : BEGINNING_MS / READS_IN_TURN);
-        return this.#readLater(bytes.subarray(at));
-      }
-      const length = bytes.readUIntBE(at, 3);
-      if (length > FRAME_BYTES_MAX) return this.fail(CODE.frameSize);
-      const from = at + FRAME_HEAD_BYTES;
-      const to = from + length;
-      if (to > bytes.length) break;
-      const type = bytes[at + 3]!;
-      const code = this.#frame(type, bytes[at + 4]!, bytes.readUInt32BE(at + 5) & INT31_MAX, bytes, from, to);
-      if (code !== CODE.none) this.fail(code);
-      if (this.#isOver) return;
-      at = to;
-      // Settings can concern every stream, which is enough without a break.
-      if (type === FRAME.settings && this.#streams.size > FRAMES_AT_ONCE) this.#framesLeft = 0;
-    }
-    this.#rest = at === bytes.length ? null : Buffer.from(bytes.subarray(at)); // a copy, because the chunk may be large
-  }
-
-  /** Lets other connections have their turn. Node would read up to 32 chunks of this one first, each with thousands of requests. */
-  #readLater(rest: Buffer): void {
-    this.#rest = rest;
-    if (this.#willRead) return; // a chunk that was held back
-    this.#willRead = true;
-    this.socket.pause();
-    const [line, places] = rest.length > FEW_BYTES ? ["many", READS_IN_TURN] : ["few", this.#places + 1];
-    for (; this.#places < places; this.#places++) this.#limits.turns.wait(this.socket, line, () => this.#readOn());
-  }
-
-  #readOn(): void {
-    this.#places--;
-    if (!this.#willRead) return;
-    this.#willRead = false;
-    this.socket.resume(); // takes effect only after this function
-    if (!this.#isOver) this.#read(this.#rest!);
-  }
-
-  /** @returns the error that ends the connection, if there is one */
-  #frame(type: number, flags: number, id: number, bytes: Buffer, from: number, to: number): Code {
+  takeFrame(type: number, flags: number, id: number, bytes: Buffer, from: number, to: number): Code {
     if (!this.#hasSettings && (type !== FRAME.settings || (flags & FLAG.ack) !== 0)) return CODE.protocol;
     if (this.#block !== null && (type !== FRAME.continuation || id !== this.#block.stream)) return CODE.protocol;
     switch (type) {
@@ -477,6 +398,7 @@ export class Http2Connection implements StreamOwner {
       case FRAME.resetStream:
         return this.#reset(id, to - from);
       case FRAME.settings:
+        if (this.#streams.size > FRAMES_AT_ONCE) this.#frames.takeBreak(); // they can concern every stream
         return this.#settings(flags, id, bytes, from, to);
       case FRAME.ping:
         return this.#ping(flags, id, bytes, from, to);
