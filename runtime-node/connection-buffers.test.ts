@@ -1,5 +1,5 @@
 import { Socket } from "node:net";
-import { afterEach, describe, expect, test } from "vitest";
+import { afterEach, describe, expect, test, vi } from "vitest";
 import { type Client, Fixture, HEAD, UNUSUAL } from "../test/helpers/listener-fixture.ts";
 import { untilTrue } from "../test/helpers/until-ready.ts";
 import { ConnectionBuffers, STALL_MS } from "./connection-buffers.ts";
@@ -112,6 +112,17 @@ describe("on a listener", () => {
     await other.send(get("/echo?small")).receive("GET small");
     for (const { socket } of crowd) socket[isTls ? "destroy" : "resetAndDestroy"]();
     await untilTrue(() => buffers.bytes === 0, { what: () => `empty buffers, not ${buffers.bytes} bytes` });
+  });
+
+  test("a connection lets go of an incomplete body when its client has left", async () => {
+    const { buffers, open } = await start(false, Infinity);
+    const keptBy = vi.spyOn(buffers, "keptBy");
+    const client = open().send(`PUT /echo HTTP/1.1\r\n${HEAD}Content-Length: 9000\r\n\r\n${"x".repeat(8_000)}`);
+    await untilTrue(() => buffers.bytes > 8_000, { what: () => "the body" });
+    const keeper = keptBy.mock.lastCall![1]!;
+    expect(keeper.keptBytes).toBeGreaterThan(8_000);
+    client.socket.destroy();
+    await untilTrue(() => keeper.keptBytes === 0, { what: () => `no bytes, not ${keeper.keptBytes}` });
   });
 
   test("a connection that has had many requests counts as empty", async () => {

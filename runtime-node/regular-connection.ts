@@ -72,8 +72,8 @@ export interface RegularHost {
 
 export class RegularConnection implements Keeper {
   readonly socket: Socket;
-  /** A request whose body is not complete. End it when the socket is closed. */
-  readonly begun: Begun;
+  /** A request whose body is not complete. */
+  readonly #begun: Begun;
   /** Whether something has arrived or was sent since the last check for timeouts, and the number of that check. */
   hasMoved = false;
   checked = 0;
@@ -112,7 +112,7 @@ export class RegularConnection implements Keeper {
   /** @param toServer passes the connection to Node's server. What was not handled has been put back */
   constructor(socket: Socket, host: RegularHost, toServer: (socket: Socket) => void) {
     this.socket = socket;
-    this.begun = new Begun(host.room);
+    this.#begun = new Begun(host.room);
     this.#host = host;
     this.#toServer = toServer;
     socket.on("data", this.#data);
@@ -178,10 +178,10 @@ export class RegularConnection implements Keeper {
       const from = end + END_OF_HEAD.length;
       const to = from + request.length;
       if (text.length < to) {
-        if (this.begun.add(text.length - this.begun.bytes)) break;
+        if (this.#begun.add(text.length - this.#begun.bytes)) break;
         return this.leave(); // Node's server refuses it
       }
-      this.begun.end();
+      this.#begun.end();
       const mark = request.target.indexOf("?");
       const path = mark < 0 ? request.target : request.target.slice(0, mark);
       const route = this.#host.routeFor(request, path);
@@ -195,10 +195,16 @@ export class RegularConnection implements Keeper {
     if (this.#hasEnded && !this.#isBusy && !this.#isBlocked) this.socket.end();
   }
 
+  /** Call this when the socket is closed. It may be kept for seconds, and with it what no limit counts any more. */
+  closed(): void {
+    this.#begun.end();
+    this.#text = "";
+  }
+
   /** Hands the connection over to Node's server. Called when nothing is being answered. */
   leave(): void {
     const { socket } = this;
-    this.begun.end();
+    this.#begun.end();
     this.#flush();
     socket.off("data", this.#data);
     socket.off("end", this.#end);

@@ -79,7 +79,7 @@ export class RegularServer implements RegularHost {
     this.#connections.add(connection);
     socket.once("close", () => {
       this.#connections.delete(connection);
-      connection.begun.end();
+      connection.closed();
     });
   }
 
