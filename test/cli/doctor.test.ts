@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { addUsers } from "../auth/users.ts";
 import { freePorts } from "../helpers/free-port.ts";
 import { type CommandResult, runCommand } from "../helpers/run-command.ts";
-import { Cluster } from "../helpers/start-cluster.ts";
+import { Cluster, statusOf } from "../helpers/start-cluster.ts";
 import { runtime } from "../helpers/runtimes.ts";
 import { QUORATE_SCRIPT, startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
@@ -76,7 +76,9 @@ test("tells who has the addresses of a configuration", async () => {
 test("says in a sentence what is wrong without a majority, and what still works", async () => {
   const cluster = await Cluster.start({ size: 3 });
   try {
-    const [one, ...others] = cluster.members;
+    // If the leader were suspended, the doctor would meet an election instead.
+    const leader = await cluster.untilLeader();
+    const [one, ...others] = [cluster.member(leader), ...cluster.members.filter(({ name }) => name !== leader)];
     const whole = (await doctor("--endpoints", one!.url)).stdout;
     for (const { name } of cluster.members) {
       expect(whole).toMatch(
@@ -92,6 +94,7 @@ test("says in a sentence what is wrong without a majority, and what still works"
     await Promise.all(others.map(({ process: member }) => member.kill("SIGKILL")));
     const found = async (): Promise<string> => (await doctor("--endpoints", one!.url, "--user", "root:pw")).stdout;
     await untilTrue(async () => / and \S+ cannot be reached/.test(await found()), { what: () => "the last member misses the others" });
+    await untilTrue(async () => (await statusOf(one!.url))?.leader === "0", { what: () => "the last member gives up leading" });
     expect(await found()).toMatch(
       /^bad {5}cluster: \S+ and \S+ cannot be reached from \S+, so nothing can be written through \S+\. This began at \S+Z\. .*--consistency s.* Start /m,
     );
