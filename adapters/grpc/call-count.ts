@@ -5,6 +5,8 @@ import type { Http2Stream } from "../http2/http2-stream.ts";
 const CALL_BYTES = 4 * 1024;
 /** A request other than gRPC takes four times as much, with the objects of the Fetch API. */
 export const OTHER_WEIGHT = 4;
+/** With a body, it also has a stream for that, and the first bytes, which nothing else counts. */
+export const BODY_WEIGHT = 6;
 
 /** The current calls, within a limit. */
 export class CallCount {

@@ -37,6 +37,7 @@ import { headerBlock as replyHeaders } from "../http2/header-encoder.ts";
 import { TURN_FRAMES } from "../http2/frame-reader.ts";
 import { TURN_REQUEST_BYTES } from "../node-turns/large-requests.ts";
 import { Packer } from "./compression.ts";
+import { BODY_WEIGHT } from "./call-count.ts";
 import { GrpcServer, type GrpcServerOptions } from "./grpc-server.ts";
 import { Turns } from "./turns.ts";
 
@@ -595,26 +596,20 @@ describe("a connection", () => {
     expect(outcomes.map(({ status }) => status)).toEqual([0, 8]);
   });
 
-  test("refuses requests other than gRPC while too many are incomplete", async () => {
+  test("takes the headers of many requests before their bodies, as far as the limit for calls allows", async () => {
     await grpc.close();
     listener.close();
-    await start({ streamsMax: 1_000 });
+    await start({ streamsMax: 1_000, callsMax: 600 * BODY_WEIGHT });
     const { session } = open();
     await once(session, "remoteSettings");
     const post = () => session.request({ ":method": "POST", ":path": "/v3/kv/put" }).on("error", () => {});
-    const begun = Array.from({ length: 128 }, post);
+    const statusAfterBody = async (stream: ReturnType<typeof post>) => (await once(stream.end("{}"), "response"))[0][":status"];
+    const begun = Array.from({ length: 600 }, post);
     const refused = post();
     await new Promise((resolve) => refused.once("close", resolve));
-    expect([refused.rstCode, others.length]).toEqual([7, 128]);
-    begun[0]!.end("{}");
-    await new Promise((resolve) => begun[0]!.once("response", resolve));
-    expect(
-      await new Promise((resolve) =>
-        post()
-          .end("{}")
-          .once("response", (headers) => resolve(headers[":status"])),
-      ),
-    ).toBe(204);
+    expect([refused.rstCode, others.length]).toEqual([7, 600]);
+    expect(new Set(await Promise.all(begun.map(statusAfterBody)))).toEqual(new Set([204]));
+    expect(await statusAfterBody(post())).toBe(204);
   });
 
   test("does not work ahead for a client that does not read, so that cancelled calls cost nothing", async () => {

@@ -23,7 +23,7 @@ import type { RequestHead } from "../http2/header-field.ts";
 import { HeldBytes } from "../http2/held-bytes.ts";
 import type { Http2Connection, NewConnections } from "../http2/http2-connection.ts";
 import type { Http2Stream } from "../http2/http2-stream.ts";
-import { CallCount, OTHER_WEIGHT } from "./call-count.ts";
+import { BODY_WEIGHT, CallCount, OTHER_WEIGHT } from "./call-count.ts";
 import { Packer } from "./compression.ts";
 import { GrpcCall, type Traffic } from "./grpc-call.ts";
 import { Connection, type ConnectionOptions, nextTurn } from "./grpc-connection.ts";
@@ -184,7 +184,7 @@ export class GrpcServer {
 
   #request(stream: Http2Stream, connection: Connection): void {
     const isCall = isGrpc(stream.head.get("content-type"));
-    const hasRoom = this.#count.begin(stream, isCall ? 1 : OTHER_WEIGHT);
+    const hasRoom = this.#count.begin(stream, isCall ? 1 : stream.hasAll ? OTHER_WEIGHT : BODY_WEIGHT);
     if (isCall) this.#guarded(stream, () => this.#call(stream, connection, hasRoom));
     else if (!hasRoom) stream.reset(CODE.refusedStream);
     else if (connection.otherLine.isBehind) connection.otherLine.join(stream, () => this.#other(stream, connection));

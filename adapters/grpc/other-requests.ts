@@ -20,26 +20,17 @@ export interface OtherOptions {
   readonly bodyMs: number;
 }
 
-/** Limits for incomplete requests other than gRPC, for each connection and for all together. Each may hold a body of some megabytes. */
-const BODIES_MAX = 128;
-const ALL_BODIES_MAX = 512;
-
-/** Those of all connections. */
+/** Those of all connections. Bodies are limited by bytes, not by number: a client may send the headers of many requests before any body. */
 export class OtherRequests {
   readonly #options: OtherOptions;
-  /** Number of incomplete bodies, in all and on each connection. */
-  #bodies = 0;
-  readonly #bodiesOn = new WeakMap<Connection, number>();
 
   constructor(options: OtherOptions) {
     this.#options = options;
   }
 
-  /** Requests beyond the limits are refused in a way that lets the client repeat them (RFC 9113 section 8.7). */
+  /** Requests whose bodies do not fit are refused in a way that lets the client repeat them (RFC 9113 section 8.7). */
   take(stream: Http2Stream, connection: Connection): void {
     const isHeld = !stream.hasAll && !this.#options.isEndless(stream.head);
-    const isFull = isHeld && ((this.#bodiesOn.get(connection) ?? 0) >= BODIES_MAX || this.#bodies >= ALL_BODIES_MAX);
-    if (isFull) return stream.reset(CODE.refusedStream);
     const limits = { whenReading: () => connection.otherLine.whenReading(stream), room: connection.heldBytes };
     this.#options.onOther(stream, connection.http2.socket, limits);
     if (isHeld && !stream.isOver) stream.handler = this.#holdBody(stream, connection);
@@ -48,7 +39,6 @@ export class OtherRequests {
   /** Counts a body until it is complete, and resets its stream if that takes too long or too much memory. */
   #holdBody(stream: Http2Stream, connection: Connection): StreamHandler {
     const { handler } = stream;
-    this.#countBody(connection, 1);
     const overdue = setTimeout(() => stream.reset(CODE.cancel), this.#options.bodyMs).unref();
     const body = new Begun(connection.heldBytes);
     let isHeld = true;
@@ -57,17 +47,11 @@ export class OtherRequests {
       isHeld = false;
       body.end();
       clearTimeout(overdue);
-      this.#countBody(connection, -1);
     };
     return {
       received: (chunk: Buffer) => (stream.hasAll || body.add(chunk.length) ? handler.received(chunk) : stream.reset(CODE.refusedStream)),
       receivedAll: () => (release(), handler.receivedAll()),
       streamOver: () => (release(), handler.streamOver()),
     };
-  }
-
-  #countBody(connection: Connection, change: 1 | -1): void {
-    this.#bodies += change;
-    this.#bodiesOn.set(connection, (this.#bodiesOn.get(connection) ?? 0) + change);
   }
 }
