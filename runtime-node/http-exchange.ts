@@ -154,17 +154,22 @@ export class HttpExchange implements ApiRequest {
     this.#arrived += text.length;
     if (this.#arrived === this.#length) return this.#dispatch();
     if (this.#arrived > this.#direct.bodyBytesMax) return this.#refuseBody(bodyTooLargeReply(this.path));
-    if (this.#begun === null) this.#request.once("close", () => this.#begun!.end());
+    if (this.#begun === null) this.#request.once("close", () => this.#dropBody());
     if (!(this.#begun ??= new Begun(this.room)).add(text.length)) this.#refuseBody(noRoomReply(this.path));
+  }
+
+  /** Lets go of what has arrived, and ignores the rest. */
+  #dropBody(): void {
+    this.#dispatched = true;
+    this.#direct.bodyDone(this);
+    this.#pieces.length = 0;
+    this.#begun?.end();
   }
 
   /** Refuses the request. The rest of the body is ignored, so the connection cannot be reused. */
   #refuseBody(reply: ApiReply): void {
-    this.#dispatched = true;
+    this.#dropBody();
     lingerAtEnd(this.#request.socket);
-    this.#direct.bodyDone(this);
-    this.#pieces.length = 0;
-    this.#begun?.end();
     this.#send({ ...reply, headers: { ...reply.headers, connection: "close" } });
   }
 

@@ -155,11 +155,8 @@ export async function* readChunks(stream: ReadableStream<Uint8Array>): AsyncIter
 /** Reads the body of a request. @returns undefined if it exceeds the limit @throws the host's error if the client disconnects */
 export async function readBody(request: Request, bytesMax: number): Promise<Bytes | undefined> {
   if (request.body === null) return EMPTY;
-  const length = request.headers.get("content-length");
-  if (length !== null) {
-    // The host enforces this length, so reading the body as a whole is safe and faster.
-    return Number(length) > bytesMax ? undefined : fromUint8Array(new Uint8Array(await request.arrayBuffer()));
-  }
+  if (Number(request.headers.get("content-length")) > bytesMax) return undefined;
+  // Not with `arrayBuffer`, which on Node keeps an object for each chunk, however small.
   const pieces: Bytes[] = [];
   let bytes = 0;
   for await (const chunk of readChunks(request.body)) {
