@@ -182,7 +182,7 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
     consensus: new MeasuredConsensus(tracing.consensus(consensus), measures),
     clock,
     randomBytes,
-    pause,
+    pause: () => pause("member"), // expiry, notification and compaction do not wait behind readers
     tickMs: settings["heartbeat-interval"],
     snapshotEntries: settings["snapshot-count"],
     snapshotLogBytes: shares.logBytes,
@@ -554,7 +554,7 @@ function lazyMetrics(sources: () => MetricsSources): Metrics {
     contentType: METRICS_CONTENT_TYPE,
     render: async () => {
       const metrics = await (loading ??= load());
-      await pause(); // a page takes milliseconds, and hundreds may be asked for at once
+      await pause("metrics"); // a page takes milliseconds, and hundreds may be asked for at once
       return metrics.render();
     },
   };

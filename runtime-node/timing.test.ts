@@ -22,6 +22,12 @@ test("tasks that work in slices take turns, with one slice in each round of the 
   expect(new Set(slices.map(([, at]) => at)).size).toBe(9);
 });
 
+test("lines take turns, however many wait in each", async () => {
+  const order: string[] = [];
+  await Promise.all([..."aaabbc"].map((line) => pause(line).then(() => order.push(line))));
+  expect(order.join("")).toBe("abcaba");
+});
+
 test("after a long slice, others have several rounds", async () => {
   const real = performance.now.bind(performance);
   let addedMs = 0;

@@ -1,6 +1,7 @@
 /** What the core needs from its host, on Node: clocks, timers, random numbers, and yielding to the event loop. */
 import { randomBytes, webcrypto } from "node:crypto";
 import * as timers from "node:timers";
+import { type Line, Lines } from "../core/api/lines.ts";
 import type { Clock } from "../core/replica/clock-port.ts";
 
 export const clock: Clock = {
@@ -8,8 +9,8 @@ export const clock: Clock = {
   monotonicMs: () => performance.now(),
 };
 
-/** Those who wait for their next slice of work, the longest first. */
-const waiting: (() => void)[] = [];
+/** Those who wait for their next slice of work. */
+const waiting = new Lines<() => void>();
 /** Whether the next turn is planned. */
 let hasTurns = false;
 /** A write needs several rounds of the event loop. After a slice that took so long, as with the garbage collector, it gets the time for all. */
@@ -19,10 +20,11 @@ const REST_MS = 4;
 /**
  * Yields until the event loop has handled sockets and timers, and nobody else who works in slices has an earlier turn. There is one slice in
  * each round of the event loop, so that others wait for one slice at most, however many long tasks there are.
+ * @param line lines are served in rotation
  */
-export function pause(): Promise<void> {
+export function pause(line: Line = ""): Promise<void> {
   return new Promise((resolve) => {
-    waiting.push(resolve);
+    waiting.join(line, resolve);
     if (!hasTurns) planTurn();
     hasTurns = true;
   });
@@ -32,11 +34,11 @@ function planTurn(): void {
   let beganMs = 0;
   setImmediate(() => {
     beganMs = performance.now();
-    waiting.shift()!();
+    waiting.next()!();
   });
   // Runs in the same round, when the slice has ended.
   setImmediate(() => {
-    if (waiting.length === 0) hasTurns = false;
+    if (waiting.size === 0) hasTurns = false;
     else if (performance.now() - beganMs < LONG_SLICE_MS) planTurn();
     else timers.setTimeout(planTurn, REST_MS); // not the global one, which tests of programs stop
   });

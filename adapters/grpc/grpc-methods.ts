@@ -77,7 +77,7 @@ function unary<Request, Reply>(method: UnaryMethod<Request, Reply>, deps: Method
 /** Each long reply keeps what it has found in memory, so a connection gets only some at a time. Meanwhile, others may be cancelled. */
 function replyInSlices(call: GrpcCall, reply: LongReply): Promise<void> {
   return call.longReplies.run(async () => {
-    await reply.prepare(() => !call.isOver);
+    await reply.prepare(() => !call.isOver, call.source);
     await call.replyInPieces(reply.bytes, reply.protobuf());
   });
 }

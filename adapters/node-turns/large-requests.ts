@@ -2,7 +2,7 @@
  * Lets large requests take turns. Each needs milliseconds to be read, decoded and made durable, and a small write waits for all that are before
  * it in the log. So only about a megabyte is on their way at a time, and small requests pass the rest. Each address has a line of its own.
  */
-import { Lines } from "./lines.ts";
+import { Lines } from "../../core/api/lines.ts";
 import type { Sender } from "./request-turns.ts";
 
 /** A request up to this size does not wait because of its size. */

@@ -7,7 +7,7 @@
  */
 import { performance } from "node:perf_hooks";
 import { setImmediate } from "node:timers"; // not the global one, which tests of programs stop
-import { Lines } from "./lines.ts";
+import { Lines } from "../../core/api/lines.ts";
 
 /** For so long requests begin without a break. A write needs about four turns. */
 export const BEGINNING_MS = 4;
@@ -25,7 +25,6 @@ export interface Sender {
 /** The turns of the requests of one server. */
 export class RequestTurns {
   readonly #lines = new Lines<() => void>();
-  #waiting = 0;
   /** What the work of this turn counts as. */
   #spentMs = 0;
   /** When its time is over; null before the first work. */
@@ -35,7 +34,7 @@ export class RequestTurns {
 
   /** Counts work that is about to begin. @returns false if it has to `wait` instead */
   take(): boolean {
-    return this.#waiting === 0 && this.#fits();
+    return this.#lines.size === 0 && this.#fits();
   }
 
   /** Counts time that work will take later. */
@@ -46,7 +45,6 @@ export class RequestTurns {
   /** Does work in its turn. @param kind one of a few that the client cannot add to @param work must not throw */
   wait({ remoteAddress }: Sender, kind: string, work: () => void): void {
     this.#lines.join(`${remoteAddress} ${kind}`, work);
-    this.#waiting++;
     this.#plan();
   }
 
@@ -79,18 +77,17 @@ export class RequestTurns {
   /** Each piece of work is a step of its own, so that what it does after an `await` is over when the clock is read for the next. */
   #plan(): void {
     if (this.#steps === null) setImmediate(this.#renew);
-    for (this.#steps ??= 0; this.#steps < Math.min(this.#waiting, TURN_REQUESTS); this.#steps++) setImmediate(this.#step);
+    for (this.#steps ??= 0; this.#steps < Math.min(this.#lines.size, TURN_REQUESTS); this.#steps++) setImmediate(this.#step);
   }
 
   readonly #renew = (): void => {
     this.#spentMs = 0;
     this.#untilMs = this.#steps = null;
-    if (this.#waiting > 0) this.#plan();
+    if (this.#lines.size > 0) this.#plan();
   };
 
   readonly #step = (): void => {
-    if (this.#waiting === 0 || !this.#fits()) return;
-    this.#waiting--;
+    if (this.#lines.size === 0 || !this.#fits()) return;
     this.#lines.next()!();
   };
 }

@@ -11,6 +11,7 @@ import { LEASE_TTL_SECONDS_MAX } from "../store/lease/lease-table.ts";
 import { KeptKeys, LOOKS_AT_ONCE, LongRange } from "../store/mvcc/long-range.ts";
 import { ReadBudget } from "../store/mvcc/read-budget.ts";
 import { checkRange, checkTxn, isReadOnly } from "../store/mvcc/transaction.ts";
+import type { Pause } from "./lines.ts";
 import { FREE_TURNS } from "./piece-line.ts";
 import type { ReplyMemory } from "./reply-memory.ts";
 import { type Asker, type ReadTurns, TURN_BYTES, inTurn, replyBytes } from "./read-turns.ts";
@@ -26,7 +27,7 @@ export interface MemberStoreOptions {
   /** Shorter TTLs are raised to this, as in the v3 API. */
   readonly minLeaseTtlSeconds: number;
   /** Yields to the event loop of the host while a long history is read. */
-  readonly pause: () => Promise<void>;
+  readonly pause: Pause;
   /** Where reads take turns. Default: they never wait. */
   readonly turns?: ReadTurns | undefined;
   /** Default: any number of long lists are read at the same time. */
@@ -182,7 +183,9 @@ export class MemberStore implements Store {
     if (!keepsPrevious) checkPrevious(this.#member.store, request);
     const { result, revision } = await unlessAborted(this.#member.propose({ kind: "txn", ...request }, session && { session }), signal);
     // The caller reads the keys and works with them, which takes as long as a read.
-    if (isUnread(listsOf(result))) await inTurn(this.#options.turns, { read: () => {}, isLight: () => false, bytesOf: () => TURN_BYTES });
+    if (isUnread(listsOf(result))) {
+      await inTurn(this.#options.turns, { read: () => {}, isLight: () => false, bytesOf: () => TURN_BYTES, isOfWrite: true });
+    }
     return { ...result, revision };
   }
 

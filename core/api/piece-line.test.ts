@@ -30,6 +30,13 @@ test.each([
   expect(found).toBeLessThanOrEqual(most);
 });
 
+test("the texts of one line do not keep those of another from beginning", async () => {
+  const line = new PieceLine(UNKNOWN_BYTES);
+  const begun: string[] = [];
+  await Promise.all([..."aaaab"].map(async (name) => line.open(name).next(() => turn().then(() => begun.push(name)))));
+  expect(begun.join("")).toBe("aabaa");
+});
+
 test("a text that is given up, fails, or waits for its client holds up no other", async () => {
   const line = new PieceLine(UNKNOWN_BYTES);
   const stalled = line.open();

@@ -3,6 +3,7 @@
  * large value has a megabyte. If all took turns from the start, a thousand readers of that value would fill the heap. So further texts begin
  * only while those that wait keep little, and while the host gets rid of what was made. A text that waits for its client does not count.
  */
+import { type Line, Lines } from "./lines.ts";
 
 /** Default of the limit. What the pieces were made of is kept too, which is about twice as much again. */
 const BYTES_MAX = 8 * 1024 * 1024;
@@ -38,8 +39,8 @@ export class PieceLine {
   readonly #backlog: Backlog | undefined;
   #isBacklogged = false;
   #bytes = 0;
-  /** Those that have not begun, the longest waiting first. */
-  readonly #waiting: (() => void)[] = [];
+  /** Those that have not begun. */
+  readonly #waiting = new Lines<() => void>();
 
   /** @param backlog default: the host takes all at once */
   constructor(bytesMax = BYTES_MAX, backlog?: Backlog) {
@@ -47,14 +48,14 @@ export class PieceLine {
     this.#backlog = backlog;
   }
 
-  /** Returns the turns of a new text. It may be given up between any two of them. */
-  open(): PieceTurns {
+  /** Returns the turns of a new text. It may be given up between any two of them. @param line where it waits to begin */
+  open(line: Line = ""): PieceTurns {
     let [hasBegun, all, kept] = [false, 0, UNKNOWN_BYTES];
     return {
       next: async (turn) => {
         const bytes = kept;
-        if (hasBegun || (this.#waiting.length === 0 && this.#hasRoom())) this.#bytes += bytes;
-        else await new Promise<void>((resolve) => this.#waiting.push(resolve));
+        if (hasBegun || (this.#waiting.size === 0 && this.#hasRoom())) this.#bytes += bytes;
+        else await new Promise<void>((resolve) => this.#waiting.join(line, resolve));
         hasBegun = true;
         try {
           return await turn();
@@ -86,9 +87,9 @@ export class PieceLine {
   }
 
   #admit(): void {
-    while (this.#waiting.length > 0 && this.#hasRoom()) {
+    while (this.#waiting.size > 0 && this.#hasRoom()) {
       this.#bytes += UNKNOWN_BYTES;
-      this.#waiting.shift()!();
+      this.#waiting.next()!();
     }
   }
 }

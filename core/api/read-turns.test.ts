@@ -2,7 +2,9 @@ import { expect, test } from "vitest";
 import { gate } from "../../test/helpers/gate.ts";
 import { settle } from "../../test/helpers/stream-call.ts";
 import type { Backlog } from "./piece-line.ts";
-import { type Asker, GONE_AT_ONCE, ReadTurns, TURN_BYTES } from "./read-turns.ts";
+import { GONE_AT_ONCE, type Read, ReadTurns, TURN_BYTES } from "./read-turns.ts";
+
+type ReadOptions = Pick<Read<number>, "asker" | "heedsBacklog" | "isOfWrite"> & { ms?: number; bytes?: number; isLight?: boolean };
 
 /** A host whose event loop and timers the test moves on. */
 function host(backlog?: Backlog) {
@@ -16,10 +18,8 @@ function host(backlog?: Backlog) {
     },
     backlog,
   );
-  const read = (name: string, { ms = 0, bytes = 0, isLight = false, heedsBacklog = false, asker = {} as Asker } = {}): Promise<unknown> =>
-    Promise.resolve(
-      turns.run({ read: () => ((now += ms), done.push(name)), isLight: () => isLight, bytesOf: () => bytes, asker, heedsBacklog }),
-    );
+  const read = (name: string, { ms = 0, bytes = 0, isLight = false, ...rest }: ReadOptions = {}): Promise<unknown> =>
+    Promise.resolve(turns.run({ read: () => ((now += ms), done.push(name)), isLight: () => isLight, bytesOf: () => bytes, ...rest }));
   const round = (): Promise<void> => (pauses.shift()?.(), settle());
   const idle = async (): Promise<void> => {
     while (pauses.length > 0) await round();
@@ -37,6 +37,16 @@ test.each([{ ms: 5 }, { bytes: 0.6 * TURN_BYTES }])("after reads of %j, others g
   await idle();
   void read("e");
   expect(done.slice(3)).toEqual(["c", "d", "e"]);
+});
+
+test("the reads of one address hold up neither those of another nor the replies to its own writes", async () => {
+  const { read, idle, done } = host();
+  const by = (from: string): ReadOptions => ({ bytes: TURN_BYTES, asker: { source: { from } } });
+  for (const port of [1, 2, 3, 4]) void read(`a${port}`, by(`[::1]:${port}`));
+  void read("other", by("[::2]:1"));
+  void read("write", { ...by("[::1]:5"), isOfWrite: true });
+  await idle();
+  expect(done).toEqual(["a1", "a2", "other", "write", "a3", "a4"]);
 });
 
 test("reads that only seem light pass the others for a while, and again in the next turn", async () => {

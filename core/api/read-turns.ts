@@ -1,11 +1,13 @@
 /**
  * Lets reads take turns that are too short to be cut into slices. Each takes milliseconds, but one client can ask for hundreds at once, which
  * would stop a member for seconds and cost a leader its office. When reads have used up their time, further ones get one turn of the event
- * loop each. Light ones pass them, unless those that have passed in the same turn were not light after all.
+ * loop each, in a line for each client. Light ones pass them, unless those that have passed in the same turn were not light after all.
  */
 import { errWaitCanceled } from "../errors.ts";
 import type { KeyList } from "../store/command.ts";
 import { FEW_BYTES } from "../store/mvcc/read-budget.ts";
+import type { RequestSource } from "./exchange.ts";
+import { Lines, type Pause, WRITES, lineOf } from "./lines.ts";
 import type { Backlog } from "./piece-line.ts";
 
 /** For so long reads go on without a break. */
@@ -25,14 +27,14 @@ export const GONE_AT_ONCE = 128;
 export const TURN_BYTES = BUSY_MS * BYTES_PER_MS;
 
 export interface TurnsHost {
-  /** Gives the event loop a turn. */
-  readonly pause: () => Promise<void>;
+  readonly pause: Pause;
   readonly after: (ms: number, call: () => void) => unknown;
   readonly monotonicMs: () => number;
 }
 
 /** The client that waits for a reply. */
 export interface Asker {
+  readonly source?: RequestSource | undefined;
   /** Whether nobody can get the reply any more. */
   isGone?(): boolean;
   /** See `ApiRequest`. */
@@ -55,6 +57,8 @@ export interface Read<T> {
   readonly asker?: Asker | undefined;
   /** Whether it waits for the backlog of the host, unless it is light. Never for the reply to a write. */
   readonly heedsBacklog?: boolean;
+  /** Whether it makes the reply to a write, which does not wait behind reads. */
+  readonly isOfWrite?: boolean;
 }
 
 export class ReadTurns {
@@ -64,8 +68,8 @@ export class ReadTurns {
   /** Time of the reads that were mistaken for light ones, and have passed others lately. */
   #mistakenMs = 0;
   #rest: Promise<void> | null = null;
-  /** The reads that wait, the longest first, and the number of pauses that were asked for. There is at least one for each. */
-  readonly #line: { readonly asker: Asker | undefined; readonly resolve: () => void }[] = [];
+  /** The reads that wait, and the number of pauses that were asked for. There is at least one for each. */
+  readonly #lines = new Lines<{ readonly asker: Asker | undefined; readonly resolve: () => void }>();
   #pauses = 0;
 
   constructor(host: TurnsHost, backlog?: Backlog) {
@@ -98,13 +102,13 @@ export class ReadTurns {
 
   /** Resolves when the writes that wait now have had the time to be done. For work of which each step takes long. */
   async letOthersWork(): Promise<void> {
-    await this.#host.pause(); // the caller of a read works with its result first
+    await this.#host.pause(WRITES); // the caller of a read works with its result first
     await new Promise<void>((resolve) => this.#host.after(REST_MS, resolve));
   }
 
   async #later<T>(read: Read<T>): Promise<T> {
     for (;;) {
-      await this.#untilTurn(read.asker);
+      await this.#untilTurn(read);
       if (read.asker?.isGone?.() === true) throw errWaitCanceled();
       const wait = this.#rest ?? read.asker?.whenReading?.() ?? this.#untilSent(read);
       if (wait === undefined) return this.#now(read);
@@ -112,19 +116,19 @@ export class ReadTurns {
     }
   }
 
-  #untilTurn(asker: Asker | undefined): Promise<void> {
-    const turn = new Promise<void>((resolve) => this.#line.push({ asker, resolve }));
-    if (this.#pauses >= this.#line.length) return turn;
+  #untilTurn<T>({ asker, isOfWrite }: Read<T>): Promise<void> {
+    const turn = new Promise<void>((resolve) => this.#lines.join(lineOf(asker?.source, isOfWrite), { asker, resolve }));
+    if (this.#pauses >= this.#lines.size) return turn;
     this.#pauses++;
-    void this.#host.pause().then(() => this.#giveTurn());
+    void this.#host.pause(this).then(() => this.#giveTurn());
     return turn;
   }
 
   /** Reads whose clients are gone get no turn of their own. They could come faster than turns do, and would fill the heap. */
   #giveTurn(): void {
     this.#pauses--;
-    for (let given = 0; given < GONE_AT_ONCE && this.#line.length > 0; given++) {
-      const { asker, resolve } = this.#line.shift()!;
+    for (let given = 0; given < GONE_AT_ONCE && this.#lines.size > 0; given++) {
+      const { asker, resolve } = this.#lines.next()!;
       resolve();
       if (asker?.isGone?.() !== true) return;
     }
@@ -149,7 +153,7 @@ export class ReadTurns {
   #spend(ms: number): void {
     const wasBusy = this.#spentMs >= BUSY_MS;
     this.#spentMs += ms;
-    if (!wasBusy && this.#spentMs >= BUSY_MS) void this.#host.pause().then(() => (this.#spentMs = 0));
+    if (!wasBusy && this.#spentMs >= BUSY_MS) void this.#host.pause(this).then(() => (this.#spentMs = 0));
   }
 
   async #takeRest(): Promise<void> {

@@ -1,6 +1,7 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { settle } from "../../test/helpers/stream-call.ts";
 import { ascii } from "../bytes/bytes.ts";
+import { type Pause, lineOf } from "./lines.ts";
 import { ReplyMemory } from "./reply-memory.ts";
 import { SlicedReply } from "./sliced-reply.ts";
 
@@ -27,4 +28,17 @@ test("when the heap is nearly used up, replies are refused or broken off, howeve
   expect([replyMemory.shed(), replyMemory.bytes, released]).toEqual([3, 0, 4]);
   const outcomes = await Promise.allSettled([pieces.next(), prepared, queued.prepare(() => true)]);
   expect(outcomes).toMatchObject(Array(3).fill({ reason: { reason: "timeout" } }));
+});
+
+test("a reply waits in the line of its client, both to begin and for each slice", async () => {
+  const replyMemory = new ReplyMemory();
+  const [pause, open] = [vi.fn<Pause>(settle), vi.spyOn(replyMemory.pieces, "open")];
+  const prepare = function* () {
+    yield;
+  };
+  const reply = new SlicedReply({ prepare, release: () => {} }, { pause, every: () => () => {}, replyMemory });
+  await reply.prepare(() => true, { from: "10.0.0.1:5000" });
+  await reply.pieces([ascii("a")]).next();
+  const line = lineOf({ from: "10.0.0.1:6000" });
+  expect([pause.mock.calls, open.mock.calls]).toEqual([[[line], [line]], [[line]]]);
 });

@@ -2,6 +2,8 @@
 import { type Bytes, EMPTY } from "../bytes/bytes.ts";
 import { QuorateError, errWaitCanceled } from "../errors.ts";
 import type { Steps } from "../store/command.ts";
+import type { RequestSource } from "./exchange.ts";
+import { type Line, type Pause, lineOf } from "./lines.ts";
 import { FREE_TURNS } from "./piece-line.ts";
 import type { ReadTurns } from "./read-turns.ts";
 import type { Claim, ReplyMemory } from "./reply-memory.ts";
@@ -21,8 +23,7 @@ export const errBrokenOff = (): QuorateError =>
 
 /** What the host provides for work in slices. */
 export interface SlicingHost {
-  /** Gives the event loop a turn. */
-  readonly pause: () => Promise<void>;
+  readonly pause: Pause;
   /** Calls a function at regular intervals. @returns a function that stops it */
   readonly every: (intervalMs: number, call: () => void) => () => void;
   /** Default: replies keep as much as they need. */
@@ -52,6 +53,7 @@ export class SlicedReply {
   readonly #letGo: () => void;
   readonly #closed: (() => void) | undefined;
   #claim: Claim | undefined;
+  #line: Line | undefined;
   #endWatching = (): void => {};
   /** Whether the client is being waited for, and whether it has taken a piece since the last look. */
   #isWaiting = false;
@@ -64,13 +66,18 @@ export class SlicedReply {
     this.#closed = host.replyMemory?.opened(() => this.#breakOff());
   }
 
-  /** @param isWanted whether the client still waits for the reply @throws QuorateError compacted, waitCanceled, timeout */
-  async prepare(isWanted: () => boolean): Promise<void> {
+  /**
+   * @param isWanted whether the client still waits for the reply
+   * @param source the client, with whose other replies this one takes turns
+   * @throws QuorateError compacted, waitCanceled, timeout
+   */
+  async prepare(isWanted: () => boolean, source?: RequestSource): Promise<void> {
     const { pause, replyMemory } = this.#host;
+    this.#line = lineOf(source, this.#content?.isOfWrite);
     try {
       for (const bytes of this.#content?.prepare() ?? []) {
         if (typeof bytes === "number") await (this.#claim ??= replyMemory?.claim(() => this.#breakOff()))?.add(bytes);
-        await pause();
+        await pause(this.#line);
         if (!isWanted()) throw errWaitCanceled();
         if (this.#content === null) break;
       }
@@ -111,10 +118,10 @@ export class SlicedReply {
 
   async *#pieces(): AsyncGenerator<Bytes, void, void> {
     const { pause, replyMemory } = this.#host;
-    const turns = replyMemory === undefined || this.#content?.isOfWrite === true ? FREE_TURNS : replyMemory.pieces.open();
+    const turns = replyMemory === undefined || this.#content?.isOfWrite === true ? FREE_TURNS : replyMemory.pieces.open(this.#line);
     try {
       for (;;) {
-        await turns.next(pause);
+        await turns.next(() => pause(this.#line));
         const next = this.#encoded?.next();
         if (next === undefined) throw errBrokenOff();
         if (next.done === true) return;

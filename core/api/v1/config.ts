@@ -250,7 +250,7 @@ const putSchema = operation({
   handle: async ({ params: { namespace }, body, context, signal, services }) => {
     // Refuses an invalid schema at once.
     await withSchemaCheck(services.schemas, (check) =>
-      inTurn(services.turns, { read: () => check(body, "key", null), isLight: () => false, bytesOf: () => 0 }),
+      inTurn(services.turns, { read: () => check(body, "key", null), isLight: () => false, bytesOf: () => 0, isOfWrite: true }),
     );
     const { revision } = await setConfigSchema(context, namespace, body, { signal });
     return json(200, { revision }, revision);

@@ -219,11 +219,8 @@ export async function longJson(
   const prepare = function* (): Steps {
     yield* content.prepare?.() ?? [];
   };
-  const reply = new SlicedReply(
-    { isOfWrite: request.method !== "GET" && request.method !== "HEAD", prepare, release: () => {} },
-    { pause, every: after, replyMemory },
-  );
-  await reply.prepare(() => !hasLeft(request));
+  const reply = new SlicedReply({ isOfWrite: mayWrite(request), prepare, release: () => {} }, { pause, every: after, replyMemory });
+  await reply.prepare(() => !hasLeft(request), request.source);
   const head = json(200, null, revision, headers);
   const encoded = function* (): Generator<Bytes, void, void> {
     for (const piece of jsonPieces(content.value())) yield utf8Encode(piece);
@@ -244,7 +241,8 @@ export function lazyJson(
 ): ApiReply | Promise<ApiReply> {
   if (hasLong(value)) return longJson(call, { value: () => value }, revision, headers);
   const isLight = (): boolean => hasOnlyShortLists(value);
-  return inTurn(call.services.turns, { read: () => json(200, value, revision, headers), isLight, bytesOf: () => 0 });
+  const read = (): ApiReply => json(200, value, revision, headers);
+  return inTurn(call.services.turns, { read, isLight, bytesOf: () => 0, isOfWrite: mayWrite(call.request) });
 }
 
 /** Like `json` with status 200, or like `longJson` if the text turns out to be long. */
@@ -259,7 +257,10 @@ export async function listJson(
     for (const slice of listing.slices()) if ((text += slice).length >= SLICE_CHARS) return undefined;
     return text;
   };
-  const text = await inTurn(call.services.turns, { read, isLight: () => listing.isShort, bytesOf: () => 0, asker: call.request });
+  const [asker, isOfWrite] = [call.request, mayWrite(call.request)];
+  const text = await inTurn(call.services.turns, { read, isLight: () => listing.isShort, bytesOf: () => 0, asker, isOfWrite });
   if (text === undefined) return longJson(call, { value: () => listing }, revision, headers);
   return { ...json(200, null, revision, headers), body: utf8Encode(`${text}\n`) };
 }
+
+const mayWrite = ({ method }: { readonly method: string }): boolean => method !== "GET" && method !== "HEAD";

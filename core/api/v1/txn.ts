@@ -12,6 +12,7 @@ import { isReadOnly, operationsIn } from "../../store/mvcc/transaction.ts";
 import { hasRanges } from "../../store/mvcc/txn-effort.ts";
 import { readsOldValues } from "../../store/old-values.ts";
 import type { ApiReply } from "../exchange.ts";
+import { WRITES } from "../lines.ts";
 import { inTurn } from "../read-turns.ts";
 import { type Conditions, conditionHeaders, conditionsOf, idempotencyKey } from "./conditions.ts";
 import { flagParam } from "./fields.ts";
@@ -81,7 +82,7 @@ const batch = operation({
     const results: Promise<object>[] = [];
     const lists: KeyList[] = [];
     for (const [at, one] of body.txns.entries()) {
-      if (groups > 1 && at % perGroup === 0) await call.services.pause();
+      if (groups > 1 && at % perGroup === 0) await call.services.pause(WRITES);
       const result = run(call, one, { session: session(at), lists }).catch(asProblem);
       result.catch(() => {}); // awaited below
       results.push(result);
@@ -147,7 +148,8 @@ function replyWith(
   if (mayBeLong(lists)) return longJson(call, { prepare: () => prepareAll(lists), value: () => value }, revision);
   const read = (): ApiReply => json(200, value, revision);
   if (!isUnread(lists)) return read();
-  return inTurn(call.services.turns, { read, isLight: () => false, bytesOf: ({ body }) => (body as Bytes).length, asker: call.request });
+  const bytesOf = ({ body }: ApiReply): number => (body as Bytes).length;
+  return inTurn(call.services.turns, { read, isLight: () => false, bytesOf, asker: call.request, isOfWrite: true });
 }
 
 function asProblem(error: unknown): { problem: z.infer<typeof problemSchema> } {

@@ -178,7 +178,7 @@ export class KeysHandler {
   async #readLong(listing: LongListing, { headers, pieces, request }: LongRead): Promise<ApiReply> {
     const reply = new SlicedReply(listing, this.#host);
     try {
-      await reply.prepare(() => !hasLeft(request));
+      await reply.prepare(() => !hasLeft(request), request.source);
     } catch (error) {
       return refusalReply(error, this.#clusterId);
     }

@@ -202,7 +202,8 @@ export class KvService {
     const { revision, result } = await this.#member.propose({ ...request, kind: "txn" });
     if (operationsIn(request) > PARTS_AT_ONCE) await this.#host.turns?.letOthersWork();
     if (!isUnread(listsOf(result))) return this.#txnReply(revision, result);
-    return inTurn(this.#host.turns, { read: () => this.#txnReply(revision, result), isLight: () => false, bytesOf: txnBytes, asker });
+    const read = () => this.#txnReply(revision, result);
+    return inTurn(this.#host.turns, { read, isLight: () => false, bytesOf: txnBytes, asker, isOfWrite: true });
   }
 
   #txnReply(revision: number, result: TxnResult, isOfWrite = true): TxnResponseMessage | LongReply {

@@ -20,6 +20,7 @@ import {
 import { slicesOfKeys } from "../../store/lease/lease-keys.ts";
 import { KeptKeys, type LongList, type LongRange, SLICE_LIMITS } from "../../store/mvcc/long-range.ts";
 import type { LongRangeOp, LongTxn } from "../../store/mvcc/transaction.ts";
+import type { RequestSource } from "../exchange.ts";
 import { type HeldContent, SlicedReply, type SlicingHost } from "../sliced-reply.ts";
 import { jsonEncoder } from "./json-codec.ts";
 import type { MessageTable } from "./message-table.ts";
@@ -402,10 +403,11 @@ export class LongReply {
   /**
    * Does everything that can fail.
    * @param isWanted whether the client still waits for the reply
+   * @param source that client
    * @throws QuorateError replyTooLarge, compacted, waitCanceled
    */
-  async prepare(isWanted: () => boolean): Promise<void> {
-    await this.#reply.prepare(isWanted);
+  async prepare(isWanted: () => boolean, source?: RequestSource): Promise<void> {
+    await this.#reply.prepare(isWanted, source);
     if (this.bytes <= REPLY_BYTES_MAX) return;
     this.#reply.end();
     throw errReplyTooLarge(this.bytes, REPLY_BYTES_MAX);

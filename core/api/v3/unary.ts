@@ -89,7 +89,7 @@ export function requestDecoder<Request>(
 }
 
 async function longReplyOf(reply: LongReply, request: ApiRequest): Promise<ApiReply> {
-  await reply.prepare(() => (reply.isOfWrite ? request.isGone?.() !== true : !hasLeft(request)));
+  await reply.prepare(() => (reply.isOfWrite ? request.isGone?.() !== true : !hasLeft(request)), request.source);
   return { status: 200, headers: HEADERS, body: reply.json() };
 }
 
