@@ -65,3 +65,11 @@ test("an unknown outcome applies to all additions of a batch, and later ones con
   client.fault = () => "none";
   expect(await all([adds.add(context, "c", 1n)])).toEqual([3n]);
 });
+
+test("an addition whose client leaves before its turn is not made", async () => {
+  const { context } = lab.client();
+  const [adds, leaving] = [new CounterAdds(), new AbortController()];
+  const asked = [1n, 10n, 100n].map((n) => adds.add(context, "c", n, {}, n < 100n ? leaving.signal : undefined));
+  leaving.abort({ reason: "gone" });
+  expect(await all(asked)).toEqual([1n, "gone", 101n]);
+});

@@ -7,6 +7,7 @@
 import { isQuorateError } from "../../errors.ts";
 import type { RecipeContext } from "../../recipes/client-port.ts";
 import { type Count, addToCounter } from "../../recipes/counter.ts";
+import { joinUntilGone } from "./waiting.ts";
 
 interface Bounds {
   readonly min?: bigint | undefined;
@@ -26,12 +27,12 @@ export class CounterAdds {
   /** Additions by name of the counter, as long as any are pending. */
   readonly #pending = new Map<string, Waiting[]>();
 
-  /** Adds `n` to a counter. @throws QuorateError as `addToCounter` */
-  add(context: RecipeContext, name: string, n: bigint, bounds: Bounds = {}): Promise<Count> {
+  /** Adds `n` to a counter. @param signal only has an effect until it is the turn of this addition @throws QuorateError as `addToCounter` */
+  add(context: RecipeContext, name: string, n: bigint, bounds: Bounds = {}, signal?: AbortSignal): Promise<Count> {
     return new Promise((resolve, reject) => {
       const waiting = { context, n, bounds, resolve, reject };
       const pending = this.#pending.get(name);
-      if (pending !== undefined) return void pending.push(waiting);
+      if (pending !== undefined) return joinUntilGone(pending, waiting, signal);
       const begun = [waiting];
       this.#pending.set(name, begun);
       void this.#serve(name, begun);

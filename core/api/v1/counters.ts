@@ -49,7 +49,7 @@ const add = operation({
     const isFree = !services.member.store.auth.enabled && !(store instanceof GuardedStore);
     const added =
       isPlain && isFree
-        ? addsOf(services).add(context, name, n, bounds)
+        ? addsOf(services).add(context, name, n, bounds, signal)
         : addToCounter(context, name, n, { ...bounds, shards, idempotencyKey, signal });
     const { value, revision } = await added;
     return json(200, { value: jsonNumber(value), revision }, revision);

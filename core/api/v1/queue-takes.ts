@@ -5,6 +5,7 @@
  */
 import type { RecipeContext } from "../../recipes/client-port.ts";
 import { type TakeMessagesOptions, type TakenMessages, takeMessages } from "../../recipes/queue-take.ts";
+import { joinUntilGone } from "./waiting.ts";
 
 interface Waiting {
   readonly max: number;
@@ -19,16 +20,16 @@ export class QueueTakes {
   readonly #lines = new Map<string, Waiting[]>();
 
   /**
-   * Takes messages as `takeMessages` does.
+   * Takes messages as `takeMessages` does. The signal only has an effect until it is the turn of this request.
    * @param rights requests with the same value have the same rights @throws QuorateError
    */
   take(rights: string, context: RecipeContext, name: string, options: TakeMessagesOptions): Promise<TakenMessages> {
-    const { max = 1, visibilityMs, consumer, pop } = options;
+    const { max = 1, visibilityMs, consumer, pop, signal } = options;
     const line = JSON.stringify([rights, name, visibilityMs, consumer, pop]);
     return new Promise((resolve, reject) => {
       const waiting = { max, resolve, reject };
       const before = this.#lines.get(line);
-      if (before !== undefined) return void before.push(waiting);
+      if (before !== undefined) return joinUntilGone(before, waiting, signal);
       const begun = [waiting];
       this.#lines.set(line, begun);
       void this.#serve(line, begun, (wanted) => takeMessages(context, name, { max: wanted, visibilityMs, consumer, pop }));

@@ -5,7 +5,7 @@
 import type { RecipeContext } from "../../recipes/client-port.ts";
 import { rejectMessage } from "../../recipes/queue-flight.ts";
 import { type TakeMessagesOptions, type TakenMessages, takeMessages, untilWorthIt } from "../../recipes/queue-take.ts";
-import { within } from "./waiting.ts";
+import { leave, within } from "./waiting.ts";
 import type { V1Services } from "./services.ts";
 
 /** Messages, and since when they have been taken at the earliest, on the monotonic clock. */
@@ -42,8 +42,12 @@ export class QueueWaiters {
   take(services: V1Services, { line, context, name, options, waitMs }: QueueWait, signal: AbortSignal): Promise<TakenSince | undefined> {
     const wait = (over: AbortSignal): Promise<TakenSince> =>
       new Promise((resolve, reject) => {
-        over.addEventListener("abort", () => reject(over.reason as Error));
-        this.#join(line, name, { context, options, resolve, reject, over });
+        const waiter = { context, options, resolve, reject, over };
+        over.addEventListener("abort", () => {
+          leave(this.#lines.get(line) ?? [], waiter);
+          reject(over.reason as Error);
+        });
+        this.#join(line, name, waiter);
       });
     return within(services, waitMs, signal, wait);
   }
@@ -59,7 +63,6 @@ export class QueueWaiters {
   async #serve(line: string, name: string): Promise<void> {
     const waiting = this.#lines.get(line)!;
     for (;;) {
-      while (waiting[0]?.over.aborted === true) waiting.shift();
       const [first] = waiting;
       if (first === undefined) return void this.#lines.delete(line);
       try {
@@ -69,8 +72,7 @@ export class QueueWaiters {
         else await untilWorthIt(first.context, name, taken, first.over);
       } catch (error) {
         // If the request has ended, the error is only its own abort. Continue with the next request.
-        const at = waiting.indexOf(first);
-        if (at >= 0) waiting.splice(at, 1);
+        leave(waiting, first);
         first.reject(error);
       }
     }
@@ -82,11 +84,8 @@ export class QueueWaiters {
  * to the queue.
  */
 async function handOver(waiting: Waiter[], first: Waiter, name: string, taken: TakenSince): Promise<void> {
-  const next = waiting.find(({ over }) => !over.aborted);
-  if (next !== undefined) {
-    waiting.splice(waiting.indexOf(next), 1);
-    return next.resolve(taken);
-  }
+  const next = waiting.shift();
+  if (next !== undefined) return next.resolve(taken);
   for (const { receipt } of taken.messages) {
     if (receipt !== null) await rejectMessage(first.context, name, receipt, { delayMs: 0 });
   }

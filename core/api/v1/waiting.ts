@@ -134,3 +134,17 @@ function* formatEvent({ event, id, data }: ServerEvent): Generator<string, strin
     yield head + value;
   }
 }
+
+/** Takes a request out of a line. @returns false if it was not there any more */
+export function leave<T>(line: T[], one: T): boolean {
+  const at = line.indexOf(one);
+  if (at >= 0) line.splice(at, 1);
+  return at >= 0;
+}
+
+/** Adds a request to a line, which it leaves if its client does before its turn. */
+export function joinUntilGone<T extends { readonly reject: (error: unknown) => void }>(line: T[], one: T, signal?: AbortSignal): void {
+  signal?.throwIfAborted();
+  line.push(one);
+  signal?.addEventListener("abort", () => void (leave(line, one) && one.reject(signal.reason)));
+}
