@@ -170,6 +170,8 @@ export class Connection implements CallHost, ConnectionHost {
   }
 
   over(stream: Http2Stream): void {
+    this.#line.ended(this.http2.streams);
+    this.otherLine.ended(this.http2.streams);
     this.#owner.onOver(stream);
   }
 

@@ -33,3 +33,14 @@ test("requests are given up when their client has read nothing for long, and not
   vi.advanceTimersByTime(1);
   expect([onStalled.mock.calls, start.mock.calls]).toEqual([[[[request]]], []]);
 });
+
+test("requests that are over do not pile up", () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const onStalled = vi.fn<(requests: readonly object[]) => void>();
+  const line = new UnreadLine({ unsent: 2, isOver: false, isCancelling: false }, 1, onStalled);
+  for (const isOver of [true, false, true]) line.join({ isOver }, () => {});
+  line.ended(1);
+  vi.advanceTimersByTime(STALL_MS);
+  expect(onStalled.mock.calls).toEqual([[[{ isOver: false }]]]);
+});

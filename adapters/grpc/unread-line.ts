@@ -62,6 +62,11 @@ export class UnreadLine<R extends Request> {
     setImmediate(startSome, this);
   }
 
+  /** Call this when a request has ended, so that such ones do not pile up while the client reads nothing. @param open those that are left */
+  ended(open: number): void {
+    if (this.#waiting.length > 2 * open) this.#waiting = this.#waiting.filter(({ request }) => !request.isOver);
+  }
+
   #giveUp(): void {
     this.#stalled = null;
     if (this.isBehind) this.#onStalled!(this.#waiting.splice(0).map(({ request }) => request));
@@ -73,13 +78,14 @@ export class UnreadLine<R extends Request> {
     if (this.#http2.isOver) return;
     if (this.#http2.isCancelling) return this.sent();
     const all = this.#waiting;
+    this.#waiting = []; // what is started may end, or join again
     const until = performance.now() + STARTING_MS;
     let at = 0;
     while (at < all.length && !this.isBehind && performance.now() < until) {
       const { start, request } = all[at++]!;
       if (!request.isOver) start();
     }
-    this.#waiting = all.slice(at);
+    this.#waiting = all.slice(at).concat(this.#waiting);
     if (!this.isBehind) this.sent();
   }
 }

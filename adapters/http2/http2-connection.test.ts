@@ -345,6 +345,20 @@ describe("windows", () => {
     expect(connection.unsent).toBe(0);
   });
 
+  test("keep no streams that were reset while they waited for that of the connection", async () => {
+    handle = (stream) => {
+      stream.respond(replyHeaders("200", []), false);
+      stream.writeMemory(new Uint8Array(100_000));
+    };
+    const client = open([[INITIAL_WINDOW, 1_000_000]]);
+    client.send(request(1, "/"), request(3, "/"));
+    await client.until(({ type, stream }) => type === FRAME.headers && stream === 3, "the second reply");
+    expect(connection.isClear).toBe(false);
+    client.send(...[1, 3].map((stream) => frame(FRAME.rstStream, 0, stream, Buffer.from([0, 0, 0, 8]))));
+    await untilTrue(() => connection.streams === 0, { what: () => "no streams" });
+    expect(connection.isClear).toBe(true);
+  });
+
   test("that the client makes smaller or larger hold for replies that have begun", async () => {
     handle = (stream) => {
       stream.respond(replyHeaders("200", []), false);

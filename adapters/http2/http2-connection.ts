@@ -372,6 +372,8 @@ export class Http2Connection implements StreamOwner, FrameTaker {
 
   removed(stream: Http2Stream): void {
     this.#streams.delete(stream);
+    // They would stay until the client reads again. Not one at a time, since each takes a look at all.
+    if (this.#waiting.length > 2 * this.#streams.size) this.#waiting = this.#waiting.filter(({ isOver }) => !isOver);
     this.#host.over?.(stream);
     this.#endIfIdle();
   }
