@@ -166,17 +166,17 @@ export class MaintenanceService {
   }
 
   /** Errors are thrown while iterating. */
-  snapshot(format: SnapshotFormat): AsyncIterable<SnapshotResponseMessage> {
+  snapshot(format: SnapshotFormat, asker?: Asker): AsyncIterable<SnapshotResponseMessage> {
     const hasher = this.#deps.sha256();
-    if (format === "quorate") return snapshotMessages(sealed(this.#chunks(), hasher), "");
+    if (format === "quorate") return snapshotMessages(sealed(this.#chunks(asker), hasher), "");
     const users = passwordsOnlyHere(this.#member.store.auth);
     if (users.length > 0)
       this.#deps.onNotice?.("an etcd cannot verify all passwords in this snapshot: set those of these users anew there", { users });
-    return snapshotMessages(hashed(this.#chunks(writeEtcdSnapshot), hasher), this.#storageVersion);
+    return snapshotMessages(hashed(this.#chunks(asker, whileWanted(writeEtcdSnapshot, asker)), hasher), this.#storageVersion);
   }
 
-  async *#chunks(write?: StateWriter): AsyncIterable<Uint8Array> {
-    await inTurn(this.#deps.turns, { read: () => {}, isLight: () => false, bytesOf: () => TURN_BYTES });
+  async *#chunks(asker: Asker | undefined, write?: StateWriter): AsyncIterable<Uint8Array> {
+    await inTurn(this.#deps.turns, { read: () => {}, isLight: () => false, bytesOf: () => TURN_BYTES, asker });
     yield* this.#member.snapshot(write);
   }
 
@@ -239,3 +239,12 @@ function alarmOf({ memberId, alarm }: Alarm): AlarmMemberMessage {
 function alarmText({ memberId, alarm }: Alarm): string {
   return `${memberId === "0" ? "" : `memberID:${memberId} `}alarm:${alarm.toUpperCase()} `;
 }
+
+/** An etcd's snapshot takes many steps before its first bytes, whose sending would show that the client is gone. */
+const whileWanted = (write: StateWriter, asker: Asker | undefined): StateWriter =>
+  function* (source) {
+    for (const chunk of write(source)) {
+      if (asker?.isGone?.() === true) throw errWaitCanceled();
+      yield chunk;
+    }
+  };

@@ -294,7 +294,7 @@ function maintenanceMethods(deps: ServiceDeps): Method[] {
       paths: paths("snapshot"),
       request: cluster.SNAPSHOT_REQUEST,
       reply: cluster.SNAPSHOT_RESPONSE,
-      call: (_, call) => admin(call).snapshot(snapshotFormatOf(call.credentials)),
+      call: (_, call) => admin(call).snapshot(snapshotFormatOf(call.credentials), call.asker),
     }),
     unary("MoveLeader", paths("transfer-leadership"), cluster.MOVE_LEADER_REQUEST, cluster.MOVE_LEADER_RESPONSE, (request, call) =>
       service(call).moveLeader(request),
