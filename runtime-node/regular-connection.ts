@@ -394,6 +394,10 @@ class RegularExchange implements ApiRequest {
     return this.#connection.host.certificateNameOf(this.#connection.socket);
   }
 
+  get room(): Room {
+    return this.#connection.host.room;
+  }
+
   get source(): RequestSource {
     const traceId = traceIdOf(this.header("traceparent"));
     return { from: this.#connection.from, request: `${this.method} ${this.path}`, requestId: this.header(REQUEST_ID), traceId };

@@ -9,6 +9,7 @@ import { asQuorateError } from "../../core/api/error-table.ts";
 import { type Credentials, REQUEST_ID, type ReplySink, type RequestSource, traceIdOf } from "../../core/api/exchange.ts";
 import type { FairShare } from "../../core/api/fair-share.ts";
 import type { Asker } from "../../core/api/read-turns.ts";
+import type { Room } from "../../core/api/room.ts";
 import { grpcMessage, grpcPrefix, wholeLengthAt } from "../../core/api/v3/grpc-message.ts";
 import type { MemoryReply } from "../../core/api/v3/memory-reply.ts";
 import { SinkWriter } from "../../core/api/sink-writer.ts";
@@ -140,6 +141,11 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
   get source(): RequestSource {
     const traceId = traceIdOf(this.header("traceparent"));
     return { from: this.#host.from, request: this.head.path, requestId: this.header(REQUEST_ID), traceId };
+  }
+
+  /** For its message, while that is being handled. */
+  get room(): Room {
+    return this.#host.heldBytes;
   }
 
   get longReplies(): Turns {

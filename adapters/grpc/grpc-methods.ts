@@ -5,6 +5,7 @@
 import type { Authenticator } from "../../core/api/auth/authenticator.ts";
 import type { OnInternalError } from "../../core/api/error-table.ts";
 import { encodeLate } from "../../core/api/late-replies.ts";
+import { FREE_BYTES, withRoom } from "../../core/api/room.ts";
 import { Cancellation } from "../../core/api/v3/cancellation.ts";
 import { LongReply } from "../../core/api/v3/long-reply.ts";
 import { MemoryReply } from "../../core/api/v3/memory-reply.ts";
@@ -27,6 +28,7 @@ import { SinkWriter } from "../../core/api/sink-writer.ts";
 import { GRPC_WATCH } from "../../core/api/v3/watch-format.ts";
 import type { WatchService } from "../../core/api/v3/watch.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
+import { errTooManyRequests } from "../../core/errors.ts";
 import { unreachable } from "../../core/invariant.ts";
 import type { GrpcCall } from "./grpc-call.ts";
 import { statusOf } from "./grpc-status.ts";
@@ -64,9 +66,11 @@ const decoderOf = <Request>(method: { readonly request: MessageTable<Request>; r
 function unary<Request, Reply>(method: UnaryMethod<Request, Reply>, deps: MethodDeps): CallStarter {
   const decode = decoderOf(method);
   const encode = protobufEncoder(method.reply);
+  const answerTo = (call: GrpcCall, text: Bytes) => method.call(decode(text), calledBy(call, text, deps));
   return (call) =>
     readOne(call, (text) => {
-      const answer = method.call(decode(text), calledBy(call, text, deps));
+      const answer = text.length <= FREE_BYTES ? answerTo(call, text) : withRoom(call.room, text.length, () => answerTo(call, text));
+      if (answer === undefined) return call.fail(errTooManyRequests());
       if (!(answer instanceof Promise) && !(answer instanceof LongReply)) return call.reply(encode(answer));
       Promise.resolve(answer)
         .then((reply) => (reply instanceof LongReply ? replyInSlices(call, reply) : call.reply(encodeLate(reply, encode))))

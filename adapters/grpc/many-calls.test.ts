@@ -16,6 +16,7 @@ import {
   readFrames,
   settings,
 } from "../../test/fuzz/http2-frames.ts";
+import { gate } from "../../test/helpers/gate.ts";
 import { localAuthenticator } from "../../test/helpers/local-authenticator.ts";
 import { LocalMember } from "../../test/helpers/local-member.ts";
 import { MAX_REQUEST_BYTES, localV3 } from "../../test/helpers/local-v3.ts";
@@ -42,7 +43,7 @@ const get = (stream: number, headers: Headers = {}): Buffer => {
 };
 
 /** A server whose replies to requests other than gRPC have a byte and no end, and a client that accepts none of it. */
-async function connected(callsMax = Infinity) {
+async function connected(callsMax = Infinity, bufferedBytesMax = Infinity) {
   const member = new LocalMember();
   const { services, watch: watches } = localV3(member);
   const grpc = new GrpcServer({
@@ -55,6 +56,7 @@ async function connected(callsMax = Infinity) {
     keepAlive: { minTimeMs: 5_000, intervalMs: 7_200_000, timeoutMs: 20_000 },
     streamsMax: MANY,
     callsMax,
+    bufferedBytesMax,
     onOther: (stream) => {
       stream.respond(replyHeaders("200", []), false);
       stream.write(ascii("a".repeat(Number(stream.head.get("bytes") ?? 1))));
@@ -193,4 +195,22 @@ test("requests count by the memory that they take, and one beyond the limit is r
   expect(grpc.usage).toMatchObject({ calls: all, callsRefused: 1 });
   socket.destroy();
   await untilCalls(0);
+});
+
+test("a large message takes room until its work is done, even if its call was cancelled", async () => {
+  const { member, socket, received, untilCalls } = await connected(Infinity, 15_000);
+  const leader = gate();
+  const barrier = vi.spyOn(member, "readBarrier").mockReturnValue(leader.promise);
+  const key = Buffer.concat([Buffer.from([0x0a, 0x90, 0x4e]), Buffer.alloc(10_000, "k")]);
+  const range = (stream: number): Buffer => call(stream, "/etcdserverpb.KV/Range", grpcFrame(key));
+  socket.write(range(1));
+  await untilTrue(() => barrier.mock.calls.length === 1, { what: () => "the first read" });
+  socket.write(frame(FRAME.rstStream, 0, 1, Buffer.from([0, 0, 0, CODE.cancel])));
+  await untilCalls(0);
+  socket.write(range(3));
+  await untilTrue(() => received(FRAME.headers).some(({ stream }) => stream === 3), { what: () => "a refusal" });
+  expect(barrier).toHaveBeenCalledOnce();
+  leader.resolve();
+  socket.write(range(5));
+  await untilTrue(() => barrier.mock.calls.length === 2, { what: () => "another read" });
 });

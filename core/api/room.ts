@@ -1,4 +1,4 @@
-/** Limits the memory for what clients have begun to send, since the rest may never come. */
+/** Limits the memory for what clients have begun to send, since the rest may never come, and for large requests that are being handled. */
 
 /** The memory that clients share for this. */
 export interface Room {
@@ -37,6 +37,22 @@ export class Begun {
   end(): void {
     if (this.#bytes > FREE_BYTES) this.#room?.remove(counted(this.#bytes));
     this.#bytes = 0;
+  }
+}
+
+/**
+ * Counts a complete body until its work is done, which may be long after its client has left.
+ * @returns undefined if there is no room; the work has not begun then
+ */
+export function withRoom<T>(room: Room | undefined, bytes: number, work: () => T | Promise<T>): T | Promise<T> | undefined {
+  const body = new Begun(room);
+  if (!body.add(bytes)) return undefined;
+  let done: T | Promise<T> | undefined;
+  try {
+    done = work();
+    return done instanceof Promise ? done.finally(() => body.end()) : done;
+  } finally {
+    if (!(done instanceof Promise)) body.end();
   }
 }
 

@@ -1,6 +1,10 @@
 import { expect, test } from "vitest";
+import { HeldBytes } from "../../adapters/http2/held-bytes.ts";
+import { gate } from "../../test/helpers/gate.ts";
+import { EMPTY, ascii } from "../bytes/bytes.ts";
 import { InvariantError } from "../invariant.ts";
-import type { Route } from "./exchange.ts";
+import type { ApiRequest, Route } from "./exchange.ts";
+import { FREE_BYTES } from "./room.ts";
 import { RouteTable } from "./route-table.ts";
 
 const route = (method: Route["method"], path: string): Route => ({
@@ -45,4 +49,16 @@ test("knows() finds a path with any method", () => {
 
 test("two routes with the same method and path are refused", () => {
   expect(() => new RouteTable([route("GET", "/a"), route("GET", "/a")])).toThrow(InvariantError);
+});
+
+test("a large body takes room until its handler is done, and small ones pass meanwhile", async () => {
+  const [room, work] = [new HeldBytes(1_000), gate()];
+  const handle = () => work.promise.then(() => ({ status: 200, headers: {}, body: EMPTY }));
+  const tables = new RouteTable([{ ...route("PUT", "/a"), handle }, route("PUT", "/throws")]);
+  const ask = async (path: string, bytes: number): Promise<number> =>
+    (await tables.find("PUT", path)!.handle({ path, body: ascii("x".repeat(bytes)), room } as unknown as ApiRequest)).status;
+  await expect(ask("/throws", FREE_BYTES + 1_000)).rejects.toThrow("not called");
+  const statuses = [FREE_BYTES + 1_000, FREE_BYTES + 1, FREE_BYTES].map((bytes) => ask("/a", bytes));
+  work.resolve();
+  expect([await Promise.all(statuses), room.bytes]).toEqual([[200, 429, 200], 0]);
 });

@@ -6,6 +6,8 @@ import { CODES } from "../errors.ts";
 import { assert } from "../invariant.ts";
 import type { ApiReply, Handler, Route } from "./exchange.ts";
 import { Histogram, REQUEST_SECONDS } from "./histogram.ts";
+import { noRoomReply } from "./pages.ts";
+import { FREE_BYTES, withRoom } from "./room.ts";
 import { decodePath } from "./url-path.ts";
 
 /** Known methods. All others are counted as `other`, so that the number of labels is bounded. */
@@ -62,6 +64,14 @@ const newCounts = (): Pick<TableRoute, "replies" | "codes" | "seconds" | "failed
   failedSeconds: new Histogram(REQUEST_SECONDS),
 });
 
+/** A request can wait with its body for a leader, for the check of a password, or for its turn. */
+const withinRoom =
+  (handle: Handler): Handler =>
+  (request) =>
+    request.body.length <= FREE_BYTES
+      ? handle(request)
+      : (withRoom(request.room, request.body.length, () => handle(request)) ?? noRoomReply(request.path));
+
 /** Routes by method; `*` matches all methods that have no route of their own. */
 type Methods = Map<string, TableRoute>;
 
@@ -81,7 +91,7 @@ export class RouteTable {
     const { path, kind, handle } = route;
     const known = counting === undefined ? undefined : counting.#declared(route);
     const { replies, codes, seconds, failedSeconds } = known ?? newCounts();
-    const made: TableRoute = { path, kind, handle, replies, codes, seconds, failedSeconds };
+    const made: TableRoute = { path, kind, handle: withinRoom(handle), replies, codes, seconds, failedSeconds };
     const methods = this.#methodsAt(route.path);
     assert(!methods.has(route.method), () => `two routes for ${route.method} ${route.path}`);
     methods.set(route.method, made);
