@@ -20,6 +20,14 @@ export function ascii(text: string): Bytes {
   return text as Bytes;
 }
 
+/** V8 copies a shorter part of a string. */
+const SLICED_MIN = 13;
+
+/** The same bytes in memory of their own. A part of a string keeps all of it, such as a whole request. */
+export function standalone(bytes: Bytes): Bytes {
+  return bytes.length < SLICED_MIN ? bytes : ([bytes[0], bytes.slice(1)].join("") as Bytes);
+}
+
 /** The first key after `key`. */
 export function successor(key: Bytes): Bytes {
   return (key + "\0") as Bytes;

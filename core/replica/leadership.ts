@@ -11,12 +11,17 @@ export interface LeadershipOptions {
   readonly clock: Clock;
   /** @throws QuorateError stopped, if the member is stopping */
   readonly goOn: () => void;
+  /** See `ReplicaOptions`. */
+  readonly leaderlessBytesMax: number;
   readonly onNewLeader: () => void;
   readonly onNotice: (level: "info" | "warn", message: string, details?: Record<string, unknown>) => void;
 }
 
 /** Errors of `askLeader` that prove that the request had no effect, so that it can safely be repeated. */
 const SAFE_TO_RETRY = new Set(["noLeader", "notLeader", "notSent"]);
+
+/** What a request takes at most, besides its content. */
+const REQUEST_BYTES = 16 * 1024;
 
 /** The current leader, from the point of view of one member. */
 export class Leadership {
@@ -31,6 +36,8 @@ export class Leadership {
   #loggedLeader: NodeId | null = null;
   /** Callers that wait for a leader. Woken by every tick and every change of leader. */
   #waiting: (() => void)[] = [];
+  /** Memory of the requests that were admitted, and are not done. */
+  #bytes = 0;
 
   constructor(options: LeadershipOptions) {
     this.#options = options;
@@ -97,6 +104,30 @@ export class Leadership {
       if (clock.monotonicMs() > deadline) throw errNoLeader();
       await this.untilTick();
     }
+  }
+
+  /**
+   * Counts a request that may have to wait for a leader. It does so for seconds even if its client leaves, and tries again meanwhile.
+   * @param contentBytes what it takes for its keys and values
+   * @returns a function to call when it is done
+   * @throws QuorateError noLeader, if there is none, and too many wait for one
+   */
+  admit(contentBytes: number): () => void {
+    this.#checkRoom();
+    const bytes = REQUEST_BYTES + contentBytes;
+    this.#bytes += bytes;
+    return () => void (this.#bytes -= bytes);
+  }
+
+  /** Like `admit`, for a read, which only counts if it begins without a leader. @param barrier see `Member.readBarrier` */
+  admitRead(barrier: () => Promise<void> | undefined): Promise<void> | undefined {
+    if (this.#leader !== null) return barrier();
+    this.#checkRoom(); // before the barrier, whose failure nobody would hear of
+    return barrier()?.finally(this.admit(0));
+  }
+
+  #checkRoom(): void {
+    if (this.#leader === null && this.#bytes >= this.#options.leaderlessBytesMax) throw errNoLeader();
   }
 
   /** Resolves at the next tick or change of leader. @throws QuorateError stopped */

@@ -172,15 +172,18 @@ export class Proposals {
   async #forward(body: Proposal): Promise<Applied> {
     if (isLeaderCommand(within(body))) throw errNotLeader(); // must not take effect under another leader
     const data = encodeCommand({ ...body, time: 0 } as Command);
+    const { leadership } = this.#options;
+    const done = leadership.admit(2 * data.length); // as it is, and encoded
     this.#forwarding++;
     try {
       const request = { propose: data, withLong: false };
-      const { applied, index } = (await this.#options.leadership.ask(request, () => this.#proposeHere(body))) as Forwarded;
+      const { applied, index } = (await leadership.ask(request, () => this.#proposeHere(body))) as Forwarded;
       await this.#untilApplied(index);
       const known = applied ?? this.#results.get(index)?.applied;
       if (known === undefined) throw errTimeout(); // this member lags far behind, or got a snapshot instead of the entry
       return known;
     } finally {
+      done();
       if (--this.#forwarding === 0) this.#results.clear();
     }
   }
@@ -224,10 +227,13 @@ export class Proposals {
 
   // ---- outcomes
 
-  /** Returns the command in an entry. A command that was proposed here need not be decoded. */
+  /**
+   * Returns the command in an entry. One that was proposed here need not be decoded, unless the store would keep its strings, and with them
+   * the request that they are parts of.
+   */
   commandOf({ index, term, data }: Entry): Command {
     const waiter = this.#waiters.get(index);
-    return waiter?.term === term ? waiter.command : decodeCommand(data);
+    return waiter?.term === term && !isKeptAsItIs(within(waiter.command)) ? waiter.command : decodeCommand(data);
   }
 
   /** Completes the proposal at the index of an applied entry. */
@@ -289,6 +295,9 @@ export class Proposals {
 
 /** The command for the store that it is meant for. */
 const within = (body: CommandBody): StoreCommand => (body.kind === "namespace" ? body.command : body);
+
+/** Whether the store keeps strings of a command as they are. Keys are copied: see `standalone`. */
+const isKeptAsItIs = ({ kind }: StoreCommand): boolean => kind === "auth" || kind === "v2";
 
 /** Whether a command comes from the leader itself and is only valid in its term. */
 function isLeaderCommand(body: StoreCommand): boolean {

@@ -33,6 +33,8 @@ export interface ReplicaOptions {
   readonly leasesMax?: number;
   /** Maximum size of all users and roles in bytes. Default: `AUTH_BYTES_MAX`. */
   readonly authBytesMax?: number;
+  /** Memory for requests that wait while there is no leader. Further ones are refused at once. Default: no limit. */
+  readonly leaderlessBytesMax?: number;
   /** Where lease deadlines are stored. Default: in memory. */
   readonly deadlines?: LeaseDeadlines;
   /** Refuse membership changes after which the running members would not be a quorum. */

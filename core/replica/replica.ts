@@ -122,6 +122,7 @@ export class Replica implements Member {
       consensus: this.#consensus,
       clock,
       goOn,
+      leaderlessBytesMax: options.leaderlessBytesMax ?? Infinity,
       onNewLeader: () => void this.stats.leaderChanges++,
       // A stopping leader transfers leadership, which need not be logged.
       onNotice: (...notice) => void (this.#stopping || options.onNotice(...notice)),
@@ -497,7 +498,7 @@ export class Replica implements Member {
 
   readBarrier(): Promise<void> | undefined {
     if (this.#failure !== null) throw errStopped();
-    return this.#consensus.readBarrier();
+    return this.#leadership.admitRead(() => this.#consensus.readBarrier());
   }
 
   // ---- leases

@@ -7,7 +7,7 @@
  *
  * Source: etcd 3.4's v3rpc/watch.go and mvcc/watcher.go, and replies of a running etcd.
  */
-import { type Bytes, EMPTY, ZERO } from "../../bytes/bytes.ts";
+import { type Bytes, EMPTY, ZERO, standalone } from "../../bytes/bytes.ts";
 import { isQuorateError } from "../../errors.ts";
 import type { KeyRange } from "../../store/command.ts";
 import type { StoreView } from "../../store/store-view.ts";
@@ -146,8 +146,8 @@ export class WatchStream {
 
   #create(request: WatchCreateRequestMessage): void {
     const { store } = this.#deps;
-    const key = request.key === EMPTY ? ZERO : request.key;
-    const end = request.rangeEnd;
+    const key = request.key === EMPTY ? ZERO : standalone(request.key);
+    const end = standalone(request.rangeEnd);
     const { revision } = store;
     const denial = denialBy(() => this.#deps.permit({ key, end }));
     if (denial !== null) return this.#refuse(revision, denial);
@@ -156,15 +156,17 @@ export class WatchStream {
       return this.#refuse(revision, "mvcc: duplicate watch ID provided on the WatchStream");
     }
     if (this.#watches.size >= STREAM_WATCHES_MAX) return this.#refuse(revision, "too many watches on the stream");
+    // The closures must not keep the request, whose strings are parts of its whole message.
+    const { startRevision, filters, prevKv } = request;
     let watcher!: Watcher;
     const refusal = denialBy(() => {
       watcher = store.watch({
         key,
         end,
-        startRevision: request.startRevision,
-        noPut: request.filters.includes(NO_PUT),
-        noDelete: request.filters.includes(NO_DELETE),
-        prevKv: request.prevKv,
+        startRevision,
+        noPut: filters.includes(NO_PUT),
+        noDelete: filters.includes(NO_DELETE),
+        prevKv,
         onReady: () => this.#ready(watch),
       });
     });
@@ -184,7 +186,6 @@ export class WatchStream {
     this.#watches.set(watch.id, watch);
     if (watch.progressNotify) this.#notifying++;
     this.#notice({ watchId: watch.id, created: true }, revision);
-    const { startRevision } = request;
     if (startRevision === 0 || startRevision > revision) this.#ready(watch);
     else this.#startInPast(watch, startRevision).catch((error: unknown) => this.fail(error));
   }

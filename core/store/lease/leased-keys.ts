@@ -1,7 +1,7 @@
 /**
  * Writes keys and keeps the lease table consistent with them. All writes must go through this class (see the invariant in lease-table.ts).
  */
-import { type Bytes, ZERO, successor } from "../../bytes/bytes.ts";
+import { type Bytes, ZERO, standalone, successor } from "../../bytes/bytes.ts";
 import { type KeyRange, type KeyValue, type LeaseId, NO_LEASE } from "../command.ts";
 import { assert, verify } from "../../invariant.ts";
 import { looksFor } from "../mvcc/read-budget.ts";
@@ -56,7 +56,7 @@ export class LeasedKeys {
     if (old !== undefined && old.lease !== lease) this.#detach(old.lease, key);
     // Use the lease table's string, so that all keys of a lease share one object.
     const shared = lease === NO_LEASE ? NO_LEASE : (this.#leases.get(lease)?.id ?? lease);
-    if (shared !== NO_LEASE) this.#leases.attach(shared, key);
+    if (shared !== NO_LEASE) this.#leases.attach(shared, standalone(key));
     this.#postponed?.written.push(key);
     const written = this.#store.put(key, value, shared, contentType);
     assert(written.lease === shared, () => `a key was attached to lease ${shared}, but written with lease ${written.lease}`);

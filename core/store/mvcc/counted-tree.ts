@@ -14,7 +14,7 @@
  *
  * Sources: Bayer and McCreight, 1972; Comer, "The Ubiquitous B-Tree", 1979; Cormen et al. on augmenting trees.
  */
-import type { Bytes } from "../../bytes/bytes.ts";
+import { type Bytes, standalone } from "../../bytes/bytes.ts";
 import { assert, must, verify } from "../../invariant.ts";
 import type { KeyBounds } from "./key-range.ts";
 
@@ -283,7 +283,7 @@ export class CountedTree<E> {
       if (change !== 0) this.#reweigh(change);
       return;
     }
-    insertAt(leaf.keys, this.#at, key);
+    insertAt(leaf.keys, this.#at, standalone(key));
     insertAt(leaf.entries, this.#at, entry);
     this.#found = true;
     this.#size++;
