@@ -1,5 +1,6 @@
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { RecipeLab } from "../../../test/helpers/recipe-lab.ts";
+import { errNoLeader } from "../../errors.ts";
 import { readCounter, setCounter } from "../../recipes/counter.ts";
 import { CounterAdds } from "./counter-adds.ts";
 
@@ -66,10 +67,25 @@ test("an unknown outcome applies to all additions of a batch, and later ones con
   expect(await all([adds.add(context, "c", 1n)])).toEqual([3n]);
 });
 
-test("an addition whose client leaves before its turn is not made", async () => {
+test.each([
+  ["is gone before its turn is not made", true, [1n, "gone", 101n]],
+  ["has only closed its side is made", false, [1n, 11n, 111n]],
+])("an addition whose client %s", async (_, isGone, totals) => {
   const { context } = lab.client();
   const [adds, leaving] = [new CounterAdds(), new AbortController()];
-  const asked = [1n, 10n, 100n].map((n) => adds.add(context, "c", n, {}, n < 100n ? leaving.signal : undefined));
+  const client = { signal: leaving.signal, request: { isGone: () => isGone } };
+  const asked = [1n, 10n, 100n].map((n) => adds.add(context, "c", n, {}, n < 100n ? client : undefined));
   leaving.abort({ reason: "gone" });
-  expect(await all(asked)).toEqual([1n, "gone", 101n]);
+  expect(await all(asked)).toEqual(totals);
+});
+
+test("when no leader was found for one addition, the others do not each wait for one", async () => {
+  const { context } = lab.client();
+  const asked = [vi.spyOn(context.store, "range"), vi.spyOn(context.store, "txn")].map((spy) => spy.mockRejectedValue(errNoLeader()));
+  const adds = new CounterAdds();
+  const attempts = (): number => asked.reduce((sum, spy) => sum + spy.mock.calls.length, 0);
+  await all([adds.add(context, "c", 1n, { max: 9n })]);
+  const ofOne = attempts();
+  expect(await all([1n, 2n, 3n].map((n) => adds.add(context, "c", n, { max: 9n })))).toEqual(["noLeader", "noLeader", "noLeader"]);
+  expect(attempts()).toBe(2 * ofOne);
 });

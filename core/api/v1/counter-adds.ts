@@ -7,7 +7,7 @@
 import { isQuorateError } from "../../errors.ts";
 import type { RecipeContext } from "../../recipes/client-port.ts";
 import { type Count, addToCounter } from "../../recipes/counter.ts";
-import { joinUntilGone } from "./waiting.ts";
+import { type Client, joinUntilGone, refuseIfLeaderless } from "./waiting.ts";
 
 interface Bounds {
   readonly min?: bigint | undefined;
@@ -27,12 +27,12 @@ export class CounterAdds {
   /** Additions by name of the counter, as long as any are pending. */
   readonly #pending = new Map<string, Waiting[]>();
 
-  /** Adds `n` to a counter. @param signal only has an effect until it is the turn of this addition @throws QuorateError as `addToCounter` */
-  add(context: RecipeContext, name: string, n: bigint, bounds: Bounds = {}, signal?: AbortSignal): Promise<Count> {
+  /** Adds `n` to a counter. @param client nothing is added if it is gone before its turn @throws QuorateError as `addToCounter` */
+  add(context: RecipeContext, name: string, n: bigint, bounds: Bounds = {}, client?: Client): Promise<Count> {
     return new Promise((resolve, reject) => {
       const waiting = { context, n, bounds, resolve, reject };
       const pending = this.#pending.get(name);
-      if (pending !== undefined) return joinUntilGone(pending, waiting, signal);
+      if (pending !== undefined) return joinUntilGone(pending, waiting, client);
       const begun = [waiting];
       this.#pending.set(name, begun);
       void this.#serve(name, begun);
@@ -59,6 +59,7 @@ export class CounterAdds {
       if (adds.length > 1 && isQuorateError(error) && error.reason === "conflict") {
         for (const add of adds) await this.#sendTogether(name, [add]);
       } else for (const { reject } of adds) reject(error);
+      refuseIfLeaderless(this.#pending.get(name)!, error);
     }
   }
 }

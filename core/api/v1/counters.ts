@@ -42,14 +42,14 @@ const add = operation({
     })
     .default({ add: 1n }),
   replies: { 200: { description: "The amount was added.", schema: countOut } },
-  handle: async ({ params: { name }, headers, body: { add: n, shards, ...bounds }, context, store, services, signal }) => {
+  handle: async ({ params: { name }, headers, body: { add: n, shards, ...bounds }, context, store, services, signal, request }) => {
     const idempotencyKey = headers["idempotency-key"];
     // Requests whose rights may differ, or with a guard or an idempotency key, are sent on their own.
     const isPlain = idempotencyKey === undefined && shards === undefined;
     const isFree = !services.member.store.auth.enabled && !(store instanceof GuardedStore);
     const added =
       isPlain && isFree
-        ? addsOf(services).add(context, name, n, bounds, signal)
+        ? addsOf(services).add(context, name, n, bounds, { signal, request })
         : addToCounter(context, name, n, { ...bounds, shards, idempotencyKey, signal });
     const { value, revision } = await added;
     return json(200, { value: jsonNumber(value), revision }, revision);

@@ -5,7 +5,7 @@
  */
 import type { RecipeContext } from "../../recipes/client-port.ts";
 import { type TakeMessagesOptions, type TakenMessages, takeMessages } from "../../recipes/queue-take.ts";
-import { joinUntilGone } from "./waiting.ts";
+import { type Client, joinUntilGone, refuseIfLeaderless } from "./waiting.ts";
 
 interface Waiting {
   readonly max: number;
@@ -20,16 +20,21 @@ export class QueueTakes {
   readonly #lines = new Map<string, Waiting[]>();
 
   /**
-   * Takes messages as `takeMessages` does. The signal only has an effect until it is the turn of this request.
+   * Takes messages as `takeMessages` does. None are taken for a client that is gone before its turn.
    * @param rights requests with the same value have the same rights @throws QuorateError
    */
-  take(rights: string, context: RecipeContext, name: string, options: TakeMessagesOptions): Promise<TakenMessages> {
-    const { max = 1, visibilityMs, consumer, pop, signal } = options;
+  take(
+    rights: string,
+    context: RecipeContext,
+    name: string,
+    options: TakeMessagesOptions & { readonly client?: Client },
+  ): Promise<TakenMessages> {
+    const { max = 1, visibilityMs, consumer, pop, client } = options;
     const line = JSON.stringify([rights, name, visibilityMs, consumer, pop]);
     return new Promise((resolve, reject) => {
       const waiting = { max, resolve, reject };
       const before = this.#lines.get(line);
-      if (before !== undefined) return joinUntilGone(before, waiting, signal);
+      if (before !== undefined) return joinUntilGone(before, waiting, client);
       const begun = [waiting];
       this.#lines.set(line, begun);
       void this.#serve(line, begun, (wanted) => takeMessages(context, name, { max: wanted, visibilityMs, consumer, pop }));
@@ -48,6 +53,7 @@ export class QueueTakes {
         for (const { max, resolve } of together) resolve({ messages: messages.slice(at, (at += max)), ...rest });
       } catch (error) {
         for (const { reject } of together) reject(error);
+        refuseIfLeaderless(waiting, error);
       }
     }
     this.#lines.delete(line);

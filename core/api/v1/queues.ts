@@ -156,7 +156,7 @@ const takeSome = operation({
     const anyone = withoutAuthor(member);
     const rights = String(numberOf(isGuarded ? store : anyone));
     const together = isGuarded ? context : { ...context, store: store.through(anyone) };
-    let taken: Taken = await crowdOf(services).takes.take(rights, together, name, { ...options, signal });
+    let taken: Taken = await crowdOf(services).takes.take(rights, together, name, { ...options, client: { signal, request } });
     if (taken.messages.length === 0 && query.wait !== undefined) {
       const wait = { line: JSON.stringify([rights, name, options]), context: together, name, options, waitMs: query.wait };
       taken = (await crowdOf(services).waiters.take(services, wait, signal)) ?? taken;
