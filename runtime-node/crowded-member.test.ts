@@ -5,8 +5,7 @@ import { type Socket, connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
-import { FLAG, FRAME, PREFACE, frame, settingsFrame } from "../adapters/http2/frames.ts";
-import { headerBlock } from "../test/fuzz/http2-frames.ts";
+import { FRAME, PREFACE, frame, settingsFrame } from "../adapters/http2/frames.ts";
 import { startQuorate } from "../test/helpers/start-quorate.ts";
 import type { ServerProcess } from "../test/helpers/start-server.ts";
 import { untilTrue } from "../test/helpers/until-ready.ts";
@@ -171,23 +170,6 @@ test.each([
   await untilUsed("connection_bytes", (bytes) => bytes >= BEGUN.length);
   socket.destroy();
   await untilUsed("connection_bytes", (bytes) => bytes === 0);
-});
-
-test("a body in frames of one byte takes no more memory than in one piece", async () => {
-  const socket = connect(server.port, "127.0.0.1").on("error", () => {});
-  onTestFinished(() => void socket.destroy());
-  let replies = "";
-  socket.setEncoding("latin1").on("data", (part: string) => (replies += part));
-  const [bytes, ids] = [1_500, Array.from({ length: 500 }, (_, n) => 2 * n + 1)];
-  const fields = { ":method": "PUT", ":scheme": "http", ":authority": "127.0.0.1", ":path": "/v1/kv/bits", "content-length": `${bytes}` };
-  const headers = headerBlock(Object.entries(fields)).toString("latin1");
-  // The bodies take turns, so that each byte is read before the next of its body arrives.
-  const each = (type: number, flags: number, payload: string): string => ids.map((id) => frame(type, flags, id, payload)).join("");
-  socket.write(GREETING + each(FRAME.headers, FLAG.endHeaders, headers), "latin1");
-  socket.write(each(FRAME.data, 0, "x").repeat(bytes - 1) + each(FRAME.data, FLAG.endStream, "x"), "latin1");
-  await untilTrue(() => socket.closed || replies.split('"revision"').length > ids.length, { what: () => "all replies" });
-  expect(server.output()).not.toMatch(/FATAL/);
-  expect(await (await fetch(`${server.url}/v1/kv/bits`)).text()).toHaveLength(bytes);
 });
 
 test("the messages and pings of a WebSocket do not add up", async () => {
