@@ -84,9 +84,20 @@ export class Leadership {
   /**
    * Sends a request to the leader, or calls `here` if this member leads. Retries until a leader is found.
    * @param here resolves to undefined if this member turns out not to lead
-   * @throws QuorateError noLeader if no leader was found in time; stopped
+   * @param contentBytes the memory of its keys and values
+   * @throws QuorateError noLeader if no leader was found in time, or too many wait for one; stopped
    */
-  async ask(request: unknown, here: () => Promise<unknown>): Promise<unknown> {
+  async ask(request: unknown, here: () => Promise<unknown>, contentBytes = 0): Promise<unknown> {
+    if (!this.#hasRoom(contentBytes)) throw errNoLeader();
+    const done = this.#count(contentBytes);
+    try {
+      return await this.#untilAnswered(request, here);
+    } finally {
+      done();
+    }
+  }
+
+  async #untilAnswered(request: unknown, here: () => Promise<unknown>): Promise<unknown> {
     const { clock, consensus, goOn } = this.#options;
     const deadline = clock.monotonicMs() + FORWARD_MS_MAX;
     for (;;) {
@@ -106,28 +117,21 @@ export class Leadership {
     }
   }
 
-  /**
-   * Counts a request that may have to wait for a leader. It does so for seconds even if its client leaves, and tries again meanwhile.
-   * @param contentBytes what it takes for its keys and values
-   * @returns a function to call when it is done
-   * @throws QuorateError noLeader, if there is none, and too many wait for one
-   */
-  admit(contentBytes: number): () => void {
-    this.#checkRoom();
-    const bytes = REQUEST_BYTES + contentBytes;
-    this.#bytes += bytes;
-    return () => void (this.#bytes -= bytes);
-  }
-
-  /** Like `admit`, for a read, which only counts if it begins without a leader. @param barrier see `Member.readBarrier` */
+  /** Counts a read that begins without a leader, as `ask` counts its requests. @param barrier see `Member.readBarrier` */
   admitRead(barrier: () => Promise<void> | undefined): Promise<void> | undefined {
     if (this.#leader !== null) return barrier();
-    this.#checkRoom(); // before the barrier, whose failure nobody would hear of
-    return barrier()?.finally(this.admit(0));
+    return this.#hasRoom(0) ? barrier()?.finally(this.#count(0)) : Promise.reject(errNoLeader());
   }
 
-  #checkRoom(): void {
-    if (this.#leader === null && this.#bytes >= this.#options.leaderlessBytesMax) throw errNoLeader();
+  /** A request waits for seconds even if its client leaves, and tries again meanwhile. Large ones leave half of the room to the others. */
+  #hasRoom(contentBytes: number): boolean {
+    return this.#leader !== null || this.#bytes < this.#options.leaderlessBytesMax / (contentBytes > REQUEST_BYTES ? 2 : 1);
+  }
+
+  /** @returns a function to call when the request is done */
+  #count(contentBytes: number): () => void {
+    this.#bytes += REQUEST_BYTES + contentBytes;
+    return () => void (this.#bytes -= REQUEST_BYTES + contentBytes);
   }
 
   /** Resolves at the next tick or change of leader. @throws QuorateError stopped */

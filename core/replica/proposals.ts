@@ -173,17 +173,16 @@ export class Proposals {
     if (isLeaderCommand(within(body))) throw errNotLeader(); // must not take effect under another leader
     const data = encodeCommand({ ...body, time: 0 } as Command);
     const { leadership } = this.#options;
-    const done = leadership.admit(2 * data.length); // as it is, and encoded
+    const bytes = 2 * data.length; // as it is, and encoded
     this.#forwarding++;
     try {
       const request = { propose: data, withLong: false };
-      const { applied, index } = (await leadership.ask(request, () => this.#proposeHere(body))) as Forwarded;
+      const { applied, index } = (await leadership.ask(request, () => this.#proposeHere(body), bytes)) as Forwarded;
       await this.#untilApplied(index);
       const known = applied ?? this.#results.get(index)?.applied;
       if (known === undefined) throw errTimeout(); // this member lags far behind, or got a snapshot instead of the entry
       return known;
     } finally {
-      done();
       if (--this.#forwarding === 0) this.#results.clear();
     }
   }
