@@ -22,8 +22,12 @@ export function Table({ label, columns, children, hasBodies = false }: TableProp
   // Browsers take the focus from a row that is moved, and some tables are sorted by what changes.
   const focused = document.activeElement;
   useLayoutEffect(() => {
-    if (document.activeElement === document.body && table.current!.contains(focused))
-      (focused as HTMLElement).focus({ preventScroll: true });
+    const hasLostFocus = document.activeElement === document.body;
+    // Its dialog stays open, but is no longer modal: Escape would not close it.
+    const dialog = table.current!.querySelector<HTMLDialogElement>("dialog[open]:not(:modal)");
+    dialog?.removeAttribute("open"); // `close` would tell its owner
+    dialog?.showModal();
+    if (hasLostFocus && table.current!.contains(focused)) (focused as HTMLElement).focus({ preventScroll: true });
   });
   return (
     <div class={hasBodies ? "table grouped" : "table"} role="region" aria-label={label} tabIndex={0}>

@@ -128,7 +128,7 @@ describe.skipIf(chromiumProgram === undefined)("with a keyboard", () => {
     }
   });
 
-  test("a row keeps the focus when it moves, as those of leases do with each renewal", async () => {
+  test("a row keeps the focus and its dialog when it moves, as those of leases do with each renewal", async () => {
     const { page } = lab;
     const ids: string[] = [];
     let direction = 1;
@@ -149,6 +149,16 @@ describe.skipIf(chromiumProgram === undefined)("with a keyboard", () => {
         direction = -direction;
         await page.locator(`tr[data-lease="${first}"]:last-child`).waitFor();
         expect(await page.evaluate(() => document.activeElement?.closest("tr")?.dataset["lease"])).toBe(chosen);
+      }
+      for (const at of [0, 2]) {
+        const first = await rows.first().getAttribute("data-lease");
+        await rows.nth(at).getByRole("button").press("Enter");
+        await page.getByRole("dialog").getByRole("button", { name: "Close" }).focus();
+        direction = -direction;
+        await page.locator(`tr[data-lease="${first}"]:last-child`).waitFor();
+        expect(await page.evaluate(() => document.activeElement?.matches("dialog:modal .close"))).toBe(true);
+        await page.keyboard.press("Escape");
+        await page.getByRole("dialog").waitFor({ state: "detached" });
       }
     } finally {
       await page.unrouteAll();
