@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { HeldBytes } from "../../adapters/http2/held-bytes.ts";
 import { gate } from "../../test/helpers/gate.ts";
 import { EMPTY, ascii } from "../bytes/bytes.ts";
 import { InvariantError } from "../invariant.ts";
@@ -52,7 +51,12 @@ test("two routes with the same method and path are refused", () => {
 });
 
 test("a large body takes room until its handler is done, and small ones pass meanwhile", async () => {
-  const [room, work] = [new HeldBytes(1_000), gate()];
+  const room = {
+    bytes: 0,
+    add: (bytes: number): boolean => room.bytes + bytes <= 1_000 && ((room.bytes += bytes), true),
+    remove: (bytes: number): void => void (room.bytes -= bytes),
+  };
+  const work = gate();
   const handle = () => work.promise.then(() => ({ status: 200, headers: {}, body: EMPTY }));
   const tables = new RouteTable([{ ...route("PUT", "/a"), handle }, route("PUT", "/throws")]);
   const ask = async (path: string, bytes: number): Promise<number> =>
