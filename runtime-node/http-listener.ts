@@ -16,6 +16,7 @@ import { Begun, FREE_BYTES, type Room } from "../core/api/room.ts";
 import type { RouteTable } from "../core/api/route-table.ts";
 import { casedAs } from "./header-case.ts";
 import { Arrivals } from "./arrivals.ts";
+import { refuseRequest } from "./client-errors.ts";
 import type { ConnectionBuffers, Keeper } from "./connection-buffers.ts";
 import { endInTurns, withEachInTurns } from "./end-in-turns.ts";
 import { handshakesInTurns } from "./handshakes-in-turns.ts";
@@ -192,7 +193,9 @@ export class HttpListener implements DirectPath {
     // A client that half-closes the connection after a request still gets its reply.
     (server as HttpServer & { httpAllowHalfOpen: boolean }).httpAllowHalfOpen = true;
     server.on("drop", () => this.#dropped("too many connections are open"));
-    server.on("clientError", (error: NodeJS.ErrnoException, socket: Socket) => this.#clientError(error, socket));
+    server.on("clientError", (error: NodeJS.ErrnoException, socket: Socket) => {
+      if (refuseRequest(error, socket)) this.counts.clientErrors++;
+    });
     const host = hostOf(process.versions);
     if (tls !== undefined && host.name === "Node")
       handshakesInTurns(server, { timeoutMs: this.#times.handshake, onFailed: (socket, why) => this.#refused(socket, `TLS: ${why}`) });
@@ -529,22 +532,6 @@ export class HttpListener implements DirectPath {
     this.counts.clientErrors++;
     response.writeHead(431, { "content-type": "text/plain; charset=utf-8", connection: "close" });
     response.end("431 Request Header Fields Too Large\n");
-  }
-
-  #clientError(error: NodeJS.ErrnoException, socket: Socket): void {
-    this.counts.clientErrors++;
-    if (error.code === "ECONNRESET" || !socket.writable) {
-      socket.destroy();
-      return;
-    }
-    const status =
-      error.code === "HPE_HEADER_OVERFLOW"
-        ? "431 Request Header Fields Too Large"
-        : error.code === "ERR_HTTP_REQUEST_TIMEOUT"
-          ? "408 Request Timeout"
-          : "400 Bad Request";
-    socket.end(`HTTP/1.1 ${status}\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n${status}`);
-    socket.once("finish", () => socket.destroySoon());
   }
 }
 

@@ -1,0 +1,34 @@
+/** Answers a request that Node's parser has refused, and ends its connection. */
+import type { ServerResponse } from "node:http";
+import type { Socket } from "node:net";
+
+/** Node gives a connection to one reply at a time, in the order of the requests. */
+type Served = Socket & { readonly _httpMessage?: ServerResponse | null };
+
+const STATUS: Readonly<Record<string, string>> = {
+  HPE_HEADER_OVERFLOW: "431 Request Header Fields Too Large",
+  ERR_HTTP_REQUEST_TIMEOUT: "408 Request Timeout",
+};
+
+/** The parser reports its error again for everything that follows. */
+const refused = new WeakSet<Socket>();
+
+/** For the event `clientError` of Node's server. @returns false if the connection's error is already known */
+export function refuseRequest({ code = "" }: NodeJS.ErrnoException, socket: Socket): boolean {
+  const isNew = !refused.has(socket);
+  refused.add(socket);
+  if (code === "ECONNRESET" || !socket.writable) socket.destroy();
+  else if (isNew) answerInOrder(socket, STATUS[code] ?? "400 Bad Request");
+  return isNew;
+}
+
+/** Earlier requests get their replies first. The client would take the refusal for that of a write which was stored. */
+function answerInOrder(socket: Served, status: string): void {
+  if (!socket.writable) return;
+  const reply = socket._httpMessage;
+  if (reply?.req.complete === true) return void reply.once("finish", () => answerInOrder(socket, status));
+  // A reply that has begun is only cut off, since the text would become a part of it.
+  if (reply?.headersSent !== true)
+    socket.write(`HTTP/1.1 ${status}\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n${status}`);
+  socket.destroySoon();
+}
