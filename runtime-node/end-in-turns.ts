@@ -4,6 +4,7 @@
  */
 import type { Socket } from "node:net";
 import { RequestTurns } from "../adapters/node-turns/request-turns.ts";
+import { noteEnd } from "./half-closed.ts";
 
 /** Not those of requests, which would leave ends ever further behind on a busy member, and with them file descriptors. */
 const turns = new RequestTurns();
@@ -27,6 +28,7 @@ const usual = (socket: Socket): Socket => Object.getPrototypeOf(socket) as Socke
 
 /** What `endInTurns` makes the method `push` of a socket. */
 export function pushInTurns(this: Socket, chunk: unknown, encoding?: BufferEncoding): boolean {
+  if (chunk === null) noteEnd(this);
   if (chunk !== null || turns.take()) return usual(this).push.call(this, chunk, encoding);
   turns.wait(ANYBODY, "end", () => {
     if (this.destroyed) return;

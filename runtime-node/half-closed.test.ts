@@ -1,5 +1,7 @@
-import type { Socket } from "node:net";
+import { once } from "node:events";
+import { Socket } from "node:net";
 import { expect, test } from "vitest";
+import { endInTurns } from "./end-in-turns.ts";
 import { hasLeft } from "./half-closed.ts";
 
 test("a client that has closed its side has left a second after that was noticed", () => {
@@ -9,4 +11,11 @@ test("a client that has closed its side has left a second after that was noticed
   socket.readableEnded = true;
   expect([at(5_000), at(6_000), at(6_001)]).toEqual([false, false, true]);
   expect(hasLeft({ readableEnded: false, destroyed: true } as Socket)).toBe(true);
+});
+
+test("the second counts from the arrival of the end, however late somebody asks", async () => {
+  const socket = endInTurns(new Socket({ allowHalfOpen: true }));
+  socket.push(null);
+  await once(socket.resume(), "end");
+  expect([socket.destroyed, hasLeft(socket, performance.now() + 1_001)]).toEqual([false, true]);
 });

@@ -90,6 +90,16 @@ test("nothing is read for a client that is gone, or that does not read its repli
   expect(done.at(-1)).toBe("slow");
 });
 
+test("a client that has probably left loses its read, but not the reply to its write", async () => {
+  const { read, idle, done } = host();
+  const asker = { isGone: () => false, hasLeft: () => true };
+  void read("first", { bytes: TURN_BYTES });
+  const left = read("read", { asker }).catch((error: { reason: string }) => error.reason);
+  void read("write", { asker, isOfWrite: true });
+  await idle();
+  expect([await left, done]).toEqual(["waitCanceled", ["first", "write"]]);
+});
+
 test("reads whose clients are gone end together, and take no turn from those behind them", async () => {
   const { read, round, idle, done } = host();
   void read("first", { bytes: TURN_BYTES });

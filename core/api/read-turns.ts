@@ -61,6 +61,11 @@ export interface Read<T> {
   readonly isOfWrite?: boolean;
 }
 
+type Asked = Pick<Read<unknown>, "asker" | "isOfWrite">;
+
+/** The reply to a write is made as long as it may arrive. */
+const isInVain = ({ asker, isOfWrite }: Asked): boolean => (isOfWrite === true ? asker?.isGone?.() === true : hasLeft(asker));
+
 export class ReadTurns {
   readonly #host: TurnsHost;
   readonly #backlog: Backlog | undefined;
@@ -69,7 +74,7 @@ export class ReadTurns {
   #mistakenMs = 0;
   #rest: Promise<void> | null = null;
   /** The reads that wait, and the number of pauses that were asked for. There is at least one for each. */
-  readonly #lines = new Lines<{ readonly asker: Asker | undefined; readonly resolve: () => void }>();
+  readonly #lines = new Lines<{ readonly read: Asked; readonly resolve: () => void }>();
   #pauses = 0;
 
   constructor(host: TurnsHost, backlog?: Backlog) {
@@ -109,15 +114,15 @@ export class ReadTurns {
   async #later<T>(read: Read<T>): Promise<T> {
     for (;;) {
       await this.#untilTurn(read);
-      if (read.asker?.isGone?.() === true) throw errWaitCanceled();
+      if (isInVain(read)) throw errWaitCanceled();
       const wait = this.#rest ?? read.asker?.whenReading?.() ?? this.#untilSent(read);
       if (wait === undefined) return this.#now(read);
       await wait;
     }
   }
 
-  #untilTurn<T>({ asker, isOfWrite }: Read<T>): Promise<void> {
-    const turn = new Promise<void>((resolve) => this.#lines.join(lineOf(asker?.source, isOfWrite), { asker, resolve }));
+  #untilTurn(read: Asked): Promise<void> {
+    const turn = new Promise<void>((resolve) => this.#lines.join(lineOf(read.asker?.source, read.isOfWrite), { read, resolve }));
     if (this.#pauses >= this.#lines.size) return turn;
     this.#pauses++;
     void this.#host.pause(this).then(() => this.#giveTurn());
@@ -128,9 +133,9 @@ export class ReadTurns {
   #giveTurn(): void {
     this.#pauses--;
     for (let given = 0; given < GONE_AT_ONCE && this.#lines.size > 0; given++) {
-      const { asker, resolve } = this.#lines.next()!;
+      const { read, resolve } = this.#lines.next()!;
       resolve();
-      if (asker?.isGone?.() !== true) return;
+      if (!isInVain(read)) return;
     }
   }
 
