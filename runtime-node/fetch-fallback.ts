@@ -1,11 +1,12 @@
 /** Connects Node's HTTP server to a Hono app, for requests that have no direct route. */
-import type { Http2Bindings, HttpBindings } from "@hono/node-server";
+import type * as NodeServer from "@hono/node-server";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { App, AppDeps } from "../core/api/create-app.ts";
 import { type ConnectionFacts, addressOf } from "../core/api/exchange.ts";
 import { withBase } from "../core/api/exchange-fetch.ts";
 import { baseOf } from "./request-base.ts";
+import { restAfterLoading } from "./timing.ts";
 import type { ListenerTls } from "./tls/listener-tls.ts";
 import { isTls } from "./tls/certificate-names.ts";
 
@@ -17,15 +18,24 @@ export const factsOf = (socket: Socket, tls: ListenerTls | undefined): Connectio
   from: addressOf(socket),
 });
 
+/** Node's Fetch API and its module for HTTP/2, which the bridge imports, take tens of milliseconds each. Writes pass between them. */
+async function loadBridge(): Promise<typeof NodeServer> {
+  await import("node:http2");
+  await restAfterLoading();
+  void Request; // loaded when it is first named
+  await restAfterLoading();
+  const bridge = await import("@hono/node-server");
+  await restAfterLoading();
+  return bridge;
+}
+
 /** Passes requests without a direct route to the Hono app. The bridge to it is loaded with the first such request, to start faster. */
 export function fetchFallback(served: App, onError: AppDeps["onError"], tls: ListenerTls | undefined): FetchFallback {
-  const answerFrom = async (request: Request, { incoming }: HttpBindings | Http2Bindings) =>
+  const answerFrom = async (request: Request, { incoming }: NodeServer.HttpBindings | NodeServer.Http2Bindings) =>
     withBase(await served.app.fetch(request, factsOf(incoming.socket as Socket, tls)), baseOf(incoming as IncomingMessage));
   let bridge: Promise<(...exchange: Parameters<FetchFallback>) => unknown> | undefined;
   return (request, response) => {
-    bridge ??= import("@hono/node-server").then(({ getRequestListener }) =>
-      getRequestListener(answerFrom, { overrideGlobalObjects: false }),
-    );
+    bridge ??= loadBridge().then(({ getRequestListener }) => getRequestListener(answerFrom, { overrideGlobalObjects: false }));
     bridge
       .then((answer) => answer(request, response))
       .catch((error: unknown) => {

@@ -79,7 +79,7 @@ import { BEAT_MS, onBeat } from "./beat.ts";
 import { clientTls, memberTls } from "./tls/tls-settings.ts";
 import { openTracing } from "./tracing.ts";
 import { identitiesOf } from "./trusted-issuers.ts";
-import { after, clock, every, pause, pauseMs, randomBytes } from "./timing.ts";
+import { after, clock, every, pause, pauseMs, randomBytes, restAfterLoading } from "./timing.ts";
 import { usageOf } from "./usage.ts";
 import { dutiesOf, socketsOf, v1DepsOf, viewsOf } from "./views.ts";
 
@@ -537,18 +537,15 @@ function grpcServer({
   });
 }
 
-/** Enough for the writes that have waited. */
-const LOADING_REST_MS = 5;
-
 /** Loads the metrics library with the first request for the page, since many members have nobody who asks. */
 function lazyMetrics(sources: () => MetricsSources): Metrics {
   let loading: Promise<Metrics> | undefined;
   // Loading, setting up and the first page take tens of milliseconds each.
   const load = async (): Promise<Metrics> => {
     const { prometheusMetrics } = await import("../adapters/prometheus/prometheus-metrics.ts");
-    await pauseMs(LOADING_REST_MS);
+    await restAfterLoading();
     const metrics = prometheusMetrics(sources());
-    await pauseMs(LOADING_REST_MS);
+    await restAfterLoading();
     return metrics;
   };
   return {

@@ -75,3 +75,9 @@ export function randomSeed(): number {
 export function pauseMs(ms: number): Promise<void> {
   return new Promise((resolve) => void setTimeout(resolve, ms));
 }
+
+/** Enough for the writes that have waited. */
+const LOADING_REST_MS = 5;
+
+/** Lets others work between the steps in which a library is loaded and set up. */
+export const restAfterLoading = (): Promise<void> => pauseMs(LOADING_REST_MS);

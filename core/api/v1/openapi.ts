@@ -1,5 +1,6 @@
 /** Creates the OpenAPI 3.1 document of v1 from the same schemas that validate requests. */
 import * as z from "zod";
+import type { Sliced } from "../../recipes/slices.ts";
 import { SERIALIZABLE } from "../local-reads.ts";
 import { flagParam } from "./fields.ts";
 import { BYTES, type Operation, type ReplyDoc } from "./operation.ts";
@@ -7,12 +8,14 @@ import { PROBLEM_TYPE, problemSchema } from "./problem.ts";
 
 type Json = Record<string, unknown>;
 
-export function openApiOf(operations: readonly Operation[], version: string): Json {
+/** Makes the document, one operation in each step. */
+export function* openApiOf(operations: readonly Operation[], version: string): Sliced<Json> {
   const paths: Record<string, Json> = {};
   const shared: Json = {};
   for (const operation of operations) {
     const path = operation.path.replace("*}", "}");
     (paths[path] ??= {})[operation.method.toLowerCase()] = operationOf(operation, shared);
+    yield;
   }
   return {
     openapi: "3.1.0",

@@ -6,24 +6,15 @@ import { nameOf } from "../auth/caller.ts";
 import { checkUser } from "../auth/before-proposing.ts";
 import { Dispatcher, callerOf, checkedQuery, entryOf, memberFor } from "./dispatch.ts";
 import { MemberStore } from "../member-store.ts";
-import { openApiOf } from "./openapi.ts";
-import { operation } from "./operation.ts";
+import { description } from "./description.ts";
 import { OPERATIONS } from "./operations.ts";
 import { problemReply } from "./problem.ts";
-import { json } from "./reply.ts";
 import { type WatchAsked, type Watching, checkWatch, watchOperation } from "./watch.ts";
 import { type KeptWatch, type TextSocket, WatchSocket } from "./watch-socket.ts";
 import { type V1Deps, v1Services } from "./services.ts";
-import * as z from "zod";
-
-/** Returns the OpenAPI document of this release. */
-export function v1Document(version: string): Record<string, unknown> {
-  return openApiOf([...OPERATIONS, description(() => null)], version);
-}
 
 export function v1Routes(deps: V1Deps): Route[] {
-  let document: Record<string, unknown> | undefined; // created on the first request, to keep the start fast
-  const dispatcher = new Dispatcher(v1Services(deps), [...OPERATIONS, description(() => (document ??= v1Document(deps.version)))]);
+  const dispatcher = new Dispatcher(v1Services(deps), [...OPERATIONS, description]);
   const handle: Handler = (request) => dispatcher.handle(request);
   const pathOf: Route["pathOf"] = (request) => dispatcher.pathOf(request);
   return [
@@ -82,15 +73,4 @@ export function v1Sockets(deps: V1Deps): V1Sockets {
         return (socket) => new WatchSocket(socket, watching, services, watching.isLink).resume(watches);
       }),
   };
-}
-
-function description(document: () => unknown): ReturnType<typeof operation> {
-  return operation({
-    method: "GET",
-    path: "/v1/openapi.json",
-    tag: "about",
-    summary: "Returns this API as an OpenAPI 3.1 document.",
-    replies: { 200: { description: "The document.", schema: z.looseObject({ openapi: z.string() }) } },
-    handle: () => json(200, document(), undefined, { "cache-control": "max-age=300" }),
-  });
 }
