@@ -53,6 +53,8 @@ export interface Credentials {
   readonly act?: { readonly method: string; readonly path: string } | undefined;
   /** Left out if the host does not know it. */
   readonly source?: RequestSource | undefined;
+  /** See `ApiRequest`. No password is checked for a client that has left. */
+  hasLeft?(): boolean;
 }
 
 /** What a host knows about the connection of a request. */

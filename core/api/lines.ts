@@ -26,6 +26,11 @@ export class Lines<T> {
     return this.#size;
   }
 
+  /** Number of items in one line. */
+  sizeOf(name: Line): number {
+    return this.#lines.get(name)?.length ?? 0;
+  }
+
   /** Adds something at the end of a line. */
   join(name: Line, item: T): void {
     const line = this.#lines.get(name);

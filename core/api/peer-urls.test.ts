@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { readPeerUrls } from "./peer-urls.ts";
+import { PEER_URL_CHARS_MAX, readPeerUrls } from "./peer-urls.ts";
 
 /** As accepted by etcd 3.4.23 through `PUT /v2/members/ID`. */
 const TAKEN: readonly (readonly [text: string, kept: string])[] = [
@@ -41,6 +41,13 @@ const REFUSED: readonly (readonly [text: string, fault: string])[] = [
 describe("readPeerUrls()", () => {
   test.each(TAKEN)("accepts %j", (text, kept) => expect(readPeerUrls([text])).toEqual({ urls: [kept] }));
   test.each(REFUSED)("refuses %j", (text, fault) => expect(readPeerUrls(["http://a:1", text])).toEqual({ fault }));
+  test("limits the length of all together", () => {
+    const url = (chars: number): string => `http://${"a".repeat(chars - 9)}:1`;
+    const fault = "the URLs must not have more than 8192 characters in all";
+    expect(readPeerUrls([url(PEER_URL_CHARS_MAX)])).toHaveProperty("urls");
+    expect(readPeerUrls([url(PEER_URL_CHARS_MAX + 1)])).toEqual({ fault });
+    expect(readPeerUrls(Array.from({ length: 1_000 }, () => url(10)))).toEqual({ fault });
+  });
   test("requires at least one, and sorts them", () => {
     expect(readPeerUrls([])).toEqual({ fault: "no valid URLs given" });
     expect(readPeerUrls(["http://b:1", "http://a:1"])).toEqual({ urls: ["http://a:1", "http://b:1"] });

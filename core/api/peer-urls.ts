@@ -6,8 +6,13 @@
 /** `urls`: trimmed, with a lower-case scheme, and sorted. `fault`: what is wrong with the first invalid URL. */
 export type PeerUrls = { readonly urls: readonly string[] } | { readonly fault: string };
 
+/** Of all URLs of a member. They are in every configuration and every list of members. */
+export const PEER_URL_CHARS_MAX = 8_192;
+
 export function readPeerUrls(texts: readonly string[]): PeerUrls {
   if (texts.length === 0) return { fault: "no valid URLs given" };
+  if (texts.join().length > PEER_URL_CHARS_MAX)
+    return { fault: `the URLs must not have more than ${PEER_URL_CHARS_MAX} characters in all` };
   const urls: string[] = [];
   for (const text of texts) {
     const trimmed = text.trim();
@@ -51,7 +56,7 @@ function faultOfUrl(url: string): string | null {
   if (scheme === "" && /^[^/]*:/.test(path)) return "first path segment in URL cannot contain colon";
   const host = authority.slice(authority.lastIndexOf("@") + 1);
   if (host.startsWith("[") && !host.includes("]")) return "missing ']' in host";
-  const port = /(?<=^\[.*\]).*$/.exec(host)?.[0] ?? /:[^:]*$/.exec(host)?.[0] ?? "";
+  const port = host.startsWith("[") ? host.slice(host.indexOf("]") + 1) : (/:[^:]*$/.exec(host)?.[0] ?? "");
   if (!/^(?::[0-9]*)?$/.test(port)) return `invalid port ${JSON.stringify(port)} after host`;
   // In host names, only bytes above ASCII may be escaped; elsewhere any byte.
   const escape = /%(?![89A-Fa-f][0-9A-Fa-f]|25).{0,2}/s.exec(host) ?? /%(?![0-9A-Fa-f]{2}).{0,2}/s.exec(path);

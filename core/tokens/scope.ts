@@ -81,20 +81,11 @@ export const TOKEN_VERBS: Readonly<Record<string, readonly string[]>> = {
   ...Object.fromEntries(Object.entries(KINDS).map(([kind, { verbs }]) => [kind, Object.keys(verbs)])),
 };
 
-/** Keys that an entry applies to. */
-type Keys =
-  | { readonly is: "key"; readonly key: string }
-  | { readonly is: "prefix"; readonly prefix: string }
-  /** Keys that consist of `head`, with `isWild` any further characters of the name except a slash, and `tail`: see `Changes`. */
-  | { readonly is: "part"; readonly head: string; readonly isWild: boolean; readonly tail: string };
+/** Whether an entry allows an access to all keys with this beginning. */
+type Grant = (need: Need, common: Common) => boolean;
 
-interface Grant {
-  readonly needs: readonly Need[];
-  readonly keys: Keys;
-}
-
-const READS: readonly Need[] = ["read"];
-const WRITES: readonly Need[] = ["write", ...ANY];
+/** What a grant takes, besides its name. */
+const GRANT_BYTES = 500;
 
 export class Scope {
   readonly #blocks: readonly (readonly Grant[])[];
@@ -104,10 +95,15 @@ export class Scope {
 
   /** @throws QuorateError badField for an unknown entry, because guessing what it allows would be unsafe */
   constructor({ restrictions }: Pick<VerifiedToken, "restrictions">) {
-    this.#blocks = restrictions.flatMap(({ allow }) => (allow === undefined ? [] : [allow.flatMap(grantsOf)]));
+    this.#blocks = restrictions.flatMap(({ allow }) => (allow === undefined ? [] : [allow.map(grantOf)]));
     this.#acts = restrictions.flatMap(({ act }) => act ?? []);
     this.#notBefore = Math.max(0, ...restrictions.map(({ nbf }) => nbf ?? 0));
     this.#expires = Math.min(Infinity, ...restrictions.map(({ exp }) => exp ?? Infinity));
+  }
+
+  /** About the memory that it takes, besides the names. */
+  get bytes(): number {
+    return GRANT_BYTES * this.#blocks.flat().length;
   }
 
   /** @param wallMs milliseconds since 1970 */
@@ -128,61 +124,62 @@ export class Scope {
   /** Whether every block allows the access to all keys of the range. */
   permits(need: Need, range: Range): boolean {
     const common = commonOf(range);
-    return this.#blocks.every((grants) => grants.some(({ needs, keys }) => needs.includes(need) && covers(keys, common)));
+    return this.#blocks.every((grants) => grants.some((grant) => grant(need, common)));
   }
 }
 
 /** Checks the entries of `allow`. @throws QuorateError badField */
 export function checkEntries(allow: readonly string[]): void {
-  for (const entry of allow) grantsOf(entry);
+  for (const entry of allow) grantOf(entry);
 }
 
 /** @throws QuorateError badField */
-function grantsOf(entry: string): Grant[] {
+function grantOf(entry: string): Grant {
   const [first, last] = [entry.indexOf(":"), entry.lastIndexOf(":")];
   const [kind, name, list] = [entry.slice(0, first), entry.slice(first + 1, last), entry.slice(last + 1)];
   if (first < 0 || first === last || name === "") throw errBadEntry(entry, "it must have the form kind:name:verb,verb");
   if (name.slice(0, -1).includes("*")) throw errBadEntry(entry, "* is only allowed at the end of the name");
-  return list.split(",").flatMap((verb) => (kind === "kv" ? keyGrants(entry, name, verb) : recipeGrants(entry, kind, name, verb)));
+  const verbs = new Set(list.split(","));
+  return kind === "kv" ? keyGrant(entry, name, verbs) : recipeGrant(entry, kind, name, [...verbs]);
 }
 
-function keyGrants(entry: string, name: string, verb: string): Grant[] {
-  if (verb !== "read" && verb !== "write") throw errBadEntry(entry, "the verb must be read or write");
-  const text = percentDecoded(entry, name.replace(/\*$/, ""));
-  return [
-    { needs: verb === "read" ? READS : WRITES, keys: name.endsWith("*") ? { is: "prefix", prefix: text } : { is: "key", key: text } },
-  ];
+function keyGrant(entry: string, name: string, verbs: ReadonlySet<string>): Grant {
+  for (const verb of verbs) if (verb !== "read" && verb !== "write") throw errBadEntry(entry, "the verb must be read or write");
+  const [reads, writes, isWild] = [verbs.has("read"), verbs.has("write"), name.endsWith("*")];
+  const key = percentDecoded(entry, name.replace(/\*$/, ""));
+  return (need, { text, isKey }) => (need === "read" ? reads : writes) && (isWild ? text.startsWith(key) : isKey && text === key);
 }
 
-function recipeGrants(entry: string, kind: string, name: string, verb: string): Grant[] {
+function recipeGrant(entry: string, kind: string, name: string, verbs: readonly string[]): Grant {
   const known = Object.hasOwn(KINDS, kind) ? KINDS[kind] : undefined;
   if (known === undefined) throw errBadEntry(entry, `the kind must be one of kv, ${Object.keys(KINDS).join(", ")}`);
-  const changes = Object.hasOwn(known.verbs, verb) ? known.verbs[verb] : undefined;
-  if (changes === undefined) throw errBadEntry(entry, `the verb must be one of ${Object.keys(known.verbs).join(", ")}`);
+  if (verbs.some((verb) => !Object.hasOwn(known.verbs, verb)))
+    throw errBadEntry(entry, `the verb must be one of ${Object.keys(known.verbs).join(", ")}`);
   if (name.includes("/")) throw errBadEntry(entry, "the name must not contain a slash; write %2F instead");
   const isWild = name.endsWith("*");
-  const text = encodeURIComponent(utf8Decode(percentDecoded(entry, name.replace(/\*$/, ""))));
-  const segment = !isWild && /^\.\.?$/.test(text) ? text.replaceAll(".", "%2E") : text; // as core/recipes/names.ts
-  const headOf = (root: string): string => `/quorate/${root}/${segment}`;
-  const under = (head: string): Keys[] =>
-    isWild
-      ? [{ is: "prefix", prefix: head }]
-      : [
-          { is: "key", key: head },
-          { is: "prefix", prefix: `${head}/` },
-        ];
-  const grants: Grant[] = [known.at, ...(known.also === undefined ? [] : [known.also])].flatMap((root) =>
-    under(headOf(root)).map((keys) => ({ needs: READS, keys })),
-  );
-  for (const [at, may] of Object.entries(changes)) {
-    const isAlso = at.startsWith("acks");
-    const head = headOf(isAlso ? known.also! : known.at);
-    grants.push({ needs: ["write", ...may], keys: { is: "part", head, isWild, tail: isAlso ? at.slice("acks".length) : at } });
-  }
-  if (grants.every(({ needs }) => needs === READS)) return grants;
+  const encoded = encodeURIComponent(utf8Decode(percentDecoded(entry, name.replace(/\*$/, ""))));
+  const segment = !isWild && /^\.\.?$/.test(encoded) ? encoded.replaceAll(".", "%2E") : encoded; // as core/recipes/names.ts
+  const own = `/quorate/${known.at}/${segment}`;
+  const acks = known.also === undefined ? undefined : `/quorate/${known.also}/${segment}`;
+  const changes = verbs.filter((verb) => verb !== "read").map((verb) => known.verbs[verb]!);
   // Notes of requests that happen only once are stored separately.
-  const notes: Keys = { is: "prefix", prefix: `/quorate/dedup/${kind}/${segment}${isWild ? "" : "/"}` };
-  return [...grants, { needs: ["read", "write", "create"], keys: notes }];
+  const notes = changes.length === 0 ? undefined : `/quorate/dedup/${kind}/${segment}${isWild ? "" : "/"}`;
+  return (need, { text, isKey }) => {
+    if (notes !== undefined && text.startsWith(notes)) return need === "read" || need === "write" || need === "create";
+    const head = text.startsWith(own) ? own : acks !== undefined && text.startsWith(acks) ? acks : undefined;
+    if (head === undefined) return false;
+    const slash = text.indexOf("/", head.length);
+    const rest = slash < 0 ? "" : text.slice(slash);
+    if (!isWild && text.length - rest.length !== head.length) return false;
+    if (need === "read") return isWild || isKey || rest !== "";
+    return changes.some((ofVerb) =>
+      Object.entries(ofVerb).some(([at, may]) => {
+        const isOfAcks = at.startsWith("acks");
+        const tail = isOfAcks ? at.slice("acks".length) : at;
+        return isOfAcks === (head === acks) && (need === "write" || may.includes(need)) && covers(tail, rest, isKey);
+      }),
+    );
+  };
 }
 
 function percentDecoded(entry: string, text: string): Bytes {
@@ -211,20 +208,8 @@ function commonOf({ key, end }: Range): Common {
   return { text: key.slice(0, isNext ? at + 1 : at) as Bytes, isKey: false };
 }
 
-function covers(keys: Keys, { text, isKey }: Common): boolean {
-  switch (keys.is) {
-    case "key":
-      return isKey && text === keys.key;
-    case "prefix":
-      return text.startsWith(keys.prefix);
-    case "part": {
-      const { head, isWild, tail } = keys;
-      if (!text.startsWith(head)) return false;
-      const slash = text.indexOf("/", head.length);
-      const rest = slash < 0 ? "" : text.slice(slash);
-      if (!isWild && text.length - rest.length !== head.length) return false;
-      if (tail === "/*") return rest.length > 1 && rest[1] !== ".";
-      return tail.endsWith("/") ? rest.startsWith(tail) : isKey && rest === tail;
-    }
-  }
+/** @param tail see `Changes` @param rest what follows the name */
+function covers(tail: string, rest: string, isKey: boolean): boolean {
+  if (tail === "/*") return rest.length > 1 && rest[1] !== ".";
+  return tail.endsWith("/") ? rest.startsWith(tail) : isKey && rest === tail;
 }

@@ -59,11 +59,20 @@ export function isScopedToken(text: string): boolean {
   return text.startsWith(`${MARK}.`);
 }
 
+/** Refuses a new token that would never be accepted. @param chars its length, or less @throws QuorateError badField */
+export function checkTokenLength(chars: number): void {
+  if (chars > TOKEN_CHARS_MAX)
+    throw errBadField("allow", `allow: the token would be longer than ${TOKEN_CHARS_MAX} characters; use fewer entries, or names with *`);
+}
+
+/** @throws QuorateError badField */
 export async function mintToken(key: TokenKey, root: Omit<Root, "kid">): Promise<string> {
   checkRestriction(root);
   const whole: Root = { ...root, kid: key.id };
   const block = encodeBlock(whole);
-  return `${MARK}.${block}.${toBase64Url(await sign(key.secret, `${MARK}.${block}`))}`;
+  const token = `${MARK}.${block}.${toBase64Url(await sign(key.secret, `${MARK}.${block}`))}`;
+  checkTokenLength(token.length);
+  return token;
 }
 
 /** Derives a narrower token, without a request. @throws QuorateError badField for an invalid token or restriction */

@@ -9,15 +9,18 @@
 import { decodeBase64 } from "../../bytes/base64.ts";
 import { EMPTY } from "../../bytes/bytes.ts";
 import { utf8Decode } from "../../bytes/utf8.ts";
-import { errAuthFailed, errAuthNotEnabled, errTooManyRequests } from "../../errors.ts";
+import { errAuthFailed, errAuthNotEnabled } from "../../errors.ts";
 import type { Member } from "../../replica/member.ts";
 import type { Credentials } from "../exchange.ts";
+import type { Asker } from "../read-turns.ts";
+import { CacheBudget, TextCache } from "../text-cache.ts";
 import type { KeyRange } from "../../store/command.ts";
 import { ROOT } from "../../store/auth/auth-store.ts";
 import { type Audit, AuditedMember } from "./audited-member.ts";
 import { AuthoredMember } from "./authored-member.ts";
 import { AuthorisedMember, checkRead } from "./authorised-member.ts";
 import type { Caller } from "./caller.ts";
+import { PasswordLine } from "./password-line.ts";
 import type { PlatformIdentities, PlatformIdentity } from "./platform-identities.ts";
 import { isRevoked } from "./revoked-tokens.ts";
 import { ScopedTokenReader, bareTokenIn, scopedTokenIn } from "./scoped-tokens.ts";
@@ -54,11 +57,8 @@ const TOKEN_IDLE_MS = 300_000;
 const TOKENS_MAX = 100_000;
 /** Random text and an index, as created by `authenticate`. */
 const SIMPLE_TOKEN = /^[0-9A-Za-z]+\.[0-9]+$/;
-/** Number of passwords to check at a time, and maximum number waiting. Further ones are refused, so that guessing passwords is slow. */
-const HASHES_AT_ONCE = 2;
-const HASHES_WAITING_MAX = 1_000;
-/** Maximum number of cached credentials, for clients that send a password with every request. */
-const BASIC_MAX = 1_000;
+/** For the credentials of clients that send a password with every request. */
+const BASIC_BUDGET = new CacheBudget(2 * 1024 * 1024);
 
 export class Authenticator {
   readonly #options: AuthenticatorOptions;
@@ -69,10 +69,9 @@ export class Authenticator {
   /** The member for requests without a user: one for all, since they are most requests while authentication is off. */
   readonly #anybody: Member;
   /** Least recently used first. */
-  readonly #tokens = new Map<string, { readonly user: string; usedAt: number }>();
-  readonly #basic = new Map<string, { readonly user: string; readonly hash: string }>();
-  #hashing = 0;
-  #waiting: (() => void)[] = [];
+  readonly #tokens = new Map<string, { readonly token: string; readonly user: string; usedAt: number }>();
+  readonly #basic = new TextCache<{ readonly user: string; readonly hash: string }>(BASIC_BUDGET);
+  readonly #line = new PasswordLine();
   /** Hash that matches no user. It is checked for unknown users if the administrator has no password. */
   #nobody: Promise<string> | null = null;
 
@@ -217,7 +216,8 @@ export class Authenticator {
     if (known === undefined) return { user: null };
     this.#tokens.delete(token);
     if (now - known.usedAt > this.#idleMs) return { user: null };
-    this.#tokens.set(token, { user: known.user, usedAt: now });
+    known.usedAt = now;
+    this.#tokens.set(known.token, known); // not the text of the request, which would be kept with it
     return { user: known.user, isLoggedIn: () => this.#tokens.has(token) };
   }
 
@@ -230,6 +230,7 @@ export class Authenticator {
   /**
    * The user of a request by name and password, as in v2; without them, by the client's certificate.
    * @returns a caller without a name if there are no credentials, or wrong ones
+   * @throws QuorateError tooManyRequests, waitCanceled
    */
   async basicCaller(request: Credentials): Promise<Caller> {
     const header = request.header("authorization");
@@ -239,31 +240,38 @@ export class Authenticator {
       return this.callerOf(request);
     }
     const { auth } = this.#options.member.store;
-    const callerWith = (user: string, hash: string): Caller => ({ user, isLoggedIn: () => auth.user(user)?.hash === hash });
-    const known = this.#basic.get(header);
-    if (known !== undefined && auth.user(known.user)?.hash === known.hash) return callerWith(known.user, known.hash);
+    const known = (): Caller | undefined => {
+      const found = this.#basic.get(header);
+      const isLoggedIn = (): boolean => auth.user(found!.user)?.hash === found!.hash;
+      return found !== undefined && isLoggedIn() ? { user: found.user, isLoggedIn } : undefined;
+    };
+    const caller = known();
+    if (caller !== undefined) return caller;
     const [, encoded] = /^basic (.*)$/i.exec(header) ?? [];
     const text = utf8Decode(decodeBase64(encoded ?? "") ?? EMPTY);
     const colon = text.indexOf(":");
-    if (colon < 0) return { user: "" };
-    const [name, password] = [text.slice(0, colon), text.slice(colon + 1)];
-    const hash = await this.#check(name, password).catch(() => null);
-    if (hash === null) return { user: "" };
-    if (this.#basic.size >= BASIC_MAX) this.#basic.clear();
-    this.#basic.set(header, { user: name, hash });
-    return callerWith(name, hash);
+    if (colon < 0) return NOBODY;
+    const [user, password] = [text.slice(0, colon), text.slice(colon + 1)];
+    const check = async (): Promise<Caller> => {
+      const hash = await this.#check(user, password).catch(() => null);
+      if (hash === null) return NOBODY;
+      this.#basic.set(header, { user, hash }, text.length);
+      return known() ?? { user, isLoggedIn: () => false }; // the password changed during the check
+    };
+    // After a restart, hundreds of clients with the same password wait here together.
+    return this.#line.run(request, async () => known() ?? check());
   }
 
   /**
    * Checks a password and issues a token. The token of the request itself does not matter: clients send the expired one that they want to
    * replace.
-   * @throws QuorateError authNotEnabled, authFailed, verifyOnly
+   * @throws QuorateError authNotEnabled, authFailed, verifyOnly, tooManyRequests, waitCanceled
    */
-  async authenticate(name: string, password: string): Promise<string> {
+  async authenticate(name: string, password: string, asker?: Asker): Promise<string> {
     const { member, randomToken, signedTokens } = this.#options;
     if (!member.store.auth.enabled) throw errAuthNotEnabled();
     await member.readBarrier();
-    const hash = await this.#check(name, password);
+    const hash = await this.#line.run(asker, () => this.#check(name, password));
     if (signedTokens !== undefined) {
       const { auth } = member.store;
       if (auth.user(name)?.hash !== hash) throw errAuthFailed(); // the password changed after the check
@@ -275,7 +283,7 @@ export class Authenticator {
   }
 
   hash(password: string): Promise<string> {
-    return this.#slowly(() => this.#options.passwords.hash(password));
+    return this.#line.run(undefined, () => this.#options.passwords.hash(password));
   }
 
   /** @returns the hash that the password matches. @throws QuorateError authFailed */
@@ -286,26 +294,14 @@ export class Authenticator {
     this.#nobody ??= passwords.hash("nobody has this password");
     // An unknown user takes as long as the administrator, because hashes that came from an etcd take another time than our own.
     const against = hash ?? auth.user(ROOT)?.hash ?? (await this.#nobody);
-    const matches = await this.#slowly(() => passwords.matches(password, against));
+    const matches = await passwords.matches(password, against);
     if (!matches || hash === null) throw errAuthFailed();
     return hash;
   }
 
-  async #slowly<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#waiting.length >= HASHES_WAITING_MAX) throw errTooManyRequests();
-    if (this.#hashing >= HASHES_AT_ONCE) await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    this.#hashing++;
-    try {
-      return await work();
-    } finally {
-      this.#hashing--;
-      this.#waiting.shift()?.();
-    }
-  }
-
   #keep(token: string, user: string): void {
     const now = this.#options.monotonicMs();
-    this.#tokens.set(token, { user, usedAt: now });
+    this.#tokens.set(token, { token, user, usedAt: now });
     for (const [old, { usedAt }] of this.#tokens) {
       if (this.#tokens.size <= TOKENS_MAX && now - usedAt <= this.#idleMs) break;
       this.#tokens.delete(old);

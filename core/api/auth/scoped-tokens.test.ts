@@ -57,6 +57,14 @@ describe("while authentication is off", () => {
     expect((await put(undefined, "/c")).status).toBe(200);
   });
 
+  test("none is issued that would be too long to be accepted", async () => {
+    const key = (chars: number): string => "k".repeat(chars);
+    expect((await get(await tokenFor(`kv:${key(2_800)}:read`), key(2_800))).status).toBe(200);
+    const message = "allow: the token would be longer than 4096 characters; use fewer entries, or names with *";
+    await expect(tokenFor(`kv:${key(3_100)}:read`)).rejects.toThrow(message);
+    await expect(tokenFor(...Array.from({ length: 10_000 }, () => "is not even looked at"))).rejects.toThrow(message);
+  });
+
   test("a derived token allows less", async () => {
     const token = await attenuate(await tokenFor("kv:/a/*:read,write"), { allow: ["kv:/a/*:read"] });
     expect((await get(token, "/a/1")).status).toBe(200);

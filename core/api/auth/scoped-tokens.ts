@@ -6,6 +6,7 @@ import type { TokenKey } from "../../store/auth/auth-change.ts";
 import { Scope } from "../../tokens/scope.ts";
 import { isScopedToken, readToken, verifyToken } from "../../tokens/scoped-token.ts";
 import type { Credentials } from "../exchange.ts";
+import { CacheBudget, TextCache } from "../text-cache.ts";
 import type { Caller } from "./caller.ts";
 
 interface Known {
@@ -16,8 +17,8 @@ interface Known {
   readonly key: TokenKey;
 }
 
-/** Maximum number of cached valid tokens. When it is reached, the cache is cleared. */
-const KNOWN_MAX = 10_000;
+/** For about 5,000 valid tokens with two entries each. */
+const BUDGET = new CacheBudget(8 * 1024 * 1024);
 const NOBODY: Caller = Object.freeze({ user: null });
 
 /**
@@ -39,7 +40,7 @@ export class ScopedTokenReader {
   readonly #isRevoked: (id: string) => boolean;
   readonly #wallMs: () => number;
   readonly #caughtUp: () => Promise<void> | undefined;
-  readonly #known = new Map<string, Known>();
+  readonly #known = new TextCache<Known>(BUDGET);
   readonly #shown = new WeakMap<Credentials, Known>();
 
   /**
@@ -88,9 +89,8 @@ export class ScopedTokenReader {
     } catch {
       return; // an unknown entry could be a restriction
     }
-    if (this.#known.size >= KNOWN_MAX) this.#known.clear();
     const known = { user: verified.root.sub, id: verified.root.jti, scope, key };
-    this.#known.set(token, known);
+    this.#known.set(token, known, token.length + scope.bytes);
     this.#shown.set(request, known);
   }
 }

@@ -3,6 +3,7 @@
  * done before a request is handled, and the result is kept with the request.
  */
 import type { Credentials } from "../exchange.ts";
+import { CacheBudget, TextCache } from "../text-cache.ts";
 
 /** What a valid token says, at least. */
 export interface SelfContained {
@@ -29,12 +30,12 @@ export interface SignedTokens extends TokenVerifier<SignedToken> {
   sign(user: string, revision: number): Promise<string>;
 }
 
-/** Maximum number of cached valid tokens. When it is reached, the cache is cleared. */
-const KNOWN_MAX = 10_000;
+/** For about 10,000 valid tokens. */
+const BUDGET = new CacheBudget(8 * 1024 * 1024);
 
 export class SignedTokenReader<T extends SelfContained> {
   readonly #tokens: TokenVerifier<T>;
-  readonly #known = new Map<string, T>();
+  readonly #known = new TextCache<T>(BUDGET);
   readonly #shown = new WeakMap<Credentials, T>();
 
   constructor(tokens: TokenVerifier<T>) {
@@ -58,7 +59,6 @@ export class SignedTokenReader<T extends SelfContained> {
   async #look(request: Credentials, token: string): Promise<void> {
     const found = await this.#tokens.verify(token);
     if (found === null) return;
-    if (this.#known.size >= KNOWN_MAX) this.#known.clear();
     this.#known.set(token, found);
     this.#shown.set(request, found);
   }

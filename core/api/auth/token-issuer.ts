@@ -9,7 +9,7 @@ import { must } from "../../invariant.ts";
 import type { Member } from "../../replica/member.ts";
 import type { TokenKey } from "../../store/auth/auth-change.ts";
 import { checkEntries } from "../../tokens/scope.ts";
-import { type Act, type Root, attenuate, mintToken, readToken, verifyToken } from "../../tokens/scoped-token.ts";
+import { type Act, type Root, attenuate, checkTokenLength, mintToken, readToken, verifyToken } from "../../tokens/scoped-token.ts";
 import { type Caller, nameOf } from "./caller.ts";
 import { tokenId } from "./revoked-tokens.ts";
 
@@ -60,6 +60,7 @@ export class TokenIssuer {
     if (member.store.auth.enabled && user === "") throw errUserEmpty();
     if (identity !== undefined && ttlMs > OF_IDENTITY_MS_MAX)
       throw errBadField("ttl", "ttl: must be at most 12h for a job or function that signs in with the identity of its platform");
+    checkTokenLength(allow.join().length + (act?.path.length ?? 0));
     checkEntries(allow);
     const now = Math.floor(wallMs() / 1000);
     const exp = now + Math.ceil(ttlMs / 1000);

@@ -7,6 +7,7 @@ import { isQuorateError } from "../../errors.ts";
 import type { RecipeContext } from "../../recipes/client-port.ts";
 import { type LongestTtl, holdTtlSeconds } from "../../recipes/durations.ts";
 import { type Entry, type RosterPlace, type Value, enroll, ownEntry, ownerOf, randomSecret, withdraw } from "../../recipes/roster.ts";
+import { CacheBudget, TextCache } from "../text-cache.ts";
 import { Session, renewOnce } from "../../recipes/session.ts";
 import type { ApiReply } from "../exchange.ts";
 import { nameParam } from "./fields.ts";
@@ -96,14 +97,12 @@ async function unlessGone<T>(work: Promise<T>): Promise<T | undefined> {
 type Own = Call<unknown, unknown, z.output<typeof secretHeader>>;
 
 /** Owners by secret. Each heartbeat brings the same one again, and hashing it would cost as much as the rest of the work. */
-const owners = new Map<string, string>();
-const OWNERS_MAX = 10_000;
+const owners = new TextCache<string>(new CacheBudget(2 * 1024 * 1024));
 
 async function knownOwner(secret: string): Promise<string> {
   const known = owners.get(secret);
   if (known !== undefined) return known;
   const owner = await ownerOf(secret);
-  if (owners.size >= OWNERS_MAX) owners.clear();
   owners.set(secret, owner);
   return owner;
 }

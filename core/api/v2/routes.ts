@@ -68,14 +68,14 @@ export function v2Routes(deps: V2Deps): Route[] {
       if (request.method === "GET" || request.method === "HEAD") checkUser(deps.member.store.auth, nameOf(caller));
       else checkAdmin(deps.member, caller);
     } catch (error) {
-      if (!isQuorateError(error) || error.code === "unavailable") return refusal(error);
+      if (!isQuorateError(error) || error.code === "unavailable" || error.reason === "tooManyRequests") return refusal(error);
       return {
         status: 401,
         headers: { ...CORS, "content-type": "application/json" },
         body: ascii('{"message":"Insufficient credentials"}'),
       };
     }
-    return answer(request, await authenticator.basicMemberFor(request));
+    return Promise.resolve(authenticator.basicMemberFor(request)).then((member) => answer(request, member), refusal);
   };
 
   const answer = (request: ApiRequest, member: Member): ApiReply | Promise<ApiReply> => {

@@ -6,6 +6,7 @@ import type { AuthChange } from "../../store/auth/auth-change.ts";
 import type { Authenticator } from "../auth/authenticator.ts";
 import { checkUnscoped } from "../auth/authorised-member.ts";
 import { type Caller, nameOf } from "../auth/caller.ts";
+import type { Asker } from "../read-turns.ts";
 import type { SlicingHost } from "../sliced-reply.ts";
 import { PERMISSION_TYPES, roleGetReply, roleListReply, userGetReply, userListReply } from "./auth-lists.ts";
 import type {
@@ -67,8 +68,8 @@ export class AuthService {
   }
 
   /** @throws QuorateError authNotEnabled, authFailed */
-  async authenticate({ name, password }: NamePasswordMessage): Promise<AuthenticateResponseMessage> {
-    const token = await this.#authenticator.authenticate(name, password);
+  async authenticate({ name, password }: NamePasswordMessage, asker?: Asker): Promise<AuthenticateResponseMessage> {
+    const token = await this.#authenticator.authenticate(name, password, asker);
     return { header: headerOf(this.#member), token };
   }
 

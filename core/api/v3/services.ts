@@ -313,7 +313,7 @@ function authMethods(deps: ServiceDeps): Method[] {
     unary("AuthDisable", ["/auth/disable"], auth.AUTH_DISABLE_REQUEST, auth.AUTH_DISABLE_RESPONSE, (_, call) => service(call).disable()),
     unary("AuthStatus", ["/auth/status"], auth.AUTH_STATUS_REQUEST, auth.AUTH_STATUS_RESPONSE, (_, call) => service(call).status()),
     unary("Authenticate", ["/auth/authenticate"], auth.AUTHENTICATE_REQUEST, auth.AUTHENTICATE_RESPONSE, (request, call) =>
-      service(call).authenticate(request),
+      service(call).authenticate(request, call.asker),
     ),
     ...userMethods(service),
     ...roleMethods(service),
