@@ -8,6 +8,7 @@ let dataBytes: number;
 let notices: string[];
 const readers: string[] = [];
 let forced: number;
+let left: string;
 let guard: MemoryGuard;
 const replica = { quotaBytes: QUOTA, store: { sizeInUseBytes: () => dataBytes, keyCount: () => 0 } };
 const collected = (heap: number): void => guard.collected({ heapBytes: heap * MIB, externalBytes: 0 });
@@ -22,6 +23,7 @@ beforeEach(() => {
     quotaBytes: QUOTA,
     replica,
     shed: () => readers.splice(0).length,
+    setHeapLeft: (now) => void (left = now),
     collect: () => void forced++,
     onNotice: (level, message) => void notices.push(`${level}: ${message}`),
   });
@@ -90,4 +92,14 @@ test("while the quota is too low, garbage is collected to see whether it still i
   collected(100);
   vi.advanceTimersByTime(3_600_000);
   expect(forced).toBe(3);
+});
+
+test("watches are refused before writes are, and garbage is collected to see whether they still have to be", () => {
+  dataBytes = 0;
+  const after = (heap: number): string => (collected(heap), left);
+  expect([after(330), after(350), after(380), notices]).toEqual(["enough", "little", "none", []]);
+  vi.advanceTimersByTime(2_000);
+  expect([forced, after(100)]).toEqual([1, "enough"]);
+  vi.advanceTimersByTime(3_600_000);
+  expect(forced).toBe(1);
 });

@@ -12,15 +12,19 @@
 import { type PerformanceEntry, PerformanceObserver, constants } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
 import { HISTORY_QUOTA_PART } from "../core/replica/limits.ts";
+import type { MemoryLeft } from "../core/store/watch/watch-count.ts";
 import { hostOf } from "./host.ts";
 import { MemoryPoller, collectGarbage } from "./memory-poller.ts";
 import { HEAP_PART_MAX, type LiveMemory, type Memory, dataBytesMax, isUsedUp } from "./memory.ts";
 
 /** The quota is never lowered below this part of the data, because commands that free space need some themselves. */
 const DATA_PART_MIN = 0.9;
+/** From these parts of the heap on, further watches are refused. Above 0.8, V8 ends a process whose collections keep freeing little. */
+const LITTLE_HEAP_PART = 0.68;
+const NO_HEAP_PART = 0.74;
 /** Memory that is taken for longer is not expected back. */
 const PASSING_MS = 30_000;
-/** While the quota is too low, a collection is forced after this time, and then ever more rarely. Refused writes leave little garbage. */
+/** While memory is short, a collection is forced after this time, and then ever more rarely. Refused writes leave little garbage. */
 const FIRST_LOOK_MS = 2_000;
 const LOOK_MS_MAX = 600_000;
 
@@ -32,6 +36,8 @@ export interface MemoryGuardOptions {
   readonly replica: { quotaBytes: number; readonly store: { sizeInUseBytes(): number; keyCount(): number } };
   /** Ends the readers that keep much in the heap. @returns their number */
   readonly shed: () => number;
+  /** Called after each collection, to refuse further watches. */
+  readonly setHeapLeft: (left: MemoryLeft) => void;
   /** Starts a full collection. Default: that of the runtime. */
   readonly collect?: () => void;
   readonly onNotice: (level: "info" | "warn", message: string, details: Record<string, unknown>) => void;
@@ -50,7 +56,10 @@ export class MemoryGuard {
   #quota: number | null = null;
   /** Since when all collections have called for a lower one. */
   #lowSinceMs: number | null = null;
-  /** Set while the lower quota has an effect. */
+  /** Whether the lower quota has an effect, and whether watches are refused. */
+  #isShort = false;
+  #isShortOfHeap = false;
+  /** Set while one of them is true. */
   #nextLook: NodeJS.Timeout | null = null;
   /** Whether the last collection has left the quota as it was. */
   #hasWaited = false;
@@ -72,6 +81,20 @@ export class MemoryGuard {
 
   /** Called after a full collection. */
   collected(live: LiveMemory): void {
+    this.#guardHeap(live);
+    this.#guardQuota(live);
+    const isAnyShort = this.#isShort || this.#isShortOfHeap;
+    if (isAnyShort !== (this.#nextLook !== null)) this.#lookAgain(isAnyShort ? FIRST_LOOK_MS : null);
+  }
+
+  #guardHeap(live: LiveMemory): void {
+    const { memory, setHeapLeft } = this.#options;
+    const part = live.heapBytes / memory.heapBytes;
+    this.#isShortOfHeap = part > LITTLE_HEAP_PART;
+    setHeapLeft(part > NO_HEAP_PART ? "none" : this.#isShortOfHeap ? "little" : "enough");
+  }
+
+  #guardQuota(live: LiveMemory): void {
     const { memory, quotaBytes, replica, shed, onNotice } = this.#options;
     const ended = live.heapBytes > memory.heapBytes * HEAP_PART_MAX ? shed() : 0;
     if (ended > 0)
@@ -88,8 +111,9 @@ export class MemoryGuard {
     const quota = this.#mayPass(wanted) && !isUsedUp(memory, live) ? this.#quota! : wanted;
     replica.quotaBytes = this.#quota = quota;
     const isShort = quota < quotaBytes && dataBytes > quota * HISTORY_QUOTA_PART;
-    if (isShort === (this.#nextLook !== null)) return;
-    this.#lookAgain(isShort ? FIRST_LOOK_MS : null);
+    if (isShort === this.#isShort) return;
+    this.#isShort = isShort;
+    this.#lookAgain(null); // to begin with short pauses again
     if (isShort) onNotice("warn", "the memory is nearly used up: the space quota is lowered", { quotaBytes: quota, ...memory });
     else onNotice("info", "there is enough memory again", { quotaBytes: quota });
   }

@@ -12,6 +12,7 @@ import type { LongRange } from "./mvcc/long-range.ts";
 import type { FrozenVersions } from "./mvcc/frozen-versions.ts";
 import type { LongTxn } from "./mvcc/transaction.ts";
 import type { V2TreeView } from "./v2-tree/v2-tree-view.ts";
+import type { WatchCount } from "./watch/watch-count.ts";
 import type { WatchOptions, Watcher } from "./watch/watcher.ts";
 
 /** A lease as seen by clients. */
@@ -88,6 +89,8 @@ export interface StoreView {
   untilEventsQueued?(): Promise<void> | undefined;
   /** For a host whose heap is nearly used up: see `WatchHub.shed`. Includes all namespaces. */
   shedWatchers?(): number;
+  /** Of all namespaces. */
+  readonly watchCount?: Pick<WatchCount, "setMemoryLeft">;
   /** The revision up to which all events have reached their watchers. Default: `revision`. */
   readonly queuedRevision?: number;
   readonly v2: V2TreeView;

@@ -412,3 +412,10 @@ describe("below thousands of directories", () => {
     seeks.mockRestore();
   });
 });
+
+test("a watch counts once more for each KiB of its path", () => {
+  const { close } = machine.v2.watch({ path: ascii(`/${"k".repeat(3_100)}`), recursive: false, sinceIndex: 0, onEvent: () => {} });
+  const { used } = machine.watchCount.usage;
+  close();
+  expect([used, machine.watchCount.usage.used]).toEqual([4, 0]);
+});

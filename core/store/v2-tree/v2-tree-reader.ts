@@ -10,7 +10,7 @@
  * As in etcd, a watch that is not `once` receives the removal of its own node twice: etcd first notifies watches of all removed nodes, and
  * then those of the path.
  */
-import { type Bytes, prefixEnd } from "../../bytes/bytes.ts";
+import { type Bytes, EMPTY, prefixEnd } from "../../bytes/bytes.ts";
 import type { QuorateError } from "../../errors.ts";
 import { assert } from "../../invariant.ts";
 import type { KeyRange } from "../command.ts";
@@ -19,7 +19,7 @@ import type { RevisionRecord } from "../version-store-port.ts";
 import { Backlog, type Telling, type Waiting } from "../watch/backlog.ts";
 import { RangeIndex } from "../watch/range-index.ts";
 import { ToldRevision } from "../watch/told-revision.ts";
-import { WatchCount } from "../watch/watch-count.ts";
+import { WatchCount, weightOf } from "../watch/watch-count.ts";
 import { WATCH_LIMITS } from "../watch/watch-group.ts";
 import { type V2Node, isRemoval } from "./v2-command.ts";
 import type { V2Context } from "./v2-context.ts";
@@ -135,7 +135,7 @@ export class V2Tree implements V2TreeView {
 
   watch(options: V2WatchOptions): V2Watch {
     const { path, recursive, sinceIndex: since, once = false, resumeAt } = options;
-    if (resumeAt === undefined) this.#ofMember.admit();
+    if (resumeAt === undefined) this.#ofMember.admit(weightOfPath(path));
     const now = this.index;
     const past = since > 0 && since <= now ? this.#history.read({ path, recursive, since, once, resumeAt }) : null;
     const watch: Watch = { options, next: Math.max(now + 1, since), closed: false };
@@ -144,7 +144,7 @@ export class V2Tree implements V2TreeView {
     if (watched === undefined) this.#watches.set(range, (watched = { path, watches: new Set() }));
     watched.watches.add(watch);
     this.#watchCount++;
-    this.#ofMember.opened();
+    this.#ofMember.opened(weightOfPath(path));
     return { past, close: () => this.#close(watch) };
   }
 
@@ -152,7 +152,7 @@ export class V2Tree implements V2TreeView {
     if (watch.closed) return;
     watch.closed = true;
     this.#watchCount--;
-    this.#ofMember.closed();
+    this.#ofMember.closed(weightOfPath(watch.options.path));
     const range = rangeBelow(watch.options.path);
     const watches = this.#watches.get(range)?.watches;
     watches?.delete(watch);
@@ -242,3 +242,5 @@ export class V2Tree implements V2TreeView {
     return own === undefined ? removed : removed.add(own);
   }
 }
+
+const weightOfPath = (path: Bytes): number => weightOf({ key: path, end: EMPTY });
