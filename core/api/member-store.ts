@@ -51,6 +51,12 @@ export interface MemberTxnOptions extends MemberReadOptions {
   readonly keepsPrevious?: boolean;
 }
 
+/** The first range of a read that returns all its keys. */
+function wholeListIn(request: RangeRequest | TxnRequest): RangeRequest | undefined {
+  const ranges = "success" in request ? request.success.filter((one) => one.op === "range") : [request];
+  return ranges.find(({ end, limit, countOnly }) => end !== "" && limit <= 0 && !countOnly);
+}
+
 export class MemberStore implements Store {
   readonly #member: Member;
   readonly #options: MemberStoreOptions;
@@ -98,7 +104,10 @@ export class MemberStore implements Store {
   ): T | Promise<T> {
     const isLight = (): boolean => this.#member.store.isLight?.(request) !== false;
     const unlessGone = (): T => (signal?.throwIfAborted(), read());
-    return inTurn(this.#options.turns, { read: unlessGone, isLight, bytesOf, asker, heedsBacklog: asker !== undefined });
+    const { turns, replyMemory } = this.#options;
+    const run = (): T | Promise<T> => inTurn(turns, { read: unlessGone, isLight, bytesOf, asker, heedsBacklog: asker !== undefined });
+    const list = asker === undefined ? wholeListIn(request) : undefined;
+    return list === undefined || replyMemory === undefined || isLight() ? run() : replyMemory.listReads.run(list.key, signal, run);
   }
 
   /** A page takes long only at an earlier revision, at which many of the keys may not have existed. */

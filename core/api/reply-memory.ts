@@ -3,6 +3,7 @@
  * keys. A few dozen of them at once would fill the heap. They ask for memory slice by slice, and wait when it is used up. None is refused while
  * the heap has room, since it may be the answer to a write. But nobody waits for a client that does not read: its reply is broken off.
  */
+import { ListReads } from "./list-reads.ts";
 import { type Backlog, PieceLine } from "./piece-line.ts";
 
 /** Default of the limit. Enough for two listings of 200,000 keys. */
@@ -35,6 +36,8 @@ export class ReplyMemory {
   readonly pieces: PieceLine;
   /** The same for the long lists that recipes read, whose piece is all that was read so far. */
   readonly lists: PieceLine;
+  /** For all whole lists that recipes read. */
+  readonly listReads: ListReads;
   /** Those that may need more, the oldest first. */
   readonly #growing = new Set<Holder>();
   readonly #late = new Set<Holder>();
@@ -49,6 +52,7 @@ export class ReplyMemory {
     this.backlog = backlog;
     this.pieces = new PieceLine(bytesMax, backlog);
     this.lists = new PieceLine(bytesMax);
+    this.listReads = new ListReads(this.pieces);
   }
 
   /** What all replies keep now. It can exceed the limit by about two of them. */

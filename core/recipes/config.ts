@@ -410,11 +410,12 @@ function differences(now: ConfigSnapshot, old: ConfigSnapshot): ConfigChange[] {
   return [...back.map(([key, { value }]) => ({ key, value })), ...gone.map((key) => ({ key, value: null }))];
 }
 
-function* entriesIn(prefix: Bytes, kvs: readonly KeyValue[]): Sliced<ReadonlyMap<string, ConfigEntry>> {
+function* entriesIn(prefix: Bytes, kvs: readonly (KeyValue & { config?: ConfigEntry })[]): Sliced<ReadonlyMap<string, ConfigEntry>> {
   const entries = new Map<string, ConfigEntry>();
-  for (const { key, value, modRevision } of kvs) {
-    const name = keyIn(prefix, key);
-    if (name !== undefined) entries.set(name, { value, revision: modRevision });
+  for (const kv of kvs) {
+    const name = keyIn(prefix, kv.key);
+    // Noted in the key, which all readers on a member share (parsed-store.ts).
+    if (name !== undefined) entries.set(name, (kv.config ??= { value: kv.value, revision: kv.modRevision }));
     yield;
   }
   return entries;

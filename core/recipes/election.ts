@@ -143,6 +143,13 @@ export async function electionState(context: RecipeContext, name: string, option
   return { leader, line: rest, revision };
 }
 
+/** Reads only the leader, which takes no longer with a long line. */
+export async function electionLeader(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<Observation> {
+  const first = readOf(keysUnder(prefixOf(KIND, name)), { sortTarget: "create", sortOrder: "ascend", limit: 1 });
+  const { kvs, revision } = await readKeys(context, first, options);
+  return { leader: kvs.map(candidateIn)[0] ?? null, revision };
+}
+
 /**
  * Yields the leader, now and after each change. A new value is a change too, and so is that nobody leads. Terms only increase. Ends without
  * an error when the signal fires.

@@ -224,7 +224,9 @@ function byId(a: Member, b: Member): number {
   return a.id < b.id ? -1 : 1;
 }
 
-function memberOf({ id, value, incarnation, revision }: Entry): Member {
+/** Noted in the entry, as in services.ts. */
+function memberOf(entry: Entry & { member?: Member }): Member {
+  const { id, value, incarnation, revision } = entry;
   const since = typeof value["since"] === "number" ? value["since"] : null;
-  return { id, data: value["data"] ?? null, since, incarnation, revision };
+  return (entry.member ??= { id, data: value["data"] ?? null, since, incarnation, revision });
 }

@@ -76,26 +76,32 @@ function* parseLong(kvs: readonly SharedKey[]): Sliced<void> {
   }
 }
 
-/** The same keys as objects that are shared, with the long ones parsed. */
-async function sharedKeys(host: Host, kvs: readonly KeyValue[]): Promise<readonly EntryKey[]> {
-  if (kvs.length > SHARED_MAX) return kvs.some(isLongEntry) ? inSlices(host, Infinity, parsedKeys(kvs)) : kvs;
+/** The same keys as objects that are shared. @param parses whether the long ones are parsed */
+async function sharedKeys(host: Host, kvs: readonly KeyValue[], parses: boolean): Promise<readonly EntryKey[]> {
+  if (kvs.length > SHARED_MAX) return parses && kvs.some(isLongEntry) ? inSlices(host, Infinity, parsedKeys(kvs)) : kvs;
   const shared = sharedByHost.get(host) ?? new SharedKeys();
   sharedByHost.set(host, shared);
   const of = (kv: KeyValue): SharedKey => shared.of(kv);
   const all = kvs.length <= SHARED_AT_ONCE ? kvs.map(of) : await inSlices(host, kvs.length, converted(kvs, of));
-  if (all.some(isUnparsed)) await inSlices(host, Infinity, parseLong(all));
+  if (parses && all.some(isUnparsed)) await inSlices(host, Infinity, parseLong(all));
   return all;
 }
 
 /** Wraps a store, so that the keys of its ranges and events are shared, and the long ones are as `parsedKeys` returns them. */
-export function parsedStore(store: Store, host: Host): Store {
+export const parsedStore = (store: Store, host: Host): Store => sharingStore(store, host, true);
+
+/** The same for values that need not be JSON, such as those of a configuration. They stay as they are. */
+export const sharedStore = (store: Store, host: Host): Store => sharingStore(store, host, false);
+
+function sharingStore(store: Store, host: Host, parses: boolean): Store {
   // A single short key is mostly read for a heartbeat, which keeps nothing.
   const withKeys = async <R extends { readonly kvs: readonly KeyValue[] }>(found: R): Promise<R> =>
-    found.kvs.length > 1 || found.kvs.some(isLongEntry) ? { ...found, kvs: await sharedKeys(host, found.kvs) } : found;
+    found.kvs.length > 1 || found.kvs.some(isLongEntry) ? { ...found, kvs: await sharedKeys(host, found.kvs, parses) } : found;
   const withEvents = async (batch: WatchBatch): Promise<WatchBatch> => {
     const kvs = await sharedKeys(
       host,
       batch.events.map(({ kv }) => kv),
+      parses,
     );
     return { ...batch, events: batch.events.map((event, at) => ({ ...event, kv: kvs[at]! })) };
   };

@@ -11,7 +11,7 @@ import { Lasting } from "./lasting.ts";
 import { type FollowOptions, type KeysAsOf, readUnder, tagOf } from "./follow.ts";
 import { prefixOf } from "./names.ts";
 import { type PickOptions, Picker } from "./picker.ts";
-import { type Roster, type Value, readRoster, rosterIn, saidBy, watchRoster } from "./roster.ts";
+import { type Entry, type Roster, type Value, readRoster, rosterIn, saidBy, watchRoster } from "./roster.ts";
 import { type Sliced, converted, inSlices, unsliced } from "./slices.ts";
 
 const KIND = "lb";
@@ -126,7 +126,7 @@ export class Pool {
    */
   get ready(): Promise<void> {
     return this.#following.untilShown(() => {
-      if (this.#ended !== undefined) throw this.#ended.error;
+      if (this.#ended) throw this.#ended.error;
       return true;
     });
   }
@@ -158,9 +158,8 @@ export class Pool {
   async #follow(rosters: AsyncIterable<Roster>): Promise<void> {
     try {
       for await (const roster of rosters) {
-        const { nodes } = unsliced(stateOf(roster));
-        this.#nodes = nodes;
-        this.#picker.keep(new Set(nodes.map(({ id }) => id)));
+        this.#nodes = unsliced(stateOf(roster)).nodes;
+        this.#picker.keep(new Set(this.#nodes.map((node) => node.id)));
         this.#following.arrived();
       }
     } catch (error) {
@@ -171,9 +170,14 @@ export class Pool {
 }
 
 function* stateOf({ entries, revision }: Roster): Sliced<PoolState> {
-  const nodes = yield* converted(entries.values(), ({ id, value, revision: changed }) => {
+  // Noted in the entry, as in services.ts.
+  const nodes = yield* converted(entries.values(), (entry: Entry & { node?: PoolNode }) => {
     try {
-      return { ...(checkNode(saidBy(value) as NodeStatus) as unknown as PoolNode), id, revision: changed };
+      return (entry.node ??= {
+        ...(checkNode(saidBy(entry.value) as NodeStatus) as unknown as PoolNode),
+        id: entry.id,
+        revision: entry.revision,
+      });
     } catch {
       return undefined; // written by another program
     }

@@ -32,7 +32,7 @@ import { GuardedStore } from "./guarded-store.ts";
 import { MemberStore, type MemberStoreOptions } from "../member-store.ts";
 import { hasSerializable } from "./openapi.ts";
 import { BYTES, type Operation } from "./operation.ts";
-import { parsedStore } from "../../recipes/parsed-store.ts";
+import { parsedStore, sharedStore } from "../../recipes/parsed-store.ts";
 import { problemReply } from "./problem.ts";
 import { RequestCredentials, queryOfRest } from "./request-credentials.ts";
 import { REVISION, TIME } from "./reply.ts";
@@ -148,7 +148,7 @@ export class Dispatcher {
     const store = this.#storeFor(operation, request, member);
     const once = await onceOf(request, this.#services);
     const services = this.#services;
-    const context = { store: ROSTERS.has(operation.tag) ? parsedStore(store, services.host) : store, host: services.host };
+    const context = { store: WRAPPERS[operation.tag]?.(store, services.host) ?? store, host: services.host };
     const reply = await operation.handle(
       new CheckedCall({ params, query, headers, body, request, member, store, once, context, services }),
     );
@@ -199,8 +199,14 @@ export class Dispatcher {
 const GUARD = "quorate-guard";
 /** Tags of operations that do not consist of transactions. */
 const UNGUARDED: ReadonlySet<string> = new Set(["leases", "tokens"]);
-/** Tags of operations that read the entries of rosters. */
-const ROSTERS: ReadonlySet<string> = new Set(["services", "groups", "pools", "registrations"]);
+/** By the tags of operations whose readers share the entries of lists. */
+const WRAPPERS: Readonly<Record<string, typeof parsedStore>> = {
+  services: parsedStore,
+  groups: parsedStore,
+  pools: parsedStore,
+  registrations: parsedStore,
+  config: sharedStore,
+};
 const IDEMPOTENCY_KEY_MAX = 256;
 /**
  * Maximum number of operations in a transaction of a recipe. The limit for clients protects against requests of any size, while a recipe only

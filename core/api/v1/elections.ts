@@ -6,7 +6,9 @@ import type { RecipeContext } from "../../recipes/client-port.ts";
 import {
   type Candidate,
   type ElectionState,
+  type Observation,
   campaign,
+  electionLeader,
   electionState,
   observeElection,
   queueForElection,
@@ -15,6 +17,7 @@ import {
   transferElection,
 } from "../../recipes/election.ts";
 import { prefixOf } from "../../recipes/names.ts";
+import type { ApiReply } from "../exchange.ts";
 import { manages } from "./dispatch.ts";
 import { flagParam, leaseParam, waitParam } from "./fields.ts";
 import {
@@ -28,8 +31,9 @@ import {
   pollReplies,
   releaseOperation,
 } from "./holding.ts";
+import { LazyList, lazyJson } from "./long-json.ts";
 import { BYTES, type Call, type Operation, operation } from "./operation.ts";
-import { empty, etagOf, json } from "./reply.ts";
+import { empty, etagOf } from "./reply.ts";
 import { type ServerEvent, eventStream, wantsEvents, within } from "./waiting.ts";
 import { bytesOut, bytesToJson } from "./wire.ts";
 
@@ -66,7 +70,7 @@ const stand = operation({
         acquire: (options) => campaign(context, name, body, options),
         queue: (options) => queueForElection(context, name, body, options),
         holder: async (first) => {
-          const { leader } = await electionState(first, name);
+          const { leader } = await electionLeader(first, name);
           return leader === null ? undefined : { lease: leader.lease, owner: null };
         },
       },
@@ -99,17 +103,25 @@ const look = operation({
 
 async function poll(call: Call<z.output<typeof namedParams>, { wait?: number | undefined }, { "if-none-match"?: string | undefined }>) {
   const { context, params, query, headers, services } = call;
-  const state = await electionState(context, params.name, { signal: call.signal });
-  if (headers["if-none-match"] !== etagIn(state)) return stateReply(state);
-  const changed = await within(services, query.wait ?? 0, call.signal, async (signal) => {
-    for await (const _ of observeElection(context, params.name, signal)) {
-      const now = await electionState(context, params.name, { signal });
-      if (etagIn(now) !== etagIn(state)) return now;
-    }
-    signal.throwIfAborted();
-    return undefined;
-  });
-  return changed === undefined ? empty(304, state.revision, { etag: etagIn(state) }) : stateReply(changed);
+  const known = headers["if-none-match"];
+  // The line is read only for a reply, since thousands may wait here.
+  const unlessKnown = async (seen: Observation): Promise<ElectionState | undefined> => {
+    if (etagIn(seen) === known) return undefined;
+    const state = await electionState(context, params.name, { signal: call.signal });
+    return etagIn(state) === known ? undefined : state;
+  };
+  const before = await electionLeader(context, params.name, { signal: call.signal });
+  const changed =
+    (await unlessKnown(before)) ??
+    (await within(services, query.wait ?? 0, call.signal, async (signal) => {
+      for await (const seen of observeElection(context, params.name, signal)) {
+        const state = await unlessKnown(seen);
+        if (state !== undefined) return state;
+      }
+      signal.throwIfAborted();
+      return undefined;
+    }));
+  return changed === undefined ? empty(304, before.revision, { etag: known! }) : stateReply(call, changed);
 }
 
 async function* observations(context: RecipeContext, name: string, signal: AbortSignal): AsyncGenerator<ServerEvent> {
@@ -120,13 +132,14 @@ async function* observations(context: RecipeContext, name: string, signal: Abort
   }
 }
 
-function stateReply(state: ElectionState) {
+function stateReply(call: Pick<Call, "request" | "services">, state: ElectionState): ApiReply | Promise<ApiReply> {
   const { leader, line, revision } = state;
-  const body = { leader: leader === null ? null : candidateToJson(leader), line: line.map(candidateToJson), revision };
-  return json(200, body, revision, { etag: etagIn(state), "cache-control": "no-cache" });
+  const waiting = new LazyList(line, candidateToJson, ({ value }) => value.length);
+  const body = { leader: leader === null ? null : candidateToJson(leader), line: waiting, revision };
+  return lazyJson(call, body, revision, { etag: etagIn(state), "cache-control": "no-cache" });
 }
 
-function etagIn({ leader }: ElectionState): string {
+function etagIn({ leader }: Observation): string {
   return etagOf(leader?.changed ?? 0);
 }
 

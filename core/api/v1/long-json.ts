@@ -100,13 +100,18 @@ const entryText = (entry: unknown): string => (entry instanceof JsonText ? entry
  * objects. Only `jsonPieces` and `listJson` can encode it.
  */
 export class Listing {
-  readonly #value: unknown;
+  #value: unknown;
   readonly #depth: number;
 
   /** @param depth how many levels down the entries are. What is below may come from users, and have any size and shape */
   constructor(value: unknown, depth: number) {
     this.#value = value;
     this.#depth = depth;
+  }
+
+  /** Lets go of the value, when it is encoded but still referred to. */
+  drop(): void {
+    this.#value = null;
   }
 
   /** Whether it has no more entries than take as long as any reply. */

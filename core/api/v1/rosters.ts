@@ -144,8 +144,11 @@ export async function listReply<T extends Tagged>(
   const reply = async (list: T): Promise<ApiReply> =>
     listJson(call, await body(list), list.revision, { etag: list.etag, "cache-control": cacheControl });
   const known = headers["if-none-match"];
-  const now = await read();
-  if (known !== now.etag && known !== `W/${now.etag}`) return reply(now);
+  // Only the tag is kept during the wait.
+  const now = await read().then<ApiReply | Tagged>((list) =>
+    known === list.etag || known === `W/${list.etag}` ? { etag: list.etag, revision: list.revision } : reply(list),
+  );
+  if ("status" in now) return now;
   const changed = await within(services, waitMs, signal, async (until) => {
     for await (const list of watch(until)) if (list.etag !== now.etag) return list;
     until.throwIfAborted();

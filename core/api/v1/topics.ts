@@ -250,17 +250,16 @@ const readTask = operation({
     304: { description: "Nothing has changed." },
   },
   handle: async ({ params: { name }, query: { wait, after }, request, context, services, signal }) => {
-    let state = await taskState(context, name, { signal });
     if (wait !== undefined) {
-      const since = after ?? state.revision;
+      const before = await taskState(context, name, { signal }).then(({ revision }) => revision); // the workers are not kept meanwhile
+      const since = after ?? before;
       const changed = await within(services, wait, signal, async (until) => {
         await taskChange(context, name, since, { signal: until });
         return true;
       });
-      if (changed === undefined) return empty(304, state.revision);
-      state = await taskState(context, name, { signal });
+      if (changed === undefined) return empty(304, before);
     }
-    const { spec, workers, modRevision, revision } = state;
+    const { spec, workers, modRevision, revision } = await taskState(context, name, { signal });
     const head = { etag: etagOf(modRevision), "cache-control": "no-cache" };
     const value = { spec: spec === null ? null : bytesToJson(spec), workers: new LazyList(workers, (one) => one), revision };
     return lazyJson({ request, services }, value, revision, head);

@@ -6,7 +6,7 @@ import { utf8Encode } from "../../bytes/utf8.ts";
 import { errInternal, errWaitCanceled, isQuorateError } from "../../errors.ts";
 import type { ApiReply, ApiRequest, ReplySink } from "../exchange.ts";
 import { SinkWriter } from "../sink-writer.ts";
-import { isLarge, jsonSteps } from "./long-json.ts";
+import { Listing, isLarge, jsonSteps } from "./long-json.ts";
 import { problemOf } from "./problem.ts";
 import type { V1Services } from "./services.ts";
 
@@ -61,7 +61,7 @@ export interface ServerEvent {
   readonly event?: string;
   /** Revision from which a resumed stream continues. */
   readonly id?: number;
-  /** Sent as JSON. */
+  /** Sent as JSON. A `Listing` is emptied afterwards. */
   readonly data: unknown;
   /** For data that does not show it; see `isLarge`. */
   readonly isLarge?: boolean;
@@ -107,6 +107,7 @@ async function send(services: V1Services, sink: ReplySink, source: (signal: Abor
       await writer.write(utf8Encode(next.value));
     }
     isBusy = false;
+    if (event.data instanceof Listing) event.data.drop(); // it would be kept until the next event
   };
   ping();
   try {

@@ -1,0 +1,94 @@
+/** Members with a small heap, and more readers of a list than could each have a copy of it. */
+import { type IncomingMessage, get } from "node:http";
+import { expect, onTestFinished, test } from "vitest";
+import { startQuorate } from "../test/helpers/start-quorate.ts";
+import type { ServerProcess } from "../test/helpers/start-server.ts";
+
+const ENTRIES = 100;
+const TEXT = "x".repeat(4_000);
+/** With a copy each, they take 160 MB. */
+const READERS = 400;
+const EVENTS = { accept: "text/event-stream" };
+
+/** How an entry is added to each kind of list. */
+const ADD = {
+  config: (n: number) => ["PUT", `/k${n}`, JSON.stringify(TEXT)],
+  elections: () => ["POST", "?queue&ttl=1h", TEXT],
+  tasks: (n: number) => ["PUT", `/workers/${n}${"w".repeat(200)}?ttl=1h`, JSON.stringify({ note: "n".repeat(1_000) })],
+};
+
+async function started(): Promise<ServerProcess> {
+  const server = await startQuorate({ env: { NODE_OPTIONS: "--max-old-space-size=128" } });
+  onTestFinished(() => server.stop());
+  return server;
+}
+
+async function withList(kind: keyof typeof ADD, entries = ENTRIES): Promise<{ server: ServerProcess; url: string }> {
+  const server = await started();
+  const url = `${server.url}/v1/${kind}/a`;
+  for (let n = 0; n < entries; n++) {
+    const [method, rest, body] = ADD[kind](n) as [string, string, string];
+    const reply = await fetch(url + rest, { method, body, headers: { "content-type": "application/json" } });
+    expect(reply.ok, await reply.text()).toBe(true);
+  }
+  return { server, url };
+}
+
+/** Sends a request on a connection of its own. @returns the reply when it begins */
+function opened(url: string, headers: Record<string, string> = {}): Promise<IncomingMessage> {
+  return new Promise((resolve, reject) => {
+    const request = get(url, { headers, agent: false }, resolve).on("error", reject);
+    onTestFinished(() => void request.destroy());
+  });
+}
+
+/** Reads a stream until an event is complete. @returns its name */
+function firstEvent(reply: IncomingMessage): Promise<string> {
+  let text = "";
+  return new Promise((resolve, reject) => {
+    reply.on("error", reject).on("data", (piece: Buffer) => {
+      text = (text + piece.toString("latin1", 0, 40)).slice(0, 40);
+      if (piece.includes("\n\n")) resolve(/^event: (\w+)/.exec(text)![1]!);
+    });
+  });
+}
+
+const watchesOf = async ({ url }: ServerProcess): Promise<number> =>
+  Number(/^quorate_limit_used\{of="watches"\} (\d+)/m.exec(await (await fetch(`${url}/metrics`)).text())![1]);
+
+test("subscribers of a configuration share its values", async () => {
+  const { server, url } = await withList("config");
+  for (let n = 0; n < READERS; n++) expect(await firstEvent(await opened(url, EVENTS))).toBe("snapshot");
+  expect(await watchesOf(server)).toBeGreaterThanOrEqual(READERS - 1);
+  expect(server.output()).not.toContain("nearly used up");
+});
+
+test("those who wait for another leader do not keep the line", async () => {
+  const { server, url } = await withList("elections");
+  const { etag } = (await opened(url)).resume().headers;
+  for (let n = 0; n < READERS; n++) opened(`${url}?wait=55s`, { "if-none-match": etag! }).catch(() => {}); // ended with the test
+  await expect.poll(() => watchesOf(server), { timeout: 30_000 }).toBeGreaterThanOrEqual(READERS);
+  expect(server.output()).not.toContain("nearly used up");
+});
+
+test("all who ask for a list at the same moment get it", async () => {
+  const { server, url } = await withList("tasks", 3 * ENTRIES);
+  const read = async (): Promise<number> => {
+    let bytes = 0;
+    for await (const piece of await opened(url)) bytes += (piece as Buffer).length;
+    return bytes;
+  };
+  const sizes = await Promise.all(Array.from({ length: READERS }, read));
+  expect([new Set(sizes).size, sizes[0]! > 3 * ENTRIES * 1_000]).toEqual([1, true]);
+  expect(server.output()).not.toContain("nearly used up");
+});
+
+test("watches that keep more than their limit assumes are refused before the heap is used up", async () => {
+  const server = await started();
+  const key = "k".repeat(15_000);
+  let status = 200;
+  // The limit itself allows 4,369 of these.
+  for (let n = 0; n < 4_000 && status === 200; n++)
+    status = (await opened(`${server.url}/v2/keys/${n}${key}?wait=true`, { connection: "keep-alive" })).statusCode!;
+  expect([status, (await fetch(`${server.url}/v1/kv/a`)).status]).toEqual([429, 404]);
+});
