@@ -4,6 +4,7 @@ import { settle } from "../../../test/helpers/stream-call.ts";
 import type { ReplySink } from "../exchange.ts";
 import { PieceLine, UNKNOWN_BYTES } from "../piece-line.ts";
 import { EventShare, SHARE_CHARS } from "./event-share.ts";
+import { Listing } from "./long-json.ts";
 import type { V1Services } from "./services.ts";
 import { eventStream } from "./waiting.ts";
 
@@ -70,4 +71,17 @@ test("while a long text keeps a large piece and waits, only short ones begin", a
   pause.resolve();
   await Promise.all(all.map(async (piece) => piece));
   expect(begun).toEqual(["first", "short", "long"]);
+});
+
+test("a stream lets go of a list that it has sent, which its source keeps until the next event", async () => {
+  const services = { shares: { events: counted().share }, after: () => () => {}, monotonicMs: () => 0 } as unknown as V1Services;
+  const data = new Listing([1, 2], 1);
+  const { body } = eventStream(services, async function* () {
+    yield { data };
+  });
+  let text = "";
+  await new Promise<void>((end) => {
+    if (typeof body === "function") body({ write: (chunk) => ((text += chunk), true), onDrain: () => {}, onClose: () => {}, end });
+  });
+  expect([text, [...data.slices()]]).toEqual(["data: [1,2]\n\n", ["null"]]);
 });
