@@ -9,6 +9,7 @@ let notices: string[];
 const readers: string[] = [];
 let forced: number;
 let left: string;
+let watches = 0;
 let guard: MemoryGuard;
 const replica = { quotaBytes: QUOTA, store: { sizeInUseBytes: () => dataBytes, keyCount: () => 0 } };
 const collected = (heap: number): void => guard.collected({ heapBytes: heap * MIB, externalBytes: 0 });
@@ -23,6 +24,7 @@ beforeEach(() => {
     quotaBytes: QUOTA,
     replica,
     shed: () => readers.splice(0).length,
+    watches: () => watches,
     setHeapLeft: (now) => void (left = now),
     collect: () => void forced++,
     onNotice: (level, message) => void notices.push(`${level}: ${message}`),
@@ -101,5 +103,17 @@ test("watches are refused before writes are, and garbage is collected to see whe
   vi.advanceTimersByTime(2_000);
   expect([forced, after(100)]).toEqual([1, "enough"]);
   vi.advanceTimersByTime(3_600_000);
+  expect(forced).toBe(1);
+});
+
+test("after a long shortage, garbage is collected soon when most watches have ended", () => {
+  [dataBytes, watches] = [0, 100];
+  collected(380);
+  vi.advanceTimersByTime(130_000);
+  [forced, watches] = [0, 50];
+  vi.advanceTimersByTime(2_000);
+  expect(forced).toBe(0);
+  watches = 49;
+  vi.advanceTimersByTime(2_000);
   expect(forced).toBe(1);
 });

@@ -38,6 +38,8 @@ export interface MemoryGuardOptions {
   readonly shed: () => number;
   /** Called after each collection, to refuse further watches. */
   readonly setHeapLeft: (left: MemoryLeft) => void;
+  /** Number of open watches. */
+  readonly watches: () => number;
   /** Starts a full collection. Default: that of the runtime. */
   readonly collect?: () => void;
   readonly onNotice: (level: "info" | "warn", message: string, details: Record<string, unknown>) => void;
@@ -61,6 +63,8 @@ export class MemoryGuard {
   #isShortOfHeap = false;
   /** Set while one of them is true. */
   #nextLook: NodeJS.Timeout | null = null;
+  /** Those that were open at the last collection. */
+  #watches = 0;
   /** Whether the last collection has left the quota as it was. */
   #hasWaited = false;
 
@@ -81,6 +85,7 @@ export class MemoryGuard {
 
   /** Called after a full collection. */
   collected(live: LiveMemory): void {
+    this.#watches = this.#options.watches();
     this.#guardHeap(live);
     this.#guardQuota(live);
     const isAnyShort = this.#isShort || this.#isShortOfHeap;
@@ -130,13 +135,16 @@ export class MemoryGuard {
 
   /** @param ms null: not at all */
   #lookAgain(ms: number | null): void {
-    clearTimeout(this.#nextLook ?? undefined);
-    const look = (next: number): void => {
-      this.#lookAgain(Math.min(next, LOOK_MS_MAX));
+    clearInterval(this.#nextLook ?? undefined);
+    let waitedMs = 0;
+    const look = (dueMs: number): void => {
+      // When most watches have ended, there is probably enough memory again.
+      if ((waitedMs += FIRST_LOOK_MS) < dueMs && this.#options.watches() >= this.#watches / 2) return;
+      this.#lookAgain(Math.min(2 * dueMs, LOOK_MS_MAX));
       if (this.#poller === null) (this.#options.collect ?? collectGarbage)();
       else this.#poller.collect();
     };
-    this.#nextLook = ms === null ? null : setTimeout(look, ms, 2 * ms).unref();
+    this.#nextLook = ms === null ? null : setInterval(look, FIRST_LOOK_MS, ms).unref();
   }
 
   close(): void {

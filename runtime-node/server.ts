@@ -226,6 +226,7 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
   const guard = new MemoryGuard({
     memory,
     shed: () => [replyMemory, grpc, ...listeners].reduce((ended, one) => ended + (one?.shed() ?? 0), replica.store.shedWatchers?.() ?? 0),
+    watches: () => replica.usage.watches.used,
     setHeapLeft: (left) => replica.store.watchCount?.setMemoryLeft(left),
     ...(settings.namespaces === undefined ? { quotaBytes: quota, replica } : allStores(replica, quota, namespaceQuota)),
     onNotice,

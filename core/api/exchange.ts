@@ -53,7 +53,8 @@ export interface Credentials {
   readonly act?: { readonly method: string; readonly path: string } | undefined;
   /** Left out if the host does not know it. */
   readonly source?: RequestSource | undefined;
-  /** See `ApiRequest`. No password is checked for a client that has left. */
+  /** See `ApiRequest`. For a password that waits for its check. */
+  isGone?(): boolean;
   hasLeft?(): boolean;
 }
 

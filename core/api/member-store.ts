@@ -12,6 +12,7 @@ import { KeptKeys, LOOKS_AT_ONCE, LongRange } from "../store/mvcc/long-range.ts"
 import { ReadBudget } from "../store/mvcc/read-budget.ts";
 import { checkRange, checkTxn, isReadOnly } from "../store/mvcc/transaction.ts";
 import type { Pause } from "./lines.ts";
+import type { ListRead } from "./list-reads.ts";
 import { FREE_TURNS } from "./piece-line.ts";
 import type { ReplyMemory } from "./reply-memory.ts";
 import { type Asker, type ReadTurns, TURN_BYTES, inTurn, replyBytes } from "./read-turns.ts";
@@ -51,10 +52,15 @@ export interface MemberTxnOptions extends MemberReadOptions {
   readonly keepsPrevious?: boolean;
 }
 
-/** The first range of a read that returns all its keys. */
-function wholeListIn(request: RangeRequest | TxnRequest): RangeRequest | undefined {
+/** A page of at least so many keys counts as a list. */
+const LIST_LIMIT_MIN = 500;
+
+const entriesIn = ({ responses }: TxnResult): number => responses.reduce((sum, one) => sum + (one.op === "range" ? one.kvs.length : 0), 0);
+
+/** The first range of a read that may return very many keys. */
+function listIn(request: RangeRequest | TxnRequest): RangeRequest | undefined {
   const ranges = "success" in request ? request.success.filter((one) => one.op === "range") : [request];
-  return ranges.find(({ end, limit, countOnly }) => end !== "" && limit <= 0 && !countOnly);
+  return ranges.find(({ end, limit, countOnly }) => end !== "" && (limit <= 0 || limit >= LIST_LIMIT_MIN) && !countOnly);
 }
 
 export class MemberStore implements Store {
@@ -92,7 +98,9 @@ export class MemberStore implements Store {
         ? this.#readInSlices(found, bytesMax ?? Infinity, signal).then((all) => ({ ...all, revision }))
         : { ...found, revision };
     };
-    return this.#inTurn(request, signal, read, (found) => (found instanceof Promise ? TURN_BYTES : replyBytes([found.kvs])), asker);
+    const bytesOf = (found: ReturnType<typeof read>): number => (found instanceof Promise ? TURN_BYTES : replyBytes([found.kvs]));
+    const inItsTurn = () => this.#inTurn(request, signal, read, bytesOf, asker) as ReturnType<typeof read>;
+    return asker === undefined ? this.#asList(request, { signal, read: inItsTurn, entriesOf: ({ kvs }) => kvs.length }) : inItsTurn();
   }
 
   #inTurn<T>(
@@ -104,10 +112,19 @@ export class MemberStore implements Store {
   ): T | Promise<T> {
     const isLight = (): boolean => this.#member.store.isLight?.(request) !== false;
     const unlessGone = (): T => (signal?.throwIfAborted(), read());
-    const { turns, replyMemory } = this.#options;
-    const run = (): T | Promise<T> => inTurn(turns, { read: unlessGone, isLight, bytesOf, asker, heedsBacklog: asker !== undefined });
-    const list = asker === undefined ? wholeListIn(request) : undefined;
-    return list === undefined || replyMemory === undefined || isLight() ? run() : replyMemory.listReads.run(list.key, signal, run);
+    return inTurn(this.#options.turns, { read: unlessGone, isLight, bytesOf, asker, heedsBacklog: asker !== undefined });
+  }
+
+  /** Does a read at once, or as one of the few that may read a long list at a time. */
+  #asList<T>(request: RangeRequest | TxnRequest, read: Omit<ListRead<T>, "key">): T | Promise<T> {
+    const list = listIn(request);
+    return list === undefined || this.#member.store.isLight?.(request) !== false ? read.read() : this.readList({ ...read, key: list.key });
+  }
+
+  /** See `ListReads`. For callers that put a long list together from short ones. */
+  readList<T>(read: ListRead<T>): T | Promise<T> {
+    const { replyMemory, pause, turns } = this.#options;
+    return replyMemory === undefined ? read.read() : replyMemory.listReads.run(read, () => pause(turns));
   }
 
   /** A page takes long only at an earlier revision, at which many of the keys may not have existed. */
@@ -181,9 +198,12 @@ export class MemberStore implements Store {
       if (!serializable) await unlessAborted(this.#member.readBarrier(), signal);
       const { store } = this.#member;
       const read = (): TxnResult & AsOf => ({ ...store.readTxn(request), revision: store.revision });
-      try {
+      const inItsTurn = async (): Promise<TxnResult & AsOf> => {
         const result = await this.#inTurn(request, signal, read, (found) => replyBytes(listsOf(found)));
-        return leavesUnread || !isKnownToBeLong(listsOf(result)) ? result : await this.#withKeys(result, bytesMax, signal);
+        return leavesUnread || !isKnownToBeLong(listsOf(result)) ? result : this.#withKeys(result, bytesMax, signal);
+      };
+      try {
+        return await (leavesUnread ? inItsTurn() : this.#asList(request, { signal, read: inItsTurn, entriesOf: entriesIn }));
       } catch (error) {
         if (!isQuorateError(error) || error.reason !== "tooManyKeys" || unlimitedRanges(request) > 1) throw error;
         return searchInSlices(store, request, this.#options.pause, signal);

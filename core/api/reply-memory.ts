@@ -36,7 +36,7 @@ export class ReplyMemory {
   readonly pieces: PieceLine;
   /** The same for the long lists that recipes read, whose piece is all that was read so far. */
   readonly lists: PieceLine;
-  /** For all whole lists that recipes read. */
+  /** Limits how many recipes read the same list at a time. */
   readonly listReads: ListReads;
   /** Those that may need more, the oldest first. */
   readonly #growing = new Set<Holder>();

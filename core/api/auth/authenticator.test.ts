@@ -75,10 +75,17 @@ test("an address that guesses passwords keeps no other out, and is told when it 
   expect(checked.indexOf("pw")).toBe(3);
 });
 
-test("a password that waits is not checked if its client has left, or if it was just checked for another", async () => {
+test("a password that waits is not checked if its client is gone, or if it was just checked for another", async () => {
   const { ask, checked, finish } = await slowAuthenticator();
-  const all = [ask("pw"), ask("pw"), ask("left", { hasLeft: () => true }), ask("pw"), ask("pw"), ask("wrong")];
+  const all = [ask("pw"), ask("pw"), ask("gone", { isGone: () => true }), ask("pw"), ask("pw"), ask("wrong")];
   finish();
   expect(await Promise.all(all)).toEqual(["root", "root", "waitCanceled", "root", "root", ""]);
   expect(checked).toEqual(["pw", "pw", "wrong"]);
+});
+
+test("the password of a client that has probably left is checked last", async () => {
+  const { ask, checked, finish } = await slowAuthenticator();
+  const all = [ask("a"), ask("b"), ask("pw", { hasLeft: () => true }), ask("c"), ask("d"), ask("e")];
+  finish();
+  expect([(await Promise.all(all))[2], checked]).toEqual(["root", ["a", "b", "c", "d", "e", "pw"]]);
 });

@@ -10,21 +10,33 @@ const PASSWORDS_OF_ANY_ADDRESS = 8;
 
 export class PasswordLine {
   readonly #waiting = new Lines<() => void>();
+  /** Those whose clients have probably left. One may only have closed its side, so they are checked when nobody else waits. */
+  readonly #doubtful: (() => void)[] = [];
   #running = 0;
 
-  /** Does the work in its turn, unless its client has left by then. @throws QuorateError tooManyRequests, waitCanceled */
+  /** Does the work in its turn, unless its client is gone by then. @throws QuorateError tooManyRequests, waitCanceled */
   async run<T>(asker: Asker | undefined, work: () => Promise<T>): Promise<T> {
-    const mustWait = this.#running === AT_ONCE;
-    if (mustWait) await this.#untilTurn(asker);
+    if (this.#running === AT_ONCE) await this.#untilTurn(asker);
     else this.#running++;
     try {
-      if (mustWait && hasLeft(asker)) throw errWaitCanceled();
+      if (this.#waiting.size > 0 && asker?.isGone?.() !== true && hasLeft(asker)) await this.#giveWay();
+      if (asker?.isGone?.() === true) throw errWaitCanceled();
       return await work();
     } finally {
-      const next = this.#waiting.next();
-      if (next === undefined) this.#running--;
-      else next();
+      this.#handOn();
     }
+  }
+
+  #handOn(): void {
+    const next = this.#waiting.next() ?? this.#doubtful.shift();
+    if (next === undefined) this.#running--;
+    else next();
+  }
+
+  #giveWay(): Promise<void> {
+    if (this.#doubtful.length >= PASSWORDS_WAITING_MAX) throw errTooManyRequests();
+    this.#handOn();
+    return new Promise((resolve) => this.#doubtful.push(resolve));
   }
 
   #untilTurn(asker: Asker | undefined): Promise<void> {

@@ -4,6 +4,7 @@ import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
 import { errBadField, errKeyAbsent } from "../../errors.ts";
 import {
   type ConfigChange,
+  configPrefix,
   configSchema,
   newestConfig,
   publishConfig,
@@ -207,7 +208,7 @@ const list = operation({
       query.wait ?? 0,
       "no-cache",
       () => readConfig(context, namespace, { signal }),
-      (until) => subscribeConfig(context, namespace, { signal: until }),
+      configPrefix(namespace),
       (snapshot) => snapshotToJson(context, snapshot),
     );
   },

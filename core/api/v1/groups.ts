@@ -87,14 +87,7 @@ const view = operation({
     const { wait = 0, stableFor } = query;
     const { name } = params;
     if (wantsEvents(request)) return eventStream(services, (until) => events(context, name, stableFor, lastEventId(request), until));
-    return listReply(
-      call,
-      wait,
-      "no-cache",
-      () => readGroup(context, name, { signal }),
-      (until) => watchGroup(context, name, { signal: until }),
-      viewToJson,
-    );
+    return listReply(call, wait, "no-cache", () => readGroup(context, name, { signal }), groupPrefix(name), viewToJson);
   },
 });
 

@@ -80,9 +80,8 @@ const list = operation({
   },
   handle: (call) => {
     const { context, params: of, query, request, services, signal } = call;
-    const watch = (until: AbortSignal) => watchPool(context, of.name, { signal: until });
-    if (wantsEvents(request)) return eventStream(services, (until) => events(watch(until)));
-    return listReply(call, query.wait ?? 0, "no-cache", () => readPool(context, of.name, { signal }), watch, poolToJson);
+    if (wantsEvents(request)) return eventStream(services, (until) => events(watchPool(context, of.name, { signal: until })));
+    return listReply(call, query.wait ?? 0, "no-cache", () => readPool(context, of.name, { signal }), poolPrefix(of.name), poolToJson);
   },
 });
 

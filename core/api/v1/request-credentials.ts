@@ -38,6 +38,10 @@ export class RequestCredentials implements Credentials {
     return this.#request.source;
   }
 
+  isGone(): boolean {
+    return this.#request.isGone?.() === true;
+  }
+
   hasLeft(): boolean {
     return hasLeft(this.#request);
   }

@@ -3,13 +3,16 @@
  * can change it. Lists support ETags, long polls and event streams.
  */
 import * as z from "zod";
+import type { Bytes } from "../../bytes/bytes.ts";
 import { isQuorateError } from "../../errors.ts";
 import type { RecipeContext } from "../../recipes/client-port.ts";
 import { type LongestTtl, holdTtlSeconds } from "../../recipes/durations.ts";
+import { isCompacted } from "../../recipes/repeat.ts";
+import { keysUnder } from "../../recipes/requests.ts";
 import { type Entry, type RosterPlace, type Value, enroll, ownEntry, ownerOf, randomSecret, withdraw } from "../../recipes/roster.ts";
-import { CacheBudget, TextCache } from "../text-cache.ts";
 import { Session, renewOnce } from "../../recipes/session.ts";
 import type { ApiReply } from "../exchange.ts";
+import { CacheBudget, TextCache } from "../text-cache.ts";
 import { nameParam } from "./fields.ts";
 import { type Listing, listJson } from "./long-json.ts";
 import { type Call, type Operation, operation } from "./operation.ts";
@@ -131,31 +134,47 @@ interface Tagged {
 
 /**
  * Replies with the list if it differs from the client's copy. Otherwise waits for a change, and replies with 304 if there is none in time.
+ * @param prefix of the keys that the list is made of
  */
 export async function listReply<T extends Tagged>(
   call: Call<unknown, unknown, z.output<typeof listHeaders>>,
   waitMs: number,
   cacheControl: string,
   read: () => Promise<T>,
-  watch: (signal: AbortSignal) => AsyncIterable<T>,
+  prefix: Bytes,
   body: (list: T) => Listing | Promise<Listing>,
 ): Promise<ApiReply> {
-  const { headers, services, signal } = call;
+  const { context, headers, services, signal } = call;
   const reply = async (list: T): Promise<ApiReply> =>
     listJson(call, await body(list), list.revision, { etag: list.etag, "cache-control": cacheControl });
   const known = headers["if-none-match"];
-  // Only the tag is kept during the wait.
-  const now = await read().then<ApiReply | Tagged>((list) =>
-    known === list.etag || known === `W/${list.etag}` ? { etag: list.etag, revision: list.revision } : reply(list),
-  );
-  if ("status" in now) return now;
+  // Thousands may wait here, so only the tag is kept, and the list is read again when one of its keys has changed.
+  const look = (): Promise<ApiReply | Tagged> =>
+    read().then<ApiReply | Tagged>((list) =>
+      known === list.etag || known === `W/${list.etag}` ? { etag: list.etag, revision: list.revision } : reply(list),
+    );
+  const first = await look();
+  if ("status" in first) return first;
   const changed = await within(services, waitMs, signal, async (until) => {
-    for await (const list of watch(until)) if (list.etag !== now.etag) return list;
-    until.throwIfAborted();
-    return undefined;
+    let seen: ApiReply | Tagged = first;
+    while (!("status" in seen)) {
+      await untilChange(context, prefix, seen.revision, until);
+      seen = await look();
+    }
+    return seen;
   });
-  if (changed === undefined) return empty(304, now.revision, { etag: now.etag, "cache-control": cacheControl });
-  return reply(changed);
+  return changed ?? empty(304, first.revision, { etag: first.etag, "cache-control": cacheControl });
+}
+
+/** Waits until a key under the prefix may have changed after a revision. @throws the signal's reason */
+async function untilChange({ store }: RecipeContext, prefix: Bytes, after: number, signal: AbortSignal): Promise<void> {
+  signal.throwIfAborted();
+  try {
+    for await (const _ of store.watch({ ...keysUnder(prefix), startRevision: after + 1, signal })) return;
+  } catch (error) {
+    if (!isCompacted(error)) throw error;
+  }
+  signal.throwIfAborted();
 }
 
 /** Creates the operation that renews an entry without changing it. @param prefixOf returns the prefix for the entries of a name */

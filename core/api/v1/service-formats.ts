@@ -1,5 +1,6 @@
 /** Operations and formats for programs that find instances of services by themselves: see core/discovery. */
 import * as z from "zod";
+import { utf8Encode } from "../../bytes/utf8.ts";
 import { ENDPOINTS_TYPE, loadAssignments } from "../../discovery/envoy.ts";
 import type { Catalogue } from "../../discovery/instances.ts";
 import { memberTargets, serviceTargets } from "../../discovery/prometheus.ts";
@@ -7,13 +8,13 @@ import { traefikConfig } from "../../discovery/traefik.ts";
 import { errBadField } from "../../errors.ts";
 import type { RecipeContext } from "../../recipes/client-port.ts";
 import { tagOf } from "../../recipes/follow.ts";
-import { type ServiceCatalogue, listAllServices, listServices } from "../../recipes/services.ts";
+import { type ServiceCatalogue, type ServiceList, listAllServices, listServices } from "../../recipes/services.ts";
 import { inSlices } from "../../recipes/slices.ts";
 import { checkUser } from "../auth/before-proposing.ts";
 import { nameOf } from "../auth/caller.ts";
 import { callerOf } from "./dispatch.ts";
 import { Listing, listJson } from "./long-json.ts";
-import { type Operation, operation } from "./operation.ts";
+import { type Call, type Operation, operation } from "./operation.ts";
 import { json } from "./reply.ts";
 
 const FORMATS = ["prometheus", "traefik"] as const;
@@ -65,13 +66,19 @@ const members = operation({
   },
 });
 
+/** More short lists are a long one together. */
+const FEW_NAMES = 4;
+
 /** Reads only the services that are asked for, so that rights for these are enough. */
 async function listNamed(
-  context: RecipeContext,
+  { context, store, signal }: Pick<Call, "context" | "store" | "signal">,
   names: readonly string[],
-  signal: AbortSignal,
 ): Promise<Pick<ServiceCatalogue, "services" | "etag">> {
-  const lists = await Promise.all(names.map((name) => listServices(context, name, {}, { signal })));
+  const read = (): Promise<ServiceList[]> => Promise.all(names.map((name) => listServices(context, name, {}, { signal })));
+  const entriesOf = (all: ServiceList[]): number => all.reduce((sum, { instances }) => sum + instances.length, 0);
+  const lists = await (names.length <= FEW_NAMES
+    ? read()
+    : store.readList({ key: utf8Encode(`services ${names[0]}`), signal, read, entriesOf }));
   const services = new Map(lists.map(({ instances }, at) => [names[at]!, instances]));
   return { services, etag: tagOf(lists.flatMap(({ instances }) => instances)) };
 }
@@ -101,7 +108,7 @@ const endpoints = operation({
     const { body, context, signal } = call;
     const { resource_names: names = [], type_url: type = "" } = body;
     if (type !== "" && type !== ENDPOINTS_TYPE) throw errBadField("type_url", `type_url: only ${ENDPOINTS_TYPE} is served here`);
-    const { services, etag } = await (names.length === 0 ? listAllServices(context, {}, { signal }) : listNamed(context, names, signal));
+    const { services, etag } = await (names.length === 0 ? listAllServices(context, {}, { signal }) : listNamed(call, names));
     const resources = await inSlices(context.host, instanceCount(services), loadAssignments(services, names));
     return listJson(call, new Listing({ version_info: etag.slice(1, -1), type_url: ENDPOINTS_TYPE, resources }, SERVERS_DEPTH));
   },

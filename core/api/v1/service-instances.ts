@@ -218,7 +218,7 @@ const list = operation({
       wait,
       CACHE,
       () => listServices(context, params.name, filter, { signal }),
-      (until) => watchServices(context, params.name, filter, { signal: until }),
+      servicePrefix(params.name),
       format === undefined ? listToJson : ({ instances }) => writeAs(context, format, new Map([[params.name, instances]])),
     );
   },
