@@ -67,6 +67,14 @@ describe("requests", () => {
     expect(all.map(({ received }) => received.split("\r\n\r\n")[1])).toEqual(all.map((_none, n) => `GET ${n} `));
   });
 
+  test("one behind a large reply is answered, although its client has closed its side before it has read that", async () => {
+    await fixture.start();
+    const client = open();
+    client.socket.end(`GET /large?20000000 HTTP/1.1\r\n${HEAD}\r\nGET /echo?last HTTP/1.1\r\n${HEAD}\r\n`);
+    await client.untilEnded();
+    expect(client.received.slice(-9)).toBe("GET last ");
+  });
+
   test("a body arrives complete in one piece, in several, and in chunks", async () => {
     await fixture.start();
     const one = open().send(`POST /echo?a=1 HTTP/1.1\r\n${HEAD}Content-Length: 5\r\n\r\nhe\xfflo`);

@@ -106,7 +106,7 @@ export class RegularConnection implements Keeper {
   };
   readonly #end = (): void => {
     this.#hasEnded = true;
-    if (!this.#isBusy) this.socket.end();
+    if (!this.#isBusy && !this.#isBlocked) this.socket.end();
   };
 
   /** @param toServer passes the connection to Node's server. What was not handled has been put back */

@@ -51,6 +51,17 @@ test("a list is waited for by its ETag, and may be cached for a moment", async (
   expect(second.get("etag")).not.toBe(first.get("etag"));
 });
 
+test("a wait goes on after a change that its filter hides", async () => {
+  const watches = async (): Promise<string> => /^quorate_limit_used\{of="watches"\}.*/m.exec((await ask("GET", "/metrics")).text)![0];
+  const { headers: first } = await ask("GET", "/v1/services/zoned?zone=eu");
+  const before = await watches();
+  const waiting = ask("GET", "/v1/services/zoned?zone=eu&wait=20s", { headers: { "if-none-match": first.get("etag")! } });
+  await expect.poll(watches).not.toBe(before);
+  await enter("/v1/services/zoned/a", { address: "10.0.0.1", zone: "us" });
+  await enter("/v1/services/zoned/b", { address: "10.0.0.2", zone: "eu" });
+  expect(await waiting).toMatchObject({ status: 200, json: { instances: [{ id: "b" }] } });
+});
+
 test("a stream of services tells who comes, changes and leaves, and goes on where it was", async () => {
   await enter("/v1/services/web/a", { address: "10.0.0.1" });
   const told = await events("/v1/services/web", 4, async () => {
