@@ -66,7 +66,7 @@ export function contenders(program?: string): readonly [Contender, ...Contender[
   const clone = process.env["QUORATE_BENCH_BESIDE"];
   const theirs = clone === undefined ? etcd(program) : earlier(clone);
   const ours: Contender = process.env["QUORATE_BENCH_OURS"] === "etcd" ? { ...theirs, name: "quorate" } : quorate;
-  return program === undefined && etcdVersion() === undefined ? [ours] : [ours, theirs];
+  return clone === undefined && program === undefined && etcdVersion() === undefined ? [ours] : [ours, theirs];
 }
 
 /** Calls `work` with a running server of each contender, and stops them afterwards in any case. */
