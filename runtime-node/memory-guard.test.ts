@@ -99,7 +99,7 @@ test("while the quota is too low, garbage is collected to see whether it still i
 test("watches are refused before writes are, and garbage is collected to see whether they still have to be", () => {
   dataBytes = 0;
   const after = (heap: number): string => (collected(heap), left);
-  expect([after(330), after(350), after(380), notices]).toEqual(["enough", "little", "none", []]);
+  expect([after(330), after(360), after(380), notices]).toEqual(["enough", "little", "none", []]);
   vi.advanceTimersByTime(2_000);
   expect([forced, after(100)]).toEqual([1, "enough"]);
   vi.advanceTimersByTime(3_600_000);

@@ -20,7 +20,7 @@ import { HEAP_PART_MAX, type LiveMemory, type Memory, dataBytesMax, isUsedUp } f
 /** The quota is never lowered below this part of the data, because commands that free space need some themselves. */
 const DATA_PART_MIN = 0.9;
 /** From these parts of the heap on, further watches are refused. Above 0.8, V8 ends a process whose collections keep freeing little. */
-const LITTLE_HEAP_PART = 0.68;
+const LITTLE_HEAP_PART = 0.7; // below it, the poller counts garbage too
 const NO_HEAP_PART = 0.74;
 /** Memory that is taken for longer is not expected back. */
 const PASSING_MS = 30_000;

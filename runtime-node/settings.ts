@@ -224,7 +224,7 @@ const SETTINGS = {
     "max-watches": whole(1, BYTES_MAX)
       .default(1_000_000)
       .describe(
-        "Watches on this member. With little memory, the limit is lower: one for each 4 KiB, or 2 KiB of heap. A watch counts once more for each KiB of its key. Further ones are also refused while more than two thirds of the heap are in use.",
+        "Watches on this member. With little memory, the limit is lower: one for each 4 KiB, or 2 KiB of heap. A watch counts once more for each KiB of its key. Further ones are also refused while more than 70 % of the heap is in use.",
       ),
     "max-connections": whole(0, 1_000_000)
       .default(0)
