@@ -66,9 +66,12 @@ function listIn(request: RangeRequest | TxnRequest): RangeRequest | undefined {
 export class MemberStore implements Store {
   readonly #member: Member;
   readonly #options: MemberStoreOptions;
+  readonly #isForReader: boolean;
 
-  constructor(member: Member, options: MemberStoreOptions) {
+  /** @param isForReader whether its request changes nothing, so that its lists may wait behind replies. Those of a write never do */
+  constructor(member: Member, options: MemberStoreOptions, isForReader = false) {
     this.#member = member;
+    this.#isForReader = isForReader;
     this.#options = options;
   }
 
@@ -117,7 +120,7 @@ export class MemberStore implements Store {
 
   /** Does a read at once, or as one of the few that may read a long list at a time. */
   #asList<T>(request: RangeRequest | TxnRequest, read: Omit<ListRead<T>, "key">): T | Promise<T> {
-    const list = listIn(request);
+    const list = this.#isForReader ? listIn(request) : undefined;
     return list === undefined || this.#member.store.isLight?.(request) !== false ? read.read() : this.readList({ ...read, key: list.key });
   }
 

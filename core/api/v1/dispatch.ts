@@ -168,10 +168,11 @@ export class Dispatcher {
    * The store for an operation, guarded if the request has a `Quorate-Guard` that the operation does not handle itself.
    * @throws QuorateError badField
    */
-  #storeFor({ method, tag, headers: own }: Operation, request: ApiRequest, member: Member): MemberStore {
+  #storeFor({ method, path, tag, headers: own }: Operation, request: ApiRequest, member: Member): MemberStore {
     const guard = method === "GET" ? undefined : request.header(GUARD);
+    const isReader = method === "GET" || path === "/v3/discovery:endpoints"; // Envoy reads with POST
     const options = tag === "txn" ? this.#services : this.#recipeOptions;
-    if (guard === undefined || (own !== undefined && GUARD in own.shape)) return new MemberStore(member, options);
+    if (guard === undefined || (own !== undefined && GUARD in own.shape)) return new MemberStore(member, options, isReader);
     if (UNGUARDED.has(tag)) throw errBadField(GUARD, `${GUARD}: is not supported for leases and tokens`);
     return new GuardedStore(member, options, guard);
   }
