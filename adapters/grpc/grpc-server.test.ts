@@ -541,6 +541,16 @@ describe("a watch", () => {
 });
 
 describe("hasleader", () => {
+  test("a watch that reconnects during an election is opened", async () => {
+    await grpc.close();
+    listener.close();
+    await start({ electionTimeoutMs: 3_600_000 });
+    member.leaderless = true;
+    const call = open().call("/etcdserverpb.Watch/Watch", { hasleader: "true" });
+    call.send(grpcMessage(watchOf("k")));
+    expect(await Promise.race([call.until(1).then(() => "opened"), call.outcome])).toBe("opened");
+  });
+
   test("a call that requires a leader is refused without one, and ends when there has been none for long", async () => {
     const client = open();
     const call = client.call("/etcdserverpb.Watch/Watch", { hasleader: "true" });

@@ -62,6 +62,7 @@ const SHED_BYTES = 64 * 1024;
 const DEADLINE_CHECK_MS = 50;
 /** Number of election timeouts without a leader after which calls that require one end, as in etcd. */
 const LEADERLESS_MAX = 3;
+const WATCH_PATH = "/etcdserverpb.Watch/Watch";
 /** Clients of etcd name the release of their API. Anybody can send other names, so their number is limited. */
 const CLIENT_VERSIONS_MAX = 16;
 const UNKNOWN_VERSION = "unknown";
@@ -284,7 +285,9 @@ export class GrpcServer {
       this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, call.deadlineMs);
     }
     if (call.header("hasleader") === "true") {
-      if (this.#options.member.status().leaderId === "0") {
+      // Followers notice a dead leader just when its watchers reconnect, and etcd's clients give up a watch that is refused.
+      const mayWait = call.head.path === WATCH_PATH && this.#leaderless < LEADERLESS_MAX;
+      if (this.#options.member.status().leaderId === "0" && !mayWait) {
         call.fail(errNoLeader());
         return false;
       }
