@@ -143,7 +143,7 @@ export async function electionState(context: RecipeContext, name: string, option
   return { leader, line: rest, revision };
 }
 
-/** Reads only the leader, which takes no longer with a long line. */
+/** Reads only the leader, without the values of those who wait. */
 export async function electionLeader(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<Observation> {
   const first = readOf(keysUnder(prefixOf(KIND, name)), { sortTarget: "create", sortOrder: "ascend", limit: 1 });
   const { kvs, revision } = await readKeys(context, first, options);
