@@ -104,6 +104,7 @@ const look = operation({
 async function poll(call: Call<z.output<typeof namedParams>, { wait?: number | undefined }, { "if-none-match"?: string | undefined }>) {
   const { context, params, query, headers, services } = call;
   const known = headers["if-none-match"];
+  if (known === undefined) return stateReply(call, await electionState(context, params.name, { signal: call.signal }));
   // The line is read only for a reply, since thousands may wait here.
   const unlessKnown = async (seen: Observation): Promise<ElectionState | undefined> => {
     if (etagIn(seen) === known) return undefined;
@@ -121,7 +122,7 @@ async function poll(call: Call<z.output<typeof namedParams>, { wait?: number | u
       signal.throwIfAborted();
       return undefined;
     }));
-  return changed === undefined ? empty(304, before.revision, { etag: known! }) : stateReply(call, changed);
+  return changed === undefined ? empty(304, before.revision, { etag: known }) : stateReply(call, changed);
 }
 
 async function* observations(context: RecipeContext, name: string, signal: AbortSignal): AsyncGenerator<ServerEvent> {
