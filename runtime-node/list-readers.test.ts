@@ -12,8 +12,8 @@ const EVENTS = { accept: "text/event-stream" };
 
 /** How an entry is added to each kind of list. */
 const ADD = {
-  config: (n: number) => ["PUT", `/k${n}`, JSON.stringify(TEXT)],
   elections: () => ["POST", "?queue&ttl=1h", TEXT],
+  groups: (n: number) => ["PUT", `/m${n}?ttl=1h`, JSON.stringify({ text: TEXT })],
   tasks: (n: number) => ["PUT", `/workers/${n}${"w".repeat(200)}?ttl=1h`, JSON.stringify({ note: "n".repeat(1_000) })],
 };
 
@@ -56,9 +56,22 @@ function firstEvent(reply: IncomingMessage): Promise<string> {
 const watchesOf = async ({ url }: ServerProcess): Promise<number> =>
   Number(/^quorate_limit_used\{of="watches"\} (\d+)/m.exec(await (await fetch(`${url}/metrics`)).text())![1]);
 
-test("subscribers of a configuration share its values", async () => {
-  const { server, url } = await withList("config");
-  for (let n = 0; n < READERS; n++) expect(await firstEvent(await opened(url, EVENTS))).toBe("snapshot");
+test.each(["", "?conflate"])("subscribers of a configuration%s do not keep the values that they were sent", async (query) => {
+  const server = await started();
+  const url = `${server.url}/v1/config/a`;
+  // More than their readers could share. A copy takes about 6 MB.
+  for (let part = 0; part < 101; part++) {
+    const set = Object.fromEntries(Array.from({ length: 100 }, (_, n) => [`k${part}-${n}`, "x".repeat(400)]));
+    expect((await fetch(url, { method: "PATCH", body: JSON.stringify({ set }) })).status).toBe(200);
+  }
+  for (let n = 0; n < 30; n++) expect(await firstEvent(await opened(url + query, EVENTS))).toBe("snapshot");
+  expect(await watchesOf(server)).toBeGreaterThanOrEqual(29);
+  expect(server.output()).not.toContain("nearly used up");
+});
+
+test("followers of a group share its entries", async () => {
+  const { server, url } = await withList("groups");
+  for (let n = 0; n < READERS; n++) await firstEvent(await opened(url, EVENTS));
   expect(await watchesOf(server)).toBeGreaterThanOrEqual(READERS - 1);
   expect(server.output()).not.toContain("nearly used up");
 });

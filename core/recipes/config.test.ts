@@ -10,6 +10,7 @@ import {
   newestConfig,
   publishConfig,
   readConfig,
+  readConfigEntry,
   rollBackConfig,
   setConfigSchema,
   subscribeConfig,
@@ -39,6 +40,21 @@ function subscribed(client = lab.client(), options = {}): ConfigStep[] {
   })();
   return steps;
 }
+
+test("a single value is read without the others", async () => {
+  const revision = await publish({ a: "1", b: "2", c: "3" });
+  const { host, store } = context();
+  let keysRead = 0;
+  const counting = overlay(store, {
+    range: async (request, options) => {
+      const found = await store.range(request, options);
+      keysRead += found.kvs.length;
+      return found;
+    },
+  });
+  const { entry } = await lab.run(readConfigEntry({ host, store: counting }, "app", "b"));
+  expect([entry, keysRead]).toEqual([{ value: "2", revision }, 1]);
+});
 
 describe("publishing", () => {
   test("several values makes one revision, which subscribers see as a whole", async () => {

@@ -203,6 +203,22 @@ export async function readConfig(
   return snapshotOf(await inSlices(context.host, kvs.length, entriesIn(prefix, kvs)), revision);
 }
 
+/** Reads one value, as it is or was. @throws QuorateError `compacted` if that history is gone */
+export async function readConfigEntry(
+  context: RecipeContext,
+  namespace: string,
+  key: string,
+  { revision: at = 0, ...options }: ReadOptions & { readonly revision?: number | undefined } = {},
+): Promise<AsOf & { readonly entry: ConfigEntry | undefined }> {
+  // Other names have several spellings as keys, and whoever writes them with etcdctl may have chosen any.
+  if (!/^[\w-][\w.-]{0,255}$/.test(key)) {
+    const { entries, revision } = await readConfig(context, namespace, { ...options, revision: at });
+    return { entry: entries.get(key), revision };
+  }
+  const { kvs, revision } = await readKeys(context, readOf(oneKey(ascii(configPrefix(namespace) + key)), { revision: at }), options);
+  return { entry: kvs[0] && { value: kvs[0].value, revision: kvs[0].modRevision }, revision: at || revision };
+}
+
 /**
  * Yields a namespace, now and after each change. No change is skipped. If the history that it needs has been compacted, it yields a
  * `reset`. An older state never follows a newer one. Ends without an error when the signal fires.
@@ -421,8 +437,8 @@ function* entriesIn(prefix: Bytes, kvs: readonly (KeyValue & { config?: ConfigEn
   return entries;
 }
 
-/** undefined for keys that are not values. */
-function keyIn(prefix: Bytes, key: Bytes): string | undefined {
+/** The name of the value in a key of a namespace; undefined for keys that are not values. */
+export function keyIn(prefix: Bytes, key: Bytes): string | undefined {
   const segment = key.slice(prefix.length) as Bytes;
   return segment === SCHEMA || segment === "" || segment.includes("/") ? undefined : nameOfSegment(segment);
 }

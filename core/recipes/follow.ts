@@ -83,11 +83,12 @@ export async function* follow(
 }
 
 /** The revision has been compacted, or this store never had it. */
-function isHistoryGone(error: unknown): boolean {
+export function isHistoryGone(error: unknown): boolean {
   return isCompacted(error) || isReason(error, "futureRevision");
 }
 
-function* byRevision(events: readonly WatchEvent[]): Generator<Followed> {
+/** Divides the events of a watch by their revisions. */
+export function* byRevision(events: readonly WatchEvent[]): Generator<Followed> {
   for (let from = 0, to = 0; from < events.length; from = to) {
     const revision = events[from]!.kv.modRevision;
     while (to < events.length && events[to]!.kv.modRevision === revision) to++;

@@ -2,7 +2,7 @@
 import type { Bytes } from "../../bytes/bytes.ts";
 import { utf8Decode } from "../../bytes/utf8.ts";
 import type { RecipeContext } from "../../recipes/client-port.ts";
-import type { ConfigSnapshot, ConfigStep } from "../../recipes/config.ts";
+import type { ConfigSnapshot } from "../../recipes/config.ts";
 import { type Sliced, converted, inSlices } from "../../recipes/slices.ts";
 import { isJson } from "./json-body.ts";
 import { membersOf } from "./json-members.ts";
@@ -31,8 +31,7 @@ export function snapshotToJson({ host }: RecipeContext, { revision, entries }: C
 }
 
 /** The values that a revision has set, and the keys that it has deleted. */
-export function changeToJson({ host }: RecipeContext, { revision, changes }: ConfigStep): Promise<Listing> {
-  const all = changes === "reset" ? new Map<string, null>() : changes;
+export function changeToJson({ host }: RecipeContext, revision: number, all: ReadonlyMap<string, Bytes | null>): Promise<Listing> {
   const convert = function* (): Sliced<Listing> {
     const deleted = yield* converted(all, ([key, value]) => (value === null ? key : undefined));
     return new Listing({ revision, ...(yield* valuesOf(all, (value) => value)), deleted }, 2);

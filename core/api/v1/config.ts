@@ -6,18 +6,18 @@ import {
   type ConfigChange,
   configPrefix,
   configSchema,
-  newestConfig,
   publishConfig,
   readConfig,
+  readConfigEntry,
   rollBackConfig,
   setConfigSchema,
-  subscribeConfig,
 } from "../../recipes/config.ts";
 import type { AsOf, RecipeContext } from "../../recipes/client-port.ts";
 import { inSlices } from "../../recipes/slices.ts";
 import { type Rollout, acknowledgeConfig, configRollout, isRolledOut, whenRolledOut } from "../../recipes/rollout.ts";
 import { inTurn } from "../read-turns.ts";
-import { ENTRY_BYTES, changeToJson, snapshotToJson, valuesToSet } from "./config-json.ts";
+import { ENTRY_BYTES, snapshotToJson, valuesToSet } from "./config-json.ts";
+import { configEvents, newestConfigEvents } from "./config-streams.ts";
 import { conditionHeaders, idempotencyKey, revisionIn } from "./conditions.ts";
 import { isJson, textOf, withoutMark } from "./json-body.ts";
 import { flagParam, nameParam, objectField, objectOf, revisionParam, ttlParam, waitParam } from "./fields.ts";
@@ -26,7 +26,7 @@ import { BYTES, type Call, type Operation, operation } from "./operation.ts";
 import { bytes, empty, etagOf, json } from "./reply.ts";
 import { listHeaders, listReply } from "./rosters.ts";
 import { withSchemaCheck } from "./schema-checks.ts";
-import { type ServerEvent, eventStream, lastEventId, wantsEvents } from "./waiting.ts";
+import { eventStream, lastEventId, wantsEvents } from "./waiting.ts";
 import { base64Field } from "./wire.ts";
 
 const params = z.object({ namespace: nameParam });
@@ -152,8 +152,7 @@ const get = operation({
   }),
   replies: { 200: { description: "The value.", schema: z.unknown(), bytes: true, headers: { etag: "Revision of the last change." } } },
   handle: async ({ params: { namespace, key }, query, context, signal }) => {
-    const { entries, revision } = await readConfig(context, namespace, { revision: query.revision, signal });
-    const entry = entries.get(key);
+    const { entry, revision } = await readConfigEntry(context, namespace, key, { revision: query.revision, signal });
     if (entry === undefined) throw errKeyAbsent();
     const isInJson = await inSlices(context.host, entry.value.length / ENTRY_BYTES, isJson(utf8Decode(entry.value)));
     const type = isInJson ? "application/json" : "application/octet-stream";
@@ -195,9 +194,10 @@ const list = operation({
     } = call;
     const after = lastEventId(request);
     if (wantsEvents(request)) {
-      return eventStream(services, (until) =>
-        query.conflate ? newest(context, namespace, until) : events(context, namespace, after, until),
-      );
+      return eventStream(services, (until) => {
+        const stream = { context, namespace, signal: until };
+        return query.conflate ? newestConfigEvents(stream) : configEvents(stream, after);
+      });
     }
     if (query.revision !== undefined) {
       const then = await readConfig(context, namespace, { revision: query.revision, signal });
@@ -213,28 +213,6 @@ const list = operation({
     );
   },
 });
-
-async function* events(
-  context: RecipeContext,
-  namespace: string,
-  after: number | undefined,
-  signal: AbortSignal,
-): AsyncGenerator<ServerEvent> {
-  let isFirst = after === undefined;
-  for await (const step of subscribeConfig(context, namespace, { after, signal })) {
-    const event = step.changes !== "reset" ? "change" : isFirst ? "snapshot" : "reset";
-    yield { event, id: step.revision, data: await (event === "change" ? changeToJson : snapshotToJson)(context, step) };
-    isFirst = false;
-  }
-}
-
-async function* newest(context: RecipeContext, namespace: string, signal: AbortSignal): AsyncGenerator<ServerEvent> {
-  let event = "snapshot";
-  for await (const snapshot of newestConfig(context, namespace, { signal })) {
-    yield { event, id: snapshot.revision, data: await snapshotToJson(context, snapshot) };
-    event = "reset";
-  }
-}
 
 const SCHEMA_PATH = "/v1/config/{namespace}/.schema";
 

@@ -167,7 +167,7 @@ export async function listReply<T extends Tagged>(
 }
 
 /** Waits until a key under the prefix may have changed after a revision. @throws the signal's reason */
-async function untilChange({ store }: RecipeContext, prefix: Bytes, after: number, signal: AbortSignal): Promise<void> {
+export async function untilChange({ store }: RecipeContext, prefix: Bytes, after: number, signal: AbortSignal): Promise<void> {
   signal.throwIfAborted();
   try {
     for await (const _ of store.watch({ ...keysUnder(prefix), startRevision: after + 1, signal })) return;
