@@ -40,7 +40,8 @@ test("there is room for more data until the heap or the memory is nearly full", 
 
 test.each([
   [512, 259, [131_072, 131_072, 32_768]],
-  [16_384, 128, [262_144, 65_536, 16_384]],
+  [16_384, 128, [162_529, 65_536, 16_384]],
+  [16_384, 48, [10_000, 24_576, 6_144]],
 ])("with %d MiB and a heap of %d, the limits of leases, watches and calls are %j", (total, heap, expected) => {
   const { leases, items, calls } = sharesOf({ totalBytes: total * MIB, heapBytes: heap * MIB });
   expect([leases, items, calls]).toEqual(expected);

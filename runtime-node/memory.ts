@@ -39,8 +39,9 @@ const LOG_PART = 1 / 8;
 const ITEM_BYTES = 4096;
 /** The same for calls over HTTP/2. */
 const CALL_BYTES = 16 * 1024;
-/** Leases are smaller than watches, so a heap that was made small has room for more of them. */
-const LEASE_HEAP_BYTES = 512;
+/** Leases are smaller than watches, so a heap that was made small has room for more of them. With a reserve for listing them, and for a start. */
+const LEASE_HEAP_BYTES = 320;
+const LEASES_MIN = 10_000;
 /** Above it, other resources are used up first. */
 const CALLS_MAX = 1_000_000;
 /** The same for connections. One takes 3 to 12 KiB. With TLS it takes 50 KiB, and 110 KiB after a large request. */
@@ -112,14 +113,15 @@ function chosenHeapBytes(): number {
 /** Divides the memory of a process. */
 export function sharesOf({ totalBytes, heapBytes }: Memory): MemoryShares {
   const logBytes = Math.min(SNAPSHOT_LOG_BYTES, Math.floor(totalBytes * LOG_PART));
-  const inHeap = (heapBytes * HEAP_PART - OWN_HEAP_BYTES) / HEAP_PER_BYTE;
+  const freeHeapBytes = heapBytes * HEAP_PART - OWN_HEAP_BYTES;
+  const inHeap = freeHeapBytes / HEAP_PER_BYTE;
   const inAll = (totalBytes * TOTAL_PART - OWN_BYTES - logBytes) / BYTES_PER_BYTE / COPIES;
   const dataBytes = Math.floor(Math.min(inHeap, inAll));
   const forClients = Math.min(totalBytes, 2 * heapBytes); // by default, the heap is half of a small machine
   return {
     dataBytes: Math.max(DATA_BYTES_MIN, Math.min(DATA_BYTES_MAX, dataBytes)),
     logBytes,
-    leases: Math.floor(Math.min(totalBytes / ITEM_BYTES, heapBytes / LEASE_HEAP_BYTES)),
+    leases: Math.floor(Math.min(totalBytes / ITEM_BYTES, Math.max(LEASES_MIN, freeHeapBytes / LEASE_HEAP_BYTES))),
     authBytes: Math.min(AUTH_BYTES_MAX, Math.floor(forClients * AUTH_PART)),
     items: Math.floor(forClients / ITEM_BYTES),
     calls: Math.min(CALLS_MAX, Math.floor(forClients / CALL_BYTES)),
