@@ -204,6 +204,8 @@ export interface KeyList extends Iterable<KeyValue> {
   readonly bytes?: number | undefined;
   /** @internal Does in steps what would otherwise be done before the first key is returned. */
   prepare?(): Steps;
+  /** @internal The same keys, whose values need only have the right lengths. */
+  sized?(): Iterable<KeyValue>;
 }
 
 export interface PutResult {

@@ -83,6 +83,9 @@ export interface DeletedKeys {
 /** What can be read of a version without its value. */
 export type VersionHead = Pick<KeyValue, "createRevision" | "modRevision" | "version" | "lease">;
 
+/** true: the values are not needed, and a store may leave them out. `sized`: it may return any others of the same lengths. */
+export type WithoutValues = boolean | "sized";
+
 export interface ScanOptions {
   /** Default: the latest state, including pending writes. */
   readonly revision?: number;
@@ -93,8 +96,7 @@ export interface ScanOptions {
    * them follow each other. Default: it returns none.
    */
   readonly looksMax?: number;
-  /** The values are not needed, and a store may leave them out. */
-  readonly keysOnly?: boolean;
+  readonly keysOnly?: WithoutValues;
 }
 
 /** The state at one revision, for a reader that takes long. */
@@ -105,8 +107,8 @@ export interface HeldRevision {
    * @throws QuorateError compacted, only after `release`, or after the whole state was replaced
    */
   scan(range: KeyRange, options?: Omit<ScanOptions, "revision">): Iterable<KeyValue>;
-  /** Like `scan` of one key. Left out by stores in which that saves no time. @param keyOnly the value is not needed */
-  get?(key: Bytes, keyOnly?: boolean): KeyValue | undefined;
+  /** Like `scan` of one key. Left out by stores in which that saves no time. */
+  get?(key: Bytes, keyOnly?: WithoutValues): KeyValue | undefined;
   /** Counts the existing keys of a range in steps. Writes between them change nothing. */
   count(range: KeyRange): Generator<void, number, void>;
   /** Tells the store how many keys a range has, because the reader of the next page needs it. */

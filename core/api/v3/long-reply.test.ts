@@ -1,8 +1,9 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { LocalMember } from "../../../test/helpers/local-member.ts";
 import { localV3 } from "../../../test/helpers/local-v3.ts";
 import { type Bytes, EMPTY, ascii } from "../../bytes/bytes.ts";
 import type { Operation } from "../../store/command.ts";
+import * as sharedValues from "../../store/mvcc/shared-values.ts";
 import { jsonDecoder, jsonEncoder } from "./json-codec.ts";
 import { LongReply } from "./long-reply.ts";
 import * as m from "./messages.ts";
@@ -124,6 +125,23 @@ describe("a long reply has the same bytes as if it were made at once", () => {
     );
     expect([deleted, prevKvs.length]).toEqual([KEYS, KEYS]);
   });
+});
+
+test.each([
+  ["only reads", []],
+  ["writes", [{ ...m.REQUEST_OP.defaults, requestPut: { ...m.PUT_REQUEST.defaults, key: ascii("a") } }]],
+])("a transaction that %s is refused without reading its values if its reply is too large", async (_, first) => {
+  const member = await filled();
+  const put = { op: "put", lease: "0", prevKv: false, ignoreValue: false, ignoreLease: false } as const;
+  const success = Array.from({ length: 30 }, (__, at) => ({ ...put, key: ascii(`m${at}`), value: ascii(`${at}`.padEnd(1_000_000)) }));
+  await member.propose({ kind: "txn", compare: [], success, failure: [] });
+  const range = { ...m.REQUEST_OP.defaults, requestRange: { ...ALL, key: ascii("m"), rangeEnd: ascii("n") } };
+  const reads = vi.spyOn(sharedValues, "sharedValue");
+  onTestFinished(() => reads.mockRestore());
+  const refused = replyOf(member, "Txn", { ...m.TXN_REQUEST.defaults, success: [...first, ...Array.from({ length: 127 }, () => range)] });
+  // Just above the limit: the other ranges were not looked at.
+  await expect(refused).rejects.toThrow(/larger than max \(216\d{7} vs/);
+  expect(reads.mock.calls.length).toBeLessThan(30);
 });
 
 test("a reply that nobody waits for is given up, and history can be deleted", async () => {

@@ -277,7 +277,11 @@ class TxnMessage implements LongMessage {
   }
 
   *prepare(): Steps {
-    for (const response of this.#responses) yield* response.prepare();
+    let bytes = 0;
+    for (const response of this.#responses) {
+      yield* response.prepare();
+      if ((bytes += response.bytes) > REPLY_BYTES_MAX) return; // it is refused, whatever the others have
+    }
     if (this.#responses.length > 0) yield; // there may be thousands of transactions whose responses need no step
   }
 

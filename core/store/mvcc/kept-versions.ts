@@ -4,6 +4,7 @@
  */
 import { assert } from "../../invariant.ts";
 import type { KeyList, KeyValue, Steps } from "../command.ts";
+import type { WithoutValues } from "../version-store-port.ts";
 import type { Places } from "./place-runs.ts";
 import { withoutValue } from "./range-request.ts";
 import { type Rank, type Ranked, type Sorting, firstInOrder } from "./sorted-keys.ts";
@@ -78,13 +79,20 @@ export class KeptVersions implements KeyList {
     return at;
   }
 
-  *[Symbol.iterator](): Generator<KeyValue, void, void> {
-    for (const _ of this.prepare());
-    for (const place of this.#places) yield this.#keysOnly ? withoutValue(this.#read(place)) : this.#read(place);
+  [Symbol.iterator](): Generator<KeyValue, void, void> {
+    return this.#read(this.#keysOnly);
   }
 
-  #read(place: Place): KeyValue {
-    return versionAt(this.#blockOf(place), (place & POSITION_MASK) << 1, undefined, this.#keysOnly);
+  sized(): Iterable<KeyValue> {
+    return this.#read(this.#keysOnly || "sized");
+  }
+
+  *#read(keysOnly: WithoutValues): Generator<KeyValue, void, void> {
+    for (const _ of this.prepare());
+    for (const place of this.#places) {
+      const kv = versionAt(this.#blockOf(place), (place & POSITION_MASK) << 1, undefined, keysOnly);
+      yield keysOnly === true ? withoutValue(kv) : kv;
+    }
   }
 
   #blockOf(place: Place): Block {

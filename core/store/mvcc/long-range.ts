@@ -7,7 +7,7 @@
 import { type Bytes, EMPTY, ZERO, successor } from "../../bytes/bytes.ts";
 import { assert, must } from "../../invariant.ts";
 import type { KeyList, KeyRange, KeyValue, RangeRequest, Steps } from "../command.ts";
-import type { HeldRevision, VersionStore } from "../version-store-port.ts";
+import type { HeldRevision, VersionStore, WithoutValues } from "../version-store-port.ts";
 import { type RangePlan, isFiltered, limitOf, passes, planOf, restOf, withoutValue } from "./range-request.ts";
 import { ReadBudget } from "./read-budget.ts";
 import { RANKS, type Ranked, firstInOrder } from "./sorted-keys.ts";
@@ -30,7 +30,7 @@ const BYTES_AT_ONCE = 4 * 1024 * 1024;
 /** For a read that is carried out in slices if it does not suffice. */
 export const atOnce = (): ReadBudget => new ReadBudget(BYTES_AT_ONCE, LOOKS_AT_ONCE);
 
-/** Adds up a property of the keys of a list. */
+/** Adds up a property of the keys of a list. Of a value, it may only use the length. */
 export type SizeOf = (kv: KeyValue) => number;
 
 /** A list of keys that is read in slices. */
@@ -58,7 +58,7 @@ export class KeptKeys implements LongList {
 
   *prepare(sizeOf: SizeOf): Steps {
     yield* this.#kvs.prepare?.() ?? [];
-    for (const slice of slicesOf(this.#kvs, this.#limits.looks, this.#limits.bytesSeen)) {
+    for (const slice of slicesOf(this.#kvs.sized?.() ?? this.#kvs, this.#limits.looks, this.#limits.bytesSeen)) {
       for (const kv of slice) this.size += sizeOf(kv);
       yield;
     }
@@ -105,7 +105,7 @@ export class LongRange implements LongList {
     if (order !== null) return yield* this.#sort(sizeOf);
     let found = 0;
     let last: KeyValue | undefined;
-    for (const slice of this.#passing(request.keysOnly)) {
+    for (const slice of this.#passing(request.keysOnly || "sized")) {
       for (const kv of slice) {
         if (++found > limit) break;
         last = kv;
@@ -131,14 +131,15 @@ export class LongRange implements LongList {
     };
     const names = yield* firstInOrder(named(this.#passing(sortTarget !== "value")), { sortOrder, limit: limitOf(this.#request) });
     this.#found(found);
-    this.#sorted = new KeptKeys({ length: names.length, [Symbol.iterator]: () => this.#read(names) }, this.#limits);
+    const read = (sized: false | "sized"): Generator<KeyValue, void, void> => this.#read(names, this.#request.keysOnly || sized);
+    this.#sorted = new KeptKeys({ length: names.length, [Symbol.iterator]: () => read(false), sized: () => read("sized") }, this.#limits);
     yield* this.#sorted.prepare(sizeOf);
     this.size = this.#sorted.size;
   }
 
   /** Reads keys again that were found before. */
-  *#read(names: readonly Bytes[]): Generator<KeyValue, void, void> {
-    for (const key of names) yield this.#shown(foundAgain(this.#held, key, this.#request.keysOnly));
+  *#read(names: readonly Bytes[], keysOnly: WithoutValues): Generator<KeyValue, void, void> {
+    for (const key of names) yield this.#shown(foundAgain(this.#held, key, keysOnly));
   }
 
   #found(keys: number): void {
@@ -150,7 +151,7 @@ export class LongRange implements LongList {
   }
 
   /** As many keys that pass the filters as are wanted, in slices. The caller empties each before it pauses: hundreds may do so at once. */
-  *#passing(keysOnly: boolean): Generator<KeyValue[], void, void> {
+  *#passing(keysOnly: WithoutValues): Generator<KeyValue[], void, void> {
     const request = this.#request;
     const hasFilter = isFiltered(request);
     let left = this.#plan.wanted;
@@ -185,7 +186,7 @@ export class LongRange implements LongList {
   }
 
   /** All keys of the range, in slices. */
-  *#visit(keysMax: number, bytesMax: number, keysOnly: boolean): Generator<KeyValue[], void, void> {
+  *#visit(keysMax: number, bytesMax: number, keysOnly: WithoutValues): Generator<KeyValue[], void, void> {
     const { reverse } = this.#plan;
     let range: KeyRange | null = this.#request;
     while (range !== null) {
@@ -211,13 +212,13 @@ export class LongRange implements LongList {
 }
 
 /** Reads a key that was found at this revision before. @throws QuorateError compacted, only after its release */
-export function foundAgain(held: HeldRevision, key: Bytes, keyOnly = false): KeyValue {
+export function foundAgain(held: HeldRevision, key: Bytes, keyOnly: WithoutValues = false): KeyValue {
   const kv = held.get === undefined ? [...held.scan({ key, end: EMPTY })][0] : held.get(key, keyOnly);
   return must(kv, () => `${JSON.stringify(key)} has vanished from revision ${held.revision}`);
 }
 
 /** The elements of a list, in slices that end with the one that reaches a limit. */
-function* slicesOf(kvs: KeyList, keysMax: number, bytesMax: number): Generator<readonly KeyValue[], void, void> {
+function* slicesOf(kvs: Iterable<KeyValue>, keysMax: number, bytesMax: number): Generator<readonly KeyValue[], void, void> {
   let [slice, bytes]: [KeyValue[], number] = [[], 0];
   for (const kv of kvs) {
     bytes += kv.key.length + kv.value.length;

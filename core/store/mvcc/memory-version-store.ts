@@ -37,6 +37,7 @@ import type {
   RevisionRecord,
   ScanOptions,
   VersionHead,
+  WithoutValues,
 } from "../version-store-port.ts";
 import type { ReadBudget } from "./read-budget.ts";
 import { changedRevisions } from "./changed-revisions.ts";
@@ -65,7 +66,7 @@ const KEYS_AT_ONCE = 5_000;
 const REPLACED_AT_ONCE = 4 * 1024 * 1024;
 
 /** Whether a value is left out. For a request, it is if that would not return it. */
-type KeyOnly = boolean | RangeRequest;
+type KeyOnly = WithoutValues | RangeRequest;
 /** Those of the port, and the request whose filters the keys are for. */
 type OwnScanOptions = ScanOptions & { readonly request?: RangeRequest };
 
@@ -173,7 +174,7 @@ export class MemoryVersionStore implements StateVersions {
     const place = past === null ? newest : histories.at(key, newest, past);
     if (place === NOWHERE) return undefined;
     const isLeftOut =
-      typeof keyOnly === "boolean"
+      typeof keyOnly !== "object"
         ? keyOnly
         : keyOnly.countOnly || (isFiltered(keyOnly) && !passesAt(blocks.createRevision(place), blocks.modRevision(place), keyOnly));
     const kv = blocks.read(place, key, isLeftOut);

@@ -18,6 +18,7 @@ import { freeMemory } from "../../bytes/free-memory.ts";
 import { newMemory } from "../../bytes/large-memory.ts";
 import { assert } from "../../invariant.ts";
 import { type KeyValue, type LeaseId, NO_LEASE, type SortTarget } from "../command.ts";
+import type { WithoutValues } from "../version-store-port.ts";
 import { SHARED_VALUE_BYTES, type ValueMemory, sharedValue } from "./shared-values.ts";
 import { HASH_SEED, type VersionNumbers, finishHash, hashNumber, hashPart, makeTombstone, makeVersion } from "./version.ts";
 
@@ -135,8 +136,8 @@ export function borrowedAt({ words }: Block, word: number): number {
   return isBare ? words[word + BORROWED_LENGTH]! : 0;
 }
 
-/** Reads the version that begins at this word. @param known its key, if the caller has it. Required if that is borrowed @param keyOnly leaves the value empty */
-export function versionAt(block: Block, word: number, known?: Bytes, keyOnly = false): KeyValue {
+/** Reads the version that begins at this word. @param known its key, if the caller has it. Required if that is borrowed */
+export function versionAt(block: Block, word: number, known?: Bytes, keyOnly: WithoutValues = false): KeyValue {
   const { words, bytes } = block;
   const keyAt = (word + HEAD_WORDS) << 2;
   const valueAt = keyAt + (words[word + 8]! & KEY_LENGTH_MASK);
@@ -146,7 +147,7 @@ export function versionAt(block: Block, word: number, known?: Bytes, keyOnly = f
   if (version === 0) return makeTombstone(key, modRevision);
   const createRevision = (words[word + 4]! & HIGH_MASK) * WORD + words[word + 1]!;
   const valueEnd = valueAt + words[word + 9]!;
-  const value = keyOnly || valueEnd === valueAt ? EMPTY : valueIn(block, valueAt, valueEnd);
+  const value = keyOnly === true || valueEnd === valueAt ? EMPTY : valueIn(block, valueAt, valueEnd, keyOnly);
   const lease = leaseAt(block, word);
   if ((words[word + 8]! & TYPED) === 0) return makeVersion(key, value, createRevision, modRevision, version, lease);
   const typeAt = valueEnd + (words[word + 3]! >>> HIGH_BITS) + TYPE_LENGTH_BYTES;
@@ -154,8 +155,14 @@ export function versionAt(block: Block, word: number, known?: Bytes, keyOnly = f
   return makeVersion(key, value, createRevision, modRevision, version, lease, contentType);
 }
 
-const valueIn = (block: Block, from: number, to: number): Bytes =>
-  to - from < SHARED_VALUE_BYTES ? bytesFrom(block.bytes, from, to) : sharedValue(block, from, to);
+/** A shorter value is copied as quickly as a stand-in is made. */
+const STAND_IN_BYTES = 1_024;
+
+function valueIn(block: Block, from: number, to: number, keyOnly: false | "sized"): Bytes {
+  // Engines make a repeated string of a few references, and never write it out unless somebody reads it.
+  if (keyOnly === "sized" && to - from >= STAND_IN_BYTES) return " ".repeat(to - from) as Bytes;
+  return to - from < SHARED_VALUE_BYTES ? bytesFrom(block.bytes, from, to) : sharedValue(block, from, to);
+}
 
 /** Reads one field of the version that begins at this word. */
 export function fieldAt({ words, bytes }: Block, word: number, field: SortTarget): number | Bytes {

@@ -14,7 +14,7 @@
 import { type Bytes, bytesFrom, writeBytes } from "../../bytes/bytes.ts";
 import { assert, must, verify } from "../../invariant.ts";
 import { type KeyValue, type LeaseId, NO_LEASE } from "../command.ts";
-import type { VersionHead } from "../version-store-port.ts";
+import type { VersionHead, WithoutValues } from "../version-store-port.ts";
 import { isSameContent } from "../same-content.ts";
 import { readCopy } from "./copied-versions.ts";
 import { type KeptForm, KeptVersions } from "./kept-versions.ts";
@@ -439,8 +439,8 @@ export class VersionBlocks {
     return { createRevision: this.createRevision(place), modRevision: this.modRevision(place), version: this.version(place), lease };
   }
 
-  /** @param known the key, if the caller has it @param keyOnly leaves the value empty */
-  read(place: Place, known?: Bytes, keyOnly = false): KeyValue {
+  /** @param known the key, if the caller has it */
+  read(place: Place, known?: Bytes, keyOnly: WithoutValues = false): KeyValue {
     const block = this.#blockOf(place);
     const word = (place & POSITION_MASK) << 1;
     assert((block.words[word + 8]! & REMOVED) === 0, () => "a version is read after it was removed");
