@@ -250,7 +250,8 @@ function* listOf({ entries, revision }: Roster, filter: ServiceFilter): Sliced<S
 
 const chosen = (filter: ServiceFilter, one: Instance | undefined): Instance | undefined => (one && takes(filter, one) ? one : undefined);
 
-function takes({ status, tag, zone }: ServiceFilter, one: Instance): boolean {
+/** Whether a filter selects an instance. */
+export function takes({ status, tag, zone }: ServiceFilter, one: Instance): boolean {
   return (
     (status === undefined || one.status === status) &&
     (tag === undefined || one.tags.includes(tag)) &&

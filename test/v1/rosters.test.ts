@@ -62,6 +62,20 @@ test("a wait goes on after a change that its filter hides", async () => {
   expect(await waiting).toMatchObject({ status: 200, json: { instances: [{ id: "b" }] } });
 });
 
+test.each([
+  ["leaves", (path: string) => ask("DELETE", path, { headers })],
+  ["moves away", (path: string) => enter(path, { address: "10.0.0.1", zone: "us" })],
+])("a wait with a filter ends when an instance %s", async (_, change) => {
+  const watches = async (): Promise<string> => /^quorate_limit_used\{of="watches"\}.*/m.exec((await ask("GET", "/metrics")).text)![0];
+  await enter("/v1/services/moving/a", { address: "10.0.0.1", zone: "eu" });
+  const { headers: first } = await ask("GET", "/v1/services/moving?zone=eu");
+  const before = await watches();
+  const waiting = ask("GET", "/v1/services/moving?zone=eu&wait=20s", { headers: { "if-none-match": first.get("etag")! } });
+  await expect.poll(watches).not.toBe(before);
+  await change("/v1/services/moving/a");
+  expect(await waiting).toMatchObject({ status: 200, json: { instances: [] } });
+});
+
 test("a stream of services tells who comes, changes and leaves, and goes on where it was", async () => {
   await enter("/v1/services/web/a", { address: "10.0.0.1" });
   const told = await events("/v1/services/web", 4, async () => {

@@ -60,7 +60,7 @@ export async function* newestConfigEvents(stream: ConfigStream): AsyncGenerator<
   for (;;) {
     const event = await read(stream).then(next);
     if (event !== undefined) yield event;
-    await untilChange(stream.context, prefix, sent!.revision, stream.signal);
+    await untilChange(stream.context, { prefix }, sent!.revision, stream.signal);
   }
 }
 

@@ -208,7 +208,7 @@ const list = operation({
       query.wait ?? 0,
       "no-cache",
       () => readConfig(context, namespace, { signal }),
-      configPrefix(namespace),
+      { prefix: configPrefix(namespace) },
       (snapshot) => snapshotToJson(context, snapshot),
     );
   },

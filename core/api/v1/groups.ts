@@ -87,7 +87,7 @@ const view = operation({
     const { wait = 0, stableFor } = query;
     const { name } = params;
     if (wantsEvents(request)) return eventStream(services, (until) => events(context, name, stableFor, lastEventId(request), until));
-    return listReply(call, wait, "no-cache", () => readGroup(context, name, { signal }), groupPrefix(name), viewToJson);
+    return listReply(call, wait, "no-cache", () => readGroup(context, name, { signal }), { prefix: groupPrefix(name) }, viewToJson);
   },
 });
 

@@ -81,7 +81,14 @@ const list = operation({
   handle: (call) => {
     const { context, params: of, query, request, services, signal } = call;
     if (wantsEvents(request)) return eventStream(services, (until) => events(watchPool(context, of.name, { signal: until })));
-    return listReply(call, query.wait ?? 0, "no-cache", () => readPool(context, of.name, { signal }), poolPrefix(of.name), poolToJson);
+    return listReply(
+      call,
+      query.wait ?? 0,
+      "no-cache",
+      () => readPool(context, of.name, { signal }),
+      { prefix: poolPrefix(of.name) },
+      poolToJson,
+    );
   },
 });
 

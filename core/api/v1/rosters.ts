@@ -11,6 +11,8 @@ import { isCompacted } from "../../recipes/repeat.ts";
 import { keysUnder } from "../../recipes/requests.ts";
 import { type Entry, type RosterPlace, type Value, enroll, ownEntry, ownerOf, randomSecret, withdraw } from "../../recipes/roster.ts";
 import { Session, renewOnce } from "../../recipes/session.ts";
+import type { KeyValue } from "../../store/command.ts";
+import type { WatchEvent } from "../../store/watch/watcher.ts";
 import type { ApiReply } from "../exchange.ts";
 import { CacheBudget, TextCache } from "../text-cache.ts";
 import { nameParam } from "./fields.ts";
@@ -126,6 +128,13 @@ export async function leaveReply({ context, headers, signal }: Own, place: Pick<
   return empty(204);
 }
 
+/** The keys of a list. */
+export interface ListKeys {
+  readonly prefix: Bytes;
+  /** For a list with a filter: false if it leaves this version of a key out. Changes among such versions cost no read. */
+  readonly mayShow?: ((kv: KeyValue) => boolean) | undefined;
+}
+
 /** A list with an ETag that changes whenever the list does. */
 interface Tagged {
   readonly etag: string;
@@ -134,14 +143,14 @@ interface Tagged {
 
 /**
  * Replies with the list if it differs from the client's copy. Otherwise waits for a change, and replies with 304 if there is none in time.
- * @param prefix of the keys that the list is made of
+ * @param keys those that the list is made of
  */
 export async function listReply<T extends Tagged>(
   call: Call<unknown, unknown, z.output<typeof listHeaders>>,
   waitMs: number,
   cacheControl: string,
   read: () => Promise<T>,
-  prefix: Bytes,
+  keys: ListKeys,
   body: (list: T) => Listing | Promise<Listing>,
 ): Promise<ApiReply> {
   const { context, headers, services, signal } = call;
@@ -158,7 +167,7 @@ export async function listReply<T extends Tagged>(
   const changed = await within(services, waitMs, signal, async (until) => {
     let seen: ApiReply | Tagged = first;
     while (!("status" in seen)) {
-      await untilChange(context, prefix, seen.revision, until);
+      await untilChange(context, keys, seen.revision, until);
       seen = await look();
     }
     return seen;
@@ -166,15 +175,30 @@ export async function listReply<T extends Tagged>(
   return changed ?? empty(304, first.revision, { etag: first.etag, "cache-control": cacheControl });
 }
 
-/** Waits until a key under the prefix may have changed after a revision. @throws the signal's reason */
-export async function untilChange({ store }: RecipeContext, prefix: Bytes, after: number, signal: AbortSignal): Promise<void> {
+/** Waits until one of the keys may have changed after a revision. @throws the signal's reason */
+export async function untilChange(
+  { store }: RecipeContext,
+  { prefix, mayShow }: ListKeys,
+  after: number,
+  signal: AbortSignal,
+): Promise<void> {
   signal.throwIfAborted();
   try {
-    for await (const _ of store.watch({ ...keysUnder(prefix), startRevision: after + 1, signal })) return;
+    const request = { ...keysUnder(prefix), startRevision: after + 1, prevKv: mayShow !== undefined, signal };
+    for await (const { events } of store.watch(request)) if (mayShow === undefined || mayConcern(events, mayShow)) return;
   } catch (error) {
     if (!isCompacted(error)) throw error;
   }
   signal.throwIfAborted();
+}
+
+/** More events take longer to look at than others should wait. */
+const FEW_EVENTS = 100;
+
+function mayConcern(events: readonly WatchEvent[], mayShow: (kv: KeyValue) => boolean): boolean {
+  // Unless a key is new, a previous version that is missing was compacted.
+  const mayHaveShown = ({ kv, prev }: WatchEvent): boolean => (prev === null ? kv.version !== 1 : mayShow(prev));
+  return events.length > FEW_EVENTS || events.some((event) => (event.type === "put" && mayShow(event.kv)) || mayHaveShown(event));
 }
 
 /** Creates the operation that renews an entry without changing it. @param prefixOf returns the prefix for the entries of a name */

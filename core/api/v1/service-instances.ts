@@ -1,7 +1,7 @@
 /** Operations for services and their instances: see core/recipes/services.ts. */
 import * as z from "zod";
 import type { RecipeContext } from "../../recipes/client-port.ts";
-import { type Entry, type Value, revise } from "../../recipes/roster.ts";
+import { type Entry, type Value, entryIn, revise } from "../../recipes/roster.ts";
 import {
   STATUSES,
   type ServiceChange,
@@ -9,15 +9,19 @@ import {
   type ServiceList,
   WEIGHT_MAX,
   checkService,
+  instanceOf,
   listAllServices,
   listServices,
   pickFrom,
   servicePrefix,
+  takes,
   watchServices,
 } from "../../recipes/services.ts";
 import { type Prober, type ServiceCheck, keepVerdict, termsOf } from "../../recipes/service-check.ts";
 import { errBadField, errNothingThere } from "../../errors.ts";
 import { milliseconds } from "../../recipes/durations.ts";
+import { isLongEntry } from "../../recipes/parsed-store.ts";
+import type { KeyValue } from "../../store/command.ts";
 import { durationField, nameParam, objectField, ttlParam, waitParam } from "./fields.ts";
 import { Listing, listJson } from "./long-json.ts";
 import { type Operation, operation } from "./operation.ts";
@@ -25,6 +29,7 @@ import { FORMATS_OUT, formatParam, writeAs } from "./service-formats.ts";
 import { empty, etagOf, json } from "./reply.ts";
 import { placed } from "./service-url.ts";
 import {
+  type ListKeys,
   enterReply,
   enteredOut,
   entryParams,
@@ -218,11 +223,23 @@ const list = operation({
       wait,
       CACHE,
       () => listServices(context, params.name, filter, { signal }),
-      servicePrefix(params.name),
+      keysOf(params.name, filter),
       format === undefined ? listToJson : ({ instances }) => writeAs(context, format, new Map([[params.name, instances]])),
     );
   },
 });
+
+function keysOf(name: string, filter: ServiceFilter): ListKeys {
+  const prefix = servicePrefix(name);
+  if (Object.values(filter).every((wanted) => wanted === undefined)) return { prefix };
+  const mayShow = (kv: KeyValue): boolean => {
+    if (isLongEntry(kv)) return true; // the read of the list parses it in steps
+    const entry = entryIn(prefix, kv);
+    const instance = entry && instanceOf(entry);
+    return instance !== undefined && takes(filter, instance);
+  };
+  return { prefix, mayShow };
+}
 
 const pick = operation({
   method: "GET",
