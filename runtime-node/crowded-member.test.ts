@@ -73,6 +73,7 @@ test.each([
   await untilTrue(() => replies.includes("etcdserver: too many requests"), { what: () => `a refusal in ${replies.slice(-300)}` });
   expect(replies.split("etcdserver: too many requests").length).toBeLessThan(sockets.length);
   expect(await used("incomplete_bytes")).toBeGreaterThan(ROOM_BYTES / 2);
+  expect(await (await fetch(`${server.url}/metrics`)).text()).toMatch(/^quorate_limit_refused_total\{of="incomplete_bytes"\} [1-9]/m);
   expect(await put("small", "v")).toBeLessThan(300);
   for (const socket of sockets) socket.destroy();
   await untilUsed("incomplete_bytes", (bytes) => bytes === 0);

@@ -26,7 +26,7 @@ export async function usageOf({ replica, grpc, listeners, replyMemory, room, buf
     connections: { used: Math.max(0, ...connections), refused: listeners.reduce((sum, { counts }) => sum + counts.connectionsDropped, 0) },
     calls: { used: calls, refused: callsRefused },
     buffered_bytes: { used: unsentBytes },
-    incomplete_bytes: { used: room.bytes },
+    incomplete_bytes: { used: room.bytes, refused: room.refused },
     connection_bytes: { used: buffers.bytes, refused: buffers.closed },
     kept_reply_bytes: { used: replyMemory.bytes },
   };

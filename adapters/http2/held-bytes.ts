@@ -4,6 +4,8 @@ export class HeldBytes {
   /** The count that includes this one. */
   readonly #whole: HeldBytes | null;
   #bytes = 0;
+  /** How often `add` has returned false. */
+  refused = 0;
 
   constructor(bytesMax: number, whole: HeldBytes | null = null) {
     this.#bytesMax = bytesMax;
@@ -26,9 +28,10 @@ export class HeldBytes {
 
   /** @returns false if the limit would be exceeded; nothing is added then */
   add(bytes: number): boolean {
-    if (!this.hasRoom(bytes)) return false;
-    this.change(bytes);
-    return true;
+    const fits = this.hasRoom(bytes);
+    if (fits) this.change(bytes);
+    else this.refused++;
+    return fits;
   }
 
   remove(bytes: number): void {

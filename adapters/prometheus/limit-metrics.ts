@@ -29,7 +29,7 @@ export function addLimits(page: Page, { limits, usage }: LimitSources): void {
   page.labelled(
     "counter",
     "quorate_limit_refused_total",
-    "Leases, watches, calls, connections, and additions to users and roles refused at their limit, and connections closed because the buffers were full.",
+    "Leases, watches, calls, connections, incomplete requests, and additions to users and roles refused at their limit, and connections closed because the buffers were full.",
     ["of"],
     each("refused"),
   );
