@@ -14,6 +14,7 @@ const EVENTS = { accept: "text/event-stream" };
 const ADD = {
   elections: () => ["POST", "?queue&ttl=1h", TEXT],
   groups: (n: number) => ["PUT", `/m${n}?ttl=1h`, JSON.stringify({ text: TEXT })],
+  topics: () => ["POST", "", TEXT],
   tasks: (n: number) => ["PUT", `/workers/${n}${"w".repeat(200)}?ttl=1h`, JSON.stringify({ note: "n".repeat(1_000) })],
 };
 
@@ -93,6 +94,19 @@ test("all who ask for a list at the same moment get it", async () => {
   };
   const sizes = await Promise.all(Array.from({ length: READERS }, read));
   expect([new Set(sizes).size, sizes[0]! > 3 * ENTRIES * 1_000]).toEqual([1, true]);
+  expect(server.output()).not.toContain("nearly used up");
+});
+
+test("consumers of a topic keep few of its events while they catch up", async () => {
+  const { server, url } = await withList("topics", 1_000);
+  const read = async (headers: Record<string, string>): Promise<boolean> => {
+    let bytes = 0;
+    for await (const piece of await opened(`${url}?after=0&limit=1000`, headers)) {
+      if ((bytes += (piece as Buffer).length) > 1_000 * TEXT.length) return true;
+    }
+    return false;
+  };
+  for (const headers of [{}, EVENTS]) expect(await Promise.all(Array.from({ length: 50 }, () => read(headers)))).not.toContain(false);
   expect(server.output()).not.toContain("nearly used up");
 });
 

@@ -292,7 +292,8 @@ function eventsOf(name: string): Bytes {
   return keyOf(name, "e/");
 }
 
-function eventsAfter(name: string, after: number): { readonly key: Bytes; readonly end: Bytes } {
+/** The keys of the events after a cursor. */
+export function eventsAfter(name: string, after: number): { readonly key: Bytes; readonly end: Bytes } {
   return { ...keysUnder(eventsOf(name)), key: (eventsOf(name) + rev20(after + 1)) as Bytes };
 }
 
@@ -304,6 +305,7 @@ function keyOf(name: string, rest: string): Bytes {
   return (prefixOf(KIND, name) + rest) as Bytes;
 }
 
-function eventIn({ key, value }: KeyValue, name: string): TopicEvent {
+/** The event in a key of a topic. */
+export function eventIn({ key, value }: KeyValue, name: string): TopicEvent {
   return { revision: revisionAt(key, eventsOf(name).length), value };
 }

@@ -79,6 +79,18 @@ test("a page of large events ends early, and the next one has the rest", async (
   expect(pieces).toBeGreaterThan(10);
 });
 
+test.each([
+  [1_000, 300, false],
+  [300, 300, false],
+  [299, 299, true],
+  [128, 128, true],
+])("a page for %d of 300 events has %d of them, in order", async (limit, length, more) => {
+  const revisions: number[] = [];
+  for (let n = 0; n < 300; n++) revisions.push((await ask<{ revision: number }>("POST", "/v1/topics/t", `${n}`)).json.revision);
+  const events = revisions.slice(0, length).map((revision, n) => ({ revision, value: `${n}` }));
+  expect((await ask("GET", `/v1/topics/t?after=0&limit=${limit}`)).json).toEqual({ events, more, after: revisions[length - 1] });
+});
+
 test("a list that ends early has no gap before a message that has become due", async () => {
   await sendLarge("/v1/queues/q");
   await ask("POST", "/v1/queues/q?delay=1s", "late");

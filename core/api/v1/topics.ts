@@ -15,10 +15,11 @@ import {
 } from "../../recipes/topic.ts";
 import type { ApiReply } from "../exchange.ts";
 import { idempotencyKey, ifMatching } from "./conditions.ts";
-import { PAGE_BYTES_MAX, durationField, leaseParam, nameParam, ttlParam, waitParam } from "./fields.ts";
+import { durationField, leaseParam, nameParam, ttlParam, waitParam } from "./fields.ts";
 import { LazyList, SLICE_CHARS, lazyJson } from "./long-json.ts";
 import { BYTES, type Call, type Operation, operation } from "./operation.ts";
 import { bytes, empty, etagOf, json } from "./reply.ts";
+import { LongPage, inSmallParts } from "./topic-pages.ts";
 import { type ServerEvent, eventStream, lastEventId, wantsEvents, within } from "./waiting.ts";
 import { bytesOut, bytesToJson } from "./wire.ts";
 
@@ -85,9 +86,10 @@ const readStream = operation({
 
 type StreamCall = Call<z.output<typeof params>, z.output<typeof streamQuery>>;
 
-async function page({ params: { name }, query, request, context, services, signal }: StreamCall): Promise<ApiReply> {
-  const options = { limit: query.limit, signal, bytesMax: PAGE_BYTES_MAX };
-  const read = (from: number) => readEvents(context, name, { ...options, after: from });
+async function page(call: StreamCall): Promise<ApiReply> {
+  const { query, request, services, signal } = call;
+  const [{ name }, { limit }, context] = [call.params, query, inSmallParts(call)];
+  const read = (from: number) => readEvents(context, name, { limit, signal, after: from });
   const after = lastEventId(request) ?? query.after ?? (await readEvents(context, name, { limit: 1, signal })).revision;
   let found = await read(after);
   if (found.events.length === 0 && query.wait !== undefined) {
@@ -101,11 +103,22 @@ async function page({ params: { name }, query, request, context, services, signa
   }
   const last = found.events.at(-1);
   if (last === undefined) return empty(204, found.revision);
+  const { more, revision } = found;
+  if (more && found.events.length < limit)
+    return longPage(call, new LongPage(call.member.store, { name, after, revision, limit }), revision);
   const events = new LazyList(found.events, eventToJson, ({ value }) => value.length);
-  return lazyJson({ request, services }, { events, more: found.more, after: last.revision }, found.revision);
+  return lazyJson(call, { events, more, after: last.revision }, revision);
 }
 
-async function stream({ params: { name }, query, request, context, services, signal }: StreamCall): Promise<ApiReply> {
+function longPage(call: StreamCall, all: LongPage, revision: number): ApiReply | Promise<ApiReply> {
+  // The fields after the list are encoded when it has been read.
+  const body = { events: new LazyList(all, eventToJson), more: { toJSON: () => all.more }, after: { toJSON: () => all.last } };
+  return lazyJson(call, body, revision);
+}
+
+async function stream(call: StreamCall): Promise<ApiReply> {
+  const { query, request, services, signal } = call;
+  const [{ name }, context] = [call.params, inSmallParts(call)];
   // Read once before the stream begins, so that a refusal is an error reply and not an event.
   const { revision } = await readEvents(context, name, { limit: 1, signal });
   const after = lastEventId(request) ?? query.after ?? revision;
