@@ -1,7 +1,7 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { type Bytes, EMPTY, ZERO, ascii } from "../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../bytes/utf8.ts";
-import { keysUnder, oneKey, readOf } from "../recipes/requests.ts";
+import { keysUnder, oneKey, putOp, readOf, txnOf } from "../recipes/requests.ts";
 import { kindPrefix } from "../recipes/names.ts";
 import { servicePrefix, servicesIn } from "../recipes/services.ts";
 import { unsliced } from "../recipes/slices.ts";
@@ -151,6 +151,19 @@ describe("the records of many instances", () => {
     machine.apply({ kind: "delete", key: ZERO, end: ZERO, prevKv: false, time: 1_000 }, { index: 603, term: 1 });
     Array.from(found.prepare(() => 0));
     expect([resultOf(found), store.range(request).count]).toEqual([expected, 0]);
+  });
+
+  test("ask for their memory before any is read, and are not refused after a compaction in the meantime", () => {
+    const { store, machine } = storeWith(values);
+    const [request, reads] = [readOf(under("")), vi.spyOn(machine, "openRange")];
+    const found = opened(store, request);
+    const steps = found.prepare(() => 0);
+    expect(steps.next().value).toBeGreaterThan(100_000);
+    expect(reads.mock.calls.map(([{ key }]) => key)).toEqual([request.key]);
+    machine.apply({ kind: "txn", ...txnOf([], [putOp(ascii("other"), EMPTY)]), time: 1_000 }, { index: 603, term: 1 });
+    machine.apply({ kind: "compact", revision: machine.revision, time: 1_000 }, { index: 604, term: 1 });
+    Array.from(steps);
+    expect(resultOf(found)).toEqual(store.range(request));
   });
 
   test("are no light read, and too long for one that has to be quick", () => {

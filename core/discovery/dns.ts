@@ -19,7 +19,7 @@ import { type Sliced, converted, unsliced } from "../recipes/slices.ts";
 import type { KeyValue, RangeRequest, RangeResult, Steps } from "../store/command.ts";
 import { ComputedRange } from "../store/mvcc/computed-range.ts";
 import { isInRange } from "../store/mvcc/key-range.ts";
-import { LongRange } from "../store/mvcc/long-range.ts";
+import { LongRange, atOnce } from "../store/mvcc/long-range.ts";
 import { answerRange, answerSingle } from "../store/mvcc/range-request.ts";
 import type { ReadBudget } from "../store/mvcc/read-budget.ts";
 import { sortInSlices } from "../store/mvcc/sliced-sort.ts";
@@ -82,19 +82,29 @@ function read(store: StoreView, query: Query, budget: ReadBudget | undefined): R
 }
 
 function open(store: StoreView, query: Query): RangeResult | LongRange {
-  const [stored, instances] = [store.openRange(query.stored), store.openRange(query.instances)];
-  if ("kvs" in stored && "kvs" in instances && instances.count <= INSTANCES_AT_ONCE && !instances.kvs.some(isLongEntry))
-    return answer(query, stored.kvs, instances.kvs);
+  const budget = atOnce();
+  const { count } = store.range({ ...query.instances, countOnly: true }, budget);
+  const stored = store.openRange(query.stored);
+  let instances = budget.isTooLong || count <= INSTANCES_AT_ONCE ? store.openRange(query.instances) : undefined;
+  if ("kvs" in stored && instances !== undefined && "kvs" in instances && isFew(instances)) return answer(query, stored.kvs, instances.kvs);
+  const { revision } = store;
   return new ComputedRange(query.request, {
-    revision: store.revision,
+    revision,
     *keys() {
+      // Many instances are read only when there is memory for them, since a thousand requests may wait for it.
+      const claimed = instances === undefined ? count : 0;
+      yield INSTANCE_BYTES * claimed;
+      const latest = Math.max(revision, store.compactedRevision); // the client has not asked for a revision that can be gone
+      instances ??= store.openRange({ ...query.instances, revision: query.request.revision > 0 ? query.request.revision : latest });
       const [own, all] = [yield* keysOf(stored), yield* keysOf(instances)];
-      yield INSTANCE_BYTES * (own.length + all.length);
+      yield INSTANCE_BYTES * (own.length + all.length - claimed);
       return yield* recordsIn(query, own, yield* parsedKeys(all));
     },
     release: () => [stored, instances].forEach((found) => found instanceof LongRange && found.release()),
   });
 }
+
+const isFew = ({ count, kvs }: RangeResult): boolean => count <= INSTANCES_AT_ONCE && !kvs.some(isLongEntry);
 
 function* keysOf(found: RangeResult | LongRange): Steps<readonly KeyValue[]> {
   if (!(found instanceof LongRange)) return found.kvs;
