@@ -25,6 +25,17 @@ test("concurrent additions take few transactions, and each gets its own total", 
   expect([value, revision - before]).toEqual([100n, 2]);
 });
 
+test.each([
+  ["idempotency keys", (n: number) => ({ idempotencyKey: `key ${n}` })],
+  ["rights of their own", () => ({ isAlone: true })],
+])("additions with %s are sent one by one, and do not fail each other's comparisons", async (_, termsOf) => {
+  const { context } = lab.client();
+  const [adds, txn] = [new CounterAdds(), vi.spyOn(context.store, "txn")];
+  const counts = await lab.run(Promise.all(Array.from({ length: 50 }, (__, n) => adds.add(context, "c", 1n, termsOf(n)))));
+  expect([counts.at(-1)!.value, new Set(counts.map(({ revision }) => revision)).size]).toEqual([50n, 50]);
+  expect(txn.mock.calls.length).toBeLessThan(55);
+});
+
 test("additions on two members get distinct totals", async () => {
   const members = [lab.client(), lab.client()];
   for (const client of members) client.latencyMs = () => 2;

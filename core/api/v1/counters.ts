@@ -1,6 +1,6 @@
 /** Operations for counters: see core/recipes/counter.ts. */
 import * as z from "zod";
-import { addToCounter, deleteCounter, readCounter, setCounter } from "../../recipes/counter.ts";
+import { deleteCounter, readCounter, setCounter } from "../../recipes/counter.ts";
 import { jsonNumber } from "../../recipes/with-json.ts";
 import { idempotencyKey, ifMatching } from "./conditions.ts";
 import { CounterAdds } from "./counter-adds.ts";
@@ -44,14 +44,9 @@ const add = operation({
   replies: { 200: { description: "The amount was added.", schema: countOut } },
   handle: async ({ params: { name }, headers, body: { add: n, shards, ...bounds }, context, store, services, signal, request }) => {
     const idempotencyKey = headers["idempotency-key"];
-    // Requests whose rights may differ, or with a guard or an idempotency key, are sent on their own.
-    const isPlain = idempotencyKey === undefined && shards === undefined;
-    const isFree = !services.member.store.auth.enabled && !(store instanceof GuardedStore);
-    const added =
-      isPlain && isFree
-        ? addsOf(services).add(context, name, n, bounds, { signal, request })
-        : addToCounter(context, name, n, { ...bounds, shards, idempotencyKey, signal });
-    const { value, revision } = await added;
+    const isAlone = services.member.store.auth.enabled || store instanceof GuardedStore;
+    const terms = { ...bounds, shards, idempotencyKey, isAlone };
+    const { value, revision } = await addsOf(services).add(context, name, n, terms, { signal, request });
     return json(200, { value: jsonNumber(value), revision }, revision);
   },
 });
