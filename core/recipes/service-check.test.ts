@@ -1,7 +1,9 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { TestStore } from "../../testing/test-store.ts";
+import { RecipeLab } from "../../test/helpers/recipe-lab.ts";
+import { ascii } from "../bytes/bytes.ts";
 import { isQuorateError } from "../errors.ts";
-import { type ServiceCheck, termsOf } from "./service-check.ts";
+import { type Prober, type ServiceCheck, ServiceChecks, termsOf } from "./service-check.ts";
 import { registerService } from "../../client/acts/services.ts";
 import { listServices } from "./services.ts";
 
@@ -116,4 +118,32 @@ describe("the definition of a check", () => {
   ])("%j is rejected because of %s", (check, field) => {
     expect(refused(check)).toBe(field);
   });
+});
+
+test.each([
+  ["many others", 0, 1_000],
+  ["others that do not answer", 200, 100],
+])("each instance is checked at its interval, also behind %s", async (_, silent, healthy) => {
+  const lab = await RecipeLab.start();
+  onTestFinished(() => lab.close());
+  const { context } = lab.client();
+  const counts = new Map<string, number>();
+  const probe: Prober["probe"] = async ({ hostname, pathname }, timeoutMs) => {
+    await context.host.sleep(hostname === "silent" ? timeoutMs : 1);
+    if (hostname === "silent") return "timeout";
+    counts.set(pathname, (counts.get(pathname) ?? 0) + 1);
+    return null;
+  };
+  const checks = new ServiceChecks(context, { prober: { allows: () => true, probe }, leaseOf: () => "1", isOwnLease: () => true });
+  for (let n = 0; n < silent + healthy; n++) {
+    const check = { url: `http://${n < silent ? "silent" : "healthy"}/${n}`, interval: "1s", failAfter: 100 };
+    checks.see({ key: ascii(`${n}`), value: ascii(JSON.stringify({ check, checked: { status: "passing", output: "" } })) });
+  }
+  for (let ms = 0; ms < 16_000; ms += 200) {
+    if (ms === 6_000) counts.clear(); // by now it is known which ones do not answer
+    checks.tick(() => expect.unreachable());
+    await lab.advance(200);
+  }
+  expect(counts.size).toBe(healthy);
+  expect(Math.min(...counts.values())).toBeGreaterThanOrEqual(8);
 });

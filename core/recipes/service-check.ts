@@ -101,6 +101,7 @@ interface Watched {
   verdict: Partial<Verdict> | undefined;
   failures: number;
   nextAtMs: number;
+  /** Whether its check is due and waits for its turn, or has begun. */
   isAsking: boolean;
   /** The lease that a check has renewed last, and when one renews it again. */
   renewed: { readonly lease: LeaseId; readonly againAtMs: number } | undefined;
@@ -108,6 +109,10 @@ interface Watched {
 
 /** Maximum number of checks at the same time. Others have to wait. */
 const ASKING_MAX = 64;
+/** The same for instances that have failed last time, whose checks often last until their timeout, and for the others. */
+const ASKING_MAX_OF = { usual: 56, failing: 48 };
+/** Between two ticks. Checks that need no network would otherwise follow each other without a break. */
+const STARTS_MAX = 1_000;
 /** A lease is renewed after this part of its TTL, because each renewal of a long one is an entry of the log. */
 const RENEW_PART = 0.1;
 
@@ -128,7 +133,10 @@ export class ServiceChecks {
   readonly #context: RecipeContext;
   readonly #options: ServiceChecksOptions;
   readonly #watched = new Map<Bytes, Watched>();
-  #asking = 0;
+  /** The checks that are due, in the order in which they became so. */
+  readonly #due = { usual: new Map<Bytes, Watched>(), failing: new Map<Bytes, Watched>() };
+  readonly #asking = { usual: 0, failing: 0 };
+  #startsLeft = 0;
 
   constructor(context: RecipeContext, options: ServiceChecksOptions) {
     this.#context = context;
@@ -137,7 +145,7 @@ export class ServiceChecks {
 
   /** Forgets everything, because another member is now responsible for the checks. */
   clear(): void {
-    this.#watched.clear();
+    for (const all of [this.#watched, this.#due.usual, this.#due.failing]) all.clear();
   }
 
   /** To be called with each instance that is new or has changed. */
@@ -168,20 +176,32 @@ export class ServiceChecks {
     const now = this.#context.host.monotonicMs();
     for (const [key, one] of this.#watched) {
       if (one.isAsking || one.nextAtMs > now) continue;
-      if (this.#asking >= ASKING_MAX) return;
-      if (this.#options.leaseOf(key) === undefined) {
-        this.#watched.delete(key);
-        continue;
-      }
       one.isAsking = true;
-      one.nextAtMs = now + one.terms.intervalMs;
-      this.#asking++;
-      this.#ask(key, one)
-        .catch(onError)
-        .finally(() => {
-          one.isAsking = false;
-          this.#asking--;
-        });
+      this.#due[one.failures === 0 ? "usual" : "failing"].set(key, one);
+    }
+    this.#startsLeft = STARTS_MAX;
+    this.#startDue(onError);
+  }
+
+  #startDue(onError: (error: unknown) => void): void {
+    const asking = this.#asking;
+    for (const kind of ["usual", "failing"] as const) {
+      for (const [key, one] of this.#due[kind]) {
+        if (asking.usual + asking.failing >= ASKING_MAX || asking[kind] >= ASKING_MAX_OF[kind]) break;
+        if (this.#startsLeft-- <= 0) return;
+        this.#due[kind].delete(key);
+        if (this.#options.leaseOf(key) === undefined) this.#watched.delete(key);
+        if (this.#watched.get(key) !== one) continue;
+        one.nextAtMs = this.#context.host.monotonicMs() + one.terms.intervalMs;
+        asking[kind]++;
+        this.#ask(key, one)
+          .catch(onError)
+          .finally(() => {
+            one.isAsking = false;
+            asking[kind]--;
+            this.#startDue(onError);
+          });
+      }
     }
   }
 
