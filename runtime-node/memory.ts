@@ -58,6 +58,8 @@ const BUFFERED_BYTES_MAX = 1024 * MIB;
 const KEPT_PART = 1 / 32;
 /** Users and roles are in the heap, and several times over while a snapshot is written or read. */
 const AUTH_PART = 1 / 32;
+/** Of the heap. A namespace keeps its part when others are added, so that a hundred of them can have five times as much. */
+const RESULTS_PART = 1 / 16;
 
 /** What the process may use, in bytes. */
 export interface Memory {
@@ -76,6 +78,8 @@ export interface MemoryShares {
   readonly leases: number;
   /** Users, roles and permissions. */
   readonly authBytes: number;
+  /** The results of writes that may be repeated. */
+  readonly resultBytes: number;
   /** Number of watches, and of events that slow watchers have not taken yet. */
   readonly items: number;
   /** Number of simultaneous calls over HTTP/2. */
@@ -123,6 +127,7 @@ export function sharesOf({ totalBytes, heapBytes }: Memory): MemoryShares {
     logBytes,
     leases: Math.floor(Math.min(totalBytes / ITEM_BYTES, Math.max(LEASES_MIN, freeHeapBytes / LEASE_HEAP_BYTES))),
     authBytes: Math.min(AUTH_BYTES_MAX, Math.floor(forClients * AUTH_PART)),
+    resultBytes: Math.floor(Math.min(totalBytes, heapBytes) * RESULTS_PART),
     items: Math.floor(forClients / ITEM_BYTES),
     calls: Math.min(CALLS_MAX, Math.floor(forClients / CALL_BYTES)),
     bufferedBytes: Math.min(BUFFERED_BYTES_MAX, Math.floor(forClients * BUFFERED_PART)),

@@ -194,6 +194,7 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
     },
     leasesMax: limits.leases,
     authBytesMax: limits.auth_bytes,
+    sessionResultChars: shares.resultBytes,
     leaderlessBytesMax: shares.bufferedBytes,
     autoCompaction: compactionPolicy(settings),
     strictReconfigCheck: settings["strict-reconfig-check"],

@@ -33,6 +33,8 @@ export interface ReplicaOptions {
   readonly leasesMax?: number;
   /** Maximum size of all users and roles in bytes. Default: `AUTH_BYTES_MAX`. */
   readonly authBytesMax?: number;
+  /** See `StateMachineOptions`. Default: only the limit of each namespace applies. */
+  readonly sessionResultChars?: number;
   /** Memory for requests that wait while there is no leader. Further ones are refused at once. Default: no limit. */
   readonly leaderlessBytesMax?: number;
   /** Where lease deadlines are stored. Default: in memory. */

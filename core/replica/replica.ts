@@ -95,9 +95,10 @@ export class Replica implements Member {
   constructor(options: ReplicaOptions) {
     this.#options = options;
     this.#consensus = options.consensus;
-    const { quotaBytes, storage, watchLimits } = options;
+    const { quotaBytes, storage, watchLimits, sessionResultChars } = options;
     this.#store = new StateMachine({
       quotaBytes,
+      sessionResultChars,
       ...(storage === undefined ? {} : { storage }),
       ...(watchLimits === undefined ? {} : { watchLimits }),
     });

@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { rangeOf } from "../../test/contract/version-store-port.ts";
 import { ascii } from "../bytes/bytes.ts";
 import type { Command, CommandBody, HashResult, Result } from "./command.ts";
+import { NAMESPACE_RULES } from "./rules.ts";
 import { SESSION_IDLE_MS_MAX, SESSION_RESULT_CHARS_MAX, MemorySessionTable } from "./sessions.ts";
 import { StateMachine } from "./state-machine.ts";
 
@@ -86,6 +87,23 @@ describe("commands of a session", () => {
     m.apply(put("a"), "c", 6);
     expect(m.apply(put("a"), "c", 6)).toMatchObject({ ok: false, error: { reason: "resultNotKept", details: { revision: 4 } } });
     expect(m.state.revision).toBe(4);
+  });
+
+  test("namespaces share the memory for results, and members with less of it stay the same as the others", () => {
+    const states = [undefined, 400_000].map((sessionResultChars) => new StateMachine({ quotaBytes: 1e9, sessionResultChars }));
+    let index = 0;
+    const applyAll = (command: Command) => {
+      index++;
+      return states.map((state) => state.apply(command, { index, term: 1 }));
+    };
+    const command = put("a", "x".repeat(50_000));
+    const apply = (client: string) => applyAll({ kind: "namespace", name: "n", command, time: 1_000, session: { client, sequence: 1 } });
+    applyAll({ kind: "rules", rules: NAMESPACE_RULES, time: 1_000 });
+    for (const client of "abcdef") apply(client);
+    expect(apply("d")).toMatchObject([{ ok: true }, { ok: true }]);
+    expect(apply("c")).toMatchObject([{ ok: true }, { ok: false, error: { reason: "resultNotKept" } }]);
+    const [large, small] = applyAll({ kind: "hashMark", term: 1, time: 1_000 });
+    expect([small, states[1]!.namespace("n").revision]).toEqual([large, 7]);
   });
 
   test("a result that exceeds the maximum length of a string is not kept, and does not stop the member", () => {

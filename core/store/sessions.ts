@@ -125,8 +125,9 @@ export class MemorySessionTable implements SessionTable {
    * Stores the outcome of a command, and deletes expired sessions. Each session is deleted only once, so the average cost does not depend
    * on their number.
    * @param now the store's clock
+   * @param charsMax a lower limit for all results than the usual one
    */
-  keep({ client, sequence }: CommandSession, outcome: KeptOutcome, now: number): void {
+  keep({ client, sequence }: CommandSession, outcome: KeptOutcome, now: number, charsMax = Infinity): void {
     verify(() => {
       const [newest, known] = [this.#newest?.row, this.#places.get(client)?.row];
       assert(newest === undefined || newest.usedAt <= now, () => `a session is used at ${now}, after one at ${newest?.usedAt}`);
@@ -138,14 +139,14 @@ export class MemorySessionTable implements SessionTable {
       this.#unlink(place);
       this.#places.delete(place.row.client);
     }
-    this.#dropResults();
+    this.#dropResults(Math.min(this.#charsMax, Math.max(charsMax, SESSION_RESULT_CHARS_MAX)));
     assert(this.#places.size <= SESSIONS_MAX, () => `there are ${this.#places.size} sessions`);
     assert(this.#newest?.row.client === client, () => `the command ${sequence} of ${client} was executed, and is forgotten at once`);
   }
 
   /** Drops results above the limit. Each result is dropped only once, so the average cost does not depend on the number of sessions. */
-  #dropResults(): void {
-    while (this.#chars > this.#charsMax) {
+  #dropResults(charsMax: number): void {
+    while (this.#chars > charsMax) {
       const next = this.#lastWithoutResult === null ? this.#oldest : this.#lastWithoutResult.newer;
       const place = must(next, () => `${this.#chars} characters of results are counted, but no session has any`);
       this.#chars -= place.row.outcome?.length ?? 0;

@@ -92,6 +92,11 @@ export interface StateMachineOptions {
   readonly storage?: StateStorage;
   /** Limits of the queues of watches. Default: `WATCH_LIMITS`. */
   readonly watchLimits?: WatchLimits;
+  /**
+   * Length of the results of sessions, of which each namespace gets an equal part. Members may differ in it: a repeated command is never
+   * executed, whether or not its result is still there.
+   */
+  readonly sessionResultChars?: number | undefined;
 }
 
 /** The position of a command in the log. */
@@ -179,8 +184,10 @@ export class StateMachine implements StoreView {
   readonly #namespaces: Namespaces<StateMachine> = new Namespaces(() => {
     const made = new StateMachine(this.#options, this.watchCount);
     made.#rules = this.#rules;
+    made.#resultChars = this.#resultChars;
     return made;
   });
+  #resultChars = (): number => (this.#options.sessionResultChars ?? Infinity) / (1 + this.#namespaces.size);
 
   /** @param watchCount for a namespace, that of the default store */
   constructor(options: StateMachineOptions, watchCount?: WatchCount) {
@@ -325,7 +332,7 @@ export class StateMachine implements StoreView {
       return { ok: false, revision: this.#versions.revision, error };
     }
     const outcome = this.#applyNew(command, entry);
-    this.#sessions.keep(session, outcome, this.#clockMs);
+    this.#sessions.keep(session, outcome, this.#clockMs, this.#resultChars());
     return outcome;
   }
 
