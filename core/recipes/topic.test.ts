@@ -3,7 +3,8 @@ import { withEachFault } from "../../test/helpers/each-fault.ts";
 import { RecipeLab } from "../../test/helpers/recipe-lab.ts";
 import { ascii } from "../bytes/bytes.ts";
 import type { RecipeContext } from "./client-port.ts";
-import { moveCursor, publish, readCursor, readEvents, readRetention, setRetention, subscribe } from "./topic.ts";
+import { deleteOp, txnOf } from "./requests.ts";
+import { moveCursor, eventsAfter, publish, readCursor, readEvents, readRetention, setRetention, subscribe } from "./topic.ts";
 
 let lab: RecipeLab;
 beforeEach(async () => {
@@ -55,6 +56,22 @@ describe("a subscriber", () => {
     await lab.advance(10);
     await lab.run(say(context, "d"));
     expect(await lab.run(steps)).toEqual(["reset", "b", "c", "d"]);
+  });
+
+  test.each([
+    [999, []],
+    [1_050, ["reset"]],
+  ])("that catches up is told if events between two pages are missing: the first %d are deleted", async (deleted, between) => {
+    const { context } = lab.client();
+    const numbers: number[] = [];
+    for (let n = 0; n < 1_100; n++) numbers.push(await lab.run(say(context, String(n))));
+    const steps = subscribe(context, "news", { after: 0 });
+    const next = async (): Promise<string> =>
+      ((step) => (step.kind === "event" ? step.value : "reset"))((await lab.run(steps.next())).value!);
+    for (let n = 0; n < 1_000; n++) await next();
+    const gone = { key: eventsAfter("news", 0).key, end: eventsAfter("news", numbers[deleted - 1]!).key };
+    await lab.run(context.store.txn(txnOf([], [deleteOp(gone)])));
+    for (const step of [...between, String(Math.max(1_000, deleted))]) expect(await next()).toBe(step);
   });
 
   test("misses nothing if the history is compacted while it waits", async () => {

@@ -8,10 +8,9 @@
  *     /quorate/topics/<name>/retention        how long and how many events are kept
  */
 import { type Bytes, ascii } from "../bytes/bytes.ts";
-import { hexOf } from "../bytes/digest.ts";
 import { utf8Encode } from "../bytes/utf8.ts";
 import { errBadField, errConflict, isReason } from "../errors.ts";
-import type { KeyValue, Operation } from "../store/command.ts";
+import type { KeyValue, Operation, RangeResult } from "../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "./client-port.ts";
 import { once } from "./dedup.ts";
 import { type LastSeen, remember } from "./last-seen.ts";
@@ -31,7 +30,8 @@ const AGE_MS_MAX = 366 * 24 * 60 * MINUTE_MS;
 const FAMILY = 0x100;
 /** Maximum number of events that one publication deletes, so that its transaction stays small. */
 const TRIM_MAX = 100;
-const EVENTS_DEFAULT = 1_000;
+/** Number of events in a page. */
+export const EVENTS_DEFAULT = 1_000;
 
 export interface Retention {
   /** Events are kept for at least this time. They are gone after a little more than twice as long. */
@@ -77,7 +77,11 @@ export async function publish(context: RecipeContext, name: string, value: Bytes
   const { idempotencyKey, signal } = options;
   return once(context, { kind: KIND, name, key: idempotencyKey, request: [value], signal }, async (parts) => {
     for (;;) {
-      const seen = lastSeen.get(context.host)?.get(eventsOf(name)) ?? (await look(context, name, options));
+      const seen: Seen = lastSeen.get(context.host)?.get(eventsOf(name)) ?? {
+        ...(await readRetention(context, name, options)),
+        oldest: [],
+        count: 0,
+      };
       const { modRevision, retention } = seen;
       const compare = [modifiedAt(keyOf(name, "retention"), modRevision), ...parts.compare];
       const after = [rangeOp(keysUnder(eventsOf(name)), { keysOnly: true, limit: TRIM_MAX, countOnly: retention.maxCount === null })];
@@ -89,9 +93,8 @@ export async function publish(context: RecipeContext, name: string, value: Bytes
       };
       const result = await withSharedLease(context, leasesFor(retention), write, { signal });
       if (result.succeeded) {
-        const last = result.responses.at(-1)!;
-        const [oldest, count] = last.op === "range" ? [last.kvs.map(({ key }) => key), last.count] : [[], 0];
-        remember(lastSeen, context.host, eventsOf(name), { retention, modRevision, oldest, count });
+        const { kvs, count } = result.responses.at(-1) as RangeResult;
+        remember(lastSeen, context.host, eventsOf(name), { retention, modRevision, oldest: kvs.map(({ key }) => key), count });
         return result.revision;
       }
       const noted = parts.noted(foundAt(result, 0));
@@ -112,11 +115,6 @@ function leasesFor({ maxAgeMs }: Retention): SharedLease {
   const exponent = Math.max(0, Math.ceil(Math.log2(maxAgeMs / MINUTE_MS)));
   const keepMs = MINUTE_MS * 2 ** exponent;
   return { family: FAMILY + exponent, sliceMs: keepMs / 8, keepMs };
-}
-
-async function look(context: RecipeContext, name: string, options: CallOptions): Promise<Seen> {
-  const { retention, modRevision } = await readRetention(context, name, options);
-  return { retention, modRevision, oldest: [], count: 0 };
 }
 
 /** Reads how long and how many events are kept. Default: one day, and any number. */
@@ -161,9 +159,18 @@ export async function readEvents(
   name: string,
   { after = 0, limit = EVENTS_DEFAULT, ...options }: ReadOptions & { readonly after?: number; readonly limit?: number } = {},
 ): Promise<Page> {
-  const request = readOf(eventsAfter(name, after), { limit });
-  const { kvs, more, revision } = await readKeys(context, request, options);
+  const { kvs, more, revision } = await readKeys(context, readOf(eventsAfter(name, after), { limit }), options);
   return { events: kvs.map((kv) => eventIn(kv, name)), more, revision };
+}
+
+interface SubscribeOptions extends CallOptions {
+  readonly after?: number;
+  /** @internal Reads a page in another way. */
+  readonly read?: (
+    context: RecipeContext,
+    name: string,
+    options: CallOptions & { readonly after: number },
+  ) => Promise<Omit<Page, "events"> & { readonly events: Iterable<TopicEvent> }>;
 }
 
 /**
@@ -174,42 +181,39 @@ export async function readEvents(
 export async function* subscribe(
   context: RecipeContext,
   name: string,
-  options: CallOptions & { readonly after?: number } = {},
+  { after, signal, read = readEvents }: SubscribeOptions = {},
 ): AsyncGenerator<TopicStep, void, void> {
   try {
-    yield* eventsFrom(context, name, options);
-  } catch (error) {
-    if (!options.signal?.aborted) throw error;
-  }
-}
-
-async function* eventsFrom(
-  context: RecipeContext,
-  name: string,
-  { after, signal }: CallOptions & { readonly after?: number },
-): AsyncGenerator<TopicStep, void, void> {
-  let cursor = after ?? (await readEvents(context, name, { limit: 1, signal })).revision;
-  let isSure = after !== 0; // from the beginning, events that were already deleted do not count as missing
-  while (signal?.aborted !== true) {
-    if (isSure) {
-      try {
-        const watching = { ...keysUnder(eventsOf(name)), startRevision: cursor + 1, noDelete: true, signal };
-        for await (const { events, revision } of context.store.watch(watching)) {
-          for (const { kv } of events) yield { kind: "event", ...eventIn(kv, name) };
-          cursor = revision;
+    let cursor = after ?? (await readEvents(context, name, { limit: 1, signal })).revision;
+    // From the beginning, events that were already deleted do not count as missing.
+    for (let isSure = after !== 0; !signal?.aborted; isSure = true) {
+      if (isSure) {
+        try {
+          const watching = { ...keysUnder(eventsOf(name)), startRevision: cursor + 1, noDelete: true, signal };
+          for await (const { events, revision } of context.store.watch(watching)) {
+            for (const { kv } of events) yield { kind: "event", ...eventIn(kv, name) };
+            cursor = revision;
+          }
+          return;
+        } catch (error) {
+          if (!isReason(error, "compacted")) throw error;
         }
-        return;
-      } catch (error) {
-        if (!isReason(error, "compacted")) throw error;
+        yield { kind: "reset", revision: cursor };
       }
-      yield { kind: "reset", revision: cursor };
+      // Each further page begins with the last event again. The oldest are deleted first, so if that is still there, none is missing.
+      for (let again = 0; ; again = 1) {
+        const { events, more, revision } = await read(context, name, { after: cursor - again, signal });
+        const seen = cursor;
+        const [first] = events;
+        if (again && first?.revision !== cursor) yield { kind: "reset", revision: cursor };
+        for (const event of events) if ((cursor = event.revision) > seen) yield { kind: "event", ...event };
+        if (more) continue;
+        cursor = revision;
+        break;
+      }
     }
-    for (let page: Page | undefined; page?.more !== false;) {
-      page = await readEvents(context, name, { after: cursor, signal });
-      for (const event of page.events) yield { kind: "event", ...event };
-      cursor = page.more ? page.events.at(-1)!.revision : page.revision;
-    }
-    isSure = true;
+  } catch (error) {
+    if (!signal?.aborted) throw error;
   }
 }
 
@@ -228,7 +232,7 @@ export async function readCursor(context: RecipeContext, name: string, consumer:
 
 /** @param kv of a cursor; undefined: there is none */
 function placeIn(kv: KeyValue | undefined): number {
-  return kv === undefined ? 0 : Number.parseInt(kv.value, 10);
+  return Number.parseInt(kv?.value ?? "0", 10);
 }
 
 /**
@@ -242,13 +246,12 @@ export async function moveCursor(
   consumer: string,
   after: number,
   from: Pick<Cursor, "modRevision">,
-  { signal }: CallOptions = {},
+  options: CallOptions = {},
 ): Promise<Cursor> {
   if (!Number.isSafeInteger(after) || after < 0) throw errBadField("after", "after: must be the number of an event");
-  const key = cursorKey(name, consumer);
   // The random ID shows a retry whether it was this call or another one that moved the cursor to the same place.
-  const move = hexOf(context.host.randomBytes(8));
-  const put = await putOwnAt(context, key, ascii(`${after} ${move}`), from.modRevision, { signal });
+  const value = `${after} ${context.host.randomBytes(8).join()}` as Bytes;
+  const put = await putOwnAt(context, cursorKey(name, consumer), value, from.modRevision, options);
   if (!put.done) throw errConflict("another process has moved the cursor", { after: placeIn(put.now) });
   return { after, modRevision: put.revision };
 }

@@ -1,65 +1,61 @@
 /**
- * Reads the events of a topic in small parts. Hundreds of consumers may catch up at the same time, and none of them may keep megabytes in the
- * heap while it waits for its turn or for its client.
+ * Pages of a topic whose events stay where the store has them, until each is sent. Hundreds of consumers may catch up at the same time, and
+ * none of them may keep megabytes in the heap while it waits for its turn or for its client.
  */
-import { type Bytes, successor } from "../../bytes/bytes.ts";
-import { overlay } from "../../overlay.ts";
-import type { RecipeContext } from "../../recipes/client-port.ts";
-import { readOf } from "../../recipes/requests.ts";
-import { type TopicEvent, eventIn, eventsAfter } from "../../recipes/topic.ts";
-import type { KeyRange } from "../../store/command.ts";
-import { FEW_BYTES, FEW_KEYS, ReadBudget } from "../../store/mvcc/read-budget.ts";
+import { foundAt, rangeOp, txnOf } from "../../recipes/requests.ts";
+import { EVENTS_DEFAULT, type TopicEvent, eventIn, eventsAfter, readEvents } from "../../recipes/topic.ts";
+import type { AsOf } from "../../recipes/client-port.ts";
+import type { KeyList } from "../../store/command.ts";
+import { ReadBudget } from "../../store/mvcc/read-budget.ts";
 import type { StoreView } from "../../store/store-view.ts";
-import { PAGE_BYTES_MAX } from "./fields.ts";
+import { inTurn } from "../read-turns.ts";
 import type { Call } from "./operation.ts";
 
-/** A context whose ranges return a small part, and `more` if that is not all. */
-export function inSmallParts({ context, store }: Pick<Call, "context" | "store">): RecipeContext {
-  const range: RecipeContext["store"]["range"] = (request, options) =>
-    store.range({ ...request, limit: Math.min(request.limit, FEW_KEYS) }, { ...options, bytesMax: FEW_BYTES });
-  return { ...context, store: overlay(context.store, { range }) };
-}
-
-/** Which events a page has at most. */
-export interface PageBounds {
-  readonly name: string;
+/** Which events a page has. */
+export interface PageOptions {
   readonly after: number;
-  /** The last event may have this number. */
-  readonly revision: number;
-  readonly limit: number;
+  readonly limit?: number;
+  /** The first event may exceed it. Default: no limit. */
+  readonly bytesMax?: number;
+  readonly signal?: AbortSignal | undefined;
 }
 
-/**
- * A page whose events are read while its reply is made. Events never change, so it needs no history. Those that expire in the meantime are left
- * out, as between two pages.
- */
-export class LongPage implements Iterable<TopicEvent> {
-  /** Both are known when all events were read. */
-  last: number;
-  more = false;
-  readonly #store: Pick<StoreView, "range">;
-  readonly #bounds: PageBounds;
+export interface KeptPage extends AsOf {
+  /** An array if they are few. */
+  readonly events: Iterable<TopicEvent>;
+  /** The number of the last one; undefined if there is none. */
+  readonly last: number | undefined;
+  readonly more: boolean;
+}
 
-  constructor(store: Pick<StoreView, "range">, bounds: PageBounds) {
-    this.#store = store;
-    this.#bounds = bounds;
-    this.last = bounds.after;
+/** Like `readEvents`. */
+export async function readPage(call: Pick<Call, "context" | "member" | "services">, name: string, options: PageOptions): Promise<KeptPage> {
+  // A store in a database has nothing to keep, and its host does not count the memory of replies.
+  const keeps = call.services.replyMemory !== undefined;
+  const first = await readEvents(call.context, name, keeps ? { ...options, limit: 1 } : options);
+  if (!keeps || !first.more) return { ...first, last: first.events.at(-1)?.revision };
+  const read = (): KeptPage => keepPage(call.member.store, name, options);
+  return inTurn(call.services.turns, { read, isLight: () => false, bytesOf: () => 0 });
+}
+
+function keepPage(store: StoreView, name: string, { after, limit = EVENTS_DEFAULT, bytesMax = Infinity }: PageOptions): KeptPage {
+  const result = store.readTxn(txnOf([], [rangeOp(eventsAfter(name, after), { limit })]));
+  const [found] = result.responses.filter((one) => one.op === "range");
+  const kvs: KeyList = found!.kept ?? foundAt(result, 0);
+  const room = new ReadBudget(bytesMax);
+  let [length, last]: [number, number | undefined] = [0, undefined];
+  for (const kv of kvs.sized?.() ?? kvs) {
+    if (!room.take(kv.key.length + kv.value.length)) break;
+    [length, last] = [length + 1, eventIn(kv, name).revision];
   }
+  const events = { [Symbol.iterator]: () => eventsIn(kvs, length, name) };
+  return { events: Array.isArray(kvs) ? [...events] : events, last, more: found!.more || room.isSpent, revision: store.revision };
+}
 
-  *[Symbol.iterator](): Generator<TopicEvent, void, void> {
-    const { name, after, revision, limit } = this.#bounds;
-    const [room, end]: [ReadBudget, Bytes] = [new ReadBudget(PAGE_BYTES_MAX), eventsAfter(name, revision).key];
-    let range: KeyRange = { key: eventsAfter(name, after).key, end };
-    for (let left = limit; ;) {
-      const { kvs, more } = this.#store.range(readOf(range, { limit: Math.min(left, FEW_KEYS) }), new ReadBudget(FEW_BYTES));
-      for (const kv of kvs) {
-        if (!room.take(kv.key.length + kv.value.length)) return void (this.more = true);
-        const event = eventIn(kv, name);
-        this.last = event.revision;
-        yield event;
-      }
-      if (!more || (left -= kvs.length) === 0) return void (this.more = more);
-      range = { key: successor(kvs.at(-1)!.key), end };
-    }
+function* eventsIn(kvs: KeyList, length: number, name: string): Generator<TopicEvent, void, void> {
+  let left = length;
+  for (const kv of kvs) {
+    yield eventIn(kv, name);
+    if (--left === 0) return;
   }
 }

@@ -15,11 +15,11 @@ import {
 } from "../../recipes/topic.ts";
 import type { ApiReply } from "../exchange.ts";
 import { idempotencyKey, ifMatching } from "./conditions.ts";
-import { durationField, leaseParam, nameParam, ttlParam, waitParam } from "./fields.ts";
+import { PAGE_BYTES_MAX, durationField, leaseParam, nameParam, ttlParam, waitParam } from "./fields.ts";
 import { LazyList, SLICE_CHARS, lazyJson } from "./long-json.ts";
 import { BYTES, type Call, type Operation, operation } from "./operation.ts";
 import { bytes, empty, etagOf, json } from "./reply.ts";
-import { LongPage, inSmallParts } from "./topic-pages.ts";
+import { type PageOptions, readPage } from "./topic-pages.ts";
 import { type ServerEvent, eventStream, lastEventId, wantsEvents, within } from "./waiting.ts";
 import { bytesOut, bytesToJson } from "./wire.ts";
 
@@ -87,12 +87,13 @@ const readStream = operation({
 type StreamCall = Call<z.output<typeof params>, z.output<typeof streamQuery>>;
 
 async function page(call: StreamCall): Promise<ApiReply> {
-  const { query, request, services, signal } = call;
-  const [{ name }, { limit }, context] = [call.params, query, inSmallParts(call)];
-  const read = (from: number) => readEvents(context, name, { limit, signal, after: from });
+  const { query, request, context, services, signal } = call;
+  const { name } = call.params;
+  const options = { limit: query.limit, signal, bytesMax: PAGE_BYTES_MAX };
+  const read = (from: number) => readPage(call, name, { ...options, after: from });
   const after = lastEventId(request) ?? query.after ?? (await readEvents(context, name, { limit: 1, signal })).revision;
   let found = await read(after);
-  if (found.events.length === 0 && query.wait !== undefined) {
+  if (found.last === undefined && query.wait !== undefined) {
     const from = found.revision;
     const next = await within(services, query.wait, signal, async (until) => {
       for await (const step of subscribe(context, name, { after: from, signal: until })) return step;
@@ -101,29 +102,20 @@ async function page(call: StreamCall): Promise<ApiReply> {
     });
     if (next !== undefined) found = await read(after);
   }
-  const last = found.events.at(-1);
-  if (last === undefined) return empty(204, found.revision);
-  const { more, revision } = found;
-  if (more && found.events.length < limit)
-    return longPage(call, new LongPage(call.member.store, { name, after, revision, limit }), revision);
+  if (found.last === undefined) return empty(204, found.revision);
   const events = new LazyList(found.events, eventToJson, ({ value }) => value.length);
-  return lazyJson(call, { events, more, after: last.revision }, revision);
-}
-
-function longPage(call: StreamCall, all: LongPage, revision: number): ApiReply | Promise<ApiReply> {
-  // The fields after the list are encoded when it has been read.
-  const body = { events: new LazyList(all, eventToJson), more: { toJSON: () => all.more }, after: { toJSON: () => all.last } };
-  return lazyJson(call, body, revision);
+  return lazyJson({ request, services }, { events, more: found.more, after: found.last }, found.revision);
 }
 
 async function stream(call: StreamCall): Promise<ApiReply> {
-  const { query, request, services, signal } = call;
-  const [{ name }, context] = [call.params, inSmallParts(call)];
+  const { query, request, context, services, signal } = call;
+  const { name } = call.params;
   // Read once before the stream begins, so that a refusal is an error reply and not an event.
   const { revision } = await readEvents(context, name, { limit: 1, signal });
   const after = lastEventId(request) ?? query.after ?? revision;
   return eventStream(services, async function* (until): AsyncGenerator<ServerEvent> {
-    for await (const step of subscribe(context, name, { after, signal: until })) {
+    const read = (_: unknown, __: unknown, options: PageOptions) => readPage(call, name, options);
+    for await (const step of subscribe(context, name, { after, signal: until, read })) {
       // Converted only in the turn of this stream.
       if (step.kind === "event")
         yield { event: "event", id: step.revision, data: { toJSON: () => eventToJson(step) }, isLarge: step.value.length > SLICE_CHARS };
