@@ -210,13 +210,13 @@ export async function readConfigEntry(
   key: string,
   { revision: at = 0, ...options }: ReadOptions & { readonly revision?: number | undefined } = {},
 ): Promise<AsOf & { readonly entry: ConfigEntry | undefined }> {
-  // Other names have several spellings as keys, and whoever writes them with etcdctl may have chosen any.
-  if (!/^[\w-][\w.-]{0,255}$/.test(key)) {
-    const { entries, revision } = await readConfig(context, namespace, { ...options, revision: at });
-    return { entry: entries.get(key), revision };
+  if (/^[\w-][\w.-]{0,255}$/.test(key)) {
+    const { kvs, revision } = await readKeys(context, readOf(oneKey(ascii(configPrefix(namespace) + key)), { revision: at }), options);
+    if (kvs[0] !== undefined) return { entry: { value: kvs[0].value, revision: kvs[0].modRevision }, revision: at || revision };
   }
-  const { kvs, revision } = await readKeys(context, readOf(oneKey(ascii(configPrefix(namespace) + key)), { revision: at }), options);
-  return { entry: kvs[0] && { value: kvs[0].value, revision: kvs[0].modRevision }, revision: at || revision };
+  // A name has several spellings as a key, and whoever writes it with etcdctl may have chosen any.
+  const { entries, revision } = await readConfig(context, namespace, { ...options, revision: at });
+  return { entry: entries.get(key), revision };
 }
 
 /**

@@ -38,9 +38,12 @@ test.each(["a", "a.b-c_d", ".schema2", "a b", "a/b", "é"])("the value %s is rea
   expect(await seen(`?revision=${first - 1}`)).toEqual([404]);
 });
 
-test("a value is found if its key was written by hand, without escapes", async () => {
-  await ask("POST", "/v3/kv/put", { body: { key: btoa("/quorate/config/hand/db:url"), value: btoa("1") } });
-  expect((await ask("GET", "/v1/config/hand/db:url")).text).toBe("1");
+test.each([
+  ["db:url", "db:url"],
+  ["db.host", "db%2Ehost"],
+])("the value %s is found if its key was written by hand as %s", async (name, key) => {
+  await ask("POST", "/v3/kv/put", { body: { key: btoa(`/quorate/config/hand/${key}`), value: btoa("1") } });
+  expect((await ask("GET", `/v1/config/hand/${name}`)).text).toBe("1");
 });
 
 test("a resumed stream has the changes since, without those of the schema", async () => {

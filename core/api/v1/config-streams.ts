@@ -11,7 +11,6 @@ import { keysUnder, oneKey, readOf } from "../../recipes/requests.ts";
 import { type Sliced, inSlices } from "../../recipes/slices.ts";
 import type { WatchEvent } from "../../store/watch/watcher.ts";
 import { changeToJson, snapshotToJson } from "./config-json.ts";
-import { untilChange } from "./rosters.ts";
 import type { ServerEvent } from "./waiting.ts";
 
 /** What a stream follows, and until when. */
@@ -50,17 +49,28 @@ export async function* configEvents(stream: ConfigStream, after: number | undefi
 
 /** Yields all values, and does so again if they have changed by the time that the reader is ready for more. */
 export async function* newestConfigEvents(stream: ConfigStream): AsyncGenerator<ServerEvent, void, void> {
-  const prefix = configPrefix(stream.namespace);
+  const { context, namespace, signal } = stream;
+  const prefix = configPrefix(namespace);
   let sent: { readonly etag: string; readonly revision: number } | undefined;
   const next = async (snapshot: ConfigSnapshot): Promise<ServerEvent | undefined> => {
     const before = sent;
     sent = { etag: snapshot.etag, revision: snapshot.revision };
     return before?.etag === snapshot.etag ? undefined : eventOf(stream, before === undefined ? "snapshot" : "reset", snapshot);
   };
-  for (;;) {
+  const newest = async function* (): AsyncGenerator<ServerEvent, void, void> {
     const event = await read(stream).then(next);
     if (event !== undefined) yield event;
-    await untilChange(stream.context, { prefix }, sent!.revision, stream.signal);
+  };
+  while (!signal.aborted) {
+    yield* newest();
+    try {
+      // One watch for all changes, since a new one could be refused at their limit.
+      for await (const { events } of context.store.watch({ ...keysUnder(prefix), startRevision: sent!.revision + 1, signal })) {
+        if (events.some(({ kv }) => kv.modRevision > sent!.revision)) yield* newest();
+      }
+    } catch (error) {
+      if (!isCompacted(error)) throw error;
+    }
   }
 }
 
