@@ -24,10 +24,24 @@ interface Waiting {
   readonly reject: (error: unknown) => void;
 }
 
+/**
+ * The leader learns each total first, and would win every comparison. So after so many additions in a row, a member leaves the counter to the
+ * others for as long as a few took.
+ */
+const IN_A_ROW = 16;
+const RESTED = 4;
+const RESTED_MS_MAX = 500;
+
 export class CounterAdds {
+  readonly #hasOthers: () => boolean;
   /** Additions by their line, as long as any are pending. A counter has as many lines as shards. */
   readonly #pending = new Map<string, Waiting[]>();
   #added = 0;
+
+  /** @param hasOthers whether the cluster has other members */
+  constructor(hasOthers = (): boolean => false) {
+    this.#hasOthers = hasOthers;
+  }
 
   /** Adds `n` to a counter. @param client nothing is added if it is gone before its turn @throws QuorateError as `addToCounter` */
   add(context: RecipeContext, name: string, n: bigint, terms: AddTerms = {}, client?: Client): Promise<Count> {
@@ -44,7 +58,13 @@ export class CounterAdds {
 
   /** Sends the pending additions of a counter. Never rejects. */
   async #serve(line: string, name: string, pending: Waiting[]): Promise<void> {
-    while (pending.length > 0) {
+    const { host } = pending[0]!.context;
+    for (let sent = 0, sinceMs = host.monotonicMs(); pending.length > 0; sent++) {
+      if (sent === IN_A_ROW) {
+        if (this.#hasOthers()) await host.sleep(Math.min(RESTED_MS_MAX, ((host.monotonicMs() - sinceMs) * RESTED) / IN_A_ROW));
+        [sent, sinceMs] = [0, host.monotonicMs()];
+        if (pending.length === 0) break; // their clients have left
+      }
       const end = pending.findIndex((one) => !canJoin(pending[0]!, one));
       await this.#sendTogether(name, pending.splice(0, end < 0 ? pending.length : Math.max(1, end)), pending);
     }

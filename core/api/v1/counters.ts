@@ -19,7 +19,7 @@ const pendingAdds = new WeakMap<V1Services, CounterAdds>();
 
 function addsOf(services: V1Services): CounterAdds {
   let adds = pendingAdds.get(services);
-  if (adds === undefined) pendingAdds.set(services, (adds = new CounterAdds()));
+  if (adds === undefined) pendingAdds.set(services, (adds = new CounterAdds(() => services.member.members().length > 1)));
   return adds;
 }
 
