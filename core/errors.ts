@@ -209,12 +209,12 @@ export function errSequencePassed(sequence: number, last: number): QuorateError 
   });
 }
 
-/** A command was repeated, and its result was too large to keep. */
+/** A command was repeated, and its result is not there. */
 export function errResultNotKept(revision: number): QuorateError {
   return new QuorateError(
     "failedPrecondition",
     "resultNotKept",
-    `the command was already carried out at revision ${revision}, and its result was too large to keep`,
+    `the command was already carried out at revision ${revision}, and its result was too large to keep, or has given way to later ones`,
     { revision },
   );
 }

@@ -58,8 +58,7 @@ const BUFFERED_BYTES_MAX = 1024 * MIB;
 const KEPT_PART = 1 / 32;
 /** Users and roles are in the heap, and several times over while a snapshot is written or read. */
 const AUTH_PART = 1 / 32;
-/** Of the heap. A namespace keeps its part when others are added, so that a hundred of them can have five times as much. */
-const RESULTS_PART = 1 / 16;
+const RESULTS_PART = 1 / 8;
 
 /** What the process may use, in bytes. */
 export interface Memory {

@@ -29,10 +29,6 @@ export class Namespaces<S extends Store> {
     for (const [name, store] of this.#stores) listener(name, store);
   }
 
-  get size(): number {
-    return this.#stores.size;
-  }
-
   /** Makes the store if it is new. */
   get(name: string): S {
     const known = this.#stores.get(name);

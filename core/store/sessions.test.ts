@@ -97,13 +97,16 @@ describe("commands of a session", () => {
       return states.map((state) => state.apply(command, { index, term: 1 }));
     };
     const command = put("a", "x".repeat(50_000));
-    const apply = (client: string) => applyAll({ kind: "namespace", name: "n", command, time: 1_000, session: { client, sequence: 1 } });
+    const apply = (client: string, name = "n") =>
+      applyAll({ kind: "namespace", name, command, time: 1_000, session: { client, sequence: 1 } });
     applyAll({ kind: "rules", rules: NAMESPACE_RULES, time: 1_000 });
-    for (const client of "abcdef") apply(client);
+    for (const client of "abc") apply(client, "idle");
+    for (const client of "abcdefgh") apply(client);
+    expect(apply("b", "idle")).toMatchObject([{ ok: true }, { ok: true }]);
     expect(apply("d")).toMatchObject([{ ok: true }, { ok: true }]);
     expect(apply("c")).toMatchObject([{ ok: true }, { ok: false, error: { reason: "resultNotKept" } }]);
     const [large, small] = applyAll({ kind: "hashMark", term: 1, time: 1_000 });
-    expect([small, states[1]!.namespace("n").revision]).toEqual([large, 7]);
+    expect([small, states[1]!.namespace("n").revision]).toEqual([large, 9]);
   });
 
   test("a result that exceeds the maximum length of a string is not kept, and does not stop the member", () => {

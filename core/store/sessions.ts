@@ -125,9 +125,8 @@ export class MemorySessionTable implements SessionTable {
    * Stores the outcome of a command, and deletes expired sessions. Each session is deleted only once, so the average cost does not depend
    * on their number.
    * @param now the store's clock
-   * @param charsMax a lower limit for all results than the usual one
    */
-  keep({ client, sequence }: CommandSession, outcome: KeptOutcome, now: number, charsMax = Infinity): void {
+  keep({ client, sequence }: CommandSession, outcome: KeptOutcome, now: number): void {
     verify(() => {
       const [newest, known] = [this.#newest?.row, this.#places.get(client)?.row];
       assert(newest === undefined || newest.usedAt <= now, () => `a session is used at ${now}, after one at ${newest?.usedAt}`);
@@ -139,13 +138,18 @@ export class MemorySessionTable implements SessionTable {
       this.#unlink(place);
       this.#places.delete(place.row.client);
     }
-    this.#dropResults(Math.min(this.#charsMax, Math.max(charsMax, SESSION_RESULT_CHARS_MAX)));
+    this.dropResults(this.#charsMax);
     assert(this.#places.size <= SESSIONS_MAX, () => `there are ${this.#places.size} sessions`);
     assert(this.#newest?.row.client === client, () => `the command ${sequence} of ${client} was executed, and is forgotten at once`);
   }
 
-  /** Drops results above the limit. Each result is dropped only once, so the average cost does not depend on the number of sessions. */
-  #dropResults(charsMax: number): void {
+  /** Length of all results. */
+  get chars(): number {
+    return this.#chars;
+  }
+
+  /** Drops results above a limit. Each result is dropped only once, so the average cost does not depend on the number of sessions. */
+  dropResults(charsMax: number): void {
     while (this.#chars > charsMax) {
       const next = this.#lastWithoutResult === null ? this.#oldest : this.#lastWithoutResult.newer;
       const place = must(next, () => `${this.#chars} characters of results are counted, but no session has any`);
@@ -217,6 +221,17 @@ export class MemorySessionTable implements SessionTable {
       const { client, outcome } = place.row;
       assert(outcome === null, () => `session ${client} has a result, but that of a later one was dropped`);
     }
+  }
+}
+
+/** Drops the oldest results of the table that has most, until all those in memory are within a limit together. */
+export function fitResults(all: readonly SessionTable[], charsMax: number): void {
+  const tables = all.filter((table) => table instanceof MemorySessionTable);
+  for (;;) {
+    const excess = tables.reduce((sum, { chars }) => sum + chars, 0) - charsMax;
+    if (excess <= 0) return;
+    const largest = tables.reduce((one, other) => (other.chars > one.chars ? other : one));
+    largest.dropResults(Math.max(0, largest.chars - excess));
   }
 }
 

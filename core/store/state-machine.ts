@@ -66,7 +66,7 @@ import { AUTHOR_RULES, FIRST_RULES, NAMESPACE_RULES, RELIEF_RULES, ROW_RULES } f
 import { readSnapshot, readable } from "./snapshot-reader.ts";
 import { writeSnapshot } from "./snapshot-writer.ts";
 import type { SnapshotHeader, SnapshotPlace, SnapshotSource, SnapshotState, StateWriter } from "./snapshot.ts";
-import type { CommandSession, SessionRow } from "./sessions.ts";
+import { type CommandSession, type SessionRow, fitResults } from "./sessions.ts";
 import { AuthStore } from "./auth/auth-store.ts";
 import { Alarms, mayGrow } from "./alarms.ts";
 import { HashMark, type HashMismatch } from "./hash-mark.ts";
@@ -93,7 +93,7 @@ export interface StateMachineOptions {
   /** Limits of the queues of watches. Default: `WATCH_LIMITS`. */
   readonly watchLimits?: WatchLimits;
   /**
-   * Length of the results of sessions, of which each namespace gets an equal part. Members may differ in it: a repeated command is never
+   * Length of the results of sessions, in all namespaces together. Members may differ in it: a repeated command is never
    * executed, whether or not its result is still there.
    */
   readonly sessionResultChars?: number | undefined;
@@ -184,10 +184,13 @@ export class StateMachine implements StoreView {
   readonly #namespaces: Namespaces<StateMachine> = new Namespaces(() => {
     const made = new StateMachine(this.#options, this.watchCount);
     made.#rules = this.#rules;
-    made.#resultChars = this.#resultChars;
+    made.#fitResults = this.#fitResults;
     return made;
   });
-  #resultChars = (): number => (this.#options.sessionResultChars ?? Infinity) / (1 + this.#namespaces.size);
+  #fitResults = (): void => {
+    const others = Array.from(this.#namespaces.all(), ([, store]) => store.#sessions);
+    fitResults([this.#sessions, ...others], this.#options.sessionResultChars ?? Infinity);
+  };
 
   /** @param watchCount for a namespace, that of the default store */
   constructor(options: StateMachineOptions, watchCount?: WatchCount) {
@@ -332,7 +335,8 @@ export class StateMachine implements StoreView {
       return { ok: false, revision: this.#versions.revision, error };
     }
     const outcome = this.#applyNew(command, entry);
-    this.#sessions.keep(session, outcome, this.#clockMs, this.#resultChars());
+    this.#sessions.keep(session, outcome, this.#clockMs);
+    this.#fitResults();
     return outcome;
   }
 

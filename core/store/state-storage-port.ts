@@ -105,9 +105,8 @@ export interface SessionTable {
    * Stores the outcome of a command, and deletes expired sessions. Each session is deleted only once, so the average cost does not depend
    * on their number.
    * @param now the store's clock
-   * @param charsMax for all results, if they are in memory
    */
-  keep(session: CommandSession, outcome: KeptOutcome, now: number, charsMax?: number): void;
+  keep(session: CommandSession, outcome: KeptOutcome, now: number): void;
   /** Replaces all content with that of a snapshot. `read` must not be used afterwards. */
   adopt(read: MemorySessionTable): void;
   /** Recomputes all incremental values. O(n). @throws InvariantError */
