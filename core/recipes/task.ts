@@ -106,6 +106,13 @@ export async function reportProgress(
   }
 }
 
+/** Reads only what to do. */
+export async function taskSpec(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<Omit<TaskState, "workers">> {
+  const result = await commit(context, txnOf([], [rangeOp(oneKey(keyOf(name, "spec")))]), options);
+  const [spec] = foundAt(result, 0);
+  return { spec: spec?.value ?? null, modRevision: spec?.modRevision ?? 0, revision: result.revision };
+}
+
 /** Reads what to do, and the progress of each worker. */
 export async function taskState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<TaskState> {
   const request = txnOf(

@@ -1,7 +1,7 @@
 /** Operations for topics and tasks: see core/recipes/topic.ts and task.ts. */
 import * as z from "zod";
 import { Session } from "../../recipes/session.ts";
-import { deleteTask, directTask, forgetWorker, reportProgress, taskChange, taskState } from "../../recipes/task.ts";
+import { deleteTask, directTask, forgetWorker, reportProgress, taskChange, taskSpec, taskState } from "../../recipes/task.ts";
 import {
   type TopicEvent,
   deleteCursor,
@@ -279,7 +279,7 @@ const readSpec = operation({
   params,
   replies: { 200: { description: "The instruction.", bytes: true }, 204: { description: "The task has no instruction." } },
   handle: async ({ params: { name }, context, signal }) => {
-    const { spec, modRevision, revision } = await taskState(context, name, { signal });
+    const { spec, modRevision, revision } = await taskSpec(context, name, { signal });
     const head = { etag: etagOf(modRevision), "cache-control": "no-cache" };
     return spec === null ? empty(204, revision) : bytes(200, spec, "application/octet-stream", revision, head);
   },
