@@ -15,6 +15,8 @@ const ADD = {
   elections: () => ["POST", "?queue&ttl=1h", TEXT],
   groups: (n: number) => ["PUT", `/m${n}?ttl=1h`, JSON.stringify({ text: TEXT })],
   topics: () => ["POST", "", TEXT],
+  queues: () => ["POST", "", TEXT],
+  schedules: (n: number) => ["PUT", `${n}`, JSON.stringify({ every: "24h", queue: "q", body: TEXT })],
   tasks: (n: number) => ["PUT", `/workers/${n}${"w".repeat(200)}?ttl=1h`, JSON.stringify({ note: "n".repeat(1_000) })],
 };
 
@@ -107,6 +109,20 @@ test("consumers of a topic keep few of its events while they catch up", async ()
     return false;
   };
   for (const headers of [{}, EVENTS]) expect(await Promise.all(Array.from({ length: 50 }, () => read(headers)))).not.toContain(false);
+  expect(server.output()).not.toContain("nearly used up");
+});
+
+test.each([
+  ["queues", "/messages?limit=1000"],
+  ["schedules", ""],
+] as const)("a crowd gets the long list of %s", async (kind, rest) => {
+  const { server, url } = await withList(kind, 1_000);
+  const read = async (): Promise<number> => {
+    let bytes = 0;
+    for await (const piece of await opened(kind === "schedules" ? url.slice(0, -2) : url + rest)) bytes += (piece as Buffer).length;
+    return bytes;
+  };
+  expect(Math.min(...(await Promise.all(Array.from({ length: 60 }, read))))).toBeGreaterThan(1_000 * TEXT.length);
   expect(server.output()).not.toContain("nearly used up");
 });
 

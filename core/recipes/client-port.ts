@@ -104,6 +104,11 @@ export interface Host {
   background(work: Promise<unknown>): void;
   /** Does work on so many entries, and lets others go on where it yields. Left out where nobody else waits. */
   inTurns?<T>(entries: number, work: Generator<void, T, void>): Promise<T>;
+  /**
+   * Does work after that which was given earlier under this name, or `width` of them at a time. Left out where few requests run at once.
+   * @internal
+   */
+  inLine?<T>(name: string, work: () => Promise<T>, width?: number): Promise<T>;
   /** Whether work passed to `background` is finished even after the response, so that callers need not wait for a release. */
   readonly carriesOn?: boolean;
   /** Whether the host can end or suspend background work without a word: see lasting.ts. */

@@ -5,6 +5,7 @@
 import { EMPTY } from "../bytes/bytes.ts";
 import type { Compare, Operation } from "../store/command.ts";
 import type { CallOptions, RecipeContext } from "./client-port.ts";
+import { inLine } from "./in-line.ts";
 import { type LastSeen, remember } from "./last-seen.ts";
 import { queueKey } from "./queue-keys.ts";
 import { settingsIn, settingsOp } from "./queue-settings.ts";
@@ -41,6 +42,12 @@ export async function roomIn(context: RecipeContext, name: string, options: Call
   const length = result.responses.slice(1).reduce((sum, one) => sum + (one.op === "range" ? one.count : 0), 0);
   const nobodyElse = modifiedAt(counter, foundAt(result, 0)[0]?.modRevision ?? 0);
   return { free: maxLength - length, maxLength, compare: [same, nobodyElse], count: [putOp(counter, EMPTY)] };
+}
+
+/** Does work that adds messages. If the queue has a maximum, only one can succeed at a time, so they take turns. */
+export async function whenAdding<T>(context: RecipeContext, name: string, work: () => Promise<T>, options: CallOptions): Promise<T> {
+  const { maxLength } = await boundOf(context, name, options);
+  return maxLength === null ? work() : inLine(context.host, queueKey(name, "len"), work);
 }
 
 /** To be called if the conditions were not met. */

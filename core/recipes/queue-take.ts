@@ -89,7 +89,9 @@ export async function takeMessages(context: RecipeContext, name: string, options
       if (messages.length === 0) throw error;
       return { messages, nextAtMs, revision }; // return what was claimed; the error will occur again
     }
-    if (!isOvertaken) return { messages, nextAtMs, revision };
+    // If others have taken all that it saw, there may be more than it has read.
+    const mayHaveMore = messages.length === 0 && ready.length >= LOOK_WEIGHTED_MAX;
+    if (!isOvertaken && !mayHaveMore) return { messages, nextAtMs, revision };
     // If many others keep adding messages in front, it is better to return than to continue forever.
     if (looks === LOOKS_MAX) return { messages, nextAtMs: context.host.clockMs(), revision };
   }

@@ -14,7 +14,7 @@ import type { Operation } from "../store/command.ts";
 import type { CallOptions, OnceOptions, RecipeContext } from "./client-port.ts";
 import { type Once, once } from "./dedup.ts";
 import { segmentOf } from "./names.ts";
-import { forgetBound, roomIn } from "./queue-bound.ts";
+import { forgetBound, roomIn, whenAdding } from "./queue-bound.ts";
 import { isOpenNow } from "./queue-gate.ts";
 import { PRIORITY_DEFAULT, queueKey, suffixOf, timeDigits } from "./queue-keys.ts";
 import { DELAY_MS_MAX, checkSpan } from "./queue-settings.ts";
@@ -73,11 +73,11 @@ export interface Putting extends CallOptions {
  * Adds messages if the maximum length of the queue allows it. @returns the revision, which becomes part of their keys @throws QuorateError
  * `queueFull`
  */
-export async function putWithin(
-  context: RecipeContext,
-  name: string,
-  { puts, beside = [], parts, isOnce, signal }: Putting,
-): Promise<number> {
+export function putWithin(context: RecipeContext, name: string, putting: Putting): Promise<number> {
+  return whenAdding(context, name, () => putInTurn(context, name, putting), putting);
+}
+
+async function putInTurn(context: RecipeContext, name: string, { puts, beside = [], parts, isOnce, signal }: Putting): Promise<number> {
   for (;;) {
     const room = await roomIn(context, name, { signal });
     if (room.free < puts.length) {

@@ -11,6 +11,7 @@ import { QuorateError, errBadField, errConflict } from "../errors.ts";
 import type { KeyValue, LeaseId, Operation, RangeResult } from "../store/command.ts";
 import type { WatchEvent } from "../store/watch/watcher.ts";
 import type { AsOf, RecipeContext } from "./client-port.ts";
+import { inLine } from "./in-line.ts";
 import { prefixOf } from "./names.ts";
 import { type RepeatOptions, commit, readKeys } from "./repeat.ts";
 import { createdAt, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "./requests.ts";
@@ -129,7 +130,11 @@ interface Joined {
 }
 
 /** Adds the session to the round that is gathering, unless it is already in a round. */
-async function join(context: RecipeContext, round: Gathering, session: Session): Promise<Joined> {
+function join(context: RecipeContext, round: Gathering, session: Session): Promise<Joined> {
+  return inLine(context.host, round.prefix, () => joinInTurn(context, round, session));
+}
+
+async function joinInTurn(context: RecipeContext, round: Gathering, session: Session): Promise<Joined> {
   const { prefix, parties, name } = round;
   const gen = genKey(round);
   for (;;) {

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { nextTick } from "../../adapters/cron/next-tick.ts";
 import { withEachFault } from "../../test/helpers/each-fault.ts";
 import { RecipeLab } from "../../test/helpers/recipe-lab.ts";
@@ -33,6 +33,16 @@ describe("a scheduled message", () => {
       await lab.run(Promise.all(others.map((by) => fireSchedules(by, nextTick))));
       expect(await put()).toBe(n);
     }
+  });
+
+  test("is sent also if it is behind many other schedules, which are not read all at once", async () => {
+    for (let n = 0; n < 1_010; n++) await lab.run(putSchedule(context, `other ${n}`, { ...EVERY, everyMs: 3_600_000 }));
+    await set();
+    await fire();
+    await lab.advance(10_000);
+    const range = vi.spyOn(context.store, "range");
+    await fire();
+    expect([range.mock.calls.map(([{ limit }]) => limit), await put()]).toEqual([[1_000, 1_000], 1]);
   });
 
   test("is sent once, even if responses are lost", async () => {

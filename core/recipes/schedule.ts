@@ -5,14 +5,14 @@
  *
  *     /quorate/schedules/<name>
  */
-import type { Bytes } from "../bytes/bytes.ts";
+import { type Bytes, successor } from "../bytes/bytes.ts";
 import { utf8Encode } from "../bytes/utf8.ts";
 import { type ErrorCode, type QuorateError, errBadField, errKeyAbsent, isQuorateError } from "../errors.ts";
 import type { KeyValue } from "../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "./client-port.ts";
 import { once } from "./dedup.ts";
 import { nameOfKey, prefixOf, segmentOf } from "./names.ts";
-import { forgetBound, roomIn } from "./queue-bound.ts";
+import { forgetBound, roomIn, whenAdding } from "./queue-bound.ts";
 import { PRIORITY_DEFAULT, queueKey, suffixOf } from "./queue-keys.ts";
 import { putWithin } from "./queue.ts";
 import { commit, readKeys } from "./repeat.ts";
@@ -28,6 +28,8 @@ const TICKS_MAX = 50;
 const FULL_MS = 1_000;
 /** A message that is late by no more than this was not missed. */
 const ON_TIME_MS = 60_000;
+/** Schedules that are read at once to find those that are due. */
+const PAGE = { keys: 1_000, bytes: 1024 * 1024 };
 const EVERY_MS_MIN = 1_000;
 /** Errors that do not go away by themselves. */
 const STOPPING: ReadonlySet<string> = new Set<ErrorCode>(["permissionDenied", "unauthenticated", "invalidArgument"]);
@@ -132,11 +134,16 @@ export interface FireOptions extends CallOptions {
  */
 export async function fireSchedules(context: RecipeContext, nextTick: NextTick, options: FireOptions = {}): Promise<number | null> {
   let next: number | null = null;
-  for (const schedule of await listSchedules(context, options)) {
-    const at = await fireOrStop(context, schedule, nextTick, options);
-    if (at !== null && (next === null || at < next)) next = at;
+  const paged = { signal: options.signal, bytesMax: PAGE.bytes }; // all together may be more than the heap of a member holds
+  for (let rest = keysUnder(ROOT); ;) {
+    const { kvs, more } = await readKeys(context, readOf(rest, { limit: PAGE.keys }), paged);
+    for (const schedule of await inSlices(context.host, kvs.length, converted(kvs, stateIn))) {
+      const at = await fireOrStop(context, schedule, nextTick, options);
+      if (at !== null && (next === null || at < next)) next = at;
+    }
+    if (!more) return next;
+    rest = { ...rest, key: successor(kvs.at(-1)!.key) };
   }
-  return next;
 }
 
 /** Runs a schedule. One that cannot run stops with the reason, so that it does not hold up the others. */
@@ -148,7 +155,9 @@ async function fireOrStop(
 ): Promise<number | null> {
   if (schedule.problem !== null) return null;
   try {
-    return await fire(options.contextOf?.(schedule) ?? context, schedule, nextTick, options);
+    const own = options.contextOf?.(schedule) ?? context;
+    if (schedule.nextAtMs !== null && schedule.nextAtMs > own.host.clockMs()) return schedule.nextAtMs;
+    return await whenAdding(own, schedule.queue, () => fire(own, schedule, nextTick, options), options);
   } catch (error) {
     if (!isQuorateError(error) || !STOPPING.has(error.code)) throw error;
     const { name, modRevision, ...kept } = schedule;
@@ -168,7 +177,6 @@ async function fireOrStop(
 async function fire(context: RecipeContext, schedule: ScheduleState, nextTick: NextTick, options: CallOptions): Promise<number | null> {
   const { name, modRevision, ...rest } = schedule;
   const now = context.host.clockMs();
-  if (rest.nextAtMs !== null && rest.nextAtMs > now) return rest.nextAtMs;
   const room = await roomIn(context, rest.queue, options);
   if (rest.nextAtMs !== null && room.free < 1) return now + FULL_MS;
   let kept: Kept;
@@ -215,7 +223,8 @@ function messageOf(context: RecipeContext, { queue, body }: Schedule) {
   return appendOp(queueKey(queue, `i/${PRIORITY_DEFAULT}/`), suffix, utf8Encode(body));
 }
 
-function stateIn({ key, value, modRevision }: KeyValue): ScheduleState {
+/** The schedule in a key. */
+export function stateIn({ key, value, modRevision }: KeyValue): ScheduleState {
   const name = nameOfKey(KIND, key) ?? "";
   const kept = objectIn(value) as Kept | undefined;
   const isSchedule = typeof kept?.queue === "string" && typeof kept.body === "string" && scheduleKey(name) === key;

@@ -6,6 +6,7 @@ import { type Bytes, prefixEnd } from "../../bytes/bytes.ts";
 import { isQuorateError } from "../../errors.ts";
 import type { RecipeContext } from "../../recipes/client-port.ts";
 import { type Kind, type Line, linesOf, waitsIn } from "../../recipes/holders.ts";
+import { inLine } from "../../recipes/in-line.ts";
 import { kindPrefix, nameOfSegment, prefixOf, segmentOf } from "../../recipes/names.ts";
 import { gateIn } from "../../recipes/queue-gate.ts";
 import { queueKey } from "../../recipes/queue-keys.ts";
@@ -83,10 +84,17 @@ export interface Work {
   readonly still: Listed<StillConsumer>;
 }
 
-export async function workOf(services: V1Services, caller: Caller): Promise<Work> {
-  const look = new Look(services, caller);
-  const [failing, held, still] = [await look.failing(), await look.held(), await look.still()];
-  return { failing: listed(failing), held: listed(held), still: listed(still) };
+/** Each keeps all instances for a while, and in an incident everybody asks. */
+const LOOKS_AT_ONCE = 2;
+
+export function workOf(services: V1Services, caller: Caller, signal?: AbortSignal): Promise<Work> {
+  const find = async (): Promise<Work> => {
+    signal?.throwIfAborted();
+    const look = new Look(services, caller);
+    const [failing, held, still] = [await look.failing(), await look.held(), await look.still()];
+    return { failing: listed(failing), held: listed(held), still: listed(still) };
+  };
+  return inLine(services.host, "incident", find, LOOKS_AT_ONCE);
 }
 
 const listed = <T>(all: readonly T[]): Listed<T> => ({ count: all.length, first: all.slice(0, LISTED_MAX) });

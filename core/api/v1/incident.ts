@@ -68,7 +68,7 @@ const incident = operation({
       }),
     },
   },
-  handle: async ({ member, services, request, query: { brief } }) => {
+  handle: async ({ member, services, request, signal, query: { brief } }) => {
     const caller = await callerOf(request, services);
     checkUser(services.member.store.auth, nameOf(caller)); // like the list of members
     const members = member.members();
@@ -91,7 +91,7 @@ const incident = operation({
     return json(200, {
       ...report,
       alarms: alarms.map(({ memberId, alarm }) => ({ member: memberId, alarm })),
-      ...(brief ? {} : await workOf(services, caller)),
+      ...(brief ? {} : await workOf(services, caller, signal)),
       seenBy: member.memberId,
       time: Math.floor(services.wallMs()),
       version: services.version,

@@ -55,13 +55,28 @@ test.each([
   ["tasks/t/w", "", "/v1/tasks/t", "workers"],
   ["config-acks/c", "1", "/v1/config/c/rollout?revision=1", "consumers"],
   ["locks/l", "", "/v1/locks/l", "line"],
-  ["schedules", '{"everyMs":60000,"queue":"q","body":"","catchUp":"one"}', "/v1/schedules", ""],
 ])("the entries of %s come in pieces, with pauses", async (prefix, value, target, field) => {
   await fill(prefix, value);
   const { json, pieces } = await ask<Record<string, object>>("GET", target);
-  expect(Object.keys(json[field] ?? json)).toHaveLength(field === "line" ? MANY - 1 : MANY);
+  expect(Object.keys(json[field]!)).toHaveLength(field === "line" ? MANY - 1 : MANY);
   expect(pieces).toBeGreaterThan(1);
   expect(pauses.length).toBeGreaterThan(pieces + 10);
+});
+
+test("schedules are read and converted piece by piece", async () => {
+  await fill("schedules", '{"everyMs":60000,"queue":"q","body":"","catchUp":"one","problem":null}');
+  const { json, pieces } = await ask<object[]>("GET", "/v1/schedules");
+  expect(json).toHaveLength(MANY);
+  expect(pieces).toBeGreaterThan(1);
+  // Converting one reads its previous version.
+  const converted = [...pauses, member.store.ranges].map((reads, at) => reads - (pauses[at - 1] ?? 0));
+  expect(member.store.ranges).toBeGreaterThan(MANY);
+  expect(Math.max(...converted)).toBeLessThan(MANY / 2);
+});
+
+test("a task's instruction is read without its workers", async () => {
+  await fill("tasks/t/p", "no report");
+  expect((await ask("GET", "/v1/tasks/t/spec")).json).toBeNull();
 });
 
 test("the report of an incident looks at the cursors of a topic with pauses", async () => {

@@ -1,9 +1,10 @@
 /**
  * Combines requests that take messages from one queue at the same time. A member sends one take per queue at a time, for all that have
- * arrived in the meantime, and hands the messages out in the order of arrival. Its own requests therefore never compete for a message, and a
- * crowd of consumers costs a few writes.
+ * arrived in the meantime, and hands the messages out in the order of arrival. A crowd of consumers therefore costs a few writes. Takes that
+ * cannot be combined, such as those of different users, are sent a few at a time.
  */
 import type { RecipeContext } from "../../recipes/client-port.ts";
+import { inLine } from "../../recipes/in-line.ts";
 import { type TakeMessagesOptions, type TakenMessages, takeMessages } from "../../recipes/queue-take.ts";
 import { type Client, joinUntilGone, refuseIfLeaderless } from "./waiting.ts";
 
@@ -15,6 +16,13 @@ interface Waiting {
 
 /** Maximum number of messages in one take. */
 const TOGETHER_MAX = 100;
+
+/** Takes of one queue that cannot be combined read and compete for the same messages. With two, one reads while the other writes. */
+const TAKES_AT_ONCE = 2;
+
+/** Does a take when few others of the queue are going on. */
+export const inTakeLine = <T>({ host }: RecipeContext, name: string, take: () => Promise<T>): Promise<T> =>
+  inLine(host, `take ${name}`, take, TAKES_AT_ONCE);
 
 export class QueueTakes {
   readonly #lines = new Map<string, Waiting[]>();
@@ -37,20 +45,28 @@ export class QueueTakes {
       if (before !== undefined) return joinUntilGone(before, waiting, client);
       const begun = [waiting];
       this.#lines.set(line, begun);
-      void this.#serve(line, begun, (wanted) => takeMessages(context, name, { max: wanted, visibilityMs, consumer, pop }));
+      void this.#serve(line, begun, context, name, { visibilityMs, consumer, pop });
     });
   }
 
   /** Never rejects: errors go to the requests. */
-  async #serve(line: string, waiting: Waiting[], take: (max: number) => Promise<TakenMessages>): Promise<void> {
+  async #serve(line: string, waiting: Waiting[], context: RecipeContext, name: string, options: TakeMessagesOptions): Promise<void> {
     while (waiting.length > 0) {
-      let wanted = 0;
-      const end = waiting.findIndex(({ max }) => (wanted += max) > TOGETHER_MAX);
-      const together = waiting.splice(0, end < 0 ? waiting.length : Math.max(1, end));
-      try {
-        const { messages, ...rest } = await take(together.reduce((sum, { max }) => sum + max, 0));
+      let together: Waiting[] = [];
+      const take = async (): Promise<void> => {
+        let wanted = 0;
+        const end = waiting.findIndex(({ max }) => (wanted += max) > TOGETHER_MAX);
+        together = waiting.splice(0, end < 0 ? waiting.length : Math.max(1, end));
+        if (together.length === 0) return; // their clients have left
+        const { messages, ...rest } = await takeMessages(context, name, {
+          ...options,
+          max: together.reduce((sum, { max }) => sum + max, 0),
+        });
         let at = 0;
         for (const { max, resolve } of together) resolve({ messages: messages.slice(at, (at += max)), ...rest });
+      };
+      try {
+        await inTakeLine(context, name, take);
       } catch (error) {
         for (const { reject } of together) reject(error);
         refuseIfLeaderless(waiting, error);

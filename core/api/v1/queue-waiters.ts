@@ -5,6 +5,7 @@
 import type { RecipeContext } from "../../recipes/client-port.ts";
 import { rejectMessage } from "../../recipes/queue-flight.ts";
 import { type TakeMessagesOptions, type TakenMessages, takeMessages, untilWorthIt } from "../../recipes/queue-take.ts";
+import { inTakeLine } from "./queue-takes.ts";
 import { leave, within } from "./waiting.ts";
 import type { V1Services } from "./services.ts";
 
@@ -66,8 +67,11 @@ export class QueueWaiters {
       const [first] = waiting;
       if (first === undefined) return void this.#lines.delete(line);
       try {
-        const sinceMs = first.context.host.monotonicMs();
-        const taken = { ...(await takeMessages(first.context, name, first.options)), sinceMs };
+        const taken = await inTakeLine(first.context, name, async () => {
+          first.over.throwIfAborted();
+          const sinceMs = first.context.host.monotonicMs();
+          return { ...(await takeMessages(first.context, name, first.options)), sinceMs };
+        });
         if (taken.messages.length > 0) await handOver(waiting, first, name, taken);
         else await untilWorthIt(first.context, name, taken, first.over);
       } catch (error) {

@@ -15,6 +15,7 @@ import { beginningOf } from "./beginning.ts";
 import { idempotencyKey } from "./conditions.ts";
 import { PAGE_BYTES_MAX, durationField, nameParam, waitParam } from "./fields.ts";
 import { GuardedStore } from "./guarded-store.ts";
+import { countedJson } from "./kept-lists.ts";
 import { LazyList, lazyJson } from "./long-json.ts";
 import { BYTES, type Call, type Operation, operation } from "./operation.ts";
 import { QueueTakes } from "./queue-takes.ts";
@@ -306,10 +307,7 @@ const look = operation({
   params,
   query: limitQuery,
   replies: { 200: { description: "Visible messages.", schema: z.array(peekedOut) } },
-  handle: async (call) => {
-    const found = await peekMessages(call.context, call.params.name, pageOptions(call));
-    return lazyJson(call, new LazyList(found, peekedToJson, bodyBytes));
-  },
+  handle: (call) => countedJson(call, () => peekMessages(call.context, call.params.name, pageOptions(call)), peekedToJson, bodyBytes),
 });
 
 const dead = operation({
@@ -320,9 +318,9 @@ const dead = operation({
   params,
   query: limitQuery,
   replies: { 200: { description: "Dead messages.", schema: z.array(peekedOut) } },
-  handle: async (call) => {
-    const found = await peekMessages(call.context, call.params.name, { ...pageOptions(call), dead: true });
-    return lazyJson(call, new LazyList(found, peekedToJson, bodyBytes));
+  handle: (call) => {
+    const read = () => peekMessages(call.context, call.params.name, { ...pageOptions(call), dead: true });
+    return countedJson(call, read, peekedToJson, bodyBytes);
   },
 });
 
@@ -344,12 +342,9 @@ const flight = operation({
       ),
     },
   },
-  handle: async (call) => {
-    const found = await messagesInFlight(call.context, call.params.name, pageOptions(call));
-    return lazyJson(
-      call,
-      new LazyList(found, ({ untilMs, ...one }) => ({ ...one, body: bytesToJson(one.body), until: untilMs }), bodyBytes),
-    );
+  handle: (call) => {
+    const read = () => messagesInFlight(call.context, call.params.name, pageOptions(call));
+    return countedJson(call, read, ({ untilMs, ...one }) => ({ ...one, body: bytesToJson(one.body), until: untilMs }), bodyBytes);
   },
 });
 

@@ -5,17 +5,21 @@ import {
   type Schedule,
   type ScheduleState,
   deleteSchedule,
-  listSchedules,
   putSchedule,
   readSchedule,
   runSchedule,
   scheduleKey,
+  stateIn,
 } from "../../recipes/schedule.ts";
-import { oneKey, readOf } from "../../recipes/requests.ts";
+import { readKeys } from "../../recipes/repeat.ts";
+import { oneKey, rangeOp, readOf } from "../../recipes/requests.ts";
 import { objectIn } from "../../recipes/stored.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import { idempotencyKey } from "./conditions.ts";
 import { durationField, nameParam } from "./fields.ts";
+import { SCHEDULES } from "../auth/schedule-author.ts";
+import { inTurn } from "../read-turns.ts";
+import { keptKeys } from "./kept-lists.ts";
 import { LazyList, lazyJson } from "./long-json.ts";
 import { type Operation, operation } from "./operation.ts";
 import { empty, etagOf, json } from "./reply.ts";
@@ -118,13 +122,15 @@ const list = operation({
   tag: "schedules",
   summary: "Returns all schedules.",
   replies: { 200: { description: "The schedules.", schema: z.array(scheduleOut) } },
-  handle: async ({ request, context, services, signal }) => {
-    const all = await listSchedules(context, { signal });
+  handle: async ({ request, context, member, services, signal }) => {
+    await readKeys(context, readOf(SCHEDULES, { countOnly: true }), { signal }); // waits until the member is up to date
+    const read = () => keptKeys(member.store, rangeOp(SCHEDULES)).kvs;
+    const all = await inTurn(services.turns, { read, isLight: () => false, bytesOf: () => 0 });
     // The caller may read these keys, and a long reply must not break off because its token expires.
     const list = new LazyList(
       all,
-      (one) => toJson(services.member.store, one),
-      ({ body }) => body.length,
+      (kv) => toJson(services.member.store, stateIn(kv)),
+      ({ value }) => value.length,
     );
     return lazyJson({ request, services }, list);
   },

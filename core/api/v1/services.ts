@@ -8,6 +8,7 @@ import type { TransportStats } from "../../replica/transport-port.ts";
 import type { Authenticator } from "../auth/authenticator.ts";
 import type { OnInternalError } from "../error-table.ts";
 import { FairShare } from "../fair-share.ts";
+import { NamedLines } from "../named-lines.ts";
 import { workInTurns } from "../work-in-turns.ts";
 import type { DenseBodies } from "./dense-bodies.ts";
 import type { Note } from "./chronicle.ts";
@@ -62,8 +63,13 @@ export interface V1Services extends V1Deps {
 /** Waits that begin or end without a break. Each takes several writes. */
 const WAITS_AT_ONCE = 8;
 
+/** Duties have services of their own, and stand in the same lines as requests. */
+const linesOfMembers = new WeakMap<object, NamedLines>();
+
 export function v1Services(deps: V1Deps): V1Services {
   const { member, monotonicMs, randomBytes, after, pause, turns } = deps;
+  const lines = linesOfMembers.get(member) ?? new NamedLines();
+  linesOfMembers.set(member, lines);
   // A pause lasts until all long work has had a slice, which is too long for these.
   const nextTurn = (): Promise<void> =>
     new Promise((resolve) => {
@@ -90,6 +96,7 @@ export function v1Services(deps: V1Deps): V1Services {
         signal?.addEventListener("abort", stop);
       }),
     background: () => {}, // a server keeps running anyway
+    inLine: lines.run,
     ...(turns && { inTurns: workInTurns(turns, monotonicMs) }),
   };
   return { ...deps, host, shares };

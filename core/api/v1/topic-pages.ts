@@ -2,13 +2,14 @@
  * Pages of a topic whose events stay where the store has them, until each is sent. Hundreds of consumers may catch up at the same time, and
  * none of them may keep megabytes in the heap while it waits for its turn or for its client.
  */
-import { foundAt, rangeOp, txnOf } from "../../recipes/requests.ts";
+import { rangeOp } from "../../recipes/requests.ts";
 import { EVENTS_DEFAULT, type TopicEvent, eventIn, eventsAfter, readEvents } from "../../recipes/topic.ts";
 import type { AsOf } from "../../recipes/client-port.ts";
 import type { KeyList } from "../../store/command.ts";
 import { ReadBudget } from "../../store/mvcc/read-budget.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import { inTurn } from "../read-turns.ts";
+import { keptKeys } from "./kept-lists.ts";
 import type { Call } from "./operation.ts";
 
 /** Which events a page has. */
@@ -39,9 +40,7 @@ export async function readPage(call: Pick<Call, "context" | "member" | "services
 }
 
 function keepPage(store: StoreView, name: string, { after, limit = EVENTS_DEFAULT, bytesMax = Infinity }: PageOptions): KeptPage {
-  const result = store.readTxn(txnOf([], [rangeOp(eventsAfter(name, after), { limit })]));
-  const [found] = result.responses.filter((one) => one.op === "range");
-  const kvs: KeyList = found!.kept ?? foundAt(result, 0);
+  const { kvs, more } = keptKeys(store, rangeOp(eventsAfter(name, after), { limit }));
   const room = new ReadBudget(bytesMax);
   let [length, last]: [number, number | undefined] = [0, undefined];
   for (const kv of kvs.sized?.() ?? kvs) {
@@ -49,7 +48,7 @@ function keepPage(store: StoreView, name: string, { after, limit = EVENTS_DEFAUL
     [length, last] = [length + 1, eventIn(kv, name).revision];
   }
   const events = { [Symbol.iterator]: () => eventsIn(kvs, length, name) };
-  return { events: Array.isArray(kvs) ? [...events] : events, last, more: found!.more || room.isSpent, revision: store.revision };
+  return { events: Array.isArray(kvs) ? [...events] : events, last, more: more || room.isSpent, revision: store.revision };
 }
 
 function* eventsIn(kvs: KeyList, length: number, name: string): Generator<TopicEvent, void, void> {
