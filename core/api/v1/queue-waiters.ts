@@ -21,6 +21,8 @@ interface Waiter {
   readonly reject: (error: unknown) => void;
   /** Fires when the request no longer waits. */
   readonly over: AbortSignal;
+  /** Whether messages are being taken for it. */
+  isServed: boolean;
 }
 
 export interface QueueWait {
@@ -41,16 +43,18 @@ export class QueueWaiters {
    * @throws QuorateError as `takeMessages`; the signal's reason
    */
   take(services: V1Services, { line, context, name, options, waitMs }: QueueWait, signal: AbortSignal): Promise<TakenSince | undefined> {
+    let own: Waiter | undefined;
     const wait = (over: AbortSignal): Promise<TakenSince> =>
       new Promise((resolve, reject) => {
-        const waiter = { context, options, resolve, reject, over };
+        const waiter = (own = { context, options, resolve, reject, over, isServed: false });
         over.addEventListener("abort", () => {
           leave(this.#lines.get(line) ?? [], waiter);
           reject(over.reason as Error);
         });
         this.#join(line, name, waiter);
       });
-    return within(services, waitMs, signal, wait);
+    // Messages that are removed as they are taken cannot be returned, so the time does not end while that is going on.
+    return within(services, waitMs, signal, wait, () => options.pop === true && own?.isServed === true);
   }
 
   #join(line: string, name: string, waiter: Waiter): void {
@@ -69,11 +73,15 @@ export class QueueWaiters {
       try {
         const taken = await inTakeLine(first.context, name, async () => {
           first.over.throwIfAborted();
+          first.isServed = true;
           const sinceMs = first.context.host.monotonicMs();
           return { ...(await takeMessages(first.context, name, first.options)), sinceMs };
         });
         if (taken.messages.length > 0) await handOver(waiting, first, name, taken);
-        else await untilWorthIt(first.context, name, taken, first.over);
+        else {
+          first.isServed = false;
+          await untilWorthIt(first.context, name, taken, first.over);
+        }
       } catch (error) {
         // If the request has ended, the error is only its own abort. Continue with the next request.
         leave(waiting, first);
