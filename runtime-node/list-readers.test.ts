@@ -126,6 +126,16 @@ test.each([
   expect(server.output()).not.toContain("nearly used up");
 });
 
+test("clients that do not read the list of a queue hold up no list of another", async () => {
+  const { server, url } = await withList("queues", 1_000);
+  const stalled = Array.from({ length: 30 }, () => opened(`${url}/messages?limit=1000`));
+  let begun = 0;
+  for (const reply of stalled) reply.then(() => begun++).catch(() => {}); // ended with the test
+  await stalled[0];
+  expect(await (await fetch(`${server.url}/v1/queues/other/messages?limit=1000`)).json()).toEqual([]);
+  expect(begun).toBeLessThan(20);
+});
+
 test("watches that keep more than their limit assumes are refused before the heap is used up", async () => {
   const server = await started();
   const key = "k".repeat(15_000);

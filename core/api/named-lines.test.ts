@@ -22,10 +22,17 @@ test.each([1, 3])("%d at a time work under a name, in order, and other names do 
     running--;
     if (n === 1) throw new Error("the others go on");
   };
-  const all = Promise.allSettled([0, 1, 2, 3, 4].map((n) => lines.run("a", () => work(n), width)));
+  const all = Promise.allSettled([0, 1, 2, 3, 4].map((n) => lines.run("a", () => work(n), { width })));
   await lines.run("b", () => Promise.resolve(begun.push("b")));
   await all;
   expect([most, begun.indexOf("b"), begun.filter((one) => one !== "b").join(), lines.size]).toEqual([width, width, "a0,a1,a2,a3,a4", 0]);
+});
+
+test("urgent work goes before those who wait", async () => {
+  const lines = new NamedLines();
+  const begun: number[] = [];
+  await Promise.all([0, 1, 2].map((n) => lines.run("a", () => Promise.resolve(begun.push(n)), { isUrgent: n === 2 })));
+  expect(begun).toEqual([0, 2, 1]);
 });
 
 test("without a leader, those who wait are refused with the first", async () => {

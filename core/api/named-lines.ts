@@ -3,6 +3,7 @@
  * fail, in each of a thousand rounds.
  */
 import { isQuorateError } from "../errors.ts";
+import type { LineOptions } from "../recipes/client-port.ts";
 
 interface NamedLine {
   running: number;
@@ -19,11 +20,11 @@ export class NamedLines {
   }
 
   /** @throws what the work throws; QuorateError noLeader without beginning it, if that has happened to work before it */
-  readonly run = async <T>(name: string, work: () => Promise<T>, width = 1): Promise<T> => {
+  readonly run = async <T>(name: string, work: () => Promise<T>, { width = 1, isUrgent = false }: LineOptions = {}): Promise<T> => {
     const line = this.#lines.get(name) ?? { running: 0, waiting: [] };
     this.#lines.set(name, line);
     if (line.running < width) line.running++;
-    else await new Promise<void>((resolve, reject) => line.waiting.push({ resolve, reject }));
+    else await new Promise<void>((resolve, reject) => line.waiting[isUrgent ? "unshift" : "push"]({ resolve, reject }));
     try {
       return await work();
     } catch (error) {

@@ -4,7 +4,7 @@
  */
 import { EMPTY } from "../bytes/bytes.ts";
 import type { Compare, Operation } from "../store/command.ts";
-import type { CallOptions, RecipeContext } from "./client-port.ts";
+import type { CallOptions, LineOptions, RecipeContext } from "./client-port.ts";
 import { inLine } from "./in-line.ts";
 import { type LastSeen, remember } from "./last-seen.ts";
 import { queueKey } from "./queue-keys.ts";
@@ -45,9 +45,14 @@ export async function roomIn(context: RecipeContext, name: string, options: Call
 }
 
 /** Does work that adds messages. If the queue has a maximum, only one can succeed at a time, so they take turns. */
-export async function whenAdding<T>(context: RecipeContext, name: string, work: () => Promise<T>, options: CallOptions): Promise<T> {
+export async function whenAdding<T>(
+  context: RecipeContext,
+  name: string,
+  work: () => Promise<T>,
+  options: CallOptions & LineOptions,
+): Promise<T> {
   const { maxLength } = await boundOf(context, name, options);
-  return maxLength === null ? work() : inLine(context.host, queueKey(name, "len"), work);
+  return maxLength === null ? work() : inLine(context.host, queueKey(name, "len"), work, options);
 }
 
 /** To be called if the conditions were not met. */

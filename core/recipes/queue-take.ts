@@ -25,6 +25,8 @@ const CLAIM_OPS_BESIDE = 11;
 const OPS_MAX = 128;
 /** Maximum number of reads in one take. A further read is needed when another message has come first since the last one. */
 const LOOKS_MAX = 8;
+/** If others have taken so many of the messages that it has read, a take reads again instead of following them. */
+const LOST_MAX = 32;
 
 export interface Message {
   readonly id: string;
@@ -84,14 +86,13 @@ export async function takeMessages(context: RecipeContext, name: string, options
         const next = ready.slice(at, at + Math.min(max - messages.length, portion));
         isOvertaken = await claimAll(context, name, next, claiming, messages);
         at += next.length;
+        isOvertaken ||= messages.length === 0 && at >= LOST_MAX;
       }
     } catch (error) {
       if (messages.length === 0) throw error;
       return { messages, nextAtMs, revision }; // return what was claimed; the error will occur again
     }
-    // If others have taken all that it saw, there may be more than it has read.
-    const mayHaveMore = messages.length === 0 && ready.length >= LOOK_WEIGHTED_MAX;
-    if (!isOvertaken && !mayHaveMore) return { messages, nextAtMs, revision };
+    if (!isOvertaken) return { messages, nextAtMs, revision };
     // If many others keep adding messages in front, it is better to return than to continue forever.
     if (looks === LOOKS_MAX) return { messages, nextAtMs: context.host.clockMs(), revision };
   }

@@ -157,7 +157,7 @@ async function fireOrStop(
   try {
     const own = options.contextOf?.(schedule) ?? context;
     if (schedule.nextAtMs !== null && schedule.nextAtMs > own.host.clockMs()) return schedule.nextAtMs;
-    return await whenAdding(own, schedule.queue, () => fire(own, schedule, nextTick, options), options);
+    return await whenAdding(own, schedule.queue, () => fire(own, schedule, nextTick, options), { signal: options.signal, isUrgent: true });
   } catch (error) {
     if (!isQuorateError(error) || !STOPPING.has(error.code)) throw error;
     const { name, modRevision, ...kept } = schedule;

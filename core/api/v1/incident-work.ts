@@ -94,7 +94,7 @@ export function workOf(services: V1Services, caller: Caller, signal?: AbortSigna
     const [failing, held, still] = [await look.failing(), await look.held(), await look.still()];
     return { failing: listed(failing), held: listed(held), still: listed(still) };
   };
-  return inLine(services.host, "incident", find, LOOKS_AT_ONCE);
+  return inLine(services.host, "incident", find, { width: LOOKS_AT_ONCE });
 }
 
 const listed = <T>(all: readonly T[]): Listed<T> => ({ count: all.length, first: all.slice(0, LISTED_MAX) });

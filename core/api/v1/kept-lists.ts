@@ -15,9 +15,15 @@ export function keptKeys(store: StoreView, range: Operation): { readonly kvs: Ke
 
 const READS_AT_ONCE = 2;
 
-/** Replies with a list that has to be read as a whole. Further ones are read only when the member has memory for the replies before them. */
+/** Lists of up to so many messages do not wait behind longer ones. */
+const FEW_MESSAGES = 10;
+
+/**
+ * Replies with messages of a queue, which have to be read as a whole. Further lists of that queue are read only when the member has memory for
+ * the replies before them.
+ */
 export function countedJson<T>(
-  call: Pick<Call, "request" | "services">,
+  call: Call<{ readonly name: string }, { readonly limit: number }>,
   read: () => Promise<readonly T[]>,
   convert: (item: T) => unknown,
   bytesOf: (item: T) => number,
@@ -30,5 +36,6 @@ export function countedJson<T>(
     };
     return list.isLong ? longJson(call, { prepare, value: () => list }) : lazyJson(call, list);
   };
-  return inLine(call.services.host, "counted lists", reply, READS_AT_ONCE);
+  const line = `${call.query.limit > FEW_MESSAGES ? "long" : "short"} list ${call.params.name}`;
+  return inLine(call.services.host, line, reply, { width: READS_AT_ONCE });
 }

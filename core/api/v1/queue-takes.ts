@@ -22,7 +22,7 @@ const TAKES_AT_ONCE = 2;
 
 /** Does a take when few others of the queue are going on. */
 export const inTakeLine = <T>({ host }: RecipeContext, name: string, take: () => Promise<T>): Promise<T> =>
-  inLine(host, `take ${name}`, take, TAKES_AT_ONCE);
+  inLine(host, `take ${name}`, take, { width: TAKES_AT_ONCE });
 
 export class QueueTakes {
   readonly #lines = new Map<string, Waiting[]>();
