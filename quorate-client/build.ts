@@ -54,13 +54,17 @@ const PLAIN: Readonly<Record<string, readonly [string, string, string]>> = {
     return text as Bytes;`,
   ],
   "json/dense-values.ts": ["  const known = notesOf(value);\n  if (known !==", "\n}\n", "return JSON.stringify(value);"],
+  "recipes/schedule.ts": ["  const paged =", "\n}\n", "yield* await listSchedules(context, options);"],
+  // Only members have lines.
+  "recipes/queue-bound.ts": ["  const { maxLength } = await boundOf", "\n}\n", "return work();"],
+  "recipes/rendezvous.ts": ["  return inLine(", "\n}\n", "return joinInTurn(context, round, session);"],
   // Programs want to know where an error comes from.
   "errors.ts": ["    const host = Error as", "    this.code = code;", "super(message, options as ErrorOptions);\n"],
 };
 const plain: Plugin = {
   name: "plain",
   transform: {
-    filter: { id: /\/core\/(bytes\/bytes|errors|json\/dense-values)\.ts$/ },
+    filter: { id: /\/core\/(bytes\/bytes|errors|json\/dense-values|recipes\/(queue-bound|rendezvous|schedule))\.ts$/ },
     handler: (code, id) => {
       const [from, to, instead] = PLAIN[id.split("/core/").at(-1)!]!;
       const start = code.indexOf(from);

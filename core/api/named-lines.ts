@@ -3,14 +3,14 @@
  * fail, in each of a thousand rounds.
  */
 import { isQuorateError } from "../errors.ts";
-import type { LineOptions } from "../recipes/client-port.ts";
+import type { LineOptions } from "../recipes/in-line.ts";
 
 interface NamedLine {
   running: number;
   readonly waiting: { readonly resolve: () => void; readonly reject: (error: unknown) => void }[];
 }
 
-/** Implements `Host.inLine`. */
+/** Implements `HostWithLines.inLine`. */
 export class NamedLines {
   readonly #lines = new Map<string, NamedLine>();
 

@@ -87,14 +87,6 @@ export interface Store {
   remaining(id: LeaseId, options?: CallOptions): Promise<number>;
 }
 
-/** @internal See `Host.inLine`. */
-export interface LineOptions {
-  /** So many work at a time. Default: 1. */
-  readonly width?: number;
-  /** Goes before those who wait, because others wait for it in turn. */
-  readonly isUrgent?: boolean | undefined;
-}
-
 /** Clocks, timers and random numbers of the place where a recipe runs. */
 export interface Host {
   /** Monotonic clock in milliseconds, which never goes back. */
@@ -112,11 +104,6 @@ export interface Host {
   background(work: Promise<unknown>): void;
   /** Does work on so many entries, and lets others go on where it yields. Left out where nobody else waits. */
   inTurns?<T>(entries: number, work: Generator<void, T, void>): Promise<T>;
-  /**
-   * Does work after that which was given earlier under this name. Left out where few requests run at once.
-   * @internal
-   */
-  inLine?<T>(name: string, work: () => Promise<T>, options?: LineOptions): Promise<T>;
   /** Whether work passed to `background` is finished even after the response, so that callers need not wait for a release. */
   readonly carriesOn?: boolean;
   /** Whether the host can end or suspend background work without a word: see lasting.ts. */

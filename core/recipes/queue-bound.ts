@@ -4,8 +4,8 @@
  */
 import { EMPTY } from "../bytes/bytes.ts";
 import type { Compare, Operation } from "../store/command.ts";
-import type { CallOptions, LineOptions, RecipeContext } from "./client-port.ts";
-import { inLine } from "./in-line.ts";
+import type { CallOptions, RecipeContext } from "./client-port.ts";
+import { type LineOptions, inLine } from "./in-line.ts";
 import { type LastSeen, remember } from "./last-seen.ts";
 import { queueKey } from "./queue-keys.ts";
 import { settingsIn, settingsOp } from "./queue-settings.ts";

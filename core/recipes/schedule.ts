@@ -134,14 +134,20 @@ export interface FireOptions extends CallOptions {
  */
 export async function fireSchedules(context: RecipeContext, nextTick: NextTick, options: FireOptions = {}): Promise<number | null> {
   let next: number | null = null;
-  const paged = { signal: options.signal, bytesMax: PAGE.bytes }; // all together may be more than the heap of a member holds
+  for await (const schedule of eachSchedule(context, options)) {
+    const at = await fireOrStop(context, schedule, nextTick, options);
+    if (at !== null && (next === null || at < next)) next = at;
+  }
+  return next;
+}
+
+/** Reads them in pages, since all together may be more than the heap of a member holds. */
+async function* eachSchedule(context: RecipeContext, options: CallOptions): AsyncGenerator<ScheduleState, void, void> {
+  const paged = { signal: options.signal, bytesMax: PAGE.bytes };
   for (let rest = keysUnder(ROOT); ;) {
     const { kvs, more } = await readKeys(context, readOf(rest, { limit: PAGE.keys }), paged);
-    for (const schedule of await inSlices(context.host, kvs.length, converted(kvs, stateIn))) {
-      const at = await fireOrStop(context, schedule, nextTick, options);
-      if (at !== null && (next === null || at < next)) next = at;
-    }
-    if (!more) return next;
+    yield* await inSlices(context.host, kvs.length, converted(kvs, stateIn));
+    if (!more) return;
     rest = { ...rest, key: successor(kvs.at(-1)!.key) };
   }
 }
@@ -157,7 +163,7 @@ async function fireOrStop(
   try {
     const own = options.contextOf?.(schedule) ?? context;
     if (schedule.nextAtMs !== null && schedule.nextAtMs > own.host.clockMs()) return schedule.nextAtMs;
-    return await whenAdding(own, schedule.queue, () => fire(own, schedule, nextTick, options), { signal: options.signal, isUrgent: true });
+    return await whenAdding(own, schedule.queue, () => fire(own, schedule, nextTick, options), { ...options, isUrgent: true });
   } catch (error) {
     if (!isQuorateError(error) || !STOPPING.has(error.code)) throw error;
     const { name, modRevision, ...kept } = schedule;

@@ -163,7 +163,7 @@ export async function readEvents(
   return { events: kvs.map((kv) => eventIn(kv, name)), more, revision };
 }
 
-interface SubscribeOptions extends CallOptions {
+interface FromOptions extends CallOptions {
   readonly after?: number;
   /** @internal Reads a page in another way. */
   readonly read?: (
@@ -181,7 +181,7 @@ interface SubscribeOptions extends CallOptions {
 export async function* subscribe(
   context: RecipeContext,
   name: string,
-  { after, signal, read = readEvents }: SubscribeOptions = {},
+  { after, signal, read = readEvents }: FromOptions = {},
 ): AsyncGenerator<TopicStep, void, void> {
   try {
     let cursor = after ?? (await readEvents(context, name, { limit: 1, signal })).revision;

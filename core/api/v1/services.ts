@@ -8,6 +8,7 @@ import type { TransportStats } from "../../replica/transport-port.ts";
 import type { Authenticator } from "../auth/authenticator.ts";
 import type { OnInternalError } from "../error-table.ts";
 import { FairShare } from "../fair-share.ts";
+import type { HostWithLines } from "../../recipes/in-line.ts";
 import { NamedLines } from "../named-lines.ts";
 import { workInTurns } from "../work-in-turns.ts";
 import type { DenseBodies } from "./dense-bodies.ts";
@@ -77,7 +78,7 @@ export function v1Services(deps: V1Deps): V1Services {
       void pause().then(() => (end(), resolve()));
     });
   const shares = { waits: new FairShare(nextTurn, WAITS_AT_ONCE), events: new EventShare(nextTurn, deps.replyMemory?.pieces) };
-  const host: Host = {
+  const host: HostWithLines = {
     monotonicMs,
     clockMs: () => member.time().dueMs,
     randomBytes,
