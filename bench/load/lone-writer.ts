@@ -1,9 +1,13 @@
 /**
  * A client that writes one small key again and again, and notes its longest wait. It has a thread of its own, so that the time which the
- * benchmark takes to prepare a load or to collect its garbage is not counted against the server.
+ * benchmark takes to prepare a load or to collect its garbage is not counted against the server. The thread also writes durably to a file of
+ * its own, which tells a slow server from a disk that has stalled for everybody.
  */
 import { once } from "node:events";
+import { mkdtemp, open, rm } from "node:fs/promises";
 import http from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type MessagePort, Worker, parentPort, workerData } from "node:worker_threads";
 import { base64 } from "./requests.ts";
@@ -12,12 +16,19 @@ import { base64 } from "./requests.ts";
 const WRITE_EVERY_MS = 2;
 /** Less than the timeout of a request in both servers. */
 const GIVEN_UP_MS = 5_000;
+/** Time between two writes to the file. It is short beside a stall that matters, and long enough to leave the disk to the server. */
+const FILE_EVERY_MS = 10;
 
-/** Resolves when the first write is done. @returns a function that ends the writing, and returns the longest wait in milliseconds */
-export async function startLoneWriter(port: number): Promise<() => Promise<number>> {
+export interface LongestWaits {
+  readonly serverMs: number;
+  readonly diskMs: number;
+}
+
+/** Resolves when the first write is done. @returns a function that ends the writing */
+export async function startLoneWriter(port: number): Promise<() => Promise<LongestWaits>> {
   const thread = new Worker(import.meta.filename, { workerData: { loneWriterPort: port } });
   await once(thread, "message");
-  const ended = once(thread, "message") as Promise<[number]>;
+  const ended = once(thread, "message") as Promise<[LongestWaits]>;
   ended.catch(() => undefined); // whoever ends the writing gets the error
   return async () => {
     thread.postMessage("stop", []);
@@ -38,18 +49,34 @@ async function write(port: number, parent: MessagePort): Promise<void> {
       });
       request.on("error", reject).end(body);
     });
-  const state = { longest: 0, isOver: false };
-  parent.once("message", () => (state.isOver = true));
-  await put(); // it includes loading the code of this thread
-  parent.postMessage("ready", []);
-  while (!state.isOver) {
-    const began = performance.now();
-    await put();
-    state.longest = Math.max(state.longest, performance.now() - began);
-    await sleep(WRITE_EVERY_MS);
+  const folder = await mkdtemp(join(tmpdir(), "quorate-bench-"));
+  const file = await open(join(folder, "file"), "w");
+  const sync = (): Promise<void> => file.write(body, 0).then(() => file.datasync());
+  const over = new AbortController();
+  parent.once("message", () => over.abort());
+  try {
+    await Promise.all([put(), sync()]); // they include loading the code of this thread
+    parent.postMessage("ready", []);
+    const [serverMs, diskMs] = await Promise.all([longest(put, WRITE_EVERY_MS, over.signal), longest(sync, FILE_EVERY_MS, over.signal)]);
+    parent.postMessage({ serverMs, diskMs } satisfies LongestWaits, []);
+  } finally {
+    over.abort();
+    agent.destroy();
+    await file.close();
+    await rm(folder, { recursive: true });
   }
-  agent.destroy();
-  parent.postMessage(state.longest, []);
+}
+
+/** Repeats something until the signal fires. @returns the longest time that it took, in milliseconds */
+async function longest(act: () => Promise<void>, pauseMs: number, over: AbortSignal): Promise<number> {
+  let longestMs = 0;
+  while (!over.aborted) {
+    const began = performance.now();
+    await act();
+    longestMs = Math.max(longestMs, performance.now() - began);
+    await sleep(pauseMs);
+  }
+  return longestMs;
 }
 
 const { loneWriterPort } = (workerData ?? {}) as { readonly loneWriterPort?: number };

@@ -16,7 +16,7 @@ import { WATCH_WORKS } from "../bystander/watches.ts";
 import { ALL, type Work, ask, fill } from "../bystander/work.ts";
 import { type Contender, contenders, withServers } from "../contender.ts";
 import { median } from "../load/load-result.ts";
-import { startLoneWriter } from "../load/lone-writer.ts";
+import { type LongestWaits, startLoneWriter } from "../load/lone-writer.ts";
 import { metric, readMetrics } from "../metrics-page.ts";
 import type { Progress, Row } from "../row.ts";
 
@@ -87,10 +87,12 @@ export function waitsDuring(works: readonly Work[], contender: Contender, progre
     const waits: Waits = [];
     for (const work of works.filter(({ onlyOurs }) => ours || onlyOurs !== true)) {
       const end = await work.prepare?.(server!);
-      const found = await longestWait(server!, ours ? work : evenIfRefused(work, progress)).finally(() => end?.());
-      waits.push([work.name, found]);
+      const { serverMs, diskMs } = await longestWait(server!, ours ? work : evenIfRefused(work, progress)).finally(() => end?.());
+      waits.push([work.name, serverMs]);
       const pause = ours ? `, longest pause at least ${Math.round(await longestPause(server!))} ms` : "";
-      progress(`${contender.name}, ${work.name}: a write waited ${Math.round(found)} ms${pause}`);
+      progress(
+        `${contender.name}, ${work.name}: a write waited ${Math.round(serverMs)} ms, the disk alone ${Math.round(diskMs)} ms${pause}`,
+      );
     }
     return waits;
   });
@@ -115,14 +117,14 @@ async function inCluster(contender: Contender): Promise<number> {
     const waits = await Promise.all(stops.map((stop) => stop()));
     await read;
     if (cluster.member(await cluster.untilLeader()).process !== leader) throw new Error(`${contender.name} has lost its leader`);
-    return Math.max(...waits);
+    return Math.max(...waits.map(({ serverMs }) => serverMs));
   } finally {
     await cluster.stop();
   }
 }
 
 /** The longest wait of a write while a client works. */
-async function longestWait(server: ServerProcess, work: Work): Promise<number> {
+async function longestWait(server: ServerProcess, work: Work): Promise<LongestWaits> {
   await sleep(AFTER_MS);
   await longestPause(server).catch(() => 0); // starts a new measurement
   const stop = await startLoneWriter(server.port);
