@@ -1,8 +1,8 @@
 /** Checks a value against a JSON Schema in a thread of its own. There is one at a time, since each needs a core and 10 MB. */
 import { createRequire } from "node:module";
 import { loadThreads } from "../adapters/node-tls/late-modules.ts";
+import { NamedLines } from "../core/api/named-lines.ts";
 import { type SchemaHost, TooSlow, type Validation, type Verdict } from "../core/api/v1/schema-checks.ts";
-import { InOrder } from "../core/api/v1/in-order.ts";
 
 /** As `validate` in schema-checks.ts. The first message says that the time begins. */
 const VALIDATE = `
@@ -13,7 +13,7 @@ const { valid, errors } = new Validator(schema, draft).validate(instance);
 parentPort.postMessage({ verdict: valid ? null : (errors.at(-1)?.error ?? "the value does not match the schema") });
 `;
 
-const threads = new InOrder();
+const threads = new NamedLines();
 
 /** See `SchemaHost`. */
 export const validateAside: SchemaHost["validateAside"] = (validation, msMax) => threads.run("", () => inThread(validation, msMax));

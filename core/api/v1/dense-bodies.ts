@@ -2,13 +2,13 @@
  * Lets requests whose JSON has very many entries run one after another. Parsed, such a body takes up to twenty times its size, so that a dozen of them
  * would fill a small heap.
  */
-import { InOrder } from "./in-order.ts";
+import { NamedLines } from "../named-lines.ts";
 
 /** A request that takes longer after it was read waits for something else than this machine, such as room in a queue. Its turn ends. */
 const DENSE_TURN_MS = 2_000;
 
 export class DenseBodies {
-  readonly #line = new InOrder();
+  readonly #line = new NamedLines();
   readonly #after: (ms: number, call: () => void) => () => void;
 
   /** @param after calls a function later, and returns one that prevents it */

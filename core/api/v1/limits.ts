@@ -2,16 +2,15 @@
 import * as z from "zod";
 import { errContended, errLimited, errNothingThere, errPermissionDenied } from "../../errors.ts";
 import { type Rate, rateOf } from "../../recipes/gcra.ts";
+import { inLine } from "../../recipes/in-line.ts";
 import { type Taken, limitRule, setLimit, takeFromLimit } from "../../recipes/limit.ts";
 import { prefixOf } from "../../recipes/names.ts";
 import { idempotencyKey } from "./conditions.ts";
 import { manages } from "./dispatch.ts";
 import { durationField, nameParam } from "./fields.ts";
-import { InOrder } from "./in-order.ts";
 import { type Operation, type ReplyDoc, operation } from "./operation.ts";
 import { problemReply } from "./problem.ts";
 import { etagOf, json } from "./reply.ts";
-import type { V1Services } from "./services.ts";
 
 const params = z.object({ name: nameParam });
 const countParam = z.coerce.number().pipe(z.int().min(1));
@@ -34,15 +33,6 @@ const LIMIT_HEADERS: NonNullable<ReplyDoc["headers"]> = {
   "ratelimit-remaining": "Number that would still be allowed now.",
   "ratelimit-reset": "Seconds until the full burst is available again.",
 };
-
-/** Decisions of each member. Those about one subject are made one after another, so that they do not fail each other's comparisons. */
-const decisions = new WeakMap<V1Services, InOrder>();
-
-function linesOf(services: V1Services): InOrder {
-  let lines = decisions.get(services);
-  if (lines === undefined) decisions.set(services, (lines = new InOrder()));
-  return lines;
-}
 
 const take = operation({
   method: "POST",
@@ -92,7 +82,8 @@ const take = operation({
     }
     const idempotency = headers["idempotency-key"];
     const decide = () => takeFromLimit(context, name, subject, { n, reserve, rule, idempotencyKey: idempotency, signal });
-    const taken = await linesOf(call.services).run(JSON.stringify([name, subject]), decide);
+    // Decisions about one subject are made one after another, so that they do not fail each other's comparisons.
+    const taken = await inLine(call.services.host, `limit ${JSON.stringify([name, subject])}`, decide);
     const fields = limitHeaders(taken);
     const { retryAfterMs, remaining, limit: rate, resetMs, revision } = taken;
     const details = { retryAfterMs, remaining, limit: rate, resetMs, revision };
