@@ -1,165 +1,202 @@
-/** Passes HTTP/2 requests to a handler for the Fetch API, and its responses back, both only as fast as the other side reads. */
-import { Buffer } from "node:buffer";
+/**
+ * Answers HTTP/2 requests other than gRPC with the routes of the table. The Fetch API is not between them: its objects would be most of the
+ * memory of an open request, and others would wait for the garbage collector.
+ */
+import type { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
 import type { RequestLimits } from "../adapters/grpc/other-requests.ts";
 import { CODE } from "../adapters/http2/frames.ts";
 import { headerBlock } from "../adapters/http2/header-encoder.ts";
-import { KIND } from "../adapters/http2/header-field.ts";
+import type { RequestHead } from "../adapters/http2/header-field.ts";
 import type { Http2Stream, StreamHandler } from "../adapters/http2/http2-stream.ts";
+import type { App, AppDeps } from "../core/api/create-app.ts";
+import { type ApiReply, type ApiRequest, type ConnectionFacts, REQUEST_ID, type RequestSource, traceIdOf } from "../core/api/exchange.ts";
+import { bodyTooLargeReply, internalErrorReply, textPage } from "../core/api/pages.ts";
+import type { Room } from "../core/api/room.ts";
+import { type TableRoute, countReply } from "../core/api/route-table.ts";
+import { replyOfAccess, replyWithoutRoute } from "../core/api/unrouted.ts";
 import { type Bytes, EMPTY } from "../core/bytes/bytes.ts";
-import { whenAborted } from "../core/recipes/when-aborted.ts";
+import { isQuorateError } from "../core/errors.ts";
 import type { ConnectionBuffers } from "./connection-buffers.ts";
+import { ArrivingBody, wholeBody } from "./http2-body.ts";
+import { Http2Reply } from "./http2-reply.ts";
+import type { ServedNamespaces } from "./namespaces.ts";
+import { isHeaderValue } from "./reply-headers.ts";
 
-/** Answers a request. Its socket tells who sent it. */
-export type FetchHandler = (request: Request, socket: Socket, limits?: RequestLimits) => Response | Promise<Response>;
+type Served = Pick<App, "table" | "access">;
 
-/** Headers that only have a meaning in HTTP/1.1 (RFC 9113 section 8.2.2). */
-const OF_HTTP1 = new Set(["connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade"]);
-/** Shared, since making an error takes longer than all else at the end of a request. */
-const OVER = new DOMException("the client has cancelled the request", "AbortError");
-const REFUSED = { status: 400, headers: { "content-type": "text/plain; charset=utf-8" } };
-
-/** @param onError called with an error of the handler. The client gets a reset @param buffers counts the replies that are not read */
-export function answerHttp2(
-  handler: FetchHandler,
-  onError: (error: unknown, request: { method: string; path: string }) => void,
-  buffers?: Pick<ConnectionBuffers, "hold">,
-) {
-  return (stream: Http2Stream, socket: Socket, limits?: RequestLimits): void => {
-    const exchange = new Exchange(stream, (bytes) => buffers?.hold(socket, bytes));
-    exchange
-      .run((request) => handler(request, socket, limits && { ...limits, whenReading: () => exchange.orOver(limits.whenReading?.()) }))
-      .catch((error: unknown) => {
-        if (!exchange.isOver) onError(error, stream.head);
-        exchange.cancel();
-      });
-  };
+export interface Http2RequestOptions {
+  /** The default store. */
+  readonly served: Served;
+  readonly namespaces?: Pick<ServedNamespaces, "at"> | undefined;
+  readonly bodyBytesMax: number;
+  /** Called with the error of a route. The client gets status 500, or a reset if the reply has begun. */
+  readonly onError: AppDeps["onError"];
+  readonly factsOf: (socket: Socket) => ConnectionFacts;
+  /** Counts the replies that are not read. */
+  readonly buffers: Pick<ConnectionBuffers, "hold">;
 }
 
-type Hold = (bytes: number) => (() => void) | undefined;
+/** Returns `OtherOptions.onOther`. */
+export function answerHttp2(options: Http2RequestOptions): (stream: Http2Stream, socket: Socket, limits?: RequestLimits) => void {
+  return (stream, socket, limits) => new Http2Exchange(stream, socket, options, limits).run();
+}
 
-class Exchange implements StreamHandler {
+/** Headers that are lists, so that several fields count as one. */
+const LISTS = new Set(["accept", "if-match", "if-none-match"]);
+
+function headerIn(head: RequestHead, name: string): string | undefined {
+  const first = head.get(name);
+  if (first === undefined) return name === "host" ? head.authority : undefined;
+  if (!LISTS.has(name)) return first;
+  return head.fields.flatMap((field) => (field.name === name ? [field.value] : [])).join(", ");
+}
+
+class Http2Exchange implements ApiRequest, StreamHandler {
+  readonly method: string;
+  /** Without the part that selects a namespace, which is `#base`. */
+  path: string;
+  readonly query: string;
+  body: Bytes = EMPTY;
+  chunks?: AsyncIterable<Uint8Array>;
+  readonly certificateName: string | undefined;
+  readonly room: Room | undefined;
+  readonly whenReading: ApiRequest["whenReading"];
   readonly #stream: Http2Stream;
-  readonly #hold: Hold;
-  readonly #gone = new AbortController();
-  #body: ReadableStreamDefaultController<Uint8Array> | null = null;
-  #wake: (() => void) | null = null;
+  readonly #options: Http2RequestOptions;
+  readonly #facts: ConnectionFacts;
+  readonly #reply: Http2Reply;
+  #served: Served;
+  #base = "";
+  #reader: StreamHandler | null = null;
+  /** Who is told when the stream is over. */
+  #listeners: Set<() => void> | null = null;
 
-  constructor(stream: Http2Stream, hold: Hold) {
+  constructor(stream: Http2Stream, socket: Socket, options: Http2RequestOptions, limits: RequestLimits | undefined) {
+    const { method, path: target } = stream.head;
+    const mark = target.indexOf("?");
+    this.method = method;
+    this.path = mark < 0 ? target : target.slice(0, mark);
+    this.query = mark < 0 ? "" : target.slice(mark + 1);
+    this.#facts = options.factsOf(socket);
+    this.certificateName = this.#facts.certificateName;
+    this.room = limits?.room;
+    this.whenReading = limits && (() => this.#orOver(limits.whenReading?.()));
     this.#stream = stream;
-    this.#hold = hold;
+    this.#options = options;
+    this.#served = options.served;
+    this.#reply = new Http2Reply(stream, (bytes) => options.buffers.hold(socket, bytes));
     stream.handler = this;
     stream.resetsLate = true;
   }
 
-  get isOver(): boolean {
+  header(name: string): string | undefined {
+    return headerIn(this.#stream.head, name);
+  }
+
+  get source(): RequestSource {
+    const traceId = traceIdOf(this.header("traceparent"));
+    return { from: this.#facts.from, request: `${this.method} ${this.path}`, requestId: this.header(REQUEST_ID), traceId };
+  }
+
+  onHangUp(listener: () => void): void {
+    if (this.isGone()) queueMicrotask(listener);
+    else (this.#listeners ??= new Set()).add(() => void (this.#reply.hasBegun || listener()));
+  }
+
+  isGone(): boolean {
     return this.#stream.isOver;
   }
 
-  async run(answer: (request: Request) => Response | Promise<Response>): Promise<void> {
-    const stream = this.#stream;
-    if (stream.head.get("expect")?.toLowerCase() === "100-continue") stream.respond(headerBlock("100", []), false);
-    let request: Request;
-    try {
-      request = this.#request();
-    } catch {
-      return this.#send(new Response("400 Bad Request\n", REFUSED)); // such as the method CONNECT
-    }
-    return this.#send(await answer(request));
-  }
-
   /** Ends a wait with the stream at the latest, so that the handler can let go of what it holds. */
-  orOver(wait: Promise<void> | undefined): Promise<void> | undefined {
-    return wait && new Promise((resolve) => void wait.then(whenAborted(this.#gone.signal, resolve)).then(resolve));
+  #orOver(wait: Promise<void> | undefined): Promise<void> | undefined {
+    if (wait === undefined || this.isGone()) return undefined;
+    return new Promise((resolve) => {
+      (this.#listeners ??= new Set()).add(resolve);
+      void wait.then(() => (this.#listeners?.delete(resolve), resolve()));
+    });
   }
 
-  cancel(): void {
-    this.#stream.reset(CODE.internal);
+  /** Finds the route, reads the body unless the route streams it, and calls the handler. */
+  run(): void {
+    const stream = this.#stream;
+    const route = this.#find();
+    if ("status" in route) this.#send(route);
+    else if (route.kind !== "stream" && (stream.head.contentLength ?? 0) > this.#options.bodyBytesMax) this.#handle(route, undefined);
+    else {
+      if (this.header("expect")?.toLowerCase() === "100-continue") stream.respond(headerBlock("100", []), false);
+      const hasBody = this.method !== "GET" && this.method !== "HEAD" && !stream.isExhausted;
+      if (route.kind === "stream") return this.#handleStream(route);
+      if (hasBody) this.#reader = wholeBody(this.#options.bodyBytesMax, (body) => this.#handle(route, body));
+      else this.#handle(route, EMPTY);
+    }
+    // `OtherRequests` has yet to put itself in between, to count the parts of an incomplete body.
+    if (stream.hasWaitingData && !stream.hasAll) queueMicrotask(() => stream.resume());
+    else stream.resume();
   }
 
-  #request(): Request {
-    const { method, scheme, path, authority, fields } = this.#stream.head;
-    const headers = new Headers();
-    for (const { name, value, kind } of fields) if (kind !== KIND.pseudo) headers.append(name, value);
-    if (!headers.has("host")) headers.set("host", authority);
-    const host = URL.canParse(`http://${authority}`) ? authority : "localhost";
-    const hasBody = method !== "GET" && method !== "HEAD" && !this.#stream.isExhausted;
-    // The rest of a request without a meaning for its body is ignored.
-    if (!hasBody) this.#stream.resume();
-    return new Request(`${scheme}://${host}${path}`, {
-      method,
-      headers,
-      signal: this.#gone.signal,
-      ...(hasBody ? { body: this.#bodyStream(), duplex: "half" } : {}),
-    } as RequestInit);
+  #find(): TableRoute | ApiReply {
+    if (!this.path.startsWith("/") && this.method !== "OPTIONS") return textPage(400, "400 Bad Request\n"); // such as the method CONNECT
+    const within = this.#options.namespaces?.at(this.path, (name) => this.header(name));
+    if (within !== undefined && "status" in within) return within;
+    if (within !== undefined) [this.path, this.#base, this.#served] = [within.path, within.base, within.served ?? this.#served];
+    const { access, table } = this.#served;
+    return replyOfAccess(access, this, this.#facts.isSecure) ?? table.find(this.method, this.path) ?? replyWithoutRoute(table, this);
   }
 
-  #bodyStream(): ReadableStream<Uint8Array> {
-    return new ReadableStream({
-      start: (controller) => void (this.#body = controller),
-      pull: () => this.#stream.resume(),
-      cancel: () => {
-        this.#body = null;
-        this.#stream.resume();
-      },
+  #handleStream(route: TableRoute): void {
+    this.#reader = this.chunks = new ArrivingBody(this.#stream);
+    this.#handle(route, EMPTY);
+  }
+
+  /** @param body undefined if it is too large */
+  #handle(route: TableRoute, body: Bytes | undefined): void {
+    const beganMs = performance.now();
+    const send = (reply: ApiReply): void => {
+      countReply(route, this, reply, (performance.now() - beganMs) / 1_000);
+      this.#send(reply);
+    };
+    const fail = (error: unknown): void => {
+      this.#options.onError(error, this);
+      if (this.#reply.hasBegun) this.#stream.reset(CODE.internal);
+      else send(internalErrorReply(this.path));
+    };
+    this.body = body ?? EMPTY;
+    try {
+      const reply = body === undefined ? bodyTooLargeReply(this.path) : route.handle(this);
+      if (reply instanceof Promise) void reply.then(send).catch(fail);
+      else send(reply);
+    } catch (error) {
+      fail(error);
+    }
+  }
+
+  #send(reply: ApiReply): void {
+    const headers = this.#served.access.headersFor(reply, this.header("origin"), this.path);
+    const requestId = this.header(REQUEST_ID);
+    if (requestId !== undefined && isHeaderValue(requestId)) headers[REQUEST_ID] = requestId;
+    if (headers["location"]?.startsWith("/") === true) headers["location"] = this.#base + headers["location"];
+    this.body = EMPTY; // an unread reply must not keep it
+    this.#reply.send({ ...reply, headers })?.catch((error: unknown) => {
+      // The client must not take what it has for the whole. It was too slow if the error is an expected one.
+      if (!isQuorateError(error)) this.#options.onError(error, this);
+      this.#stream.reset(CODE.internal);
     });
   }
 
   received(chunk: Buffer): void {
-    if (this.#body === null) return;
-    this.#body.enqueue(new Uint8Array(chunk));
-    if ((this.#body.desiredSize ?? 0) <= 0) this.#stream.pause();
+    this.#reader?.received(chunk);
   }
 
   receivedAll(): void {
-    this.#body?.close();
-    this.#body = null;
+    this.#reader?.receivedAll();
   }
 
   streamOver(): void {
-    this.#body?.error(OVER);
-    this.#body = null;
-    this.#gone.abort(OVER);
-    this.#wake?.();
-  }
-
-  async #send({ status, headers, body }: Response): Promise<void> {
-    const stream = this.#stream;
-    const fields = ["date", new Date().toUTCString()];
-    for (const [name, value] of headers) if (!OF_HTTP1.has(name) && name !== "date") fields.push(name, value);
-    const isBare = body === null || stream.head.method === "HEAD";
-    stream.respond(headerBlock(String(status), fields), isBare);
-    if (isBare) {
-      await body?.cancel();
-      return;
-    }
-    return this.#sendBody(body.getReader());
-  }
-
-  /** Keeps neither the response nor a chunk while it waits, since each may have a copy of a large value. */
-  async #sendBody(reader: ReadableStreamDefaultReader<Uint8Array>): Promise<void> {
-    const stream = this.#stream;
-    for (;;) {
-      const isDone = await reader.read().then<boolean | void>(({ done, value }) => done || this.#write(value));
-      if (stream.isOver) return reader.cancel();
-      if (isDone === true) return stream.end(EMPTY);
-    }
-  }
-
-  /** @returns a promise if the client has to read before more is written */
-  #write({ buffer, byteOffset, byteLength }: Uint8Array): Promise<void> | undefined {
-    const stream = this.#stream;
-    if (stream.write(Buffer.from(buffer, byteOffset, byteLength).toString("latin1") as Bytes)) return undefined;
-    if (stream.isOverLimit) stream.reset(CODE.enhanceYourCalm);
-    return stream.isOver ? undefined : this.#room().then(this.#hold(byteLength));
-  }
-
-  /** Resolves when the client has read what was sent, or is gone. */
-  #room(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#wake = resolve;
-      if (this.isOver) resolve();
-      else this.#stream.onDrain(resolve);
-    });
+    const listeners = this.#listeners;
+    this.#listeners = null;
+    this.#reader?.streamOver();
+    this.#reply.streamOver();
+    for (const listener of listeners ?? []) listener();
   }
 }

@@ -113,6 +113,15 @@ export class ServedNamespaces {
     return "why" in served ? new QuorateError(GRPC_CODES[served.status], served.reason, served.why) : served.grpc;
   }
 
+  /** The same for other requests over HTTP/2. `served` is left out for the default store. */
+  at(path: string, header: Header): (Pick<Chosen, "path" | "base"> & { readonly served?: App }) | ApiReply {
+    const chosen = this.#choose(path, header);
+    if ("why" in chosen) return problemOf(chosen);
+    if (chosen.name === DEFAULT_NAMESPACE) return chosen;
+    const within = this.#serve(chosen.name);
+    return "why" in within ? problemOf(within) : { ...chosen, served: within.served };
+  }
+
   /** The same for the Fetch API. @param answer calls an app, by default that of the default store */
   async fetch(request: Request, answer: (request: Request, served?: App) => Response | Promise<Response>): Promise<Response> {
     const { path } = pathAndQuery(request.url);

@@ -31,6 +31,7 @@ import { KEEP_ALIVE } from "./limits.ts";
 import { STATUS_CODES } from "./node-http.ts";
 import { hasLeft } from "./half-closed.ts";
 import { type RegularRequest, readRegular, withLineEnds } from "./regular-request.ts";
+import { httpDate } from "./reply-headers.ts";
 
 /** Longer heads are left to Node, which has limits and timeouts for them. */
 const HEAD_BYTES_MAX = 16 * 1024;
@@ -289,7 +290,7 @@ export class RegularConnection implements Keeper {
     let head = `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? "Unknown"}\r\n${this.#host.headersOf(reply, exchange.path)}`;
     const requestId = exchange.header(REQUEST_ID);
     if (requestId !== undefined) head += `${REQUEST_ID}: ${requestId}\r\n`;
-    head += dateLine();
+    head += `Date: ${httpDate()}\r\n`;
     countReply(route, exchange, reply, (performance.now() - beganMs) / 1_000);
     exchange.stopWatching();
     const isLast = this.#host.isClosing;
@@ -353,19 +354,6 @@ export class RegularConnection implements Keeper {
 }
 
 const ignore = (): void => {};
-
-let dateAtMs = 0;
-let date = "";
-
-/** The same line for all replies of a second. */
-function dateLine(): string {
-  const now = Date.now();
-  if (now - dateAtMs >= 1_000 || now < dateAtMs) {
-    dateAtMs = now - (now % 1_000);
-    date = `Date: ${new Date(now).toUTCString()}\r\n`;
-  }
-  return date;
-}
 
 class RegularExchange implements ApiRequest {
   readonly method: string;

@@ -11,6 +11,7 @@ import type { ServedNamespaces } from "./namespaces.ts";
 import { readInTurns } from "./read-in-turns.ts";
 import { RegularConnection, type RegularHost } from "./regular-connection.ts";
 import type { RegularRequest } from "./regular-request.ts";
+import { checkedValue } from "./reply-headers.ts";
 
 export interface RegularServerOptions extends Pick<
   RegularHost,
@@ -34,8 +35,6 @@ const BODY_BYTES_MAX = 64 * 1024;
 const KINDS = ["/v1/", "/v3/", "/v2/", "/"];
 /** Headers that the access policy replaces. */
 const OF_POLICY = /^access-control-allow-/;
-/** What Node refuses in the value of a header. It could begin another header. */
-const BROKEN_VALUE = /[^\t\x20-\x7e\x80-\xff]/;
 
 export class RegularServer implements RegularHost {
   isClosing = false;
@@ -108,10 +107,7 @@ export class RegularServer implements RegularHost {
     const cased = casedAs(path);
     let lines = "";
     for (const name in headers) {
-      const value = headers[name]!;
-      if (without?.test(name)) continue;
-      if (BROKEN_VALUE.test(value)) throw new TypeError(`invalid character in the header ${name}`);
-      lines += `${cased(name)}: ${value}\r\n`;
+      if (without?.test(name) !== true) lines += `${cased(name)}: ${checkedValue(name, headers[name]!)}\r\n`;
     }
     return lines;
   }

@@ -488,7 +488,7 @@ interface GrpcOptions {
   readonly tls: ListenerTls | undefined;
   /** Answers HTTP/2 requests that are not gRPC. */
   readonly served: App;
-  readonly shared: Pick<Parameters<typeof createApp>[0], "onError">;
+  readonly shared: Pick<Parameters<typeof createApp>[0], "onError" | "bodyBytesMax">;
   readonly limits: { readonly calls: number; readonly buffered_bytes: number };
   readonly buffers: ConnectionBuffers;
   readonly namespaces: ServedNamespaces | undefined;
@@ -522,14 +522,7 @@ function grpcServer({
     certificateNameOf: (socket) => tls?.certificateNameOf(socket),
     refusePage: (request) => served.access.refusePage(request),
     storeOf: (head) => namespaces?.ofCall(head),
-    onOther: answerHttp2(
-      (request, socket, its) => {
-        const answer = (from: Request, { app } = served) => app.fetch(from, { ...factsOf(socket, tls), ...its });
-        return namespaces === undefined ? answer(request) : namespaces.fetch(request, answer);
-      },
-      shared.onError,
-      buffers,
-    ),
+    onOther: answerHttp2({ ...shared, served, namespaces, buffers, factsOf: (socket) => factsOf(socket, tls) }),
     isEndless: ({ method, path }) => {
       // Namespaces have the same routes.
       const within = namespaces === undefined ? path : path.replace(/^\/ns\/[^/?]*/, "");

@@ -3,7 +3,7 @@ import type { Http2Stream } from "../http2/http2-stream.ts";
 
 /** A call takes about so much besides its headers, which it keeps. It counts once more for each so many bytes of these. */
 const CALL_BYTES = 4 * 1024;
-/** A request other than gRPC takes four times as much, with the objects of the Fetch API. */
+/** A request other than gRPC takes up to four times as much: a stream of events has a signal, timers and generators. */
 export const OTHER_WEIGHT = 4;
 /** With a body, it also has a stream for that, and the first bytes, which nothing else counts. */
 export const BODY_WEIGHT = 6;

@@ -20,6 +20,9 @@ export interface OtherOptions {
   readonly bodyMs: number;
 }
 
+/** Such a request takes as long as so many frames of gRPC, nearly all of it after an `await`, where no clock is read. */
+const REQUEST_FRAMES = 16;
+
 /** Those of all connections. Bodies are limited by bytes, not by number: a client may send the headers of many requests before any body. */
 export class OtherRequests {
   readonly #options: OtherOptions;
@@ -32,6 +35,7 @@ export class OtherRequests {
   take(stream: Http2Stream, connection: Connection): void {
     const isHeld = !stream.hasAll && !this.#options.isEndless(stream.head);
     const limits = { whenReading: () => connection.otherLine.whenReading(stream), room: connection.heldBytes };
+    connection.http2.countAs(REQUEST_FRAMES);
     this.#options.onOther(stream, connection.http2.socket, limits);
     if (isHeld && !stream.isOver) stream.handler = this.#holdBody(stream, connection);
   }

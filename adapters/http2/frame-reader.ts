@@ -66,6 +66,11 @@ export class FrameReader {
     this.#framesLeft = 0;
   }
 
+  /** Counts the frame that is being handled as so many more, because it makes work that comes after an `await`. */
+  countAs(frames: number): void {
+    this.#framesLeft -= frames;
+  }
+
   /** Takes the next bytes of the socket. */
   arrived(chunk: Buffer): void {
     if (this.#taker.isOver) return;

@@ -385,6 +385,11 @@ export class Http2Connection implements StreamOwner, FrameTaker {
     return this.#frames.nextType === FRAME.resetStream;
   }
 
+  /** Reads so many frames fewer before the next break, because the request that has just begun makes as much work. */
+  countAs(frames: number): void {
+    this.#frames.countAs(frames);
+  }
+
   takeFrame(type: number, flags: number, id: number, bytes: Buffer, from: number, to: number): Code {
     if (!this.#hasSettings && (type !== FRAME.settings || (flags & FLAG.ack) !== 0)) return CODE.protocol;
     if (this.#block !== null && (type !== FRAME.continuation || id !== this.#block.stream)) return CODE.protocol;

@@ -113,6 +113,11 @@ export class Http2Stream {
     return this.#hasAll && this.#held === null;
   }
 
+  /** Whether parts of its body have arrived while it was paused. */
+  get hasWaitingData(): boolean {
+    return this.#held !== null;
+  }
+
   get hasResponded(): boolean {
     return this.#hasResponded;
   }

@@ -11,10 +11,11 @@ import type { ConnectionFacts, Route } from "./exchange.ts";
 import { type FetchBinding, answerFetch, pathAndQuery, toResponse } from "./exchange-fetch.ts";
 import { type HealthCounts, healthRoutes, onlyGet } from "./health.ts";
 import type { Metrics } from "./metrics-port.ts";
-import { internalErrorReply, unknownPathPage } from "./pages.ts";
+import type { PageRequest } from "./page-guard.ts";
+import { internalErrorReply } from "./pages.ts";
 import { RouteTable } from "./route-table.ts";
 import type { GatewayRelease } from "./v3/gateway-release.ts";
-import { decodePath, redirectUnclean } from "./url-path.ts";
+import { replyOfAccess, replyWithoutRoute } from "./unrouted.ts";
 
 /** The etcd release whose API this server implements. Clients parse it and adapt to it. */
 export const ETCD_VERSION = { server: "3.7.4", cluster: "3.7.0" } as const;
@@ -108,16 +109,14 @@ function honoApp(table: RouteTable, binding: FetchBinding): Hono<FetchEnv> {
     const request = context.req.raw;
     const host = request.headers.get("host") ?? new URL(request.url).host;
     const connection: ConnectionFacts | undefined = context.env;
-    const refusal = connection?.isSecure === true ? undefined : binding.access.refuseHost(host);
-    if (refusal !== undefined) return toResponse(refusal, request, binding);
-    if (request.method === "OPTIONS") return toResponse(binding.access.preflight(), request, binding);
-    const foreign = binding.access.refusePage({
+    const page: PageRequest = {
       method: request.method,
       path: pathAndQuery(request.url).path,
       header: (name) => (name === "host" ? host : (request.headers.get(name) ?? undefined)),
       certificateName: connection?.certificateName,
-    });
-    return foreign === undefined ? next() : toResponse(foreign, request, binding);
+    };
+    const reply = replyOfAccess(binding.access, page, connection?.isSecure === true);
+    return reply === undefined ? next() : toResponse(reply, request, binding);
   });
   for (const path of new Set(table.all().map((route) => route.path))) {
     app.all(path, (context, next) => {
@@ -129,10 +128,7 @@ function honoApp(table: RouteTable, binding: FetchBinding): Hono<FetchEnv> {
   }
   app.notFound((context) => {
     const request = context.req.raw;
-    const { path, query } = pathAndQuery(request.url);
-    const decoded = decodePath(path);
-    const redirect = decoded === undefined ? undefined : redirectUnclean(decoded, { method: request.method, query });
-    return toResponse(redirect ?? unknownPathPage(path, table.knows(path)), request, binding);
+    return toResponse(replyWithoutRoute(table, { method: request.method, ...pathAndQuery(request.url) }), request, binding);
   });
   app.onError((error, context) => {
     const request = context.req.raw;
