@@ -39,6 +39,17 @@ test.each([
   expect(await mostAtOnce(served, event)).toBeLessThanOrEqual(2 * TURN_REQUESTS);
 });
 
+test("the errors of a crowd that is reset have no stack, and later errors have theirs", async () => {
+  const { clients, served } = await crowd();
+  const { stackTraceLimit } = Error;
+  const errors = served.map((socket) => new Promise<Error>((resolve) => socket.resume().once("error", resolve)));
+  for (const client of clients) client.resetAndDestroy();
+  const hasStack = (await Promise.all(errors)).map(({ stack }) => stack?.includes("\n    at "));
+  expect(new Set(hasStack)).toEqual(new Set([true, false]));
+  await new Promise((resolve) => setImmediate(resolve));
+  expect(Error.stackTraceLimit).toBe(stackTraceLimit);
+});
+
 test("sockets are closed at once while their clients may still send, since Node would throw when that arrives", async () => {
   const { clients, served } = await crowd();
   for (const client of clients) client.on("error", () => {}).write("late");

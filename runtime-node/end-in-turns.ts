@@ -3,6 +3,7 @@
  * handlers and close them all before anything else happens: about a second for ten thousand.
  */
 import type { Socket } from "node:net";
+import { setImmediate } from "node:timers"; // not the global one, which tests of programs stop
 import { RequestTurns } from "../adapters/node-turns/request-turns.ts";
 import { noteEnd } from "./half-closed.ts";
 
@@ -44,6 +45,15 @@ function mayReceive(socket: Socket, error: NodeJS.ErrnoException | null): boolea
 }
 
 function destroy(this: Socket, error: Error | null, done: (error?: Error | null) => void): void {
-  if (mayReceive(this, error) || turns.take()) usual(this)._destroy.call(this, error, done);
-  else turns.wait(ANYBODY, "close", () => usual(this)._destroy.call(this, error, done));
+  if (mayReceive(this, error) || turns.take()) return usual(this)._destroy.call(this, error, done);
+  turns.wait(ANYBODY, "close", () => usual(this)._destroy.call(this, error, done));
+  if (error !== null) withoutStacksInThisTurn();
+}
+
+/** Node makes an error for each connection that was reset before we can put it off, and half of that work is the stack, which nobody reads. */
+function withoutStacksInThisTurn(): void {
+  const { stackTraceLimit } = Error;
+  if (stackTraceLimit === 0) return;
+  Error.stackTraceLimit = 0;
+  setImmediate(() => (Error.stackTraceLimit = stackTraceLimit));
 }
