@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { pause } from "./timing.ts";
+import { pause, randomBytes } from "./timing.ts";
 
 test("tasks that work in slices take turns, with one slice in each round of the event loop", async () => {
   let round = 0;
@@ -40,4 +40,12 @@ test("after a long slice, others have several rounds", async () => {
   setTimeout(() => rounds++, 1);
   await pause();
   expect(rounds).toBe(3);
+});
+
+test("random bytes are never the same, and do not change later", () => {
+  const sizes = [...Array.from({ length: 500 }, (_, n) => 12 + (n % 37)), 1_024, 5_000];
+  const all = sizes.map((size) => randomBytes(size)).map((bytes) => ({ bytes, first: bytes.join() }));
+  expect(all.map(({ bytes }) => bytes.length)).toEqual(sizes);
+  expect(all.filter(({ bytes, first }) => bytes.join() !== first || /(^|,)(0,){7}0/.test(first))).toEqual([]);
+  expect(new Set(all.map(({ bytes }) => bytes.slice(-12).join())).size).toBe(sizes.length);
 });

@@ -1,5 +1,5 @@
 /** What the core needs from its host, on Node: clocks, timers, random numbers, and yielding to the event loop. */
-import { randomBytes, webcrypto } from "node:crypto";
+import { randomFillSync, webcrypto } from "node:crypto";
 import * as timers from "node:timers";
 import { type Line, Lines } from "../core/api/lines.ts";
 import type { Clock } from "../core/replica/clock-port.ts";
@@ -56,7 +56,18 @@ export function after(ms: number, call: () => void): () => void {
   return () => clearTimeout(timer);
 }
 
-export { randomBytes };
+/** Asking the system takes microseconds, however little is asked for, and each lock asks. */
+const randomPool = new Uint8Array(1024);
+let randomLeft = 0;
+
+/** Random bytes that are fit for secrets. None is handed out twice, or stays in the pool. */
+export function randomBytes(count: number): Uint8Array {
+  if (count > randomPool.length) return randomFillSync(new Uint8Array(count));
+  if (count > randomLeft) randomLeft = randomFillSync(randomPool).length;
+  const bytes = randomPool.slice(randomLeft - count, randomLeft);
+  randomPool.fill(0, (randomLeft -= count), randomLeft + count);
+  return bytes;
+}
 
 /** A random uint64 in decimal digits. Never zero, which means "none". */
 export function randomId(): string {
