@@ -59,6 +59,9 @@ const LEADERSHIP_LOST = new Set(["notLeader", "leaderChanged"]);
 /** Delay before revoking an expired lease is tried again. */
 const REVOKE_RETRY_MS = 1_000;
 
+/** Deadlines that are deleted in one slice. The writes that have waited for the deletion of their keys wait for several slices more. */
+const FORGOTTEN_AT_ONCE = 500;
+
 /** Checkpoints that are removed together. */
 interface Refill {
   readonly term: Term;
@@ -111,7 +114,7 @@ export class LeaseKeeper {
   /** Deletes the deadlines of leases that are gone, in slices. Each may be granted again in the meantime. */
   async #forget(ids: readonly LeaseId[]): Promise<void> {
     for (const [at, id] of ids.entries()) {
-      if (at % LEASE_LOOKS_AT_ONCE === 0) await this.#options.pause();
+      if (at % FORGOTTEN_AT_ONCE === 0) await this.#options.pause();
       if (this.#table.get(id) === undefined) this.#deadlines.delete(id);
     }
   }
