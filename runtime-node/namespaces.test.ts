@@ -1,6 +1,7 @@
 /** Namespaces of a member on Node, over HTTP. */
 import { type IncomingMessage, request } from "node:http";
-import { type OutgoingHttpHeaders, connect as connectHttp2 } from "node:http2";
+import { once } from "node:events";
+import { type IncomingHttpHeaders, type OutgoingHttpHeaders, connect as connectHttp2 } from "node:http2";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -109,13 +110,17 @@ test("runs its own schedules", async () => {
 test("is served over HTTP/2 and gRPC as well", async () => {
   await ask("PUT", "/ns/h2/v1/kv/k", "over two");
   const session = connectHttp2(url);
-  const text = await new Promise<string>((resolve) => {
-    let all = "";
-    const stream = session.request({ ":path": "/ns/h2/v1/kv/k" });
-    stream.on("data", (piece) => (all += String(piece))).on("end", () => resolve(all));
-  });
+  const get = async (headers: OutgoingHttpHeaders) => {
+    const stream = session.request(headers);
+    const [head] = (await once(stream, "response")) as [IncomingHttpHeaders];
+    return { status: head[":status"], location: head["location"], text: (await stream.toArray()).join("") };
+  };
+  expect(await get({ ":path": "/ns/h2/v1/kv/k" })).toMatchObject({ status: 200, text: "over two" });
+  expect(await get({ ":path": "/v1/kv/k", ":authority": "h2.ns.example.org" })).toMatchObject({ status: 200, text: "over two" });
+  expect(await get({ ":path": "/ns/default/v1/kv/k" })).toMatchObject({ status: 404 });
+  expect(await get({ ":path": "/ns/-/v1/kv/k" })).toMatchObject({ status: 400 });
+  expect(await get({ ":path": "/ns/h2/v2/keys//k" })).toMatchObject({ location: "/ns/h2/v2/keys/k" });
   session.close();
-  expect(text).toBe("over two");
   const client = new GrpcClient(url);
   const range = (headers: OutgoingHttpHeaders) =>
     client.ask("/etcdserverpb.KV/Range", { request: RANGE_REQUEST, reply: RANGE_RESPONSE }, { key: ascii("k") }, headers);

@@ -22,6 +22,7 @@ import { LocalMember } from "../../test/helpers/local-member.ts";
 import { MAX_REQUEST_BYTES, localV3 } from "../../test/helpers/local-v3.ts";
 import { TurnCounter } from "../../test/helpers/turn-counter.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
+import { FRAMES_AT_ONCE } from "../http2/frame-reader.ts";
 import { CODE } from "../http2/frames.ts";
 import { headerBlock as replyHeaders } from "../http2/header-encoder.ts";
 import { SENT_AT_ONCE } from "../http2/http2-connection.ts";
@@ -86,7 +87,7 @@ async function connected(callsMax = Infinity, bufferedBytesMax = Infinity) {
 }
 
 /** Counts the calls of a method of all streams. */
-function counting(method: "abandon" | "sendFrame" | "widen"): TurnCounter {
+function counting(method: "abandon" | "respond" | "sendFrame" | "widen"): TurnCounter {
   const turns = new TurnCounter();
   const usual = Http2Stream.prototype[method] as (this: Http2Stream, ...args: unknown[]) => never;
   vi.spyOn(Http2Stream.prototype, method).mockImplementation(function (this: Http2Stream, ...args: unknown[]) {
@@ -106,6 +107,13 @@ test.each([
   leave(socket);
   await untilCalls(0);
   expect(turns.most).toBeLessThanOrEqual(2 * IN_A_TURN);
+});
+
+test("few requests other than gRPC begin in one turn, since most of their work comes later", async () => {
+  const { open } = await connected();
+  const turns = counting("respond");
+  await open(get, OTHER_WEIGHT);
+  expect(turns.most).toBeLessThan(FRAMES_AT_ONCE);
 });
 
 test("those that still wait for their reply end first, so that none gets a lock meanwhile", async () => {
