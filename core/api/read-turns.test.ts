@@ -39,6 +39,16 @@ test.each([{ ms: 5 }, { bytes: 0.6 * TURN_BYTES }])("after reads of %j, others g
   expect(done.slice(3)).toEqual(["c", "d", "e"]);
 });
 
+test("a read that arrives between the turns of others stands behind them", async () => {
+  const { read, round, idle, done } = host();
+  for (const name of "abc") void read(name, { bytes: TURN_BYTES });
+  await round();
+  void read("late", { bytes: TURN_BYTES });
+  void read("light", { isLight: true });
+  await idle();
+  expect(done).toEqual(["a", "light", "b", "c", "late"]);
+});
+
 test("the reads of one address hold up neither those of another nor the replies to its own writes", async () => {
   const { read, idle, done } = host();
   const by = (from: string): ReadOptions => ({ bytes: TURN_BYTES, asker: { source: { from } } });

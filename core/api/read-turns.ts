@@ -85,7 +85,8 @@ export class ReadTurns {
   /** Does a read now, or in its turn. @throws QuorateError waitCanceled, and what the read throws */
   run<T>(read: Read<T>): T | Promise<T> {
     if (this.#untilSent(read) !== undefined) return this.#later(read);
-    if (this.#spentMs < BUSY_MS && this.#rest === null) return this.#now(read);
+    // While some wait, newcomers would take the breaks between their turns, which are for writes.
+    if (this.#spentMs < BUSY_MS && this.#rest === null && this.#lines.size === 0) return this.#now(read);
     return this.#mistakenMs < BUSY_MS && read.isLight() ? this.#pass(read) : this.#later(read);
   }
 
