@@ -22,6 +22,8 @@ export interface ConsoleFiles {
 type Listed = Pick<Member, "members">;
 
 const PAGE = "index.html";
+/** The page grows with each level of its path. */
+const LEVELS_MAX = 256;
 const ROOT = "/console/";
 const HASHED_PREFIX = "assets/";
 
@@ -61,6 +63,7 @@ export async function consoleReply(
 async function fileReply(member: Listed, path: string, load: () => Promise<ConsoleFiles>): Promise<ApiReply> {
   const name = path.slice(ROOT.length);
   const isAsset = name.startsWith(HASHED_PREFIX);
+  if (name.split("/", LEVELS_MAX + 1).length > LEVELS_MAX) return textPage(414, `a path of the console has at most ${LEVELS_MAX} levels\n`);
   let file: ConsoleFile | undefined;
   try {
     file = await (await load()).get(isAsset ? name : PAGE); // all other paths are places within the page

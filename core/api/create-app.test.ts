@@ -141,6 +141,14 @@ describe("pages, as in etcd 3.4", () => {
     expect(await ask("POST", "/", { headers: { accept: "text/html" } })).toMatchObject({ status: 404 });
   });
 
+  test("the console has no places that are very deep, for which its page would be large", async () => {
+    const member = await startMember();
+    const files = new Map([["index.html", { contentType: "text/html", body: ascii('"assets/a.js"') }]]);
+    const { ask } = await setUp({ member, routes: consoleRoutes(member, async () => files) });
+    expect(await ask("GET", `/console/${"a/".repeat(255)}`)).toMatchObject({ status: 200, text: `"${"../".repeat(255)}assets/a.js"` });
+    expect(await ask("GET", `/console/${"a/".repeat(256)}`)).toMatchObject({ status: 414 });
+  });
+
   test("OPTIONS is answered on every path", async () => {
     const { ask } = await setUp();
     expect(await ask("OPTIONS", "/v3/kv/put")).toEqual({ status: 200, text: "", headers: CORS });
