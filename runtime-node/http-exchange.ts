@@ -26,6 +26,7 @@ import { type TableRoute, countReply } from "../core/api/route-table.ts";
 import type { DirectPath } from "./http-listener.ts";
 import { LINGER_MS } from "./limits.ts";
 import { hasLeft } from "./half-closed.ts";
+import { isCondition } from "./regular-request.ts";
 
 export class HttpExchange implements ApiRequest {
   readonly method: string;
@@ -287,7 +288,7 @@ function lingerAtEnd(socket: Socket): void {
 
 /** Finds a header in the raw list, which is cheaper than having Node build an object of all headers. @param name in lower case */
 export function headerOf(request: IncomingMessage, name: string): string | undefined {
-  if (name === "if-match" || name === "if-none-match") return request.headers[name]; // which joins several lines
+  if (isCondition(name)) return request.headers[name] as string | undefined; // which joins several lines
   const raw = request.rawHeaders;
   for (let at = 0; at < raw.length; at += 2) {
     const found = raw[at]!;

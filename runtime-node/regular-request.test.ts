@@ -38,6 +38,7 @@ test.each([
   `GET / HTTP/1.1\r\n${HOST}Connection: close\r\n\r\n`,
   `GET / HTTP/1.1\r\n${HOST}Upgrade: websocket\r\n\r\n`,
   `GET / HTTP/1.1\r\n${HOST}If-None-Match: "1"\r\nIf-None-Match: "2"\r\n\r\n`,
+  `PUT / HTTP/1.1\r\n${HOST}Quorate-Guard: a@1\r\nQuorate-Guard: b@1\r\n\r\n`,
   `GET / HTTP/1.1\r\n${HOST}Origin: http://b\r\n\r\n`,
   `GET / HTTP/1.1\r\n${HOST}Sec-Fetch-Site: same-origin\r\n\r\n`,
 ])("leaves %j to Node", (text) => {

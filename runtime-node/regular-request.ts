@@ -21,6 +21,9 @@ const LENGTH = /^\d{1,9}$/;
 /** Headers that change how the connection or the body is read, and those of web pages, whose requests are checked. */
 const UNUSUAL = new Set(["transfer-encoding", "upgrade", "expect", "trailer", "http2-settings", "origin", "sec-fetch-site"]);
 
+/** Whether a header is a condition, of which no line may be overlooked. @param name in lower case */
+export const isCondition = (name: string): boolean => name === "if-match" || name === "if-none-match" || name === "quorate-guard";
+
 /**
  * Reads the request that begins at `from`.
  * @param to where its headers end: at the line break before the empty line
@@ -40,7 +43,7 @@ export function readRegular(text: string, from: number, to: number): RegularRequ
     const value = field[2]!.trim();
     if (UNUSUAL.has(name) || (name === "connection" && value.toLowerCase() !== "keep-alive")) return undefined;
     if (name === "host") hosts++;
-    if (name === "if-match" || name === "if-none-match") conditions++;
+    if (isCondition(name)) conditions++;
     if (name === "content-length") {
       if (!LENGTH.test(value)) return undefined;
       length = Number(value);

@@ -122,6 +122,8 @@ describe("locks", () => {
   });
 
   test("what cannot be guarded refuses a guard, and a guard has its form", async () => {
+    const twice = { body: "v", headers: { "quorate-guard": "a@1, b@1" } };
+    expect(await json(400, "PUT", "/v1/kv/k", twice)).toMatchObject({ detail: "quorate-guard: must be given only once" });
     const headers = { "quorate-guard": "a@1" };
     expect(await json(400, "POST", "/v1/leases", { body: '{"ttl":"20s"}', headers })).toMatchObject({ field: "quorate-guard" });
     expect(await json(400, "POST", "/v1/counters/c", { body: "{}", headers: { "quorate-guard": "a" } })).toMatchObject({

@@ -137,6 +137,7 @@ function acks(headers: ConditionHeaders, clockMs: () => number): Condition[] {
 
 /** Parses `<key>@<revision>`, with the key percent-encoded. */
 function keyAt(text: string, field: string): { key: Bytes; revision: number } {
+  if (text.includes(", ")) throw errBadField(field, `${field}: must be given only once`);
   const at = text.lastIndexOf("@");
   const revision = Number(text.slice(at + 1));
   const key = at < 0 ? EMPTY : decodeBytes(text.slice(0, at), field);
