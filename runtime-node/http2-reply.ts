@@ -13,8 +13,9 @@ const OF_HTTP1 = new Set(["connection", "keep-alive", "proxy-connection", "trans
 export type Hold = (bytes: number) => () => void;
 
 export class Http2Reply implements ReplySink {
-  /** Whether its headers were sent. */
+  /** Whether the stream has got its headers, and all of it. */
   hasBegun = false;
+  hasEnded = false;
   readonly #stream: Http2Stream;
   readonly #hold: Hold;
   #isOpen = true;
@@ -39,7 +40,8 @@ export class Http2Reply implements ReplySink {
     for (const name in headers) if (!OF_HTTP1.has(name)) fields.push(name, checkedValue(name, headers[name]!));
     if (typeof body === "string" && !isBare) fields.push("content-length", String(body.length));
     this.hasBegun = true;
-    stream.respond(headerBlock(String(status), fields), isBare || body === EMPTY);
+    this.hasEnded = isBare || body === EMPTY;
+    stream.respond(headerBlock(String(status), fields), this.hasEnded);
     if (stream.isOver) this.#isOpen = false;
     if (typeof body === "object") return this.#sendPieces(body[Symbol.asyncIterator]());
     if (typeof body === "function") body(this);
@@ -88,6 +90,7 @@ export class Http2Reply implements ReplySink {
 
   end(): void {
     if (!this.#isOpen) return;
+    this.hasEnded = true;
     this.#stream.end(EMPTY);
     this.#close();
   }

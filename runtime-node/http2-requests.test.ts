@@ -1,10 +1,11 @@
 /** Requests over HTTP/2 to the routes of a table, sent by Node's own client. */
 import { once } from "node:events";
 import { type ClientHttp2Session, type IncomingHttpHeaders, type OutgoingHttpHeaders, connect } from "node:http2";
-import { type AddressInfo, type Server, createServer } from "node:net";
+import { type AddressInfo, type Server, createConnection, createServer } from "node:net";
 import { text } from "node:stream/consumers";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { CODE } from "../adapters/http2/frames.ts";
+import { CODE, FRAME_BYTES_MAX, PREFACE, headerFrames, settingsFrame } from "../adapters/http2/frames.ts";
+import { headerBlock } from "../adapters/http2/header-encoder.ts";
 import { HeldBytes } from "../adapters/http2/held-bytes.ts";
 import { Http2Connection } from "../adapters/http2/http2-connection.ts";
 import { type Http2Stream, STREAM_WINDOW } from "../adapters/http2/http2-stream.ts";
@@ -103,6 +104,17 @@ test("a request arrives as it was sent, and gets the reply", async () => {
   expect([...table.find("PUT", "/whole/a")!.replies]).toEqual([[201, 1]]);
 });
 
+test("bytes that were not encoded are, spaces around a header are left out, and several of one name are joined", async () => {
+  handler = (request) => ok(ascii(JSON.stringify([request.path, request.query, request.header("x-a"), request.header("x-b")])));
+  const socket = createConnection((server.address() as AddressInfo).port, "127.0.0.1").setEncoding("latin1");
+  const line = [":method", "GET", ":scheme", "http", ":authority", "127.0.0.1", ":path", "/whole/a b?c=\xc3\xa9"];
+  const head = headerBlock(null, [...line, "x-a", " \t1 ", "x-b", "1", "x-b", "2"]);
+  socket.write(PREFACE + settingsFrame([]) + headerFrames(head, 1, true, FRAME_BYTES_MAX), "latin1");
+  let reply = "";
+  for await (const part of socket) if ((reply += part as string).includes('"]')) break;
+  expect(reply).toContain('["/whole/a%20b","c=%C3%A9","1","1, 2"]');
+});
+
 test("foreign hosts, foreign pages and unknown paths get to no route", async () => {
   handler = () => ok(EMPTY);
   const path = { ":path": "/whole/a" };
@@ -173,6 +185,7 @@ test("a handler learns that the client has cancelled, whatever it waits for", as
   handler = async (request) => {
     const { query } = request;
     if (query === "sink") return ok((sink) => sink.onClose(() => ended.push(query)));
+    if (query === "reply") return ok(() => request.onHangUp!(() => ended.push(query)));
     if (query === "pieces") return ok({ [Symbol.asyncIterator]: endless });
     if (query === "work") await new Promise<unknown>((resolve) => request.onHangUp!(resolve));
     if (query === "turn") await request.whenReading!();
@@ -180,7 +193,7 @@ test("a handler learns that the client has cancelled, whatever it waits for", as
     ended.push(`${query}${request.isGone!() ? "" : " too early"}`);
     return ok(EMPTY);
   };
-  const all = ["chunks", "pieces", "sink", "turn", "work"];
+  const all = ["chunks", "pieces", "reply", "sink", "turn", "work"];
   for (const query of all) {
     const cancel = new AbortController();
     const stream = session.request({ ":method": "POST", ":path": `/stream?${query}` }, { signal: cancel.signal }).on("error", () => {});

@@ -42,15 +42,26 @@ export function answerHttp2(options: Http2RequestOptions): (stream: Http2Stream,
   return (stream, socket, limits) => new Http2Exchange(stream, socket, options, limits).run();
 }
 
-/** Headers that are lists, so that several fields count as one. */
-const LISTS = new Set(["accept", "if-match", "if-none-match"]);
-
+/** Several fields of one name count as one list (RFC 9110 section 5.3), so that no condition is overlooked. */
 function headerIn(head: RequestHead, name: string): string | undefined {
-  const first = head.get(name);
-  if (first === undefined) return name === "host" ? head.authority : undefined;
-  if (!LISTS.has(name)) return first;
-  return head.fields.flatMap((field) => (field.name === name ? [field.value] : [])).join(", ");
+  let all: string | undefined;
+  for (const field of head.fields) if (field.name === name) all = all === undefined ? bare(field.value) : `${all}, ${bare(field.value)}`;
+  return all ?? (name === "host" ? head.authority : undefined);
 }
+
+const isBlank = (char: string | undefined): boolean => char === " " || char === "\t";
+
+/** Not `trim`, which would also take the last byte of some characters in UTF-8. */
+function bare(value: string): string {
+  let [from, to] = [0, value.length];
+  while (isBlank(value[from])) from++;
+  while (to > from && isBlank(value[to - 1])) to--;
+  return value.slice(from, to);
+}
+
+/** curl sends a query as it was typed. */
+const encoded = (target: string): string =>
+  target.replace(/[^!-~]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`);
 
 class Http2Exchange implements ApiRequest, StreamHandler {
   readonly method: string;
@@ -73,9 +84,9 @@ class Http2Exchange implements ApiRequest, StreamHandler {
   #listeners: Set<() => void> | null = null;
 
   constructor(stream: Http2Stream, socket: Socket, options: Http2RequestOptions, limits: RequestLimits | undefined) {
-    const { method, path: target } = stream.head;
+    const target = encoded(stream.head.path);
     const mark = target.indexOf("?");
-    this.method = method;
+    this.method = stream.head.method;
     this.path = mark < 0 ? target : target.slice(0, mark);
     this.query = mark < 0 ? "" : target.slice(mark + 1);
     this.#facts = options.factsOf(socket);
@@ -101,7 +112,7 @@ class Http2Exchange implements ApiRequest, StreamHandler {
 
   onHangUp(listener: () => void): void {
     if (this.isGone()) queueMicrotask(listener);
-    else (this.#listeners ??= new Set()).add(() => void (this.#reply.hasBegun || listener()));
+    else (this.#listeners ??= new Set()).add(() => void (this.#reply.hasEnded || listener()));
   }
 
   isGone(): boolean {

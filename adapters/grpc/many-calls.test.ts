@@ -28,7 +28,7 @@ import { headerBlock as replyHeaders } from "../http2/header-encoder.ts";
 import { SENT_AT_ONCE } from "../http2/http2-connection.ts";
 import { Http2Stream } from "../http2/http2-stream.ts";
 import { GROUP_ITEMS, TURN_REQUESTS } from "../node-turns/request-turns.ts";
-import { OTHER_WEIGHT } from "./call-count.ts";
+import { BODY_WEIGHT, OTHER_WEIGHT } from "./call-count.ts";
 import { GrpcServer } from "./grpc-server.ts";
 
 const WATCH = "/etcdserverpb.Watch/Watch";
@@ -59,6 +59,7 @@ async function connected(callsMax = Infinity, bufferedBytesMax = Infinity) {
     callsMax,
     bufferedBytesMax,
     onOther: (stream) => {
+      stream.resume();
       stream.respond(replyHeaders("200", []), false);
       stream.write(ascii("a".repeat(Number(stream.head.get("bytes") ?? 1))));
     },
@@ -87,7 +88,7 @@ async function connected(callsMax = Infinity, bufferedBytesMax = Infinity) {
 }
 
 /** Counts the calls of a method of all streams. */
-function counting(method: "abandon" | "respond" | "sendFrame" | "widen"): TurnCounter {
+function counting(method: "abandon" | "receive" | "respond" | "sendFrame" | "widen"): TurnCounter {
   const turns = new TurnCounter();
   const usual = Http2Stream.prototype[method] as (this: Http2Stream, ...args: unknown[]) => never;
   vi.spyOn(Http2Stream.prototype, method).mockImplementation(function (this: Http2Stream, ...args: unknown[]) {
@@ -113,6 +114,16 @@ test("few requests other than gRPC begin in one turn, since most of their work c
   const { open } = await connected();
   const turns = counting("respond");
   await open(get, OTHER_WEIGHT);
+  expect(turns.most).toBeLessThan(FRAMES_AT_ONCE);
+});
+
+test("so do those whose bodies all end at once", async () => {
+  const { socket, open } = await connected();
+  const fields = headerBlock(Object.entries({ ":method": "POST", ":scheme": "http", ":path": "/" }));
+  await open((stream) => frame(FRAME.headers, FLAG.endHeaders, stream, fields), BODY_WEIGHT);
+  const turns = counting("receive");
+  socket.write(Buffer.concat(Array.from({ length: MANY }, (_, n) => frame(FRAME.data, FLAG.endStream, 2 * n + 1))));
+  await untilTrue(() => vi.mocked(Http2Stream.prototype).receive.mock.calls.length === MANY, { what: () => "all ends" });
   expect(turns.most).toBeLessThan(FRAMES_AT_ONCE);
 });
 

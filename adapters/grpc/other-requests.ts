@@ -22,6 +22,8 @@ export interface OtherOptions {
 
 /** Such a request takes as long as so many frames of gRPC, nearly all of it after an `await`, where no clock is read. */
 const REQUEST_FRAMES = 16;
+/** So many bytes of its headers or its body can take as long as one more frame. */
+const FRAME_WORTH_BYTES = 256;
 
 /** Those of all connections. Bodies are limited by bytes, not by number: a client may send the headers of many requests before any body. */
 export class OtherRequests {
@@ -35,7 +37,7 @@ export class OtherRequests {
   take(stream: Http2Stream, connection: Connection): void {
     const isHeld = !stream.hasAll && !this.#options.isEndless(stream.head);
     const limits = { whenReading: () => connection.otherLine.whenReading(stream), room: connection.heldBytes };
-    connection.http2.countAs(REQUEST_FRAMES);
+    connection.http2.countAs(REQUEST_FRAMES + stream.head.bytes / FRAME_WORTH_BYTES);
     this.#options.onOther(stream, connection.http2.socket, limits);
     if (isHeld && !stream.isOver) stream.handler = this.#holdBody(stream, connection);
   }
@@ -46,6 +48,7 @@ export class OtherRequests {
     const overdue = setTimeout(() => stream.reset(CODE.cancel), this.#options.bodyMs).unref();
     const body = new Begun(connection.heldBytes);
     let isHeld = true;
+    let bytes = 0;
     const release = (): void => {
       if (!isHeld) return;
       isHeld = false;
@@ -53,8 +56,17 @@ export class OtherRequests {
       clearTimeout(overdue);
     };
     return {
-      received: (chunk: Buffer) => (stream.hasAll || body.add(chunk.length) ? handler.received(chunk) : stream.reset(CODE.refusedStream)),
-      receivedAll: () => (release(), handler.receivedAll()),
+      received: (chunk: Buffer) => {
+        bytes += chunk.length;
+        if (stream.hasAll || body.add(chunk.length)) handler.received(chunk);
+        else stream.reset(CODE.refusedStream);
+      },
+      receivedAll: () => {
+        release();
+        // Its work begins now, and the ends of many bodies can arrive together.
+        connection.http2.countAs(REQUEST_FRAMES + bytes / FRAME_WORTH_BYTES);
+        handler.receivedAll();
+      },
       streamOver: () => (release(), handler.streamOver()),
     };
   }
