@@ -28,7 +28,7 @@ const PAUSE = new Uint8Array(0);
 /** Number of bytes that are encoded at once. */
 const SLICE_BYTES = 1024 * 1024;
 /** What an element costs besides the bytes of its value. */
-const ELEMENT_COST = 1_000;
+const ELEMENT_COST = 2_000;
 /** Number of unwanted versions that are passed over at once. */
 const SLICE_KEYS = 5_000;
 /** Number of permissions that are encoded at once. */
