@@ -39,14 +39,22 @@ test.each([{ ms: 5 }, { bytes: 0.6 * TURN_BYTES }])("after reads of %j, others g
   expect(done.slice(3)).toEqual(["c", "d", "e"]);
 });
 
-test("a read that arrives between the turns of others stands behind them", async () => {
+test.each([
+  ["long turns stands behind them", TURN_BYTES, ["b", "c", "late"]],
+  ["short turns is done at once", 1_000, ["late", "b", "c"]],
+])("a read that arrives between %s", async (_, bytes, order) => {
   const { read, round, idle, done } = host();
-  for (const name of "abc") void read(name, { bytes: TURN_BYTES });
+  void read("first", { bytes: TURN_BYTES });
+  void read("a", { bytes });
+  await round().then(round);
+  // They wait, since the time is used up. The next round brings new time.
+  if (bytes < TURN_BYTES) void read("fills the time", { bytes: TURN_BYTES });
+  for (const name of "bc") void read(name, { bytes });
   await round();
-  void read("late", { bytes: TURN_BYTES });
-  void read("light", { isLight: true });
+  done.length = 0;
+  void read("late", { bytes });
   await idle();
-  expect(done).toEqual(["a", "light", "b", "c", "late"]);
+  expect(done).toEqual(order);
 });
 
 test("the reads of one address hold up neither those of another nor the replies to its own writes", async () => {

@@ -73,6 +73,8 @@ export class ReadTurns {
   /** Time of the reads that were mistaken for light ones, and have passed others lately. */
   #mistakenMs = 0;
   #rest: Promise<void> | null = null;
+  /** Whether the last read that has waited used up all the time by itself. */
+  #wasTurnLong = false;
   /** The reads that wait, and the number of pauses that were asked for. There is at least one for each. */
   readonly #lines = new Lines<{ readonly read: Asked; readonly resolve: () => void }>();
   #pauses = 0;
@@ -85,8 +87,9 @@ export class ReadTurns {
   /** Does a read now, or in its turn. @throws QuorateError waitCanceled, and what the read throws */
   run<T>(read: Read<T>): T | Promise<T> {
     if (this.#untilSent(read) !== undefined) return this.#later(read);
-    // While some wait, newcomers would take the breaks between their turns, which are for writes.
-    if (this.#spentMs < BUSY_MS && this.#rest === null && this.#lines.size === 0) return this.#now(read);
+    // Newcomers must not take the breaks between long turns, which are for writes. Short ones leave time for both.
+    const isBreak = this.#wasTurnLong && this.#lines.size > 0;
+    if (this.#spentMs < BUSY_MS && this.#rest === null && !isBreak) return this.#now(read);
     return this.#mistakenMs < BUSY_MS && read.isLight() ? this.#pass(read) : this.#later(read);
   }
 
@@ -117,9 +120,13 @@ export class ReadTurns {
       await this.#untilTurn(read);
       if (isInVain(read)) throw errWaitCanceled();
       const wait = this.#rest ?? read.asker?.whenReading?.() ?? this.#untilSent(read);
-      if (wait === undefined) return this.#now(read);
+      if (wait === undefined) break;
       await wait;
     }
+    const before = this.#spentMs;
+    const result = this.#now(read);
+    this.#wasTurnLong = this.#spentMs - before >= BUSY_MS;
+    return result;
   }
 
   #untilTurn(read: Asked): Promise<void> {
