@@ -71,12 +71,19 @@ export class Http2Reply implements ReplySink {
     const stream = this.#stream;
     if (!this.#isOpen) return false;
     if (stream.write(chunk)) return true;
-    if (stream.isOverLimit) stream.reset(CODE.enhanceYourCalm);
+    if (stream.isOverLimit) this.#breakOff();
     if (stream.isOver) return false;
     stream.onDrain(() => this.#drained());
     this.#release?.();
     this.#release = this.#hold((this.#unreadBytes += chunk.length));
     return false;
+  }
+
+  /** The writer learns of it after its call, as with any other client that is gone. */
+  #breakOff(): void {
+    this.#isOpen = false;
+    this.#stream.reset(CODE.enhanceYourCalm);
+    if (this.#closed !== null) queueMicrotask(this.#closed);
   }
 
   onDrain(resume: () => void): void {

@@ -239,6 +239,17 @@ test("pieces are made only as fast as the client reads", async () => {
   expect([(await text(stream)).length, unreadBytes]).toEqual([3_000_000, 0]);
 });
 
+test("a writer that goes beyond the limit learns after its call that the stream is closed", async () => {
+  const events: unknown[] = [];
+  handler = () =>
+    ok((sink) => {
+      sink.onClose(() => events.push("closed"));
+      events.push(sink.write(ascii("x".repeat(2 * UNSENT_BYTES_MAX))));
+    });
+  await expect(ask({ ":path": "/whole/" })).rejects.toThrow("ENHANCE_YOUR_CALM");
+  expect(events).toEqual([false, "closed"]);
+});
+
 test("replies that are not read are counted, and broken off beyond the limit; those within it arrive whole", async () => {
   const body = ascii("x".repeat(0.4 * UNSENT_BYTES_MAX));
   handler = () => ok(body);
