@@ -55,16 +55,19 @@ export class Http2Reply implements ReplySink {
   /** The source is ended as soon as the client is gone, also while it waits for a turn. */
   async #sendPieces(pieces: AsyncIterator<Bytes>): Promise<void> {
     let wake = (): void => {};
-    const left = new Promise<void>((resolve) => this.onClose(resolve)).then(async () => {
+    const endSource = async (): Promise<void> => {
+      await new Promise<void>((resolve) => this.onClose(resolve));
       wake();
       await pieces.return?.();
-    });
-    left.catch(() => {}); // nobody is left to be told
-    while (this.#isOpen) {
-      const { done, value } = await pieces.next();
-      if (done === true) this.end();
-      else if (!this.write(value) && this.#isOpen) await new Promise<void>((resolve) => this.onDrain((wake = resolve)));
-    }
+    };
+    const pass = async (): Promise<void> => {
+      while (this.#isOpen) {
+        const { done, value } = await pieces.next();
+        if (done === true) this.end();
+        else if (!this.write(value) && this.#isOpen) await new Promise<void>((resolve) => this.onDrain((wake = resolve)));
+      }
+    };
+    await Promise.all([endSource(), pass()]);
   }
 
   write(chunk: Bytes): boolean {

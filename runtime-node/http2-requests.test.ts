@@ -226,6 +226,16 @@ test("an error of the handler is reported, and the client gets status 500, or a 
   expect(errors).toEqual([broken, new TypeError("invalid character in the header etag"), broken]);
 });
 
+test("an error of a source that is ended after its client has left is reported", async () => {
+  const broken = new Error("broken");
+  handler = () => ok({ [Symbol.asyncIterator]: () => ({ next: () => new Promise(() => {}), return: () => Promise.reject(broken) }) });
+  const stream = session.request({ ":path": "/whole/" });
+  await once(stream, "response");
+  stream.close(CODE.cancel);
+  await untilTrue(() => errors.length > 0, { what: () => "the error" });
+  expect(errors).toEqual([broken]);
+});
+
 test("pieces are made only as fast as the client reads", async () => {
   let made = 0;
   async function* pieces(): AsyncGenerator<Bytes> {
