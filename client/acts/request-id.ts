@@ -1,0 +1,17 @@
+/** Idempotency keys that the client generates, so that a request that a proxy delivers twice takes effect once. */
+import type { Host } from "../../core/recipes/client-port.ts";
+import { REQUEST_ID_PREFIX } from "../../core/recipes/request-id.ts";
+import { onceHeader } from "./act.ts";
+
+/** Returns the header that identifies one request. Every attempt of a call must send the same one. */
+export function requestId(host: Pick<Host, "randomBytes">): { readonly headers: Readonly<Record<string, string>> } {
+  return { headers: { "idempotency-key": REQUEST_ID_PREFIX + host.randomBytes(12).join("-") } };
+}
+
+/**
+ * Identifies a write by the caller's key, or else by a request ID. Only with a key does the client retry after an unknown outcome.
+ * @throws QuorateError `badField`
+ */
+export function keyOrRequestId(host: Pick<Host, "randomBytes">, idempotencyKey: string | undefined): ReturnType<typeof onceHeader> {
+  return idempotencyKey === undefined ? { ...requestId(host), repeatable: false } : onceHeader(idempotencyKey);
+}
