@@ -61,8 +61,8 @@ const STATUS_TEXT: Readonly<Record<number, string>> = {
 };
 
 /** Whether a write that failed may have had its effect. */
-export function mayHaveHappened({ reason }: QuorateError): boolean {
-  return UNKNOWN.has(reason);
+export function mayHaveHappened({ reason, details }: QuorateError): boolean {
+  return UNKNOWN.has(reason) || details["outcome"] === "unknown";
 }
 
 /** The HTTP status of a code in etcd 3.4's gateway. */

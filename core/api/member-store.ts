@@ -67,6 +67,7 @@ export class MemberStore implements Store {
   readonly #member: Member;
   readonly #options: MemberStoreOptions;
   readonly #isForReader: boolean;
+  #hasProposed = false;
 
   /** @param isForReader whether its request changes nothing, so that its lists may wait behind replies. Those of a write never do */
   constructor(member: Member, options: MemberStoreOptions, isForReader = false) {
@@ -78,6 +79,11 @@ export class MemberStore implements Store {
   /** The same store through another member. */
   through(member: Member): MemberStore {
     return new MemberStore(member, this.#options);
+  }
+
+  /** Whether a write was proposed through this store, whatever its outcome. */
+  get hasProposed(): boolean {
+    return this.#hasProposed;
   }
 
   get opsMax(): number {
@@ -213,6 +219,7 @@ export class MemberStore implements Store {
       }
     }
     if (!keepsPrevious) checkPrevious(this.#member.store, request);
+    this.#hasProposed = true;
     const { result, revision } = await unlessAborted(this.#member.propose({ kind: "txn", ...request }, session && { session }), signal);
     // The caller reads the keys and works with them, which takes as long as a read.
     if (isUnread(listsOf(result))) {
@@ -245,6 +252,7 @@ export class MemberStore implements Store {
 
   /** @returns false if the ID exists already */
   async #grantNew(id: LeaseId, ttlSeconds: number): Promise<boolean> {
+    this.#hasProposed = true;
     try {
       await this.#member.propose({ kind: "leaseGrant", id, ttlSeconds });
       return true;
@@ -271,6 +279,7 @@ export class MemberStore implements Store {
 
   async revoke(id: LeaseId, { signal }: CallOptions = {}): Promise<void> {
     signal?.throwIfAborted();
+    this.#hasProposed = true;
     try {
       await unlessAborted(this.#member.propose({ kind: "leaseRevoke", id, term: 0 }), signal);
     } catch (error) {

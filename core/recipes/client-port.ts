@@ -40,6 +40,8 @@ export interface WatchRequest extends KeyRange, CallOptions {
   readonly noPut?: boolean;
   readonly noDelete?: boolean;
   readonly prevKv?: boolean;
+  /** Called with false when the watch is interrupted, so that changes arrive late, and with true when it follows the store again. */
+  readonly onFollowing?: ((isFollowing: boolean) => void) | undefined;
 }
 
 /** Changes of whole revisions, in order. */
@@ -93,6 +95,8 @@ export interface Host {
   monotonicMs(): number;
   /** Estimate of the store's clock, in milliseconds since 1970. Commands are stamped with this time. */
   clockMs(): number;
+  /** This machine's wall clock. Unlike the monotonic one, it also advances while the machine is suspended. */
+  wallMs?(): number;
   /** Rejects with the signal's reason if the signal fires. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
   /** Cryptographically secure random bytes. */

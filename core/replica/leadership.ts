@@ -23,6 +23,11 @@ const SAFE_TO_RETRY = new Set(["noLeader", "notLeader", "notSent"]);
 /** What a request takes at most, besides its content. */
 const REQUEST_BYTES = 16 * 1024;
 
+/** Time without a leader after which `onLeaderless` fires. An ordinary election ends sooner, and interrupts no stream. */
+const LEADERLESS_MS = 3_000;
+/** Listeners called per tick. Each ends a request, and ending all at once would delay the election. */
+const LISTENERS_PER_TICK = 1_000;
+
 /** The current leader, from the point of view of one member. */
 export class Leadership {
   readonly #options: LeadershipOptions;
@@ -38,6 +43,9 @@ export class Leadership {
   #waiting: (() => void)[] = [];
   /** Memory of the requests that were admitted, and are not done. */
   #bytes = 0;
+  /** The first tick since the leader was lost, on the monotonic clock; Infinity while there is one. */
+  #leaderlessSinceMs = Infinity;
+  readonly #leaderlessListeners = new Set<() => void>();
 
   constructor(options: LeadershipOptions) {
     this.#options = options;
@@ -66,6 +74,7 @@ export class Leadership {
     this.#leading = leading;
     this.#term = term;
     this.#leader = leader;
+    if (leader !== null) this.#leaderlessSinceMs = Infinity;
     this.wake();
     this.#logLeader(leader);
     if (leader !== null && leader !== this.#lastLeader) {
@@ -74,6 +83,29 @@ export class Leadership {
     }
     if (!stays) this.#since = this.#options.clock.wallMs();
     return !stays;
+  }
+
+  /** See `Member.onLeaderless`. */
+  onLeaderless(listener: () => void): () => void {
+    if (this.#isLeaderless) listener();
+    else this.#leaderlessListeners.add(listener);
+    return () => void this.#leaderlessListeners.delete(listener);
+  }
+
+  get #isLeaderless(): boolean {
+    return this.#leader === null && this.#options.clock.monotonicMs() - this.#leaderlessSinceMs >= LEADERLESS_MS;
+  }
+
+  /** Calls the listeners of `onLeaderless` when they are due. */
+  tick(nowMs: number): void {
+    if (this.#leader === null) this.#leaderlessSinceMs = Math.min(this.#leaderlessSinceMs, nowMs);
+    if (!this.#isLeaderless) return;
+    let left = LISTENERS_PER_TICK;
+    for (const listener of this.#leaderlessListeners) {
+      if (left-- === 0) return;
+      this.#leaderlessListeners.delete(listener);
+      listener();
+    }
   }
 
   /** Gives up leadership locally after a failure, whatever the other members believe. */

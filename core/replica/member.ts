@@ -69,6 +69,12 @@ export interface Member {
   time(): StoreTime;
   /** Resolves when a read of `store` is linearizable. Returns undefined if it already is. @throws QuorateError noLeader */
   readBarrier(): Promise<void> | undefined;
+  /**
+   * Calls `listener` once, when this member has had no leader for three seconds; at once if that is so already. Its state may then be
+   * outdated without limit. Left out by members that always lead.
+   * @returns a function that removes the listener
+   */
+  onLeaderless?(listener: () => void): () => void;
   /** Renews a lease to its full TTL. @returns the TTL in seconds @throws QuorateError leaseNotFound */
   keepAlive(id: LeaseId): Promise<number>;
   /** Remaining time of a lease in whole seconds, by the leader's clock. @throws QuorateError leaseNotFound */

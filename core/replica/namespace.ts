@@ -121,6 +121,10 @@ export class Namespace implements Member {
     return this.leases.remainingSeconds(id);
   }
 
+  onLeaderless(listener: () => void): () => void {
+    return this.#member.onLeaderless?.(listener) ?? (() => {});
+  }
+
   newLeaseId(): LeaseId {
     return this.leases.newId();
   }

@@ -502,6 +502,10 @@ export class Replica implements Member {
     return this.#leadership.admitRead(() => this.#consensus.readBarrier());
   }
 
+  onLeaderless(listener: () => void): () => void {
+    return this.#leadership.onLeaderless(listener);
+  }
+
   // ---- leases
 
   keepAlive(id: LeaseId): Promise<number> {
@@ -534,6 +538,7 @@ export class Replica implements Member {
     this.#tickRest -= ticks * this.#options.tickMs;
     if (ticks > 0) this.#consensus.tick(ticks);
     this.#wake();
+    this.#leadership.tick(now);
     this.#time.tick();
     this.#membership.tick();
     if (this.#leadership.leading) this.#lead(now, elapsed);

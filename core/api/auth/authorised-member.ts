@@ -156,6 +156,10 @@ export class AuthorisedMember implements Member {
     return this.#member.leaseRemainingSeconds(id);
   }
 
+  onLeaderless(listener: () => void): () => void {
+    return this.#member.onLeaderless?.(listener) ?? (() => {});
+  }
+
   newLeaseId(): LeaseId {
     return this.#member.newLeaseId();
   }

@@ -60,6 +60,10 @@ export class RelayedMember implements Member {
     return this.#member.leaseRemainingSeconds(id);
   }
 
+  onLeaderless(listener: () => void): () => void {
+    return this.#member.onLeaderless?.(listener) ?? (() => {});
+  }
+
   newLeaseId(): LeaseId {
     return this.#member.newLeaseId();
   }

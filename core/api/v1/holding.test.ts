@@ -17,7 +17,12 @@ async function hungUpWhenGranted(id: string | undefined, accept?: string): Promi
   const query: AcquireQuery = { ttl: "10s", wait: undefined, id, owner: undefined, queue: false, hold: undefined };
   const hungUp = new AbortController();
   const share = new FairShare(() => Promise.resolve());
-  const services = { shares: { waits: share, events: share }, after: () => () => {}, monotonicMs: () => 0 } as unknown as Call["services"];
+  const services = {
+    member: {},
+    shares: { waits: share, events: share },
+    after: () => () => {},
+    monotonicMs: () => 0,
+  } as unknown as Call["services"];
   const request = { header: () => accept } as unknown as Call["request"];
   const work = async (): Promise<void> => {
     const { body } = await acquireReply({ query, context, signal: hungUp.signal, services, request } as Call<unknown, AcquireQuery>, {

@@ -28,6 +28,8 @@ import type { ApiReply, ApiRequest } from "../exchange.ts";
 import type { CommandSession } from "../../store/sessions.ts";
 import type { MemberStore } from "../member-store.ts";
 import type { Sliced } from "../../recipes/slices.ts";
+import { wantsEvents } from "./waiting.ts";
+import { requireLeader } from "./require-leader.ts";
 import type { V1Services } from "./services.ts";
 
 export type Method = "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
@@ -91,7 +93,7 @@ export interface Call<P = unknown, Q = unknown, H = unknown, B = unknown> {
   /** From `Idempotency-Key`: a repeated write in the same session has no second effect. */
   readonly once: CommandSession | undefined;
   readonly context: RecipeContext;
-  /** Fires if the client disconnects before the reply begins. */
+  /** Fires if the client disconnects before the reply begins. In a long poll, also if the member has no leader. */
   readonly signal: AbortSignal;
   readonly services: V1Services;
 }
@@ -109,5 +111,12 @@ export function operation<
 >(spec: OperationSpec<P, Q, H, B>): Operation {
   // The cast is safe: the fields are validated with the schemas that define the types.
   const query = spec.query?.strict();
-  return { ...spec, ...(query === undefined ? {} : { query }) } as unknown as Operation;
+  const hasEvents = Object.values(spec.replies).some(({ events }) => events !== undefined);
+  const handlePoll: typeof spec.handle = (call) => {
+    const { wait = 0 } = call.query as { readonly wait?: number };
+    // A stream reports the missing leader as its last event.
+    return wait > 0 && !(hasEvents && wantsEvents(call.request)) ? requireLeader(call, spec.handle) : spec.handle(call);
+  };
+  const handle = query !== undefined && "wait" in query.shape ? handlePoll : spec.handle;
+  return { ...spec, handle, ...(query === undefined ? {} : { query }) } as unknown as Operation;
 }

@@ -12,6 +12,7 @@ test("sends a comment every 15 s on an idle stream, together with other streams,
   let due: { readonly ms: number; readonly act: () => void } | null = null;
   const share = new EventShare(() => Promise.resolve());
   const services = {
+    member: {},
     shares: { events: share },
     after: (ms: number, act: () => void) => {
       due = { ms, act };
@@ -58,6 +59,7 @@ test("sends a comment every 15 s on an idle stream, together with other streams,
 test("the comments of thousands of streams are written in turns, and none for a stream that ends meanwhile", async () => {
   const timers = new Set<() => void>();
   const services = {
+    member: {},
     shares: { events: new EventShare(turnOfLoop) },
     after: (_ms: number, act: () => void) => (timers.add(act), () => timers.delete(act)),
     monotonicMs: () => 0,

@@ -3,7 +3,7 @@
  * which `Last-Event-ID` resumes (HTML, section 9.2).
  */
 import { utf8Encode } from "../../bytes/utf8.ts";
-import { errInternal, errWaitCanceled, isQuorateError } from "../../errors.ts";
+import { errBadField, errInternal, errNoLeader, errWaitCanceled, isQuorateError, isReason } from "../../errors.ts";
 import type { ApiReply, ApiRequest, ReplySink } from "../exchange.ts";
 import { SinkWriter } from "../sink-writer.ts";
 import { Listing, isLarge, jsonSteps } from "./long-json.ts";
@@ -33,6 +33,7 @@ export async function within<T>(
   const timedOut = Symbol("the time is over");
   const hungUp = (): void => over.abort(signal.reason);
   signal.addEventListener("abort", hungUp);
+  if (isReason(signal.reason, "noLeader")) hungUp(); // the request has been answered already
   const look = (): void => (isBusy() ? void (end = after(1, look)) : over.abort(timedOut));
   let end = after(ms, look);
   try {
@@ -74,15 +75,36 @@ export function lastEventId(request: ApiRequest): number | undefined {
 }
 
 /**
- * Streams the events of `source` until it ends or the client disconnects, which fires the signal. An error is sent as a last event named
- * `error`, with the problem as its data. A slow client receives events only as fast as it reads them.
+ * The interval of comments that the client requests with `Accept: text/event-stream; heartbeat=2`, in milliseconds. Unlike a query parameter
+ * or another header, this is ignored by earlier releases and needs no CORS preflight.
+ * @throws QuorateError badField
  */
-export function eventStream(services: V1Services, source: (signal: AbortSignal) => AsyncIterable<ServerEvent>): ApiReply {
-  const headers = { "content-type": "text/event-stream", "cache-control": "no-store", "x-accel-buffering": "no" };
-  return { status: 200, headers, body: (sink) => void send(services, sink, source) };
+export function heartbeatOf(request: ApiRequest): number | undefined {
+  const [, text] = /text\/event-stream[^,]*;\s*heartbeat="?([^;,"]*)/i.exec(request.header("accept") ?? "") ?? [];
+  if (text === undefined) return undefined;
+  const seconds = Number(text);
+  if (Number.isInteger(seconds) && seconds >= 1 && seconds * 1_000 <= PING_MS) return seconds * 1_000;
+  throw errBadField("accept", `accept: heartbeat must be a whole number of seconds from 1 to ${PING_MS / 1_000}`);
 }
 
-async function send(services: V1Services, sink: ReplySink, source: (signal: AbortSignal) => AsyncIterable<ServerEvent>): Promise<void> {
+export interface StreamOptions {
+  /** Interval of comments, at least a second. Default: 15 s. */
+  readonly pingMs?: number | undefined;
+}
+
+type EventProducer = (signal: AbortSignal) => AsyncIterable<ServerEvent>;
+
+/**
+ * Streams the events of `source` until it ends. The signal fires if the client disconnects first, or the member has no leader. An error is
+ * sent as a last event named `error`, with the problem as its data; after a status other than 200, `EventSource` would not reconnect. A slow
+ * client receives events only as fast as it reads them.
+ */
+export function eventStream(services: V1Services, source: EventProducer, { pingMs = PING_MS }: StreamOptions = {}): ApiReply {
+  const headers = { "content-type": "text/event-stream", "cache-control": "no-store", "x-accel-buffering": "no" };
+  return { status: 200, headers, body: (sink) => void send(services, sink, source, pingMs) };
+}
+
+async function send(services: V1Services, sink: ReplySink, source: EventProducer, pingMs: number): Promise<void> {
   const writer = new SinkWriter(sink);
   const hungUp = new AbortController();
   writer.onClose(() => hungUp.abort(errWaitCanceled()));
@@ -90,7 +112,7 @@ async function send(services: V1Services, sink: ReplySink, source: (signal: Abor
   let isOver = false;
   let endPing = (): void => {};
   const ping = (): void => {
-    const inMs = PING_MS - Math.floor(services.monotonicMs() % PINGS_TOGETHER_MS);
+    const inMs = pingMs - Math.floor(services.monotonicMs() % PINGS_TOGETHER_MS);
     endPing = services.after(inMs, () => void services.shares.events.run(pingNow, () => 0));
   };
   const pingNow = (): void => {
@@ -102,6 +124,7 @@ async function send(services: V1Services, sink: ReplySink, source: (signal: Abor
     const nextPiece = services.shares.events.pieces(formatEvent(event), event.isLarge ?? isLarge(event.data));
     for (let isLast = false; !isLast && !writer.isClosed;) {
       const next = await nextPiece();
+      if (isOver) return;
       isLast = next.done === true;
       isBusy = true;
       await writer.write(utf8Encode(next.value));
@@ -109,10 +132,24 @@ async function send(services: V1Services, sink: ReplySink, source: (signal: Abor
     isBusy = false;
     if (event.data instanceof Listing) event.data.drop(); // it would be kept until the next event
   };
+  const end = (): void => {
+    if (isOver) return;
+    isOver = true;
+    endPing();
+    sink.end();
+  };
   ping();
+  // Does not wait for the source, whose cleanup may need a leader. Clients discard an event that is cut short.
+  const unsubscribe = services.member.onLeaderless?.(() => {
+    const error = errNoLeader();
+    hungUp.abort(error);
+    if (!isBusy && !writer.isClosed) sink.write(utf8Encode(`event: error\ndata: ${JSON.stringify(problemOf(error))}\n\n`));
+    end();
+  });
   try {
+    if (isOver) return;
     for await (const event of source(hungUp.signal)) {
-      if (writer.isClosed) break;
+      if (writer.isClosed || isOver) break;
       await write(event);
     }
   } catch (error) {
@@ -120,9 +157,8 @@ async function send(services: V1Services, sink: ReplySink, source: (signal: Abor
     if (known === undefined) services.onInternalError(error);
     if (!writer.isClosed) await write({ event: "error", data: problemOf(known ?? errInternal()) });
   } finally {
-    isOver = true;
-    endPing();
-    sink.end();
+    unsubscribe?.();
+    end();
   }
 }
 

@@ -18,7 +18,9 @@ test.each(["ping", "nonsense"])("a client that sends %s again and again without 
       onMessage: (listener) => (say = listener),
       onClose: () => {},
     };
-    new WatchSocket(socket, {} as Watching, { shares, onInternalError: () => {}, pause: () => Promise.resolve() }).run(undefined);
+    new WatchSocket(socket, { member: {} } as Watching, { shares, onInternalError: () => {}, pause: () => Promise.resolve() }).run(
+      undefined,
+    );
   });
   for (let n = 0; n < 1_000; n++) say(text);
   expect(await closed).toBe(1008);

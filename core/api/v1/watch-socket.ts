@@ -14,7 +14,15 @@
  */
 import * as z from "zod";
 import { utf8Encode } from "../../bytes/utf8.ts";
-import { errBadField, errEventTooLarge, errInternal, errPermissionDenied, errWaitCanceled, isQuorateError } from "../../errors.ts";
+import {
+  errBadField,
+  errEventTooLarge,
+  errInternal,
+  errNoLeader,
+  errPermissionDenied,
+  errWaitCanceled,
+  isQuorateError,
+} from "../../errors.ts";
 import type { V1Services } from "./services.ts";
 import { FIELD_MESSAGES, badField } from "./field-messages.ts";
 import { isLarge, jsonSteps } from "./long-json.ts";
@@ -75,6 +83,8 @@ const ID_CHARS_MAX = 128;
 const BYTES_PER_CHAR_MAX = 3;
 /** Close code of RFC 6455 section 7.4.1 for a policy violation. */
 const POLICY = 1008;
+/** Close code "Try Again Later" of IANA's registry. */
+const TRY_AGAIN = 1013;
 /** Maximum number of unsent errors and pongs, for clients that do not read them. */
 const ANSWERS_WAITING_MAX = 100;
 /** The same for those that wait for the end of a long message, which is not the client's fault. */
@@ -116,18 +126,31 @@ export class WatchSocket {
   /** Starts serving the socket. @param first the watch in the query of the URL */
   run(first: WatchAsked | undefined): void {
     this.#listen();
-    if (first !== undefined) this.#open("", first);
+    if (first !== undefined && !this.#isClosed) this.#open("", first);
   }
 
   /** Continues the watches that the socket had before the member was suspended. */
   resume(watches: readonly KeptWatch[]): void {
     this.#listen();
+    if (this.#isClosed) return;
     for (const { id: name, asked } of watches) this.#start(name, asked, true);
   }
 
   #listen(): void {
-    this.#socket.onClose(() => this.#closed());
+    const unsubscribe = this.#watching.member.onLeaderless?.(() => this.#endLeaderless());
+    this.#socket.onClose(() => {
+      unsubscribe?.();
+      this.#closed();
+    });
     this.#socket.onMessage((text) => this.#message(text));
+  }
+
+  /** Fails every watch and closes the socket, so that the client continues at a member that learns of changes. */
+  #endLeaderless(): void {
+    const error = errNoLeader();
+    for (const name of this.#watches.size === 0 ? [""] : this.#watches.keys()) this.#refuse(name, error);
+    this.#socket.close(TRY_AGAIN, "this member has no leader");
+    this.#closed();
   }
 
   #closed(): void {
@@ -143,6 +166,7 @@ export class WatchSocket {
   }
 
   #message(text: string): void {
+    if (this.#isClosed) return;
     if (text === "ping") return this.#answer("pong");
     let name = "";
     try {

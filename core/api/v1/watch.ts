@@ -13,7 +13,8 @@ import { flagParam, optionalBytesParam, waitParam } from "./fields.ts";
 import { LazyList, longJson } from "./long-json.ts";
 import { type Call, type Operation, operation } from "./operation.ts";
 import { empty, json } from "./reply.ts";
-import { type ServerEvent, eventStream, lastEventId, wantsEvents, within } from "./waiting.ts";
+import { requireLeader } from "./require-leader.ts";
+import { type ServerEvent, eventStream, heartbeatOf, lastEventId, wantsEvents, within } from "./waiting.ts";
 import { type Keys, bytesOut, bytesToJson, isOne, keyValueOut, keyValueToJson, rangeIn } from "./wire.ts";
 
 const changeOut = z.object({
@@ -26,6 +27,10 @@ const changeOut = z.object({
 const changesOut = z.object({
   events: z.array(changeOut).describe("Changes of whole revisions, in ascending order."),
   revision: z.int().describe("All changes up to this revision have been delivered. Continue after it."),
+});
+const openOut = z.object({
+  revision: z.int(),
+  heartbeatMs: z.int().optional().describe("With `Accept: text/event-stream; heartbeat=2` (1 to 15 seconds): the interval of comments."),
 });
 const resetOut = z.object({
   compactRevision: z.int().describe("Earlier history has been compacted."),
@@ -54,17 +59,21 @@ const watch = operation({
   tag: "watch",
   summary: "Returns changes of keys, at once or as a stream.",
   description:
-    'With `Accept: text/event-stream`, an endless stream. Otherwise the changes after `after`; with `wait`, if there are none yet, waits for the next ones. Returns 204 if there are still none. The connection can also be upgraded to a WebSocket. Messages such as `{"id": "a", "watch": {"prefix": "jobs/", "after": 41}}` then start a watch, and `{"id": "a", "cancel": true}` ends it. Changes arrive as `{id, event, data}` with the events of the stream, `error` and `end`.',
+    'With `Accept: text/event-stream`, an endless stream. Otherwise the changes after `after`; with `wait`, if there are none yet, waits for the next ones. Returns 204 if there are still none. The connection can also be upgraded to a WebSocket. Messages such as `{"id": "a", "watch": {"prefix": "jobs/", "after": 41}}` then start a watch, and `{"id": "a", "cancel": true}` ends it. Changes arrive as `{id, event, data}` with the events of the stream, `error` and `end`. On a member that has had no leader for 3 s, each form ends with the error `no_leader`: continue at another member.',
   query: watchQuery,
   replies: {
     200: {
       description: "The changes.",
       schema: changesOut,
-      events: { open: z.object({ revision: z.int() }), change: changesOut, reset: resetOut },
+      events: { open: openOut, change: changesOut, reset: resetOut },
     },
     204: { description: "There are no changes. Continue after the revision in `Quorate-Revision`." },
   },
-  handle: (call) => (wantsEvents(call.request) ? stream(call) : poll(call)),
+  handle: (call) => {
+    if (wantsEvents(call.request)) return stream(call);
+    // A poll has no read barrier, so it needs a leader even if it does not wait.
+    return call.query.wait ? poll(call) : requireLeader(call, poll);
+  },
 });
 
 type WatchCall = Call<unknown, z.output<typeof watchQuery>>;
@@ -97,10 +106,18 @@ export function checkWatch({ member }: Pick<Watching, "member">, asked: WatchAsk
   member.store.range(readOf(rangeOf(asked), { limit: 1, countOnly: true }));
 }
 
-/** Yields `open`, `change` and `reset` events until the signal fires. Each has to be encoded before the next one is asked for. */
-export async function* changesOf({ member, store }: Watching, asked: WatchAsked, signal: AbortSignal): AsyncGenerator<ServerEvent> {
+/**
+ * Yields `open`, `change` and `reset` events until the signal fires. Each has to be encoded before the next one is asked for.
+ * @param heartbeatMs confirms the heartbeat that the client has requested
+ */
+export async function* changesOf(
+  { member, store }: Watching,
+  asked: WatchAsked,
+  signal: AbortSignal,
+  heartbeatMs?: number,
+): AsyncGenerator<ServerEvent> {
   let after = asked.after ?? member.store.revision;
-  yield { event: "open", id: after, data: { revision: after } };
+  yield { event: "open", id: after, data: { revision: after, ...(heartbeatMs !== undefined && { heartbeatMs }) } };
   while (!signal.aborted) {
     let batches: AsyncIterator<WatchBatch> | undefined;
     try {
@@ -131,7 +148,8 @@ async function stream(call: WatchCall): Promise<ApiReply> {
   const asked = { ...call.query, after: lastEventId(call.request) ?? call.query.after };
   await inItsTurn(call, asked.after);
   checkWatch(call, asked);
-  return eventStream(call.services, (signal) => changesOf(call, asked, signal));
+  const pingMs = heartbeatOf(call.request);
+  return eventStream(call.services, (signal) => changesOf(call, asked, signal, pingMs), { pingMs });
 }
 
 /** A watch that begins so few revisions ago reads them at once. */
