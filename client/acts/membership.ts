@@ -1,4 +1,5 @@
 /** Membership in a group, which begins, changes and ends with one request each. See core/recipes/groups.ts. */
+import { cleanUp } from "../../core/recipes/clean-up.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import {
   type Member,
@@ -49,7 +50,7 @@ export class Membership {
     try {
       return new Membership(context, name, registration, await readUnder(context, place.prefix, { signal: options.signal }));
     } catch (error) {
-      context.host.background(registration.leave().catch(() => {})); // if this fails, it ends with its TTL
+      await cleanUp(context, registration.leave()); // if this fails, it ends with its TTL
       throw error;
     }
   }

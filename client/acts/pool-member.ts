@@ -59,6 +59,14 @@ export class PoolMember {
     this.#context.host.background(this.#reporting);
   }
 
+  /**
+   * Waits until the pending report has been sent or has failed. A function without `waitUntil` awaits this before it responds, because it
+   * may be frozen afterwards.
+   */
+  async flush(): Promise<void> {
+    await this.#reporting;
+  }
+
   /** Removes the node from the pool. */
   async leave(): Promise<void> {
     await this.#registration.leave();

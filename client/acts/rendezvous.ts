@@ -1,5 +1,6 @@
 /** Rendezvous, in which the store waits for the other parties on behalf of the client. See core/recipes/rendezvous.ts. */
 import { isReason } from "../../core/errors.ts";
+import { cleanUp } from "../../core/recipes/clean-up.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { type Met, type RendezvousTicket, errIncomplete, errOthersInside, isMet } from "../../core/recipes/rendezvous.ts";
@@ -123,7 +124,7 @@ function enter(
     } catch (error) {
       // If the caller chose the ID, a repeated call finds the place. If this fails, it ends with its TTL, like the lease of one that was left.
       const hasLeft = isReason(error, "held");
-      if (!hasLeft && session === undefined && id === undefined) context.host.background(context.store.revoke(lease).catch(() => {}));
+      if (!hasLeft && session === undefined && id === undefined) await cleanUp(context, context.store.revoke(lease));
       throw error;
     }
   });
