@@ -1,24 +1,36 @@
 /** Gives each request the current configuration. */
 import type { MiddlewareHandler } from "hono";
-import { Config, type Duration, text } from "../../client/client.ts";
+import { type Client, Config, type Duration, text } from "../../client/client.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
+import { configValue } from "./config-value.ts";
 import { type ClientOf, type ReachOptions, clientFor, reach } from "./reach.ts";
 
 export interface ConfigOptions extends ReachOptions {
-  /** How old the configuration may be. Then one request reads it again, while others go on with what is known. Default 5 s. */
+  /** How old the configuration may be. An older one is used only if the store does not respond, with `c.var.configStale`. Default 5 s. */
   readonly maxAge?: Duration | undefined;
   /**
    * What to do while the store does not respond and has not responded to this instance before: `"allow"` uses the defaults, `"deny"` answers
    * with the status 503. Later, the last known configuration is used. Default `"allow"`.
    */
   readonly onError?: "allow" | "deny" | undefined;
+  /** Called at each read for a value that cannot have the type of its default. The default is used instead. */
+  readonly onInvalid?: ((name: string, written: string) => void) | undefined;
 }
+
+/** From this part of `maxAge` on, one request reads ahead, so that the others of a busy instance never wait. */
+const REFRESH_PART = 0.8;
+
+/** Returns the milliseconds since an event. @param q the client of the current request */
+type Age = (q: Client) => number;
+
+const NEVER: Age = () => Infinity;
 
 /**
  * Creates middleware that sets `c.var.config`: the values of a configuration namespace, and the defaults for those that are not set.
+ * `c.var.configStale` says that they may be older than `maxAge`, because the store did not respond.
  *
- * Values are JSON; one that is not, such as a word without quotes, is a text, as is any whose default is one. It reads from time to time
- * instead of watching, because many hosts of functions stop everything between two requests.
+ * Each value is converted to the type of its default. It reads from time to time instead of watching, because many hosts of functions stop
+ * everything between two requests.
  * @param client of the same store for all requests, because they share what one of them has read
  */
 export function config<T extends object>(
@@ -26,36 +38,47 @@ export function config<T extends object>(
   namespace: string,
   defaults: T,
   options: ConfigOptions = {},
-): MiddlewareHandler<{ Variables: { config: Readonly<T> } }> {
-  const { maxAge = "5s", onError = "allow" } = options;
+): MiddlewareHandler<{ Variables: { config: Readonly<T>; configStale?: boolean } }> {
+  const { maxAge = "5s", onError = "allow", onInvalid } = options;
   const maxAgeMs = milliseconds(maxAge, "maxAge");
   let known: T | undefined;
-  let askedMs = -Infinity;
-  /** Until then, each request asks: none gets the defaults only because another one is faster. */
-  let hasTried = false;
+  let [sinceRead, sinceAttempt, sinceFailure] = [NEVER, NEVER, NEVER];
+  /** Reads are numbered, so that a late answer does not replace a newer one. */
+  let [started, applied] = [0, 0];
+
+  /** Requests do not share a read: a Worker cancels it together with the request that began it. @returns whether the store responded */
+  const refresh = async (q: Client): Promise<boolean> => {
+    const number = ++started;
+    const sinceSent = (sinceAttempt = ageFromNow(q));
+    const read = (signal: AbortSignal) => new Config(q, namespace, text).read({ signal });
+    const found = await reach(q, { ...options, onError: known === undefined ? onError : "allow" }, read);
+    sinceFailure = found === undefined ? ageFromNow(q) : NEVER;
+    if (found === undefined || number < applied) return found !== undefined;
+    const values = [...found.entries].map(([name, { value: written }]) => {
+      const byDefault = Object.hasOwn(defaults, name) ? defaults[name as keyof T] : undefined;
+      const value = configValue(written, byDefault);
+      if (value === undefined) onInvalid?.(name, written);
+      return [name, value === undefined ? byDefault : value] as const;
+    });
+    known = { ...defaults, ...Object.fromEntries(values) };
+    applied = number;
+    sinceRead = sinceSent;
+    return true;
+  };
+
   return async (c, next) => {
     const q = clientFor(client, c);
-    const now = q.host.monotonicMs();
-    if (!hasTried || now - askedMs >= maxAgeMs) {
-      askedMs = now;
-      const read = (signal: AbortSignal) => new Config(q, namespace, text).read({ signal });
-      const found = await reach(q, { ...options, onError: known === undefined ? onError : "allow" }, read);
-      hasTried = true;
-      if (found !== undefined) {
-        const values = [...found.entries].map(([name, { value }]) => [name, valueOf(value, defaults[name as keyof T])] as const);
-        known = { ...defaults, ...Object.fromEntries(values) };
-      }
-    }
+    // Soon after a failure, most requests do not wait for the store, and are marked stale instead.
+    const mustRead = sinceRead(q) >= maxAgeMs && sinceFailure(q) >= maxAgeMs;
+    const hasRead = (mustRead || sinceAttempt(q) >= maxAgeMs * REFRESH_PART) && (await refresh(q));
     c.set("config", known ?? defaults);
+    c.set("configStale", !hasRead && sinceRead(q) >= maxAgeMs);
     return next();
   };
 }
 
-function valueOf(written: string, byDefault: unknown): unknown {
-  try {
-    const value: unknown = JSON.parse(written);
-    return typeof byDefault === "string" && typeof value !== "string" ? written : value;
-  } catch {
-    return written;
-  }
+/** Uses both clocks: the monotonic one may stop while a machine is suspended, and the wall clock may be set back. */
+function ageFromNow({ host: then }: Client): Age {
+  const [monotonicMs, wallMs] = [then.monotonicMs(), then.wallMs?.() ?? 0];
+  return ({ host }) => Math.max(host.monotonicMs() - monotonicMs, (host.wallMs?.() ?? 0) - wallMs);
 }

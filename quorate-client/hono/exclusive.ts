@@ -1,10 +1,11 @@
 /** Lets one request at a time through, across all instances of a program. */
 import type { Context, MiddlewareHandler } from "hono";
 import { type Client, type Duration, type Hold, queueForLock, releaseLock, resumeLock } from "../../client/client.ts";
+import { cleanUp } from "../../core/recipes/clean-up.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
 import { nameFrom } from "../digest.ts";
-import { type Streaming, streamOf } from "./held-stream.ts";
-import { type ClientOf, type ReachOptions, atMost, clientFor, patienceMs, reach, refusal } from "./reach.ts";
+import { releaseAfterBody } from "./held-stream.ts";
+import { type ClientOf, type ReachOptions, clientFor, patienceMs, reach, refusal } from "./reach.ts";
 
 export interface ExclusiveOptions extends ReachOptions {
   /** How long a request waits for its turn, before it is answered with the status 423. Default 10 s. */
@@ -16,7 +17,7 @@ export interface ExclusiveOptions extends ReachOptions {
 /**
  * Creates middleware that runs the rest of a request while it holds a lock. The lock is renewed as long as the work lasts, which
  * includes writing a stream. If it is lost nevertheless, the request is answered with the status 500 at once, and the signal of
- * `c.var.hold` tells the work to stop.
+ * `c.var.hold` tells the work to stop. The signal also fires if the client of a stream leaves, before the next request gets the lock.
  * @param name of the lock, or a function that returns the one for a request. A text that is empty or too long for a name gets its digest
  */
 export function exclusive(
@@ -30,15 +31,14 @@ export function exclusive(
     const hold = await acquire(q, typeof name === "string" ? name : await nameFrom(name(c)), waitMs, options, c.req.raw.signal);
     if (hold === undefined) return next();
     c.set("hold", hold);
-    let streaming: Streaming | undefined;
+    let releasing: Promise<void> | undefined;
+    const release = (): Promise<void> => (releasing ??= cleanUp(q, hold.release(), patienceMs(options)));
     try {
       await unlessLost(hold, next());
-      streaming = await streamOf(c, q, hold);
-    } finally {
-      // If it cannot be released, it ends with its TTL.
-      const release = (streaming?.ended ?? Promise.resolve()).then(() => hold.release());
-      if (streaming !== undefined || q.host.carriesOn) q.host.background(release.catch(() => {}));
-      else await atMost(q, patienceMs(options), release);
+      await releaseAfterBody(c, q, hold, release);
+    } catch (error) {
+      await release();
+      throw error;
     }
   };
 }
@@ -49,7 +49,8 @@ export function exclusive(
  */
 async function acquire(q: Client, lock: string, waitMs: number, options: ExclusiveOptions, signal: AbortSignal): Promise<Hold | undefined> {
   const wait = Math.min(waitMs, Math.floor(patienceMs(options) / 2));
-  const first = await reach(q, options, (over) => queueForLock(q, lock, { wait, ttl: options.ttl, signal: over }), { signal });
+  const join = (over: AbortSignal) => queueForLock(q, lock, { wait, ttl: options.ttl, signal: over });
+  const first = await reach(q, options, join, { signal, cleansUp: true });
   if (first === undefined || "fence" in first) return first;
   const rest = waitMs - wait;
   const resume = (over: AbortSignal) => resumeLock(q, lock, first.lease, { wait: rest, signal: over });
@@ -59,7 +60,7 @@ async function acquire(q: Client, lock: string, waitMs: number, options: Exclusi
     if (found === undefined || "fence" in found) return found;
     throw refusal(423, "another request is in progress");
   } finally {
-    if (found === undefined || !("fence" in found)) q.host.background(releaseLock(q, lock, first.lease).catch(() => {}));
+    if (found === undefined || !("fence" in found)) await cleanUp(q, releaseLock(q, lock, first.lease), patienceMs(options));
   }
 }
 

@@ -1,60 +1,74 @@
-/** A handler that returns a stream is still working. Whoever holds a lock for it has to know when that is over. */
+/** A handler that returns a stream is still working, so its lock is released when the body ends. */
 import type { Context } from "hono";
 import type { Client, Hold } from "../../client/client.ts";
 import { whenAborted } from "../../core/recipes/when-aborted.ts";
-import { WHOLE_BODY_MS, atMost } from "./reach.ts";
+import { WHOLE_BODY_MS, atMost, replaceBody } from "./reach.ts";
 
-export interface Streaming {
-  /** Resolves when the stream is complete, has failed, or was broken off. */
-  readonly ended: Promise<void>;
-}
-
-/** Number of pieces that are read before the client asks for them, to see whether they are all. */
-const PIECES_AHEAD = 16;
+/** Number of chunks that are read before the client asks for them, to see whether they are the whole body. */
+const CHUNKS_AHEAD = 16;
 
 /**
- * Finds out whether the body of the response is still being written. Such a one is broken off if the hold is lost, or if nothing is read of it
- * for the TTL of the hold: Workers do not say that a client has left.
+ * Releases a hold after the handler has written the body of `c.res`, and before the client sees its end: then the function may be frozen.
+ *
+ * A stream is aborted if the hold is lost, or if nothing is read of it for the TTL of the hold: Workers do not say that a client has left.
+ * The handler of an aborted stream may still be running, so the signal of the hold fires before the release.
+ * @param release may be called more than once, and must not reject
  */
-export async function streamOf(c: Context, q: Client, hold: Hold): Promise<Streaming | undefined> {
-  const { res } = c;
-  if (res.body === null || c.req.method === "HEAD") return undefined;
-  const reader = res.body.getReader();
-  let isWhole = false;
+export async function releaseAfterBody(c: Context, q: Client, hold: Hold, release: () => Promise<void>): Promise<void> {
+  const reader = c.res.body?.getReader();
+  if (reader === undefined) return release();
+  let isComplete = false;
   let end = (): void => {};
   const ended = new Promise<void>((resolve) => (end = resolve));
   let unread = new AbortController();
-  const cancel = (reason: unknown): Promise<void> => reader.cancel(reason).then(end, end);
-  let breakOff = (_reason: unknown): void => {};
+  let unlink = (): void => {};
+  let canceling: Promise<void> | undefined;
+
+  const finish = (): Promise<void> => {
+    unlink();
+    unread.abort();
+    if (!isComplete) hold.session.lose("its response was aborted");
+    end();
+    return release();
+  };
+  // The source may take its time: `idempotent` lets the handler complete the response first.
+  const cancel = (reason: unknown): Promise<void> => (canceling ??= reader.cancel(reason).then(finish, finish));
+  const abort = (out: ReadableStreamDefaultController, reason: unknown): Promise<void> => cancel(reason).then(() => out.error(reason));
+
   const source: UnderlyingDefaultSource<Uint8Array> = {
     start: (out) => {
-      breakOff = (reason) => {
-        out.error(reason);
-        void cancel(reason);
-      };
+      unlink = whenAborted(hold.signal, () => {
+        out.error(hold.signal.reason); // at once, because another request may have begun
+        void cancel(hold.signal.reason);
+      });
     },
     pull: async (out) => {
       unread.abort();
-      const { done, value } = await reader.read().catch((error: unknown) => (breakOff(error), Promise.reject(error)));
-      if (done) {
-        out.close(); // throws if it was broken off
-        isWhole = true;
-        return end();
+      try {
+        const { done, value } = await reader.read();
+        if (canceling !== undefined) return;
+        hold.session.check(); // a process that was suspended learns late that its time is over
+        if (done) {
+          isComplete = true;
+          await finish();
+          return out.close();
+        }
+        out.enqueue(value);
+      } catch (error) {
+        return abort(out, error);
       }
-      out.enqueue(value);
       if (out.desiredSize! > 0) return;
-      const stalled = (): void => breakOff(new Error("the client reads nothing"));
+      const stalled = (): Promise<void> => abort(out, new Error("the client reads nothing"));
       q.host.sleep(hold.session.ttlSeconds * 1_000, (unread = new AbortController()).signal).then(stalled, () => {});
     },
     cancel,
   };
-  const readable = new ReadableStream(source, { highWaterMark: PIECES_AHEAD });
-  const unlink = whenAborted(hold.signal, () => breakOff(hold.signal.reason));
-  void ended.then(() => (unlink(), unread.abort()));
+  const readable = new ReadableStream(source, { highWaterMark: CHUNKS_AHEAD });
   await atMost(q, WHOLE_BODY_MS, ended);
-  const streaming = isWhole ? undefined : { ended };
-  // A whole body keeps its length. Without the first assignment, Hono would make a stream of it again.
-  c.res = undefined;
-  c.res = new Response(streaming ? readable : await new Response(readable).arrayBuffer(), res);
-  return streaming;
+  // A complete body keeps its length.
+  if (isComplete) return replaceBody(c, await new Response(readable).arrayBuffer());
+  if (c.req.method !== "HEAD") return replaceBody(c, readable);
+  // Hono drops the body of such a response without canceling it.
+  await cancel(new Error("the response to HEAD has no body"));
+  replaceBody(c, null);
 }

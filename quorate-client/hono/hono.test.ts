@@ -186,7 +186,7 @@ describe("idempotent", () => {
   });
 
   test.each([
-    ["after half a minute", ".", 409],
+    ["after half a minute", ".", 410],
     ["when it is too large to be kept", ".".repeat(200_000), 410],
   ])("ends an endless stream whose client has left %s", async (_, piece, status) => {
     let isOver = false;

@@ -1,33 +1,41 @@
 /**
  * Runs a request with an `Idempotency-Key` once, and answers its repetitions with the response that was kept.
  *
- * Before the work begins, the request claims its key in the store. The claim becomes the response when the work is done. If an instance dies
- * in between, nobody knows how far it got: the claim stays, and a repetition is refused instead of doing the work twice.
+ * Before the work begins, the request claims its key in the store. The claim becomes the response when the work is done, and expires if the
+ * instance dies in between.
+ *
+ * Without `owner`, other cookies may mean another user, or the same user after a cookie has changed. Replaying would be wrong for the first
+ * and running again for the second, so such a request is refused.
  */
 import type { Context, MiddlewareHandler } from "hono";
-import type { Client, Duration, Txn, TxnDone } from "../../client/client.ts";
-import { encodeBase64 } from "../../core/bytes/base64.ts";
-import { type Bytes, EMPTY, fromUint8Array, toUint8Array } from "../../core/bytes/bytes.ts";
+import type { Duration } from "../../client/client.ts";
+import { type Bytes, fromUint8Array, toUint8Array } from "../../core/bytes/bytes.ts";
+import { cleanUp } from "../../core/recipes/clean-up.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
-import { repeat } from "../../core/recipes/repeat.ts";
-import { unlessAborted } from "../../core/recipes/scope.ts";
-import { type SharedLease, sharedLeaseFor, withSharedLease } from "../../core/recipes/shared-lease.ts";
-import { whenAborted } from "../../core/recipes/when-aborted.ts";
+import { sharedLeaseFor } from "../../core/recipes/shared-lease.ts";
 import { digest } from "../digest.ts";
-import { type ClientOf, type ReachOptions, WHOLE_BODY_MS, atMost, clientFor, patienceMs, reach, refusal } from "./reach.ts";
+import { credentialsIn } from "./credentials.ts";
+import { type Fingerprint, IdempotencyRecord, type Stored, type StoredResponse } from "./idempotency-record.ts";
+import { type ClientOf, type ReachOptions, atMost, clientFor, patienceMs, reach, refusal } from "./reach.ts";
+import { recordResponse } from "./recorded-response.ts";
 
 export interface IdempotentOptions extends ReachOptions {
   /** How long responses are kept at least. Default 1 day. */
   readonly keep?: Duration | undefined;
+  /**
+   * How long, at least, a key stays blocked after the instance that ran its request has died. Then the request can run again. Default 30 s,
+   * which frees the key within 2 minutes.
+   */
+  readonly ttl?: Duration | undefined;
   /** Whether requests without an `Idempotency-Key` are refused with the status 400. Default: they run as if there were no middleware. */
   readonly required?: boolean | undefined;
   /**
-   * Whose key it is, such as the ID of a user: nobody else gets the response. Default: the `Authorization` header. Set it if your users are
-   * recognised by something else, such as a cookie.
+   * Whose key it is, such as the ID of a user: nobody else gets the response. By default, keys belong to the `Authorization` header, a
+   * repetition with other cookies or credentials is refused with the status 422, and `Set-Cookie` is not replayed.
    */
   readonly owner?: ((c: Context) => string) | undefined;
   /**
-   * Whether to keep a response. Otherwise the next request with the key runs again. Default: all are kept, also errors, except those with a
+   * Whether to keep a response. Otherwise the next request with the key runs again. Default: all are kept, except errors with a
    * `Retry-After`, which ask to try again.
    */
   readonly keeps?: ((response: Response) => boolean) | undefined;
@@ -35,31 +43,18 @@ export interface IdempotentOptions extends ReachOptions {
   readonly prefix?: string | undefined;
 }
 
-/** What is stored under a key: a claim at first, and then also the response. */
-interface Kept {
-  /** Differs for each claim. */
-  readonly by: string;
-  /** Digest of the request. */
-  readonly request: string;
-  readonly response?: {
-    readonly status: number;
-    readonly headers: readonly (readonly [string, string])[];
-    /** In base64; null if it was too large. */
-    readonly body: string | null;
-  };
-}
-
-/** With the third that base64 adds, this fits into a request to the store. */
-const BODY_BYTES_MAX = 1_000_000;
-/** How long a stream may go on after its client has left. */
-const WITHOUT_CLIENT_MS = 30_000;
-/** How long to try to withdraw a claim that the request did not use. */
-const WITHDRAW_MS = 60_000;
+/**
+ * How long a response waits to be saved if neither `waitUntil` nor `patience` is given. This outlasts an election or a restart of the store,
+ * because work whose response is lost in a frozen function would run again.
+ */
+const SAVE_MS = 10_000;
 
 /** Creates middleware that runs each request with an `Idempotency-Key` once. */
 export function idempotent(client: ClientOf, options: IdempotentOptions = {}): MiddlewareHandler {
-  const { keep = "1d", required = false, owner = authorization, keeps = isFinal, prefix = "idempotent/" } = options;
-  const lease = sharedLeaseFor(milliseconds(keep, "keep"));
+  const { keep = "1d", ttl = "30s", required = false, owner, keeps = isFinal, prefix = "idempotent/" } = options;
+  const leases = { claim: sharedLeaseFor(milliseconds(ttl, "ttl")), response: sharedLeaseFor(milliseconds(keep, "keep")) };
+  // Anonymous visitors look alike, and must not be given the same session.
+  const isReplayed = ([name]: readonly [string, string]): boolean => owner !== undefined || name !== "set-cookie";
   return async (c, next) => {
     const idempotencyKey = c.req.header("idempotency-key");
     if (!idempotencyKey) {
@@ -69,49 +64,32 @@ export function idempotent(client: ClientOf, options: IdempotentOptions = {}): M
     const q = clientFor(client, c);
     const { pathname, search } = new URL(c.req.url);
     const request = await digest([c.req.method, pathname + search], await bodyOf(c));
-    const record = new KeptRecord(q, prefix + (await digest([owner(c), idempotencyKey])), lease, request);
-    let first: Kept | undefined;
-    try {
-      first = await reach(q, options, (signal) => record.claim(signal));
-    } finally {
-      // The claim may have arrived nevertheless, and would keep the user from trying again.
-      if (first === undefined) q.host.background(record.withdraw(q.host.monotonicMs() + WITHDRAW_MS));
-    }
+    const fingerprint = { request, credentials: owner ? undefined : await digest(credentialsIn(c.req.raw.headers)) };
+    const key = prefix + (await digest([(owner ?? authorization)(c), idempotencyKey]));
+    const record = new IdempotencyRecord(q, key, leases, fingerprint);
+    const claim = (signal: AbortSignal): Promise<Stored> =>
+      record.claim(signal).catch(async (error: unknown) => {
+        await cleanUp(q, record.withdraw()); // the claim may have arrived nevertheless, and would keep the user from trying again
+        throw error;
+      });
+    const first = await reach(q, options, claim, { cleansUp: true });
     if (first === undefined) return next();
-    if (!record.isOwn(first)) return replay(first, request);
-    await next();
-    if (!keeps(c.res)) return void (await atMost(q, patienceMs(options), record.withdraw()));
-    const response = c.res.clone();
-    const body = keptOf(q, response, c.req.raw.signal);
-    // The work is done, and its response must arrive, whatever becomes of this.
-    const kept = body.then((whole) => record.keep(response, whole)).catch(() => {});
-    if (await atMost(q, WHOLE_BODY_MS, body)) await atMost(q, patienceMs(options), kept);
-    else q.host.background(kept);
-  };
-}
-
-/**
- * Reads the copy of a response, so that a client that has left can get it with a repetition. Its handler learns of the leaving only after that.
- * @returns null if it is too large @throws if it fails, or goes on for long without its client
- */
-async function keptOf({ host }: Client, { body }: Response, left: AbortSignal): Promise<Bytes | null> {
-  if (body === null) return EMPTY;
-  const reader = body.getReader();
-  const over = new AbortController();
-  const giveUp = (): void => over.abort();
-  const unlink = whenAborted(left, () => void host.sleep(WITHOUT_CLIENT_MS, over.signal).then(giveUp, () => {}));
-  try {
-    for (let text = ""; text.length <= BODY_BYTES_MAX;) {
-      const { done, value } = await unlessAborted(reader.read(), over.signal);
-      if (done) return text as Bytes;
-      text += fromUint8Array(value.subarray(0, BODY_BYTES_MAX + 1));
+    if (!record.isOwn(first)) {
+      const response = responseFor(c, first, fingerprint);
+      return replay({ ...response, headers: response.headers.filter(isReplayed) });
     }
-    return null;
-  } finally {
-    unlink();
-    giveUp();
-    reader.cancel().catch(() => {}); // settles only when the client's copy has ended too
-  }
+    q.host.background(record.keepAlive());
+    try {
+      await next();
+      if (!keeps(c.res)) return void (await atMost(q, patienceMs(options), record.withdraw()));
+    } catch (error) {
+      record.abandon();
+      throw error;
+    }
+    const head = { status: c.res.status, headers: [...c.res.headers].filter(isReplayed) };
+    const saveMs = q.host.carriesOn || options.patience !== undefined ? patienceMs(options) : SAVE_MS;
+    await recordResponse(c, q, (body) => atMost(q, saveMs, record.save({ ...head, body })));
+  };
 }
 
 /** The body of a request, which the handler can still read. A form lacks its boundary, because clients choose a new one each time. */
@@ -123,78 +101,35 @@ async function bodyOf({ req }: Context): Promise<Uint8Array<ArrayBuffer>> {
   return toUint8Array(text.replaceAll(/^--[^\r]+/.exec(text)?.[0] ?? "", "") as Bytes);
 }
 
-/** What is stored for a request, from its first claim on. */
-class KeptRecord {
-  readonly #q: Client;
-  readonly #key: string;
-  readonly #lease: SharedLease;
-  readonly #claim: Kept;
-
-  constructor(q: Client, key: string, lease: SharedLease, request: string) {
-    this.#q = q;
-    this.#key = key;
-    this.#lease = lease;
-    this.#claim = { by: [...q.host.randomBytes(12)].join("."), request };
+/** Returns the stored response for a repetition. @throws HTTPException if there is none, or it may belong to another request or user */
+function responseFor(c: Context, stored: Stored, { request, credentials }: Fingerprint): StoredResponse {
+  if (stored.credentials !== undefined && credentials !== undefined && stored.credentials !== credentials) {
+    throw refusal(422, "this Idempotency-Key was used with different cookies or credentials");
   }
-
-  /** Claims the key for this request. @returns who has it: this request, or the first one */
-  async claim(signal: AbortSignal): Promise<Kept> {
-    const put = (txn: Txn, lease: string): Txn => txn.ifAbsent(this.#key).put(this.#key, JSON.stringify(this.#claim), { lease });
-    const { succeeded, steps } = await this.#commit(put, signal);
-    const [seen] = steps;
-    return succeeded || seen?.did !== "get" ? this.#claim : (JSON.parse(seen.found[0]!.text) as Kept);
-  }
-
-  /** Also true if the answer to the claim was lost, and a repetition has found it. */
-  isOwn({ by }: Kept): boolean {
-    return by === this.#claim.by;
-  }
-
-  /** Keeps the response in place of the claim. If that fails, the claim stays, and a repetition is told that the outcome is unknown. */
-  async keep({ status, headers }: Response, body: Bytes | null): Promise<void> {
-    const text = body === null ? null : encodeBase64(body);
-    const value = JSON.stringify({ ...this.#claim, response: { status, headers: [...headers], body: text } } satisfies Kept);
-    const put = (txn: Txn, lease: string): Txn => this.#ifClaimed(txn).put(this.#key, value, { lease });
-    await this.#commit(put);
-  }
-
-  /** Lets the next request with the key run. @param until when to give up, on the monotonic clock */
-  async withdraw(until?: number): Promise<void> {
-    const remove = () => this.#ifClaimed(this.#q.txn()).delete(this.#key).commit();
-    await repeat(this.#q, remove, { until }).catch(() => {}); // it ends with its lease
-  }
-
-  #ifClaimed(txn: Txn): Txn {
-    return txn.ifValue(this.#key, JSON.stringify(this.#claim));
-  }
-
-  /** Each change has a condition that makes it safe to repeat. */
-  #commit(fill: (txn: Txn, lease: string) => Txn, signal?: AbortSignal): Promise<TxnDone> {
-    const q = this.#q;
-    const commit = (lease: string) =>
-      fill(q.txn(), lease)
-        .else((branch) => branch.get(this.#key))
-        .commit({ signal });
-    return repeat(q, () => withSharedLease(q, this.#lease, commit, { signal }), { signal });
-  }
-}
-
-/** Answers a repetition. @throws HTTPException if there is no response for it */
-function replay({ request, response }: Kept, repeated: string): Response {
-  if (request !== repeated) throw refusal(422, "this Idempotency-Key was used for a different request");
-  if (response === undefined) {
+  if (stored.request !== request) throw refusal(422, "this Idempotency-Key was used for a different request");
+  if (stored.response === undefined) {
     throw refusal(409, "the first request with this Idempotency-Key is still in progress, or has ended without a known outcome");
   }
-  const { status, headers, body } = response;
-  if (body === null) throw refusal(410, "this request was carried out, but its response was too large to be kept");
+  // Of its user, a record of an earlier release knows only the `Authorization` header, which is part of its key.
+  const isLegacy = stored.credentials === undefined && credentials !== undefined;
+  if (isLegacy && (authorization(c) === "" || credentialsIn(c.req.raw.headers).length > 0)) {
+    throw refusal(410, "a request with this Idempotency-Key was carried out, but its response may belong to another user");
+  }
+  return stored.response;
+}
+
+/** @throws HTTPException if the body was not kept */
+function replay({ status, headers, body }: StoredResponse): Response {
+  if (body === null) throw refusal(410, "this request was carried out, but its response was incomplete or too large to be kept");
   const bytes = body === "" ? null : toUint8Array(atob(body) as Bytes); // some statuses allow no body, not even an empty one
   const reply = new Response(bytes, { status, headers: headers.map(([name, value]): [string, string] => [name, value]) });
   reply.headers.set("idempotent-replayed", "true");
   return reply;
 }
 
-function isFinal({ headers }: Response): boolean {
-  return !headers.has("retry-after");
+/** On a success or a redirect, such as 202, `Retry-After` says when to fetch the result. */
+function isFinal({ status, headers }: Response): boolean {
+  return status < 400 || !headers.has("retry-after");
 }
 
 function authorization(c: Context): string {

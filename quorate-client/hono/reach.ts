@@ -1,7 +1,7 @@
 /** What all middleware here does: finds its client, and decides for the user what happens while the store does not respond. */
 import type { Context } from "hono";
 import { HTTPException } from "hono/http-exception";
-import { type Client, type Duration, fromEnv, isQuorateError } from "../../client/client.ts";
+import { type Client, type ConnectOptions, type Duration, fromEnv, isQuorateError } from "../../client/client.ts";
 import { isReason } from "../../core/errors.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
 import { isPassing } from "../../core/recipes/repeat.ts";
@@ -31,7 +31,16 @@ export function fromContext(c: Context): Client {
   const bindings = c.env as { readonly QUORATE_URL?: unknown } | undefined;
   if (bindings?.QUORATE_URL === undefined) return (ofProcess ??= fromEnv());
   // In a Worker, a request must not use the connections of another one.
-  return fromEnv(bindings, { waitUntil: (work) => c.executionCtx.waitUntil(work) });
+  return fromEnv(bindings, { waitUntil: waitUntilOf(c) });
+}
+
+/** @returns undefined if the request has no execution context, as under `app.request()` */
+function waitUntilOf(c: Context): ConnectOptions["waitUntil"] {
+  try {
+    return c.executionCtx.waitUntil.bind(c.executionCtx);
+  } catch {
+    return undefined; // Hono's getter throws, and there is no other way to ask
+  }
 }
 
 /** Returns the client for a request. */
@@ -39,9 +48,19 @@ export function clientFor(client: ClientOf, c: Context): Client {
   return typeof client === "function" ? client(c) : client;
 }
 
+/** The part of the patience that is reserved for cleanup. */
+const CLEAN_UP_PART = 0.1;
+
+interface AskOptions {
+  readonly signal?: AbortSignal;
+  /** Time that the store may take in addition, because it waits for something. */
+  readonly waitMs?: number;
+  /** Whether the call undoes its writes when its signal fires. The signal then fires early, so that this is done before the response. */
+  readonly cleansUp?: boolean;
+}
+
 /**
  * Asks the store.
- * @param waitMs time that the store may take in addition, because it waits for something
  * @returns undefined if the store does not respond and the request may go on without it
  * @throws HTTPException with status 503 if it may not; what `ask` throws for other reasons
  */
@@ -49,11 +68,13 @@ export async function reach<T>(
   { host }: Client,
   options: ReachOptions,
   ask: (signal: AbortSignal) => Promise<T>,
-  { signal, waitMs = 0 }: { readonly signal?: AbortSignal; readonly waitMs?: number } = {},
+  { signal, waitMs = 0, cleansUp = false }: AskOptions = {},
 ): Promise<T | undefined> {
-  const scope = openScope(host, [signal], patienceMs(options) + waitMs);
+  const timeoutMs = patienceMs(options) + waitMs;
+  const scope = openScope(host, [signal], timeoutMs - (cleansUp ? patienceMs(options) * CLEAN_UP_PART : 0));
   try {
-    return await ask(scope.signal);
+    const asked = ask(scope.signal);
+    return await (cleansUp ? within(host, [], timeoutMs, (deadline) => unlessAborted(asked, deadline)) : asked);
   } catch (error) {
     const isAway = scope.timedOut() || isPassing(error) || isUnanswered(error);
     if (isAway && options.onError === "allow") return undefined;
@@ -89,6 +110,13 @@ export function atMost({ host }: Client, ms: number, work: Promise<unknown>): Pr
     (signal) => unlessAborted(ended, signal),
     () => false,
   );
+}
+
+/** Replaces the body of the response, and keeps its status and headers. */
+export function replaceBody(c: Context, body: BodyInit | null): void {
+  const { res } = c;
+  c.res = undefined; // otherwise Hono merges the two responses, which turns any body into a stream
+  c.res = new Response(body, res);
 }
 
 /** An error that Hono answers with this status and text, unless the program's `onError` does something else. */

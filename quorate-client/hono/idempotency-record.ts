@@ -1,0 +1,164 @@
+/**
+ * The record of one idempotency key in the store: absent, then a claim while the handler runs, then the response.
+ *
+ * A claim is attached to a short shared lease and renewed by writing it again, so it expires if its instance dies. The response is attached
+ * to a long one. Shared leases save a grant and a revoke for each request. Every write is conditional, and so safe to repeat.
+ */
+import type { Client } from "../../client/client.ts";
+import { isReason } from "../../core/errors.ts";
+import { isPassing, jittered, repeat } from "../../core/recipes/repeat.ts";
+import { type SharedLease, withSharedLease } from "../../core/recipes/shared-lease.ts";
+
+/** What a repetition has in common with the first request. */
+export interface Fingerprint {
+  /** Digest of the method, path, query and body. */
+  readonly request: string;
+  /** Digest of the headers that may identify the user. Absent with the option `owner`, and in records of earlier releases. */
+  readonly credentials?: string | undefined;
+}
+
+export interface StoredResponse {
+  readonly status: number;
+  readonly headers: readonly (readonly [string, string])[];
+  /** In base64; null if it was too large or incomplete. */
+  readonly body: string | null;
+}
+
+/** The value of a record, in JSON. Earlier releases read and write the same keys. */
+export interface Stored extends Fingerprint {
+  /** Differs for each claim. */
+  readonly by: string;
+  readonly response?: StoredResponse;
+}
+
+export interface RecordLeases {
+  readonly claim: SharedLease;
+  readonly response: SharedLease;
+}
+
+const RETRY_MS = 500;
+/** About five minutes or more. Attempts are counted instead of time, so that a function that was frozen still tries when it resumes. */
+const SAVE_ATTEMPTS_MAX = 600;
+const RENEWALS_PER_TTL = 4;
+/** A handler that never returns keeps its claim as long as a response would be kept, and at least this long. */
+const RENEW_MS_MIN = 3_600_000;
+
+/** Responses that the store has not accepted yet, by key. They belong to a client, because clients may use different stores. */
+const unsavedByClient = new WeakMap<Client, Map<string, Stored>>();
+
+/** One request's access to the record of its key. */
+export class IdempotencyRecord {
+  readonly #q: Client;
+  readonly #key: string;
+  readonly #leases: RecordLeases;
+  readonly #claim: Stored;
+  readonly #renewing = new AbortController();
+  /** The lease that the claim was last written with. */
+  #claimLease: string | undefined;
+
+  constructor(q: Client, key: string, leases: RecordLeases, fingerprint: Fingerprint) {
+    this.#q = q;
+    this.#key = key;
+    this.#leases = leases;
+    this.#claim = { by: [...q.host.randomBytes(12)].join("."), ...fingerprint };
+  }
+
+  /** Claims the key unless it has a record. @returns the record: this request's claim, or that of an earlier request */
+  async claim(signal: AbortSignal): Promise<Stored> {
+    const unsaved = unsavedByClient.get(this.#q)?.get(this.#key);
+    if (unsaved !== undefined) return unsaved;
+    try {
+      return (await repeat(this.#q, () => this.#putIf("absent", this.#claim, signal), { signal }))!;
+    } catch (error) {
+      // A full store refuses the transaction even if it would only have read the record.
+      const found = isReason(error, "noSpace") ? await this.#q.kv.get(this.#key, { signal }) : null;
+      if (found === null) throw error;
+      return JSON.parse(found.value) as Stored;
+    }
+  }
+
+  /** Also true if the answer to the claim was lost, and a retry has found it. */
+  isOwn({ by }: Stored): boolean {
+    return by === this.#claim.by;
+  }
+
+  /** Renews the claim until it is saved, withdrawn or abandoned. Never rejects. */
+  async keepAlive(): Promise<void> {
+    const { host, store } = this.#q;
+    const { signal } = this.#renewing;
+    const intervalMs = this.#leases.claim.keepMs / RENEWALS_PER_TTL;
+    const until = host.monotonicMs() + Math.max(this.#leases.response.keepMs, RENEW_MS_MIN);
+    for (let delayMs = intervalMs; !signal.aborted && host.monotonicMs() < until;) {
+      try {
+        await host.sleep(delayMs, signal);
+        await this.#replaceClaim(this.#claim, signal);
+        delayMs = intervalMs;
+      } catch (error) {
+        delayMs = isPassing(error) ? jittered(host, RETRY_MS) : intervalMs;
+        // A full store refuses writes, but renews leases.
+        if (isReason(error, "noSpace") && this.#claimLease) await store.keepAlive(this.#claimLease, { signal }).catch(() => {});
+      }
+    }
+  }
+
+  /** Replaces the claim with the response, and retries during an outage. Meanwhile `claim` finds it in memory. Never rejects. */
+  async save(response: StoredResponse): Promise<void> {
+    const { host } = this.#q;
+    const unsaved = unsavedByClient.get(this.#q) ?? new Map<string, Stored>();
+    unsavedByClient.set(this.#q, unsaved.set(this.#key, { ...this.#claim, response }));
+    for (let attempt = 0; attempt < SAVE_ATTEMPTS_MAX; attempt++) {
+      try {
+        await this.#saveOnce(response);
+        break;
+      } catch {
+        await host.sleep(jittered(host, RETRY_MS));
+      }
+    }
+    unsaved.delete(this.#key);
+    this.abandon();
+  }
+
+  /** Deletes the claim, so that the next request with the key runs. Never rejects: otherwise the claim expires. */
+  async withdraw(): Promise<void> {
+    this.abandon();
+    const q = this.#q;
+    const remove = () => q.txn().ifValue(this.#key, JSON.stringify(this.#claim)).delete(this.#key).commit();
+    await repeat(q, remove, { until: q.host.monotonicMs() + this.#leases.claim.keepMs }).catch(() => {});
+  }
+
+  /** Stops renewing the claim, which then expires. */
+  abandon(): void {
+    this.#renewing.abort();
+  }
+
+  async #saveOnce(response: StoredResponse): Promise<void> {
+    try {
+      await this.#replaceClaim({ ...this.#claim, response });
+    } catch (error) {
+      if (isPassing(error)) throw error;
+      // The store may accept only smaller values. Recording that the work was done is enough to prevent a second run.
+      await this.#replaceClaim({ ...this.#claim, response: { status: response.status, headers: [], body: null } });
+    }
+  }
+
+  /** Also writes if the claim has expired, unless another request has claimed the key since. */
+  async #replaceClaim(value: Stored, signal?: AbortSignal): Promise<void> {
+    if ((await this.#putIf("claimed", value, signal)) === undefined) await this.#putIf("absent", value, signal);
+  }
+
+  /** @returns the record afterwards; undefined if there is none */
+  #putIf(state: "absent" | "claimed", value: Stored, signal?: AbortSignal): Promise<Stored | undefined> {
+    const q = this.#q;
+    const key = this.#key;
+    const isClaim = value.response === undefined;
+    const put = async (lease: string): Promise<Stored | undefined> => {
+      const txn = state === "absent" ? q.txn().ifAbsent(key) : q.txn().ifValue(key, JSON.stringify(this.#claim));
+      txn.put(key, JSON.stringify(value), { lease }).else((branch) => branch.get(key));
+      const [step] = (await txn.commit({ signal })).steps;
+      if (isClaim) this.#claimLease = lease;
+      if (step?.did !== "get") return value;
+      return step.found[0] && (JSON.parse(step.found[0].text) as Stored);
+    };
+    return withSharedLease(q, isClaim ? this.#leases.claim : this.#leases.response, put, { signal });
+  }
+}
