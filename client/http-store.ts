@@ -206,7 +206,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
       return { [Symbol.asyncIterator]: () => watchIterator(host, request, watched) };
     },
   };
-  return Object.assign(store, callMethods(wire, store), wire.methods?.(store));
+  return Object.assign(store, callMethods(wire, store), wire.methods?.(store, host));
 }
 
 /** How Node, Deno and Bun report that there was no connection. Other hosts do not report it. */

@@ -4,7 +4,7 @@
  */
 import type { Bytes } from "../core/bytes/bytes.ts";
 import type { QuorateError } from "../core/errors.ts";
-import type { AsOf, WatchBatch, WatchRequest } from "../core/recipes/client-port.ts";
+import type { AsOf, Host, WatchBatch, WatchRequest } from "../core/recipes/client-port.ts";
 import type { LeaseId, RangeRequest, RangeResult, TxnRequest, TxnResult } from "../core/store/command.ts";
 import type { ActingStore } from "./acts/act.ts";
 import type { ClientStore } from "./http-store.ts";
@@ -103,5 +103,5 @@ export interface WatchCall extends Omit<StreamCall, "read"> {
 export interface HttpWire extends Omit<Wire, "range" | "txn" | "watch">, Partial<Pick<Wire, "range" | "txn">> {
   watch(request: WatchRequest, form: WatchForm): WatchCall;
   /** @param store sends the requests */
-  methods?(store: ActingStore): Pick<ClientStore, "range" | "txn">;
+  methods?(store: ActingStore, host: Host): Pick<ClientStore, "range" | "txn">;
 }
