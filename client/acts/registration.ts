@@ -7,6 +7,7 @@
  */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { type QuorateError, errSessionLost, isReason } from "../../core/errors.ts";
+import { cleanUp } from "../../core/recipes/clean-up.ts";
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
 import type { RegisterOptions, Registered, Seat } from "../../core/recipes/registration.ts";
@@ -88,7 +89,7 @@ export class Registration {
       );
     } catch (error) {
       // It may have been registered all the same. If this fails too, the entry ends with its TTL.
-      if (isPassing(error) || signal?.aborted) context.host.background(leave(context, place, id).catch(() => {}));
+      if (isPassing(error) || signal?.aborted) await cleanUp(context, leave(context, place, id));
       throw error;
     }
   }
