@@ -27,6 +27,14 @@ describe("StoreClock", () => {
     expect(both()).toEqual([NOON + 500, NOON + 500]);
   });
 
+  test("atLeast() does not count the time since the last reading twice", () => {
+    const { at, clock, both } = started();
+    at.wall += 5_000;
+    at.monotonic += 5_000;
+    clock.atLeast({ commandMs: NOON + 4_900, dueMs: 0 }); // a follower has applied a recent command
+    expect(both()).toEqual([NOON + 5_000, NOON + 5_000]);
+  });
+
   test("if the wall clock is set back, both readings go on, slowed by a tenth", () => {
     const { at, pass, both } = started();
     at.wall -= DAY;

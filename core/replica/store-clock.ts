@@ -46,6 +46,7 @@ export class StoreClock {
 
   /** Moves the readings forward to times that were certainly reached. */
   atLeast({ commandMs, dueMs }: StoreTime): void {
+    this.read(); // otherwise the time since the last reading would be added on top of the new values
     this.#commandMs = Math.max(this.#commandMs, commandMs);
     this.#dueMs = Math.max(this.#dueMs, dueMs, commandMs);
   }
