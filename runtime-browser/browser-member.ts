@@ -6,7 +6,7 @@ import { after, every, pause, randomBytes, randomId } from "../adapters/web-plat
 import { Authenticator } from "../core/api/auth/authenticator.ts";
 import { createApp } from "../core/api/create-app.ts";
 import { storeApis } from "../core/api/store-apis.ts";
-import { DUTY_LOOK_MS, ScheduleDuty } from "../core/api/v1/schedule-duty.ts";
+import { DUTY_LOOK_MS, LATE_TIMER_TOLERANCE_MS, ScheduleDuty } from "../core/api/v1/schedule-duty.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/services.ts";
 import { Replica } from "../core/replica/replica.ts";
 import { Solo } from "../core/replica/solo.ts";
@@ -104,7 +104,7 @@ export class BrowserMember {
       onError,
     });
     this.#answer = (request) => app.fetch(request);
-    this.#schedules = new ScheduleDuty(v1Services(v1));
+    this.#schedules = new ScheduleDuty(v1Services(v1), { toleranceMs: LATE_TIMER_TOLERANCE_MS });
   }
 
   async fetch(request: Request): Promise<Response> {

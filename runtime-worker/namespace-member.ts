@@ -17,7 +17,7 @@ import { withBcrypt } from "../core/api/auth/bcrypt-hashes.ts";
 import { type App, createApp } from "../core/api/create-app.ts";
 import { type StoreApis, storeApis } from "../core/api/store-apis.ts";
 import type { V1Sockets } from "../core/api/v1/routes.ts";
-import { SCHEDULES, ScheduleDuty } from "../core/api/v1/schedule-duty.ts";
+import { LATE_TIMER_TOLERANCE_MS, SCHEDULES, ScheduleDuty } from "../core/api/v1/schedule-duty.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/services.ts";
 import { decodeBase64, encodeBase64 } from "../core/bytes/base64.ts";
 import { fromUint8Array, toUint8Array } from "../core/bytes/bytes.ts";
@@ -166,7 +166,7 @@ export class NamespaceMember {
       }),
     });
     const v1 = this.#v1Deps(options, authenticator);
-    this.#schedules = new ScheduleDuty(v1Services(v1), this.replica.store.revision);
+    this.#schedules = new ScheduleDuty(v1Services(v1), { seen: this.replica.store.revision, toleranceMs: LATE_TIMER_TOLERANCE_MS });
     const { routes, sockets } = storeApis({
       v1,
       every,

@@ -6,13 +6,14 @@ import { type TakeOptions, type Taken, checkCount } from "../../core/recipes/lim
 import { rateOf } from "../../core/recipes/gcra.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { within } from "../../core/recipes/scope.ts";
-import { act, answerIn, callOf, onceHeader, pathWith } from "./act.ts";
+import { act, answerIn, callOf, pathWith } from "./act.ts";
+import { keyOrRequestId } from "./request-id.ts";
 
 /**
  * Takes from a subject's limit. If the limit has been reached, nothing is taken, and the result says when to try again.
  *
- * If a response is lost, the request is retried, and the amount may be counted twice, but never too little. With an `idempotencyKey`, it is
- * counted exactly once.
+ * If a response is lost, the request is retried, and counted once. With etcd or a server of an earlier release, that needs an
+ * `idempotencyKey`; without one the amount may be counted twice, but never too little.
  * @throws QuorateError `conflict` if there is no rule; `badField`
  */
 export function takeFromLimit(context: RecipeContext, name: string, subject: string, options: TakeOptions = {}): Promise<Taken> {
@@ -24,7 +25,7 @@ export function takeFromLimit(context: RecipeContext, name: string, subject: str
     const given = rule && { limit: rule.limit, per: milliseconds(rule.per, "per"), burst: rule.burst };
     const path = `/v1/limits/${segmentOf(name)}/${segmentOf(subject, "subject").replace(/^\./, "%2E")}`;
     const call = callOf<Taken>("POST", pathWith(path, { n, reserve, ...given }), undefined, undefined, {
-      ...onceHeader(idempotencyKey),
+      ...keyOrRequestId(context.host, idempotencyKey),
       repeatable: true,
       decode: (body, headers: Pick<Headers, "get">) => ({
         ...answerIn<Pick<Taken, "taken" | "remaining" | "resetMs" | "limit">>(body, "taken"),

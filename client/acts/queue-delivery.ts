@@ -22,6 +22,8 @@ export class Delivery {
   readonly #over = new AbortController();
   #receipt: string;
   #validUntil: number;
+  /** When the current receipt was first sent to be extended. A retry may get the result of that request. */
+  #extendingSince: number | undefined;
   /** Changes of the receipt, one after another, because an acknowledgement needs the latest one. */
   #moving: Promise<unknown> = Promise.resolve();
 
@@ -74,8 +76,9 @@ export class Delivery {
   /** Gives the consumer more time, counted from now. @throws QuorateError `receiptExpired`, `badField` */
   async extend(visibilityMs = this.#visibilityMs, options: CallOptions = {}): Promise<void> {
     await this.#move(async () => {
-      const sentMs = this.#context.host.monotonicMs();
+      const sentMs = (this.#extendingSince ??= this.#context.host.monotonicMs());
       this.#receipt = await extendMessage(this.#context, this.#name, this.#receipt, visibilityMs, options);
+      this.#extendingSince = undefined;
       this.#validUntil = sentMs + visibilityMs * (1 - MARGIN_PART);
     });
   }
@@ -94,7 +97,8 @@ export class Delivery {
       if (this.isOver) return;
       try {
         await this.extend(this.#visibilityMs, { signal: this.#over.signal });
-        pause = this.#visibilityMs / EXTENSIONS;
+        // After retries, part of the new time has passed already.
+        pause = Math.max(0, Math.min(this.#visibilityMs / EXTENSIONS, (this.#validUntil - host.monotonicMs()) / 2));
       } catch (error) {
         if (this.isOver) return;
         if (isReason(error, "receiptExpired")) return this.#lose(error);

@@ -6,6 +6,7 @@ import type { Gate } from "../../core/recipes/queue-gate.ts";
 import type { QueueState, RedriveOptions } from "../../core/recipes/queue-state.ts";
 import { act, answerIn, ask, callOf, ownOnce, unless } from "./act.ts";
 import { queuePath } from "./queue.ts";
+import { requestId } from "./request-id.ts";
 
 interface StateMessage extends Omit<QueueState, "oldestAtMs"> {
   readonly oldestAgeMs: number | null;
@@ -62,7 +63,11 @@ export function purgeDead(context: RecipeContext, name: string, options: CallOpt
   });
 }
 
-/** Sets the condition of a queue. Names of earlier messages no longer count. @throws QuorateError `badField` */
+/**
+ * Sets the condition of a queue. Names of earlier messages no longer count. If the queue has this condition already, nothing changes: remove
+ * it first to start over.
+ * @throws QuorateError `badField`
+ */
 export function setGate(context: RecipeContext, name: string, gate: Gate): Promise<Gate> {
   return act("setGate", [context, name, gate], async (store) => {
     const { kind, open, mode } = gate;
@@ -72,7 +77,7 @@ export function setGate(context: RecipeContext, name: string, gate: Gate): Promi
       ...(kind === "members" && { group: gate.group }),
       ...(kind === "has" && { item: gate.item }),
     };
-    return store.call(callOf<Gate>("PUT", conditionPath(name), "kind", { kind, open, mode, ...own }));
+    return store.call(callOf<Gate>("PUT", conditionPath(name), "kind", { kind, open, mode, ...own }, requestId(context.host)));
   });
 }
 
@@ -85,7 +90,9 @@ export function readGate(context: RecipeContext, name: string, options: ReadOpti
 
 /** Removes the condition of a queue. */
 export function removeGate(context: RecipeContext, name: string): Promise<void> {
-  return act("removeGate", [context, name], (store) => store.call(callOf("DELETE", conditionPath(name))));
+  return act("removeGate", [context, name], (store) =>
+    store.call(callOf("DELETE", conditionPath(name), undefined, undefined, requestId(context.host))),
+  );
 }
 
 function conditionPath(name: string): string {

@@ -9,8 +9,10 @@ import { repeat } from "../../core/recipes/repeat.ts";
 import { within } from "../../core/recipes/scope.ts";
 import { type BytesMessage, bytesMessage, bytesOf } from "../v1-messages.ts";
 import type { Call } from "../wire.ts";
-import { act, answerIn, callOf, onceHeader, pathWith } from "./act.ts";
+import { act, answerIn, callOf, pathWith } from "./act.ts";
+import { asBytes } from "./as-bytes.ts";
 import { POLL_MS } from "./polls.ts";
+import { keyOrRequestId, requestId } from "./request-id.ts";
 
 type Head = Pick<Headers, "get">;
 
@@ -28,11 +30,23 @@ function revisionIn(headers: Head): number {
  * @returns their IDs, in the order of the bodies
  * @throws QuorateError `badField`; `queueFull`
  */
-export function enqueue(context: RecipeContext, name: string, bodies: readonly Bytes[], options: EnqueueOptions = {}): Promise<string[]> {
+export async function enqueue(
+  context: RecipeContext,
+  name: string,
+  bodies: readonly Bytes[],
+  options: EnqueueOptions = {},
+): Promise<string[]> {
   const { delayMs: delay, priority, group, itemName: item, idempotencyKey, signal } = options;
-  return act("enqueue", [context, name, bodies, options], async (store) => {
+  const encoded = bodies.map(asBytes);
+  return act("enqueue", [context, name, encoded, options], async (store) => {
     const path = pathWith(`${queuePath(name)}/batch`, { delay, priority, group, item });
-    const call = callOf<{ ids: string[] }>("POST", path, "ids", { messages: bodies.map(bytesMessage) }, onceHeader(idempotencyKey));
+    const call = callOf<{ ids: string[] }>(
+      "POST",
+      path,
+      "ids",
+      { messages: encoded.map(bytesMessage) },
+      keyOrRequestId(context.host, idempotencyKey),
+    );
     return (await store.call(call, signal)).ids;
   });
 }
@@ -55,7 +69,7 @@ function messageOf({ body, group, receipt, ...rest }: MessageMessage): Message {
  * @throws QuorateError `badField`; `receiptExpired` if it is too late for one of `details.receipts`
  */
 export function takeMessages(context: RecipeContext, name: string, options: TakeMessagesOptions = {}): Promise<TakenMessages> {
-  return act("takeMessages", [context, name, options], (store) => store.call(takeCall(name, options, 0), options.signal));
+  return act("takeMessages", [context, name, options], (store) => store.call(takeCall(context, name, options, 0), options.signal));
 }
 
 /** Messages, and since when they have been taken at the earliest, on the host's monotonic clock. */
@@ -75,7 +89,7 @@ export async function takeUntil(context: RecipeContext, name: string, first: Tak
     const sentMs = host.monotonicMs();
     const waitMs = Math.ceil(Math.max(0, Math.min(until - sentMs, POLL_MS)));
     const taken: TakenMessages & { readonly afterMs?: number } = await act("takeMessages", [context, name, options], (store) =>
-      store.call(takeCall(name, options, waitMs), options.signal),
+      store.call(takeCall(context, name, options, waitMs), options.signal),
     );
     const { afterMs } = taken;
     if (taken.messages.length > 0 || host.monotonicMs() >= until) return { ...taken, sinceMs: sentMs + (afterMs ?? 0) };
@@ -102,6 +116,7 @@ function whileEmpty(
 type Taking = TakenMessages & { readonly afterMs: number };
 
 function takeCall(
+  { host }: RecipeContext,
   name: string,
   { max, visibilityMs: visibility, consumer, pop = false, acknowledge: done = [] }: TakeMessagesOptions,
   waitMs: number,
@@ -109,7 +124,8 @@ function takeCall(
   const path = pathWith(`${queuePath(name)}/take`, { max, visibility, consumer, ack: pop && "auto", wait: waitMs || undefined });
   const message = done.length === 0 ? undefined : { acknowledge: done };
   return callOf("POST", path, undefined, message, {
-    // After a lost response, a repetition takes the next messages, and the first ones are delivered again.
+    ...requestId(host),
+    // At a server of an earlier release, a repeat takes the next messages, and the first ones are delivered again.
     repeatable: !pop,
     ...(waitMs > 0 && { waitMs }),
     decode: (body, headers: Head) => {
@@ -125,7 +141,7 @@ function takeCall(
 }
 
 /**
- * Acknowledges a message. Doing so again with the same receipt has no effect, as long as the history goes back far enough.
+ * Acknowledges a message. Doing so again with the same receipt succeeds too, at least until an hour after its deadline.
  * @throws QuorateError `receiptExpired` if it is too late; `badField`
  */
 export function acknowledge(context: RecipeContext, name: string, receipt: string, options: CallOptions = {}): Promise<AsOf> {
@@ -136,7 +152,7 @@ export function acknowledge(context: RecipeContext, name: string, receipt: strin
 }
 
 /**
- * Gives more time for a message, counted from now.
+ * Gives more time for a message, counted from now. If you call it again because the response was lost, count from the first call.
  * @returns the new receipt, which replaces the old one @throws QuorateError `receiptExpired`; `badField`
  */
 export function extendMessage(

@@ -73,6 +73,16 @@ export function refillMs({ limit, perMs, burst }: Rate): number {
 }
 
 /**
+ * Converts an arrival time to another rule. The number that was in use at `atMs` stays in use, up to the new burst, and refills at the new rate
+ * from then on. The result does not depend on the current time, so it need not be stored.
+ */
+export function rescale({ tat, part }: Arrival, atMs: number, from: Pick<Rate, "limit" | "perMs">, to: Rate): Arrival {
+  const before = Math.max(0, (tat - atMs) * from.limit + part);
+  const ahead = Math.min(from.perMs === to.perMs ? before : Math.ceil((before / from.perMs) * to.perMs), to.burst * to.perMs);
+  return { tat: atMs + Math.floor(ahead / to.limit), part: ahead % to.limit };
+}
+
+/**
  * Takes at least `n`, and up to `upTo` if that many are available.
  * @param last undefined: nothing is known about the subject
  * @throws QuorateError `badField` if `n` is more than the burst, and so is never allowed

@@ -3,7 +3,7 @@
  * small key, updated by compare-and-swap, which is deleted once it no longer matters.
  *
  *     /quorate/limits/<name>/.rule       {"limit", "per", "burst"}
- *     /quorate/limits/<name>/<subject>   {"tat", "part", "by"}, on a lease that all subjects of the same slice of time share
+ *     /quorate/limits/<name>/<subject>   {"tat", "part", "by", "under"}, on a lease that all subjects of the same slice of time share
  *
  * Time is the clock of the store, as estimated by the client.
  */
@@ -13,8 +13,9 @@ import { errBadField, errConflict } from "../errors.ts";
 import type { KeyValue } from "../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "./client-port.ts";
 import { type Once, once } from "./dedup.ts";
-import { type Answer, type Arrival, type Rate, type Rule, rateOf, refillMs, take } from "./gcra.ts";
+import { type Answer, type Arrival, type Rate, type Rule, rateOf, refillMs, rescale, take } from "./gcra.ts";
 import { prefixOf, segmentOf } from "./names.ts";
+import { putIfChanged } from "./put-if-changed.ts";
 import { type RepeatOptions, commit, readKeys, repeat } from "./repeat.ts";
 import { deleteOp, foundAt, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "./requests.ts";
 import { sharedLeaseFor, withSharedLease } from "./shared-lease.ts";
@@ -24,6 +25,8 @@ const KIND = "limits";
 /** After this many lost races, the caller gets `contended`. */
 const TRIES = 6;
 const CONTENDED_RETRY_MS = 100;
+/** If a subject was written further in the future than this, that clock was wrong, and is not waited for. */
+const SKEW_MS_MAX = 1_000;
 
 export interface TakeOptions extends RepeatOptions, OnceOptions {
   /** Number to take. Default 1. */
@@ -57,6 +60,14 @@ export async function takeFromLimit(context: RecipeContext, name: string, subjec
   );
 }
 
+/** What is stored for a subject. */
+interface Usage extends Arrival {
+  /** Random ID of the call that wrote it. */
+  readonly by?: string;
+  /** When it was written, and under which rule. Earlier releases leave it out. */
+  readonly under?: readonly [atMs: number, limit: number, perMs: number] | undefined;
+}
+
 interface Keys {
   readonly rule: Bytes;
   readonly subject: Bytes;
@@ -77,7 +88,7 @@ async function attempt(context: RecipeContext, keys: Keys, given: Rate | undefin
     // The response of an earlier attempt was lost, and this is its result.
     if (mine !== undefined && last?.by === by) return { ...mine, revision: kv!.modRevision };
     const rate = given ?? rateIn(ruleKv);
-    const { next, ...decision } = take(rate, last, host.clockMs(), n, reserve);
+    const { next, ...decision } = decide(rate, last, Math.floor(host.clockMs()), { n, reserve });
     const { revision } = result;
     const taken = { ...decision, limit: rate.limit, contended: false };
     if (next === null) return { ...taken, revision };
@@ -86,7 +97,7 @@ async function attempt(context: RecipeContext, keys: Keys, given: Rate | undefin
     const value = utf8Encode(JSON.stringify({ ...next, by }));
     const compare = [modifiedAt(keys.subject, kv?.modRevision ?? 0), ...parts.compare];
     if (given === undefined) compare.push(modifiedAt(keys.rule, ruleKv!.modRevision));
-    const note = parts.note(utf8Encode(JSON.stringify(taken)));
+    const note = taken.ok ? parts.note(utf8Encode(JSON.stringify(taken))) : [];
     result = await withSharedLease(
       context,
       sharedLeaseFor(refillMs(rate)),
@@ -100,12 +111,30 @@ async function attempt(context: RecipeContext, keys: Keys, given: Rate | undefin
   }
 }
 
-/** Sets the rule of a name. @returns the revision of the change @throws QuorateError `badField` */
+/** Decides by the current rule, whichever rule and clock the subject was last written with. `next` is what to store, if anything. */
+function decide(
+  rate: Rate,
+  last: Usage | undefined,
+  now: number,
+  { n, reserve }: { readonly n: number; readonly reserve: number },
+): Answer & { readonly next: Usage | null } {
+  const known = last?.under !== undefined && last.under[0] <= now + SKEW_MS_MAX ? last.under : undefined;
+  const [writtenMs, limit, perMs] = known ?? [now, rate.limit, rate.perMs];
+  const arrival = last && rescale(last, writtenMs, { limit, perMs }, rate);
+  const atMs = Math.max(now, writtenMs);
+  const { next, ...answer } = take(rate, arrival, atMs, n, reserve);
+  const under = [atMs, rate.limit, rate.perMs] as const;
+  if (next !== null) return { ...answer, next: { ...next, under } };
+  // What was capped as of now has to be stored. Otherwise the retry would be capped again, and refused with the same `retryAfterMs`.
+  const isCapped = known === undefined && last !== undefined && arrival !== undefined && arrival.tat < last.tat;
+  return { ...answer, retryAfterMs: answer.retryAfterMs + atMs - now, next: isCapped ? { ...arrival, under } : null };
+}
+
+/** Sets the rule of a name, at once for all subjects. @returns the revision of its last change @throws QuorateError `badField` */
 export async function setLimit(context: RecipeContext, name: string, rule: Rule, options: CallOptions = {}): Promise<AsOf> {
   const { limit, perMs, burst } = rateOf(rule);
   const value = utf8Encode(JSON.stringify({ limit, per: perMs, burst }));
-  const { revision } = await commit(context, txnOf([], [putOp(ruleKey(name), value)]), options);
-  return { revision };
+  return { revision: await putIfChanged(context, ruleKey(name), value, options) };
 }
 
 /** Reads the rule of a name; null if there is none. `changed` is the revision at which it was set. */
@@ -133,8 +162,12 @@ function subjectKey(name: string, subject: string): Bytes {
   return ascii(prefixOf(KIND, name) + segmentOf(subject, "subject").replace(/^\./, "%2E"));
 }
 
-function arrivalIn(kv: KeyValue | undefined): (Arrival & { readonly by?: string }) | undefined {
-  return kv === undefined ? undefined : storedIn<Arrival & { by?: string }>(kv, "the data of a limit", ["tat", "part"]);
+function arrivalIn(kv: KeyValue | undefined): Usage | undefined {
+  if (kv === undefined) return undefined;
+  const usage = storedIn<Usage>(kv, "the data of a limit", ["tat", "part"]);
+  const { under } = usage;
+  const isValid = Array.isArray(under) && under.length === 3 && under.every((one) => Number.isSafeInteger(one) && one > 0);
+  return isValid ? usage : { ...usage, under: undefined };
 }
 
 /** @throws QuorateError `conflict` */

@@ -38,7 +38,12 @@ export async function roomIn(context: RecipeContext, name: string, options: Call
   if (maxLength === null) return { free: Infinity, maxLength, compare: [same], count: [] };
   const counter = queueKey(name, "len");
   const counts = ["i/", "d/", "f/"].map((place) => rangeOp(keysUnder(queueKey(name, place)), { countOnly: true }));
-  const result = await commit(context, txnOf([], [rangeOp(oneKey(counter)), ...counts]), options);
+  const result = await commit(context, txnOf([same], [rangeOp(oneKey(counter)), ...counts]), options);
+  // A full queue is refused without a write, so nothing else would notice that the maximum was raised.
+  if (!result.succeeded) {
+    forgetBound(context, name);
+    return roomIn(context, name, options);
+  }
   const length = result.responses.slice(1).reduce((sum, one) => sum + (one.op === "range" ? one.count : 0), 0);
   const nobodyElse = modifiedAt(counter, foundAt(result, 0)[0]?.modRevision ?? 0);
   return { free: maxLength - length, maxLength, compare: [same, nobodyElse], count: [putOp(counter, EMPTY)] };

@@ -7,6 +7,7 @@ import type { KeyRange, KeyValue, Operation } from "../store/command.ts";
 import type { CallOptions, Host, RecipeContext } from "./client-port.ts";
 import { freed } from "./queue-flight.ts";
 import { heldIn, heldValue, isItem, itemIn, itemText, nowDigits, queueKey, segmentBefore } from "./queue-keys.ts";
+import { endReceipt } from "./queue-outcome.ts";
 import { type QueueSettings, settingsIn, settingsOp } from "./queue-settings.ts";
 import { commit, repeat } from "./repeat.ts";
 import { deleteOp, foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "./requests.ts";
@@ -17,9 +18,14 @@ export const PROMOTE_MAX = 16;
 /** Moving messages writes their bodies again. Those that are moved together have at most this size, since other writes wait for them. */
 export const MOVED_BYTES_MAX = 1024 * 1024;
 
-/** Moves messages at once, so that clients send the writes together; or one after another if they are large. */
+/**
+ * Moves messages at once, so that clients send the writes together. They are moved one after another if they are large, or if two belong to
+ * the same group: a consumer must not see the later one first.
+ */
 export async function moveEach<T>(kvs: readonly KeyValue[], move: (kv: KeyValue) => Promise<T>): Promise<T[]> {
-  if (kvs.reduce((sum, { value }) => sum + value.length, 0) <= MOVED_BYTES_MAX) return Promise.all(kvs.map(move));
+  const groups = kvs.flatMap(({ key }) => itemIn(key)?.group ?? []);
+  const isSmall = kvs.reduce((sum, { value }) => sum + value.length, 0) <= MOVED_BYTES_MAX;
+  if (isSmall && new Set(groups).size === groups.length) return Promise.all(kvs.map(move));
   const results: T[] = [];
   for (const kv of kvs) results.push(await move(kv));
   return results;
@@ -56,9 +62,13 @@ export async function promote(context: RecipeContext, name: string, options: Cal
   const move = async (kv: KeyValue): Promise<number> => {
     const gone = expired.includes(kv) ? freed(name, kv.key) : [deleteOp(oneKey(kv.key))];
     const to = destinationOf(name, kv, settings);
-    const request = txnOf([modifiedAt(kv.key, kv.modRevision)], [...gone, putOp(to.key, to.value)]);
+    const operations = [...gone, putOp(to.key, to.value)];
+    const hasReceipt = expired.includes(kv) && !heldIn(kv.value).held.backoff;
     // If it fails, another client or an earlier attempt has already moved the message.
-    return (await commit(context, request, options)).revision;
+    const moved = hasReceipt
+      ? await endReceipt(context, name, kv, { ...options, operations, outcome: { kind: "expired" } })
+      : await commit(context, txnOf([modifiedAt(kv.key, kv.modRevision)], operations), options);
+    return moved.revision;
   };
   const revision = Math.max(result.revision, ...(await moveEach([...expired, ...delayed], move)));
   return { settings, isMore: Math.max(expired.length, delayed.length) === PROMOTE_MAX, revision };

@@ -4,10 +4,11 @@ import { errBadField, errReceiptExpired } from "../errors.ts";
 import type { Compare, KeyValue, Operation, TxnRequest, TxnResult } from "../store/command.ts";
 import type { AsOf, CallOptions, RecipeContext } from "./client-port.ts";
 import { nameOfSegment, segmentOf } from "./names.ts";
-import { heldIn, heldValue, itemIn, itemText, nowDigits, queueKey, segmentBefore, timeDigits } from "./queue-keys.ts";
+import { backoffValue, heldIn, heldValue, itemIn, itemText, nowDigits, queueKey, segmentBefore, timeDigits } from "./queue-keys.ts";
+import { type Outcome, type Receipt, endReceipt, outcomeOf } from "./queue-outcome.ts";
 import { DELAY_MS_MAX, type QueueSettings, checkSpan, settingsIn, settingsOp } from "./queue-settings.ts";
-import { commit, isCompacted, repeat } from "./repeat.ts";
-import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "./requests.ts";
+import { commit } from "./repeat.ts";
+import { deleteOp, foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "./requests.ts";
 
 const BACKOFF_MS = 1_000;
 const BACKOFF_MS_MAX = 300_000;
@@ -30,7 +31,7 @@ export function freed(name: string, key: Bytes): Operation[] {
 }
 
 /**
- * Acknowledges a message. Doing so again with the same receipt has no effect, as long as the history goes back far enough.
+ * Acknowledges a message. Doing so again with the same receipt succeeds too, at least until an hour after its deadline.
  * @throws QuorateError `receiptExpired` if it is too late; `badField`
  */
 export async function acknowledge(context: RecipeContext, name: string, receipt: string, { signal }: CallOptions = {}): Promise<AsOf> {
@@ -62,9 +63,7 @@ export async function acknowledgeAll(
 }
 
 /** A receipt, at the moment at which it is used. */
-interface Used {
-  readonly key: Bytes;
-  readonly revision: number;
+interface Used extends Receipt {
   /** Whether the time for the message was already over. */
   readonly isLate: boolean;
 }
@@ -87,7 +86,7 @@ async function isAcknowledged(
   { succeeded }: TxnResult,
   options: CallOptions,
 ): Promise<boolean> {
-  return succeeded ? !isLate : wasEnded(context, name, key, revision, options);
+  return succeeded ? !isLate : (await outcomeOf(context, name, { key, revision }, options)).kind === "acknowledged";
 }
 
 /**
@@ -114,60 +113,16 @@ export function acknowledgedBy(txn: TxnRequest, name: string, receipt: string, n
   return { ...txn, compare: [...txn.compare, inFlight(key, revision, nowMs)], success: [...txn.success, ...freed(name, key)] };
 }
 
-/** Whether this receipt has already acknowledged its message. */
-async function wasEnded(context: RecipeContext, name: string, key: Bytes, since: number, options: CallOptions): Promise<boolean> {
-  const next = await placeAfter(context, name, key, since, options);
-  return next !== undefined && next.receipt === null;
-}
-
-/** Where a message went from a place in flight. */
-interface Next {
-  /** null: it was acknowledged, and is nowhere. */
-  readonly receipt: string | null;
-  /** Whether the consumer has it still, with more time. */
-  readonly isInFlight: boolean;
+interface ExtendOptions extends CallOptions {
+  /**
+   * For requests that the network may duplicate: a repeat returns the receipt of the first one. Extending again would invalidate that receipt,
+   * which the consumer may have received.
+   */
+  readonly once?: boolean;
 }
 
 /**
- * Finds out what was done with a receipt that is no longer valid. If the message was returned, extended or delivered again, it is in another
- * place as of that revision.
- * @returns undefined if the history no longer goes back that far
- */
-async function placeAfter(
-  context: RecipeContext,
-  name: string,
-  key: Bytes,
-  since: number,
-  options: CallOptions,
-): Promise<Next | undefined> {
-  const { id } = itemIn(key)!;
-  const at = (kv: KeyValue): Next => ({
-    receipt: receiptOf(kv.key, kv.modRevision),
-    isInFlight: kv.key.startsWith(queueKey(name, "f/")),
-  });
-  try {
-    const { store } = context;
-    for await (const { events } of store.watch({ ...oneKey(key), startRevision: since + 1, signal: options.signal })) {
-      const [first] = events;
-      if (first === undefined) continue;
-      if (first.type === "put") return at(first.kv); // extended within the same millisecond
-      const revision = first.kv.modRevision;
-      const places = [...Array.from({ length: 10 }, (_, priority) => `i/${priority}/${id}`), `x/${id}`];
-      const spread = ["d/", "f/"]; // places in which a time comes before the number
-      const looks = [...places, ...spread].map((place) => rangeOp(keysUnder(queueKey(name, place)), { keysOnly: true, revision }));
-      const result = await repeat(context, () => store.txn(txnOf([], looks), options), options);
-      const found = looks.flatMap((_, n) => foundAt(result, n)).find((kv) => itemIn(kv.key)?.id === id);
-      return found === undefined ? { receipt: null, isInFlight: false } : at(found);
-    }
-  } catch (error) {
-    if (!isCompacted(error)) throw error;
-  }
-  return undefined;
-}
-
-/**
- * Gives more time for a message, counted from now. If that is repeated with the same receipt, because the response was lost, it has the
- * same effect again.
+ * Gives more time for a message, counted from now. It can be called again with the same receipt if the response was lost.
  * @returns the new receipt, which replaces the old one @throws QuorateError `receiptExpired`; `badField`
  */
 export async function extendMessage(
@@ -175,19 +130,35 @@ export async function extendMessage(
   name: string,
   receipt: string,
   visibilityMs: number,
-  options: CallOptions = {},
+  { once = false, signal }: ExtendOptions = {},
 ): Promise<string> {
-  const visibility = checkSpan(visibilityMs, VISIBILITY_MS_MAX, "visibility");
-  const flight = await flightOf(context, name, receipt, options);
-  if ("receipt" in flight) {
-    if (!flight.isInFlight) throw errReceiptExpired();
-    return extendMessage(context, name, flight.receipt!, visibilityMs, options);
+  checkSpan(visibilityMs, VISIBILITY_MS_MAX, "visibility");
+  let current = receiptIn(name, receipt);
+  for (let mayBeDone = once; ;) {
+    const flight = await flightOf(context, name, current, { signal });
+    if (flight.kind === "extended") {
+      const isRepeat = mayBeDone && (flight.visibilityMs ?? visibilityMs) === visibilityMs;
+      if (isRepeat && !isOver(flight.key, context.host.clockMs())) return receiptOf(flight.key, flight.revision);
+      current = flight;
+      continue;
+    }
+    if (flight.kind !== "valid") throw errReceiptExpired();
+    const { kv } = flight;
+    const key = flightKey(name, kv, context.host.clockMs() + visibilityMs);
+    const outcome = { kind: "extended", key, visibilityMs } as const;
+    const { succeeded, revision } = await endReceipt(context, name, kv, { operations: moving(kv, key, kv.value), outcome, signal });
+    if (succeeded) return receiptOf(key, revision);
+    mayBeDone = true; // by an attempt whose response was lost
   }
-  const { kv } = flight;
-  const next = queueKey(name, `f/${timeDigits(context.host.clockMs() + visibility)}/${itemText(itemIn(kv.key)!)}`);
-  const to = next === kv.key ? [] : [deleteOp(oneKey(kv.key))];
-  const result = await moved(context, kv, [...to, putOp(next, kv.value)], next, options);
-  return receiptOf(next, result);
+}
+
+function flightKey(name: string, { key }: KeyValue, deadlineMs: number): Bytes {
+  return queueKey(name, `f/${timeDigits(deadlineMs)}/${itemText(itemIn(key)!)}`);
+}
+
+/** A transaction may not delete and put the same key, which two equal deadlines would lead to. */
+function moving({ key }: KeyValue, to: Bytes, value: Bytes): Operation[] {
+  return [...(to === key ? [] : [deleteOp(oneKey(key))]), putOp(to, value)];
 }
 
 export interface RejectOptions extends CallOptions {
@@ -200,70 +171,57 @@ export interface RejectOptions extends CallOptions {
 }
 
 /**
- * Returns a message to the queue, or moves it to the dead ones. Has no effect if this receipt has done so before.
+ * Returns a message to the queue, or moves it to the dead ones. Has no effect if this receipt has done so before. Later messages
+ * of its group wait until it is acknowledged or dead.
  * @throws QuorateError `receiptExpired`; `badField`
  */
 export async function rejectMessage(context: RecipeContext, name: string, receipt: string, options: RejectOptions = {}): Promise<void> {
-  const flight = await flightOf(context, name, receipt, options);
-  if ("receipt" in flight) {
-    if (flight.receipt === null || flight.isInFlight) throw errReceiptExpired();
-    return;
+  const { signal } = options;
+  const used = receiptIn(name, receipt);
+  let flight = await flightOf(context, name, used, { signal });
+  if (flight.kind === "valid") {
+    const operations = rejecting(name, flight, context.host.clockMs(), options);
+    if ((await endReceipt(context, name, flight.kv, { operations, outcome: { kind: "rejected" }, signal })).succeeded) return;
+    flight = await outcomeOf(context, name, used, { signal });
   }
-  const { kv, settings } = flight;
+  if (flight.kind !== "rejected") throw errReceiptExpired();
+}
+
+function rejecting(name: string, { kv, settings }: Flight, nowMs: number, options: RejectOptions): Operation[] {
   const item = itemIn(kv.key)!;
   const { held, body } = heldIn(kv.value);
   const backoff = Math.min(BACKOFF_MS_MAX, BACKOFF_MS * 2 ** (item.deliveries - 1));
   const delay = checkSpan(options.delayMs ?? backoff, DELAY_MS_MAX, "delay");
   const isDead = options.dead === true || item.deliveries >= settings.maxDeliveries;
-  const due = timeDigits(context.host.clockMs() + delay);
-  const place = isDead
-    ? `x/${itemText(item)}`
-    : delay === 0
-      ? `i/${held.priority}/${itemText(item)}`
-      : `d/${due}/${held.priority}/${itemText(item)}`;
+  const releasing = (place: string, value: Bytes): Operation[] => [
+    ...freed(name, kv.key),
+    putOp(queueKey(name, place + itemText(item)), value),
+  ];
   const reason = options.reason ?? (options.dead === true ? "rejected" : "maxDeliveries");
-  const to = queueKey(name, place);
-  await moved(context, kv, [...freed(name, kv.key), putOp(to, isDead ? heldValue({ ...held, reason }, body) : body)], to, options);
+  if (isDead) return releasing("x/", heldValue({ ...held, reason }, body));
+  if (delay === 0) return releasing(`i/${held.priority}/`, body);
+  const dueMs = nowMs + delay;
+  if (item.group === null) return releasing(`d/${timeDigits(dueMs)}/${held.priority}/`, body);
+  return [
+    ...moving(kv, flightKey(name, kv, dueMs), heldValue({ priority: held.priority, backoff: true }, body)),
+    putOp(groupKey(name, item.group), backoffValue(item.id, dueMs)),
+  ];
 }
 
-/** @returns the revision of the move @throws QuorateError `receiptExpired` */
-async function moved(
-  context: RecipeContext,
-  kv: KeyValue,
-  operations: readonly Operation[],
-  to: Bytes,
-  { signal }: CallOptions,
-): Promise<number> {
-  const request = txnOf([modifiedAt(kv.key, kv.modRevision)], operations, [rangeOp(oneKey(to))]);
-  const move = async (isAgain: boolean): Promise<number> => {
-    const result = await context.store.txn(request, { signal });
-    if (result.succeeded) return result.revision;
-    const [there] = foundAt(result, 0);
-    if (isAgain && there !== undefined && there.modRevision > kv.modRevision) return there.modRevision;
-    throw errReceiptExpired();
-  };
-  return repeat(context, move, { signal });
+/** The message of a valid receipt. */
+interface Flight {
+  readonly kind: "valid";
+  readonly kv: KeyValue;
+  readonly settings: QueueSettings;
 }
 
-/**
- * Reads a message in flight. While its time lasts, nobody but the owner of the receipt can have moved it.
- * @returns where it is instead, if this receipt was used before @throws QuorateError `receiptExpired`
- */
-async function flightOf(
-  context: RecipeContext,
-  name: string,
-  receipt: string,
-  options: CallOptions,
-): Promise<{ readonly kv: KeyValue; readonly settings: QueueSettings } | Next> {
-  const { key, revision } = receiptIn(name, receipt);
-  const request = txnOf([], [rangeOp(oneKey(key)), settingsOp(name)]);
-  const result = await commit(context, request, options);
+/** Reads a message in flight, or what became of the receipt if it is no longer valid. */
+async function flightOf(context: RecipeContext, name: string, receipt: Receipt, options: CallOptions): Promise<Flight | Outcome> {
+  const result = await commit(context, txnOf([], [rangeOp(oneKey(receipt.key)), settingsOp(name)]), options);
   const [kv] = foundAt(result, 0);
-  const isLate = isOver(key, context.host.clockMs());
-  const next = isLate || kv?.modRevision === revision ? undefined : await placeAfter(context, name, key, revision, options);
-  if (next !== undefined) return next;
-  if (isLate || kv?.modRevision !== revision) throw errReceiptExpired();
-  return { kv, settings: settingsIn(foundAt(result, 1)[0]) };
+  if (kv?.modRevision !== receipt.revision) return outcomeOf(context, name, receipt, options);
+  if (isOver(kv.key, context.host.clockMs())) return { kind: "expired" };
+  return { kind: "valid", kv, settings: settingsIn(foundAt(result, 1)[0]) };
 }
 
 export function groupKey(name: string, group: string): Bytes {
@@ -275,8 +233,8 @@ export function receiptOf(key: Bytes, revision: number): string {
   return `${key.replace(/[^A-Za-z0-9/._~-]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`)}@${revision}`;
 }
 
-/** @throws QuorateError `badField` */
-function receiptIn(name: string, receipt: string): { readonly key: Bytes; readonly revision: number } {
+/** Parses a receipt of this queue. @throws QuorateError `badField` */
+export function receiptIn(name: string, receipt: string): Receipt {
   const at = receipt.lastIndexOf("@");
   const key = receipt
     .slice(0, Math.max(0, at))

@@ -28,15 +28,35 @@ export type Gate = {
   | { readonly kind: "members"; readonly group: string; readonly size: number }
 );
 
-/** Sets the condition of a queue. Names of earlier messages no longer count. @throws QuorateError `badField` */
+/** `open` changes as messages come and go. `startsOpen` records that the condition was declared as open. */
+type StoredGate = Gate & { readonly startsOpen?: true };
+
+/**
+ * Sets the condition of a queue. Names of earlier messages no longer count. If the queue has this condition already, nothing changes: remove
+ * it first to start over.
+ * @throws QuorateError `badField`
+ */
 export async function setGate(context: RecipeContext, name: string, gate: Gate): Promise<Gate> {
   if (!["manual", "size", "has", "members"].includes(gate.kind)) throw errBadField("kind", `kind: ${gate.kind as string} is no condition`);
   if ((gate.kind === "size" || gate.kind === "members") && !(Number.isSafeInteger(gate.size) && gate.size >= 1))
     throw errBadField("size", "size: must be above 0");
   if (gate.kind === "has") segmentOf(gate.item, "item");
-  const put = putOp(queueKey(name, "condition"), utf8Encode(JSON.stringify(gate)));
-  await commit(context, txnOf([], [put, deleteOp(keysUnder(queueKey(name, "n/")))]));
+  const key = queueKey(name, "condition");
+  const wanted: StoredGate = gate.open && gate.kind !== "manual" ? { ...gate, startsOpen: true } : gate;
+  const writes = [putOp(key, utf8Encode(JSON.stringify(wanted))), deleteOp(keysUnder(queueKey(name, "n/")))];
+  for (let revision = 0; ;) {
+    const result = await commit(context, txnOf([modifiedAt(key, revision)], writes, [rangeOp(oneKey(key))]));
+    const [kv] = foundAt(result, 0);
+    if (result.succeeded || (kv !== undefined && declarationOf(gateIn(kv.value)) === declarationOf(wanted))) break;
+    revision = kv?.modRevision ?? 0;
+  }
   return (await readGate(context, name)) ?? gate;
+}
+
+/** The settings of a condition without its state, in a form that can be compared. */
+function declarationOf(gate: StoredGate): string {
+  const open = gate.kind === "manual" ? gate.open : gate.startsOpen;
+  return JSON.stringify({ ...gate, open }, ["kind", "mode", "size", "item", "group", "open"]);
 }
 
 /** Reads the condition of a queue; null if there is none. One that is met is opened first. */
@@ -46,7 +66,8 @@ export async function readGate(context: RecipeContext, name: string, options: Re
   const kv = await read();
   if (kv === undefined) return null;
   await isOpenNow(context, name, kv, options);
-  return gateIn((await read())?.value ?? kv.value);
+  const { startsOpen: _, ...gate }: StoredGate = gateIn((await read())?.value ?? kv.value);
+  return gate;
 }
 
 /** Removes the condition of a queue. */

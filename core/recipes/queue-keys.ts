@@ -6,11 +6,15 @@
  *     d/<due>/<priority>/<item>               delayed; the value is the body
  *     f/<deadline>/<item>                     in flight; a line of JSON, and the body
  *     x/<item>                                dead; a line of JSON, and the body
+ *     g/<group>                               the group is blocked; the number of its message in `f/`, and ` <due>` during a backoff
+ *
+ * A message of a group that waits for a retry stays in `f/`, with the due time as its deadline and without a receipt. Every release moves an
+ * expired message back and unblocks its group in one transaction, so the order also holds for earlier clients that run this recipe.
  *
  * `<item>` is `<number>[!<put at, ms, base 36>][#<deliveries>][~<group>]`; times are 15 decimal digits of milliseconds since 1970. Messages
  * that are added by hand, as in-order keys of v2 under `i/5`, consist of the number alone.
  */
-import type { Bytes } from "../bytes/bytes.ts";
+import { type Bytes, ascii } from "../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../bytes/utf8.ts";
 import { errConflict } from "../errors.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "./names.ts";
@@ -35,6 +39,8 @@ export interface Held {
   readonly reason?: string | undefined;
   /** Name of the consumer that has the message. */
   readonly consumer?: string | undefined;
+  /** Set if no consumer has the message: it blocks its group until it is retried. */
+  readonly backoff?: true;
 }
 
 export function queueKey(name: string, rest: string): Bytes {
@@ -96,4 +102,14 @@ export function heldIn(value: Bytes): { readonly held: Held; readonly body: Byte
   } catch {
     throw errConflict("a message of the queue was written by another program");
   }
+}
+
+/** The value of a group's key while its message waits for a retry. */
+export function backoffValue(id: string, dueMs: number): Bytes {
+  return ascii(`${id} ${timeDigits(dueMs)}`);
+}
+
+/** @param group key of a group @returns when its message is retried, as digits; undefined if a consumer has it */
+export function backoffEnd(group: { readonly value: Bytes }): string | undefined {
+  return group.value.split(" ")[1];
 }

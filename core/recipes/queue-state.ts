@@ -3,7 +3,7 @@ import { type Bytes, successor } from "../bytes/bytes.ts";
 import type { KeyRange, KeyValue, RangeRequest } from "../store/command.ts";
 import type { AsOf, CallOptions, ReadOptions, RecipeContext } from "./client-port.ts";
 import { destinationOf, dueIn, moveEach, promoteAll } from "./queue-due.ts";
-import { heldIn, isItem, itemIn, itemText, queueKey, segmentBefore } from "./queue-keys.ts";
+import { backoffEnd, heldIn, isItem, itemIn, itemText, queueKey, segmentBefore } from "./queue-keys.ts";
 import { segmentOf } from "./names.ts";
 import { type QueueSettings, settingsIn, settingsOp } from "./queue-settings.ts";
 import { commit, isCompacted, readKeys, repeat } from "./repeat.ts";
@@ -27,7 +27,8 @@ export async function queueState(context: RecipeContext, name: string, options: 
   const [late, due] = [dueIn(name, "f/", context.host), dueIn(name, "d/", context.host)];
   const counts = [...all, due].map((range) => rangeOp(range, { countOnly: true }));
   const oldest = [all[0]!, due].map((range) => rangeOp(range, { limit: 1, sortTarget: "create", sortOrder: "ascend", keysOnly: true }));
-  const request = txnOf([], [...counts, settingsOp(name), rangeOp(late, { keysOnly: true }), ...oldest]);
+  const groups = rangeOp(keysUnder(queueKey(name, "g/")));
+  const request = txnOf([], [...counts, settingsOp(name), rangeOp(late, { keysOnly: true }), ...oldest, groups]);
   const result = await commit(context, request, options);
   const [visible = 0, delayed = 0, inFlight = 0, dead = 0, dueNow = 0] = result.responses.map((one) =>
     one.op === "range" ? one.count : 0,
@@ -37,10 +38,12 @@ export async function queueState(context: RecipeContext, name: string, options: 
   const again = returning.filter(({ deliveries }) => deliveries < settings.maxDeliveries);
   const first = [7, 8].flatMap((at) => foundAt(result, at)).flatMap(({ key }) => itemIn(key) ?? []);
   const addedAt = [...first, ...again].flatMap(({ putAt }) => putAt ?? []);
+  const backoffs = foundAt(result, 9).flatMap((group) => backoffEnd(group) ?? []);
+  const retrying = backoffs.filter((end) => queueKey(name, `f/${end}`) >= late.end).length;
   return {
     visible: visible + dueNow + again.length,
-    delayed: delayed - dueNow,
-    inFlight: inFlight - returning.length,
+    delayed: delayed - dueNow + retrying,
+    inFlight: inFlight - returning.length - retrying,
     dead: dead + returning.length - again.length,
     oldestAtMs: addedAt.length === 0 ? null : addedAt.reduce((a, b) => Math.min(a, b)),
     settings,
@@ -100,9 +103,16 @@ export async function messagesInFlight(
   { limit = 10, ...options }: ReadOptions & { readonly limit?: number } = {},
 ): Promise<Flying[]> {
   const { end: now } = dueIn(name, "f/", context.host);
-  const request = readOf({ key: now, end: keysUnder(queueKey(name, "f/")).end }, { limit });
-  const { kvs } = await readKeys(context, request, options);
-  return kvs.filter(isItem).map(({ key, value }) => {
+  const taken: KeyValue[] = [];
+  for (let key = now; ;) {
+    const page = readOf({ key, end: keysUnder(queueKey(name, "f/")).end }, { limit });
+    const { kvs, more } = await readKeys(context, page, options);
+    taken.push(...kvs.filter((kv) => isItem(kv) && !heldIn(kv.value).held.backoff));
+    // A short page has reached the member's limit of bytes.
+    if (!more || taken.length >= limit || (kvs.length < limit && taken.length > 0)) break;
+    key = successor(kvs.at(-1)!.key);
+  }
+  return taken.slice(0, limit || undefined).map(({ key, value }) => {
     const { id, deliveries } = itemIn(key)!;
     const { held, body } = heldIn(value);
     return { id, deliveries, body, priority: held.priority, consumer: held.consumer, untilMs: Number(segmentBefore(key)) };

@@ -7,7 +7,18 @@ import { MOVED_BYTES_MAX, PROMOTE_MAX, promote } from "./queue-due.ts";
 import { VISIBILITY_MS_MAX, acknowledgeAll, groupKey, receiptOf } from "./queue-flight.ts";
 import { gateIn, isOpenNow } from "./queue-gate.ts";
 import { nameOfSegment } from "./names.ts";
-import { type Held, type Item, heldValue, isItem, itemIn, itemText, queueKey, segmentBefore, timeDigits } from "./queue-keys.ts";
+import {
+  type Held,
+  type Item,
+  backoffEnd,
+  heldValue,
+  isItem,
+  itemIn,
+  itemText,
+  queueKey,
+  segmentBefore,
+  timeDigits,
+} from "./queue-keys.ts";
 import { type QueueSettings, checkSpan } from "./queue-settings.ts";
 import { commit, isCompacted, readKeys } from "./repeat.ts";
 import { createdAt, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "./requests.ts";
@@ -17,6 +28,8 @@ export const VISIBILITY_MS = 30_000;
 /** Maximum number of visible keys that a take reads; with `weighted`, for each priority. */
 const LOOK_MAX = 256;
 const LOOK_WEIGHTED_MAX = 32;
+/** A group that waits for a retry can collect a backlog for minutes. A take reads this many times more keys to get past it. */
+const BACKOFF_LOOK_FACTOR = 16;
 const TAKE_MAX = 100;
 /** Operations, and comparisons, in a transaction that claims messages: for each message, and in addition. */
 const CLAIM_OPS = 3;
@@ -71,7 +84,10 @@ export async function takeMessages(context: RecipeContext, name: string, options
   const { settings } = await promote(context, name, { signal });
   const messages: Message[] = [];
   for (let looks = 1; ; looks++) {
-    const seen = await look(context, name, settings.fair === "weighted", max - messages.length, { signal });
+    const wanted = { isWeighted: settings.fair === "weighted", count: max - messages.length, signal };
+    let seen = await look(context, name, wanted);
+    if (seen.isBackedUp && readyIn(seen, settings, context.host).length === 0)
+      seen = await look(context, name, { ...wanted, factor: BACKOFF_LOOK_FACTOR });
     const { condition, revision } = seen;
     // Changes of a group's members do not show in the queue, so it is checked again after a second.
     const isElsewhere = condition !== null && gateIn(condition.value).kind === "members";
@@ -159,8 +175,8 @@ async function claimAll(
   try {
     outcome = await claim(context, name, ready, options);
   } catch (error) {
-    // An operator may have lowered the limit.
-    if (ready.length === 1 || !isReason(error, "tooManyOps")) throw error;
+    // An operator may have lowered the limit, and a full store lets each transaction add only a few bytes.
+    if (ready.length === 1 || !(isReason(error, "tooManyOps") || isReason(error, "noSpace"))) throw error;
     outcome = "tooLarge";
   }
   if (typeof outcome === "object") {
@@ -235,25 +251,34 @@ interface Seen extends AsOf {
   /** Values of the first ones, by key. */
   readonly bodies: ReadonlyMap<Bytes, Bytes>;
   readonly busy: readonly string[];
+  /** Whether a group waits for a retry, and more messages are visible than were read. */
+  readonly isBackedUp: boolean;
   readonly nextAtMs: number | null;
 }
 
-/** @param wanted number of messages whose bodies are probably needed */
-async function look(context: RecipeContext, name: string, isWeighted: boolean, wanted: number, options: CallOptions): Promise<Seen> {
+interface LookOptions extends CallOptions {
+  readonly isWeighted: boolean;
+  /** Number of messages whose bodies are probably needed. */
+  readonly count: number;
+  /** Multiplies the number of visible keys that are read. */
+  readonly factor?: number;
+}
+
+async function look(context: RecipeContext, name: string, { isWeighted, count, factor = 1, ...options }: LookOptions): Promise<Seen> {
   const places = isWeighted ? Array.from({ length: 10 }, (_, priority) => `i/${priority}/`) : ["i/"];
-  const limit = isWeighted ? LOOK_WEIGHTED_MAX : LOOK_MAX;
+  const limit = factor * (isWeighted ? LOOK_WEIGHTED_MAX : LOOK_MAX);
   const under = (place: string, more: Partial<RangeRequest>): Operation => rangeOp(keysUnder(queueKey(name, place)), more);
   const next = { limit: PROMOTE_MAX, keysOnly: true };
   const request = txnOf(
     [],
     [
       rangeOp(oneKey(queueKey(name, "condition"))),
-      under("g/", { keysOnly: true }),
+      under("g/", {}),
       under("d/", next),
       under("f/", next),
       ...places.map((place) => under(place, { limit, keysOnly: true })),
       // With weights, the first priority is drawn later.
-      ...(isWeighted ? [] : [under("i/", { limit: wanted })]),
+      ...(isWeighted ? [] : [under("i/", { limit: count })]),
     ],
   );
   const result = await commit(context, request, options);
@@ -263,6 +288,7 @@ async function look(context: RecipeContext, name: string, isWeighted: boolean, w
   return {
     condition: foundAt(result, 0)[0] ?? null,
     busy: foundAt(result, 1).map(({ key }) => nameOfSegment(key.slice(queueKey(name, "g/").length) as Bytes)),
+    isBackedUp: foundAt(result, 1).some(backoffEnd) && places.some((_, at) => foundAt(result, 4 + at).length === limit),
     visible: places.flatMap((_, at) => foundAt(result, 4 + at)),
     bodies: new Map(foundAt(result, 4 + places.length).map(({ key, value }) => [key, value])),
     nextAtMs: times.length === 0 ? null : Math.min(...times),

@@ -125,6 +125,14 @@ export function randomSecret({ host }: RecipeContext): string {
   return REPLACEABLE + hexOf(host.randomBytes(16));
 }
 
+/**
+ * Like `randomSecret`, but the same for the same declaration, so that repeating it is a renewal. It need not be hard to guess: anybody who may
+ * register can replace such an entry.
+ */
+export async function derivedSecret({ prefix, id }: Pick<RosterPlace, "prefix" | "id">, declaration: string): Promise<string> {
+  return REPLACEABLE + (await sha256(`${rosterKey(prefix, id)} ${declaration}`)).slice(0, 32);
+}
+
 /** What an entry says about itself, without what the roster adds. */
 export function saidBy({ owner: _, replaceable: __, ...said }: Value): Value {
   return said;
@@ -166,11 +174,13 @@ export async function enroll(
       bytes = textOf(value);
     } else if (isOwn && (onlyOn === undefined || onlyOn.includes(kv.lease))) {
       if (!result.succeeded) bytes = textOf(merge(value, present));
-      if (result.succeeded || (kv.value === bytes && kv.lease === session.id)) return { ...entry!, asOf: result.revision };
+      // The result of a health check is appended to the value, so the same fields can be in another order.
+      const isSame = (): boolean => kv.value === bytes || textOf(saidBy(present)) === bytes;
+      if (result.succeeded || (kv.lease === session.id && isSame())) return { ...entry!, asOf: result.revision };
     } else if (replaces && present?.["replaceable"] === true) {
       former = kv.createRevision;
       // If the incarnation is to end, its value stays as it was until then.
-      bytes = textOf(anew ? present : value);
+      bytes = textOf(anew ? present : merge(value, present));
     } else {
       throw errConflict(`${JSON.stringify(id)} belongs to another client`, { id });
     }

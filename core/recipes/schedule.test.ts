@@ -63,28 +63,32 @@ describe("a scheduled message", () => {
   test.each([
     ["none", 0],
     ["one", 1],
-    ["all", 24],
-  ] as const)("that was missed, with catchUp %s, adds %i to those that are on time", async (catchUp, missed) => {
-    const count = missed + 7; // those of the last minute
+    ["all", 31],
+  ] as const)("that was missed, with catchUp %s, adds %i", async (catchUp, count) => {
     await set({ catchUp });
     await fire();
-    await lab.advance(310_000);
+    await lab.advance(316_000);
     await fire();
     expect(await put()).toBe(count);
-    await lab.advance(10_001);
+    await lab.advance(4_000);
     await fire();
     expect(await put()).toBe(count + 1);
   });
 });
 
-test.each(["none", "one", "all"] as const)("is neither shifted nor dropped by a late check, with catchUp %s", async (catchUp) => {
+test.each([
+  ["none", 9],
+  ["one", 9],
+  ["all", 49],
+] as const)("is not shifted by late checks, which with catchUp %s send %i of 49", async (catchUp, count) => {
   await set({ everyMs: 1_000, catchUp });
-  await fire();
+  const first = (await fire())!;
   for (let n = 0; n < 20; n++) {
     await lab.advance(n % 4 === 3 ? 9_230 : 230);
     await fire();
   }
-  expect(await put()).toBe(Math.floor((15 * 230 + 5 * 9_230) / 1_000));
+  expect(await put()).toBe(count);
+  expect(await fire()).toBe(first + 49_000);
 });
 
 describe("a queue with a maximum length", () => {
@@ -95,7 +99,7 @@ describe("a queue with a maximum length", () => {
 
   test("is never exceeded: messages wait for room", async () => {
     await lab.run(setQueue(context, "q", { maxLength: 2 }));
-    await set();
+    await set({ catchUp: "all" });
     for (let n = 0; n < 5; n++) {
       await fire();
       await lab.advance(10_001);
@@ -111,14 +115,14 @@ describe("a queue with a maximum length", () => {
   });
 
   test.each([
-    ["none", 4], // two of them in the last minute
-    ["one", 5],
+    ["none", 2],
+    ["one", 3],
     ["all", 6],
   ] as const)("that is full for long has the effect of an outage, with catchUp %s", async (catchUp, expected) => {
     const most = 2;
     await lab.run(setQueue(context, "q", { maxLength: most }));
     await set({ everyMs: 50_000, catchUp });
-    for (let n = 0; n < 30; n++) {
+    for (let n = 0; n < 31; n++) {
       await fire();
       await lab.advance(10_001);
     }

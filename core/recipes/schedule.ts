@@ -7,8 +7,8 @@
  */
 import { type Bytes, successor } from "../bytes/bytes.ts";
 import { utf8Encode } from "../bytes/utf8.ts";
-import { type ErrorCode, type QuorateError, errBadField, errKeyAbsent, isQuorateError } from "../errors.ts";
-import type { KeyValue } from "../store/command.ts";
+import { type ErrorCode, type QuorateError, errBadField, errKeyAbsent, isQuorateError, isReason } from "../errors.ts";
+import type { KeyValue, Operation } from "../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "./client-port.ts";
 import { once } from "./dedup.ts";
 import { nameOfKey, prefixOf, segmentOf } from "./names.ts";
@@ -16,7 +16,7 @@ import { forgetBound, roomIn, whenAdding } from "./queue-bound.ts";
 import { PRIORITY_DEFAULT, queueKey, suffixOf } from "./queue-keys.ts";
 import { putWithin } from "./queue.ts";
 import { commit, readKeys } from "./repeat.ts";
-import { appendOp, deleteOp, keysUnder, modifiedAt, oneKey, putOp, readOf, txnOf } from "./requests.ts";
+import { appendOp, deleteOp, isAt, keysUnder, modifiedAt, oneKey, putOp, readOf, txnOf } from "./requests.ts";
 import { converted, inSlices } from "./slices.ts";
 import { objectIn } from "./stored.ts";
 
@@ -26,8 +26,8 @@ const ROOT = "/quorate/schedules/" as Bytes;
 const TICKS_MAX = 50;
 /** If the queue is full, it is checked again after this time. */
 const FULL_MS = 1_000;
-/** A message that is late by no more than this was not missed. */
-const ON_TIME_MS = 60_000;
+/** Default of `FireOptions.toleranceMs`: enough for an election. */
+const TOLERANCE_MS = 5_000;
 /** Schedules that are read at once to find those that are due. */
 const PAGE = { keys: 1_000, bytes: 1024 * 1024 };
 const EVERY_MS_MIN = 1_000;
@@ -35,7 +35,7 @@ const EVERY_MS_MIN = 1_000;
 const STOPPING: ReadonlySet<string> = new Set<ErrorCode>(["permissionDenied", "unauthenticated", "invalidArgument"]);
 
 export interface Schedule {
-  /** Cron expression of 5 fields, or of 6 that begin with seconds. Give either this or `everyMs`. */
+  /** Cron expression of 5 fields, of 6 that begin with seconds, or of AWS EventBridge. Give either this or `everyMs`. */
   readonly cron?: string | undefined;
   /** Interval in ms, at least 1000. */
   readonly everyMs?: number | undefined;
@@ -69,11 +69,46 @@ interface Kept extends Schedule {
 /** When a schedule is due next after a time. @throws Error that says what is wrong */
 export type NextTick = (schedule: Schedule, afterMs: number) => number | null;
 
-/** Creates or replaces a schedule. Its next time is calculated by the server. @throws QuorateError `badField` */
-export async function putSchedule(context: RecipeContext, name: string, schedule: Schedule, options: CallOptions = {}): Promise<AsOf> {
+interface PutScheduleOptions extends CallOptions {
+  /** The user who writes, if known. A schedule of another author is written even if it is the same, since it runs with their rights. */
+  readonly author?: string | undefined;
+}
+
+/**
+ * Creates or replaces a schedule. Its next time is calculated by the server, and stays as long as `cron`, `everyMs` and `tz` do.
+ * @returns the revision of its last change @throws QuorateError `badField`
+ */
+export async function putSchedule(
+  context: RecipeContext,
+  name: string,
+  schedule: Schedule,
+  { author, signal }: PutScheduleOptions = {},
+): Promise<AsOf> {
   checkSchedule(schedule);
-  const value = encode({ ...schedule, nextAtMs: null, problem: null });
-  return commit(context, txnOf([], [putOp(scheduleKey(name), value)]), options);
+  const key = scheduleKey(name);
+  const put = (nextAtMs: number | null): Operation => putOp(key, encode({ ...schedule, nextAtMs, problem: null }));
+  // Changes nothing, but needs the same rights and guard as a write, and passes in a full store.
+  const noChange: Operation = { op: "txn", ...txnOf([isAt("version", oneKey(key), -1)], [deleteOp(oneKey(key))]) };
+  for (;;) {
+    let old: ScheduleState | undefined;
+    try {
+      old = await readSchedule(context, name, { signal });
+    } catch (error) {
+      if (!isReason(error, "permissionDenied")) throw error;
+      return commit(context, txnOf([], [put(null)]), { signal }); // a role that may only write cannot compare
+    }
+    const running = old?.problem === null && hasSameTimes(old, schedule) ? old : undefined;
+    const wanted = { by: author, ...schedule };
+    const isSame =
+      running !== undefined && (["queue", "body", "catchUp", "by"] as const).every((field) => running[field] === wanted[field]);
+    const request = txnOf([modifiedAt(key, old?.modRevision ?? 0)], [isSame ? noChange : put(running?.nextAtMs ?? null)]);
+    const { succeeded, revision } = await commit(context, request, { signal });
+    if (succeeded) return { revision: isSame ? running.modRevision : revision };
+  }
+}
+
+function hasSameTimes(a: Schedule, b: Schedule): boolean {
+  return a.cron === b.cron && a.everyMs === b.everyMs && (a.tz ?? "UTC") === (b.tz ?? "UTC");
 }
 
 /** Checks all but the times of a cron expression. @throws QuorateError `badField` */
@@ -126,6 +161,17 @@ export interface FireOptions extends CallOptions {
   readonly contextOf?: ((schedule: ScheduleState) => RecipeContext) | undefined;
   /** Called for a schedule that may not run. It is stopped until it is written again. */
   readonly onRefused?: ((schedule: ScheduleState, error: QuorateError) => void) | undefined;
+  /** How long before this call a time may have been due without counting as missed, in ms. Default 5 s. */
+  readonly toleranceMs?: number | undefined;
+  /** For how long the caller was busy with the previous call, in ms. It is added to the tolerance. */
+  readonly busyMs?: number | undefined;
+  /** When a new schedule was written, if known. Its first time is the one after that. Default: now. */
+  readonly writtenAtMs?: ((schedule: ScheduleState) => number | undefined) | undefined;
+}
+
+interface FirePass extends FireOptions {
+  /** Earlier times were missed. It is the same for all schedules, so that none misses a time by waiting for the others. */
+  readonly missedBeforeMs: number;
 }
 
 /**
@@ -133,9 +179,11 @@ export interface FireOptions extends CallOptions {
  * @returns when the next message is due; null if there is none
  */
 export async function fireSchedules(context: RecipeContext, nextTick: NextTick, options: FireOptions = {}): Promise<number | null> {
+  const { toleranceMs = TOLERANCE_MS, busyMs = 0 } = options;
+  const pass = { ...options, missedBeforeMs: context.host.clockMs() - toleranceMs - busyMs };
   let next: number | null = null;
   for await (const schedule of eachSchedule(context, options)) {
-    const at = await fireOrStop(context, schedule, nextTick, options);
+    const at = await fireOrStop(context, schedule, nextTick, pass);
     if (at !== null && (next === null || at < next)) next = at;
   }
   return next;
@@ -153,12 +201,7 @@ async function* eachSchedule(context: RecipeContext, options: CallOptions): Asyn
 }
 
 /** Runs a schedule. One that cannot run stops with the reason, so that it does not hold up the others. */
-async function fireOrStop(
-  context: RecipeContext,
-  schedule: ScheduleState,
-  nextTick: NextTick,
-  options: FireOptions,
-): Promise<number | null> {
+async function fireOrStop(context: RecipeContext, schedule: ScheduleState, nextTick: NextTick, options: FirePass): Promise<number | null> {
   if (schedule.problem !== null) return null;
   try {
     const own = options.contextOf?.(schedule) ?? context;
@@ -180,21 +223,29 @@ async function fireOrStop(
   }
 }
 
-async function fire(context: RecipeContext, schedule: ScheduleState, nextTick: NextTick, options: CallOptions): Promise<number | null> {
+async function fire(context: RecipeContext, schedule: ScheduleState, nextTick: NextTick, options: FirePass): Promise<number | null> {
   const { name, modRevision, ...rest } = schedule;
   const now = context.host.clockMs();
   const room = await roomIn(context, rest.queue, options);
-  if (rest.nextAtMs !== null && room.free < 1) return now + FULL_MS;
+  if (rest.nextAtMs !== null && room.free < 1 && rest.catchUp !== "none") return now + FULL_MS;
   let kept: Kept;
-  let ticks: number[] = [];
+  let count = 0;
   try {
-    ({ kept, ticks } = due(rest, now, nextTick, Math.min(room.free, TICKS_MAX)));
+    let { nextAtMs } = rest;
+    if (nextAtMs === null) {
+      nextAtMs = nextTick(rest, options.writtenAtMs?.(schedule) ?? now);
+      if (nextAtMs === null) return null; // its last time has passed
+    } else {
+      const most = Math.min(room.free, TICKS_MAX);
+      ({ count, nextAtMs } = due(rest, nextAtMs, nextTick, { now, most, missedBeforeMs: options.missedBeforeMs }));
+    }
+    kept = { ...rest, nextAtMs };
   } catch (error) {
     kept = { ...rest, problem: (error as Error).message };
   }
-  const messages = ticks.map(() => messageOf(context, schedule));
-  const compare = [modifiedAt(scheduleKey(name), modRevision), ...(ticks.length === 0 ? [] : room.compare)];
-  const request = txnOf(compare, [putOp(scheduleKey(name), encode(kept)), ...messages, ...(ticks.length === 0 ? [] : room.count)]);
+  const messages = Array.from({ length: count }, () => messageOf(context, schedule));
+  const compare = [modifiedAt(scheduleKey(name), modRevision), ...(count === 0 ? [] : room.compare)];
+  const request = txnOf(compare, [putOp(scheduleKey(name), encode(kept)), ...messages, ...(count === 0 ? [] : room.count)]);
   const { succeeded } = await commit(context, request, options);
   if (succeeded) return kept.problem === null ? kept.nextAtMs : null;
   // Another member was faster, the response of this attempt was lost, or the maximum length of the queue has changed. The next check will
@@ -204,24 +255,28 @@ async function fire(context: RecipeContext, schedule: ScheduleState, nextTick: N
 }
 
 /**
- * Returns the messages that are due, at most `most`, and the new state of the schedule. Each time is calculated from the previous one, so
- * that a delay does not shift later ones. Those older than `ON_TIME_MS` count as missed.
+ * Returns the number of messages to send, at most `most`, and the next time. Only `all` sends more than one. Intervals are counted from `dueMs`,
+ * so that a delay does not shift later times.
  */
-function due(kept: Kept, now: number, nextTick: NextTick, most: number): { kept: Kept; ticks: number[] } {
-  if (kept.nextAtMs === null) return { kept: { ...kept, nextAtMs: nextTick(kept, now) }, ticks: [] };
-  let at: number | null = kept.nextAtMs;
-  const ticks: number[] = [];
-  const missedBefore = now - ON_TIME_MS;
-  if (at < missedBefore && kept.catchUp !== "all") {
-    if (kept.catchUp === "one") ticks.push(at);
-    const { everyMs } = kept;
-    at = everyMs === undefined ? nextTick(kept, missedBefore) : at + Math.ceil((missedBefore - at) / everyMs) * everyMs;
+function due(
+  schedule: Schedule,
+  dueMs: number,
+  nextTick: NextTick,
+  { now, most, missedBeforeMs }: { readonly now: number; readonly most: number; readonly missedBeforeMs: number },
+): { readonly count: number; readonly nextAtMs: number | null } {
+  const { catchUp, everyMs } = schedule;
+  if (catchUp === "all") {
+    let count = 0;
+    let nextAtMs: number | null = dueMs;
+    for (; nextAtMs !== null && nextAtMs <= now && count < most; count++) nextAtMs = nextTick(schedule, nextAtMs);
+    return { count, nextAtMs };
   }
-  while (at !== null && at <= now && ticks.length < most) {
-    ticks.push(at);
-    at = nextTick(kept, at);
-  }
-  return { kept: { ...kept, nextAtMs: at }, ticks };
+  const firstAfter = (ms: number): number | null => {
+    if (dueMs > ms) return dueMs;
+    return everyMs === undefined ? nextTick(schedule, ms) : dueMs + (Math.floor((ms - dueMs) / everyMs) + 1) * everyMs;
+  };
+  const atMs = catchUp === "one" ? dueMs : firstAfter(missedBeforeMs);
+  return { count: atMs !== null && atMs <= now && most > 0 ? 1 : 0, nextAtMs: firstAfter(now) };
 }
 
 function messageOf(context: RecipeContext, { queue, body }: Schedule) {

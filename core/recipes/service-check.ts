@@ -78,10 +78,11 @@ export function termsOf({ url: text, interval = "10s", timeout, failAfter = 3 }:
   return { url, intervalMs, timeoutMs, failAfter };
 }
 
-/** Keeps the result of the check when the owner changes its data, as long as the check itself is the same. */
+/** Keeps the result of the check when an instance is changed or registered again, as long as the same URL is checked. */
 export function keepVerdict(value: Value, there: Value): Value {
   const { checked: _, ...said } = value;
-  const isSame = said["check"] !== undefined && stringify(said["check"]) === stringify(there["check"]);
+  const [url, former] = [said, there].map(({ check }) => (check as Partial<ServiceCheck> | null | undefined)?.url);
+  const isSame = url !== undefined && url === former;
   return isSame && there["checked"] !== undefined ? { ...said, checked: there["checked"] } : said;
 }
 
@@ -97,6 +98,8 @@ interface Watched {
   readonly renews: boolean;
   /** The check as JSON, to notice when it changes. */
   readonly text: string;
+  /** Revision at which the instance was registered. */
+  readonly createRevision: number | undefined;
   /** What the instance says about the last result. */
   verdict: Partial<Verdict> | undefined;
   failures: number;
@@ -113,6 +116,8 @@ const ASKING_MAX = 64;
 const ASKING_MAX_OF = { usual: 56, failing: 48 };
 /** Between two ticks. Checks that need no network would otherwise follow each other without a break. */
 const STARTS_MAX = 1_000;
+/** Attempts to write a result while the instance keeps changing. After that, the next check does it. */
+const WRITE_ATTEMPTS = 3;
 /** A lease is renewed after this part of its TTL, because each renewal of a long one is an entry of the log. */
 const RENEW_PART = 0.1;
 
@@ -149,23 +154,24 @@ export class ServiceChecks {
   }
 
   /** To be called with each instance that is new or has changed. */
-  see({ key, value, said = objectIn(value) }: Pick<EntryKey, "key" | "value" | "said">): void {
+  see({ key, value, createRevision, said = objectIn(value) }: Pick<EntryKey, "key" | "value"> & Partial<EntryKey>): void {
     const check = said?.["check"];
     if (check === undefined) return void this.#watched.delete(key);
     const text = stringify(check);
     const before = this.#watched.get(key);
     const verdict = said?.["checked"] as Partial<Verdict> | undefined;
-    if (before?.text === text) {
+    if (before?.text === text && before.createRevision === createRevision) {
       before.verdict = verdict;
       return;
     }
     try {
       const terms = termsOf(check as ServiceCheck);
-      // Spread over the interval, so that instances that were registered together are not checked at the same moment.
-      const spread = (this.#context.host.randomBytes(1)[0]! / 256) * Math.min(terms.intervalMs, 10_000);
+      // New and changed checks run at once. Those that a new leader takes over are spread over the interval.
+      const isNew = verdict === undefined || before !== undefined;
+      const spread = isNew ? 0 : (this.#context.host.randomBytes(1)[0]! / 256) * Math.min(terms.intervalMs, 10_000);
       const nextAtMs = this.#context.host.monotonicMs() + spread;
       const renews = (check as ServiceCheck).renews === true;
-      this.#watched.set(key, { terms, renews, text, verdict, failures: 0, nextAtMs, isAsking: false, renewed: undefined });
+      this.#watched.set(key, { terms, renews, text, createRevision, verdict, failures: 0, nextAtMs, isAsking: false, renewed: undefined });
     } catch {
       this.#watched.delete(key); // written by another program
     }
@@ -230,7 +236,7 @@ export class ServiceChecks {
     one.renewed = { lease, againAtMs: now + ttlSeconds * 1_000 * RENEW_PART };
   }
 
-  async #tell(key: Bytes, one: Watched, verdict: Verdict): Promise<void> {
+  async #tell(key: Bytes, one: Watched, verdict: Verdict, attempts = WRITE_ATTEMPTS): Promise<void> {
     const isKnown = one.verdict?.status === verdict.status && one.verdict.output === verdict.output;
     if (isKnown || this.#watched.get(key) !== one) return;
     const { store } = this.#context;
@@ -239,9 +245,9 @@ export class ServiceChecks {
     if (kv === undefined || said === undefined) return void this.#watched.delete(key); // deleted
     if (stringify(said["check"]) !== one.text) return this.see(kv);
     const value = utf8Encode(stringify({ ...said, checked: verdict }));
-    // If the instance was changed at the same time, it is checked again.
     const same = [modifiedAt(key, kv.modRevision), isAt("lease", oneKey(key), kv.lease as Bytes)];
     const { succeeded } = await store.txn(txnOf(same, [putOp(key, value, kv.lease)], []));
     if (succeeded) one.verdict = verdict;
+    else if (attempts > 1) await this.#tell(key, one, verdict, attempts - 1);
   }
 }

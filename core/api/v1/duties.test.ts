@@ -14,7 +14,7 @@ import { Scope } from "../../tokens/scope.ts";
 import { AuthorisedMember } from "../auth/authorised-member.ts";
 import { CheckDuty } from "./check-duty.ts";
 import { type DutyRefusal, contextAs } from "./duty-context.ts";
-import { ScheduleDuty } from "./schedule-duty.ts";
+import { LATE_TIMER_TOLERANCE_MS, ScheduleDuty } from "./schedule-duty.ts";
 import type { V1Services } from "./services.ts";
 
 const EVERY: Schedule = { everyMs: 1_000, queue: "q", body: "tick", catchUp: "one" };
@@ -72,6 +72,34 @@ async function run(duty: ScheduleDuty, seconds: number): Promise<void> {
 }
 
 describe("a schedule", () => {
+  test.each([
+    ["none", 3_600_000, 60_000, 1],
+    ["none", 3_600_000, 600_000, 0],
+    ["none", 1_000, 60_000, 1],
+    ["one", 1_000, 60_000, 1],
+    ["all", 10_000, 60_000, 7],
+  ] as const)(
+    "with catchUp %s and an interval of %i ms, whose first alarm is %i ms late, sends %i",
+    async (catchUp, everyMs, lateMs, count) => {
+      const duty = new ScheduleDuty(services, { toleranceMs: LATE_TIMER_TOLERANCE_MS });
+      await putSchedule(contextAs(services, "root"), "s", { ...EVERY, everyMs, catchUp });
+      member.advance(everyMs + lateMs);
+      for (let n = 0; n < 3; n++) await duty.tick();
+      expect(messages()).toBe(count);
+    },
+  );
+
+  test("that another user declares again gets that author, and keeps its next time", async () => {
+    await enable("/quorate/schedules/", "/quorate/queues/q/");
+    const declare = (author: string) => putSchedule(contextAs(services, author), "s", EVERY, { author });
+    await declare("root");
+    await new ScheduleDuty(services).tick();
+    const { nextAtMs } = stored();
+    const first = await declare("u");
+    expect(stored()).toMatchObject({ by: "u", nextAtMs });
+    expect(await declare("u")).toEqual(first);
+  });
+
   test("runs with the rights of its author, until these are lost", async () => {
     await enable("/quorate/schedules/", "/quorate/queues/q/");
     const duty = new ScheduleDuty(services);

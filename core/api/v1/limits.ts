@@ -117,7 +117,7 @@ const setRule = operation({
   replies: { 200: { description: "The rule is stored.", schema: z.object({ revision: z.int() }) } },
   handle: async ({ params: { name }, body, context, signal }) => {
     const { revision } = await setLimit(context, name, body, { signal });
-    return json(200, { revision }, revision, { etag: etagOf(revision) });
+    return json(200, { revision }, undefined, { etag: etagOf(revision) });
   },
 });
 

@@ -1,12 +1,11 @@
 /** Operations for queues: see core/recipes/queue.ts. */
 import * as z from "zod";
-import type { Bytes } from "../../bytes/bytes.ts";
 import { enqueue } from "../../recipes/queue.ts";
 import { acknowledge, acknowledgeAll, extendMessage, rejectMessage } from "../../recipes/queue-flight.ts";
 import { queueKey } from "../../recipes/queue-keys.ts";
 import { setQueue } from "../../recipes/queue-settings.ts";
 import { type Peeked, messagesInFlight, peekMessages, purgeDead, queueState, redriveDead } from "../../recipes/queue-state.ts";
-import type { Message, TakenMessages } from "../../recipes/queue-take.ts";
+import type { TakenMessages } from "../../recipes/queue-take.ts";
 import { type Gate, readGate, removeGate, setGate } from "../../recipes/queue-gate.ts";
 import { errKeyAbsent } from "../../errors.ts";
 import type { MemberTxnOptions } from "../member-store.ts";
@@ -16,8 +15,8 @@ import { idempotencyKey } from "./conditions.ts";
 import { PAGE_BYTES_MAX, durationField, nameParam, waitParam } from "./fields.ts";
 import { GuardedStore } from "./guarded-store.ts";
 import { countedJson } from "./kept-lists.ts";
-import { LazyList, lazyJson } from "./long-json.ts";
 import { BYTES, type Call, type Operation, operation } from "./operation.ts";
+import { bodyBytes, messageOut, takeReply } from "./queue-replies.ts";
 import { QueueTakes } from "./queue-takes.ts";
 import { QueueWaiters } from "./queue-waiters.ts";
 import { empty, json } from "./reply.ts";
@@ -70,28 +69,6 @@ const putMany = operation({
     return json(201, { ids: await enqueue(context, name, body.messages, options) });
   },
 });
-
-const messageOut = z.object({
-  id: z.string(),
-  body: bytesOut,
-  deliveries: z.int().describe("Number of deliveries, including this one."),
-  priority: z.int(),
-  group: z.string().optional(),
-  receipt: z.string().optional().describe("Needed to acknowledge the message; missing with `ack=auto`."),
-});
-
-function messageToJson({ id, body, deliveries, priority, group, receipt }: Message): z.infer<typeof messageOut> {
-  return {
-    id,
-    body: bytesToJson(body),
-    deliveries,
-    priority,
-    ...(group === null ? {} : { group }),
-    ...(receipt === null ? {} : { receipt }),
-  };
-}
-
-const bodyBytes = ({ body }: { readonly body: Bytes }): number => body.length;
 
 /** Requests of one member that take messages at the same time. */
 interface Crowd {
@@ -168,7 +145,7 @@ const takeSome = operation({
       ...(nextAtMs === null ? {} : { "quorate-next": String(Math.ceil(nextAtMs)) }),
     };
     if (taken.messages.length === 0) return empty(204, revision, headers);
-    return lazyJson({ request, services }, new LazyList(taken.messages, messageToJson, bodyBytes), revision, headers);
+    return takeReply({ request, services }, name, taken, headers);
   },
 });
 
@@ -191,11 +168,12 @@ const more = operation({
   path: `${PATH}/extend`,
   tag: "queues",
   summary: "Extends the time for a message.",
+  description: "A repeat with the same receipt and `visibility` returns the same new receipt, and adds no time.",
   params,
   body: z.strictObject({ receipt, visibility: durationField.default(30_000).describe("Time from now on. Default: 30s.") }),
   replies: { 200: { description: "The new receipt, which replaces the old one.", schema: z.object({ receipt: z.string() }) } },
   handle: async ({ params: { name }, body, context, signal }) =>
-    json(200, { receipt: await extendMessage(context, name, body.receipt, body.visibility, { signal }) }),
+    json(200, { receipt: await extendMessage(context, name, body.receipt, body.visibility, { once: true, signal }) }),
 });
 
 const nack = operation({
@@ -435,6 +413,7 @@ const setCondition = operation({
   path: `${PATH}/condition`,
   tag: "queues",
   summary: "Sets the condition of a queue. No messages are handed out until it is met.",
+  description: "If the queue has this condition already, nothing changes. Remove it first to start over.",
   params,
   body: gateIn,
   replies: { 200: { description: "The condition is set.", schema: gateOut } },

@@ -4,7 +4,7 @@
  */
 import * as z from "zod";
 import type { Bytes } from "../../bytes/bytes.ts";
-import { isQuorateError } from "../../errors.ts";
+import { isQuorateError, isReason } from "../../errors.ts";
 import type { RecipeContext } from "../../recipes/client-port.ts";
 import { type LongestTtl, holdTtlSeconds } from "../../recipes/durations.ts";
 import { isCompacted } from "../../recipes/repeat.ts";
@@ -51,6 +51,8 @@ export const listHeaders = z.object({
 interface EntryTerms {
   readonly ttl?: string | undefined;
   readonly longest?: LongestTtl;
+  /** Secret for a request without one. Default: a random one. */
+  readonly defaultSecret?: string | undefined;
 }
 
 /** Adds an entry, or renews an existing one. @param value creates the new value from the existing one, if there is one */
@@ -61,8 +63,14 @@ export async function enterReply(
   value: (before: Value | undefined) => Value,
 ): Promise<ApiReply> {
   const given = headers["quorate-secret"];
-  const place = { ...at, secret: given ?? randomSecret(context) };
-  const before = given === undefined ? undefined : await unlessGone(ownEntry(context, place, await ownerOf(given), { signal }));
+  const known = given ?? terms.defaultSecret;
+  const place = { ...at, secret: known ?? randomSecret(context) };
+  let before: Entry | undefined;
+  try {
+    if (known !== undefined) before = await unlessGone(ownEntry(context, place, await ownerOf(known), { signal }));
+  } catch (error) {
+    if (given !== undefined || !isReason(error, "conflict")) throw error; // without a secret, `enroll` may replace the entry
+  }
   const session = await sessionFor(context, before, terms, signal);
   try {
     const entry = await enroll(context, place, value(before?.value), session, { replaces: given === undefined });
@@ -90,7 +98,8 @@ async function sessionFor(
   return Session.open(context, { ttl, signal }, longest);
 }
 
-async function unlessGone<T>(work: Promise<T>): Promise<T | undefined> {
+/** Returns undefined if the entry or its lease no longer exists. */
+export async function unlessGone<T>(work: Promise<T>): Promise<T | undefined> {
   try {
     return await work;
   } catch (error) {

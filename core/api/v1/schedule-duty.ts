@@ -16,6 +16,8 @@ export { SCHEDULES };
 const AGAIN_MS = 1_000;
 /** Time between two calls of `tick`, for this and other duties. */
 export const DUTY_LOOK_MS = 200;
+/** Tolerance where timers can be a minute late in normal operation: alarms of Durable Objects, and hidden pages. */
+export const LATE_TIMER_TOLERANCE_MS = 90_000;
 
 export class ScheduleDuty {
   readonly #services: V1Services;
@@ -25,10 +27,17 @@ export class ScheduleDuty {
   #isBusy = false;
   /** Revision up to which all schedules are known. */
   #seen = 0;
+  /** Duration of the last run, if it succeeded. */
+  #busyMs = 0;
+  readonly #toleranceMs: number | undefined;
 
-  /** @param seen revision up to which schedules are known already, because an alarm covers them that outlives this process */
-  constructor(services: V1Services, seen?: number) {
+  /**
+   * @param options.seen revision up to which schedules are known already, because an alarm covers them that outlives this process
+   * @param options.toleranceMs see `FireOptions`
+   */
+  constructor(services: V1Services, { seen, toleranceMs }: { readonly seen?: number; readonly toleranceMs?: number } = {}) {
     this.#services = services;
+    this.#toleranceMs = toleranceMs;
     if (seen !== undefined) {
       this.#seen = seen;
       this.#nextAtMs = null;
@@ -61,21 +70,35 @@ export class ScheduleDuty {
     if (this.#hasChanged()) this.#nextAtMs = 0;
     if (this.#nextAtMs === null || this.#nextAtMs > host.clockMs()) return undefined;
     this.#isBusy = true;
+    const startedMs = host.monotonicMs();
     const options = {
+      toleranceMs: this.#toleranceMs,
+      busyMs: this.#busyMs,
+      writtenAtMs: (schedule: ScheduleState) => this.#writtenAtMs(schedule),
       contextOf: (schedule: ScheduleState) => this.#contextOf(schedule),
       onRefused: ({ name, by }: ScheduleState, error: Error) =>
         this.#services.onDutyRefused?.({ duty: "schedule", subject: name, user: by, error }),
     };
     return fireSchedules(this.#context, this.#services.nextTick, options)
       .then(
-        (next) => void (this.#nextAtMs = next),
+        (next) => {
+          this.#nextAtMs = next;
+          this.#busyMs = host.monotonicMs() - startedMs;
+        },
         (error: unknown) => {
           // Without a leader or a quorum, nothing can be written. The member reports that itself.
           if (!isQuorateError(error)) this.#services.onInternalError(error);
           this.#nextAtMs = host.clockMs() + AGAIN_MS;
+          this.#busyMs = 0;
         },
       )
       .finally(() => void (this.#isBusy = false));
+  }
+
+  /** undefined if the revision is compacted, or was imported without a time. */
+  #writtenAtMs({ modRevision }: ScheduleState): number | undefined {
+    const { store } = this.#services.member;
+    return (modRevision > store.compactedRevision && store.origin(modRevision).time) || undefined;
   }
 
   /** @throws QuorateError permissionDenied */

@@ -16,6 +16,7 @@ import { oneKey, rangeOp, readOf } from "../../recipes/requests.ts";
 import { objectIn } from "../../recipes/stored.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import { idempotencyKey } from "./conditions.ts";
+import { callerOf } from "./dispatch.ts";
 import { durationField, nameParam } from "./fields.ts";
 import { SCHEDULES } from "../auth/schedule-author.ts";
 import { inTurn } from "../read-turns.ts";
@@ -29,7 +30,10 @@ const params = z.object({ name: nameParam });
 const PATH = "/v1/schedules/{name}";
 
 const scheduleIn = z.strictObject({
-  cron: z.string().optional().describe("Cron expression of five fields, or of six with the seconds first."),
+  cron: z
+    .string()
+    .optional()
+    .describe("Cron expression of five fields, of six with the seconds first, or of AWS EventBridge. It may begin with `CRON_TZ=ZONE`."),
   every: durationField.optional().describe("Interval, instead of `cron`. At least 1s."),
   tz: z.string().optional().describe("Time zone of the cron expression, such as `Europe/Berlin`. Default: UTC."),
   queue: nameParam.describe("Queue that gets the messages."),
@@ -53,7 +57,7 @@ const scheduleOut = z.object({
     .int()
     .nullable()
     .describe(
-      "When it last ran at one of its times, in milliseconds since 1970; null if it has not since it was changed, or if the history of the store does not go back that far.",
+      "When it last ran or skipped one of its times, in milliseconds since 1970; null if it has not since it was changed, or if the history of the store does not go back that far.",
     ),
   problem: z.string().nullable().describe("Why it does not run; null if it does."),
   by: z.string().optional().describe("User with whose rights it runs, if authentication is on."),
@@ -66,12 +70,12 @@ function toJson(store: StoreView, state: ScheduleState): z.infer<typeof schedule
 }
 
 /** A run writes the schedule with its next time. So the last change was a run if one was due before it. */
-function lastRunOf(store: StoreView, { name, modRevision, problem }: ScheduleState): number | null {
+function lastRunOf(store: StoreView, { name, modRevision, problem, nextAtMs }: ScheduleState): number | null {
   if (problem !== null || modRevision - 1 < Math.max(1, store.compactedRevision)) return null;
   const [before] = store.range(readOf(oneKey(scheduleKey(name)), { revision: modRevision - 1 })).kvs;
   const due = before && objectIn(before.value)?.["nextAtMs"];
   const { time } = store.origin(modRevision);
-  return typeof due === "number" && due <= time ? time : null;
+  return typeof due === "number" && due <= time && due !== nextAtMs ? time : null;
 }
 
 /** @throws QuorateError badField, with the message of the cron parser */
@@ -81,7 +85,7 @@ function check(schedule: Schedule, { nextTick }: V1Services): void {
     nextTick(schedule, 0);
   } catch (error) {
     const { message } = error as Error;
-    const field = /time ?zone/i.test(message) ? "tz" : "cron";
+    const field = schedule.tz !== undefined && /time ?zone/i.test(message) ? "tz" : "cron";
     throw errBadField(field, `${field}: ${message}`);
   }
 }
@@ -91,14 +95,16 @@ const put = operation({
   path: PATH,
   tag: "schedules",
   summary: "Sets a schedule, which adds messages to a queue at set times.",
+  description: "Setting the same schedule again changes nothing. Its next time stays as long as `cron`, `every` and `tz` do.",
   params,
   body: scheduleIn,
   replies: { 200: { description: "The schedule is stored.", schema: z.object({ revision: z.int() }) } },
-  handle: async ({ params: { name }, body: { every, ...rest }, context, services, signal }) => {
+  handle: async ({ params: { name }, body: { every, ...rest }, request, context, services, signal }) => {
     const schedule = { ...rest, everyMs: every };
     check(schedule, services);
-    const { revision } = await putSchedule(context, name, schedule, { signal });
-    return json(200, { revision }, revision);
+    const author = (services.member.store.auth.enabled && (await callerOf(request, services)).user) || undefined;
+    const { revision } = await putSchedule(context, name, schedule, { author, signal });
+    return json(200, { revision });
   },
 });
 

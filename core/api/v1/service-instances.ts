@@ -1,7 +1,7 @@
 /** Operations for services and their instances: see core/recipes/services.ts. */
 import * as z from "zod";
 import type { RecipeContext } from "../../recipes/client-port.ts";
-import { type Entry, type Value, entryIn, revise } from "../../recipes/roster.ts";
+import { type Entry, type Value, derivedSecret, entryIn, revise } from "../../recipes/roster.ts";
 import {
   STATUSES,
   type ServiceChange,
@@ -39,6 +39,7 @@ import {
   listReply,
   newSecretHeader,
   secretHeader,
+  unlessGone,
 } from "./rosters.ts";
 import { type ServerEvent, eventStream, lastEventId, wantsEvents } from "./waiting.ts";
 
@@ -112,7 +113,7 @@ const register = operation({
   tag: "services",
   summary: "Registers an instance, or renews it.",
   description:
-    "It is listed until it is removed, or until its TTL ends without a heartbeat. An instance that was registered without a secret is replaced by the next request without one; its heartbeats then return 409. In all other cases, a request that does not have the secret of a live instance returns 409.",
+    "It is listed until it is removed, or until its TTL ends without a heartbeat. An instance that was registered without a secret is renewed by the same request, and replaced by one with another body and no secret; its heartbeats then return 409. In all other cases, a request that does not have the secret of a live instance returns 409.",
   params: entryParams,
   query: z.object({ ttl: ttlParam.describe('Time without a renewal after which it is removed, "2s" to "7d". Default: 30s.') }),
   headers: newSecretHeader,
@@ -121,13 +122,15 @@ const register = operation({
     200: { description: "The instance was registered already, and is renewed.", schema: enteredOut },
     201: { description: "The instance is registered.", schema: enteredOut },
   },
-  handle: (call) => {
+  handle: async (call) => {
     const { name, id } = call.params;
     const { ttl = TTL } = call.query;
     const value = checkService(placed(call.body));
     refuseCheck(value, call.services.prober);
     refuseRareChecks(value["check"] as ServiceCheck | undefined, ttl);
-    return enterReply(call, { prefix: servicePrefix(name), id, merge: keepVerdict }, { ttl, longest: "7d" }, () => value);
+    const place = { prefix: servicePrefix(name), id, merge: keepVerdict };
+    const defaultSecret = call.headers["quorate-secret"] === undefined ? await derivedSecret(place, call.request.body) : undefined;
+    return enterReply(call, place, { ttl, longest: "7d", defaultSecret }, () => value);
   },
 });
 
@@ -180,7 +183,8 @@ const leave = operation({
     const place = { prefix: servicePrefix(params.name), id: params.id };
     if (query.drain !== undefined) {
       const draining = (value: Value) => ({ ...value, status: "draining" });
-      await revise(context, { ...place, secret: headers["quorate-secret"] }, draining, { signal });
+      const entry = await unlessGone(revise(context, { ...place, secret: headers["quorate-secret"] }, draining, { signal }));
+      if (entry === undefined) return empty(204);
       await services.host.sleep(query.drain, signal);
     }
     return leaveReply(call, place);

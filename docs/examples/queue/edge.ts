@@ -1,14 +1,29 @@
-/** Processes the messages that are available, ten at a time. If it fails, the messages of that batch are handed out again. */
+/** Processes the messages that are available, ten at a time. One that fails is retried later, without affecting the others. */
 import { Queue, fromEnv, text } from "quorate/client";
+
+async function send(recipient: string): Promise<void> {
+  if (recipient === "") throw new Error("the message has no recipient");
+  console.log("mailing", recipient);
+}
 
 export default {
   async fetch(_request: Request, env: { readonly QUORATE_URL: string }): Promise<Response> {
     const mail = new Queue(fromEnv(env), "mail", text, { visibility: "1m" });
     const done: string[] = [];
-    // One request acknowledges a batch and takes the next.
-    for (let batch = await mail.take({ max: 10 }); batch.length > 0; batch = await mail.take({ ack: batch, max: 10 })) {
-      for (const { value } of batch) console.log("mailing", value);
-      done.push(...batch.map(({ value }) => value));
+    let batch = await mail.take({ max: 10 });
+    while (batch.length > 0) {
+      const sent = [];
+      for (const message of batch) {
+        try {
+          await send(message.value);
+          sent.push(message);
+        } catch (error) {
+          await message.nack({ reason: String(error) });
+        }
+      }
+      done.push(...sent.map(({ value }) => value));
+      // One request acknowledges those that were sent and takes the next batch.
+      batch = await mail.take({ ack: sent, max: 10 });
     }
     return Response.json(done);
   },

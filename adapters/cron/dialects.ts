@@ -1,0 +1,40 @@
+/** Translates cron expressions of crontabs, Kubernetes and AWS EventBridge to the syntax of croner. */
+
+export interface CronPattern {
+  readonly pattern: string;
+  readonly timezone: string;
+}
+
+const WEEKDAYS = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"];
+
+/** @param tz the time zone that was given beside the expression @throws Error that names what is wrong */
+export function patternOf(expression: string, tz: string | undefined): CronPattern {
+  const [prefix = "", , zone] = /^\s*(?:CRON_)?TZ=(["']?)([^\s"']+)\1\s/.exec(expression) ?? [];
+  if (zone !== undefined && tz !== undefined && zone !== tz) throw new Error(`the time zone ${tz} differs from ${zone} in the expression`);
+  const text = expression.slice(prefix.length).trim();
+  if (/^(?:rate\(|@every\b)/.test(text)) throw new Error(`${text} is an interval: set every instead of cron, such as "5m"`);
+  const wrapped = /^cron\((.*)\)$/.exec(text)?.[1];
+  const fields = (wrapped ?? text).trim().split(/\s+/);
+  if (wrapped !== undefined && fields.length !== 6)
+    throw new Error("cron(…) of AWS has six fields: minute, hour, day of month, month, day of week and year");
+  // AWS requires `?` in one of its day fields. With the seconds first, these would be the hour and the month, where no dialect has it.
+  const isAws = wrapped !== undefined || (fields.length === 6 && (fields[2] === "?" || fields[4] === "?"));
+  const all = isAws ? ["0", ...fields.with(4, awsWeekdays(fields[4]!))] : fields;
+  return { pattern: all.map((field) => (field === "?" ? "*" : field)).join(" "), timezone: zone ?? tz ?? "UTC" };
+}
+
+/** AWS counts from 1 for Sunday, and cron from 0. Numbers after `#` and `/` are no days. */
+function awsWeekdays(field: string): string {
+  const days = field
+    .toUpperCase()
+    .replace(/^L$/, "7")
+    .replace(new RegExp(WEEKDAYS.join("|"), "g"), (name) => String(WEEKDAYS.indexOf(name) + 1))
+    // An open range ends on Saturday. That of cron would go on to 7, its second number for Sunday.
+    .replace(/(?<=^|,)(\d)\//g, "$1-7/");
+  return days
+    .replace(/(?<![#/\d])\d+/g, (day) => {
+      if (!(Number(day) >= 1 && Number(day) <= 7)) throw new Error(`AWS counts days of the week from 1 (Sunday) to 7; ${day} is none`);
+      return String(Number(day) - 1);
+    })
+    .replace(/([1-6])-0/g, "$1-7");
+}
