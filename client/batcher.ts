@@ -51,8 +51,8 @@ export function batched<T>(send: (messages: readonly string[], repeatable: boole
     }
     for (const [at, { alone, answer }] of together.entries()) {
       const result = results[at];
-      // By itself it gets as many attempts and endpoints as any other call.
-      const isOpen = result === undefined || (isPassing(result) && (repeatable || !isUnknown(result)));
+      // By itself a read gets as many attempts and endpoints as any other call. Writes were retried by `send`.
+      const isOpen = result === undefined || (repeatable && isPassing(result));
       answer(isOpen ? alone() : isQuorateError(result) ? Promise.reject(result) : result);
     }
   };

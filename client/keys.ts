@@ -6,14 +6,15 @@ import type { Bytes } from "../core/bytes/bytes.ts";
 import { prefixEnd, successor, toUint8Array } from "../core/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../core/bytes/utf8.ts";
 import { type QuorateError, errBadField, errConflict, isReason } from "../core/errors.ts";
-import type { AsOf, CallOptions, ReadOptions, RecipeContext } from "../core/recipes/client-port.ts";
+import type { AsOf, CallOptions, ReadOptions, RecipeContext, WatchRequest } from "../core/recipes/client-port.ts";
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
 import { isCompacted, isPassing, jittered } from "../core/recipes/repeat.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../core/recipes/requests.ts";
 import { randomLease } from "../core/recipes/session.ts";
 import type { KeyRange, KeyValue, LeaseId, Operation } from "../core/store/command.ts";
 import type { WatchEvent } from "../core/store/watch/watcher.ts";
-import { type ActingStore, actingStore, callOf, onceHeader } from "./acts/act.ts";
+import { type ActingStore, actingStore, callOf } from "./acts/act.ts";
+import { keyOrRequestId } from "./acts/request-id.ts";
 import type { ClientStore, TxnOptions } from "./http-store.ts";
 import type { Codec } from "./values.ts";
 
@@ -60,7 +61,7 @@ export interface ListOptions extends GetOptions {
   readonly pageSize?: number;
 }
 
-export interface WatchOptions extends CallOptions {
+export interface WatchOptions extends CallOptions, Pick<WatchRequest, "onFollowing"> {
   /** Start after this revision. Default: start with the current state. */
   readonly after?: number;
 }
@@ -81,6 +82,9 @@ export type WatchStep<T> =
 const PAGE_SIZE = 500;
 /** Pause of a watch before it asks again for the current state. */
 const AGAIN_MS = 1_000;
+/** Growth and limit of the pause between the attempts of an update. */
+const BACKOFF_FACTOR = 3;
+const BACKOFF_MS_MAX = 2_000;
 /** Keys that a URL cannot end with, or that may be too long for one. */
 const NOT_IN_URL = /^\.{0,2}$|.{999}/;
 
@@ -103,6 +107,11 @@ export class Keys<T, In = T> {
     return new Keys(this.#context, this.prefix + prefix, this.#codec);
   }
 
+  /** The same keys, read and written through a codec that wraps the current one. */
+  withCodec<U, UIn = U>(wrap: (codec: Codec<T, In>) => Codec<U, UIn>): Keys<U, UIn> {
+    return new Keys(this.#context, this.prefix, wrap(this.#codec));
+  }
+
   /** Reads a key. @returns null if the key does not exist @throws QuorateError `badValue` if the value has another type */
   async get(key: string, { atRevision = 0, ...options }: GetOptions = {}): Promise<Entry<T> | null> {
     const { kvs } = await this.#context.store.range(readOf(this.#one(key), { revision: atRevision }), options);
@@ -111,7 +120,10 @@ export class Keys<T, In = T> {
 
   /** Writes a key. @returns the revision of the write @throws QuorateError `conflict` if `ifRevision` is not the current revision */
   async put(key: string, value: In, options: PutOptions = {}): Promise<number> {
-    const encoded = await this.#codec.encode(value);
+    return this.#putBytes(key, await this.#codec.encode(value), options);
+  }
+
+  async #putBytes(key: string, encoded: Bytes, options: PutOptions): Promise<number> {
     const { ttl, lease } = options;
     let id = typeof lease === "object" ? lease.id : lease;
     if (ttl !== undefined) {
@@ -134,7 +146,8 @@ export class Keys<T, In = T> {
   }
 
   /**
-   * Reads a value, calls `change`, and writes its result. If the key was changed in the meantime, it starts again.
+   * Reads a value, calls `change`, and writes its result. If the key was changed in the meantime, it starts again after a random pause,
+   * which grows with each conflict. If a schema transforms values, the parts that `change` leaves as they were are not transformed again.
    * @param change gets null if the key does not exist. It may be called more than once. If it throws, the update fails with that error
    * @param options with a `ttl`, the key is deleted after this time; otherwise it keeps its lease
    * @returns the revision of the write
@@ -144,15 +157,22 @@ export class Keys<T, In = T> {
     change: (value: T | null) => In | Promise<In>,
     options: CallOptions & Pick<PutOptions, "ttl"> = {},
   ): Promise<number> {
-    for (;;) {
-      const seen = await this.get(key, options);
-      const value = await change(seen?.value ?? null);
+    const { store, host } = this.#context;
+    const codec = this.#codec;
+    for (let conflicts = 1; ; conflicts++) {
+      const startMs = host.monotonicMs();
+      const [seen] = (await store.range(readOf(this.#one(key)), options)).kvs;
+      const value = await change((seen && (await codec.decode(seen.value))) ?? null);
+      const encoded = await (seen && codec.encodeUpdate ? codec.encodeUpdate(value, seen.value) : codec.encode(value));
       try {
-        const lease = options.ttl === undefined ? (seen?.lease ?? undefined) : undefined;
-        return await this.put(key, value, { ...options, ifRevision: seen?.revision ?? 0, lease });
+        const lease = options.ttl === undefined ? seen?.lease : undefined;
+        return await this.#putBytes(key, encoded, { ...options, ifRevision: seen?.modRevision ?? 0, lease });
       } catch (error) {
         if (!isReason(error, "conflict")) throw error;
       }
+      // Callers collide if their attempts overlap, so the pause is measured in attempts.
+      const windowMs = Math.min(Math.max(host.monotonicMs() - startMs, 1) * BACKOFF_FACTOR ** conflicts, BACKOFF_MS_MAX);
+      await host.sleep((windowMs * host.randomBytes(1)[0]!) / 256, options.signal);
     }
   }
 
@@ -185,7 +205,7 @@ export class Keys<T, In = T> {
    * Yields the current state, and then every change. There are no gaps or duplicates, across connections and endpoints. If the history that
    * it needs has been compacted, it yields a `reset` with the current state. Ends without an error when the signal fires.
    */
-  async *watch({ after, signal }: WatchOptions = {}): AsyncGenerator<WatchStep<T>, void, void> {
+  async *watch({ after, signal, onFollowing }: WatchOptions = {}): AsyncGenerator<WatchStep<T>, void, void> {
     const { store, host } = this.#context;
     let from = after;
     while (!signal?.aborted) {
@@ -195,7 +215,7 @@ export class Keys<T, In = T> {
           yield { kind: "reset", entries, revision };
           from = revision;
         }
-        for await (const { events, revision } of store.watch({ ...keysUnder(this.#start), startRevision: from + 1, signal })) {
+        for await (const { events, revision } of store.watch({ ...keysUnder(this.#start), startRevision: from + 1, signal, onFollowing })) {
           yield { kind: "changes", changes: await Promise.all(events.map((event) => this.#change(event))), revision };
           from = revision;
         }
@@ -224,8 +244,8 @@ export class Keys<T, In = T> {
   /** Writes a key by its own path, where the store also grants the lease. */
   async #putAt(store: ActingStore, path: string, key: string, value: Bytes, options: PutOptions): Promise<number> {
     const { ifRevision, signal } = options;
-    // Proxies repeat a PUT. With a key of its own, one that had a condition does not fail then because it has succeeded before.
-    const once = onceHeader(options.idempotencyKey ?? (ifRevision === undefined ? undefined : randomLease(this.#context)));
+    // One with a condition is retried after an unknown outcome, too.
+    const once = { ...keyOrRequestId(this.#context.host, options.idempotencyKey), ...(ifRevision !== undefined && { repeatable: true }) };
     const headers = { ...once.headers, ...(ifRevision !== undefined && { "if-match": `"${ifRevision}"` }) };
     try {
       return (await store.call(callOf<AsOf>("PUT", path, "revision", undefined, { ...once, headers, body: toUint8Array(value) }), signal))
@@ -239,7 +259,10 @@ export class Keys<T, In = T> {
   async #write(key: string, operation: Operation, { ifRevision, ...options }: WriteOptions) {
     const at = this.#one(key);
     const compare = ifRevision === undefined ? [] : [modifiedAt(at.key, ifRevision)];
-    const result = await this.#context.store.txn(txnOf(compare, [operation], [rangeOp(at)]), options);
+    // Without the value, the result is small enough to be kept for a repeat. With the caller's key, the request must be the one that earlier
+    // releases send.
+    const look = rangeOp(at, { keysOnly: options.idempotencyKey === undefined });
+    const result = await this.#context.store.txn(txnOf(compare, [operation], [look]), options);
     if (result.succeeded) return { revision: result.revision, response: result.responses[0] };
     throw this.#conflict(key, ifRevision, foundAt(result, 0)[0]?.modRevision ?? 0);
   }

@@ -2,20 +2,18 @@
  * The wire protocol of Quorate's own API, v1: everything that the recipes need, in readable JSON. Calls made at the same moment are sent
  * together to `/v1/batch`; a watch is a stream of server-sent events.
  */
-import { type ErrorCode, type ErrorDetails, QuorateError, errCompacted } from "../core/errors.ts";
-import type { AsOf, ReadOptions, WatchBatch } from "../core/recipes/client-port.ts";
+import { type ErrorCode, QuorateError, isQuorateError } from "../core/errors.ts";
+import type { AsOf, Host, ReadOptions } from "../core/recipes/client-port.ts";
+import { isPassing, isUnknown } from "../core/recipes/repeat.ts";
 import { unlessAborted } from "../core/recipes/scope.ts";
 import type { RangeResult, TxnRequest, TxnResult } from "../core/store/command.ts";
-import { type ActingStore, answerIn, callOf, minRevisionOf, onceHeader, pathWith } from "./acts/act.ts";
+import { type ActingStore, answerIn, callOf, minRevisionOf, pathWith } from "./acts/act.ts";
+import { keyOrRequestId, requestId } from "./acts/request-id.ts";
 import { batched } from "./batcher.ts";
 import type { TxnOptions } from "./http-store.ts";
-import { type EventMessage, type TxnMessage, eventOf, keysQuery, messageJson, txnMessage, txnResultOf } from "./v1-messages.ts";
+import { type TxnMessage, messageJson, txnMessage, txnResultOf } from "./v1-messages.ts";
+import { watchCall } from "./v1-watch.ts";
 import type { Call, HttpWire } from "./wire.ts";
-
-/** By then, three pings are missing. */
-const SILENCE_MS = 50_000;
-/** Shorter than the timeout for the beginning of a response. */
-const POLL = "8s";
 
 /** Errors are told apart by their reason. Of the code, only this much can be derived from the status. */
 const CODES: Readonly<Record<number, ErrorCode>> = {
@@ -53,38 +51,38 @@ export function v1Wire(): HttpWire {
     remaining: (id) => secondsOf("GET", `/v1/leases/${id}`, "remaining"),
     revoke: (id) => callOf("DELETE", `/v1/leases/${id}`),
     watchForms: ["socket", "stream", "poll"],
-    watch: ({ startRevision, noPut, noDelete, prevKv: prev, key, end }, form) => ({
-      method: "GET",
-      path: pathWith("/v1/watch", {
-        ...keysQuery({ key, end }),
-        after: startRevision - 1,
-        noPut,
-        noDelete,
-        prev,
-        wait: form === "poll" && POLL,
-      }),
-      headers: form === "stream" ? { accept: "text/event-stream" } : {},
-      silenceMs: SILENCE_MS,
-      read: batchIn,
-    }),
+    watch: (request, form) => watchCall(request, form, errorIn),
     authorization: (token) => `Bearer ${token}`,
     errorOf: (_status, body) => refusalIn(body),
   };
 }
 
-function methodsOf(store: ActingStore): ReturnType<NonNullable<HttpWire["methods"]>> {
-  const together = batched<TxnResult & AsOf>((txns, repeatable) =>
-    store.call({
-      method: "POST",
-      path: "/v1/batch",
-      body: `{"txns":[${txns.join()}]}`,
-      repeatable,
-      decode: (body) => {
-        const { results } = JSON.parse(body) as { readonly results: readonly (Done & { readonly problem?: Problem })[] };
-        return txns.map((_, at) => (results[at]!.problem === undefined ? doneOf(store, results[at]!) : errorIn(results[at]!.problem)));
-      },
-    }),
-  );
+function methodsOf(store: ActingStore, host: Host): ReturnType<NonNullable<HttpWire["methods"]>> {
+  const together = batched<TxnResult & AsOf>(async (txns, repeatable) => {
+    const results: ((TxnResult & AsOf) | QuorateError)[] = [];
+    const decode = (body: string): void => {
+      const parts = (JSON.parse(body) as { readonly results: readonly (Done & { readonly problem?: Problem })[] }).results;
+      const latest = txns.map((_, at) => (parts[at]!.problem === undefined ? doneOf(store, parts[at]!) : errorIn(parts[at]!.problem)));
+      for (const [at, result] of latest.entries()) if (results[at] === undefined || isRefusedForNow(results[at])) results[at] = result;
+      // Another delivery may have carried out a refused write. Only the same batch with the same ID is recognised as its retry.
+      const refusal = repeatable ? undefined : results.find(isRefusedForNow);
+      if (refusal) throw refusal;
+    };
+    try {
+      await store.call({
+        method: "POST",
+        path: "/v1/batch",
+        body: `{"txns":[${txns.join()}]}`,
+        repeatable,
+        decode,
+        ...(!repeatable && requestId(host)),
+      });
+    } catch (error) {
+      if (results.length === 0 || !isQuorateError(error)) throw error;
+      return results.map((result) => (isRefusedForNow(result) ? error : result));
+    }
+    return results;
+  });
 
   const txn = async (request: TxnRequest, options: TxnOptions & ReadOptions = {}): Promise<TxnResult & AsOf> => {
     const { signal, idempotencyKey, serializable, minRevision } = options;
@@ -94,7 +92,8 @@ function methodsOf(store: ActingStore): ReturnType<NonNullable<HttpWire["methods
     // A batch cannot say these, because they would apply to all its calls.
     const isOwn = serializable || minRevision || idempotencyKey !== undefined;
     const alone = () => {
-      const own = isOwn && (idempotencyKey === undefined ? minRevisionOf(store, options) : onceHeader(idempotencyKey));
+      const once = repeatable && idempotencyKey === undefined ? undefined : keyOrRequestId(host, idempotencyKey);
+      const own = { ...once, headers: { ...((serializable || minRevision) && minRevisionOf(store, options).headers), ...once?.headers } };
       const decode = (body: string) => doneOf(store, JSON.parse(body) as Done);
       return store.call({ method: "POST", path: pathWith("/v1/txn", { serializable }), body: message, repeatable, decode, ...own }, signal);
     };
@@ -108,6 +107,11 @@ function methodsOf(store: ActingStore): ReturnType<NonNullable<HttpWire["methods
       return responses[0] as RangeResult & AsOf;
     },
   };
+}
+
+/** Whether a call was refused without an effect, and may succeed a moment later. */
+function isRefusedForNow(result: unknown): result is QuorateError {
+  return isPassing(result) && !isUnknown(result);
 }
 
 interface LeaseMessage {
@@ -140,18 +144,4 @@ function errorIn({ type: _, title: __, status, code, detail, ...details }: Probl
   if (detail === undefined) throw new SyntaxError(`unexpected error ${code}`);
   const reason = code.replace(/_([a-z])/g, (_match, letter: string) => letter.toUpperCase());
   return new QuorateError(CODES[status] ?? "unknown", reason, detail, details);
-}
-
-/**
- * Reads a line of any form: `data: {…}` of server-sent events, `{"event": …, "data": {…}}` of a WebSocket, or the answer to a poll. Each kind of
- * data has fields of its own.
- */
-function batchIn(line: string): WatchBatch | undefined {
-  const at = line.indexOf("{");
-  if (at < 0) return undefined;
-  const message = JSON.parse(line.slice(at)) as { readonly data?: object };
-  const data = (message.data ?? message) as Partial<ErrorDetails & Problem> & { readonly events?: readonly EventMessage[] };
-  if (data.compactRevision !== undefined) throw errCompacted(data as ErrorDetails);
-  if (data.code !== undefined) throw errorIn(data as Problem);
-  return data.events && { events: data.events.map(eventOf), revision: (data as unknown as AsOf).revision };
 }

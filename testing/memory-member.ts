@@ -11,6 +11,7 @@ import { readOf } from "../core/recipes/requests.ts";
 import { Replica } from "../core/replica/replica.ts";
 import { Solo } from "../core/replica/solo.ts";
 import type { KeyValue, LeaseId } from "../core/store/command.ts";
+import { RULES } from "../core/store/rules.ts";
 import type { WatchEvent } from "../core/store/watch/watcher.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
@@ -70,6 +71,7 @@ export class MemoryMember {
   static async start(time: VirtualTime, seed: number): Promise<MemoryMember> {
     const member = new MemoryMember(time, seed);
     await member.replica.start();
+    await member.replica.propose({ kind: "rules", rules: RULES }); // as in a new cluster
     member.#record();
     member.#tick();
     return member;

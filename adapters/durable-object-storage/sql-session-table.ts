@@ -4,11 +4,15 @@ import {
   type CommandSession,
   type KeptOutcome,
   type MemorySessionTable,
+  ONE_REQUEST,
+  REQUESTS_MAX,
+  REQUEST_MS_MAX,
   SESSIONS_MAX,
   SESSION_ALL_RESULTS_CHARS_MAX,
   SESSION_IDLE_MS_MAX,
   type SessionRow,
   formatOutcome,
+  isRequestSession,
   outcomeOf,
   sessionHash,
 } from "../../core/store/sessions.ts";
@@ -24,11 +28,16 @@ export interface SessionTotals {
   readonly next: number;
   /** Rows before this position have no stored result. */
   readonly bare: number;
+  /** Number of sessions of request IDs. Absent if an earlier release has written the totals. */
+  readonly requests?: number;
+  /** None of them is before this position. */
+  readonly requestsFrom?: number;
 }
 
-export const NO_SESSIONS: SessionTotals = { count: 0, hash: 0, chars: 0, next: 0, bare: 0 };
+export const NO_SESSIONS: SessionTotals = { count: 0, hash: 0, chars: 0, next: 0, bare: 0, requests: 0 };
 
 const COLUMNS = "client, place, sequence, used, revision, outcome";
+const IS_REQUEST = `substr(client, 1, ${ONE_REQUEST.length}) = '${ONE_REQUEST}'`;
 
 function rowOf({ client, sequence, used, revision, outcome }: Record<string, SqlValue>): SessionRow {
   const kept = outcome === null ? null : String(outcome);
@@ -43,6 +52,8 @@ export class SqlSessionTable implements SessionTable {
   #chars = 0;
   #next = 0;
   #bare = 0;
+  #requests = 0;
+  #requestsFrom = 0;
 
   /** @param charsMax see SESSION_ALL_RESULTS_CHARS_MAX */
   constructor(sql: SqlDatabase, charsMax = SESSION_ALL_RESULTS_CHARS_MAX) {
@@ -51,15 +62,30 @@ export class SqlSessionTable implements SessionTable {
   }
 
   totals(): SessionTotals {
-    return { count: this.#count, hash: this.#hash, chars: this.#chars, next: this.#next, bare: this.#bare };
+    return {
+      count: this.#count,
+      hash: this.#hash,
+      chars: this.#chars,
+      next: this.#next,
+      bare: this.#bare,
+      requests: this.#requests,
+      requestsFrom: this.#requestsFrom,
+    };
   }
 
-  setTotals({ count, hash, chars, next, bare }: SessionTotals): void {
+  setTotals({ count, hash, chars, next, bare, requests, requestsFrom = 0 }: SessionTotals): void {
     this.#count = count;
     this.#hash = hash;
     this.#chars = chars;
     this.#next = next;
     this.#bare = bare;
+    this.#requests = requests ?? this.#countRequests();
+    this.#requestsFrom = requestsFrom;
+  }
+
+  #countRequests(): number {
+    const query = `SELECT count(*) AS count FROM sessions WHERE client GLOB '${ONE_REQUEST}*'`;
+    return Number(this.#sql.exec(query).toArray()[0]!["count"]);
   }
 
   get size(): number {
@@ -84,14 +110,32 @@ export class SqlSessionTable implements SessionTable {
     return row === undefined ? undefined : outcomeOf(row, sequence);
   }
 
-  keep({ client, sequence }: CommandSession, outcome: KeptOutcome, now: number): void {
+  keep({ client, sequence }: CommandSession, outcome: KeptOutcome, now: number, separatesRequests = false): void {
     this.#add({ client, sequence, usedAt: now, revision: outcome.revision, outcome: formatOutcome(outcome) });
+    if (separatesRequests) this.#expireRequests(now);
     for (;;) {
+      const counted = this.#count - (separatesRequests ? this.#requests : 0);
       const [oldest] = this.#sql.exec(`SELECT ${COLUMNS} FROM sessions ORDER BY place LIMIT 1`).toArray();
-      if (oldest === undefined || (this.#count <= SESSIONS_MAX && Number(oldest["used"]) >= now - SESSION_IDLE_MS_MAX)) break;
+      if (oldest === undefined || (counted <= SESSIONS_MAX && Number(oldest["used"]) >= now - SESSION_IDLE_MS_MAX)) break;
       this.#remove(rowOf(oldest));
     }
     this.#dropOldResults();
+  }
+
+  #expireRequests(now: number): void {
+    while (this.#requests > 0) {
+      const query = `SELECT ${COLUMNS} FROM sessions WHERE place >= ? AND ${IS_REQUEST} ORDER BY place LIMIT 1`;
+      const oldest = this.#sql.exec(query, this.#requestsFrom).toArray()[0]!;
+      this.#requestsFrom = Number(oldest["place"]);
+      if (this.#requests <= REQUESTS_MAX && Number(oldest["used"]) >= now - REQUEST_MS_MAX) return;
+      this.#remove(rowOf(oldest));
+    }
+    this.#requestsFrom = this.#next;
+  }
+
+  delete(client: string): void {
+    const row = this.#row(client);
+    if (row !== undefined) this.#remove(row);
   }
 
   #dropOldResults(): void {
@@ -113,6 +157,7 @@ export class SqlSessionTable implements SessionTable {
     const query = `INSERT INTO sessions (${COLUMNS}) VALUES (?, ?, ?, ?, ?, ?)`;
     this.#sql.exec(query, client, this.#next++, sequence, usedAt, revision, outcome);
     this.#count++;
+    if (isRequestSession(client)) this.#requests++;
     this.#chars += outcome?.length ?? 0;
     this.#hash = (this.#hash + sessionHash(row)) >>> 0;
   }
@@ -120,6 +165,7 @@ export class SqlSessionTable implements SessionTable {
   #remove(row: SessionRow): void {
     this.#sql.exec("DELETE FROM sessions WHERE client = ?", row.client);
     this.#count--;
+    if (isRequestSession(row.client)) this.#requests--;
     this.#chars -= row.outcome?.length ?? 0;
     this.#hash = (this.#hash - sessionHash(row)) >>> 0;
   }

@@ -13,6 +13,7 @@ import { repeat } from "../../core/recipes/repeat.ts";
 import { Session, leaseFor } from "../../core/recipes/session.ts";
 import { act, actingStore, callOf, inTime, pathWith } from "./act.ts";
 import { poll } from "./polls.ts";
+import { requestId } from "./request-id.ts";
 
 function pathOf(name: string): string {
   return `/v1/barriers/${segmentOf(name)}`;
@@ -33,7 +34,7 @@ export async function closeBarrier(context: RecipeContext, name: string, options
   const path = pathWith(pathOf(name), { id: own.lease, ttl: `${own.ttlSeconds}s`, owner });
   const close = async (): Promise<Closing> => {
     const sentMs = context.host.monotonicMs();
-    const { closed, lease } = await store.call(callOf<BarrierMessage>("PUT", path, "closed"), signal);
+    const { closed, lease } = await store.call(callOf<BarrierMessage>("PUT", path, "closed", undefined, requestId(context.host)), signal);
     const before = lease === undefined;
     return { closed, before, session: before ? null : Session.renewedAt(context, own, sentMs) };
   };

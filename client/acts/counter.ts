@@ -5,8 +5,9 @@ import { checkCount } from "../../core/recipes/limit.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { repeat } from "../../core/recipes/repeat.ts";
 import { withJson } from "../../core/recipes/with-json.ts";
-import { act, callOf, onceHeader } from "./act.ts";
+import { act, callOf } from "./act.ts";
 import { putOnce } from "./put-once.ts";
+import { keyOrRequestId } from "./request-id.ts";
 
 /**
  * Adds to a counter and returns the total. Without an `idempotencyKey`, an unknown outcome is thrown as an error, because a retry could add
@@ -22,7 +23,7 @@ export function addToCounter(context: RecipeContext, name: string, n: bigint, op
       `/v1/counters/${segmentOf(name)}`,
       "value",
       message,
-      onceHeader(idempotencyKey),
+      keyOrRequestId(context.host, idempotencyKey),
     );
     const { value, revision } = await store.call(call, signal);
     return withJson({ value: BigInt(value), revision });

@@ -5,6 +5,7 @@ import type { FenceCheck } from "../../core/recipes/fence.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { jsonNumber, withJson } from "../../core/recipes/with-json.ts";
 import { act, callOf } from "./act.ts";
+import { requestId } from "./request-id.ts";
 
 /** Checks a fencing token against the highest one, and records it. Safe to repeat. @throws QuorateError `badField` */
 export function checkFence(context: RecipeContext, name: string, fence: bigint, options: CallOptions = {}): Promise<FenceCheck> {
@@ -12,7 +13,7 @@ export function checkFence(context: RecipeContext, name: string, fence: bigint, 
     let highest = fence;
     try {
       await store.call(
-        callOf<{ fence: unknown }>("POST", `/v1/fences/${segmentOf(name)}`, "fence", { fence: jsonNumber(fence) }),
+        callOf<{ fence: unknown }>("POST", `/v1/fences/${segmentOf(name)}`, "fence", { fence: jsonNumber(fence) }, requestId(context.host)),
         options.signal,
       );
     } catch (error) {

@@ -19,6 +19,7 @@ import { Session, finished, leaseFor, randomLease } from "../../core/recipes/ses
 import type { LeaseId } from "../../core/store/command.ts";
 import { jsonText } from "../values.ts";
 import { act, answerIn, callOf, pathWith } from "./act.ts";
+import { requestId } from "./request-id.ts";
 
 const AGAIN_MS = 1_000;
 /** The entry is watched from about the first renewal on. A program that ends before does not need it. */
@@ -239,7 +240,7 @@ function enter(context: RecipeContext, place: Place, value: Value, options: Regi
     });
     const put = async (): Promise<Registered> => {
       const sentMs = context.host.monotonicMs();
-      const entry = await store.call(call, signal);
+      const entry = await store.call({ ...call, ...requestId(context.host) }, signal);
       return { session: session ?? Session.renewedAt(context, own, sentMs), entry };
     };
     return repeat(context, put, { signal });

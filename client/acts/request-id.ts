@@ -1,11 +1,12 @@
 /** Idempotency keys that the client generates, so that a request that a proxy delivers twice takes effect once. */
+import { hexOf } from "../../core/bytes/digest.ts";
 import type { Host } from "../../core/recipes/client-port.ts";
 import { REQUEST_ID_PREFIX } from "../../core/recipes/request-id.ts";
 import { onceHeader } from "./act.ts";
 
 /** Returns the header that identifies one request. Every attempt of a call must send the same one. */
 export function requestId(host: Pick<Host, "randomBytes">): { readonly headers: Readonly<Record<string, string>> } {
-  return { headers: { "idempotency-key": REQUEST_ID_PREFIX + host.randomBytes(12).join("-") } };
+  return { headers: { "idempotency-key": REQUEST_ID_PREFIX + hexOf(host.randomBytes(12)) } };
 }
 
 /**

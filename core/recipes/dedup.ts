@@ -11,10 +11,15 @@ import { errBadField, errKeyReused } from "../errors.ts";
 import type { Compare, KeyValue, LeaseId, Operation } from "../store/command.ts";
 import type { RecipeContext } from "./client-port.ts";
 import { prefixOf } from "./names.ts";
+import { REQUEST_ID_PREFIX } from "./request-id.ts";
 import { createdAt, oneKey, putOp, rangeOp } from "./requests.ts";
 import { type SharedLease, withSharedLease } from "./shared-lease.ts";
 
+/** Prefix of all notes. */
+export const NOTES = "/quorate/dedup/" as Bytes;
 const KEPT: SharedLease = { family: 1, sliceMs: 3_600_000, keepMs: 24 * 3_600_000 };
+/** For request IDs, at stores that cannot record replies yet. */
+const KEPT_BRIEFLY: SharedLease = { family: 255, sliceMs: 60_000, keepMs: 600_000 };
 const KEY_CHARS_MAX = 256;
 const DIGEST_CHARS = 16;
 
@@ -61,7 +66,17 @@ export async function once<T>(
   }
   const noteKey = (prefixOf(`dedup/${kind}`, name) + (await sha256(key))) as Bytes;
   const digest = (await sha256(JSON.stringify(request))).slice(0, DIGEST_CHARS);
-  return withSharedLease(context, KEPT, (lease) => act(partsOf(noteKey, digest, lease)), { signal });
+  return withSharedLease(
+    context,
+    key.startsWith(REQUEST_ID_PREFIX) ? KEPT_BRIEFLY : KEPT,
+    (lease) => act(partsOf(noteKey, digest, lease)),
+    { signal },
+  );
+}
+
+/** Whether a comparison is the one by which a transaction requires that its note does not exist yet. */
+export function checksNote({ key }: Compare): boolean {
+  return key.startsWith(NOTES);
 }
 
 function partsOf(key: Bytes, digest: string, lease: LeaseId): Once {

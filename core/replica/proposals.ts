@@ -9,6 +9,7 @@ import type { Alarm, Applied, Command, CommandBody, StoreCommand } from "../stor
 import { decodeCommand, encodeCommand } from "../store/command-codec.ts";
 import { isLong, isUnread, listsOf, mayBeLong, prepareAll } from "../store/long-result.ts";
 import type { Outcome } from "../store/state-machine.ts";
+import { isStoreFull } from "./capacity.ts";
 import type { Clock } from "./clock-port.ts";
 import type { Consensus } from "./consensus-port.ts";
 import { HeavyWrites, LIGHT_KEYS, TURN_KEYS } from "./heavy-writes.ts";
@@ -105,7 +106,8 @@ export class Proposals {
         else if (this.#propose(body, resolve, reject) === null) this.#forward(body).then(resolve, reject);
       } catch (error) {
         this.#options.stats.proposalsFailed++;
-        reject(error as Error);
+        if (isStoreFull(error)) this.#refuseInOrder(error).catch(reject);
+        else reject(error as Error);
       }
     });
   }
@@ -210,6 +212,15 @@ export class Proposals {
     });
   }
 
+  /**
+   * Reports that the store is full only after earlier proposals are applied. One of them may be another delivery of the same request, which
+   * the caller then finds with a linearizable read.
+   */
+  async #refuseInOrder(error: unknown): Promise<never> {
+    if (isStoreFull(error)) await this.#whenApplied();
+    throw error;
+  }
+
   /** Resolves when all that was proposed so far is applied, or after some time. */
   #whenApplied(): Promise<void> {
     return this.#waiters.size === 0 ? Promise.resolve() : this.#untilApplied(this.#lastProposed);
@@ -220,7 +231,7 @@ export class Proposals {
     const applied = await new Promise<Applied | null>((resolve, reject) => {
       index = this.#propose(body, resolve, reject);
       if (index === null) resolve(null);
-    });
+    }).catch((error: unknown) => this.#refuseInOrder(error));
     return applied === null || index === null ? undefined : { applied, index };
   }
 

@@ -80,6 +80,9 @@ export class SpaceKeeper {
     const isLow = logReserve() === "low";
     const isAlarmed = store.alarms().length > 0 || this.#alarmsAhead.length > 0;
     if (!isLow && !isAlarmed && store.sizeBytes() + bytes <= store.quotaBytes * HISTORY_QUOTA_PART) return NONE;
+    // These precede or replace writes that are refused, so any number of them could fill a disk.
+    const beginsRecord = command.kind === "request" && (command.action === "claim" || command.action === "refuse");
+    if (beginsRecord && (isLow || (isLeading() && this.#mayOtherDiskBeFull()))) throw errNoSpace();
     if (!store.mayGrow(command)) return NONE;
     if (!isLeading()) {
       // The leader decides about the quota. The space of this member's own device concerns only this member.
@@ -94,6 +97,12 @@ export class SpaceKeeper {
     }
     alarms.raiseNoSpace(isLow ? "the disk is almost full" : "the space quota is exceeded");
     throw errNoSpace();
+  }
+
+  /** An alarm does not name its cause, but with data well below the quota it is not the quota. */
+  #mayOtherDiskBeFull(): boolean {
+    const { store, alarms } = this.#options;
+    return alarms.isRaisedElsewhere && store.sizeInUseBytes() <= store.quotaBytes * ROOM_QUOTA_PART;
   }
 
   /** Takes note of a proposed change of alarms. */

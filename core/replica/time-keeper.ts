@@ -9,7 +9,7 @@
 import { errNotLeader } from "../errors.ts";
 import type { Term } from "../raft/types.ts";
 import type { Command, CommandBody } from "../store/command.ts";
-import { type CommandSession, SESSION_IDLE_MS_MAX } from "../store/sessions.ts";
+import { type CommandSession, SESSION_IDLE_MS_MAX, isRequestSession } from "../store/sessions.ts";
 import type { StateMachine } from "../store/state-machine.ts";
 import type { Clock } from "./clock-port.ts";
 import { StoreClock, type StoreTime } from "./store-clock.ts";
@@ -99,7 +99,8 @@ export class TimeKeeper {
 
   #sessionUsed({ client, sequence }: CommandSession, usedAt: number): void {
     if (client === DUE_TIME) this.#recordedMs = Math.max(this.#recordedMs, sequence);
-    else this.#sessionUsedMs = Math.max(this.#sessionUsedMs, usedAt);
+    // Request IDs are always in use, and would keep the times of revisions behind for ever.
+    else if (!isRequestSession(client)) this.#sessionUsedMs = Math.max(this.#sessionUsedMs, usedAt);
   }
 
   /** Answers a member that asks this leader for the time. @throws QuorateError notLeader if it is not known yet */

@@ -74,7 +74,9 @@ const KINDS = [
   "hashVerify",
   "auth",
   "rules",
+  "request",
 ] as const;
+const REQUEST_ACTIONS = ["claim", "record", "release", "refuse"] as const;
 const OPERATIONS = ["range", "put", "append", "delete", "txn"] as const;
 const SORT_TARGETS = ["key", "version", "create", "mod", "value"] as const;
 const SORT_ORDERS = ["none", "ascend", "descend"] as const;
@@ -199,6 +201,7 @@ function fieldCount(command: StoreCommand, typed: boolean): number {
     case "leaseGrant":
     case "leaseRevoke":
     case "leaseCheckpoint":
+    case "request":
       return 2;
     case "v2":
       return 8;
@@ -242,6 +245,9 @@ function writeBody(writer: MsgpackWriter, command: StoreCommand, typed: boolean)
       return writer.number(command.term);
     case "rules":
       return writer.number(command.rules);
+    case "request":
+      writer.number(numberOf(REQUEST_ACTIONS, command.action));
+      return writer.bytes(command.text);
     case "hashVerify":
       writer.number(command.index);
       writer.number(command.hash);
@@ -455,6 +461,8 @@ function readBody(reader: MsgpackReader, kind: StoreCommand["kind"], typed: bool
       return { kind, index: reader.number(), hash: reader.number(), term: reader.number() };
     case "rules":
       return { kind, rules: readRules(reader) };
+    case "request":
+      return { kind, action: nameOf(REQUEST_ACTIONS, reader.number(), "request action"), text: reader.bytes() };
   }
 }
 

@@ -134,6 +134,14 @@ export interface Alarm {
   readonly alarm: AlarmType;
 }
 
+/** Changes the record of an API request, which is the session of the command. Since rules 6: see request-records.ts. */
+export interface RequestCommand {
+  readonly kind: "request";
+  readonly action: "claim" | "record" | "release" | "refuse";
+  /** `claim`: the ID of the member. `record`: the reply. `refuse`: the reason. */
+  readonly text: Bytes;
+}
+
 /** A command for one store, without its timestamp and attributes. */
 export type StoreCommand =
   | ({ readonly kind: "put" } & PutRequest)
@@ -156,6 +164,7 @@ export type StoreCommand =
   | { readonly kind: "auth"; readonly change: AuthChange }
   | { readonly kind: "alarm"; readonly action: "activate" | "deactivate"; readonly alarm: Alarm }
   | ({ readonly kind: "v2" } & V2Command)
+  | RequestCommand
   /** Sent only by the leader. Raises the rules by which later entries are applied, see rules.ts. Lower rules have no effect. */
   | { readonly kind: "rules"; readonly rules: number };
 
@@ -257,8 +266,26 @@ export interface HashResult {
   readonly hash: number;
 }
 
+/** The record of an API request. `accepted`: this claim is the first one. */
+export interface RequestResult {
+  readonly op: "request";
+  readonly state: "accepted" | "running" | "finished";
+  /** That of the command that wrote the record. */
+  readonly text: Bytes;
+}
+
 /** The result of any command. `ResultOf` has the type for a specific one. */
-export type Result = PutResult | AppendResult | DeleteResult | TxnResult | LeaseGrantResult | AlarmResult | HashResult | Done | V2Result;
+export type Result =
+  | PutResult
+  | AppendResult
+  | DeleteResult
+  | TxnResult
+  | LeaseGrantResult
+  | AlarmResult
+  | HashResult
+  | Done
+  | V2Result
+  | RequestResult;
 
 interface Results {
   put: PutResult;
@@ -275,6 +302,8 @@ interface Results {
   alarm: AlarmResult;
   v2: V2Result;
   rules: Done;
+  /** `refuse` returns the result of an earlier command of the session. */
+  request: Result;
   /** That of the command for the namespace. */
   namespace: Result;
 }

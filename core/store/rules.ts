@@ -14,6 +14,8 @@
  * |       | served                |                                                                                                                |
  * | 4     | once raised   | commands say who sent them, and the store keeps it with each revision: see author.ts                           |
  * | 5     | once raised   | members write their own snapshots in a form that is loaded several times faster: see snapshot-rows.ts          |
+ * | 6     | once raised   | the command `request` records replies (request-records.ts); sessions of request IDs have limits of their own;  |
+ * |       |               | snapshots keep the deletions of the compacted revision                                                         |
  *
  * To change what a command means, add rules here, and let the state machine distinguish them. Earlier rules stay as they are: logs and
  * members that follow them exist. `test/upgrade/` compares the meaning of each with what it was.
@@ -26,10 +28,10 @@ export const FIRST_RULES = 1;
 export const RELIEF_RULES = 2;
 
 /** The newest rules that this build knows. */
-export const RULES = 5;
+export const RULES = 6;
 
 /** The newest rules that take effect after every upgrade. */
-export const GENERAL_RULES = 5;
+export const GENERAL_RULES = 6;
 
 /** The rules that namespaces need. Where they are served, these take effect at once. */
 export const NAMESPACE_RULES = 3;
@@ -39,3 +41,9 @@ export const AUTHOR_RULES = 4;
 
 /** The rules since which the snapshots of members have versions as they are in memory. */
 export const ROW_RULES = 5;
+
+/** The rules since which replies are recorded, and request IDs do not displace other sessions. */
+export const REQUEST_RULES = 6;
+
+/** The rules since which snapshots keep the deletions of the compacted revision. */
+export const COMPACTED_DELETE_RULES = 6;

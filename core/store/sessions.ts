@@ -40,6 +40,21 @@ export const SESSION_ALL_RESULTS_CHARS_MAX = 64 * 1024 * 1024;
  */
 export const ONE_COMMAND = "once ";
 
+/**
+ * Prefix of those that stand for a request ID, which clients send with nearly every write. They have limits of their own, so that they do
+ * not displace the keys that applications have chosen.
+ */
+export const ONE_REQUEST = "once request:";
+/** Time after which the session of a request ID expires. */
+export const REQUEST_MS_MAX = 600_000;
+/** Maximum number of sessions of request IDs. */
+export const REQUESTS_MAX = 50_000;
+
+/** Whether a session stands for a request ID. */
+export function isRequestSession(client: string): boolean {
+  return client.startsWith(ONE_REQUEST);
+}
+
 /** Identifies a command of a client. */
 export interface CommandSession {
   /** Chosen by the client at random: 1 to 64 printable ASCII characters. See also `ONE_COMMAND`. */
@@ -89,6 +104,9 @@ export class MemorySessionTable implements SessionTable {
   #newest: Place | null = null;
   /** The latest session whose result was dropped. No older session has a result either. */
   #lastWithoutResult: Place | null = null;
+  /** Number of sessions of request IDs, and the oldest of them. */
+  #requests = 0;
+  #oldestRequest: Place | null = null;
   #chars = 0;
   readonly #charsMax: number;
   #hash = 0;
@@ -125,22 +143,39 @@ export class MemorySessionTable implements SessionTable {
    * Stores the outcome of a command, and deletes expired sessions. Each session is deleted only once, so the average cost does not depend
    * on their number.
    * @param now the store's clock
+   * @param separatesRequests see `SessionTable.keep`
    */
-  keep({ client, sequence }: CommandSession, outcome: KeptOutcome, now: number): void {
+  keep({ client, sequence }: CommandSession, outcome: KeptOutcome, now: number, separatesRequests = false): void {
     verify(() => {
       const [newest, known] = [this.#newest?.row, this.#places.get(client)?.row];
       assert(newest === undefined || newest.usedAt <= now, () => `a session is used at ${now}, after one at ${newest?.usedAt}`);
       assert(known === undefined || known.sequence < sequence, () => `command ${sequence} of a client is kept after ${known?.sequence}`);
     });
     this.add({ client, sequence, usedAt: now, revision: outcome.revision, outcome: formatOutcome(outcome) });
+    if (separatesRequests) this.#expireRequests(now);
+    const counted = (): number => this.#places.size - (separatesRequests ? this.#requests : 0);
     for (let place = this.#oldest; place !== null; place = place.newer) {
-      if (this.#places.size <= SESSIONS_MAX && place.row.usedAt >= now - SESSION_IDLE_MS_MAX) break;
+      if (counted() <= SESSIONS_MAX && place.row.usedAt >= now - SESSION_IDLE_MS_MAX) break;
       this.#unlink(place);
       this.#places.delete(place.row.client);
     }
     this.dropResults(this.#charsMax);
-    assert(this.#places.size <= SESSIONS_MAX, () => `there are ${this.#places.size} sessions`);
+    assert(counted() <= SESSIONS_MAX, () => `there are ${this.#places.size} sessions`);
     assert(this.#newest?.row.client === client, () => `the command ${sequence} of ${client} was executed, and is forgotten at once`);
+  }
+
+  #expireRequests(now: number): void {
+    while (this.#oldestRequest !== null && (this.#requests > REQUESTS_MAX || this.#oldestRequest.row.usedAt < now - REQUEST_MS_MAX)) {
+      this.delete(this.#oldestRequest.row.client);
+    }
+  }
+
+  /** Deletes a session, if it exists. */
+  delete(client: string): void {
+    const found = this.#places.get(client);
+    if (found === undefined) return;
+    this.#unlink(found);
+    this.#places.delete(client);
   }
 
   /** Length of all results. */
@@ -174,6 +209,10 @@ export class MemorySessionTable implements SessionTable {
     if (this.#newest === null) this.#oldest = place;
     else this.#newest.newer = place;
     this.#newest = place;
+    if (isRequestSession(row.client)) {
+      this.#requests++;
+      this.#oldestRequest ??= place;
+    }
     this.#chars += row.outcome?.length ?? 0;
     this.#hash = (this.#hash + sessionHash(row)) >>> 0;
   }
@@ -182,6 +221,13 @@ export class MemorySessionTable implements SessionTable {
     const { row, older, newer } = place;
     const isLinked = (older === null ? this.#oldest : older.newer) === place && (newer === null ? this.#newest : newer.older) === place;
     assert(isLinked, () => `session ${row.client} is not where its neighbours have it`);
+    if (isRequestSession(row.client)) this.#requests--;
+    if (place === this.#oldestRequest) {
+      // It only moves towards the newest, so each session is passed once.
+      let next = newer;
+      while (next !== null && !isRequestSession(next.row.client)) next = next.newer;
+      this.#oldestRequest = next;
+    }
     if (place === this.#lastWithoutResult) this.#lastWithoutResult = older;
     if (older === null) this.#oldest = newer;
     else older.newer = newer;
@@ -198,6 +244,8 @@ export class MemorySessionTable implements SessionTable {
     this.#oldest = other.#oldest;
     this.#newest = other.#newest;
     this.#lastWithoutResult = other.#lastWithoutResult;
+    this.#requests = other.#requests;
+    this.#oldestRequest = other.#oldestRequest;
     this.#chars = other.#chars;
     this.#hash = other.#hash;
   }

@@ -62,7 +62,8 @@ import {
 } from "./mvcc/transaction.ts";
 import { checkEffort, effortOf, isLight } from "./mvcc/txn-effort.ts";
 import { checkOldValues, oldValuesEffort } from "./old-values.ts";
-import { AUTHOR_RULES, FIRST_RULES, NAMESPACE_RULES, RELIEF_RULES, ROW_RULES } from "./rules.ts";
+import { applyRequest } from "./request-records.ts";
+import { AUTHOR_RULES, FIRST_RULES, NAMESPACE_RULES, RELIEF_RULES, REQUEST_RULES, ROW_RULES } from "./rules.ts";
 import { readSnapshot, readable } from "./snapshot-reader.ts";
 import { writeSnapshot } from "./snapshot-writer.ts";
 import type { SnapshotHeader, SnapshotPlace, SnapshotSource, SnapshotState, StateWriter } from "./snapshot.ts";
@@ -325,6 +326,11 @@ export class StateMachine implements StoreView {
     const { session } = command;
     if (session === undefined) return this.#applyNew(command, entry);
     try {
+      if (command.kind === "request" && this.recordsRequests) {
+        const outcome = applyRequest(command, session, this.#sessions, this);
+        this.#fitResults();
+        return outcome;
+      }
       // Check permissions first, because the stored outcome may reveal data. A command refused here is not recorded, so it can be tried
       // again with the same sequence number.
       this.#checkAuth(command);
@@ -335,7 +341,7 @@ export class StateMachine implements StoreView {
       return { ok: false, revision: this.#versions.revision, error };
     }
     const outcome = this.#applyNew(command, entry);
-    this.#sessions.keep(session, outcome, this.#clockMs);
+    this.#sessions.keep(session, outcome, this.#clockMs, this.recordsRequests);
     this.#fitResults();
     return outcome;
   }
@@ -439,6 +445,8 @@ export class StateMachine implements StoreView {
         return DONE;
       case "v2":
         return applyV2(command, this.#clockMs, this.#v2Context);
+      case "request":
+        throw errUnsupported(`the record of a request needs a session and rules ${REQUEST_RULES}`);
       case "rules": {
         const before = this.#rules;
         this.#rules = Math.max(before, command.rules);
@@ -536,6 +544,11 @@ export class StateMachine implements StoreView {
     return this.#rules;
   }
 
+  /** A state in persistent storage has no log that an earlier release could read, and every release can read the sessions that result. */
+  get recordsRequests(): boolean {
+    return this.#rules >= REQUEST_RULES || this.#options.storage !== undefined;
+  }
+
   range(request: RangeRequest, budget?: ReadBudget): RangeResult {
     this.ranges++;
     return this.#versions.range(request, budget);
@@ -543,7 +556,7 @@ export class StateMachine implements StoreView {
 
   /** Refuses commands that would keep every member busy for too long. Called by proposers. @throws QuorateError tooManyKeys, requestTooLarge */
   checkEffort(command: CommandBody & { readonly session?: CommandSession | undefined }): void {
-    if (command.kind === "namespace") this.namespace(command.name).checkEffort(command.command);
+    if (command.kind === "namespace") this.namespace(command.name).checkEffort({ ...command.command, session: command.session });
     if (command.kind !== "txn") return;
     try {
       checkEffort(command, true, this.#versions);
@@ -552,6 +565,10 @@ export class StateMachine implements StoreView {
       // A repetition is not executed, and a refusal would say that the first one had no effect.
       if (command.session === undefined || !this.#isRepeated(command.session)) throw error;
     }
+  }
+
+  recorded(session: CommandSession): Outcome | undefined {
+    return this.#sessions.repeated(session);
   }
 
   #isRepeated(session: CommandSession): boolean {

@@ -105,8 +105,11 @@ export interface SessionTable {
    * Stores the outcome of a command, and deletes expired sessions. Each session is deleted only once, so the average cost does not depend
    * on their number.
    * @param now the store's clock
+   * @param separatesRequests whether the sessions of request IDs have limits of their own, as they do since rules 6
    */
-  keep(session: CommandSession, outcome: KeptOutcome, now: number): void;
+  keep(session: CommandSession, outcome: KeptOutcome, now: number, separatesRequests?: boolean): void;
+  /** Deletes a session, if it exists. */
+  delete(client: string): void;
   /** Replaces all content with that of a snapshot. `read` must not be used afterwards. */
   adopt(read: MemorySessionTable): void;
   /** Recomputes all incremental values. O(n). @throws InvariantError */

@@ -11,6 +11,7 @@ import type { ReadBudget } from "./mvcc/read-budget.ts";
 import type { LongRange } from "./mvcc/long-range.ts";
 import type { FrozenVersions } from "./mvcc/frozen-versions.ts";
 import type { LongTxn } from "./mvcc/transaction.ts";
+import type { CommandSession, KeptOutcome } from "./sessions.ts";
 import type { V2TreeView } from "./v2-tree/v2-tree-view.ts";
 import type { WatchCount } from "./watch/watch-count.ts";
 import type { WatchOptions, Watcher } from "./watch/watcher.ts";
@@ -41,6 +42,8 @@ export interface StoreView {
   readonly clockMs: number;
   /** The rules by which commands are applied, see rules.ts. */
   readonly rules: number;
+  /** Whether the command `request` may be proposed. */
+  readonly recordsRequests?: boolean;
   /** Reads a range of keys. @param budget see `VersionStore.range` @throws QuorateError compacted, futureRevision */
   range(request: RangeRequest, budget?: ReadBudget): RangeResult;
   /**
@@ -61,6 +64,8 @@ export interface StoreView {
   effortOf?(command: CommandBody): number;
   /** All versions in a view that does not change. Compacted data is not freed until it is released. */
   freezeVersions(): FrozenVersions;
+  /** The outcome of a command, if it was executed. Checks no permission. @throws QuorateError sequencePassed, keyReused, resultNotKept */
+  recorded?(session: CommandSession): KeptOutcome | undefined;
   lease(id: LeaseId): LeaseView | undefined;
   /** When a revision was written, and by whom. @throws QuorateError compacted, futureRevision */
   origin(revision: number): RevisionOrigin;

@@ -88,6 +88,8 @@ type Grant = (need: Need, common: Common) => boolean;
 const GRANT_BYTES = 500;
 
 export class Scope {
+  /** The entries of each restriction. Tokens with the same ones have the same rights. */
+  readonly entries: readonly (readonly string[])[];
   readonly #blocks: readonly (readonly Grant[])[];
   readonly #acts: readonly Act[];
   readonly #notBefore: number;
@@ -95,6 +97,7 @@ export class Scope {
 
   /** @throws QuorateError badField for an unknown entry, because guessing what it allows would be unsafe */
   constructor({ restrictions }: Pick<VerifiedToken, "restrictions">) {
+    this.entries = restrictions.flatMap(({ allow }) => (allow === undefined ? [] : [allow]));
     this.#blocks = restrictions.flatMap(({ allow }) => (allow === undefined ? [] : [allow.map(grantOf)]));
     this.#acts = restrictions.flatMap(({ act }) => act ?? []);
     this.#notBefore = Math.max(0, ...restrictions.map(({ nbf }) => nbf ?? 0));

@@ -6,7 +6,14 @@ import { writeEtcdSnapshot } from "../../core/api/etcd-file/etcd-snapshot.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { Command, CommandBody, Result } from "../../core/store/command.ts";
 import { LEASE_TTL_SECONDS_MAX, MemoryLeaseTable } from "../../core/store/lease/lease-table.ts";
-import { MemorySessionTable, SESSIONS_MAX, SESSION_IDLE_MS_MAX } from "../../core/store/sessions.ts";
+import {
+  MemorySessionTable,
+  ONE_REQUEST,
+  REQUESTS_MAX,
+  REQUEST_MS_MAX,
+  SESSIONS_MAX,
+  SESSION_IDLE_MS_MAX,
+} from "../../core/store/sessions.ts";
 import type { StateWriter } from "../../core/store/snapshot.ts";
 import type { LeaseTable, SessionTable, StateStorage } from "../../core/store/state-storage-port.ts";
 import { type Outcome, StateMachine } from "../../core/store/state-machine.ts";
@@ -328,6 +335,21 @@ function sessionTable(setup: (charsMax?: number) => SessionTable): void {
     expect([...table.rows()].map(({ client }) => client)).toEqual(["old", "used"]);
     table.keep({ client: "new", sequence: 1 }, done, SESSION_IDLE_MS_MAX + 1);
     expect([...table.rows()].map(({ client }) => client)).toEqual(["used", "new"]);
+  });
+
+  test("sessions of request IDs have their own limits, and displace no other session", () => {
+    const table = setup();
+    const keep = (client: string, now: number): void => table.keep({ client, sequence: 1 }, done, now, true);
+    keep("own key", 0);
+    for (let n = 0; n <= REQUESTS_MAX; n++) keep(ONE_REQUEST + n, 0);
+    const has = (client: string): boolean => table.repeated({ client, sequence: 1 }) !== undefined;
+    expect(["own key", `${ONE_REQUEST}0`, `${ONE_REQUEST}1`].map(has)).toEqual([true, false, true]);
+    table.delete(`${ONE_REQUEST}1`);
+    keep("later key", 1);
+    keep(`${ONE_REQUEST}later`, 1);
+    keep("last key", REQUEST_MS_MAX + 1);
+    expect([...table.rows()].map(({ client }) => client)).toEqual(["own key", "later key", `${ONE_REQUEST}later`, "last key"]);
+    table.check();
   });
 
   test("if there are too many sessions, the least recently used one is removed", () => {

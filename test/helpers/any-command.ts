@@ -69,6 +69,7 @@ const bodies = fc.oneof(
   fc.record({ kind: fc.constant("leaseCheckpoint"), remainingMs: fc.array(fc.tuple(lease, number), { maxLength: 20 }), term: number }),
   fc.record({ kind: fc.constant("hashMark"), term: number }),
   fc.record({ kind: fc.constant("hashVerify"), index: number, hash: number, term: number }),
+  fc.record({ kind: fc.constant("request"), action: fc.constantFrom("claim", "record", "release", "refuse"), text: bytes }),
   fc.record({ kind: fc.constant("rules"), rules: fc.integer({ min: FIRST_RULES, max: RULES }) }),
   fc.record({
     kind: fc.constant("alarm"),

@@ -69,7 +69,7 @@ export function conditionsOf(headers: ConditionHeaders, key: Bytes, clockMs: () 
   return {
     compares: all.map(({ compare }) => compare),
     beside: all.flatMap(({ beside }) => beside ?? []),
-    looks: all.map(({ compare }) => rangeOp({ key: compare.key, end: compare.end })),
+    looks: all.map(({ compare }) => rangeOp({ key: compare.key, end: compare.end }, { keysOnly: true })),
     why: (results) => {
       for (const [at, { failed }] of all.entries()) {
         const result = results[at];

@@ -1,7 +1,7 @@
 /** Finds the operation for a request, authenticates the caller, checks each field, and turns errors into replies. */
 import type * as z from "zod";
-import { type Bytes, EMPTY, fromUint8Array, toUint8Array } from "../../bytes/bytes.ts";
-import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
+import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
+import { utf8Decode } from "../../bytes/utf8.ts";
 import {
   errBadField,
   errBehind,
@@ -9,13 +9,15 @@ import {
   errMethodNotAllowed,
   errNothingThere,
   errRequestTooLarge,
+  errUserEmpty,
   isQuorateError,
 } from "../../errors.ts";
 import { assert } from "../../invariant.ts";
+import { NOTES } from "../../recipes/dedup.ts";
 import { keysUnder } from "../../recipes/requests.ts";
 import type { Member } from "../../replica/member.ts";
-import { type CommandSession, ONE_COMMAND } from "../../store/sessions.ts";
-import type { Caller } from "../auth/caller.ts";
+import type { CommandSession } from "../../store/sessions.ts";
+import { type Caller, nameOf } from "../auth/caller.ts";
 import type { ApiReply, ApiRequest } from "../exchange.ts";
 import { SERIALIZABLE, readAsAsked } from "../local-reads.ts";
 import { CheckedCall } from "./checked-call.ts";
@@ -34,7 +36,12 @@ import { hasSerializable } from "./openapi.ts";
 import { BYTES, type Operation } from "./operation.ts";
 import { parsedStore, sharedStore } from "../../recipes/parsed-store.ts";
 import { problemReply } from "./problem.ts";
-import { RequestCredentials, queryOfRest } from "./request-credentials.ts";
+import { IDEMPOTENCY_KEY, commandSession, idempotencyKeyOf, isRequestId, leaseOfSession, replySession } from "./idempotency-key.ts";
+import { RepeatAwareMember } from "./repeat-aware-member.ts";
+import { type RepeatPolicy, repeatPolicyOf, repliesFromHistory } from "./repeat-policy.ts";
+import { RepeatedRequests } from "./repeated-requests.ts";
+import { wantsEvents } from "./waiting.ts";
+import { RequestCredentials } from "./request-credentials.ts";
 import { REVISION, TIME } from "./reply.ts";
 import type { V1Services } from "./services.ts";
 
@@ -46,6 +53,7 @@ export interface Entry {
   /** Fields of the path and the query that contain arbitrary bytes: see `bytesParam`. */
   readonly bytes: ReadonlySet<string>;
   readonly hasEvents: boolean;
+  readonly repeats: RepeatPolicy;
   /** Whether `?serializable` is handled here, for reads that do not have this parameter themselves. */
   readonly readsLocally: boolean;
 }
@@ -66,12 +74,14 @@ export class Dispatcher {
   /** With turns of its own, so that a write does not stand behind the long reads of others. */
   readonly #checkInTurns: ReturnType<typeof workInTurns>;
   readonly #denseBodies: DenseBodies;
+  readonly #repeatedRequests: RepeatedRequests;
   readonly #recipeOptions: MemberStoreOptions;
   /** By the first segment after `/v1`, which is never a parameter. */
   readonly #entries = new Map<string, Entry[]>();
 
   constructor(services: V1Services, operations: readonly Operation[]) {
     this.#services = services;
+    this.#repeatedRequests = new RepeatedRequests(services);
     const { maxTxnOps, minLeaseTtlSeconds, pause, turns } = services;
     this.#checkInTurns = workInTurns(new ReadTurns(services), services.monotonicMs);
     this.#denseBodies = services.denseBodies ?? new DenseBodies(services.after);
@@ -143,16 +153,54 @@ export class Dispatcher {
     return (await this.#checkInTurns(1, isDense(request.body))) ? this.#denseBodies.run(read, use) : use(await read());
   }
 
-  async #call({ operation, hasEvents }: Entry, { params, query, headers, request, member }: Head, body: unknown): Promise<ApiReply> {
-    await this.#catchUp(request);
-    const store = this.#storeFor(operation, request, member);
-    const once = await onceOf(request, this.#services);
+  async #call(entry: Entry, head: Head, body: unknown): Promise<ApiReply> {
+    await this.#catchUp(head.request);
+    const key = idempotencyKeyOf(head.request);
+    const reply = await (key === undefined
+      ? entry.operation.handle(this.#callOf(entry, head, body))
+      : this.#callOnce(entry, head, body, key));
+    return entry.hasEvents ? { ...reply, headers: { ...reply.headers, vary: "accept" } } : reply;
+  }
+
+  /** Handles a request with an idempotency key, as repeat-policy.ts says. */
+  async #callOnce(entry: Entry, head: Head, body: unknown, key: string): Promise<ApiReply> {
+    const { operation, repeats: policy, hasEvents } = entry;
+    const { request } = head;
+    const { id, wait: waitMs = 0, hold } = head.query as { readonly id?: string; readonly wait?: number; readonly hold?: string };
+    // What a stream acquires belongs to its connection, so each delivery needs its own.
+    const isStream = hold !== undefined || (hasEvents && wantsEvents(request));
+    if (policy === "none" || isStream) return operation.handle(this.#callOf(entry, head, body));
+    const caller = await callerOf(request, this.#services);
+    const { auth, recordsRequests = false } = this.#services.member.store;
+    if (policy !== "command" && auth.enabled && nameOf(caller) === "") throw errUserEmpty(); // a claim is a write
+    // Until an upgrade is complete, request IDs need notes too.
+    const usesNote = (): boolean => !isRequestId(key) || (!recordsRequests && auth.permits(nameOf(caller), "write", keysUnder(NOTES)));
+    if (policy === "command" || (policy === "note" && usesNote())) {
+      const call = this.#callOf(entry, head, body, await commandSession(request, caller, key));
+      if (!repliesFromHistory(operation)) return operation.handle(call);
+      return this.#repeatedRequests.handle({
+        session: await replySession(request, caller, key),
+        policy: "reply",
+        waitMs,
+        call,
+        run: async () => operation.handle(call),
+      });
+    }
+    const session = await replySession(request, caller, key);
+    const query = policy === "acquire" ? { ...head.query, id: id ?? leaseOfSession(session) } : head.query;
+    const call = this.#callOf(entry, { ...head, query, headers: { ...head.headers, [IDEMPOTENCY_KEY]: undefined } }, body);
+    return this.#repeatedRequests.handle({ session, policy, waitMs, call, run: async () => operation.handle(call) });
+  }
+
+  #callOf({ operation, repeats }: Entry, head: Head, body: unknown, once?: CommandSession): CheckedCall {
+    const { params, query, headers, request } = head;
     const services = this.#services;
+    const writer = operation.method === "GET" ? head.member : new RepeatAwareMember(head.member, services.member, repeats !== "command");
+    const store = this.#storeFor(operation, request, writer);
+    // Requests for recipes share work if they have the same member.
+    const member = repeats === "command" ? writer : head.member;
     const context = { store: WRAPPERS[operation.tag]?.(store, services.host) ?? store, host: services.host };
-    const reply = await operation.handle(
-      new CheckedCall({ params, query, headers, body, request, member, store, once, context, services }),
-    );
-    return hasEvents ? { ...reply, headers: { ...reply.headers, vary: "accept" } } : reply;
+    return new CheckedCall({ params, query, headers, body, request, member, store, once, context, services });
   }
 
   *#longBodyOf({ body: schema, inSteps }: Operation, { body }: ApiRequest): Sliced<unknown> {
@@ -208,37 +256,15 @@ const WRAPPERS: Readonly<Record<string, typeof parsedStore>> = {
   registrations: parsedStore,
   config: sharedStore,
 };
-const IDEMPOTENCY_KEY_MAX = 256;
 /**
  * Maximum number of operations in a transaction of a recipe. The limit for clients protects against requests of any size, while a recipe only
  * writes as much as its request allows: three operations for each of a hundred messages.
  */
 const RECIPE_OPS_MAX = 512;
 
-/**
- * The session of a single command, derived from the idempotency key and the user. The store keeps its result for an hour, and refuses a
- * different request with the same key. Hashing keeps the name of the session within its limits, whatever key the client chooses.
- */
-async function onceOf(request: ApiRequest, services: V1Services): Promise<CommandSession | undefined> {
-  const key = request.header("idempotency-key");
-  if (key === undefined) return undefined;
-  if (key.length < 1 || key.length > IDEMPOTENCY_KEY_MAX) {
-    throw errBadField("idempotency-key", `idempotency-key: must have 1 to ${IDEMPOTENCY_KEY_MAX} characters; it has ${key.length}`);
-  }
-  return sessionOf(request, services, key);
-}
-
-/** Like `onceOf`, for a key that the request has elsewhere. */
+/** Like `Call.once`, for a key that the request has elsewhere. */
 export async function sessionOf(request: ApiRequest, services: V1Services, key: string): Promise<CommandSession> {
-  const { user } = await callerOf(request, services);
-  const name = await sha256(utf8Encode([user ?? "", key].join("\n")));
-  const asked = await sha256([request.method, request.path, queryOfRest(request.query), request.body].join("\n") as Bytes);
-  const [a, b, c, d, e, f] = [...asked].map((byte) => byte.charCodeAt(0)) as [number, number, number, number, number, number];
-  return { client: ONE_COMMAND + btoa(name), sequence: 1 + ((((a * 256 + b) * 256 + c) * 256 + d) * 256 + e) * 256 + f };
-}
-
-async function sha256(bytes: Bytes): Promise<Bytes> {
-  return fromUint8Array(new Uint8Array(await crypto.subtle.digest("SHA-256", toUint8Array(bytes))));
+  return commandSession(request, await callerOf(request, services), key);
 }
 
 /** The user of a request, for operations that check more than access to keys. @throws QuorateError invalidAuthToken, userEmpty */
@@ -289,6 +315,7 @@ function makeEntry(operation: Operation): Entry {
     operation,
     segments: segmentsOf(operation.path),
     bytes: new Set(fields.filter(([, field]) => (field as z.ZodType).meta()?.["bytes"] === true).map(([name]) => name)),
+    repeats: repeatPolicyOf(operation),
     readsLocally: hasSerializable(operation),
     hasEvents: Object.values(operation.replies).some(({ events }) => events !== undefined),
   };

@@ -4,6 +4,7 @@
  */
 import { EMPTY } from "../../bytes/bytes.ts";
 import type { AsOf } from "../../recipes/client-port.ts";
+import { checksNote } from "../../recipes/dedup.ts";
 import { txnOf } from "../../recipes/requests.ts";
 import type { Member } from "../../replica/member.ts";
 import type { TxnRequest, TxnResult } from "../../store/command.ts";
@@ -25,7 +26,11 @@ export class GuardedStore extends MemberStore {
     if (isReadOnly(request)) return super.txn(request, options);
     const { compares, looks, why } = this.#conditions;
     const { succeeded, responses, revision } = await super.txn(txnOf(compares, [{ op: "txn", ...request }], looks), options);
-    if (!succeeded) throw why(responses);
-    return { ...(responses[0] as TxnResult), revision };
+    if (succeeded) return { ...(responses[0] as TxnResult), revision };
+    // An earlier delivery may have written while the guard was held. The recipe then finds its note.
+    const lookup = txnOf(request.compare.filter(checksNote), [], request.failure);
+    const found = lookup.compare.length > 0 && isReadOnly(lookup) ? await super.txn(lookup, options) : undefined;
+    if (found?.succeeded === false) return found;
+    throw why(responses);
   }
 }

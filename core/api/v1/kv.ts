@@ -2,17 +2,19 @@
 import * as z from "zod";
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { utf8Decode } from "../../bytes/utf8.ts";
-import { errBadField, errKeyAbsent, isQuorateError } from "../../errors.ts";
+import { errBadField, errKeyAbsent, isQuorateError, isReason } from "../../errors.ts";
 import { deleteOp, keysUnder, oneKey, putOp, readOf, txnOf } from "../../recipes/requests.ts";
 import { randomLease } from "../../recipes/session.ts";
 import { type KeyValue, type LeaseId, NO_LEASE, type Operation as StoreOperation } from "../../store/command.ts";
-import { ownLeaseId } from "../../store/lease/shared-lease-ids.ts";
-import { type CommandSession, ONE_COMMAND } from "../../store/sessions.ts";
+import { isStoreFull } from "../../replica/capacity.ts";
+import type { CommandSession } from "../../store/sessions.ts";
 import { mayHaveHappened } from "../error-table.ts";
 import type { ApiReply } from "../exchange.ts";
 import { conditionHeaders, conditionsOf, idempotencyKey, matcherOf } from "./conditions.ts";
 import { contentTypeField, durationField, flagParam, keyParam, leaseParam, revisionParam, waitParam } from "./fields.ts";
 import { BYTES, type Call, type Operation, operation } from "./operation.ts";
+import { leaseOfSession } from "./idempotency-key.ts";
+import { settleRefusal } from "./repeat-aware-member.ts";
 import { bytes, empty, etagOf, json } from "./reply.ts";
 import { within } from "./waiting.ts";
 import { bytesOut, bytesToJson, keyValueOut, keyValueToJson } from "./wire.ts";
@@ -214,51 +216,70 @@ const put = operation({
     200: { description: "The value is written.", schema: putOut, headers: { ETag: "Revision of the write." } },
     201: { description: "The value is written, and the key is new.", schema: putOut },
   },
-  handle: async ({ params: { key }, query, headers, body, store, once, context }) => {
+  handle: async (call) => {
+    const { params, query, headers, body, store, once, context, services } = call;
+    const { key } = params;
     checkKey(key);
     const conditions = conditionsOf(headers, key, context.host.clockMs);
-    const own = await leaseFor(query, once, context);
+    const own = await leaseFor(query, call);
     const lease = own?.id ?? query.lease ?? NO_LEASE;
+    const written = (revision: number, created: boolean): ApiReply => {
+      const extra = lease === NO_LEASE ? {} : { lease, ...(own === null ? {} : { ttl: own.ttl }) };
+      return json(created ? 201 : 200, { key: bytesToJson(key), revision, created, ...extra }, revision, { etag: etagOf(revision) });
+    };
     try {
       const writing = [{ ...putOp(key, body, lease), prevKv: true, ...typeOf(headers) } as StoreOperation, ...conditions.beside];
       const result = await store.txn(txnOf(conditions.compares, writing, conditions.looks), { session: once, keepsPrevious: true });
       if (!result.succeeded) throw conditions.why(result.responses);
       const [first] = result.responses;
-      const created = first?.op === "put" && first.prev === null;
-      const { revision } = result;
-      const extra = lease === NO_LEASE ? {} : { lease, ...(own === null ? {} : { ttl: own.ttl }) };
-      return json(created ? 201 : 200, { key: bytesToJson(key), revision, created, ...extra }, revision, { etag: etagOf(revision) });
+      return written(result.revision, first?.op === "put" && first.prev === null);
     } catch (error) {
+      if (isReason(error, "resultNotKept") && (own !== null || conditions.compares.length === 0)) {
+        // The result contains the previous value, which may be large. The key itself shows that the write has happened.
+        const [kv] = services.member.store.range(readOf(oneKey(key))).kvs;
+        const isWritten = kv !== undefined && kv.modRevision === error.details["revision"] && kv.lease === lease && kv.value === body;
+        if (isWritten) return written(kv.modRevision, kv.version === 1);
+      }
       // Revokes the unused lease; if that fails, it expires. If the outcome of the write is unknown, the key may be attached to the lease
-      // and would be deleted with it.
-      if (own !== null && isQuorateError(error) && !mayHaveHappened(error)) await store.revoke(own.id).catch(() => undefined);
+      // and would be deleted with it. The same goes for a lease that another delivery of the request has used, or may still use.
+      const isUnused = once === undefined ? isQuorateError(error) && !mayHaveHappened(error) : stateOf(once, services) === "refused";
+      if (own !== null && isUnused) await store.revoke(own.id).catch(() => undefined);
       throw error;
     }
   },
 });
 
+/** What this member knows about the write of a session. `refused` is final: no delivery of the request will ever write. */
+function stateOf(once: CommandSession, { member }: Call["services"]): "new" | "refused" | "executed" {
+  try {
+    const outcome = member.store.recorded?.(once);
+    if (outcome === undefined) return "new";
+    return outcome.ok && outcome.result.op === "txn" && outcome.result.succeeded ? "executed" : "refused";
+  } catch (error) {
+    if (!isQuorateError(error)) throw error;
+    return error.reason === "keyReused" ? "refused" : "executed";
+  }
+}
+
 /** Creates the lease for `ttl`. @returns null without a `ttl` */
 async function leaseFor(
   { ttl, lease }: { ttl?: number | undefined; lease?: LeaseId | undefined },
-  once: Call["once"],
-  context: Call["context"],
+  { once, context, services }: Pick<Call, "once" | "context" | "services">,
 ): Promise<{ id: LeaseId; ttl: number } | null> {
   if (ttl === undefined) return null;
   if (lease !== undefined) throw errBadField("ttl", "ttl: must not be combined with lease");
   const seconds = Math.ceil(ttl / 1_000);
   if (seconds < 1) throw errBadField("ttl", "ttl: must be at least 1s");
   // A repeated request must use the same lease.
-  const id = once === undefined ? randomLease(context) : leaseOfOnce(once);
-  await context.store.grant(id, seconds);
+  const id = once === undefined ? randomLease(context) : leaseOfSession(once);
+  try {
+    // Granting it again would extend the life of the key.
+    if (once === undefined || stateOf(once, services) === "new") await context.store.grant(id, seconds);
+  } catch (error) {
+    if (once === undefined || !isStoreFull(error)) throw error;
+    await settleRefusal(error, services.member, once);
+  }
   return { id, ttl: seconds };
-}
-
-/** A lease ID of 63 bits from the digests in the session, so that another request gets another lease. */
-function leaseOfOnce({ client, sequence }: CommandSession): LeaseId {
-  const digest = atob(client.slice(ONE_COMMAND.length));
-  let id = 0n;
-  for (let at = 0; at < 8; at++) id = (id << 8n) | BigInt(digest.charCodeAt(at));
-  return ownLeaseId(BigInt.asUintN(63, id ^ BigInt(sequence)) || 1n);
 }
 
 const append = operation({

@@ -5,6 +5,8 @@ import { SERIALIZABLE } from "../local-reads.ts";
 import { flagParam } from "./fields.ts";
 import { BYTES, type Operation, type ReplyDoc } from "./operation.ts";
 import { PROBLEM_TYPE, problemSchema } from "./problem.ts";
+import { IDEMPOTENCY_KEY } from "./idempotency-key.ts";
+import { repeatPolicyOf } from "./repeat-policy.ts";
 
 type Json = Record<string, unknown>;
 
@@ -43,6 +45,10 @@ const COMMON = z.object({
   [SERIALIZABLE]: flagParam.describe("This member answers at once, from data that can be slightly out of date. It needs no quorum."),
 });
 
+const RECORDED = z.object({
+  [IDEMPOTENCY_KEY]: z.string().optional().describe("For an hour, the same request with the same key has no second effect."),
+});
+
 function operationOf(operation: Operation, shared: Json): Json {
   const { method, path, tag, summary, description, params, query, headers, body, replies } = operation;
   const id = operationIdOf(method, path);
@@ -51,6 +57,7 @@ function operationOf(operation: Operation, shared: Json): Json {
     ...fieldsOf(query, "query", id, shared),
     ...(hasSerializable(operation) ? fieldsOf(COMMON, "query", id, shared) : []),
     ...fieldsOf(headers, "header", id, shared),
+    ...(["reply", "acquire"].includes(repeatPolicyOf(operation)) ? fieldsOf(RECORDED, "header", id, shared) : []),
   ];
   return {
     operationId: id,

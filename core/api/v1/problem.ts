@@ -68,7 +68,8 @@ export function problemOf(error: QuorateError): Problem {
     code: snakeCase(reason),
     ...(typeof field === "string" ? { field } : {}),
     // A client that half-closes its connection reads this, and its write may be on its way.
-    outcome: mayHaveHappened(error) || reason === "waitCanceled" ? "unknown" : "none",
+    // A result that was not kept may have been a success or a refusal.
+    outcome: mayHaveHappened(error) || reason === "waitCanceled" || reason === "resultNotKept" ? "unknown" : "none",
     ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
   } as const;
   // The standard fields come first for readers, and again last, so that no detail can overwrite them.

@@ -1,0 +1,174 @@
+/**
+ * Makes a request of several commands take effect once, however often and wherever it is delivered. The first delivery claims the session of
+ * the request, runs the handler, and records the reply. Any other one finds the claim, and waits for that reply.
+ *
+ * The records are in the session table (core/store/request-records.ts). They need no permission, wake no watcher, and depend neither on
+ * history nor on the space quota. The effect and the record are separate log entries: repeat-policy.ts says what happens if a member stops
+ * between them.
+ */
+import { type Bytes, EMPTY, ascii } from "../../bytes/bytes.ts";
+import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
+import { errSessionLost, errTimeout, isQuorateError, isReason } from "../../errors.ts";
+import { isPassing } from "../../recipes/repeat.ts";
+import { oneKey, readOf, txnOf } from "../../recipes/requests.ts";
+import { isStoreFull } from "../../replica/capacity.ts";
+import type { RequestResult } from "../../store/command.ts";
+import { type CommandSession, formatOutcome, isRequestSession } from "../../store/sessions.ts";
+import type { ApiReply } from "../exchange.ts";
+import { problemOf, problemReply } from "./problem.ts";
+import type { RepeatPolicy } from "./repeat-policy.ts";
+import type { V1Services } from "./services.ts";
+
+/** One delivery of a request. */
+export interface Delivery {
+  readonly session: CommandSession;
+  readonly policy: Extract<RepeatPolicy, "note" | "reply" | "acquire">;
+  /** How long the handler may wait for other clients. */
+  readonly waitMs: number;
+  /** Its signal ends the wait for another delivery. */
+  readonly call: { readonly signal: AbortSignal };
+  readonly run: () => Promise<ApiReply>;
+}
+
+type RecordedReply = Pick<ApiReply, "status" | "headers"> & { readonly body: Bytes };
+
+/** How long a repeat waits for the reply, besides `waitMs`. Shorter than the default timeout of the client. */
+const REPLY_WAIT_MS = 4_000;
+/** How often it checks that the member with the claim still runs. */
+const LIVENESS_MS = 1_000;
+const POLL_MS_MIN = 2;
+const POLL_MS_MAX = 100;
+
+/** Handles the requests of one store that have a recorded reply. */
+export class RepeatedRequests {
+  readonly #services: V1Services;
+  /** Sessions that this member has claimed and not finished. */
+  readonly #running = new Set<string>();
+
+  constructor(services: V1Services) {
+    this.#services = services;
+  }
+
+  /** Runs the handler, or returns the reply of the delivery that did. @throws QuorateError timeout if that outcome is unknown */
+  async handle(delivery: Delivery): Promise<ApiReply> {
+    if (this.#services.member.store.recordsRequests !== true) return this.#runUnrecorded(delivery);
+    for (;;) {
+      let record = await this.#claim(delivery.session);
+      if (record === undefined) return delivery.run();
+      if (record.state === "accepted") return this.#runAndRecord(delivery);
+      if (record.state === "running") record = await this.#awaitReply(delivery, record);
+      if (record === undefined) continue; // released without an effect
+      if (record.state === "finished") return this.#replay(delivery, JSON.parse(record.text) as RecordedReply);
+      if (delivery.policy === "note") throw errTimeout();
+      return this.#runAndRecord(delivery);
+    }
+  }
+
+  /** Until an upgrade is complete, no reply can be recorded. A repeat that would double an effect is only detected. */
+  async #runUnrecorded({ session, policy, run }: Delivery): Promise<ApiReply> {
+    if (policy !== "note") return run();
+    const { member, randomBytes } = this.#services;
+    // The store accepts only the first sequence number of the session.
+    const sequence = 1 + randomBytes(6).reduce((number, byte) => number * 256 + byte, 0);
+    try {
+      await member.propose({ kind: "txn", ...txnOf([], []) }, { session: { ...session, sequence } });
+    } catch (error) {
+      throw isReason(error, "keyReused") ? errTimeout() : error;
+    }
+    return run();
+  }
+
+  /** @returns undefined if the request is new, but a disk is too full for a claim. What frees space has to work all the same */
+  async #claim(session: CommandSession): Promise<RequestResult | undefined> {
+    const { member } = this.#services;
+    try {
+      return (await member.propose({ kind: "request", action: "claim", text: ascii(member.memberId) }, { session }))
+        .result as RequestResult;
+    } catch (error) {
+      if (!isStoreFull(error)) throw error;
+      await member.readBarrier();
+      return this.#recordOf(session);
+    }
+  }
+
+  /** @throws QuorateError keyReused, resultNotKept */
+  #recordOf(session: CommandSession): RequestResult | undefined {
+    const outcome = this.#services.member.store.recorded?.(session);
+    return outcome?.ok === true && outcome.result.op === "request" ? outcome.result : undefined;
+  }
+
+  /** @returns the record once it has changed; the claim if there is no point in waiting longer */
+  async #awaitReply({ session, policy, waitMs, call }: Delivery, claim: RequestResult): Promise<RequestResult | undefined> {
+    if (policy === "acquire" && waitMs > 0) return claim; // both wait for the same lease
+    const { host } = this.#services;
+    const startMs = host.monotonicMs();
+    for (let pollMs = POLL_MS_MIN, checkedMs = startMs; ; pollMs = Math.min(2 * pollMs, POLL_MS_MAX)) {
+      await host.sleep(pollMs, call.signal);
+      let isOver = host.monotonicMs() - startMs >= waitMs + REPLY_WAIT_MS;
+      if (!isOver && host.monotonicMs() - checkedMs >= LIVENESS_MS) {
+        isOver = !(await this.#mayBeRunning(session, claim.text));
+        checkedMs = host.monotonicMs();
+      }
+      if (isOver) await this.#services.member.readBarrier(); // it may be this member that is behind
+      const record = this.#recordOf(session);
+      if (isOver || record?.state !== "running") return record;
+    }
+  }
+
+  async #mayBeRunning({ client }: CommandSession, memberId: string): Promise<boolean> {
+    const { member, factsOf } = this.#services;
+    return memberId === member.memberId ? this.#running.has(client) : (await factsOf?.(memberId)) !== undefined;
+  }
+
+  async #replay({ policy, run }: Delivery, reply: RecordedReply): Promise<ApiReply> {
+    if (policy !== "acquire" || reply.status >= 300) return reply;
+    // The recorded reply would promise a full TTL, and acquiring anew would create a holder that nobody releases.
+    const { store } = this.#services.member;
+    const { lease, key } = JSON.parse(utf8Decode(reply.body)) as { readonly lease: string; readonly key?: string };
+    const lasts = key === undefined ? store.lease(lease) !== undefined : store.range(readOf(oneKey(utf8Encode(key)))).count > 0;
+    if (!lasts) throw errSessionLost("the request was carried out before, and what it acquired has been released or has expired");
+    return run();
+  }
+
+  async #runAndRecord({ session, policy, run }: Delivery): Promise<ApiReply> {
+    this.#running.add(session.client);
+    // Unless it is certain that nothing has happened, the claim of a `note` operation stays.
+    let mayRunAgain = policy !== "note";
+    let final: ApiReply | undefined;
+    try {
+      return (final = await run());
+    } catch (error) {
+      if (isQuorateError(error) && problemOf(error).outcome === "none") {
+        mayRunAgain = true;
+        // The client retries these with the same request ID. With a key of its own, it may try again after any refusal.
+        const isRetried = isPassing(error) || error.code === "unauthenticated" || isReason(error, "authOldRevision");
+        if (!isRetried && isRequestSession(session.client)) final = problemReply(error);
+      }
+      throw error;
+    } finally {
+      void this.#finish(session, final && textOf(final), mayRunAgain);
+    }
+  }
+
+  /** Records the reply, or releases the claim. The caller does not wait for this, because repeats do. Never rejects. */
+  async #finish(session: CommandSession, text: Bytes | undefined, mayRunAgain: boolean): Promise<void> {
+    const { member, onInternalError } = this.#services;
+    try {
+      if (this.#recordOf(session)?.state === "finished") return; // by a delivery that has taken over
+      if (text !== undefined) await member.propose({ kind: "request", action: "record", text }, { session });
+      else if (mayRunAgain) await member.propose({ kind: "request", action: "release", text: EMPTY }, { session });
+    } catch (error) {
+      // The claim stays, as if this member had stopped.
+      if (!isQuorateError(error)) onInternalError(error);
+    } finally {
+      this.#running.delete(session.client);
+    }
+  }
+}
+
+/** @returns undefined if the reply is too large for the session table */
+function textOf({ status, headers, body }: ApiReply): Bytes | undefined {
+  if (typeof body !== "string") return undefined;
+  const text = JSON.stringify({ status, headers, body } satisfies RecordedReply) as Bytes;
+  return formatOutcome({ ok: true, revision: 0, result: { op: "request", state: "finished", text } }) === null ? undefined : text;
+}
