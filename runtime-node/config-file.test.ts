@@ -210,3 +210,13 @@ describe("quorate serve", () => {
     }
   });
 });
+
+test("a settings file can have aliases and merge keys", () => {
+  const text = [
+    "name: &name a",
+    "initial-cluster-token: *name",
+    "client-transport-security: &tls { cert-file: a.pem, key-file: a.key }",
+    "peer-transport-security: { <<: *tls, cert-file: b.pem }",
+  ].join("\n");
+  expect(settingsOf(text)).toMatchObject({ "initial-cluster-token": "a", "peer-cert-file": "b.pem", "peer-key-file": "a.key" });
+});

@@ -11,6 +11,7 @@ import { isMet, presentName, whyNotTaken } from "./etcd-flags.ts";
 import { decodeText } from "./saved-text.ts";
 import { SETTING_NAMES, type SettingName, isDuration, isNested } from "./settings.ts";
 import { adviceAt, problemIn } from "./yaml-advice.ts";
+import { expandAliases } from "./yaml-aliases.ts";
 
 /** etcd's sections, with the prefix of the flags that their names stand for. */
 const SECTIONS: Readonly<Record<string, string>> = { "client-transport-security": "", "peer-transport-security": "peer-" };
@@ -95,7 +96,8 @@ export function parseConfig(text: string, path: string): FileSettings {
       }
     }
   };
-  if (!isNothing(document.contents)) take(document.contents, "", false);
+  const [contents] = expandAliases([document], (offset, why) => new ConfigError(problemAt(offset, why)));
+  if (!isNothing(contents)) take(contents, "", false);
   if (problems.length > 0) throw new ConfigError(problems.join("\n"));
   if (unset.length > 0) return { values, places, warnings: [`${path} has no value for ${unset.join(", ")}: the defaults apply`] };
   return { values, places, warnings: places.size === 0 ? [`${path} has no settings, only comments: the defaults apply`] : [] };

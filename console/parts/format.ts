@@ -33,7 +33,7 @@ export function spacedJson(text: string): string {
 export async function jsonOf(text: string): Promise<string> {
   if (isJson(text)) return text;
   const { parse } = await import("yaml");
-  const value: unknown = parse(text, { intAsBigInt: true });
+  const value: unknown = parse(text, { intAsBigInt: true, merge: true });
   const json = JSON.stringify(value ?? null, (_, part: unknown) => (typeof part === "bigint" ? `${DIGITS}${part}` : part));
   return json.replace(new RegExp(`"${DIGITS}(-?\\d+)"`, "g"), "$1");
 }
@@ -43,8 +43,15 @@ const DIGITS = "\ue000int:";
 
 /** Converts JSON to YAML. */
 export async function asYaml(json: string): Promise<string> {
-  const { parse, stringify } = await import("yaml");
-  return stringify(parse(json, { intAsBigInt: true }), { lineWidth: 0 });
+  const { Document, parse, visit } = await import("yaml");
+  const document = new Document(parse(json, { intAsBigInt: true }));
+  visit(document, {
+    Scalar: (_, node) => {
+      // Without quotes, it would be read back as a merge key.
+      if (node.value === "<<") node.type = "QUOTE_DOUBLE";
+    },
+  });
+  return document.toString({ lineWidth: 0 });
 }
 
 export function isJson(text: string): boolean {

@@ -107,7 +107,8 @@ describe("a file of names and values", () => {
     ['{"a": 1,\n"a": 2}', "it, line 2: Map keys must be unique"],
     ["a: 1\nb:2", "it, line 2: "],
     ["a: 1\n? [b]\n: 2", "it, line 2: expected a name that is not empty"],
-    ["a: &x {b: 1}\nc:\n  <<: *x", "it, line 3: merge keys (<<) are not supported"],
+    ["a: &x 1\nc:\n  <<: *x", "it, line 3: a merge key (<<) needs a mapping"],
+    ["a: &x\n  <<: *x", "it, line 2: its aliases stand for too many values"],
     ["a: !secret x", "it, line 1: Unresolved tag"],
     ['["a", 1]', "it, line 1: expected names with values, such as color: blue"],
     ["a:\u00a0b\nc: 1", "it has a no-break space (U+00A0)"],
@@ -131,5 +132,19 @@ describe("a file of names and values", () => {
     await expect(read(`a0: &a0 x\n${maps.join("\n")}`)).rejects.toThrow("its aliases stand for too many values");
     const lists = levels.map((n) => `a${n}: &a${n} [${nine(`*a${n - 1}`)}]`);
     await expect(read(`a0: &a0 x\n${lists.join("\n")}`)).rejects.toThrow("its aliases stand for too many values");
+  });
+});
+
+test.each(["", "%YAML 1.1\n---\n"])("merge keys yield to own keys and to earlier mappings, after %j", async (head) => {
+  const text = `${head}a: &a {p: 1.10, q: 1}\nb: &b {<<: *a, q: 2}\nc: {p: 3, <<: [*b, *a]}\nd: [{<<: *b}]\n"<<": text`;
+  expect(await read(text, { format: "yaml" })).toEqual({
+    "a/p": "1.10",
+    "a/q": "1",
+    "b/p": "1.10",
+    "b/q": "2",
+    "c/p": "3",
+    "c/q": "2",
+    d: '[{"p":1.10,"q":2}]',
+    "<<": "text",
   });
 });

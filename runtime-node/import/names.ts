@@ -3,15 +3,13 @@
  * all of it is checked before the first key is returned.
  */
 import { parseEnv } from "node:util";
-import { type Alias, type Document, LineCounter, type Node, isAlias, isMap, isScalar, isSeq, parseAllDocuments } from "yaml";
+import { type Document, LineCounter, type Node, isMap, isScalar, isSeq, parseAllDocuments } from "yaml";
 import { CommandError, EXIT } from "../commands/exit-codes.ts";
 import { lookAlikeIn } from "../look-alikes.ts";
 import { adviceAt, problemIn } from "../yaml-advice.ts";
+import { expandAliases } from "../yaml-aliases.ts";
 import type { InputFile } from "./input-file.ts";
 import type { Source } from "./source.ts";
-
-/** An alias can stand for a part that has many aliases itself, so a short file can describe endless keys. */
-const ALIASES_MAX = 1_000;
 
 /** Keys with their values, and the lines in which they are, to name both of two that collide. */
 class Found {
@@ -52,35 +50,27 @@ export function readYaml(file: InputFile, separator: string): Source {
   const found = new Found(file);
   const lineOf = (node: unknown): number => lines.linePos((node as Node | null)?.range?.[0] ?? 0).line;
   const documents = parseAllDocuments(text, { lineCounter: lines, prettyErrors: false });
-  let left = ALIASES_MAX;
   for (const document of documents as Document[]) {
     const problem = document.errors[0] ?? document.warnings[0];
     if (problem !== undefined) {
       const { line } = lines.linePos(problem.pos[0]);
       throw found.refuse(line, problemIn(text, line, problem));
     }
-    const resolve = (alias: Alias): unknown => {
-      if (--left < 0) throw found.refuse(lineOf(alias), "its aliases stand for too many values");
-      const meant = alias.resolve(document);
-      if (meant === undefined) throw found.refuse(lineOf(alias), `there is no &${alias.source}, for which *${alias.source} stands`);
-      return meant;
-    };
-    const take = (written: unknown, path: string, line: number): void => {
-      const node = isAlias(written) ? resolve(written) : written;
-      if (isMap(node) && node.items.length > 0) {
-        for (const { key, value } of node.items) {
-          const name = nameOf(key);
-          const at = lineOf(key);
-          if (name === "") throw found.refuse(at, "expected a name that is not empty");
-          if (name === "<<") throw found.refuse(at, "merge keys (<<) are not supported: write the values out");
-          take(value, path === "" ? name : `${path}${separator}${name}`, at);
-        }
-      } else if (path !== "") found.add(path, valueOf(node, resolve), line);
-      else if (node !== null && !(isScalar(node) && node.value === null) && !isMap(node))
-        throw found.refuse(lineOf(node), `expected names with values, such as color: blue${adviceFor(text, lineOf(node))}`);
-    };
-    take(document.contents, "", 1);
   }
+  const take = (node: unknown, path: string, line: number): void => {
+    if (isMap(node) && node.items.length > 0) {
+      for (const { key, value } of node.items) {
+        const name = nameOf(key);
+        const at = lineOf(key);
+        if (name === "") throw found.refuse(at, "expected a name that is not empty");
+        take(value, path === "" ? name : `${path}${separator}${name}`, at);
+      }
+    } else if (path !== "") found.add(path, valueOf(node), line);
+    else if (node !== null && !(isScalar(node) && node.value === null) && !isMap(node))
+      throw found.refuse(lineOf(node), `expected names with values, such as color: blue${adviceFor(text, lineOf(node))}`);
+  };
+  const refuse = (offset: number, why: string): Error => found.refuse(lines.linePos(offset).line, why);
+  for (const contents of expandAliases(documents, refuse)) take(contents, "", 1);
   return found.source();
 }
 
@@ -89,9 +79,9 @@ function adviceFor(text: string, line: number): string {
   return advice === undefined ? "" : ` (${advice})`;
 }
 
-/** The value of a key: the text of a single value, and the JSON of a list or an empty object. @param resolve returns what an alias stands for */
-function valueOf(node: unknown, resolve: (alias: Alias) => unknown): string | Uint8Array {
-  if (isMap(node) || isSeq(node)) return jsonOf(node, resolve);
+/** The value of a key: the text of a single value, and the JSON of a list or an empty object. */
+function valueOf(node: unknown): string | Uint8Array {
+  if (isMap(node) || isSeq(node)) return jsonOf(node);
   if (!isScalar(node) || node.value === null) return "";
   const { value } = node;
   return typeof value === "string" || value instanceof Uint8Array ? value : (node.source ?? String(value));
@@ -101,10 +91,9 @@ function valueOf(node: unknown, resolve: (alias: Alias) => unknown): string | Ui
 const JSON_NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d+)?$/;
 
 /** Writes a part of a document as JSON, with all digits of its numbers. */
-function jsonOf(written: unknown, resolve: (alias: Alias) => unknown): string {
-  const node = isAlias(written) ? resolve(written) : written;
-  if (isSeq(node)) return `[${node.items.map((item) => jsonOf(item, resolve)).join()}]`;
-  if (isMap(node)) return `{${node.items.map(({ key, value }) => `${JSON.stringify(nameOf(key))}:${jsonOf(value, resolve)}`).join()}}`;
+function jsonOf(node: unknown): string {
+  if (isSeq(node)) return `[${node.items.map((item) => jsonOf(item)).join()}]`;
+  if (isMap(node)) return `{${node.items.map(({ key, value }) => `${JSON.stringify(nameOf(key))}:${jsonOf(value)}`).join()}}`;
   if (!isScalar(node)) return "null";
   const { value, source = "" } = node;
   if (value instanceof Uint8Array) return JSON.stringify(Buffer.from(value).toString("base64"));
