@@ -5,6 +5,7 @@
 import { type Bytes, fromUint8Array, toUint8Array } from "../core/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../core/bytes/utf8.ts";
 import { errBadValue } from "../core/errors.ts";
+import { inputForUpdate } from "./schema-update.ts";
 
 /** Encodes and decodes the values of one type. */
 export interface Codec<T, In = T> {
@@ -12,6 +13,8 @@ export interface Codec<T, In = T> {
   encode(value: In): Bytes | Promise<Bytes>;
   /** @throws QuorateError `badValue` */
   decode(value: Bytes): T | Promise<T>;
+  /** Encodes the result of `update`, which was derived from the decoded `stored`. Default: `encode`. */
+  encodeUpdate?(value: In, stored: Bytes): Bytes | Promise<Bytes>;
 }
 
 /** A codec that returns at once, so that its bytes can be passed to any recipe that takes bytes. */
@@ -47,23 +50,38 @@ export const text: SyncCodec<string> = {
 export const bytes: SyncCodec<Uint8Array> = {
   encode: (value) => {
     if (!ArrayBuffer.isView(value)) throw errBadValue("the value is not an array of bytes");
-    return fromUint8Array(value);
+    // JavaScript callers can pass any view, whose elements need not be bytes.
+    return fromUint8Array(new Uint8Array(value.buffer, value.byteOffset, value.byteLength));
   },
   decode: toUint8Array,
 };
 
 /** JSON values, without validation. */
 export function json<T = unknown>(): SyncCodec<T>;
-/** JSON values with a schema, which checks what is written and read. A read returns the output of the schema. */
+/**
+ * JSON values with a schema, which checks what is written and read. A read returns the output of the schema. A write is refused unless its
+ * JSON form matches too: a `Date` is stored as a string, so it needs a schema that accepts one, such as `z.coerce.date()`.
+ */
 export function json<In, Out>(schema: StandardSchema<In, Out>): Codec<Out, In>;
 export function json(schema?: StandardSchema): Codec<unknown> {
   if (schema === undefined) return { encode: writeJson, decode: readJson };
   return {
     encode: async (value) => {
       await checked(schema, value);
-      return writeJson(value);
+      const written = jsonText(value);
+      await checked(schema, JSON.parse(written), "the value could not be read back, because its JSON form");
+      return utf8Encode(written);
     },
     decode: async (value) => checked(schema, readJson(value)),
+    async encodeUpdate(value, stored) {
+      return this.encode(
+        await inputForUpdate(
+          value,
+          () => readJson(stored),
+          (input) => checked(schema, input),
+        ),
+      );
+    },
   };
 }
 
@@ -91,11 +109,11 @@ function readJson(value: Bytes): unknown {
   }
 }
 
-async function checked(schema: StandardSchema, value: unknown): Promise<unknown> {
+async function checked(schema: StandardSchema, value: unknown, subject = "the value"): Promise<unknown> {
   const result = await schema["~standard"].validate(value);
   if (result.issues === undefined) return result.value;
   const said = result.issues.map(({ message, path = [] }) => (path.length === 0 ? message : `${path.map(segment).join(".")}: ${message}`));
-  throw errBadValue(`the value does not match its schema: ${said.join("; ")}`);
+  throw errBadValue(`${subject} does not match its schema: ${said.join("; ")}`);
 }
 
 function segment(step: unknown): string {

@@ -1,6 +1,6 @@
 /** The entry `quorate-client/keyv`: a store for Keyv. */
 import type { Client } from "../../client/client.ts";
-import { errBadValue } from "../../core/errors.ts";
+import { errBadValue, errUnsupported } from "../../core/errors.ts";
 import { checkPrefix } from "./names-under.ts";
 
 /** What Keyv needs of a store. It adds all that can be made of it, such as namespaces. */
@@ -11,28 +11,49 @@ export interface KeyvStore {
   /** @param ttl in milliseconds */
   set(key: string, value: unknown, ttl?: number): Promise<void>;
   delete(key: string): Promise<boolean>;
+  /** Deletes the keys of the namespace that Keyv 5 has set on this store; without one, all keys under the prefix. */
   clear(): Promise<void>;
   iterator(): AsyncGenerator<[string, string], void, void>;
 }
 
 /**
- * Creates a store for Keyv: `new Keyv({ store: keyvStore(q, "cache/") })`.
+ * Creates a store for Keyv: `new Keyv({ store: keyvStore(q, "cache/") })`. Each Keyv needs a store of its own; several can have the
+ * same prefix.
  * @param prefix of its keys, not empty @throws QuorateError `badField`
  */
 export function keyvStore(client: Client, prefix: string): KeyvStore {
   const keys = client.keys(checkPrefix(prefix));
-  const get = async (key: string): Promise<string | undefined> => (await keys.get(key))?.value;
-  return {
+  // Keyv 5 assigns `namespace` to its store and leaves clearing it to the store. The property must not exist before that: Keyv 6 would
+  // then stop adding namespaces to its keys.
+  const namespacePrefix = (): string => (store.namespace ? `${store.namespace}:` : "");
+  let hasForeignKeys = false;
+  const tracked = (key: string): string => {
+    hasForeignKeys ||= !key.startsWith(namespacePrefix());
+    return key;
+  };
+  const get = async (key: string): Promise<string | undefined> => (await keys.get(tracked(key)))?.value;
+  const store: KeyvStore & { readonly namespace?: string } = {
     get,
     getMany: async (names) => Promise.all(names.map(get)),
     set: async (key, value, ttl) => {
       if (typeof value !== "string") throw errBadValue("the value is not text: leave Keyv its serialization");
-      await keys.put(key, value, { ttl });
+      await keys.put(tracked(key), value, { ttl });
     },
-    delete: async (key) => keys.delete(key),
-    clear: async () => void (await client.txn().deleteAll(prefix).commit()),
+    delete: async (key) => keys.delete(tracked(key)),
+    clear: async () => {
+      if (hasForeignKeys)
+        throw errUnsupported(
+          `clear() cannot tell which keys to delete, because some are outside the namespace ${JSON.stringify(store.namespace)}: ` +
+            "give each Keyv its own keyvStore(), and combine useKeyPrefix: false with namespace: undefined",
+        );
+      await client
+        .txn()
+        .deleteAll(prefix + namespacePrefix())
+        .commit();
+    },
     iterator: async function* () {
       for await (const { key, value } of keys.list()) yield [key, value];
     },
   };
+  return store;
 }
