@@ -108,6 +108,7 @@ export function openStore(
   const clock = storeClock(() => place.monotonicMs(), place.wallMs());
   const host: Host = {
     monotonicMs: () => place.monotonicMs(),
+    wallMs: () => place.wallMs(),
     clockMs: () => clock.nowMs(),
     sleep: (ms, signal) => place.sleep(ms, signal),
     randomBytes: (count) => place.randomBytes(count),

@@ -48,6 +48,19 @@ export interface ErrorDetails {
   readonly [field: string]: string | number | boolean | null;
 }
 
+/** Marks the errors of every copy of this module. A program that uses both `quorate` and `quorate-client` has two. */
+const BRAND = /* @__PURE__ */ Symbol.for("quorate.error");
+
+let capturesStacks = true;
+
+/**
+ * Creates all later errors without a stack trace. On a server they are expected results, and collecting a trace for each missing key would
+ * cost more than the response.
+ */
+export function disableErrorStacks(): void {
+  capturesStacks = false;
+}
+
 /** An error of the store or the client. `reason` identifies it, and `details` has further data. */
 export class QuorateError extends Error {
   override readonly name = "QuorateError";
@@ -60,23 +73,29 @@ export class QuorateError extends Error {
 
   /** @param reason one of `ErrorReason`, or what a server of a later release says */
   constructor(code: ErrorCode, reason: string, message: string, details: ErrorDetails = {}, options?: { cause?: unknown }) {
-    // These errors are expected, and their reason identifies them. Collecting a stack trace for each missing key would cost more than the
-    // response.
     const host = Error as { stackTraceLimit?: number };
-    const limit = host.stackTraceLimit;
-    host.stackTraceLimit = 0;
+    const limit = capturesStacks ? undefined : host.stackTraceLimit;
+    if (limit !== undefined) host.stackTraceLimit = 0;
     super(message, options as ErrorOptions);
-    if (limit === undefined) delete host.stackTraceLimit;
-    else host.stackTraceLimit = limit;
+    if (limit !== undefined) host.stackTraceLimit = limit;
     this.code = code;
     this.reason = reason as ErrorReason;
     this.details = details;
+  }
+
+  static {
+    Object.defineProperty(this.prototype, BRAND, { value: true });
+  }
+
+  /** Lets `instanceof` recognize the errors of both packages. Subclasses keep the usual check. */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    return this === QuorateError ? isQuorateError(value) : Function.prototype[Symbol.hasInstance].call(this, value);
   }
 }
 
 /** Type guard for `catch (error: unknown)`. */
 export function isQuorateError(error: unknown): error is QuorateError {
-  return error instanceof QuorateError;
+  return typeof error === "object" && error !== null && BRAND in error;
 }
 
 /** Whether an error of the store or the client has this reason. */

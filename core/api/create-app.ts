@@ -3,6 +3,7 @@
  * does not route directly. The app itself only adds pages for unknown paths.
  */
 import { Hono } from "hono";
+import { disableErrorStacks } from "../errors.ts";
 import type { Member } from "../replica/member.ts";
 import { Access, type AccessOptions } from "./access.ts";
 import { EMPTY, ascii } from "../bytes/bytes.ts";
@@ -55,6 +56,7 @@ export interface App {
 
 /** Creates the routes and the app of a store. */
 export function createApp(deps: AppDeps): App {
+  disableErrorStacks();
   const healthCounts: HealthCounts = { success: 0, failures: 0, checks: [] };
   const routes = [
     ...deps.routes,

@@ -24,6 +24,7 @@ function initWorker(directory: string): void {
   const files = workerFiles(nameOf(directory));
   const hasPackage = existsSync(join(directory, "package.json"));
   if (hasPackage) files.delete("package.json");
+  if (existsSync(join(directory, "tsconfig.json"))) files.delete("tsconfig.json");
   const present = [...READ_FIRST, ...files.keys()].filter((path) => existsSync(join(directory, path)));
   if (present.length > 0)
     throw new CommandError(
@@ -59,16 +60,31 @@ export function workerFiles(name: string): Map<string, string> {
     name,
     private: true,
     type: "module",
-    scripts: { dev: "wrangler dev", deploy: "wrangler deploy" },
+    scripts: { dev: "wrangler dev", deploy: "wrangler deploy", types: "tsc" },
     dependencies: { hono: "^4", quorate: `^${packageVersion()}` },
-    devDependencies: { wrangler: "^4" },
+    devDependencies: { typescript: "^7", wrangler: "^4" },
   };
   return new Map([
     ["package.json", `${JSON.stringify(project, null, 2)}\n`],
+    ["tsconfig.json", `${JSON.stringify(TSCONFIG, null, 2)}\n`],
     ["wrangler.toml", wranglerToml(name)],
     ["src/index.ts", INDEX],
   ]);
 }
+
+/** Only for type checks: Wrangler compiles the Worker. */
+const TSCONFIG = {
+  compilerOptions: {
+    target: "es2022",
+    lib: ["es2023", "webworker"],
+    module: "esnext",
+    moduleResolution: "bundler",
+    strict: true,
+    skipLibCheck: true,
+    noEmit: true,
+  },
+  include: ["src"],
+};
 
 /** The classes and flags are those of the Worker in this repository. */
 const wranglerToml = (name: string): string => `name = "${name}"

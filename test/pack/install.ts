@@ -16,7 +16,8 @@ export const SHELL: NodeJS.ProcessEnv = {
 };
 
 export interface Packed {
-  readonly filename: string;
+  /** Path of the tarball. */
+  readonly tarball: string;
   readonly files: readonly { readonly path: string }[];
 }
 
@@ -24,12 +25,45 @@ function npm(cwd: string, ...args: string[]): string {
   return execFileSync("npm", args, { cwd, encoding: "utf8", env: SHELL, stdio: ["ignore", "pipe", "pipe"] });
 }
 
-/** Packs the package in `source` and installs it in `folder`. */
-export function packAndInstall(source: string, folder: string): Packed {
+/** Returns a function that does the work at its first call, and returns that result ever after. */
+function once<T>(work: () => T): () => T {
+  let result: T | undefined;
+  return () => (result ??= work());
+}
+
+function pack(source: string): Packed {
+  const folder = tempDir("tarball");
   const output = npm(source, "pack", "--json", "--pack-destination", folder);
-  const [packed] = JSON.parse(output.slice(output.indexOf("[\n"))) as [Packed];
-  install(folder, `./${packed.filename}`);
-  return packed;
+  const [{ filename, files }] = JSON.parse(output.slice(output.indexOf("[\n"))) as [{ filename: string; files: Packed["files"] }];
+  return { tarball: join(folder, filename), files };
+}
+
+/** The package `quorate`. */
+export const packedServer = once(() => pack(PROJECT_ROOT));
+/** The package `quorate-client`. */
+export const packedClient = once(() => pack(join(PROJECT_ROOT, "quorate-client")));
+
+/** A folder that was empty, with both packages. It has no lock file, so npm resolves the newest versions that the ranges allow. */
+export const newProject = once(() => {
+  const folder = tempDir("pack");
+  writeFileSync(join(folder, "package.json"), '{ "private": true }\n');
+  const libraries = ["hono@^4", "oldest-hono@npm:hono@4.0.0", "keyv@^5"];
+  npm(folder, "install", "--no-audit", "--no-fund", packedServer().tarball, packedClient().tarball, ...libraries);
+  return folder;
+});
+
+/** A folder with an older compiler and another bundler, whose dependencies must not be visible to the packages. */
+export const toolsFolder = once(() => {
+  const folder = tempDir("tools");
+  install(folder, "typescript@5.9.3", "webpack@5.114.1");
+  return folder;
+});
+
+/** Runs the compiler that is installed in `at`, and expects no errors. */
+export function expectCompiles(folder: string, args: readonly string[], at: string = PROJECT_ROOT): void {
+  const compiler = join(at, "node_modules", "typescript", "bin", "tsc");
+  const { stdout, status } = spawnSync(process.execPath, [compiler, ...args], { cwd: folder, encoding: "utf8" });
+  expect({ stdout, status }, `${compiler} ${args.join(" ")}`).toEqual({ stdout: "", status: 0 });
 }
 
 /** Installs packages in an empty folder. */
@@ -53,16 +87,12 @@ export function expectTypes(folder: string, name: string, entries: readonly stri
   const lines = entries.map((entry, n) => `export * as entry${n} from "${name}${entry.slice(1)}";`);
   writeFileSync(join(folder, "entries.mts"), [...lines, wrong].join("\n"));
   writeFileSync(join(folder, "one.mts"), lines[0]!); // each entry has to bring what it needs
-  const older = tempDir("typescript-5");
-  install(older, "typescript@5.9.3");
-  for (const at of [PROJECT_ROOT, older]) {
+  for (const at of [PROJECT_ROOT, toolsFolder()]) {
     for (const mode of [["esnext", "--moduleResolution", "bundler"], ["node16"], ["nodenext"]]) {
-      const compiler = join(at, "node_modules", "typescript", "bin", "tsc");
-      const flags = ["--noEmit", "--strict", "--target", "es2022", "--skipLibCheck", "false", "--module", ...mode];
+      const flags = ["--noEmit", "--strict", "--target", "es2022", "--skipLibCheck", "false", "--skipDefaultLibCheck", "--module", ...mode];
       // What an entry lacks is missing in every mode.
       for (const file of at === PROJECT_ROOT && mode[0] === "nodenext" ? ["entries.mts", "one.mts"] : ["entries.mts"]) {
-        const { stdout, status } = spawnSync(process.execPath, [compiler, ...flags, file], { cwd: folder, encoding: "utf8" });
-        expect({ stdout, status }, `${compiler} --module ${mode.join(" ")} ${file}`).toEqual({ stdout: "", status: 0 });
+        expectCompiles(folder, [...flags, file], at);
       }
     }
   }

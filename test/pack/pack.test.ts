@@ -1,4 +1,7 @@
-/** The published package as a new user gets it: packed, installed in an empty folder, and started by its name. */
+/**
+ * The published packages as a new user gets them: packed, installed in an empty folder, and started by name. The imported suites run as part
+ * of this file, so that each package is built once.
+ */
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,13 +13,18 @@ import { workerd } from "../helpers/start-quorate-worker.ts";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { untilReady } from "../helpers/until-ready.ts";
-import { INSTALL_MS, type Packed, SHELL, entriesOf, expectTypes, packAndInstall } from "./install.ts";
+import { INSTALL_MS, type Packed, SHELL, entriesOf, expectCompiles, expectTypes, newProject, packedServer } from "./install.ts";
+import "./both-packages.ts";
+import "./client-package.ts";
 
 let packed: Packed;
-const folder = tempDir("pack");
+let folder: string;
 const groups: number[] = [];
 
-beforeAll(() => void (packed = packAndInstall(PROJECT_ROOT, folder)), INSTALL_MS);
+beforeAll(() => {
+  packed = packedServer();
+  folder = newProject();
+}, INSTALL_MS);
 
 afterAll(() => {
   for (const group of groups) {
@@ -167,10 +175,14 @@ describe("the package", () => {
       const init = () => spawnSync("npx", ["quorate", "init", "worker", "shop"], { cwd: folder, env: SHELL, encoding: "utf8" });
       expect(init().stdout).toContain("cd shop && npm install && npx wrangler dev");
       expect(init()).toMatchObject({ status: 128, stderr: expect.stringContaining("wrangler.toml and src/index.ts exist already") });
-      const worker = await startMiniflare({ entry: join(folder, "shop", "src", "index.ts") });
+      expectCompiles(join(folder, "shop"), []);
+      const worker = await startMiniflare({ entry: join(folder, "shop", "src", "index.ts"), vars: { ADMIN_TOKEN: "secret" } });
       const ask = async (path: string) => (await worker.dispatchFetch(`http://shop.example${path}`)).text();
       expect([await ask("/"), await ask("/")]).toEqual(["visit 1\n", "visit 2\n"]);
       expect(await ask("/store/v1/kv/a")).toContain("this store has no users yet");
+      const asOwner = { method: "POST", headers: { authorization: "Bearer secret" } };
+      const lock = await worker.dispatchFetch("http://shop.example/store/v1/locks/deploy", asOwner);
+      expect(await lock.json()).toMatchObject({ fence: expect.any(Number) });
       await worker.dispose();
       const [settings, ours] = [join(folder, "shop"), PROJECT_ROOT].map((at) => parse(readFileSync(join(at, "wrangler.toml"), "utf8")));
       for (const name of ["compatibility_date", "compatibility_flags", "durable_objects", "migrations"])

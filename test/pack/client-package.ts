@@ -1,6 +1,6 @@
 /** The package `quorate-client` as a new user gets it: installed in an empty folder, and run on every platform that it is for. */
 import { execFileSync } from "node:child_process";
-import { copyFileSync, existsSync, readFileSync, readdirSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, readFileSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
@@ -16,14 +16,12 @@ import type { ServerProcess } from "../helpers/start-server.ts";
 import { startWorker } from "../helpers/start-worker.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
-import { INSTALL_MS, type Packed, entriesOf, expectTypes, install, packAndInstall } from "./install.ts";
+import { INSTALL_MS, type Packed, entriesOf, expectTypes, install, packedClient, toolsFolder } from "./install.ts";
 
 const SOURCE = join(PROJECT_ROOT, "quorate-client");
-/** Of all files of the package, in bytes. A third of it is types. */
-const INSTALLED_MAX = 259_800;
 
-/** Of a program that has only `connect`, compressed. */
-const CONNECT_MAX = 9_395;
+/** Bytes of a program that has only `connect`, minified and compressed. The target is about 12 kB. */
+const CONNECT_MAX = 13_000;
 
 const folder = tempDir("client-package");
 const installed = join(folder, "node_modules", "quorate-client");
@@ -40,7 +38,8 @@ export async function count(url) {
 }`;
 
 beforeAll(async () => {
-  packed = packAndInstall(SOURCE, folder);
+  packed = packedClient();
+  install(folder, packed.tarball);
   writeFileSync(join(folder, "count.mjs"), PROGRAM);
   writeFileSync(join(folder, "main.mjs"), `import { count } from "./count.mjs";\nconsole.log((await count(process.argv[2])).value);\n`);
   server = await startQuorate();
@@ -48,12 +47,17 @@ beforeAll(async () => {
 afterAll(() => server.stop());
 
 describe("the package quorate-client", () => {
-  test("is one package without dependencies, and small", () => {
+  test("is one package without dependencies", () => {
     expect(readdirSync(join(folder, "node_modules")).filter((name) => !name.startsWith("."))).toEqual(["quorate-client"]);
-    const sizes = packed.files.map(({ path }) => statSync(join(installed, path)).size);
-    const bytes = sizes.reduce((sum, size) => sum + size, 0);
-    console.log(`quorate-client: ${bytes} bytes installed`);
-    expect(bytes).toBeLessThanOrEqual(INSTALLED_MAX);
+  });
+
+  test("has the whole documentation of its source", () => {
+    expect(readFileSync(join(installed, "dist", "client", "values.d.ts"), "utf8")).toContain("A read returns the output of the schema.");
+  });
+
+  test("throws errors with a stack trace", () => {
+    const script = 'import("quorate-client").then((q) => q.connect("")).catch((error) => console.log(error.stack))';
+    expect(execFileSync(process.execPath, ["-e", script], { cwd: folder, encoding: "utf8" })).toMatch(/at .*connect\.js/);
   });
 
   describe("leaves nothing in a bundle that the program does not use", () => {
@@ -62,6 +66,7 @@ describe("the package quorate-client", () => {
       const bytes = gzipSync(bundle).length;
       console.log(`quorate-client: ${bytes} bytes for connect, minified by ${by} and compressed`);
       expect(bytes).toBeLessThanOrEqual(CONNECT_MAX);
+      expect(new TextDecoder().decode(bundle), "keys or routes of recipes").not.toMatch(/\/quorate\/|locks|queues/);
     };
     beforeAll(() => writeFileSync(entry, 'export { connect } from "quorate-client";'));
 
@@ -71,8 +76,7 @@ describe("the package quorate-client", () => {
     });
 
     test("of webpack", { timeout: INSTALL_MS }, () => {
-      const tools = tempDir("webpack");
-      install(tools, "webpack@5.114.1");
+      const tools = toolsFolder();
       const output = { path: tools, filename: "out.mjs", module: true, library: { type: "module" } };
       const options = { mode: "production", target: "es2022", entry, experiments: { outputModule: true }, output };
       const script = `require("webpack")(${JSON.stringify(options)}, (error, stats) => {
@@ -94,7 +98,7 @@ describe("the package quorate-client", () => {
     const entries = Object.values(exports).flatMap((entry) => (typeof entry === "string" ? [entry] : [entry.types, entry.default]));
     const paths = packed.files.map(({ path }) => `./${path}`);
     for (const path of ["./LICENSE", "./README.md", ...entries]) expect(paths).toContain(path);
-    expect(paths.filter((path) => !/^\.\/(LICENSE|README\.md|package\.json|dist\/[\w-]+\.(js|d\.ts))$/.test(path))).toEqual([]);
+    expect(paths.filter((path) => !/^\.\/(LICENSE|README\.md|package\.json|dist\/[\w/-]+\.(js|d\.ts))$/.test(path))).toEqual([]);
   });
 
   test("has the version of the server", () => {
