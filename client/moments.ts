@@ -4,21 +4,22 @@
  */
 import { errBadField } from "../core/errors.ts";
 import { isRealDay } from "../core/recipes/days.ts";
+import { parseDuration } from "../core/recipes/durations.ts";
 
 /** For hints and errors. */
 export const MOMENTS = '"10:30", "yesterday 22:00", "10m ago", "2026-01-31 08:00" or a revision';
 
-const UNITS_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 } as const;
-/** Other names of the units, without an `s` at the end. A month is missing, because it has no fixed length. */
-const UNIT_NAMES: Readonly<Record<string, keyof typeof UNITS_MS>> = {
-  sec: "s",
-  second: "s",
-  min: "m",
-  minute: "m",
-  hr: "h",
-  hour: "h",
-  day: "d",
-  week: "w",
+/** Words for units, without an `s` at the end. A month is missing, because it has no fixed length. */
+const UNIT_NAMES: Readonly<Record<string, string>> = {
+  sec: "1s",
+  second: "1s",
+  min: "1m",
+  minute: "1m",
+  hr: "1h",
+  hour: "1h",
+  day: "1d",
+  w: "7d",
+  week: "7d",
 };
 const WEEKDAYS = ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"];
 const MONTHS = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
@@ -54,17 +55,16 @@ function durationIn(said: string): string | undefined {
     .replace(/ ago$/, "")
     .replace(/^an? /, "1 ")
     .replaceAll(" and ", " ");
+  // Servers of every release read this form, and milliseconds.
   if (/^\d+(\.\d+)?(ms|s|m|h|d)$/.test(length)) return length;
-  const parts = [...length.matchAll(/(\d+(?:[.,]\d+)?) ?([a-z]+) ?/g)];
-  if (parts.length === 0 || parts.map(([part]) => part).join("") !== length) return undefined;
-  const times = parts.map(([, count = "", name = ""]) => Number(count.replace(",", ".")) * (unitOf(name) ?? Number.NaN));
-  const ms = Math.round(times.reduce((sum, one) => sum + one));
-  return Number.isNaN(ms) ? undefined : `${ms}ms`;
+  const ms = parseDuration(length.replaceAll(/(\d),(\d)/g, "$1.$2").replaceAll(/([\d.]+) ?([a-z]+)/g, withoutUnitName));
+  return ms === undefined ? undefined : `${Math.round(ms)}ms`;
 }
 
-function unitOf(name: string): number | undefined {
-  const short = UNIT_NAMES[name.replace(/s$/, "")] ?? name;
-  return Object.hasOwn(UNITS_MS, short) ? UNITS_MS[short as keyof typeof UNITS_MS] : undefined;
+/** Rewrites a term such as `2 hours` in the duration syntax. */
+function withoutUnitName(term: string, count: string, name: string): string {
+  const singular = name.replace(/s$/, "");
+  return Object.hasOwn(UNIT_NAMES, singular) ? `${Number(count) * parseDuration(UNIT_NAMES[singular]!)!}ms` : term;
 }
 
 interface Day {

@@ -13,7 +13,7 @@ import {
   strangeVariables,
   variableMeant,
 } from "./config.ts";
-import { parseDuration } from "./duration.ts";
+import { parseDuration } from "../core/recipes/durations.ts";
 import { whyNotTaken, withoutMet } from "./etcd-flags.ts";
 import { SETTING_NAMES } from "./settings.ts";
 

@@ -11,7 +11,7 @@ import type { AutoCompactionPolicy } from "../core/replica/auto-compaction.ts";
 import { CLIENT_VARIABLES } from "./commands/client-variables.ts";
 import { type NamedMember, parseInitialCluster, sameUrls } from "./cluster/initial-cluster.ts";
 import { ConfigError } from "./config-error.ts";
-import { parseDuration } from "./duration.ts";
+import { parseDuration } from "../core/recipes/durations.ts";
 import { formerName, isMet, whyNotTaken } from "./etcd-flags.ts";
 import { hasTypographicQuotes, lookAlikeIn } from "./look-alikes.ts";
 import { withoutQuotes } from "./quotes.ts";

@@ -45,7 +45,7 @@ import { consensusOf } from "./cluster/own-consensus.ts";
 import { refuseOtherDirectory } from "./cluster/own-directory.ts";
 import { compactionPolicy, keepAliveTimes, quotaBytes, readSettings } from "./config.ts";
 import { debugVarsRoute } from "./debug-vars-route.ts";
-import { parseDuration } from "./duration.ts";
+import { parseDuration } from "../core/recipes/durations.ts";
 import { factsOf, fetchFallback } from "./fetch-fallback.ts";
 import { hostOf, lackOf, refuseOn, servesGrpc } from "./host.ts";
 import { consoleFiles } from "./console-files.ts";

@@ -3,7 +3,7 @@
  */
 import * as z from "zod";
 import { isDomain } from "../core/discovery/instances.ts";
-import { parseDuration } from "./duration.ts";
+import { parseDuration } from "../core/recipes/durations.ts";
 import { plainText } from "./look-alikes.ts";
 import { parseSize } from "./size.ts";
 

@@ -3,7 +3,7 @@ import { type KeyObject, createPrivateKey, createPublicKey } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { SignedTokens } from "../core/api/auth/signed-tokens.ts";
 import { ConfigError } from "./config-error.ts";
-import { parseDuration } from "./duration.ts";
+import { parseDuration } from "../core/recipes/durations.ts";
 import { pemBlocks } from "./tls/pem.ts";
 
 /** Default of etcd. */

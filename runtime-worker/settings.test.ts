@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { type Env, settingsOf } from "./settings.ts";
 
-const of = (vars: Record<string, string>) => settingsOf(vars as unknown as Env);
+const of = (vars: Record<string, unknown>) => settingsOf(vars as unknown as Env);
 
 test("without variables, the defaults apply", () => {
   expect(of({})).toEqual({
@@ -50,9 +50,27 @@ test.each([
   ["QUOTA_BYTES", "1e3"],
   ["MAX_REQUEST_BYTES", "2000000"],
   ["MAX_TXN_OPS", "0"],
+  ["BACKUP_EVERY", "daily"],
+  ["AUTH_TOKEN_TTL", "0s"],
   ["JURISDICTION", "mars"],
   ["LOCATION_HINT", "moon"],
   ["ENABLE_V2", "yes"],
 ])("%s=%s is refused by name", (name, value) => {
   expect(() => of({ [name]: value })).toThrow(`${name} is "${value}"; expected `);
+});
+
+test("booleans, numbers and arrays of wrangler.toml are read", () => {
+  const vars = { OPEN: true, ENABLE_V2: false, BACKUPS_KEPT: 0, BACKUP_EVERY: 60, NAMESPACE_NAMES: ["a", 7], CORS: [] };
+  expect(of(vars)).toMatchObject({ isOpen: true, enableV2: false, backupsKept: 0, backupEveryMs: 60_000, corsOrigins: [] });
+  expect(of(vars).names).toEqual(new Set(["a", "7"]));
+  expect(of({ OPEN: false, NAMESPACE_NAMES: ["*"] })).toMatchObject({ isOpen: false, names: null });
+});
+
+test.each([
+  ["ADMIN_TOKEN", false],
+  ["OPEN", [true]],
+  ["CORS", true],
+  ["HOST_SUFFIX", { a: 1 }],
+])("%s = %j has the wrong type, and is refused by name", (name, value) => {
+  expect(() => of({ [name]: value })).toThrow(`${name} is `);
 });

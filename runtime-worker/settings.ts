@@ -4,8 +4,12 @@
  */
 import type { Bucket } from "./bucket.ts";
 import { ROW_BYTES_MAX } from "../adapters/durable-object-storage/sql-database.ts";
+import { parseDuration } from "../core/recipes/durations.ts";
 
-/** Variables and bindings as the platform provides them. All variables are text. */
+/** Secrets are text. Wrangler passes a variable with the type that it has in the file: `OPEN = true` is a boolean. */
+type Variable = string | number | boolean | readonly (string | number)[] | null;
+
+/** Variables and bindings as the platform provides them. */
 export interface Env {
   readonly NAMESPACES: DurableObjectNamespace;
   readonly DIRECTORY: DurableObjectNamespace;
@@ -13,23 +17,23 @@ export interface Env {
   readonly CONSOLE?: StaticAssets;
   /** Where backups are stored. */
   readonly BACKUPS?: Bucket;
-  readonly NAMESPACE_NAMES?: string;
-  readonly HOST_SUFFIX?: string;
-  readonly ADMIN_TOKEN?: string;
-  readonly OPEN?: string;
-  readonly JURISDICTION?: string;
-  readonly LOCATION_HINT?: string;
-  readonly QUOTA_BYTES?: string;
-  readonly MAX_REQUEST_BYTES?: string;
-  readonly MAX_TXN_OPS?: string;
-  readonly AUTO_COMPACTION_REVISIONS?: string;
-  readonly AUTH_TOKEN_TTL?: string;
-  readonly UPGRADE_HOLD?: string;
-  readonly ENABLE_V2?: string;
-  readonly CORS?: string;
-  readonly AUDIT_LOG?: string;
-  readonly BACKUP_EVERY?: string;
-  readonly BACKUPS_KEPT?: string;
+  readonly NAMESPACE_NAMES?: Variable;
+  readonly HOST_SUFFIX?: Variable;
+  readonly ADMIN_TOKEN?: Variable;
+  readonly OPEN?: Variable;
+  readonly JURISDICTION?: Variable;
+  readonly LOCATION_HINT?: Variable;
+  readonly QUOTA_BYTES?: Variable;
+  readonly MAX_REQUEST_BYTES?: Variable;
+  readonly MAX_TXN_OPS?: Variable;
+  readonly AUTO_COMPACTION_REVISIONS?: Variable;
+  readonly AUTH_TOKEN_TTL?: Variable;
+  readonly UPGRADE_HOLD?: Variable;
+  readonly ENABLE_V2?: Variable;
+  readonly CORS?: Variable;
+  readonly AUDIT_LOG?: Variable;
+  readonly BACKUP_EVERY?: Variable;
+  readonly BACKUPS_KEPT?: Variable;
 }
 
 export interface Settings {
@@ -74,51 +78,83 @@ export class SettingError extends Error {}
 
 /** @throws SettingError that names the variable */
 export function settingsOf(env: Env): Settings {
+  const names = listOf(env, "NAMESPACE_NAMES");
   return {
-    names: env.NAMESPACE_NAMES === undefined || env.NAMESPACE_NAMES === "*" ? null : new Set(listOf(env.NAMESPACE_NAMES)),
-    hostSuffix: suffixOf(env.HOST_SUFFIX),
-    adminToken: orNull(env.ADMIN_TOKEN),
-    isOpen: oneOf("OPEN", env.OPEN, ["true", "false"]) === "true",
-    jurisdiction: oneOf("JURISDICTION", env.JURISDICTION, JURISDICTIONS),
-    locationHint: oneOf("LOCATION_HINT", env.LOCATION_HINT, LOCATIONS) as LocationHint | null,
-    quotaBytes: whole("QUOTA_BYTES", env.QUOTA_BYTES, { from: 1, to: QUOTA_BYTES_MAX, otherwise: 2 * 1024 ** 3 }),
+    names: names.join() === "*" ? null : new Set(names),
+    hostSuffix: suffixOf(textOf(env, "HOST_SUFFIX")),
+    adminToken: adminTokenOf(env),
+    isOpen: oneOf(env, "OPEN", ["true", "false"]) === "true",
+    jurisdiction: oneOf(env, "JURISDICTION", JURISDICTIONS),
+    locationHint: oneOf(env, "LOCATION_HINT", LOCATIONS) as LocationHint | null,
+    quotaBytes: whole(env, "QUOTA_BYTES", { from: 1, to: QUOTA_BYTES_MAX, otherwise: 2 * 1024 ** 3 }),
     // The key and value of a write are stored in one row.
-    maxRequestBytes: whole("MAX_REQUEST_BYTES", env.MAX_REQUEST_BYTES, { from: 1, to: ROW_BYTES_MAX - 100_000, otherwise: 1_572_864 }),
-    maxTxnOps: whole("MAX_TXN_OPS", env.MAX_TXN_OPS, { from: 1, to: 10_000, otherwise: 128 }),
-    autoCompactionRevisions: whole("AUTO_COMPACTION_REVISIONS", env.AUTO_COMPACTION_REVISIONS, { from: 0, to: 1e9, otherwise: 10_000 }),
-    historyGivesWay: orNull(env.AUTO_COMPACTION_REVISIONS) === null,
-    authTokenTtlMs: 1000 * whole("AUTH_TOKEN_TTL", env.AUTH_TOKEN_TTL, { from: 1, to: 31_536_000, otherwise: 300 }),
-    upgradeHoldMs: 1000 * whole("UPGRADE_HOLD", env.UPGRADE_HOLD, { from: 0, to: 1e9, otherwise: 72 * 3_600 }),
-    enableV2: oneOf("ENABLE_V2", env.ENABLE_V2, ["true", "false"]) !== "false",
-    corsOrigins: listOf(env.CORS ?? "*"),
-    hasAuditLog: oneOf("AUDIT_LOG", env.AUDIT_LOG, ["true", "false"]) === "true",
-    backupEveryMs: 1000 * whole("BACKUP_EVERY", env.BACKUP_EVERY, { from: 0, to: 31_536_000, otherwise: 86_400 }),
-    backupsKept: whole("BACKUPS_KEPT", env.BACKUPS_KEPT, { from: 0, to: 10_000, otherwise: 30 }),
+    maxRequestBytes: whole(env, "MAX_REQUEST_BYTES", { from: 1, to: ROW_BYTES_MAX - 100_000, otherwise: 1_572_864 }),
+    maxTxnOps: whole(env, "MAX_TXN_OPS", { from: 1, to: 10_000, otherwise: 128 }),
+    autoCompactionRevisions: whole(env, "AUTO_COMPACTION_REVISIONS", { from: 0, to: 1e9, otherwise: 10_000 }),
+    historyGivesWay: textOf(env, "AUTO_COMPACTION_REVISIONS") === null,
+    authTokenTtlMs: durationMs(env, "AUTH_TOKEN_TTL", { from: 1, to: 31_536_000, otherwise: 300 }),
+    upgradeHoldMs: durationMs(env, "UPGRADE_HOLD", { from: 0, to: 1e9, otherwise: 72 * 3_600 }),
+    enableV2: oneOf(env, "ENABLE_V2", ["true", "false"]) !== "false",
+    corsOrigins: listOf(env, "CORS"),
+    hasAuditLog: oneOf(env, "AUDIT_LOG", ["true", "false"]) === "true",
+    backupEveryMs: durationMs(env, "BACKUP_EVERY", { from: 0, to: 31_536_000, otherwise: 86_400 }),
+    backupsKept: whole(env, "BACKUPS_KEPT", { from: 0, to: 10_000, otherwise: 30 }),
   };
 }
 
-const orNull = (text: string | undefined): string | null => (text === undefined || text === "" ? null : text);
+/** Returns a variable as text; null if it is not set or empty. */
+function textOf(env: Env, name: keyof Env): string | null {
+  const value = env[name] ?? "";
+  if (typeof value === "object") throw new SettingError(`${name} is a list or a table; expected a single value`);
+  return value === "" ? null : String(value);
+}
 
-const listOf = (text: string): string[] =>
-  text
-    .split(",")
+/** Not converted to text: `ADMIN_TOKEN = false` must not make "false" the token. */
+function adminTokenOf(env: Env): string | null {
+  if (typeof (env.ADMIN_TOKEN ?? "") !== "string") throw new SettingError("ADMIN_TOKEN is not text; put it in quotes, or remove it");
+  return textOf(env, "ADMIN_TOKEN");
+}
+
+/** Reads an array, or text with commas. Default: `*`. */
+function listOf(env: Env, name: "NAMESPACE_NAMES" | "CORS"): string[] {
+  const items = [env[name] ?? "*"].flat();
+  if (items.some((item) => typeof item !== "string" && typeof item !== "number"))
+    throw new SettingError(`${name} is ${JSON.stringify(env[name])}; expected a list of names, or text with commas between them`);
+  return items
+    .flatMap((item) => String(item).split(","))
     .map((one) => one.trim())
     .filter((one) => one !== "");
+}
 
-function suffixOf(text: string | undefined): string | null {
-  const suffix = orNull(text)?.toLowerCase() ?? null;
+function suffixOf(text: string | null): string | null {
+  const suffix = text?.toLowerCase() ?? null;
   return suffix === null || suffix.startsWith(".") ? suffix : `.${suffix}`;
 }
 
-function oneOf(name: string, text: string | undefined, known: readonly string[]): string | null {
-  const value = orNull(text);
+function oneOf(env: Env, name: keyof Env, known: readonly string[]): string | null {
+  const value = textOf(env, name);
   if (value !== null && !known.includes(value))
     throw new SettingError(`${name} is ${JSON.stringify(value)}; expected one of ${known.join(", ")}`);
   return value;
 }
 
-function whole(name: string, text: string | undefined, { from, to, otherwise }: { from: number; to: number; otherwise: number }): number {
-  const value = orNull(text);
+interface Limits {
+  readonly from: number;
+  readonly to: number;
+  /** The default. */
+  readonly otherwise: number;
+}
+
+/** Reads a duration, rounded up to whole seconds. The limits and a number without a unit are in seconds. */
+function durationMs(env: Env, name: keyof Env, { from, to, otherwise }: Limits): number {
+  const value = textOf(env, name);
+  const seconds = value === null ? otherwise : Math.ceil(Math.round(parseDuration(value, "s") ?? Number.NaN) / 1_000);
+  if (seconds >= from && seconds <= to) return seconds * 1_000;
+  throw new SettingError(`${name} is ${JSON.stringify(value)}; expected from ${from} to ${to} seconds, or a duration such as 1h30m`);
+}
+
+function whole(env: Env, name: keyof Env, { from, to, otherwise }: Limits): number {
+  const value = textOf(env, name);
   if (value === null) return otherwise;
   const number = Number(value);
   if (/^\d+$/.test(value) && number >= from && number <= to) return number;

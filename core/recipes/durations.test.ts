@@ -12,12 +12,16 @@ describe("milliseconds()", () => {
     ["2m", 120_000],
     ["1h", 3_600_000],
     ["1d", 86_400_000],
+    ["1m30s", 90_000],
+    ["1D 12 h", 129_600_000],
+    [".5s", 500],
+    ["2000µs", 2],
     [0, 0],
   ])("%j is %d", (duration, ms) => {
     expect(milliseconds(duration, "ttl")).toBe(ms);
   });
 
-  test.each(["", "s", "-1s", "1 s", "1x", -1, NaN, Infinity, "1e3", "999999999999999d"])(
+  test.each(["", "s", "-1s", "1 0s", "1m30", "1s x", "1x", -1, NaN, Infinity, "1e3", "999999999999999d"])(
     "%j is rejected, with the name of the field",
     (duration) => {
       expect(() => milliseconds(duration, "wait")).toThrow(/^wait must be a duration/);

@@ -1,10 +1,41 @@
-/** Durations such as `"15s"` or `"250ms"`, or a number of milliseconds. */
+/**
+ * The duration syntax of flags, settings, the HTTP API and the client. It is that of Go (https://pkg.go.dev/time#ParseDuration), which etcd
+ * uses, without signs, and with days, spaces and capital letters.
+ */
 import { errBadField } from "../errors.ts";
 
-/** Milliseconds, or text such as `"250ms"`, `"15s"`, `"5m"`, `"1.5h"` or `"2d"`. */
+/** Milliseconds, or text such as `"250ms"`, `"15s"`, `"1m30s"`, `"1.5h"` or `"2d"`. */
 export type Duration = number | string;
 
-const UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+/** Both letters for micro are in use: the sign U+00B5 and the Greek letter U+03BC. */
+const UNIT_MS = { ns: 1e-6, us: 1e-3, µs: 1e-3, μs: 1e-3, ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
+type Unit = keyof typeof UNIT_MS;
+
+const TERM = /(\d+(?:\.\d*)?|\.\d+)\s*([nuµμm]?s|[mhd])\s*/gy;
+/** Full-width forms of ASCII, which East Asian keyboards produce. */
+const FULL_WIDTH = /[\uff01-\uff5e]/g;
+/** Bounds the work for text from a request. */
+const LENGTH_MAX = 256;
+
+/**
+ * Parses text such as `300ms`, `1.5h`, `1d 12h` or `5 M`.
+ * @param defaultUnit of a number that has none. Without it, only zero needs no unit.
+ * @returns milliseconds, not rounded; undefined if the text is not a duration
+ */
+export function parseDuration(text: string, defaultUnit?: Unit): number | undefined {
+  const trimmed = text.trim();
+  if (trimmed === "" || trimmed.length > LENGTH_MAX) return undefined;
+  const plain = trimmed.replace(FULL_WIDTH, (letter) => String.fromCharCode(letter.charCodeAt(0) - 0xfee0)).toLowerCase();
+  if (plain === "0") return 0;
+  if (defaultUnit !== undefined && /^\d+(\.\d+)?$/.test(plain)) return Number(plain) * UNIT_MS[defaultUnit];
+  let ms = 0;
+  let parsed = 0;
+  for (const [term, amount, unit] of plain.matchAll(TERM)) {
+    ms += Number(amount) * UNIT_MS[unit as Unit];
+    parsed += term.length;
+  }
+  return parsed === plain.length ? ms : undefined;
+}
 
 /**
  * Converts a duration to whole milliseconds.
@@ -13,8 +44,7 @@ const UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h:
  */
 export function milliseconds(duration: Duration, field: string): number {
   const whole = typeof duration === "number" ? Math.round(duration) : duration; // clocks have fractions
-  const [, digits, unit = "ms"] = /^(\d{1,15}(?:\.\d{1,6})?)(ms|s|m|h|d)?$/.exec(String(whole).trim()) ?? [];
-  const ms = Math.round(Number(digits) * UNITS[unit]!);
+  const ms = Math.round(parseDuration(String(whole), "ms") ?? Number.NaN);
   if (Number.isSafeInteger(ms)) return ms;
   throw errBadField(
     field,

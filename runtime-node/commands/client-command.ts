@@ -5,7 +5,7 @@
 import { Command, type CommandOptions } from "commander";
 import { type QuorateError, isQuorateError } from "../../core/errors.ts";
 import { ConfigError } from "../config-error.ts";
-import { parseDuration } from "../duration.ts";
+import { parseDuration } from "../../core/recipes/durations.ts";
 import { tell } from "../visible-text.ts";
 import { type ClientSettings, type GivenSettings, readClientSettings } from "./client-settings.ts";
 import { Cluster } from "./cluster.ts";
@@ -169,6 +169,14 @@ export function wholeOf(text: string, what: string): number {
   const value = Number(text);
   if (/^-?[0-9]+$/.test(text) && Number.isSafeInteger(value)) return value;
   throw new CommandError(`${what} ${JSON.stringify(text)} is not a whole number`, EXIT.usage);
+}
+
+/** Parses a whole number of seconds, as etcdctl takes it, or a duration, which is rounded up to seconds. @throws CommandError */
+export function secondsOf(text: string, what: string): number {
+  if (/^-?[0-9]+$/.test(text)) return wholeOf(text, what);
+  const ms = parseDuration(text);
+  if (ms !== undefined) return Math.ceil(Math.round(ms) / 1_000);
+  throw new CommandError(`${what} ${JSON.stringify(text)} is not a whole number of seconds or a duration such as 1m30s`, EXIT.usage);
 }
 
 /** Parses a duration. @returns milliseconds @throws CommandError */

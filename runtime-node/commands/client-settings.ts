@@ -3,7 +3,7 @@
  * variables, variables over the context, and the context over the defaults.
  */
 import { Option } from "commander";
-import { parseDuration } from "../duration.ts";
+import { parseDuration } from "../../core/recipes/durations.ts";
 import type { ClientVariable } from "./client-variables.ts";
 import { withoutQuotes } from "../quotes.ts";
 import type { ContextValues } from "./contexts.ts";

@@ -1,7 +1,7 @@
 /** `quorate endpoint`: status and health of each member. */
 import { setTimeout as pause } from "node:timers/promises";
 import { type Command, Option } from "commander";
-import { parseDuration } from "../duration.ts";
+import { parseDuration } from "../../core/recipes/durations.ts";
 import { humanBytes } from "../snapshot/status.ts";
 import { tell } from "../visible-text.ts";
 import { hexOf, newCommand, onCluster, wholeOf } from "./client-command.ts";

@@ -1,12 +1,11 @@
 /** Flags shared by the commands that hold a lock, leadership or a registration. */
-import type { Duration } from "../../core/recipes/durations.ts";
-import { parseDuration } from "../duration.ts";
-import { wholeOf } from "./client-command.ts";
+import { type Duration, parseDuration } from "../../core/recipes/durations.ts";
+import { secondsOf } from "./client-command.ts";
 import { CommandError, EXIT } from "./exit-codes.ts";
 
-/** Parses `--ttl`, which is in seconds as in etcdctl. @throws CommandError */
+/** Parses `--ttl`, which is in seconds as in etcdctl unless it has a unit. @throws CommandError */
 export function holdSeconds(ttl: string): Duration {
-  const seconds = wholeOf(ttl, "--ttl");
+  const seconds = secondsOf(ttl, "--ttl");
   if (seconds < 2 || seconds > 3_600) throw new CommandError(`--ttl must be from 2 to 3600 seconds; it is ${ttl}`, EXIT.usage);
   return `${seconds}s`;
 }

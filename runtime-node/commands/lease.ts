@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
 import { isQuorateError } from "../../core/errors.ts";
-import { type Run, hexOf, idOf, newCommand, onCluster, wholeOf } from "./client-command.ts";
+import { type Run, hexOf, idOf, newCommand, onCluster, secondsOf } from "./client-command.ts";
 import type { Header } from "./cluster.ts";
 import { CommandError, EXIT } from "./exit-codes.ts";
 import { goQuote } from "./go-quote.ts";
@@ -44,7 +44,7 @@ const idFields = ({ header, ID = "0", TTL = "0" }: LeaseReply): FieldLine[] => [
 function grant(): Command {
   const command = newCommand("grant", "create a lease and print its ID").argument("<seconds>", "time to live, in seconds");
   return onCluster(command, async ({ cluster, print }, [ttl]) => {
-    const reply = await cluster.call<LeaseReply>("lease/grant", { TTL: wholeOf(ttl!, "the time to live") });
+    const reply = await cluster.call<LeaseReply>("lease/grant", { TTL: secondsOf(ttl!, "the time to live") });
     print.show({
       simple: () => `lease ${lease(reply.ID)} granted with TTL(${reply.TTL ?? 0}s)\n`,
       json: () => ({ ...reply.header, ID: reply.ID, TTL: reply.TTL, Error: "" }),

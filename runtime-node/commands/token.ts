@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { QuorateError } from "../../core/errors.ts";
 import { attenuate, isScopedToken } from "../../core/tokens/scoped-token.ts";
-import { parseDuration } from "../duration.ts";
+import { parseDuration } from "../../core/recipes/durations.ts";
 import { newCommand, onCluster } from "./client-command.ts";
 import { CommandError, EXIT } from "./exit-codes.ts";
 

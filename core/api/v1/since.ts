@@ -1,7 +1,7 @@
 /** Earlier states of the store, as people name them: by a revision, a time, or how long ago. */
 import { errBadField, errCompacted } from "../../errors.ts";
 import { isRealDay } from "../../recipes/days.ts";
-import { milliseconds } from "../../recipes/durations.ts";
+import { milliseconds, parseDuration } from "../../recipes/durations.ts";
 import type { StoreView } from "../../store/store-view.ts";
 
 /** A state of the store. */
@@ -48,7 +48,7 @@ export function stateAt(
 
 /** @returns milliseconds since 1970 @throws QuorateError `badField` */
 export function timeOf(text: string, nowMs: number, field: string): number {
-  if (/^\d+(\.\d+)?(ms|s|m|h|d)$/.test(text)) return nowMs - milliseconds(text, field);
+  if (parseDuration(text) !== undefined) return nowMs - milliseconds(text, field);
   // Without a zone, the time would depend on where the member runs.
   // oxlint-disable-next-line no-restricted-globals -- it parses a text and reads no clock
   const time = /^\d{4}-\d\d-\d\dT.*(Z|[+-]\d\d:?\d\d)$/i.test(text) && isRealDay(text) ? Date.parse(text) : Number.NaN;
