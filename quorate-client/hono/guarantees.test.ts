@@ -2,7 +2,7 @@
 import { type Handler, Hono, type MiddlewareHandler } from "hono";
 import { stream } from "hono/streaming";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { Client, Config, type Hold, acquireLock, text } from "../../client/client.ts";
+import { Client, Config, type Hold, acquireLock, connect, text } from "../../client/client.ts";
 import { errBadField, errNoSpace } from "../../core/errors.ts";
 import { type TestClient, TestStore } from "../../testing/test-store.ts";
 import { digest } from "../digest.ts";
@@ -261,4 +261,21 @@ describe("config", () => {
     expect(await store.run(read(new Hono().get("/", middleware, (c) => c.json(c.var.config))))).toEqual({ value: expected });
     expect(onInvalid).toHaveBeenCalledTimes(reports);
   });
+});
+
+test.each<[string, (q: Client) => MiddlewareHandler]>([
+  ["idempotent", (q) => idempotent(q)],
+  ["exclusive", (q) => exclusive(q, "one")],
+  ["config", (q) => config(q, "web", {}, { onError: "deny" })],
+])("%s gets past a silent member within its default patience", async (_, middleware) => {
+  const silent = store.client().network;
+  silent.partition();
+  const { host } = client.q;
+  const q = connect({
+    endpoints: ["http://silent.test", "http://b.test", "http://c.test"],
+    fetch: (url, init) => (url.startsWith("http://silent.test") ? silent : client.network).fetch(url, init),
+    platform: { ...host, wallMs: () => host.clockMs() },
+  });
+  const app = new Hono().post("/", middleware(q), (c) => c.text("done"));
+  expect((await store.run(send(app, { method: "POST", headers: { "idempotency-key": "k" } }))).status).toBe(200);
 });
