@@ -1,7 +1,8 @@
 /**
  * Chooses an endpoint for each request. Usually that is the one with the shortest response time; now and then it is another, to notice when
  * one has become faster. An endpoint that fails is avoided for a time that doubles with each consecutive failure. If all endpoints have
- * failed, the one whose time ends first is used.
+ * failed, the one whose time ends first is used. A suspended endpoint, whose failures cost a timeout, is the last choice until it has
+ * answered again: see health-checks.ts.
  */
 import { errBadField } from "../core/errors.ts";
 import type { Host } from "../core/recipes/client-port.ts";
@@ -24,15 +25,22 @@ export interface Endpoint {
   failures: number;
   /** On the monotonic clock. */
   bannedUntil: number;
+  isSuspended: boolean;
+  /** When the last health check began, and when one last failed, on the monotonic clock. */
+  checkedAt: number;
+  silentAt: number;
 }
 
 /** The addresses of one cluster. */
 export interface Endpoints {
   readonly count: number;
+  readonly all: readonly Endpoint[];
   /** Returns the endpoint to use next. @param not endpoints that this call has already tried, used again only if there are no others */
   choose(not?: ReadonlySet<Endpoint>): Endpoint;
   answered(endpoint: Endpoint, ms: number): void;
   failed(endpoint: Endpoint): void;
+  /** Avoids an endpoint until it has answered. */
+  suspend(endpoint: Endpoint): void;
 }
 
 /** @throws QuorateError `badField` */
@@ -42,25 +50,33 @@ export function endpointsOf(urls: readonly string[], host: Pick<Host, "monotonic
     latencyMs: 0,
     failures: 0,
     bannedUntil: -Infinity,
+    isSuspended: false,
+    checkedAt: -Infinity,
+    silentAt: -Infinity,
   }));
   if (all.length === 0) throw errBadField("url", "url or endpoints must be the address of the store");
   let choices = 0;
   return {
     count: all.length,
+    all,
     choose: (not) => {
       const now = host.monotonicMs();
-      /** Below 0: it can be used. Then come those that have failed, and then those that were tried. */
+      /** Below 0: it can be used. Then come those that have failed, those that are suspended, and those that were tried. */
       const rank = (one: Endpoint): number =>
-        (not?.has(one) ? 2 * LATER : 0) + (one.bannedUntil > now ? one.bannedUntil : one.latencyMs - LATER);
+        (not?.has(one) ? 4 * LATER : 0) +
+        (one.isSuspended ? 2 * LATER : 0) +
+        (one.bannedUntil > now ? one.bannedUntil : one.latencyMs - LATER);
       const best = all.reduce((found, one) => (rank(one) < rank(found) ? one : found));
       const free = all.filter((one) => rank(one) < 0);
       return free.length > 1 && ++choices % LOOK_ELSEWHERE === 0 ? free[host.randomBytes(1)[0]! % free.length]! : best;
     },
     answered: (endpoint, ms) => {
       endpoint.failures = 0;
+      endpoint.isSuspended = false;
       endpoint.bannedUntil = -Infinity;
       endpoint.latencyMs = endpoint.latencyMs === 0 ? ms : endpoint.latencyMs * (1 - NEWEST) + ms * NEWEST;
     },
+    suspend: (endpoint) => void (endpoint.isSuspended = true),
     failed: (endpoint) => {
       const ban = Math.min(FIRST_BAN_MS * 2 ** endpoint.failures++, BAN_MS_MAX);
       endpoint.bannedUntil = host.monotonicMs() + ban;

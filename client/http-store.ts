@@ -4,15 +4,18 @@
  *
  * It retries calls that change nothing or are safe to repeat, and writes that certainly did not happen. If the outcome of a write is
  * unknown, the caller has to decide what to do: the call fails with `connectionLost`, `timeout`, `stopped` or `leaderChanged`.
+ * With several endpoints, a write that has a request ID is safe to repeat too, and continues at another member.
  */
 import { type QuorateError, errConnectionLost, errNoAnswer, errUnreachable, isQuorateError, isReason } from "../core/errors.ts";
 import type { AsOf, CallOptions, Host, Store, WatchRequest } from "../core/recipes/client-port.ts";
 import { isPassing, isUnknown, jittered, requestsFor } from "../core/recipes/repeat.ts";
 import { openScope, unlessAborted } from "../core/recipes/scope.ts";
 import type { TxnRequest, TxnResult } from "../core/store/command.ts";
-import type { ActingStore } from "./acts/act.ts";
+import { type ActingStore, callOf } from "./acts/act.ts";
 import { callMethods } from "./call-methods.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
+import { OVERDUE_MS, healthChecks } from "./health-checks.ts";
+import { resumedCall } from "./resumed-call.ts";
 import type { StoreClock } from "./store-clock.ts";
 import { type Watched, watchIterator } from "./watch-iterator.ts";
 import type { Call, HttpRequest, HttpWire } from "./wire.ts";
@@ -136,28 +139,51 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
     return send(endpoint, request, signal, true);
   };
 
+  /** A read that needs a quorum and no rights. etcd answers an empty transaction without its leader, but not a question about a lease. */
+  const probe = async (endpoint: Endpoint, signal: AbortSignal): Promise<void> => {
+    const call = wire.methods ? callOf<AsOf>("POST", "/v1/txn", "revision", {}) : wire.remaining("1");
+    try {
+      const response = await send(endpoint, call, signal);
+      call.decode(await response.text(), response.headers);
+    } catch (error) {
+      if (signal.aborted || !isQuorateError(error) || isPassing(error)) throw error; // any other refusal is an answer
+    }
+  };
+  const health = endpoints.count > 1 ? healthChecks(host, endpoints, probe) : undefined;
+
   const store = {
     recipes: wire.methods ? undefined : (wire.recipes ?? (true as const)),
     seen: 0,
     call: async <T>(call: Call<T>, signal?: AbortSignal): Promise<T> => {
       const { waitMs = 0 } = call;
       const attempts = retry?.attempts ?? Math.max(6, 2 * endpoints.count);
-      const attemptMs = (retry?.attemptMs ?? ATTEMPT_MS) + waitMs;
+      const attemptMs = retry?.attemptMs ?? ATTEMPT_MS;
       const tried = new Set<Endpoint>();
       const now = host.monotonicMs();
-      const until = retry?.attempts ? Infinity : now + attemptMs * Math.max(2, endpoints.count);
+      const until = retry?.attempts ? Infinity : now + waitMs + attemptMs * Math.max(2, endpoints.count);
       // A member that restarts must not end a long wait.
       const waitsUntil = retry?.attempts ? 0 : now + waitMs;
-      for (let count = 1, pause = PAUSE_MS; ; count++) {
+      const mayFailOver = call.repeatable || (health !== undefined && call.headers?.["idempotency-key"] !== undefined);
+      /** A later refusal does not show that this attempt had no effect. */
+      let unknown: QuorateError | undefined;
+      health?.recheck();
+      for (let count = 1, pause = PAUSE_MS, isFirst = true; ; count++, isFirst = false) {
         const endpoint = endpoints.choose(tried);
-        const scope = openScope(host, [signal], attemptMs);
         const sentMs = host.monotonicMs();
+        const attempt = isFirst ? call : resumedCall(call, sentMs - now);
+        const scope = openScope(host, [signal], attemptMs + (attempt.waitMs ?? 0));
+        let isAbandoned = false;
+        const abandon = (): void => {
+          isAbandoned = mayFailOver && count < attempts;
+          if (isAbandoned) scope.close();
+        };
+        health?.untilSilent(endpoint, attempt, scope.signal).then(abandon, () => {}); // rejects when the attempt is over
         try {
-          const response = await send(endpoint, call, scope.signal);
+          const response = await send(endpoint, attempt, scope.signal);
           const body = await response.text();
           // When the store has nothing to say, its status is 204. An empty page comes from something in between.
           if (response.status === 200 && body === "") throw new SyntaxError("unexpected response 200");
-          const answer = call.decode(body, response.headers);
+          const answer = attempt.decode(body, response.headers);
           // etcd has it only in its answers.
           const { revision = 0 } = Object(answer) as Partial<AsOf>;
           store.seen = Math.max(store.seen, revision, Number(response.headers.get("quorate-revision")));
@@ -166,15 +192,19 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
         } catch (thrown) {
           signal?.throwIfAborted();
           const known = isQuorateError(thrown) ? thrown : errConnectionLost(endpoint.url, thrown);
-          const error = scope.timedOut() ? errNoAnswer({ url: endpoint.url }) : known;
+          const error = scope.timedOut() || isAbandoned ? errNoAnswer({ url: endpoint.url }) : known;
           if (!isPassing(error)) throw error;
           endpoints.failed(endpoint);
-          if (isReason(error, "unreachable") && host.monotonicMs() < waitsUntil) count--;
+          // A failure that takes time must not be risked again by the next call.
+          const isSlow = host.monotonicMs() - sentMs >= OVERDUE_MS;
+          if (health && isSlow) endpoints.suspend(endpoint);
+          if (isUnknown(error)) unknown = error;
+          if ((isAbandoned || isReason(error, "unreachable")) && host.monotonicMs() < waitsUntil) count--;
           const sent = host.monotonicMs() < until ? count : attempts;
           // Not `>=`: a number from a variable that is not set is NaN, and would never be reached.
-          if (!(sent < attempts) || (isUnknown(error) && !call.repeatable)) {
-            requestsFor.set(error, { sent, max: attempts });
-            throw error;
+          if (!(sent < attempts) || (isUnknown(error) && !mayFailOver)) {
+            requestsFor.set(unknown ?? error, { sent, max: attempts });
+            throw unknown ?? error;
           }
         } finally {
           scope.close();

@@ -25,6 +25,8 @@ export interface Call<T> extends HttpRequest {
   readonly repeatable: boolean;
   /** Time that the store may take in addition, because it waits for something. */
   readonly waitMs?: number;
+  /** With several endpoints: interval of health checks while the response is outstanding. Default and maximum: 2 s. */
+  readonly checkMs?: number;
   /** @throws QuorateError if the body contains an error; anything else if the body is incomplete because the connection was lost */
   // `any`, because the first release had no headers, and later ones always had them. Programs of both compile.
   // eslint-disable-next-line typescript/no-explicit-any

@@ -23,6 +23,7 @@ import { isQuorateError } from "../core/errors.ts";
 import { bodyTooLargeReply, internalErrorReply, noRoomReply, slowBodyReply } from "../core/api/pages.ts";
 import { Begun, type Room } from "../core/api/room.ts";
 import { type TableRoute, countReply } from "../core/api/route-table.ts";
+import { deadPeers } from "./dead-peers.ts";
 import type { DirectPath } from "./http-listener.ts";
 import { LINGER_MS } from "./limits.ts";
 import { hasLeft } from "./half-closed.ts";
@@ -327,6 +328,7 @@ export class ResponseSink implements ReplySink {
   readonly #socket: Socket;
   #open = true;
   #closed: (() => void) | null = null;
+  #stopMonitoring: (() => void) | undefined;
   /** Set by the listener, to update its list of open streams. */
   onEnded: () => void = () => {};
   readonly #gone = () => {
@@ -352,6 +354,10 @@ export class ResponseSink implements ReplySink {
     this.#response.once("drain", resume);
   }
 
+  closeIfUnacknowledged(timeoutMs: number): void {
+    if (this.#open) this.#stopMonitoring = deadPeers.monitor(this.#socket, timeoutMs);
+  }
+
   onClose(closed: () => void): void {
     if (this.#open) this.#closed = closed;
     else queueMicrotask(closed);
@@ -371,6 +377,7 @@ export class ResponseSink implements ReplySink {
     this.#response.off("error", this.#gone);
     this.#response.once("error", () => {}); // from a write that was in progress when the client disconnected
     this.onEnded();
+    this.#stopMonitoring?.();
     this.#closed?.();
   }
 }

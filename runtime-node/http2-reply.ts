@@ -1,9 +1,11 @@
 /** Sends the reply of a route on a stream of HTTP/2, only as fast as the client reads. */
+import type { Socket } from "node:net";
 import { CODE } from "../adapters/http2/frames.ts";
 import { headerBlock } from "../adapters/http2/header-encoder.ts";
 import type { Http2Stream } from "../adapters/http2/http2-stream.ts";
 import type { ApiReply, ReplySink } from "../core/api/exchange.ts";
 import { type Bytes, EMPTY } from "../core/bytes/bytes.ts";
+import { deadPeers } from "./dead-peers.ts";
 import { checkedValue, httpDate } from "./reply-headers.ts";
 
 /** Headers that only have a meaning in HTTP/1.1 (RFC 9113 section 8.2.2). */
@@ -17,14 +19,17 @@ export class Http2Reply implements ReplySink {
   hasBegun = false;
   hasEnded = false;
   readonly #stream: Http2Stream;
+  readonly #socket: Socket;
   readonly #hold: Hold;
   #isOpen = true;
   #closed: (() => void) | null = null;
+  #stopMonitoring: (() => void) | undefined;
   #resume: (() => void) | null = null;
   #unreadBytes = 0;
   #release: (() => void) | null = null;
 
-  constructor(stream: Http2Stream, hold: Hold) {
+  constructor(stream: Http2Stream, socket: Socket, hold: Hold) {
+    this.#socket = socket;
     this.#stream = stream;
     this.#hold = hold;
   }
@@ -93,6 +98,10 @@ export class Http2Reply implements ReplySink {
     this.#resume = resume;
   }
 
+  closeIfUnacknowledged(timeoutMs: number): void {
+    if (this.#isOpen) this.#stopMonitoring = deadPeers.monitor(this.#socket, timeoutMs);
+  }
+
   onClose(closed: () => void): void {
     if (this.#isOpen) this.#closed = closed;
     else queueMicrotask(closed);
@@ -107,6 +116,7 @@ export class Http2Reply implements ReplySink {
 
   /** Call this when the stream is over. */
   streamOver(): void {
+    this.#stopMonitoring?.();
     this.#uncount();
     this.#close();
   }

@@ -96,7 +96,7 @@ class Http2Exchange implements ApiRequest, StreamHandler {
     this.#stream = stream;
     this.#options = options;
     this.#served = options.served;
-    this.#reply = new Http2Reply(stream, (bytes) => options.buffers.hold(socket, bytes));
+    this.#reply = new Http2Reply(stream, socket, (bytes) => options.buffers.hold(socket, bytes));
     stream.handler = this;
     stream.resetsLate = true;
   }

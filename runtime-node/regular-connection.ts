@@ -27,6 +27,7 @@ import { freeMemory } from "../core/bytes/free-memory.ts";
 import { isQuorateError } from "../core/errors.ts";
 import type { Arrivals } from "./arrivals.ts";
 import type { Keeper } from "./connection-buffers.ts";
+import { deadPeers } from "./dead-peers.ts";
 import { KEEP_ALIVE } from "./limits.ts";
 import { STATUS_CODES } from "./node-http.ts";
 import { hasLeft } from "./half-closed.ts";
@@ -421,6 +422,7 @@ class ChunkedSink implements ReplySink {
   readonly #ended: () => void;
   isOpen = true;
   #closed: (() => void) | null = null;
+  #stopMonitoring: (() => void) | undefined;
   readonly #gone = (): void => {
     this.#close();
     this.#socket.destroy();
@@ -456,6 +458,10 @@ class ChunkedSink implements ReplySink {
     });
   }
 
+  closeIfUnacknowledged(timeoutMs: number): void {
+    if (this.isOpen) this.#stopMonitoring = deadPeers.monitor(this.#socket, timeoutMs);
+  }
+
   onClose(closed: () => void): void {
     if (this.isOpen) this.#closed = closed;
     else queueMicrotask(closed);
@@ -472,6 +478,7 @@ class ChunkedSink implements ReplySink {
     this.isOpen = false;
     this.#socket.off("close", this.#gone).off("end", this.#gone);
     this.#ended();
+    this.#stopMonitoring?.();
     this.#closed?.();
   }
 }

@@ -2,15 +2,17 @@
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Candidature, Leadership, leadAgain } from "../../core/recipes/election.ts";
-import { segmentOf } from "../../core/recipes/names.ts";
+import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
 import type { LeaveOptions, TurnOptions, WaitOptions } from "../../core/recipes/turns.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import { act, callOf, inTime, pathWith } from "./act.ts";
+import { requestId } from "./request-id.ts";
 import { type Turn, queueTurn, releaseTurn, resumeTurn, takeTurn } from "./turns.ts";
 
 function turnOf(name: string, body?: Bytes): Turn<Leadership> {
   return {
     what: `the leadership of ${JSON.stringify(name)}`,
+    prefix: prefixOf("elections", name),
     at: `/v1/elections/${segmentOf(name)}`,
     ...(body !== undefined && { body }),
     held: (context, place) => new Leadership(context, place),
@@ -50,7 +52,7 @@ export function resumeCampaign(
 
 /** Resigns or stops waiting, by the lease alone. Has no effect if it is already gone. */
 export function releaseCandidature(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
-  return act("releaseCandidature", [context, name, lease, options], (store) => releaseTurn(store, turnOf(name), lease, options));
+  return act("releaseCandidature", [context, name, lease, options], (store) => releaseTurn(context, store, turnOf(name), lease, options));
 }
 
 /**
@@ -60,7 +62,7 @@ export function releaseCandidature(context: RecipeContext, name: string, lease: 
  */
 export function transferElection(context: RecipeContext, name: string, to: LeaseId): Promise<void> {
   return act("transferElection", [context, name, to], (store) =>
-    store.call(callOf("POST", pathWith(`${turnOf(name).at}/transfer`, { to }))),
+    store.call(callOf("POST", pathWith(`${turnOf(name).at}/transfer`, { to }), undefined, undefined, requestId(context.host))),
   );
 }
 

@@ -2,7 +2,7 @@
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { Hold, whileHeld } from "../../core/recipes/hold.ts";
 import { type LockEntry, type LockOptions, type LockTicket, breakLock as breakHere } from "../../core/recipes/lock.ts";
-import { segmentOf } from "../../core/recipes/names.ts";
+import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
 import { randomLease } from "../../core/recipes/session.ts";
 import type { LeaveOptions, WaitOptions } from "../../core/recipes/turns.ts";
 import type { LeaseId } from "../../core/store/command.ts";
@@ -13,6 +13,7 @@ import { type Turn, queueTurn, releaseTurn, resumeTurn, takeTurn } from "./turns
 function turnOf(name: string, { owner }: LockOptions = {}): Turn<Hold> {
   return {
     what: `the lock ${JSON.stringify(name)}`,
+    prefix: prefixOf("locks", name),
     at: `/v1/locks/${segmentOf(name)}`,
     query: { owner },
     held: (context, place) => new Hold(context, place),
@@ -52,7 +53,7 @@ export function resumeLock(context: RecipeContext, name: string, lease: LeaseId,
 
 /** Releases a lock or a place in line, by the lease alone. Has no effect if it is already gone. */
 export function releaseLock(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
-  return act("releaseLock", [context, name, lease, options], (store) => releaseTurn(store, turnOf(name), lease, options));
+  return act("releaseLock", [context, name, lease, options], (store) => releaseTurn(context, store, turnOf(name), lease, options));
 }
 
 /**

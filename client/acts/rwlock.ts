@@ -14,6 +14,7 @@ import { type Turn, changeTurn, createdIn, queueTurn, releaseTurn, resumeTurn, t
 function turnOf(name: string, mode?: RwMode, { owner }: RwOptions = {}): Turn<ReadHold | WriteHold> {
   return {
     what: `the lock ${JSON.stringify(name)}`,
+    prefix: prefixOf("rw", name),
     at: `/v1/rwlocks/${segmentOf(name)}`,
     join: `/${mode}`,
     wait: "/wait",
@@ -98,7 +99,7 @@ export function resumeRw(
 
 /** Releases a lock or a place in line, by the lease alone. Has no effect if it is already gone. */
 export function releaseRw(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
-  return act("releaseRw", [context, name, lease, options], (store) => releaseTurn(store, turnOf(name), lease, options));
+  return act("releaseRw", [context, name, lease, options], (store) => releaseTurn(context, store, turnOf(name), lease, options));
 }
 
 /**

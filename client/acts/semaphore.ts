@@ -12,6 +12,7 @@ import { type Turn, queueTurn, releaseTurn, resumeTurn, takeTurn } from "./turns
 function turnOf(name: string, { permits, limit, owner }: SemaphoreOptions = {}): Turn<Hold> {
   return {
     what: `the semaphore ${JSON.stringify(name)}`,
+    prefix: prefixOf("sem", name),
     at: `/v1/semaphores/${segmentOf(name)}`,
     query: { permits, limit, owner },
     beside: (lease) => [ascii(`${prefixOf("sem", name)}s/${lease}`)],
@@ -58,5 +59,5 @@ export function resumePermits(
 
 /** Releases permits or a place in line, by the lease alone. Has no effect if it is already gone. */
 export function releasePermits(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
-  return act("releasePermits", [context, name, lease, options], (store) => releaseTurn(store, turnOf(name), lease, options));
+  return act("releasePermits", [context, name, lease, options], (store) => releaseTurn(context, store, turnOf(name), lease, options));
 }

@@ -7,7 +7,9 @@
  */
 import { type Bytes, toUint8Array } from "../../core/bytes/bytes.ts";
 import { errHeld, isReason } from "../../core/errors.ts";
+import { cleanUp } from "../../core/recipes/clean-up.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import { milliseconds } from "../../core/recipes/durations.ts";
 import type { Hold, Place } from "../../core/recipes/hold.ts";
 import { within } from "../../core/recipes/scope.ts";
 import { Session, checkLease, leaseFor } from "../../core/recipes/session.ts";
@@ -16,6 +18,7 @@ import type { LeaseId } from "../../core/store/command.ts";
 import type { Call } from "../wire.ts";
 import { type ActingStore, type Query, callOf, inTime, pathWith } from "./act.ts";
 import { type Waited, poll, waitedIn } from "./polls.ts";
+import { requestId } from "./request-id.ts";
 import { endingAtOnce } from "./revoke-with.ts";
 
 /** What a client waits for, and how it holds it. */
@@ -24,6 +27,8 @@ export interface Turn<Held extends Hold> {
   readonly what: string;
   /** Path of the name, such as `/v1/locks/deploy`. */
   readonly at: string;
+  /** Prefix of the keys of the name. */
+  readonly prefix: Bytes;
   /** Appended to `at` to join the line. */
   readonly join?: string;
   /** Appended to the path of a place to continue to wait. */
@@ -48,6 +53,8 @@ type Answer = Waited & (HoldMessage | Ticket);
 
 /** For each second of its TTL: the age from which a turn would be over before its first renewal is safe. */
 const LATE_MS = 400;
+/** For each second of its TTL: the interval of health checks. The member renews the lease of a waiter, so it must be replaced in time. */
+const CHECK_MS = 200;
 
 /**
  * Waits for a turn.
@@ -82,14 +89,17 @@ async function waitFor<Held extends Hold>(
   const { session, id, signal, wait } = options;
   session?.check();
   const { lease, ttlSeconds } = leaseFor(context, options);
-  const leave = (): Promise<void> => releaseTurn(store, turn, lease, { keepsLease: session !== undefined });
+  const leave = (): Promise<void> => releaseTurn(context, store, turn, lease, { keepsLease: session !== undefined });
+  const { host } = context;
+  const deadline = host.monotonicMs() + (milliseconds(wait ?? 0, "wait") || Infinity);
+  const checkMs = ttlSeconds * CHECK_MS;
   let isIn = false;
   const next = (waitMs: number, isLast: boolean): Call<Answer> => {
-    if (isIn) return waitCall(turn, lease, waitMs);
+    if (isIn) return { ...waitCall(turn, lease, waitMs), checkMs };
     isIn = true;
     const { at, join = "", query, body } = turn;
     const path = pathWith(at + join, { id: lease, ttl: `${ttlSeconds}s`, ...query, wait: waitMs, queue: keepsPlace || !isLast });
-    return callAt(path, waitMs, body === undefined ? {} : { body: toUint8Array(body) });
+    return callAt(path, waitMs, { ...requestId(host), checkMs, ...(body !== undefined && { body: toUint8Array(body) }) });
   };
   return within(context.host, [signal, session?.signal], undefined, async (over) => {
     try {
@@ -100,7 +110,12 @@ async function waitFor<Held extends Hold>(
     } catch (error) {
       // If the caller chose the ID, a repeated call finds the place.
       const isFound = isReason(error, "held") || (session === undefined && id !== undefined);
-      if (!isFound) context.host.background(leave().catch(() => {})); // otherwise it ends with its TTL
+      // A refused or aborted call must not release what an earlier call of the same session has acquired.
+      const isEarlier = session && (isReason(error, "conflict") || [...session.heldKeys].some((key) => key.startsWith(turn.prefix)));
+      // At the end of the wait, another delivery of the request may have removed the place first.
+      const isLate = !keepsPlace && !over.aborted && isReason(error, "sessionLost") && host.monotonicMs() >= deadline;
+      if (!isFound && !isEarlier) await cleanUp(context, leave());
+      if (isLate) throw errHeld(turn.what);
       throw error;
     }
   });
@@ -186,16 +201,17 @@ function waitCall({ at, wait = "" }: Turn<Hold>, lease: LeaseId, waitMs: number)
   return callAt(pathWith(`${at}/${lease}${wait}`, { wait: waitMs }), waitMs);
 }
 
-function callAt(path: string, waitMs: number, body?: Pick<Call<Answer>, "body">): Call<Answer> {
-  return callOf("POST", path, undefined, undefined, { waitMs, decode: waitedIn<Answer>, ...body });
+function callAt(path: string, waitMs: number, more?: Partial<Call<Answer>>): Call<Answer> {
+  return callOf("POST", path, undefined, undefined, { waitMs, decode: waitedIn<Answer>, ...more });
 }
 
 /** Gives up a hold or a place in the line, identified by the lease alone. Has no effect if it is already gone. */
 export function releaseTurn(
+  { host }: RecipeContext,
   store: ActingStore,
   { at }: Pick<Turn<Hold>, "at">,
   lease: LeaseId,
   { keepsLease }: LeaveOptions,
 ): Promise<void> {
-  return store.call(callOf("DELETE", pathWith(`${at}/${lease}`, { keep: keepsLease })));
+  return store.call(callOf("DELETE", pathWith(`${at}/${lease}`, { keep: keepsLease }), undefined, undefined, requestId(host)));
 }

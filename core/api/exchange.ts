@@ -102,6 +102,8 @@ export interface ReplySink {
   /** Called once when the client disconnects or the server closes the stream, also after `end`. */
   onClose(closed: () => void): void;
   end(): void;
+  /** While the reply lasts, closes its connection if written data is not acknowledged in time. Left out if the host cannot detect this. */
+  closeIfUnacknowledged?(timeoutMs: number): void;
 }
 
 export interface ApiReply {

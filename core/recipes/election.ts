@@ -13,7 +13,7 @@ import { Hold } from "./hold.ts";
 import { firstOp, followFirst, leaseLine } from "./line.ts";
 import { prefixOf } from "./names.ts";
 import { commit, isPassing, readKeys } from "./repeat.ts";
-import { createdAt, deleteOp, keysUnder, oneKey, putOp, readOf, txnOf } from "./requests.ts";
+import { createdAt, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "./requests.ts";
 import {
   type LeaveOptions,
   type Line,
@@ -58,16 +58,26 @@ export interface Observation {
 
 /** Leadership of an election. */
 export class Leadership extends Hold {
+  /** Revision of the value, as far as this leader knows. */
+  #changed = Number(this.fence);
+
   get term(): bigint {
     return this.fence;
   }
 
   /** Changes the value that observers see. @throws QuorateError `sessionLost` if this is no longer the leader */
   async proclaim(value: Bytes): Promise<void> {
-    const request = this.guard(txnOf([], [putOp(this.key, value, this.lease)]));
-    const { signal } = this.session;
-    const { succeeded } = await commit(this.context, request, { signal });
-    if (!succeeded) throw errSessionLost("it is no longer the leader", { lease: this.lease });
+    const { key, lease, session } = this;
+    for (;;) {
+      // With this condition, a duplicate of the write can neither notify observers again nor replace a later value.
+      const request = this.guard(txnOf([modifiedAt(key, this.#changed)], [putOp(key, value, lease)], [rangeOp(oneKey(key))]));
+      const result = await commit(this.context, request, { signal: session.signal });
+      if (result.succeeded) return void (this.#changed = result.revision);
+      const [own] = foundAt(result, 0);
+      if (own?.createRevision !== Number(this.fence)) throw errSessionLost("it is no longer the leader", { lease });
+      this.#changed = own.modRevision;
+      if (own.value === value) return;
+    }
   }
 
   /** Gives up leadership. The next candidate leads at once. */

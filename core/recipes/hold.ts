@@ -70,6 +70,7 @@ export class Hold {
     this.session = place.session;
     this.key = place.key;
     this.fence = BigInt(fence);
+    this.session.heldKeys.add(this.key);
     this.#used = place.ownSession ? endIfForgotten(context, place.session) : () => {};
   }
 
@@ -83,6 +84,7 @@ export class Hold {
    */
   get signal(): AbortSignal {
     if (this.#entered > 0 && this.#watching === undefined) this.#watch();
+    if (this.#entered > 0 && this.session.signal.aborted) this.#lost.abort(this.session.signal.reason);
     return this.#lost.signal;
   }
 
@@ -121,6 +123,7 @@ export class Hold {
    */
   async release(): Promise<void> {
     if (this.#entered === 0 || --this.#entered > 0) return;
+    this.session.heldKeys.delete(this.key);
     this.unwatch();
     const wasOver = this.session.over.aborted;
     const wasThere = await leave(this.context, this.#place);
@@ -142,6 +145,7 @@ export class Hold {
   /** @internal Marks this hold as replaced by another one. */
   protected handOver(): void {
     this.#entered = 0;
+    this.session.heldKeys.delete(this.key);
   }
 
   /** @internal No longer watches the key, before it is deleted on purpose. The next use of `signal` begins again. */
@@ -182,6 +186,7 @@ export class Hold {
 
   /** The key was deleted. Other holds of a shared session continue. */
   #lose(): void {
+    this.session.heldKeys.delete(this.key);
     this.unwatch();
     const why = "its key was deleted";
     if (this.#place.ownSession) this.session.lose(why);

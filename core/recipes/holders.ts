@@ -63,9 +63,13 @@ function lineOf<K extends PlaceKey>(kind: Kind, name: string, keys: readonly K[]
   if (kind === "rw") return { kind, name, places: readersAndWriters(keys.filter(({ key }) => key.includes("/q/"))) };
   if (kind === "sem") {
     const limit = Number(keys.find(({ key }) => key.endsWith("/limit"))?.value ?? 0);
+    // Those who were granted permits before the limit was lowered keep them.
+    const admitted = Number.parseInt(keys.find(({ key }) => key.endsWith("/admitted"))?.value ?? "0");
     let taken = 0;
     const fits = (own: Details): boolean => (taken += permitsOf(own)) <= limit;
-    const places = keys.filter(({ key }) => key.includes("/h/")).map((stored) => placeOf(stored, fits));
+    const places = keys
+      .filter(({ key }) => key.includes("/h/"))
+      .map((stored) => placeOf(stored, (own) => fits(own) || stored.created <= admitted));
     return { kind, name, places, limit };
   }
   // The key created first is the holder's.

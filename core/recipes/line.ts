@@ -110,6 +110,10 @@ export function leaseLine(context: RecipeContext, prefix: Bytes, value = (): Byt
       if (own === undefined) throw placeGone(session, true);
       return enteredAt(session, true, own, foundAt(seen, 1)[0]);
     },
+    blockedWhile: async ({ key }) => {
+      const [first] = foundAt(await commit(context, txnOf([], [firstOp(prefix)])), 0);
+      return first === undefined || first.key === key ? [] : [createdAt(first.key, first.createRevision)];
+    },
     countAhead: async ({ created }) => {
       // The count in a response is that of the whole range, whatever the bounds of revisions.
       const before = readOf(keysUnder(prefix), { maxCreateRevision: created - 1, keysOnly: true });

@@ -40,6 +40,8 @@ export interface NumberedEntry extends NumberedKeys {
 export interface Numbered {
   readonly place: Place;
   readonly number: number;
+  /** Whether this call has created the place. */
+  readonly isNew: boolean;
   readonly kvs: readonly KeyValue[];
 }
 
@@ -93,7 +95,7 @@ export async function joinNumbered(context: RecipeContext, entry: NumberedEntry)
     const key = numberedKey(of, number, suffix);
     const own = kvs.find((kv) => kv.key === key);
     if (own === undefined) throw placeGone(session, ownSession);
-    return { place: { session, ownSession, key, created: own.createRevision, beside: [beside] }, number, kvs };
+    return { place: { session, ownSession, key, created: own.createRevision, beside: [beside] }, number, isNew: result.succeeded, kvs };
   }
 }
 
@@ -112,5 +114,5 @@ export async function findNumbered(
   const start = numberedKey(line, number, EMPTY);
   const own = kvs.find(({ key }) => key.startsWith(start));
   if (own === undefined) throw placeGone(session, true);
-  return { place: { session, ownSession: true, key: own.key, created: own.createRevision, beside: [beside] }, number, kvs };
+  return { place: { session, ownSession: true, key: own.key, created: own.createRevision, beside: [beside] }, number, isNew: false, kvs };
 }

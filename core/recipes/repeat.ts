@@ -33,7 +33,18 @@ export interface RepeatOptions extends CallOptions {
  * For errors of a store that repeats calls by itself: how many requests it has sent for the call, and the maximum. Recipes add no retries of
  * their own to these. They only repeat writes with an unknown outcome, because the store cannot know that this is safe.
  */
-export const requestsFor = new WeakMap<object, { readonly sent: number; readonly max: number }>();
+export const requestsFor = {
+  get: (error: object): RequestCount | undefined => (error as { readonly [REQUEST_COUNT]?: RequestCount })[REQUEST_COUNT],
+  set: (error: object, value: RequestCount): void => void Reflect.defineProperty(error, REQUEST_COUNT, { value, configurable: true }),
+};
+
+interface RequestCount {
+  readonly sent: number;
+  readonly max: number;
+}
+
+/** A registered symbol, because the store may be from the package `quorate` and the recipe from `quorate-client`. */
+const REQUEST_COUNT = /* @__PURE__ */ Symbol.for("quorate.requestCount");
 
 /** Whether an error is temporary, so that a retry may succeed. */
 export function isPassing(error: unknown): boolean {
@@ -53,23 +64,25 @@ export function isCompacted(error: unknown): boolean {
 /**
  * Calls `act`, and retries with pauses that double as long as it fails with temporary errors.
  * @param act is told whether an earlier attempt may have succeeded, because its outcome is unknown
- * @throws the last error of `act`; the signal's reason
+ * @throws the last error of `act`, or instead of a temporary one the last with an unknown outcome; the signal's reason
  */
 export async function repeat<T>({ host }: RecipeContext, act: (isAgain: boolean) => Promise<T>, options: RepeatOptions = {}): Promise<T> {
   const { signal, until = host.monotonicMs() + PATIENCE_MS, isPassing: mayPass = isPassing } = options;
   let requests = 0;
-  let isAgain = false;
+  /** A later refusal does not show that this attempt had no effect. */
+  let unknown: QuorateError | undefined;
   for (let pause = FIRST_PAUSE_MS; ; pause = Math.min(2 * pause, PAUSE_MS_MAX)) {
     signal?.throwIfAborted();
     try {
-      return await act(isAgain);
+      return await act(unknown !== undefined);
     } catch (error) {
       const next = jittered(host, pause);
-      if (!mayPass(error) || host.monotonicMs() + next > until) throw error;
+      if (!mayPass(error)) throw error;
+      if (isUnknown(error)) unknown = error;
+      if (host.monotonicMs() + next > until) throw unknown ?? error;
       const { sent, max } = requestsFor.get(error as object) ?? { sent: 0, max: Infinity };
       requests += sent;
-      isAgain ||= isUnknown(error);
-      if (requests >= max && until !== Infinity) throw error;
+      if (requests >= max && until !== Infinity) throw unknown ?? error;
       await host.sleep(next, signal);
     }
   }

@@ -6,7 +6,7 @@
  * readers that tried would wait for each other.
  */
 import { type Bytes, ascii } from "../bytes/bytes.ts";
-import { errConflict, errHeld } from "../errors.ts";
+import { errConflict, errHeld, isReason } from "../errors.ts";
 import type { KeyRange, KeyValue, LeaseId } from "../store/command.ts";
 import type { ReadOptions, RecipeContext } from "./client-port.ts";
 import { Hold, type Place, ownKey } from "./hold.ts";
@@ -138,8 +138,18 @@ export async function resumeRw(
 export async function downgradeRw(context: RecipeContext, name: string, lease: LeaseId): Promise<ReadHold> {
   const held = await resumeRw(context, name, lease, { wait: 0 });
   if (held instanceof ReadHold) return held;
-  if (held instanceof WriteHold) return held.downgrade();
-  throw errConflict(`${lease} does not hold ${JSON.stringify(name)} for writing`, { lease });
+  if (!(held instanceof WriteHold)) throw errConflict(`${lease} does not hold ${JSON.stringify(name)} for writing`, { lease });
+  try {
+    return await held.downgrade();
+  } catch (error) {
+    held.session.detach(); // nobody could release it
+    if (!isReason(error, "staleHolder")) throw error;
+    // A concurrent delivery of the same request may have replaced the key that guards this one.
+    const now = await resumeRw(context, name, lease, { wait: 0 });
+    if (now instanceof ReadHold) return now;
+    if (now instanceof WriteHold) now.session.detach();
+    throw error;
+  }
 }
 
 /** Releases a lock or leaves its line, identified by the lease alone, and revokes the lease. Has no effect if it is already gone. */
@@ -172,6 +182,12 @@ function lineOf(context: RecipeContext, name: string, mode: RwMode = "read", { o
       const joined = await joinNumbered(context, entry);
       if (joined === null) throw placeGone(session, ownSession);
       return enteredAt(context, line, joined);
+    },
+    blockedWhile: async ({ key }) => {
+      const reads = key.endsWith(READ);
+      const { kvs } = await readKeys(context, readOf({ key: line.line, end: key }, { keysOnly: true, limit: reads ? 0 : 1 }));
+      const first = kvs.find((kv) => !reads || kv.key.endsWith(WRITE));
+      return first === undefined ? [] : [createdAt(first.key, first.createRevision)];
     },
     find: async (session, signal) => enteredAt(context, line, await findNumbered(context, line, session, signal)),
   };

@@ -5,6 +5,10 @@
  *
  * Keys: `/quorate/sem/<name>/limit`, `/quorate/sem/<name>/h/<number>`. A guard proves that the client still holds its own permits. Several
  * clients hold permits at the same time, so an external resource cannot use their numbers as fencing tokens.
+ *
+ * After the limit is lowered, holders may no longer fit into it. `/quorate/sem/<name>/admitted` then has the number of the last place that
+ * was granted before. No transaction can compute that, so it first has `<earlier number> <former limit>`, which readers resolve from the
+ * places at its revision, and a second write stores the result.
  */
 import { type Bytes, ascii, successor } from "../bytes/bytes.ts";
 import { errBadField, errConflict, errHeld } from "../errors.ts";
@@ -13,9 +17,9 @@ import type { WatchEvent } from "../store/watch/watcher.ts";
 import type { ReadOptions, RecipeContext } from "./client-port.ts";
 import { Hold, type Place } from "./hold.ts";
 import { prefixOf, revisionAt } from "./names.ts";
-import { type Numbered, type NumberedKeys, findNumbered, joinNumbered, numberedLine } from "./numbered-line.ts";
-import { commit } from "./repeat.ts";
-import { createdAt, foundAt, isAt, keysUnder, oneKey, putOp, rangeOp, txnOf } from "./requests.ts";
+import { type Numbered, type NumberedKeys, besideKey, findNumbered, joinNumbered, numberedLine } from "./numbered-line.ts";
+import { commit, isCompacted, readKeys } from "./repeat.ts";
+import { createdAt, foundAt, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "./requests.ts";
 import type { Session } from "./session.ts";
 import { converted, inSlices } from "./slices.ts";
 import { errForeignValue, placeValue, saidIn } from "./stored.ts";
@@ -41,6 +45,10 @@ import { withJson } from "./with-json.ts";
 
 const KIND = "sem";
 const LIMIT_MAX = 1_000_000;
+/** See `Store.opsMax`. */
+const OPS_MAX = 128;
+/** Comparisons that leaving the queue needs besides those of the holders: the limit, its own key and a guard. */
+const OTHER_COMPARES = 3;
 
 export interface SemaphoreOptions extends OwnedTurnOptions {
   /** Number of permits. Default 1. */
@@ -95,11 +103,9 @@ export async function tryPermits(context: RecipeContext, name: string, options: 
         await giveUpSession(session, options);
         return null;
       }
-      // Requires that nobody has joined since.
-      const unchanged: Compare = { ...keysUnder(wanted.line), target: "create", operator: "less", value: seen.revision + 1 };
-      const joined = await join(context, wanted, session, ownSession, [unchanged]);
+      const joined = await join(context, wanted, session, ownSession, [nobodyJoined(wanted, seen.revision)]);
       if (joined === null) continue;
-      if (fits(joined.limit, joined.numbered.place, joined.numbered.kvs)) return holdOf(context, wanted, joined.numbered.place);
+      if (fits(joined.capacity, joined.numbered.place, joined.numbered.kvs)) return holdOf(context, wanted, joined.numbered.place);
       await giveUpSession(session, options);
       return null;
     }
@@ -137,20 +143,39 @@ export function releasePermits(context: RecipeContext, name: string, lease: Leas
 
 /**
  * Changes the limit of a semaphore. A higher limit lets waiting clients continue; with a lower one, current holders keep their permits.
- * @throws QuorateError `badField`
+ * @throws QuorateError `badField`; `noSpace` if the store is too full to record the holders that exceed a lower limit
  */
 export async function setSemaphoreLimit(context: RecipeContext, name: string, limit: number): Promise<void> {
   const line = keysOf(name);
   const value = numberText(limit, "limit");
-  await commit(context, txnOf([], [putOp(limitKey(line), value)]));
+  const put = putOp(limitKey(line), value);
+  for (let isFirst = true; ; isFirst = false) {
+    const [former] = (await readKeys(context, readOf(oneKey(limitKey(line))))).kvs;
+    if (former?.value === value) break;
+    const unchanged = modifiedAt(limitKey(line), former?.modRevision ?? 0);
+    let request = txnOf([unchanged], [put]);
+    const formerLimit = Number(former?.value);
+    if (Number.isInteger(formerLimit) && formerLimit > limit) {
+      const { kvs, admitted, revision } = await look(context, line, undefined);
+      // Only once, because clients that keep joining could make that condition fail for ever.
+      if (isFirst && sum(kvs) <= limit) request = txnOf([unchanged, nobodyJoined(line, revision)], [put]);
+      else request = txnOf([unchanged], [put, putOp(admittedKey(line), ascii(`${admitted} ${formerLimit}`))]);
+    }
+    if ((await commit(context, request)).succeeded) break;
+  }
+  const { admitted, admittedKv: kv } = await look(context, line, undefined, []);
+  if (kv?.value.includes(" ")) await commit(context, txnOf([modifiedAt(kv.key, kv.modRevision)], [putOp(kv.key, ascii(`${admitted}`))]));
+}
+
+function nobodyJoined({ line }: NumberedKeys, since: number): Compare {
+  return { ...keysUnder(line), target: "create", operator: "less", value: since + 1 };
 }
 
 /** Reads who holds permits, and who waits for them. */
 export async function semaphoreState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<SemaphoreState> {
   const line = keysOf(name);
-  const { kvs, limit, revision } = await look(context, line, options.signal);
-  let taken = 0;
-  const holding = kvs.filter((kv) => (taken += permitsIn(kv)) <= (limit ?? 0)).length;
+  const { kvs, limit, admitted, revision } = await look(context, line, options.signal);
+  const holding = holdersIn(kvs, { limit, admitted }).length;
   const entries = await inSlices(
     context.host,
     kvs.length,
@@ -169,14 +194,21 @@ interface Wanted extends NumberedKeys {
 
 interface JoinedSemaphore {
   readonly numbered: Numbered;
-  readonly limit: number;
+  readonly capacity: Capacity;
+}
+
+/** What decides who holds permits. */
+interface Capacity {
+  readonly limit: number | null;
+  /** Places that were created up to this revision hold their permits whatever the limit. */
+  readonly admitted: number;
 }
 
 function lineOf(context: RecipeContext, wanted: Wanted): Line<Pick<SemaphoreTicket, "permits">> {
-  const enteredAt = ({ place, kvs }: Numbered, limit: number): Entered<Pick<SemaphoreTicket, "permits">> => ({
+  const enteredAt = ({ place, kvs }: Numbered, capacity: Capacity): Entered<Pick<SemaphoreTicket, "permits">> => ({
     place,
-    granted: fits(limit, place, kvs),
-    untilGranted: (signal) => untilFits(context, wanted, place, limit, signal),
+    granted: fits(capacity, place, kvs),
+    untilGranted: (signal) => untilFits(context, wanted, place, capacity.limit ?? 0, signal),
     more: { permits: permitsIn(kvs.find(({ key }) => key === place.key)!) },
   });
   return {
@@ -184,12 +216,21 @@ function lineOf(context: RecipeContext, wanted: Wanted): Line<Pick<SemaphoreTick
     join: async (session, ownSession) => {
       for (;;) {
         const joined = await join(context, wanted, session, ownSession, []);
-        if (joined !== null) return enteredAt(joined.numbered, joined.limit);
+        if (joined !== null) return enteredAt(joined.numbered, joined.capacity);
       }
     },
     find: async (session, signal) => {
       const found = await findNumbered(context, wanted, session, signal);
-      return enteredAt(found, (await look(context, wanted, signal, [])).limit ?? 0);
+      return enteredAt(found, await look(context, wanted, signal, []));
+    },
+    blockedWhile: async (place) => {
+      const { limit, limitKv } = await look(context, wanted, undefined, []);
+      const head = rangeOp({ key: wanted.line, end: successor(place.key) }, { limit: (limit ?? 0) + 1 });
+      const seen = await look(context, wanted, undefined, [head]);
+      if (seen.limit === limit && fits(seen, place, seen.kvs)) return [];
+      const ahead = seen.kvs.filter(({ key }) => key < place.key).slice(0, (context.store.opsMax ?? OPS_MAX) - OTHER_COMPARES);
+      const sameLimit = modifiedAt(limitKey(wanted), limitKv?.modRevision ?? 0);
+      return [sameLimit, ...ahead.map(({ key, createRevision }) => createdAt(key, createRevision))];
     },
   };
 }
@@ -202,12 +243,13 @@ async function join(
   ownSession: boolean,
   compare: readonly Compare[],
 ): Promise<JoinedSemaphore | null> {
-  const { limit, limitKv } = await look(context, wanted, session.signal, []);
+  const seen = await look(context, wanted, session.signal, [rangeOp(oneKey(besideKey(wanted, session.id)))]);
+  const { limit, limitKv } = seen;
   if (limit === null) {
     await setFirstLimit(context, wanted, session.signal);
     return null;
   }
-  checkLimit(wanted, limit);
+  if (seen.kvs.length === 0) checkLimit(wanted, limit); // a repeated request finds its place even if the limit has changed since
   const joined = await joinNumbered(context, {
     ...wanted,
     session,
@@ -218,7 +260,7 @@ async function join(
     last: placesFor(limit),
     compare: [isAt("value", oneKey(limitKey(wanted)), limitKv!.value), ...compare],
   });
-  return joined && { numbered: joined, limit };
+  return joined && { numbered: joined, capacity: joined.isNew ? seen : await look(context, wanted, session.signal, []) };
 }
 
 async function setFirstLimit(context: RecipeContext, wanted: Wanted, signal: AbortSignal): Promise<void> {
@@ -247,10 +289,10 @@ async function untilFits(context: RecipeContext, line: NumberedKeys, place: Plac
     const seen = await look(context, line, signal, [rangeOp(upToOwn, { sortOrder: "descend", limit: placesFor(before) })]);
     const [own] = seen.kvs;
     if (own?.key !== place.key || own.createRevision !== place.created) throw placeGone(place.session, place.ownSession);
-    const limit = seen.limit ?? 0;
-    if (!fits(limit, place, seen.kvs)) await untilChanged(context, line, place, seen, signal);
+    if (place.created <= seen.admitted) return;
+    if (!fits(seen, place, seen.kvs)) await untilChanged(context, line, place, seen, signal);
     else if (seen.kvs.length < placesFor(before)) return;
-    before = limit;
+    before = seen.limit ?? 0;
   }
 }
 
@@ -269,9 +311,9 @@ function untilChanged(context: RecipeContext, line: NumberedKeys, { key }: Place
   return untilEvent(context.store, [places, oneKey(limitKey(line))], seen.revision, signal);
 }
 
-interface Seen {
+interface Seen extends Capacity {
   readonly kvs: readonly KeyValue[];
-  readonly limit: number | null;
+  readonly admittedKv: KeyValue | undefined;
   readonly limitKv: KeyValue | undefined;
   readonly revision: number;
 }
@@ -283,14 +325,40 @@ async function look(
   signal: AbortSignal | undefined,
   places: readonly [Operation] | readonly [] = [rangeOp(keysUnder(line.line))],
 ): Promise<Seen> {
-  const result = await commit(context, txnOf([], [rangeOp(oneKey(limitKey(line))), ...places]), { signal });
+  const result = await commit(context, txnOf([], [rangeOp(oneKey(limitKey(line))), rangeOp(oneKey(admittedKey(line))), ...places]), {
+    signal,
+  });
   const [limitKv] = foundAt(result, 0);
+  const [admittedKv] = foundAt(result, 1);
   return {
-    kvs: places.length === 0 ? [] : foundAt(result, 1),
+    kvs: places.length === 0 ? [] : foundAt(result, 2),
+    admitted: admittedKv === undefined ? 0 : await admittedIn(context, line, admittedKv, signal),
+    admittedKv,
     limit: limitKv === undefined ? null : limitIn(limitKv),
     limitKv,
     revision: result.revision,
   };
+}
+
+async function admittedIn(context: RecipeContext, { line }: NumberedKeys, kv: KeyValue, signal: AbortSignal | undefined): Promise<number> {
+  const [number, limit] = kv.value.split(" ").map(Number);
+  // A key that was imported from another store can name a revision that this one has yet to reach.
+  const admitted = Math.min(number || 0, kv.modRevision);
+  if (limit === undefined) return admitted;
+  const read = (revision: number) =>
+    readKeys(context, readOf(keysUnder(line), { revision, maxCreateRevision: kv.modRevision }), { signal });
+  // Without the history, the former limit applies to all places that had joined under it.
+  const { kvs } = await read(kv.modRevision).catch((error: unknown) => {
+    if (!isCompacted(error)) throw error;
+    return read(0);
+  });
+  return holdersIn(kvs, { limit, admitted }).at(-1)?.createRevision ?? admitted;
+}
+
+/** @param kvs all places, in order */
+function holdersIn(kvs: readonly KeyValue[], { limit, admitted }: Capacity): readonly KeyValue[] {
+  let taken = 0;
+  return kvs.filter((kv) => (taken += permitsIn(kv)) <= (limit ?? 0) || kv.createRevision <= admitted);
 }
 
 /** @throws QuorateError `conflict` if the key holds something else */
@@ -300,9 +368,9 @@ function limitIn(kv: KeyValue): number {
   return limit;
 }
 
-function fits(limit: number, { key }: Place, kvs: readonly KeyValue[]): boolean {
-  let left = limit;
-  return kvs.every((kv) => kv.key > key || (left -= permitsIn(kv)) >= 0);
+function fits({ limit, admitted }: Capacity, { key, created }: Place, kvs: readonly KeyValue[]): boolean {
+  let left = limit ?? 0;
+  return created <= admitted || kvs.every((kv) => kv.key > key || (left -= permitsIn(kv)) >= 0);
 }
 
 function sum(kvs: readonly KeyValue[]): number {
@@ -341,6 +409,10 @@ function numberText(value: number, field: string): Bytes {
 
 function limitKey({ prefix }: NumberedKeys): Bytes {
   return ascii(`${prefix}limit`);
+}
+
+function admittedKey({ prefix }: NumberedKeys): Bytes {
+  return ascii(`${prefix}admitted`);
 }
 
 function keysOf(name: string): NumberedKeys {

@@ -46,6 +46,8 @@ export class Session {
   readonly ttlSeconds: number;
   /** @internal Called before each renewal, so that the owner of the session can lose it instead. */
   beforeRenewal: (() => void) | undefined;
+  /** @internal Keys of the holds of this session that have not been released or lost. */
+  readonly heldKeys = new Set<string>();
   readonly #context: RecipeContext;
   readonly #lost = new AbortController();
   /** Fires when the session is no longer kept alive. */
@@ -91,6 +93,8 @@ export class Session {
 
   /** Fires when the session is lost. Its reason is that error. */
   get signal(): AbortSignal {
+    // After a freeze, the owner's code may run before the overdue timer does.
+    if (this.#context.host.monotonicMs() >= this.#validUntil) this.lose("it was not renewed in time");
     return this.#lost.signal;
   }
 
@@ -111,8 +115,7 @@ export class Session {
 
   /** Throws unless the session is valid. @throws QuorateError `sessionLost`, also if it was ended */
   check(): void {
-    if (this.#context.host.monotonicMs() >= this.#validUntil) this.lose("it was not renewed in time");
-    this.#lost.signal.throwIfAborted();
+    this.signal.throwIfAborted();
     if (this.#over.signal.aborted) throw errSessionLost("it has ended", { lease: this.id });
   }
 
@@ -189,14 +192,17 @@ export class Session {
   async #keepAlive(): Promise<void> {
     const ttlMs = this.ttlSeconds * 1_000;
     const usual = renewalMs(ttlMs);
-    for (let pause = usual; await this.#sleep(jittered(this.#context.host, pause * VARIES) + pause * (1 - VARIES));) {
+    const retry = Math.min(ttlMs * RETRY_PART, RETRY_MS_MAX);
+    // Counted from the last renewal and not from its response, so that a slow response leaves as much time for a failover.
+    const due = (): number => Math.max(retry, this.renewedAt + usual - this.#context.host.monotonicMs());
+    for (let pause = due(); await this.#sleep(jittered(this.#context.host, pause * VARIES) + pause * (1 - VARIES));) {
       this.beforeRenewal?.();
       try {
         await this.#renew();
-        pause = usual;
+        pause = due();
       } catch {
         // Retried after any error, as long as the session is valid. If it is lost, the signal fires.
-        pause = Math.min(ttlMs * RETRY_PART, RETRY_MS_MAX);
+        pause = retry;
       }
     }
   }

@@ -3,12 +3,13 @@
  * their line works (`Line`).
  */
 import { type QuorateError, errSessionLost, isReason } from "../errors.ts";
-import type { KeyValue, LeaseId, Operation, TxnRequest, TxnResult } from "../store/command.ts";
+import type { Compare, KeyValue, LeaseId, Operation, TxnRequest, TxnResult } from "../store/command.ts";
+import { cleanUp } from "./clean-up.ts";
 import type { AsOf, CallOptions, RecipeContext, Store } from "./client-port.ts";
 import type { Duration } from "./durations.ts";
-import { type Place, removePlace } from "./hold.ts";
+import { type Place, ownKey, removePlace } from "./hold.ts";
 import { commit, repeat } from "./repeat.ts";
-import { foundAt, oneKey, rangeOp, txnOf } from "./requests.ts";
+import { createdAt, deleteOp, foundAt, oneKey, rangeOp, txnOf } from "./requests.ts";
 import { within } from "./scope.ts";
 import { Session, type SessionOptions, checkLease } from "./session.ts";
 import { untilOneGone } from "./until-event.ts";
@@ -48,7 +49,7 @@ export interface LeaveOptions {
 }
 
 /**
- * Calls `use` with the given session, or opens one. If `use` fails, a session with a random ID is ended in the background. One whose ID the
+ * Calls `use` with the given session, or opens one. If `use` fails, a session with a random ID is ended. One whose ID the
  * caller chose continues until its TTL is over, because the caller may repeat the call and find what was created.
  */
 export async function withSession<T>(
@@ -61,18 +62,9 @@ export async function withSession<T>(
   try {
     return await use(session, true);
   } catch (error) {
-    if (options.id === undefined) context.host.background(endQuietly(session));
+    if (options.id === undefined) await cleanUp(context, session.end());
     else session.detach();
     throw error;
-  }
-}
-
-/** If it cannot be ended now, it ends with its TTL. */
-async function endQuietly(session: Session): Promise<void> {
-  try {
-    await session.end();
-  } catch {
-    // The caller gets the earlier error instead.
   }
 }
 
@@ -123,6 +115,8 @@ export interface Line<More = object> {
   join(session: Session, ownSession: boolean): Promise<Entered<More>>;
   /** Finds the place of a session that joined earlier. @throws QuorateError `sessionLost` if there is none */
   find(session: Session, signal: AbortSignal | undefined): Promise<Entered<More>>;
+  /** Returns conditions that hold now, and under which the place is not granted. Empty: nothing blocks it. */
+  blockedWhile(place: Place): Promise<readonly Compare[]>;
   /** Returns the number of places ahead, including those of holders. */
   countAhead(place: Place): Promise<number>;
   /** Removes the place of a lease, if it exists. */
@@ -148,7 +142,12 @@ export function takeTurn(context: RecipeContext, line: Line, options: TurnOption
   return withSession(context, options, async (session, ownSession) => {
     const { place, granted, untilGranted } = await line.join(session, ownSession);
     if (granted || (await waitTurn(context, session, options, untilGranted))) return place;
-    await giveUpTurn(context, place, options);
+    if (options.id === undefined) await removePlace(context, place);
+    else if (!(await leaveIfBlocked(context, line, place))) {
+      session.check();
+      return place;
+    }
+    await giveUpSession(session, options);
     return null;
   });
 }
@@ -194,10 +193,19 @@ export async function leaveLine(
   if (!keepsLease) await repeat(context, () => context.store.revoke(lease));
 }
 
-/** Leaves a line before its turn. */
-async function giveUpTurn(context: RecipeContext, place: Place, options: TurnOptions): Promise<void> {
-  await removePlace(context, place);
-  await giveUpSession(place.session, options);
+/**
+ * Removes a place unless it has been granted. Another delivery of the same request may have told the client that it is the holder.
+ * @returns false if it was kept
+ */
+async function leaveIfBlocked(context: RecipeContext, line: Line, place: Place): Promise<boolean> {
+  const { key, created, beside } = place;
+  const deletions = [key, ...beside].map((one) => deleteOp(oneKey(one)));
+  for (;;) {
+    const blocked = await line.blockedWhile(place);
+    if (blocked.length === 0) return (await ownKey(context, key))?.createRevision !== created;
+    const result = await commit(context, txnOf([createdAt(key, created), ...blocked], deletions, [rangeOp(oneKey(key))]));
+    if (result.succeeded || foundAt(result, 0)[0]?.createRevision !== created) return true;
+  }
 }
 
 /**

@@ -59,6 +59,9 @@ const CALLS: Readonly<Record<string, (q: FullClient, before: Before) => Promise<
 /** They wait without a limit, in requests that take up to 55 s. */
 const ENDLESS = new Set(["acquire a lock", "wait at a barrier"]);
 
+/** They also try to remove what their requests may have created, for up to 500 ms. */
+const CLEANS_UP = new Set(["acquire a lock", "try a lock", "join a group", "register a service"]);
+
 type Network = ReturnType<TestStore["client"]>["network"];
 
 const FAULTS: Readonly<Record<string, (network: Network) => void>> = {
@@ -101,7 +104,7 @@ describe.each(Object.entries(FAULTS))("a store that %s", (_, fail) => {
   test.each(Object.entries(CALLS))("%s: fails after a few requests", async (name, call) => {
     const { error, tookMs, requests } = await failing(call, fail);
     expect(error).toMatchObject({ code: "unavailable" });
-    expect(requests).toBeLessThanOrEqual(7); // six, and one to give up a place in a line
+    expect(requests).toBeLessThanOrEqual(CLEANS_UP.has(name) ? 12 : 7);
     expect(tookMs).toBeLessThan(ENDLESS.has(name) ? 120_000 : 12_000);
   });
 });
@@ -123,7 +126,7 @@ describe("while the store does not answer", () => {
   ])("the wait for %s ends in time", async (_, reason, call) => {
     const { error, tookMs } = await failing(call, hang);
     expect(error).toMatchObject({ reason });
-    expect(tookMs).toBeLessThanOrEqual(2_000);
+    expect(tookMs).toBeLessThanOrEqual(2_500); // the wait, a second for its answer, and the cleanup
   });
 
   test("a lock that is tried does not count as held by somebody else", async () => {

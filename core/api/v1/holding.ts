@@ -12,6 +12,7 @@ import type { LeaveOptions, WaitOptions } from "../../recipes/turns.ts";
 import type { LeaseId } from "../../store/command.ts";
 import type { ApiReply } from "../exchange.ts";
 import { flagParam, leaseParam, nameParam, ttlParam, waitParam } from "./fields.ts";
+import { heldStream } from "./held-stream.ts";
 import { type Call, type Operation, type ReplyDoc, operation } from "./operation.ts";
 import { empty, json } from "./reply.ts";
 import { type ServerEvent, eventStream, wantsEvents } from "./waiting.ts";
@@ -68,7 +69,7 @@ export const HELD_HEADERS = { [WAITED]: "Time between the request and the last r
 export const acquireReplies: Readonly<Record<number, ReplyDoc>> = {
   200: {
     description:
-      "With `Accept: text/event-stream`, a stream that ends with `granted`; without `wait`, it has no time limit. With `hold=connection`, also a stream: you hold it from `granted` until the stream ends.",
+      "With `Accept: text/event-stream`, a stream that ends with `granted`; without `wait`, it has no time limit. With `hold=connection`, also a stream: you hold it from `granted` until the stream ends, or is silent for 5 s or a third of the TTL, whichever is less.",
     events: { granted: holdOut },
   },
   201: { description: "You hold it.", schema: holdOut, headers: HELD_HEADERS },
@@ -113,7 +114,7 @@ export async function acquireReply(call: Call<unknown, AcquireQuery>, { acquire,
   const { ttl, id, owner, wait } = query;
   if (!services.shares.waits.take()) await services.shares.waits.wait();
   if (query.hold === "connection") {
-    return eventStream(services, (signal) => heldEvents(signal, () => acquire({ ttl, id, owner, wait, signal })));
+    return heldStream(call, { id, acquire: (signal) => acquire({ ttl, id, owner, wait, signal }), eventOf: grantedBy });
   }
   if (wantsEvents(call.request)) {
     return eventStream(services, (signal) => grantedEvent(signal, id, () => acquire({ ttl, id, owner, wait, signal })));
@@ -182,22 +183,6 @@ async function* grantedEvent(signal: AbortSignal, id: LeaseId | undefined, acqui
 
 function grantedBy(hold: Hold): ServerEvent {
   return { event: "granted", id: Number(hold.fence), data: holdToJson(hold) };
-}
-
-async function* heldEvents(signal: AbortSignal, acquire: () => Promise<Hold>): AsyncGenerator<ServerEvent> {
-  const hold = await acquire();
-  try {
-    yield grantedBy(hold);
-    await new Promise<void>((resolve) => {
-      for (const end of [signal, hold.signal]) {
-        if (end.aborted) resolve();
-        end.addEventListener("abort", () => resolve());
-      }
-    });
-    if (!signal.aborted) hold.signal.throwIfAborted();
-  } finally {
-    await hold.release();
-  }
 }
 
 /** Continues with the place in line, or the hold, of a lease. */

@@ -1,11 +1,13 @@
 /** Operations for leases. */
 import * as z from "zod";
 import { EMPTY } from "../../bytes/bytes.ts";
-import { type ErrorDetails, errBadField, errLeaseNotFound, errStaleHolder } from "../../errors.ts";
+import { type ErrorDetails, errBadField, errLeaseNotFound, errStaleHolder, isReason } from "../../errors.ts";
 import { oneKey, txnOf } from "../../recipes/requests.ts";
 import { randomLease } from "../../recipes/session.ts";
 import type { Compare, LeaseId, Steps } from "../../store/command.ts";
 import { LateLease } from "../../store/lease/lease-keys.ts";
+import { ONE_COMMAND } from "../../store/sessions.ts";
+import { beginningOf } from "./beginning.ts";
 import { conditionHeaders, conditionsOf } from "./conditions.ts";
 import { durationField, leaseParam } from "./fields.ts";
 import { LazyList, lazyJson, longJson } from "./long-json.ts";
@@ -13,6 +15,9 @@ import { type Call, type Operation, operation } from "./operation.ts";
 import { pastChanges } from "./past-changes.ts";
 import { empty, json } from "./reply.ts";
 import { bytesOut, bytesToJson } from "./wire.ts";
+
+/** A shorter time between the clocks of two members says nothing about the order of events. */
+const CLOCK_SKEW_MS_MAX = 1_000;
 
 const leaseOut = z.object({ lease: z.string(), ttl: z.int().describe("In seconds.") });
 const params = z.object({ lease: leaseParam });
@@ -89,7 +94,7 @@ const revoke = operation({
   tag: "leases",
   summary: "Ends a lease and deletes its keys. If it does not exist, nothing happens.",
   description:
-    "With the guard of a hold that has ended together with its lease, the error says in `endedMs` how long ago that was. If it was after you sent the request, a proxy has repeated it.",
+    "With the guard of a hold that has ended together with its lease, the error says in `endedMs` how long ago that was: 0 if such a request ended it within the last second. If it was after you sent the request, a proxy has repeated it.",
   params,
   headers: guardHeader,
   replies: { 204: { description: "The lease has ended." } },
@@ -98,12 +103,31 @@ const revoke = operation({
     const { compares } = conditionsOf(headers, EMPTY, context.host.clockMs);
     if (compares.length > 0) {
       const { succeeded } = await store.txn(txnOf(compares, []), { signal });
-      if (!succeeded) throw errStaleHolder(await endOf(call, params.lease, compares[0]!));
+      const isRecorded = call.request.header("idempotency-key") !== undefined && call.services.member.store.recordsRequests === true;
+      const wasHeld = !isRecorded && (await wasHeldAtFirst(call, params.lease, compares[0]!, succeeded));
+      if (!succeeded) {
+        const details = await endOf(call, params.lease, compares[0]!);
+        throw errStaleHolder(wasHeld && Number(details["endedMs"] ?? 0) < CLOCK_SKEW_MS_MAX ? { endedMs: 0 } : details);
+      }
     }
     await store.revoke(params.lease, { signal });
     return empty(204);
   },
 });
+
+/**
+ * Whether the guard was valid at the first request to end this hold. Without a recorded reply, only this record shows that a release has
+ * ended it: the members' clocks differ by more than a request takes, and the history may be compacted.
+ */
+async function wasHeldAtFirst({ store }: Pick<Call, "store">, lease: LeaseId, { key, value }: Compare, isHeld: boolean): Promise<boolean> {
+  const session = { client: `${ONE_COMMAND}end ${lease}@${value}`, sequence: 1 };
+  try {
+    return (await beginningOf(store, session, key, Number(isHeld))).number === 1;
+  } catch (error) {
+    if (isReason(error, "permissionDenied") || isReason(error, "resultNotKept")) return false; // a guard needs only the right to read
+    throw error;
+  }
+}
 
 /**
  * When a lease has ended together with the key of a hold. From this the holder learns that it has ended the hold itself, with a request that a

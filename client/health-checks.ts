@@ -1,0 +1,85 @@
+/**
+ * Detects a member that has stopped serving while a request waits for it.
+ *
+ * A timeout cannot tell such a member from a slow request, a long poll, a slow network or an election. So when a response is overdue, the
+ * member is probed with a read that needs a quorum. It is suspended only if that goes unanswered while another member answers the same
+ * probe. Only a successful probe lifts the suspension, so that no call pays for finding out.
+ *
+ * Calls share timestamps and no promises: in a Worker, a promise never settles once the request that created it has ended.
+ */
+import type { Host } from "../core/recipes/client-port.ts";
+import { within } from "../core/recipes/scope.ts";
+import type { Endpoint, Endpoints } from "./endpoints.ts";
+import type { Call } from "./wire.ts";
+
+/** Time until a response is overdue, and the least that a probe gets. Short enough to renew a lease of 2 s at another member. */
+export const OVERDUE_MS = 200;
+const CHECK_INTERVAL_MS = 2_000;
+const PROBE_TIMEOUT_MS = 3_000;
+
+/** Resolves if the member serves requests. Rejects if it does not, or when the signal fires. */
+export type Probe = (endpoint: Endpoint, signal: AbortSignal) => Promise<unknown>;
+
+/** The health checks of one client. */
+export interface HealthChecks {
+  /**
+   * Resolves when another member is known to serve and this one does not.
+   * @param signal fires when the request is over @throws the signal's reason
+   */
+  untilSilent(endpoint: Endpoint, call: Pick<Call<unknown>, "waitMs" | "checkMs">, signal: AbortSignal): Promise<void>;
+  /** Probes the suspended endpoints that are due, in the background. */
+  recheck(): void;
+}
+
+/** Creates the health checks for a cluster with several endpoints. */
+export function healthChecks(host: Host, endpoints: Endpoints, probe: Probe): HealthChecks {
+  const timedProbe = async (endpoint: Endpoint, signal: AbortSignal): Promise<number> => {
+    const sentMs = host.monotonicMs();
+    await probe(endpoint, signal);
+    const ms = host.monotonicMs() - sentMs;
+    endpoints.answered(endpoint, ms);
+    return ms;
+  };
+
+  /** @throws if no member answers */
+  const isSilent = (endpoint: Endpoint, graceMs: number, signal: AbortSignal): Promise<boolean> => {
+    const anotherAnswers = async (): Promise<true> => {
+      await host.sleep(graceMs, signal);
+      const others = endpoints.all.filter((other) => other !== endpoint);
+      const ms = await Promise.any(others.map((other) => timedProbe(other, signal)));
+      // After an election or a pause of this process, all answers arrive at about the same time.
+      await host.sleep(Math.min(ms, OVERDUE_MS), signal);
+      return true;
+    };
+    return Promise.any([probe(endpoint, signal).then(() => false), anotherAnswers()]);
+  };
+
+  return {
+    untilSilent: async (endpoint, { waitMs = 0, checkMs = Infinity }, signal) => {
+      const sentMs = host.monotonicMs();
+      const intervalMs = Math.min(checkMs, CHECK_INTERVAL_MS);
+      // A long poll is in no hurry, and should not be abandoned for a pause of the garbage collector.
+      const graceMs = Math.max(OVERDUE_MS, Math.min(waitMs, intervalMs) / 2) + Math.min(endpoint.latencyMs, OVERDUE_MS);
+      while (endpoint.silentAt <= sentMs) {
+        await host.sleep(OVERDUE_MS, signal);
+        const now = host.monotonicMs();
+        if (endpoint.silentAt > sentMs || endpoint.checkedAt > Math.max(sentMs, now - intervalMs)) continue;
+        endpoint.checkedAt = now;
+        // Not ended with the request: other requests rely on this check, and so does the next call of a caller that gives up early.
+        const check = within(host, [], PROBE_TIMEOUT_MS, async (over) => {
+          if (!(await isSilent(endpoint, graceMs, over))) return;
+          endpoint.silentAt = host.monotonicMs();
+          endpoints.suspend(endpoint);
+        });
+        await check.catch(() => {}); // no member is better
+      }
+    },
+    recheck: () => {
+      for (const endpoint of endpoints.all) {
+        if (!endpoint.isSuspended || endpoint.bannedUntil > host.monotonicMs()) continue;
+        endpoints.failed(endpoint); // postpones the next probe
+        host.background(within(host, [], PROBE_TIMEOUT_MS, (signal) => timedProbe(endpoint, signal)).catch(() => {}));
+      }
+    },
+  };
+}

@@ -1,0 +1,24 @@
+/** Continues a long poll of the v1 API after a failed attempt, so that its caller sees one wait. */
+import type { Call } from "./wire.ts";
+
+const WAITED = "quorate-waited";
+
+/**
+ * Returns the call for a further attempt. It waits only for the remaining time, and reports its wait from the first attempt on, because the
+ * caller computes from that how long a lease or a message is valid.
+ * @param elapsedMs since the first attempt was sent
+ */
+export function resumedCall<T>(call: Call<T>, elapsedMs: number): Call<T> {
+  const parameter = new RegExp(`([?&]wait=)${call.waitMs}\\b`);
+  // Not 0, which would make it another kind of request.
+  const waitMs = Math.max(1, Math.ceil((call.waitMs ?? 0) - elapsedMs));
+  return {
+    ...call,
+    ...(call.waitMs && parameter.test(call.path) && { waitMs, path: call.path.replace(parameter, `$1${waitMs}`) }),
+    decode: (body, given: Headers) => {
+      const headers = new Headers(given);
+      if (headers.has(WAITED)) headers.set(WAITED, `${Number(headers.get(WAITED)) + Math.floor(elapsedMs)}`);
+      return call.decode(body, headers);
+    },
+  };
+}

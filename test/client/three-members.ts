@@ -1,0 +1,74 @@
+/** Three members behind the v1 API in virtual time, each of which can be black-holed or cut off from its peers. */
+import { onTestFinished } from "vitest";
+import { type FullClient, connectAll } from "../../client/all.ts";
+import type { Fetch } from "../../client/http-store.ts";
+import { createApp } from "../../core/api/create-app.ts";
+import { v1Routes } from "../../core/api/v1/routes.ts";
+import { Xoshiro128 } from "../../core/raft/prng.ts";
+import { RULES } from "../../core/store/rules.ts";
+import { STARTED_AT, STORE_OPTIONS, randomBytes } from "../../testing/memory-member.ts";
+import { TestNetwork } from "../../testing/test-network.ts";
+import { VirtualTime } from "../../testing/virtual-time.ts";
+import { IDS, type Id, LabCluster } from "../helpers/lab-cluster.ts";
+import { localAuthenticator } from "../helpers/local-authenticator.ts";
+
+const BODY_BYTES_MAX = 1 << 20;
+
+export const urlOf = (id: Id): string => `http://m${id}.test`;
+
+/** Starts a cluster that ends with the test. */
+export async function threeMembers(options: { readonly quotaBytes?: number } = {}) {
+  const time = new VirtualTime();
+  const cluster = await LabCluster.start(time, 1, options);
+  const prng = new Xoshiro128(1, "three members");
+  const bugs: unknown[] = [];
+  const onError = (error: unknown): void => void bugs.push(error);
+  onTestFinished(async () => {
+    await cluster.close();
+    time.close();
+    for (const bug of bugs) throw bug;
+  });
+  const platform = {
+    monotonicMs: () => time.now,
+    wallMs: () => STARTED_AT + time.now,
+    sleep: (ms: number, signal?: AbortSignal) => time.sleep(ms, signal),
+    randomBytes: (count: number) => randomBytes(prng, count),
+  };
+  const serve = (id: Id): TestNetwork => {
+    const member = cluster.replica(id);
+    const routes = v1Routes({
+      ...STORE_OPTIONS,
+      ...platform,
+      member,
+      authenticator: localAuthenticator(member),
+      after: (ms, act) => time.after(ms, act),
+      onInternalError: onError,
+      maxRequestBytes: BODY_BYTES_MAX,
+      version: "test",
+      nextTick: () => null,
+    });
+    const { app } = createApp({ member, routes, access: { corsOrigins: [], hosts: ["*"] }, bodyBytesMax: BODY_BYTES_MAX, onError });
+    return new TestNetwork(time, app.fetch, () => ({}));
+  };
+  const networks = { "1": serve("1"), "2": serve("2"), "3": serve("3") };
+  const fetch: Fetch = (url, init) =>
+    new Promise((resolve, reject) => {
+      init.signal?.addEventListener("abort", () => reject(init.signal!.reason as Error));
+      networks[IDS.find((id) => url.startsWith(urlOf(id)))!].fetch(url, init).then(resolve, reject);
+    });
+  const leader = cluster.leader!;
+  await time.run(cluster.replica(leader).propose({ kind: "rules", rules: RULES }));
+  await time.advance(200); // until all members have applied it
+  const [follower, other] = IDS.filter((id) => id !== leader) as [Id, Id];
+  return {
+    time,
+    cluster,
+    networks,
+    fetch,
+    leader,
+    follower,
+    other,
+    ask: (id: Id, method: string, path: string, init?: RequestInit): Promise<Response> => fetch(urlOf(id) + path, { method, ...init }),
+    client: (ids: readonly Id[], through = fetch): FullClient => connectAll({ endpoints: ids.map(urlOf), fetch: through, platform }),
+  };
+}
