@@ -53,8 +53,10 @@ export function writableBy(command: CommandBody, keysOf: KeysOf): readonly KeyRa
  */
 export function checkWritable({ revision, kvs, note }: RevisionRecord, writable: readonly KeyRange[]): void {
   if (note !== null) return;
+  // Without the set, a transaction of n puts would take n² comparisons.
+  const singleKeys = new Set(writable.filter(({ end }) => end === "").map(({ key }) => key));
   for (const { key } of kvs) {
-    const isAsked = writable.some((range) => isInRange(key, range));
+    const isAsked = singleKeys.has(key) || writable.some((range) => isInRange(key, range));
     assert(isAsked, () => `revision ${revision} changes ${JSON.stringify(key)}, for which no permission was asked`);
   }
 }
