@@ -1,16 +1,16 @@
 /**
- * The two test suites: `npm test` runs the quick one, `npm run test:all` all that the quick one leaves out.
+ * Runs one of the suites in test/suites.ts: `quick`, or the one that `--mode` names. `--mode all` runs every test at full depth.
  *
- * Whoever names files or tests gets them from both: `npm test -- test/cluster/members`. `VITEST_JSON` names a file for a report that programs
- * can read, besides the one for people.
+ * Without a mode, files or tests named on the command line are taken from all suites: `npm test -- test/cluster/members`. `VITEST_JSON` names a
+ * file for an additional report in JSON.
  */
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type ViteUserConfig, defineConfig } from "vitest/config";
+import { type TestProjectInlineConfiguration, type ViteUserConfig, defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification, parseCLI } from "vitest/node";
 import { PATIENCE_MS } from "./test/helpers/patience.ts";
-import { SUITES } from "./test/suites.ts";
+import { type Project, SUITES, type Suite, filesOf, projectOf } from "./test/suites.ts";
 
 /** Whether the command line names files or tests. */
 function isSelective(): boolean {
@@ -27,33 +27,41 @@ class WaitingFirst extends BaseSequencer {
   }
 }
 
-/** The configuration of a suite. */
-export function configOf(suite: "quick" | "long"): ViteUserConfig {
-  const { sharing, alone } = SUITES[isSelective() ? "both" : suite];
+/**
+ * The configuration of a suite.
+ * @param options.native whether Node imports the sources itself, which takes a third less CPU than Vite's module runner, but ignores plugins
+ */
+export function configOf(suite: Suite | "all", { native = true } = {}): ViteUserConfig {
+  const files = filesOf(suite === "quick" && isSelective() ? "all" : suite);
   const report = process.env["VITEST_JSON"];
+  const project = (name: Project, options: TestProjectInlineConfiguration["test"] = {}): TestProjectInlineConfiguration => ({
+    extends: true,
+    test: {
+      name,
+      include: files.filter((file) => projectOf(file) === name),
+      experimental: { viteModuleRunner: !native || name === "vite", nodeLoader: false },
+      ...options,
+    },
+  });
   return defineConfig({
     test: {
       projects: [
         // A process for each of these small files would cost more than many of the tests.
-        {
-          extends: true,
-          test: {
-            name: "shared process",
-            include: [...sharing.include],
-            exclude: [...sharing.exclude],
-            isolate: false,
-            restoreMocks: true,
-          },
-        },
-        { extends: true, test: { name: "own process", include: [...alone.include], exclude: [...alone.exclude] } },
+        project("shared process", { isolate: false, restoreMocks: true }),
+        project("own process"),
+        project("vite"),
+        project("exclusive", { maxWorkers: 1, sequence: { groupOrder: 1 } }),
       ],
       // Most of these wait for servers, leases and disks: two cores are busy with four.
       maxWorkers: Math.max(4, availableParallelism()),
       sequence: { sequencer: WaitingFirst },
-      // For the programs that tests start by the dozen.
-      env: { NODE_COMPILE_CACHE: join(tmpdir(), "node-compile-cache") },
+      env: {
+        // For the programs that tests start by the dozen.
+        NODE_COMPILE_CACHE: join(tmpdir(), "node-compile-cache"),
+        ...(suite === "all" && { QUORATE_TEST_DEPTH: "full" }),
+      },
       setupFiles: [fileURLToPath(new URL("test/helpers/verify.ts", import.meta.url))],
-      globalSetup: suite === "long" ? [fileURLToPath(new URL("test/helpers/packed-command.ts", import.meta.url))] : [],
+      globalSetup: suite !== "quick" ? [fileURLToPath(new URL("test/helpers/packed-command.ts", import.meta.url))] : [],
       // A test may wait for several things; what never comes is named by whoever waits for it.
       testTimeout: 3 * PATIENCE_MS,
       hookTimeout: 3 * PATIENCE_MS,
@@ -64,4 +72,8 @@ export function configOf(suite: "quick" | "long"): ViteUserConfig {
   });
 }
 
-export default configOf("quick");
+export default defineConfig(({ mode }) => {
+  const suite = mode === "test" ? "quick" : [...SUITES, "all" as const].find((name) => name === mode);
+  if (suite === undefined) throw new Error(`--mode ${mode}: expected one of ${SUITES.join(", ")}, all`);
+  return configOf(suite);
+});

@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { REPEATED, type TestReport, closingReport, filesToRepeat } from "./closing-report.ts";
+import { type TestReport, closingReport } from "./closing-report.ts";
 import { tempDir } from "./helpers/temp-dir.ts";
 
 const one = (status: string, fullName: string, ...failureMessages: string[]) => ({ status, fullName, failureMessages });
@@ -17,45 +17,38 @@ const BAD: TestReport = {
 
 test("the last line counts the tests of all commands", () => {
   const outcomes = [GOOD, GOOD].map((report, nth) => ({ name: `${nth}`, code: 0, log: "", report }));
-  expect(closingReport(outcomes)).toEqual({ text: "4 passed, 0 failed", failed: 0 });
+  expect(closingReport(outcomes)).toEqual({ text: "4 passed, 0 failed, 0 skipped", failed: 0 });
 });
 
 test("failed tests, and files that could not be run, are named with their messages just before it", () => {
   const { text, failed } = closingReport([
     { name: "npm test", code: 1, log: "much output", report: BAD },
-    { name: "npm run test:all", code: 0, log: "", report: GOOD },
+    { name: "npm run test:integration", code: 0, log: "", report: GOOD },
   ]);
   expect(failed).toBe(2);
-  expect(text).toBe("FAILED b.test.ts > adds\n  expected 2 to be 3\n\nFAILED c.test.ts\n  Cannot find module d\n\n5 passed, 2 failed");
+  expect(text).toBe(
+    "FAILED b.test.ts > adds\n  expected 2 to be 3\n\nFAILED c.test.ts\n  Cannot find module d\n\n5 passed, 2 failed, 0 skipped",
+  );
 });
 
-test("a test that passes when it is repeated is named, and does not count as failed", () => {
-  const first = { name: "npm test", code: 1, log: "", report: BAD };
-  expect(filesToRepeat([first])).toEqual(["b.test.ts", "c.test.ts"]);
-  const again = (status: string): TestReport => ({
-    numPassedTests: 2,
-    testResults: [{ name: "b.test.ts", status, assertionResults: [one("passed", "works"), one(status, "adds", "still not")] }],
-  });
-  const { text, failed } = closingReport([first, { name: REPEATED, code: 1, log: "", report: again("passed") }]);
-  expect(failed).toBe(1);
-  expect(text).toBe("UNSTEADY b.test.ts > adds\n  expected 2 to be 3\n\nFAILED c.test.ts\n  Cannot find module d\n\n4 passed, 1 failed");
-  expect(closingReport([first, { name: REPEATED, code: 1, log: "", report: again("failed") }]).failed).toBe(2);
-  const many = Array.from({ length: 6 }, (_, n) => ({ name: `${n}.test.ts`, status: "failed", assertionResults: [] }));
-  expect(filesToRepeat([{ ...first, report: { numPassedTests: 0, testResults: many } }])).toEqual([]);
+test("tests that did not run are counted as skipped", () => {
+  const assertionResults = [one("passed", "works"), one("skipped", "needs etcd"), one("pending", "never started")];
+  const report = { numPassedTests: 1, testResults: [{ name: "a.test.ts", status: "passed", assertionResults }] };
+  expect(closingReport([{ name: "npm test", code: 0, log: "", report }]).text).toBe("1 passed, 0 failed, 2 skipped");
 });
 
 test("a command that fails without a failed test counts as one failure, with the end of its output", () => {
   const log = `${"line\n".repeat(100)}error TS2322: wrong type\n`;
   const { text, failed } = closingReport([{ name: "npm test", code: 2, log }]);
   expect(failed).toBe(1);
-  expect(text).toMatch(/^FAILED npm test, with exit code 2\n(  line\n){39}  error TS2322: wrong type\n\n0 passed, 1 failed$/);
+  expect(text).toMatch(/^FAILED npm test, with exit code 2\n(  line\n){39}  error TS2322: wrong type\n\n0 passed, 1 failed, 0 skipped$/);
   // An error outside of all tests, which the report does not have.
   expect(closingReport([{ name: "npm test", code: 1, log: "Unhandled error", report: GOOD }])).toMatchObject({ failed: 1 });
 });
 
 test.each([
-  [0, "2 passed, 0 failed"],
-  [1, "2 passed, 1 failed"],
+  [0, "2 passed, 0 failed, 0 skipped"],
+  [1, "2 passed, 1 failed, 0 skipped"],
 ])("as a program it exits with %i after: %s", (code, last) => {
   const folder = tempDir("closing");
   writeFileSync(join(folder, "1.code"), `${code}\n`);

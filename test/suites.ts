@@ -1,45 +1,77 @@
-/** Which files belong to which suite: `npm test` runs the quick one, `npm run test:all` the long one. */
+/** Assigns each test file to one suite. CI runs `quick` and `integration`; docs/contributing.md lists the commands of all suites. */
+import { globSync } from "node:fs";
+import { join, matchesGlob } from "node:path";
 
-/** Tests next to the sources. They leave no traces in their process, so that many files share one. */
-const SHARING = ["{adapters,bench,client,core,quorate-client,runtime-node,runtime-worker,testing}/**/*.test.ts"];
+export const SUITES = ["quick", "integration", "clients", "kubernetes", "overload", "mutation"] as const;
+export type Suite = (typeof SUITES)[number];
 
-/** Those of them that try so much, or start so many servers, that they belong to the long suite. */
-const LONG_SHARING = [
-  "adapters/file-storage/{crash,recovery}.test.ts",
-  "runtime-node/client-limits.test.ts",
-  "runtime-node/snapshot/{backup-file,force-new-cluster}.test.ts",
-];
+/** Tests next to their sources. They leave no global state behind, so that many files can share a process. */
+const UNIT_TESTS = "{adapters,bench,client,core,quorate-client,runtime-node,runtime-worker,testing}/**/*.test.ts";
 
-/** Other tests of the quick suite, a process each: those that give Node the globals of a page, and some of `test/`. */
-const QUICK_ALONE: readonly string[] = [
-  "runtime-browser/**/*.test.ts",
-  "test/*.test.ts",
-  "test/{bugs,helpers,scenario}/*.test.ts",
-  "test/conformance/one-member.test.ts",
-  "test/upgrade/same-meaning.test.ts",
-  "test/v1/v1-page.test.ts",
-  "test/cluster/one-store.test.ts",
-  "test/worker/serve.test.ts",
-  "test/browser/browser.test.ts",
-];
-
-/** All that is in `test/` belongs to the long suite unless it is named above, also what is new. */
-const IN_TEST = "test/**/*.test.ts";
-
-interface Patterns {
-  readonly include: readonly string[];
-  readonly exclude: readonly string[];
-}
-
-export interface Suite {
-  /** Files that share processes. */
-  readonly sharing: Patterns;
-  /** Files that have one each. */
-  readonly alone: Patterns;
-}
-
-export const SUITES: Readonly<Record<"quick" | "long" | "both", Suite>> = {
-  quick: { sharing: { include: SHARING, exclude: LONG_SHARING }, alone: { include: QUICK_ALONE, exclude: [] } },
-  long: { sharing: { include: LONG_SHARING, exclude: [] }, alone: { include: [IN_TEST], exclude: QUICK_ALONE } },
-  both: { sharing: { include: SHARING, exclude: [] }, alone: { include: [...QUICK_ALONE, IN_TEST], exclude: [] } },
+/** For each suite that CI does not run, the test that stands in for it there. */
+const SMOKE_TESTS: Readonly<Record<Exclude<Suite, "quick" | "integration">, string>> = {
+  clients: "test/clients/npm-etcd3.test.ts",
+  kubernetes: "test/kubernetes/smoke.test.ts",
+  overload: "runtime-node/crowded-member.test.ts",
+  mutation: "test/simulation/mutants.test.ts",
 };
+
+/** A file belongs to the suite of the first rule that matches it. */
+export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[]])[] = [
+  ["integration", [...Object.values(SMOKE_TESTS), "test/clients/clients-page.test.ts"]],
+  ["clients", ["test/{clients,discovery}/*.test.ts", "test/differential/rights.test.ts"]],
+  ["kubernetes", ["test/kubernetes/*.test.ts"]],
+  [
+    "overload",
+    [
+      "runtime-node/{client-limits,many-parts}.test.ts",
+      "test/cluster/small-memory.test.ts",
+      "test/fuzz/*.test.ts",
+      "test/worker/large-restore.test.ts",
+    ],
+  ],
+  ["mutation", ["test/simulation/s2/mutants.test.ts", "test/simulation/store/broken-rules.test.ts"]],
+  // Unit tests that start many processes or need large data sets.
+  [
+    "integration",
+    [
+      "adapters/file-storage/{crash,recovery}.test.ts",
+      "core/api/v1/long-recipes.test.ts",
+      "core/api/v3/long-reply.test.ts",
+      "core/store/mvcc/{large-versions,many-keys}.test.ts",
+      "runtime-node/{process,thrift}.test.ts",
+      "runtime-node/snapshot/{backup-file,force-new-cluster}.test.ts",
+    ],
+  ],
+  ["quick", [UNIT_TESTS, "runtime-browser/**/*.test.ts", "test/*.test.ts", "test/{helpers,scenario}/*.test.ts", "test/v1/v1-page.test.ts"]],
+  ["integration", ["test/**/*.test.ts"]],
+];
+
+/** The test files that match a pattern, relative to the project's root. */
+export function findTests(pattern: string): string[] {
+  return globSync(pattern, { cwd: join(import.meta.dirname, ".."), exclude: (path) => path.endsWith("node_modules") });
+}
+
+/** The files of one suite, or of all. */
+export function filesOf(wanted: Suite | "all"): string[] {
+  const suites = new Map<string, Suite>();
+  for (const [suite, patterns] of RULES) {
+    for (const file of patterns.flatMap(findTests)) if (!suites.has(file)) suites.set(file, suite);
+  }
+  return [...suites.keys()].filter((file) => wanted === "all" || suites.get(file) === wanted);
+}
+
+/** Tests that replace modules, or import the console's JSX, which only Vite's module runner can do. */
+const NEEDS_VITE = ["core/api/v3/long-reply.test.ts", "test/helpers/free-port.test.ts", "test/console/*.test.ts"];
+
+/** Kubernetes' own tests allow a write only 100 ms in places, so nothing may run beside them. */
+const EXCLUSIVE = "test/kubernetes/kubernetes.test.ts";
+
+export type Project = "shared process" | "own process" | "vite" | "exclusive";
+
+/** The Vitest project that runs a file. */
+export function projectOf(file: string): Project {
+  if (matchesGlob(file, EXCLUSIVE)) return "exclusive";
+  if (NEEDS_VITE.some((pattern) => matchesGlob(file, pattern))) return "vite";
+  return matchesGlob(file, UNIT_TESTS) ? "shared process" : "own process";
+}

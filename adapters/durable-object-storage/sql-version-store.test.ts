@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { scaled } from "../../test/helpers/depth.ts";
 import { versionStoreModel } from "../../test/contract/version-store-model.ts";
 import { rangeOf, versionStoreContract } from "../../test/contract/version-store-port.ts";
 import { sqliteStorage } from "../../test/helpers/sqlite-storage.ts";
@@ -8,7 +9,7 @@ import { ReadBudget } from "../../core/store/mvcc/read-budget.ts";
 import { SqlStateStorage } from "./sql-state-storage.ts";
 
 versionStoreContract("SqlVersionStore", () => new SqlStateStorage(sqliteStorage()).versions);
-versionStoreModel("SqlVersionStore", () => new SqlStateStorage(sqliteStorage()).versions, 150);
+versionStoreModel("SqlVersionStore", () => new SqlStateStorage(sqliteStorage()).versions, scaled(150));
 
 test("a read of an earlier revision pauses also among keys that did not exist then", () => {
   const { versions } = new SqlStateStorage(sqliteStorage());

@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { scaled } from "../../test/helpers/depth.ts";
 import { EMPTY_CONFIG } from "./config-change.ts";
 import { committedIndex, electionResult, voteResult } from "./quorum.ts";
 import type { Ballot } from "./state.ts";
@@ -37,7 +38,7 @@ test("T41: committedIndex() equals brute force for every joint configuration of 
       const durable = new Map(IDS.map((id, at) => [id, matches[at] as number]));
       for (const one of configs) expect(committedIndex(one, (id) => durable.get(id))).toBe(bruteCommitted(one, durable, 4));
     }),
-    { numRuns: 40 },
+    { numRuns: scaled(40) },
   );
 });
 

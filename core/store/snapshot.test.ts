@@ -1,6 +1,7 @@
 import { childrenOf } from "../../test/helpers/v2-children.ts";
 import fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
+import { scaled } from "../../test/helpers/depth.ts";
 import { likelyCommand as command } from "../../test/helpers/likely-command.ts";
 import { rangeOf } from "../../test/contract/version-store-port.ts";
 import { framesOf, sealFrames as seal } from "../../test/helpers/snapshot-frames.ts";
@@ -97,7 +98,7 @@ describe("a snapshot", () => {
         fc.array(command, { maxLength: 10 }),
         fc.integer({ min: 1, max: 3000 }),
         async (log, more, size) => {
-          const state = run(log);
+          const state = run([{ kind: "rules", rules: RULES }, ...log]);
           const data = write(state);
           const other = await read(data, size);
           other.check();
@@ -112,14 +113,19 @@ describe("a snapshot", () => {
           state.check();
         },
       ),
-      { numRuns: 150 },
+      { numRuns: scaled(150) },
     );
   });
 
   test("contains the state at the moment of freezing, whatever happens while it is written", async () => {
     const puts = (round: number, count: number) =>
       Array.from({ length: count }, (_, at): CommandBody => ({ kind: "put", key: b(`key ${at % 300}`), value: b(`${round} `.repeat(2000)), lease: "0", prevKv: false, ignoreValue: false, ignoreLease: false })); // prettier-ignore
-    const state = run([{ kind: "leaseGrant", id: "7", ttlSeconds: 60 }, ...puts(1, 900), { kind: "compact", revision: 800 }]);
+    const state = run([
+      { kind: "rules", rules: RULES },
+      { kind: "leaseGrant", id: "7", ttlSeconds: 60 },
+      ...puts(1, 900),
+      { kind: "compact", revision: 800 },
+    ]);
     const seen = look(state);
     const frozen = state.freeze({ clusterId: "1", index: state.appliedIndex, term: 2 });
     run([{ kind: "leaseCheckpoint", remainingMs: [["7", 1_000]], term: 0 }], state);

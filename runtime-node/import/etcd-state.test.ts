@@ -1,6 +1,7 @@
 /** What etcd's format can hold comes back whole, whatever a store has been through. test/cli/etcd-files.test.ts does the same with real etcds. */
 import { createHash } from "node:crypto";
 import { describe, expect, test } from "vitest";
+import { scaled } from "../../test/helpers/depth.ts";
 import { writeEtcdSnapshot } from "../../core/api/etcd-file/etcd-snapshot.ts";
 import { EMPTY, ascii } from "../../core/bytes/bytes.ts";
 import { withoutVerify } from "../../core/invariant.ts";
@@ -15,7 +16,7 @@ import { EtcdFile } from "./etcd-file.ts";
 import { readEtcdState } from "./etcd-state.ts";
 import { InputFile } from "./input-file.ts";
 
-const LOGS = 40;
+const LOGS = scaled(40);
 const ENTRIES = 250;
 
 function fileOf(state: StateMachine): Buffer {

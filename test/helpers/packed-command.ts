@@ -1,5 +1,5 @@
 /**
- * Runs before the long suite. Its tests start many hundreds of servers, and one from the package needs a third less processor time for that.
+ * Runs before every suite but the quick one. They start hundreds of servers, and one from the package needs a third less processor time for that.
  * It is also what people install; the quick suite runs the sources.
  */
 import { execFileSync } from "node:child_process";

@@ -6,15 +6,13 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { GO_BUILD_MS, type GoResults, buildGo, go, runGoTests } from "../helpers/go-program.ts";
+import { GO_BUILD_MS, buildGo, go, runGoTests } from "../helpers/go-program.ts";
 import { QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
 import { SERVER_TESTS, STORAGE_TESTS } from "./tests.ts";
 
 const FOLDER = import.meta.dirname;
 /** `STORE=etcd` tries an etcd instead, to compare with. */
 const STORE = process.env["STORE"] ?? `${process.execPath} ${QUORATE_SCRIPT} serve`;
-/** Some of Kubernetes' tests wait a tenth of a second for a write, so those that fail are repeated. A fault fails each time. */
-const TRIES = 3;
 
 function testsIn(file: string): string[] {
   return [...readFileSync(file, "utf8").matchAll(/^func (Test\w+)\(/gm)].map(([, name]) => name!);
@@ -26,15 +24,9 @@ describe("Kubernetes", () => {
     if (program instanceof Error) return context.skip(program.message);
     // They read files beside their sources.
     const cwd = (await go(FOLDER, ["list", "-f", "{{.Dir}}", source])).trim();
-    const run = (names: readonly string[]): Promise<GoResults> =>
-      runGoTests(program, ["-test.timeout=19m", `-test.run=^(${names.join("|")})$`], { cwd, env: { STORE } });
-    let results = await run(file === undefined ? [".*"] : testsIn(join(cwd, file)));
-    let count = results.passed.length;
-    for (let n = 1; n < TRIES && results.failed.length > 0; n++) {
-      results = await run(results.failed);
-      count += results.passed.length;
-    }
+    const names = file === undefined ? [".*"] : testsIn(join(cwd, file));
+    const results = await runGoTests(program, ["-test.timeout=19m", `-test.run=^(${names.join("|")})$`], { cwd, env: { STORE } });
     expect(results.failed, results.output.slice(-50_000)).toEqual([]);
-    expect(count).toBe(wanted);
+    expect(results.passed).toHaveLength(wanted);
   });
 });

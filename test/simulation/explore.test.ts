@@ -3,12 +3,13 @@
  * times as many states.
  */
 import { expect, test } from "vitest";
+import { DEPTH } from "../helpers/depth.ts";
 import { BUSY_MS_MAX } from "./busy.ts";
 import { EXPLORATIONS, Explorer, exploreAll } from "./explore.ts";
 
-test("more than a million states of small clusters violate no invariant", { timeout: BUSY_MS_MAX }, () => {
+test("the states of small clusters, over a million at full depth, violate no invariant", { timeout: BUSY_MS_MAX }, () => {
   const lines: string[] = [];
-  expect(exploreAll(1, (line) => lines.push(line))).toBeNull();
+  expect(exploreAll(DEPTH, (line) => lines.push(line))).toBeNull();
   expect(lines).toHaveLength(EXPLORATIONS.length);
   expect(EXPLORATIONS.reduce((sum, one) => sum + one.maxStates, 0)).toBeGreaterThanOrEqual(1_000_000);
 });

@@ -1,6 +1,7 @@
 /** Runs the simulation with a limited number of seeds. `npm run sim -- --seed N --seeds M` plays more. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { scaled } from "../helpers/depth.ts";
 import { BUSY_MS_MAX } from "./busy.ts";
 import { Simulation } from "./simulation.ts";
 import type { Swarm } from "./swarm.ts";
@@ -30,8 +31,10 @@ function play(seed: number, steps: number, without: readonly (keyof Swarm)[] = [
 
 test.each(kept)("seed $seed, kept for a bug that it found: $kept", ({ seed, steps }) => play(seed, steps, NEWER), BUSY_MS_MAX);
 
-test("500 seeds of 5,000 steps violate no invariant, and all clusters recover", { timeout: BUSY_MS_MAX }, () => {
-  for (let seed = 500_000; seed < 500_500; seed++) play(seed, 5000);
+const SEEDS = scaled(500);
+
+test(`${SEEDS} seeds of 5,000 steps violate no invariant, and all clusters recover`, { timeout: BUSY_MS_MAX }, () => {
+  for (let seed = 500_000; seed < 500_000 + SEEDS; seed++) play(seed, 5000);
 });
 
 test.each([77, 10_036, 31_337])("seed %i gives the same trace when repeated", { timeout: BUSY_MS_MAX }, (seed) => {

@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { scaled } from "../../../test/helpers/depth.ts";
 import { encodeBase64 } from "../../bytes/base64.ts";
 import { arbitraryMessage } from "../../../test/helpers/arbitrary-message.ts";
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
@@ -54,7 +55,7 @@ describe("jsonEncoder() and jsonDecoder()", () => {
         expect(decode(text)).toEqual(message);
         expect(readExactly(table, text)).toEqual(message);
       }),
-      { numRuns: 200 },
+      { numRuns: scaled(200) },
     );
   });
 
@@ -72,7 +73,7 @@ describe("jsonEncoder() and jsonDecoder()", () => {
         const text = utf8Encode(body + rest);
         expect(outcome(() => decode(text))).toEqual(outcome(() => readExactly(table, text)));
       }),
-      { numRuns: 2_000 },
+      { numRuns: scaled(2_000) },
     );
   });
 

@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { scaled } from "../../../test/helpers/depth.ts";
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { isQuorateError } from "../../errors.ts";
 import { MEMBER, MEMBER_LIST_RESPONSE } from "./cluster-messages.ts";
@@ -99,7 +100,7 @@ describe("decoding", () => {
           fault(() => protobufDecoder(table as MessageTable<unknown>)(body));
         }
       }),
-      { numRuns: 2_000 },
+      { numRuns: scaled(2_000) },
     );
   });
 });
@@ -126,7 +127,7 @@ describe("encoding", () => {
           expect(decode(bytes)).toEqual(message);
           expect(protobufSize(erased, message)).toBe(bytes.length);
         }),
-        { numRuns: 300 },
+        { numRuns: scaled(300) },
       );
     },
   );

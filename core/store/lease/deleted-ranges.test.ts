@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
+import { scaled } from "../../../test/helpers/depth.ts";
 import { type Bytes, ZERO, ascii } from "../../bytes/bytes.ts";
 import { isInRange } from "../mvcc/key-range.ts";
 import { KeySet } from "./key-set.ts";
@@ -75,7 +76,7 @@ test("leases have the same keys however far a sweep has come", () => {
     expect(both.table.sweepStep(Infinity)).toBe(true);
     for (const id of IDS) both.read({ id });
   });
-  fc.assert(property, { numRuns: 500 });
+  fc.assert(property, { numRuns: scaled(500) });
 });
 
 function tableWith(leases: number, keys: number, v2: typeof TTL | null = null): MemoryLeaseTable {

@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { scaled } from "../../../test/helpers/depth.ts";
 import { likelyCommand } from "../../../test/helpers/likely-command.ts";
 import { framesOf, sealFrames } from "../../../test/helpers/snapshot-frames.ts";
 import type { Bytes } from "../../bytes/bytes.ts";
@@ -96,7 +97,7 @@ describe("a snapshot with copies of versions", () => {
           expect(written(third, writeForMembers)).toEqual(data);
         },
       ),
-      { numRuns: 150 },
+      { numRuns: scaled(150) },
     );
   });
 

@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { scaled } from "../../../test/helpers/depth.ts";
 import type { Bytes } from "../../bytes/bytes.ts";
 import { CountedTree } from "./counted-tree.ts";
 
@@ -83,7 +84,7 @@ describe("CountedTree", () => {
         }
         compare(tree, model);
       }),
-      { numRuns: 60 },
+      { numRuns: scaled(60) },
     );
   });
 

@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
+import { scaled } from "../../../test/helpers/depth.ts";
 import { rangeOf } from "../../../test/contract/version-store-port.ts";
 import { type Bytes, successor } from "../../bytes/bytes.ts";
 import type { KeyValue, RangeRequest } from "../command.ts";
@@ -69,7 +70,7 @@ describe("a long range", () => {
         while (!store.compactStep(100));
         expect(store.sizeBytes()).toBe(store.sizeInUseBytes());
       }),
-      { numRuns: 1_000 },
+      { numRuns: scaled(1_000) },
     );
   });
 
@@ -99,7 +100,7 @@ describe("a long range", () => {
         // As text, since sessions keep it so.
         expect(JSON.stringify({ op: "range", ...found })).toBe(JSON.stringify({ op: "range", ...expected }));
       }),
-      { numRuns: 2_000 },
+      { numRuns: scaled(2_000) },
     );
   });
 

@@ -1,10 +1,11 @@
 /** Simulates the log of a member with a limited number of seeds. `npm run sim -- --level log --seed N --minutes M` plays more. */
 import { expect, test } from "vitest";
+import { scaled } from "../../helpers/depth.ts";
 import { enableVerify } from "../../../core/invariant.ts";
 import { BUSY_MS_MAX } from "../busy.ts";
 import { runLog } from "./log-run.ts";
 
-const SEEDS = 150;
+const SEEDS = scaled(150);
 
 enableVerify();
 

@@ -5,6 +5,7 @@
  * schedule.test.ts.
  */
 import { describe, expect, test } from "vitest";
+import { scaled } from "../../helpers/depth.ts";
 import { CLUSTER_SEEDS } from "./actors.ts";
 import { runConfig } from "./config-schedule.ts";
 import { runLimits } from "./limit-schedule.ts";
@@ -15,7 +16,7 @@ import { runTicks } from "./tick-schedule.ts";
 import { runTopic } from "./topic-schedule.ts";
 
 const only = process.env["RECIPE_SEED"];
-const runs = Number(process.env["RECIPE_RUNS"] ?? 2);
+const runs = Number(process.env["RECIPE_RUNS"] ?? scaled(2));
 const seeds = only === undefined ? Array.from({ length: runs }, (_, n) => CLUSTER_SEEDS + n + 1) : [Number(only)];
 
 interface Outcome {

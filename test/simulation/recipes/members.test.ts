@@ -3,6 +3,7 @@
  * `RECIPE_SEED=7` runs a single one.
  */
 import { describe, expect, test } from "vitest";
+import { scaled } from "../../helpers/depth.ts";
 import { runConfig } from "./config-schedule.ts";
 import { runLimits } from "./limit-schedule.ts";
 import { runRosters } from "./roster-schedule.ts";
@@ -11,7 +12,7 @@ import { runTicks } from "./tick-schedule.ts";
 import { runTopic } from "./topic-schedule.ts";
 
 const only = process.env["RECIPE_SEED"];
-const runs = Number(process.env["RECIPE_RUNS"] ?? 4);
+const runs = Number(process.env["RECIPE_RUNS"] ?? scaled(4));
 const seeds = only === undefined ? Array.from({ length: runs }, (_, n) => n + 1) : [Number(only)];
 const timeout = 120_000 + 30_000 * seeds.length;
 

@@ -3,12 +3,13 @@
  * each, and `RECIPE_SEED=7` runs a single one.
  */
 import { describe, expect, test } from "vitest";
+import { scaled } from "../../helpers/depth.ts";
 import { HOLDERS } from "./holders.ts";
 import { runRendezvous } from "./rendezvous-schedule.ts";
 import { runHolders } from "./schedule.ts";
 
 const only = process.env["RECIPE_SEED"];
-const runs = Number(process.env["RECIPE_RUNS"] ?? 6);
+const runs = Number(process.env["RECIPE_RUNS"] ?? scaled(6));
 const seeds = only === undefined ? Array.from({ length: runs }, (_, n) => n + 1) : [Number(only)];
 const timeout = 120_000 + 30_000 * seeds.length;
 

@@ -1,10 +1,11 @@
 /** Runs the simulation of whole members with a limited number of seeds. `npm run sim -- --level s2 --seed N --minutes M` plays more. */
 import { expect, test } from "vitest";
+import { scaled } from "../../helpers/depth.ts";
 import { BUSY_MS_MAX } from "../busy.ts";
 import { runS2 } from "./simulation.ts";
 
 const FIRST_SEED = 1;
-const SEEDS = 30;
+const SEEDS = scaled(30);
 const DISK_SEEDS = 8;
 
 test(`${SEEDS} seeds violate no invariant, and all clusters recover`, { timeout: BUSY_MS_MAX }, async () => {

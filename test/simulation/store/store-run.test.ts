@@ -1,10 +1,11 @@
 /** Simulates state machines with a limited number of seeds. `npm run sim -- --level store --seed N --minutes M` plays more. */
 import { expect, test } from "vitest";
+import { scaled } from "../../helpers/depth.ts";
 import { enableVerify } from "../../../core/invariant.ts";
 import { BUSY_MS_MAX } from "../busy.ts";
 import { runStore } from "./store-run.ts";
 
-const SEEDS = 60;
+const SEEDS = scaled(60);
 
 enableVerify();
 

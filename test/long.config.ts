@@ -1,4 +1,0 @@
-/** The suite of `npm run test:all`. */
-import { configOf } from "../vitest.config.ts";
-
-export default configOf("long");
