@@ -10,6 +10,7 @@ import { isQuorateError } from "../errors.ts";
 import { withoutVerify } from "../invariant.ts";
 import type { Command, CommandBody } from "./command.ts";
 import { VersionBlocks } from "./mvcc/version-blocks.ts";
+import { RULES } from "./rules.ts";
 import { SNAPSHOT_CHUNK_BYTES } from "./snapshot.ts";
 import { StateMachine } from "./state-machine.ts";
 
