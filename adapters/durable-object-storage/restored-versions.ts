@@ -5,12 +5,13 @@
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { errMalformed } from "../../core/bytes/msgpack.ts";
 import { NO_LEASE } from "../../core/store/command.ts";
+import type { CompactedDeletions } from "../../core/store/mvcc/compacted-deletions.ts";
 import { type ReadVersion, isLive, versionBytes } from "../../core/store/mvcc/version.ts";
 import type { VersionLoaderOptions, VersionSink } from "../../core/store/mvcc/version-loader.ts";
 import type { VersionRow } from "../../core/store/mvcc/version-row.ts";
 import { VersionTotaller } from "../../core/store/mvcc/version-totals.ts";
 import type { V2Note } from "../../core/store/v2-tree/v2-command.ts";
-import { blob, bytesOf, writeRevision } from "./revision-records.ts";
+import { type StoredRevision, blob, bytesOf, writeRevision } from "./revision-records.ts";
 import { createTables } from "./schema.ts";
 import type { SqlDatabase } from "./sql-database.ts";
 import { type VersionTotals, insertVersion } from "./sql-version-store.ts";
@@ -59,6 +60,8 @@ export class RestoredVersions implements VersionSink<VersionTotals> {
   readonly #hasHistory: boolean;
   readonly #checked: VersionTotaller;
   #last: ReadVersion | null = null;
+  /** The record of the compacted revision, which is written when its deletions are known. */
+  #compacted: StoredRevision | undefined;
   #bytes = 0;
   #nextRevision: number;
 
@@ -119,14 +122,19 @@ export class RestoredVersions implements VersionSink<VersionTotals> {
     const keys: Bytes[] = [];
     for (const [at, { key }] of rows.entries()) keys[places[at]!] = bytesOf(key);
     const freed = rows.reduce((sum, row) => sum + Number(row["freed"]), 0);
-    writeRevision(this.#sql, { revision, time, keys, note, author }, freed);
+    const record = { revision, time, keys, note, author };
+    if (revision === this.#options.compactedRevision) this.#compacted = record;
+    else writeRevision(this.#sql, record, freed);
   }
 
-  finish(): VersionTotals {
+  finish(deletions?: CompactedDeletions): VersionTotals {
     const { hash, keyCount: keys } = this.#checked.finish();
     this.#closeKey();
     const { revision, compactedRevision } = this.#options;
     const compacted = this.#hasHistory ? compactedRevision : revision;
-    return { revision, compacted, freedTo: Math.max(1, compacted), bytes: this.#bytes, unreachable: 0, hash, keys };
+    const first = this.#compacted;
+    if (first !== undefined) writeRevision(this.#sql, { ...first, keys: deletions?.mergedWith(first.keys) ?? first.keys }, 0);
+    const partial = deletions === undefined ? first?.revision : undefined;
+    return { revision, compacted, partial, freedTo: Math.max(1, compacted), bytes: this.#bytes, unreachable: 0, hash, keys };
   }
 }

@@ -21,6 +21,7 @@ import {
   type RangeResult,
 } from "../../core/store/command.ts";
 import { type KeyBounds, boundsOf } from "../../core/store/mvcc/key-range.ts";
+import type { Deletion } from "../../core/store/mvcc/compacted-deletions.ts";
 import type { FrozenVersions } from "../../core/store/mvcc/frozen-versions.ts";
 import type { LoadedVersions } from "../../core/store/mvcc/store-parts.ts";
 import { KnownCounts } from "../../core/store/mvcc/known-counts.ts";
@@ -70,6 +71,8 @@ export interface VersionTotals {
   readonly unreachable: number;
   readonly hash: number;
   readonly keys: number;
+  /** A compacted revision that was restored without its deletions. */
+  readonly partial?: number | undefined;
 }
 
 export const NO_VERSIONS: VersionTotals = { revision: 1, compacted: -1, freedTo: 1, bytes: 0, unreachable: 0, hash: 0, keys: 0 };
@@ -112,6 +115,7 @@ export class SqlVersionStore implements StateVersions {
   readonly #host: VersionStoreHost;
   #revision = 1;
   #compacted = -1;
+  #partial: number | undefined;
   #freedTo = 1;
   #bytes = 0;
   #unreachable = 0;
@@ -135,13 +139,23 @@ export class SqlVersionStore implements StateVersions {
 
   totals(): VersionTotals {
     const [revision, compacted, freedTo] = [this.#revision, this.#compacted, this.#freedTo];
-    return { revision, compacted, freedTo, bytes: this.#bytes, unreachable: this.#unreachable, hash: this.#hash, keys: this.#keys };
+    return {
+      revision,
+      compacted,
+      freedTo,
+      bytes: this.#bytes,
+      unreachable: this.#unreachable,
+      hash: this.#hash,
+      keys: this.#keys,
+      partial: this.#partial,
+    };
   }
 
   /** Sets the totals to stored ones and discards pending changes. */
   setTotals(totals: VersionTotals): void {
     this.#revision = totals.revision;
     this.#compacted = totals.compacted;
+    this.#partial = totals.partial;
     this.#freedTo = totals.freedTo;
     this.#bytes = totals.bytes;
     this.#unreachable = totals.unreachable;
@@ -451,6 +465,11 @@ export class SqlVersionStore implements StateVersions {
     return { time: stored.time, author: stored.author };
   }
 
+  get lacksCompactedDeletions(): boolean {
+    // Earlier releases did not mark what they restored, but a revision without keys has certainly lost some.
+    return this.#partial === this.#compacted || this.#stored(this.#compacted, this.#compacted)[0]?.keys.length === 0;
+  }
+
   revisions(from: number, bytesMax: number, keysMax = Infinity): RevisionRecord[] {
     if (from < this.#compacted) throw errCompacted({ wanted: from, compactRevision: this.#compacted });
     const records: RevisionRecord[] = [];
@@ -475,9 +494,9 @@ export class SqlVersionStore implements StateVersions {
 
   /** A record as readers see it when the store is compacted at `compacted`. */
   #record({ revision, time, keys, note }: StoredRevision, compacted: number): RevisionRecord {
-    const kept = keys.map((key) => this.#version(blob(key), revision)).filter((kv) => kv !== undefined);
-    if (revision > compacted) return { revision, kvs: kept, note, time };
-    return { revision, kvs: kept.filter(isLive), note: null, time };
+    // Of the versions that the compacted revision has written, only tombstones are freed.
+    const kvs = keys.map((key) => this.#version(blob(key), revision) ?? makeTombstone(key, revision));
+    return { revision, kvs, note: revision > compacted ? note : null, time };
   }
 
   before(kv: KeyValue): KeyValue | undefined {
@@ -586,6 +605,7 @@ export class SqlVersionStore implements StateVersions {
   freeze(): FrozenVersions {
     assert(this.#pending.length === 0, () => "cannot freeze the store with pending changes");
     const [revision, compactedRevision] = [this.#revision, this.#compacted];
+    const lacksDeletions = this.lacksCompactedDeletions;
     const [oldest] = this.#sql.exec("SELECT revision FROM revisions ORDER BY revision LIMIT 1").toArray();
     return {
       revision,
@@ -594,12 +614,19 @@ export class SqlVersionStore implements StateVersions {
       history: () => inMemory(this.#history(compactedRevision, revision)),
       record: (at) => {
         const stored = this.#stored(at, at)[0]!;
-        const { note, time, kvs } = this.#record(stored, compactedRevision);
+        const { note, time, kvs: all } = this.#record(stored, compactedRevision);
+        const kvs = at > compactedRevision ? all : all.filter(isLive);
         return { note, time, author: stored.author, length: kvs.length, key: (place) => kvs[place]!.key };
       },
+      deletions: () => (lacksDeletions ? undefined : this.#deletionsOf(compactedRevision)),
       firstRecord: Math.max(compactedRevision, Number(oldest?.["revision"] ?? revision + 1)),
       release: this.pin(),
     };
+  }
+
+  #deletionsOf(compacted: number): Deletion[] | undefined {
+    const [stored] = this.#stored(compacted, compacted);
+    return stored && this.#record(stored, compacted).kvs.flatMap((kv, at): Deletion[] => (isLive(kv) ? [] : [[at, kv.key]]));
   }
 
   /** As in MemoryVersionStore. */
@@ -632,7 +659,7 @@ export class SqlVersionStore implements StateVersions {
     }
   }
 
-  adopt({ revision, compactedRevision, newest, blocks, log, bytes, hash }: LoadedVersions): void {
+  adopt({ revision, compactedRevision, newest, blocks, log, bytes, hash, deletions }: LoadedVersions): void {
     this.#held.clear();
     for (const table of ["versions", "live", "revisions"]) this.#sql.exec(`DELETE FROM ${table}`);
     let live = 0;
@@ -647,11 +674,13 @@ export class SqlVersionStore implements StateVersions {
     for (let at = log.first; at < log.end; at++) {
       const entry = log.entry(at);
       const written = placesOf(entry).map((place) => blocks.key(place));
-      const record = { revision: at, time: log.time(at), keys: written, note: noteOf(entry, blocks), author: log.author(at) };
+      const keys = at === compactedRevision && deletions !== undefined ? deletions.mergedWith(written) : written;
+      const record = { revision: at, time: log.time(at), keys, note: noteOf(entry, blocks), author: log.author(at) };
       writeRevision(this.#sql, record, log.freedBetween(at, at));
     }
     const freedTo = Math.max(1, compactedRevision);
-    this.setTotals({ revision, compacted: compactedRevision, freedTo, bytes, unreachable: 0, hash, keys: live });
+    const partial = log.first === compactedRevision && deletions === undefined ? compactedRevision : undefined;
+    this.setTotals({ revision, compacted: compactedRevision, freedTo, bytes, unreachable: 0, hash, keys: live, partial });
   }
 
   raiseRevision(revision: number): void {
@@ -663,6 +692,7 @@ export class SqlVersionStore implements StateVersions {
     if (this.#compacted < this.#revision) this.compact(this.#revision);
     this.compactStep(Infinity);
     this.#sql.exec("DELETE FROM revisions");
+    this.#partial = undefined;
     this.#revision = this.#compacted = this.#freedTo = revision;
   }
 

@@ -50,6 +50,7 @@ export function renewedSnapshot(
       compactedRevision,
       firstRecord: isWhole ? totals.firstRecord : revision + 1,
       packed: isWhole ? rows.versions() : newestOf(rows.versions()),
+      deletions: isWhole ? totals.deletions : undefined,
       records: isWhole ? rows.records() : [],
     }),
     leases: leases.all(),

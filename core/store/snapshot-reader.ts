@@ -9,6 +9,7 @@ import { AuthStore } from "./auth/auth-store.ts";
 import { type Alarm, NO_LEASE } from "./command.ts";
 import { namespacesHash, stateHash } from "./hash.ts";
 import { LEASE_TTL_SECONDS_MAX, MemoryLeaseTable } from "./lease/lease-table.ts";
+import { CompactedDeletions } from "./mvcc/compacted-deletions.ts";
 import { NOT_WHOLE, takeEach } from "./mvcc/copied-versions.ts";
 import type { LoadedVersions } from "./mvcc/store-parts.ts";
 import { UNIT_BYTES } from "./mvcc/version-block.ts";
@@ -22,6 +23,7 @@ import {
   ALARMS,
   ALARM_NAMES,
   AUTH,
+  DELETIONS,
   HEADER,
   LEASES,
   MAGIC,
@@ -164,6 +166,9 @@ class StateReader<V extends { readonly hash: number }> {
   #versions: VersionSink<V> | null = null;
   readonly #row = new VersionRow();
   readonly #revisions = new RevisionReader();
+  /** Number of keys in the first revision. */
+  #firstLength = 0;
+  #deletions: CompactedDeletions | undefined;
   #ended = false;
   readonly #sessions = new MemorySessionTable();
   #auth: string | null = null;
@@ -201,6 +206,9 @@ class StateReader<V extends { readonly hash: number }> {
         break;
       case REVISIONS:
         while (!reader.atEnd) this.#readRevision(reader);
+        break;
+      case DELETIONS:
+        this.#readDeletions(reader, fault);
         break;
       case SESSIONS:
         while (!reader.atEnd) this.#readSession(reader);
@@ -273,7 +281,19 @@ class StateReader<V extends { readonly hash: number }> {
   #readRevision(reader: MsgpackReader): void {
     const { time, order, note, author } = this.#revisions.next(reader);
     this.#versions!.revision(time, order, note, author);
-    this.#counts.revisions++;
+    if (this.#counts.revisions++ === 0) this.#firstLength = order?.length ?? 1;
+  }
+
+  #readDeletions(reader: MsgpackReader, fault: (what: string) => QuorateError): void {
+    const { revision, compactedRevision } = this.#header!;
+    if (this.#counts.revisions !== revision + 1 - compactedRevision) throw fault("deletions without a record of the compacted revision");
+    const deletions = (this.#deletions ??= new CompactedDeletions());
+    while (!reader.atEnd) {
+      const position = reader.number();
+      const isNext = Number.isInteger(position) && position > deletions.lastPosition && position <= this.#firstLength + deletions.length;
+      if (!isNext) throw fault(`deletion with invalid position ${position}`);
+      deletions.add(position, reader.bytes());
+    }
   }
 
   #readSession(reader: MsgpackReader): void {
@@ -302,7 +322,7 @@ class StateReader<V extends { readonly hash: number }> {
     const header = this.#header;
     if (header === null || this.#versions === null) throw errMalformed("the snapshot is empty");
     if (!this.#ended) throw errMalformed("the snapshot ends without a trailer");
-    const versions = this.#versions.finish();
+    const versions = this.#versions.finish(this.#deletions);
     const [leases, alarms, sessions, auth] = [this.#leases, this.#alarms, this.#sessions, this.#auth];
     const namespaces = new Map([...this.#namespaces].map(([name, within]) => [name, within.finish()]));
     const hashes = [...namespaces].map(([name, within]) => [name, within.header.hash] as const);

@@ -8,6 +8,7 @@ import { type AuthState, authPieces } from "./auth/auth-state.ts";
 import type { KeyValue } from "./command.ts";
 import { hashInSlices } from "./hash.ts";
 import type { Lease } from "./lease/lease-table.ts";
+import type { Deletion } from "./mvcc/compacted-deletions.ts";
 import { writesCopies } from "./mvcc/copied-versions.ts";
 import type { FrozenRecord, SnapshotVersions } from "./mvcc/frozen-versions.ts";
 import { KeySlices } from "./mvcc/read-budget.ts";
@@ -18,12 +19,13 @@ import { writeNote } from "./note-codec.ts";
 import { numberOf } from "./numbered-names.ts";
 import { PackedCopies } from "./packed-copies.ts";
 import { type PackedVersion, writeLease, writeNumbers, writePacked } from "./packed-version.ts";
-import { FIRST_RULES } from "./rules.ts";
+import { COMPACTED_DELETE_RULES, FIRST_RULES } from "./rules.ts";
 import type { SessionRow } from "./sessions.ts";
 import {
   ALARMS,
   ALARM_NAMES,
   AUTH,
+  DELETIONS,
   FRAME_BYTES_MAX,
   FRAME_HEAD_BYTES,
   HEADER,
@@ -129,6 +131,8 @@ function* frames(source: SnapshotContent, withCopies: boolean, counts: Counts): 
   else if (copies && all.copier !== undefined) yield* copyFrames(all.copier(), counts);
   else yield* versionFrames(all, counts);
   yield* revisionFrames(source.versions, counts);
+  const deletions = source.rules >= COMPACTED_DELETE_RULES ? all.deletions?.() : undefined;
+  if (deletions !== undefined) yield* deletionFrames(deletions, counts);
   yield* sessionFrames(source.sessions, counts);
   if (source.auth !== null) yield* authFrame(source.auth, counts);
   for (const [name, state] of source.namespaces) {
@@ -210,6 +214,19 @@ function* leaseFrames(leases: readonly Lease[], counts: Counts): Generator<Uint8
     }
   }
   yield endFrame(LEASES, frame, counts);
+}
+
+/** At least one frame: an empty one says that there were no deletions. */
+function* deletionFrames(deletions: Iterable<Deletion>, counts: Counts): Generator<Uint8Array, void, void> {
+  const frame = startFrame();
+  const slices = new KeySlices(STEP_KEYS);
+  for (const [position, key] of deletions) {
+    if (frame.length >= FRAME_BYTES) yield takeFrame(DELETIONS, frame, counts);
+    if (slices.endsWith(key.length)) yield PAUSE;
+    frame.number(position);
+    frame.bytes(key);
+  }
+  yield takeFrame(DELETIONS, frame, counts);
 }
 
 function* sessionFrames(sessions: readonly SessionRow[], counts: Counts): Generator<Uint8Array, void, void> {

@@ -45,8 +45,10 @@ export const AUTH = 8;
 export const NAMESPACE = 9;
 /** Versions as they are in memory, instead of `VERSIONS`. */
 export const ROWS = 10;
+/** The deletions of the compacted revision. Without such a frame, they are unknown. */
+export const DELETIONS = 11;
 /** The order of frames in the stream. */
-export const ORDER = [HEADER, LEASES, ALARMS, VERSIONS, ROWS, REVISIONS, SESSIONS, AUTH, NAMESPACE, TRAILER];
+export const ORDER = [HEADER, LEASES, ALARMS, VERSIONS, ROWS, REVISIONS, DELETIONS, SESSIONS, AUTH, NAMESPACE, TRAILER];
 
 export const ALARM_NAMES = ["nospace", "corrupt"] as const;
 

@@ -130,6 +130,8 @@ export interface VersionStore {
   /** The latest committed revision. */
   readonly revision: number;
   readonly compactedRevision: number;
+  /** Whether the state was loaded from a source that has only the puts of `compactedRevision`. Ends with the next compaction. */
+  readonly lacksCompactedDeletions?: boolean;
   /** The revision that pending writes will get: `revision` + 1. */
   readonly openRevision: number;
   /** Number of existing keys, including pending writes. */
@@ -212,8 +214,8 @@ export interface VersionStore {
   origin(revision: number): Origin;
 
   /**
-   * Returns the changes of all revisions from `from` on, in order and without gaps, up to `bytesMax`. For `compactedRevision` itself, only
-   * puts that are still visible are included, without a note.
+   * Returns the changes of all revisions from `from` on, in order and without gaps, up to `bytesMax`. For `compactedRevision` itself, there
+   * is no note; see also `lacksCompactedDeletions`.
    * @param bytesMax soft limit for the size of keys and values. The first revision is always returned completely.
    * @param keysMax the same for their number: a hundred thousand small ones fit into little. Default: none
    * @returns a new array; empty if `from` is after the latest revision

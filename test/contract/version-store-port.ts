@@ -496,7 +496,7 @@ function compaction(setup: () => VersionStore): void {
     store.check();
   });
 
-  test("at the compacted revision, revisions() returns the remaining puts without a note; earlier ones are refused", () => {
+  test("at the compacted revision, revisions() returns all changes without a note; earlier ones are refused", () => {
     const store = setup();
     write(store, "a=1 b=1");
     write(store, "a=2 !b c=1", NOTE, 9);
@@ -505,7 +505,7 @@ function compaction(setup: () => VersionStore): void {
     for (const done of [false, true]) {
       if (done) store.compactStep(1000);
       const records = store.revisions(3, 1e6);
-      expect(records.map(({ revision, kvs, note }) => [revision, kvs.map((kv) => kv.key).join(" "), note])).toEqual([[3, "a c", null], [4, "c", NOTE]]); // prettier-ignore
+      expect(records.map(({ revision, kvs, note }) => [revision, kvs.map((kv) => kv.key).join(" "), note])).toEqual([[3, "a b c", null], [4, "c", NOTE]]); // prettier-ignore
       expect(reasonOf(() => store.revisions(2, 1e6))).toBe("compacted");
     }
   });

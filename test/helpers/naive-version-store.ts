@@ -32,6 +32,8 @@ export class NaiveVersionStore implements VersionStore {
   #notes = new Map<number, { note: V2Note | null } & Origin>();
   revision = 1;
   compactedRevision = -1;
+  /** The changes of the compacted revision. */
+  #atCompaction: KeyValue[] = [];
   #pins = 0;
   /** Whether the memory of compacted versions has been released. */
   #freed = true;
@@ -153,7 +155,7 @@ export class NaiveVersionStore implements VersionStore {
   #record(revision: number): RevisionRecord {
     const compacted = revision <= this.compactedRevision;
     const { note, time } = this.#notes.get(revision)!;
-    const kvs = this.#written.filter((kv) => kv.modRevision === revision && (!compacted || kv.version > 0));
+    const kvs = (compacted ? this.#atCompaction : this.#written).filter((kv) => kv.modRevision === revision);
     return { revision, kvs, note: compacted ? null : note, time };
   }
 
@@ -181,6 +183,7 @@ export class NaiveVersionStore implements VersionStore {
     if (revision <= this.compactedRevision) throw refuse("compacted");
     if (revision > this.revision) throw refuse("futureRevision");
     if (this.#freed) this.#heldBytes = this.#bytes();
+    this.#atCompaction = this.#written.filter((kv) => kv.modRevision === revision);
     const kept = new Set(this.#liveAt(revision));
     this.#written = this.#written.filter((kv) => kv.modRevision > revision || kept.has(kv));
     this.compactedRevision = revision;

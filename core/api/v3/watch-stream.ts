@@ -53,6 +53,8 @@ interface Watch {
   readonly id: string;
   readonly range: KeyRange;
   readonly watcher: Watcher;
+  /** No progress below it is reported: the client would resume from there, and get events that it has not asked for. */
+  readonly startRevision: number;
   readonly fragment: boolean;
   readonly progressNotify: boolean;
   /** Whether the watch is in the queue of those that may have events. */
@@ -175,6 +177,7 @@ export class WatchStream {
       id: this.#idFor(request.watchId),
       range: { key, end },
       watcher,
+      startRevision,
       fragment: request.fragment,
       progressNotify: request.progressNotify,
       inRow: false,
@@ -280,7 +283,8 @@ export class WatchStream {
     this.#spent += watch.progressNotify ? TURN_BYTES : LOOK_BYTES;
     if (!watch.progressNotify) return;
     const revision = this.#progressRevision();
-    if (revision !== undefined && watch.quiet && watch.watcher.isSynced()) this.#notice({ watchId: watch.id }, revision);
+    if (revision !== undefined && revision >= watch.startRevision && watch.quiet && watch.watcher.isSynced())
+      this.#notice({ watchId: watch.id }, revision);
     watch.quiet = true;
   }
 
@@ -444,7 +448,10 @@ export class WatchStream {
 
   /** Called when no watch has pending events, so everything up to that revision has been sent, and a client can resume from it. */
   #answerProgress(): Bytes {
-    const line = this.#deps.encoder.notice({ watchId: NO_WATCH }, this.#progressRevision()!);
+    const revision = this.#progressRevision()!;
+    // The answer applies to all watches of the stream. As in etcd, there is none while one of them starts later.
+    const isEarly = [...this.#watches.values()].some(({ startRevision }) => revision < startRevision);
+    const line = isEarly ? EMPTY : this.#deps.encoder.notice({ watchId: NO_WATCH }, revision);
     const text = line.repeat(this.#progressAsked) as Bytes;
     this.#progressAsked = 0;
     this.#whenRoom?.();

@@ -317,6 +317,16 @@ describe("progress", () => {
     ]);
   });
 
+  it("is never below the start revision of a watch", async () => {
+    const call = open(create("a", { progress_notify: true, start_revision: 2 }), PROGRESS);
+    await call.until(1);
+    interval();
+    await settle();
+    await put("b");
+    interval();
+    expect(await shortLines(call, 2)).toEqual([{ at: "1", created: true }, { at: "2" }]);
+  });
+
   it("is sent in each interval to idle watches that requested it", async () => {
     const call = open(create("a", { progress_notify: true }), create("a"), create("b", { progress_notify: true, watch_id: 7 }));
     await call.until(3);

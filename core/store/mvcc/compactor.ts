@@ -5,9 +5,12 @@
  * (C, D] replaced or deleted. Its cost therefore depends on the number of writes since the last one, and not on the number of keys.
  */
 import { assert } from "../../invariant.ts";
+import type { RecordParts } from "../version-store-port.ts";
+import { CompactedDeletions, type Deletion } from "./compacted-deletions.ts";
 import { LoggedRevision, placesOf } from "./logged-revision.ts";
 import { looksFor } from "./read-budget.ts";
 import type { StoreParts } from "./store-parts.ts";
+import { makeTombstone } from "./version.ts";
 import { NOWHERE, type Place } from "./version-block.ts";
 
 /** Giving so many bytes back to the system takes as long as freeing a small version. */
@@ -17,10 +20,16 @@ const FREED_BYTES = 16 * 1024;
 export interface CompactorHost {
   /** The latest revision. */
   readonly revision: () => number;
+  readonly compactedRevision: () => number;
   /** The versions of the open revision. They are replaced in this list when they move. */
   readonly pending: () => Place[];
   /** Called for each version before it is freed. */
   readonly onFree: (place: Place) => void;
+}
+
+/** All changes of the compacted revision. Valid until the next compaction, however much is freed meanwhile. */
+export interface CompactedChanges extends RecordParts {
+  deletions(): Iterable<Deletion>;
 }
 
 export class Compactor {
@@ -33,9 +42,12 @@ export class Compactor {
   /** Those of them that are values, and that are deletions. The log refers to both until the whole revision is processed. */
   #kept: Place[] = [];
   readonly #dead: Place[] = [];
+  /** The keys of the tombstones that were freed while their revision was the compacted one. */
+  #deleted: { readonly revision: number; readonly keys: CompactedDeletions } | undefined;
 
-  /** @param freedTo nothing before this revision is left */
-  constructor(parts: StoreParts, freedTo: number, host: CompactorHost) {
+  /** @param freedTo nothing before this revision is left @param deletions those of that revision, if they are known */
+  constructor(parts: StoreParts, freedTo: number, host: CompactorHost, deletions?: CompactedDeletions) {
+    this.#deleted = deletions && { revision: freedTo, keys: deletions };
     this.#parts = parts;
     this.#freedTo = freedTo;
     this.#host = host;
@@ -43,6 +55,33 @@ export class Compactor {
 
   get freedTo(): number {
     return this.#freedTo;
+  }
+
+  /** @param revision the compacted one, which must be in the log @returns undefined if it was loaded without its deletions */
+  changesOf(revision: number): CompactedChanges | undefined {
+    const { blocks, log } = this.#parts;
+    const freed = (): CompactedDeletions | undefined => (this.#deleted?.revision === revision ? this.#deleted.keys : undefined);
+    if (this.#freedTo >= revision && freed() === undefined) return undefined;
+    // Once the whole revision is processed, the log lists only its puts.
+    const unlistedBefore = (at: number): number => (this.#freedTo < revision ? 0 : freed()!.countBefore(at));
+    const placeAt = (at: number): Place => placesOf(log.entry(revision))[at - unlistedBefore(at)]!;
+    const length = placesOf(log.entry(revision)).length + unlistedBefore(Infinity);
+    return {
+      length,
+      isSorted: false,
+      key: (at) => freed()?.keyAt(at) ?? blocks.key(placeAt(at)),
+      kv: (at) => {
+        const key = freed()?.keyAt(at);
+        return key === undefined ? blocks.read(placeAt(at)) : makeTombstone(key, revision);
+      },
+      before: () => undefined,
+      *deletions() {
+        for (let at = 0; at < length; at++) {
+          const key = freed()?.keyAt(at) ?? (blocks.isLive(placeAt(at)) ? undefined : blocks.key(placeAt(at)));
+          if (key !== undefined) yield [at, key];
+        }
+      },
+    };
   }
 
   /** See `VersionStore.compactStep`. @param to what was visible at this revision is kept */
@@ -58,12 +97,15 @@ export class Compactor {
       if (this.#freedTo >= to) break;
       const revision = this.#freedTo + 1;
       const places = placesOf(log.entry(revision));
+      if (this.#freedPart === 0)
+        this.#deleted = revision === this.#host.compactedRevision() ? { revision, keys: new CompactedDeletions() } : undefined;
       for (; this.#freedPart < places.length; this.#freedPart++) {
         if (left <= 0) return false;
         const place = places[this.#freedPart]!;
         const written = blocks.modRevision(place);
         // Those before a later version can still be read.
         assert(written === revision, () => `a version of revision ${written} is compacted with revision ${revision}`);
+        if (!blocks.isLive(place)) this.#deleted?.keys.add(this.#freedPart, blocks.key(place));
         left -= this.#free(place);
         (blocks.isLive(place) ? this.#kept : this.#dead).push(place);
       }

@@ -3,6 +3,7 @@ import { type Bytes, EMPTY, successor } from "../../bytes/bytes.ts";
 import { assert } from "../../invariant.ts";
 import type { KeyValue } from "../command.ts";
 import type { V2Note } from "../v2-tree/v2-command.ts";
+import type { Deletion } from "./compacted-deletions.ts";
 import { noteOf, placesOf } from "./logged-revision.ts";
 import { sortInSlices } from "./sliced-sort.ts";
 import type { StoreParts } from "./store-parts.ts";
@@ -27,6 +28,8 @@ export interface SnapshotVersions {
   /** The first revision that `record` accepts; `revision` + 1 if there is none. */
   readonly firstRecord: number;
   record(revision: number): FrozenRecord;
+  /** The deletions of the compacted revision, which `record` leaves out. Undefined if they are unknown, or it has no record. */
+  deletions?(): Iterable<Deletion> | undefined;
 }
 
 /** A view of the committed state that does not change. See `StateVersions.freeze`. */

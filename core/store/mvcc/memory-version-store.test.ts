@@ -78,13 +78,13 @@ test("a compacted revision with many deletions stays readable while it is freed 
   store.commit(null, 1);
   store.deleteRange({ key: "k" as Bytes, end: "l" as Bytes });
   store.put(KEY, "last" as Bytes, "0");
-  store.commit(null, 2);
+  const changed = store.commit(null, 2)!.kvs.map(({ key }) => key);
   store.compact(store.revision);
   for (let isDone = false; !isDone; isDone = store.compactStep(5)) {
     const frozen = store.freeze();
     expect(frozen.record(store.revision).length).toBe(1);
     frozen.release();
-    expect(store.revisions(store.revision, 1_000).flatMap(({ kvs }) => kvs.map(({ key }) => key))).toEqual([KEY]);
+    expect(store.revisions(store.revision, 1_000).flatMap(({ kvs }) => kvs.map(({ key }) => key))).toEqual(changed);
   }
 });
 

@@ -41,7 +41,8 @@ import type {
 } from "../version-store-port.ts";
 import type { ReadBudget } from "./read-budget.ts";
 import { changedRevisions } from "./changed-revisions.ts";
-import { Compactor } from "./compactor.ts";
+import type { CompactedDeletions } from "./compacted-deletions.ts";
+import { type CompactedChanges, Compactor } from "./compactor.ts";
 import { CountedTree, type LazyKeys } from "./counted-tree.ts";
 import { type FrozenVersions, freezeParts, versionsFrom } from "./frozen-versions.ts";
 import { keptRange, placesFor } from "./kept-range.ts";
@@ -118,12 +119,18 @@ export class MemoryVersionStore implements StateVersions {
   }
 
   /** @param freedTo nothing before this revision is left */
-  #compactorFrom(freedTo: number): Compactor {
-    return new Compactor(this.#parts, freedTo, {
-      revision: () => this.#revision,
-      pending: () => this.#pendingPlaces,
-      onFree: (place) => this.#freed(place),
-    });
+  #compactorFrom(freedTo: number, deletions?: CompactedDeletions): Compactor {
+    return new Compactor(
+      this.#parts,
+      freedTo,
+      {
+        revision: () => this.#revision,
+        pending: () => this.#pendingPlaces,
+        compactedRevision: () => this.#compacted,
+        onFree: (place) => this.#freed(place),
+      },
+      deletions,
+    );
   }
 
   get revision(): number {
@@ -473,6 +480,14 @@ export class MemoryVersionStore implements StateVersions {
     return { time: log.time(revision), author: log.author(revision) };
   }
 
+  get lacksCompactedDeletions(): boolean {
+    return this.#compacted >= this.#parts.log.first && this.#compactedChanges() === undefined;
+  }
+
+  #compactedChanges(): CompactedChanges | undefined {
+    return this.#compacted < this.#parts.log.first ? undefined : this.#compactor.changesOf(this.#compacted);
+  }
+
   revisions(from: number, bytesMax: number, keysMax = Infinity): RevisionRecord[] {
     if (from < this.#compacted) throw errCompacted({ wanted: from, compactRevision: this.#compacted });
     const { log } = this.#parts;
@@ -509,12 +524,18 @@ export class MemoryVersionStore implements StateVersions {
     return { length: places.length, key: (at) => blocks.key(places[at]!), hasNote: entry instanceof LoggedRevision && entry.note !== null };
   }
 
-  /** @param compacted revision at which only the values that are still visible are returned */
+  /** @param compacted revision of which neither the note nor previous versions are left */
   #record(revision: number, compacted: number): RevisionRecord {
     const { blocks, log } = this.#parts;
     const entry = log.entry(revision);
     const time = log.time(revision);
     const all = revision > compacted;
+    const parts = all ? undefined : this.#compactedChanges();
+    if (parts !== undefined) {
+      const readAll = (): KeyValue[] => Array.from({ length: parts.length }, (_, at) => parts.kv(at));
+      const head = { revision, note: null, time };
+      return parts.length <= this.#keysAtOnce ? { ...head, kvs: readAll() } : readLater({ ...head, parts }, readAll);
+    }
     const places = placesOf(entry);
     const note = all ? noteOf(entry, blocks) : null;
     const read = (): KeyValue[] => {
@@ -612,7 +633,9 @@ export class MemoryVersionStore implements StateVersions {
   /** See `StateVersions.freeze`. */
   freeze(): FrozenVersions {
     assert(this.#pendingPlaces.length === 0, () => "cannot freeze the store while writes are pending");
-    return freezeParts(this.#parts, { revision: this.#revision, compactedRevision: this.#compacted }, this.pin());
+    const frozen = freezeParts(this.#parts, { revision: this.#revision, compactedRevision: this.#compacted }, this.pin());
+    const changes = this.#compactedChanges();
+    return { ...frozen, deletions: () => changes?.deletions() };
   }
 
   /** See `StateVersions.adopt`. */
@@ -622,7 +645,7 @@ export class MemoryVersionStore implements StateVersions {
     this.#parts = partsWith(loaded.blocks, loaded.log);
     this.#parts.tree.load(loaded.newest);
     this.#counts = new PastCounts(this.#parts);
-    this.#compactor = this.#compactorFrom(Math.max(1, loaded.compactedRevision));
+    this.#compactor = this.#compactorFrom(Math.max(1, loaded.compactedRevision), loaded.deletions);
     this.#revision = loaded.revision;
     this.#compacted = loaded.compactedRevision;
     this.#bytes = loaded.bytes;

@@ -1,4 +1,5 @@
 /** What the version store in memory consists of, and what a snapshot gives it. */
+import type { CompactedDeletions } from "./compacted-deletions.ts";
 import type { CountedTree } from "./counted-tree.ts";
 import type { KeyHistories } from "./key-histories.ts";
 import type { RevisionLog } from "./revision-log.ts";
@@ -24,4 +25,6 @@ export interface LoadedVersions {
   readonly log: RevisionLog;
   readonly bytes: number;
   readonly hash: number;
+  /** Those of the compacted revision; undefined if the source does not have them. */
+  readonly deletions?: CompactedDeletions | undefined;
 }

@@ -9,6 +9,7 @@ import { assert, verify } from "../../invariant.ts";
 import { type LeaseId, NO_LEASE } from "../command.ts";
 import type { MemoryLeaseTable } from "../lease/lease-table.ts";
 import type { V2Note } from "../v2-tree/v2-command.ts";
+import type { CompactedDeletions } from "./compacted-deletions.ts";
 import type { LoadedVersions } from "./store-parts.ts";
 import { entryOf } from "./logged-revision.ts";
 import { RevisionLog } from "./revision-log.ts";
@@ -60,8 +61,8 @@ export interface VersionSink<V> {
    * @throws QuorateError malformed
    */
   revision(time: number, order: readonly number[] | null, note: V2Note | null, author: Bytes): void;
-  /** @throws QuorateError malformed if revisions are missing */
-  finish(): V;
+  /** @param deletions those of the compacted revision, if the snapshot has them @throws QuorateError malformed if revisions are missing */
+  finish(deletions?: CompactedDeletions): V;
 }
 
 /** Checks what the header of a snapshot says about its versions. @throws QuorateError malformed */
@@ -276,7 +277,7 @@ export class VersionLoader implements VersionSink<LoadedVersions> {
     this.#log.append(entryOf(places, note, twice, this.#blocks), time, freed, author);
   }
 
-  finish(): LoadedVersions {
+  finish(deletions?: CompactedDeletions): LoadedVersions {
     const fault = this.#closeKey();
     if (fault !== null) throw errMalformed(fault);
     const { revision, compactedRevision } = this.#options;
@@ -290,6 +291,7 @@ export class VersionLoader implements VersionSink<LoadedVersions> {
       log: this.#log,
       bytes: this.#bytes,
       hash: this.#hash,
+      deletions,
     };
   }
 }

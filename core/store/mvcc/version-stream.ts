@@ -1,6 +1,7 @@
 /** Versions that can be read only once, such as those of a file that is larger than the memory, in the form in which a snapshot takes them. */
 import { assert, must } from "../../invariant.ts";
 import type { PackedVersion } from "../packed-version.ts";
+import type { CompactedDeletions } from "./compacted-deletions.ts";
 import type { FrozenRecord, OrderedRecord } from "./frozen-versions.ts";
 import type { HistoryBounds } from "./version-copier.ts";
 
@@ -11,6 +12,8 @@ export interface VersionStreamOptions extends HistoryBounds {
   readonly packed: Iterable<PackedVersion>;
   /** One for each revision from `firstRecord` on. Read after all versions. */
   readonly records: Iterable<FrozenRecord | OrderedRecord>;
+  /** Those of the compacted revision; undefined if the source does not have them. */
+  readonly deletions?: CompactedDeletions | undefined;
 }
 
 export class VersionStream {
@@ -18,13 +21,15 @@ export class VersionStream {
   readonly compactedRevision: number;
   readonly firstRecord: number;
   readonly packed: Iterable<PackedVersion>;
+  readonly deletions: () => CompactedDeletions | undefined;
   readonly #records: Iterator<FrozenRecord | OrderedRecord>;
   #nextRecord: number;
 
-  constructor({ revision, compactedRevision, firstRecord, packed, records }: VersionStreamOptions) {
+  constructor({ revision, compactedRevision, firstRecord, packed, records, deletions }: VersionStreamOptions) {
     this.revision = revision;
     this.compactedRevision = compactedRevision;
     this.firstRecord = this.#nextRecord = firstRecord;
+    this.deletions = () => deletions;
     this.packed = packed;
     this.#records = records[Symbol.iterator]();
   }

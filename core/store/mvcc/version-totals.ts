@@ -6,6 +6,7 @@ import type { Bytes } from "../../bytes/bytes.ts";
 import { errMalformed } from "../../bytes/msgpack.ts";
 import { NO_LEASE } from "../command.ts";
 import type { V2Note } from "../v2-tree/v2-command.ts";
+import type { CompactedDeletions } from "./compacted-deletions.ts";
 import { type VersionLoaderOptions, type VersionSink, checkBounds, faultOf } from "./version-loader.ts";
 import type { VersionRow } from "./version-row.ts";
 import { type ReadVersion, finishHash, hashNumber, isLive, versionHash } from "./version.ts";
@@ -17,6 +18,8 @@ export interface VersionTotals {
   readonly keyCount: number;
   /** Sum of the hashes of their newest versions, modulo 2^32. */
   readonly hash: number;
+  /** Those of the compacted revision; undefined if the source does not have them. */
+  readonly deletions?: CompactedDeletions | undefined;
 }
 
 export class VersionTotaller implements VersionSink<VersionTotals> {
@@ -68,14 +71,14 @@ export class VersionTotaller implements VersionSink<VersionTotals> {
     this.#logged = (this.#logged + Math.imul(keys, markOf(revision))) | 0;
   }
 
-  finish(): VersionTotals {
+  finish(deletions?: CompactedDeletions): VersionTotals {
     const fault = this.#closeKey();
     if (fault !== null) throw errMalformed(fault);
     const { revision, firstRecord } = this.#options;
     if (this.#nextRevision !== revision + 1)
       throw errMalformed(`the log ends before revision ${this.#nextRevision}, but the store is at revision ${revision}`);
     if (this.#written !== this.#logged) throw errMalformed("the revisions have other keys than the versions");
-    return { firstRecord, keyCount: this.#keyCount, hash: this.#hash };
+    return { firstRecord, keyCount: this.#keyCount, hash: this.#hash, deletions };
   }
 }
 

@@ -310,16 +310,12 @@ class World {
       }
     }
     const got = reader.got.flatMap((take) => take.events.map((event) => ({ event, take })));
-    // A reader that started exactly at a compacted revision does not get what was no longer visible there.
-    const nameOf = ({ key, modRevision }: KeyValue): string => `${modRevision} ${key}`;
-    const seen = new Set(got.map(({ event }) => nameOf(event.kv)));
-    const expected = wanted.filter(({ kv }) => seen.has(nameOf(kv)) || !this.#mayBeGone(reader, kv));
     expect(
       got.map(({ event }) => event.kv),
       "filtered, ordered, unique, reliable",
-    ).toEqual(expected.map(({ kv }) => kv));
+    ).toEqual(wanted.map(({ kv }) => kv));
     for (const [at, { event, take }] of got.entries()) {
-      const { kv, prev } = expected[at]!;
+      const { kv, prev } = wanted[at]!;
       expect(event.type).toBe(kv.version === 0 ? "delete" : "put");
       expect(kv.createRevision === kv.modRevision, "create flag").toBe(kv.version === 1);
       if (!reader.prevKv) expect(event.prev).toBeNull();
@@ -333,11 +329,6 @@ class World {
         expect(revision, "bookmarkable").toBeLessThanOrEqual(take.revision);
       }
     }
-  }
-
-  /** Whether an event belongs to the first revision of the reader, which was compacted before the reader got to it. */
-  #mayBeGone(reader: Reader, kv: KeyValue): boolean {
-    return reader.inPast && kv.modRevision === reader.from && reader.compactedAtFirst === reader.from;
   }
 }
 

@@ -184,13 +184,13 @@ describe("take()", () => {
     expect(read).not.toHaveBeenCalled();
   });
 
-  it("has no deletion in the compacted revision for such a watch either", () => {
+  it("has the deletion of the compacted revision for such a watch too", () => {
     put("a");
     store.delete(ascii("a"));
     const compacted = put("b");
     const later = put("a", "b");
     store.compact(compacted);
-    expect(drain(open("a", { startRevision: compacted }))).toEqual([later]);
+    expect(drain(open("a", { startRevision: compacted }))).toEqual([compacted, later]);
   });
 
   it("returns the revision up to which the history was read, even after the last event", () => {

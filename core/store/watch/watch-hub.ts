@@ -59,7 +59,7 @@ class HubWatcher implements Watcher {
   waiting = true;
   /** Whether it is about to be notified. */
   isDue = false;
-  /** The revision that the reader asked for, if it is in the past and `take` was not called yet; otherwise null. */
+  /** The revision that the reader asked for, if it is in the past. Null after the first `take`, or once a compacted one is read whole. */
   start: number | null;
   readonly onReady: () => void;
   /** The events of a long revision in the history that is being read. */
@@ -90,7 +90,7 @@ class HubWatcher implements Watcher {
     assert(isNext, () => `a watcher has taken all events up to another revision than ${this.next - 1}, and continues after that`);
     group.moved(this);
     this.waiting = taken === undefined;
-    this.start = null;
+    if (this.next !== this.start || !this.#hub.isCompactedAt(this.next)) this.start = null;
     return taken;
   }
 
@@ -359,6 +359,11 @@ export class WatchHub {
     else this.#ranges.set(group, group.sibling);
   }
 
+  /** Only for `HubWatcher`. */
+  isCompactedAt(revision: number): boolean {
+    return this.#store.compactedRevision === revision;
+  }
+
   /** Returns the next events for a watcher. Only for `HubWatcher`. */
   takeFor(watcher: HubWatcher, group: WatchGroup<HubWatcher>, bytesMax: number): WatchTake | undefined {
     if (watcher.lostBefore > 0) {
@@ -378,11 +383,17 @@ export class WatchHub {
    */
   #takeHistory(watcher: HubWatcher, group: WatchGroup<HubWatcher>, bytesMax: number): WatchTake | undefined {
     const { compactedRevision } = this.#store;
-    // Only the puts of the compacted revision itself still exist. A watcher that explicitly starts there gets them, as in etcd. A watcher
-    // that has reached this revision while reading could miss a delete without noticing, so it is closed.
+    // A watcher that explicitly starts at the compacted revision gets its events without previous versions, as in etcd. One that has reached
+    // it while reading may refer to versions that are freed, so it is closed.
     if (watcher.next < compactedRevision || (watcher.next === compactedRevision && watcher.start !== compactedRevision)) {
       watcher.close();
       return { kind: "compacted", compactRevision: compactedRevision };
+    }
+    const isAtCompaction = watcher.next === compactedRevision;
+    if (isAtCompaction && this.#mayMissDeletion(group)) {
+      watcher.close();
+      // Names the first revision that can be watched, so that a client that retries there is not refused again.
+      return { kind: "compacted", compactRevision: compactedRevision + 1 };
     }
     this.#historyReads++;
     const before = watcher.next;
@@ -390,7 +401,8 @@ export class WatchHub {
     let [bytes, revisions] = [0, 0];
     const { historyLooksMax, historySliceBytes } = this.#tally.limits;
     const search = new ReadBudget(0, 2 * historyLooksMax);
-    const changed = watcher.isDense || watcher.long !== null ? undefined : this.#store.changedIn?.(group, before, search);
+    // The index no longer has the keys that the compacted revision has deleted.
+    const changed = isAtCompaction || watcher.isDense || watcher.long !== null ? undefined : this.#store.changedIn?.(group, before, search);
     let examined = Math.floor((2 * historyLooksMax - Math.max(0, search.looksLeft)) / SEARCH_STEPS); // half at most
     const enough = () => examined >= historyLooksMax || revisions >= HISTORY_REVISIONS_MAX || (events.length > 0 && bytes >= bytesMax);
     const batch = (): WatchTake => {
@@ -425,6 +437,13 @@ export class WatchHub {
       () => `a watcher has read the history up to ${watcher.next}, which does not exist yet`,
     );
     return events.length === 0 && watcher.next >= group.from ? undefined : batch();
+  }
+
+  /** Whether the compacted revision may have had a deletion for this group that the store does not know. */
+  #mayMissDeletion({ key, end, flags }: WatchGroup<HubWatcher>): boolean {
+    const store = this.#store;
+    if ((flags & NO_DELETE) !== 0 || store.lacksCompactedDeletions !== true) return false;
+    return end !== EMPTY || store.get(key, store.compactedRevision) === undefined;
   }
 
   /** Makes further events of a long revision, and returns them when all are there. */

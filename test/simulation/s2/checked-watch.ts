@@ -21,8 +21,6 @@ export class CheckedWatch {
   #next = 2;
   #watcher: Watcher | null = null;
   #store: StoreView | null = null;
-  /** Whether nothing was taken since the watch was opened. */
-  #isFresh = false;
 
   constructor(witness: Witness, name: string, wanted: Wanted) {
     this.#witness = witness;
@@ -35,7 +33,6 @@ export class CheckedWatch {
     this.close();
     this.#store = store;
     this.#watcher = store.watch({ ...this.#wanted, startRevision: this.#next, onReady });
-    this.#isFresh = true;
   }
 
   isAt(store: StoreView): boolean {
@@ -61,7 +58,6 @@ export class CheckedWatch {
       // A part of the history without matching events, which a member reads in steps, can begin before what it has already reported.
       if (events.length > 0 || revision >= this.#next) this.#given(revision, events);
     }
-    this.#isFresh = false;
     return taken === undefined ? "none" : "some";
   }
 
@@ -83,8 +79,6 @@ export class CheckedWatch {
       from: this.#next,
       to: revision,
       events,
-      startsAt: this.#isFresh ? this.#next : null,
-      compacted: this.#store!.compactedRevision,
     });
     this.#next = revision + 1;
   }

@@ -94,7 +94,7 @@ test("the witness detects a watch event that is missing, unwanted or has a wrong
   const witness = logOf(put("k", "a"), put("x", "-"), put("k", "b"));
   const first = { type: "put", kv: kv("a", 2), prev: null } as const;
   const second = { type: "put", kv: kv("b", 4, 2), prev: kv("a", 2) } as const;
-  const given = { wanted: ALL, from: 2, to: 4, events: [first, second], compacted: -1, startsAt: null };
+  const given = { wanted: ALL, from: 2, to: 4, events: [first, second] };
   witness.watched("w", given);
   expect(() => witness.watched("w", { ...given, events: [first] })).toThrow("expected");
   expect(() => witness.watched("w", { ...given, wanted: { ...ALL, noPut: true } })).toThrow("expected");
@@ -102,12 +102,9 @@ test("the witness detects a watch event that is missing, unwanted or has a wrong
   expect(() => witness.watched("w", { ...given, to: 5 })).toThrow("does not exist yet");
 });
 
-test("a watch may miss the deletes of the compacted revision only if it starts there", () => {
+test("a watch must not miss the deletes of its first revision", () => {
   const witness = logOf(put("k", "a"), { kind: "delete", key: ascii("k"), end: ascii(""), prevKv: false });
-  const given = { wanted: ALL, from: 3, to: 3, events: [], compacted: 3 };
-  witness.watched("w", { ...given, startsAt: 3 });
-  expect(() => witness.watched("w", { ...given, startsAt: null })).toThrow("expected: delete k 3");
-  expect(() => witness.watched("w", { ...given, startsAt: 2 })).toThrow("expected: delete k 3");
+  expect(() => witness.watched("w", { wanted: ALL, from: 3, to: 3, events: [] })).toThrow("expected: delete k 3");
 });
 
 test("the black-box check detects a stale read, and accepts either outcome of a write without an answer", () => {

@@ -92,8 +92,7 @@ export class Observer {
       if (taken.kind === "compacted") this.#watcher = null;
       else {
         const { revision, events } = taken;
-        const { compactedRevision: compacted } = store;
-        this.#truth.witness.watched(this.#name, { wanted: EVERYTHING, from: this.#next, to: revision, events, compacted, startsAt: null });
+        this.#truth.witness.watched(this.#name, { wanted: EVERYTHING, from: this.#next, to: revision, events });
         this.#next = revision + 1;
         this.#truth.tell(this.#name, events);
       }

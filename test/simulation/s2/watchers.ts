@@ -5,7 +5,7 @@
  */
 import { ZERO } from "../../../core/bytes/bytes.ts";
 import type { StoreView } from "../../../core/store/store-view.ts";
-import type { WatchTake, Watcher } from "../../../core/store/watch/watcher.ts";
+import type { Watcher } from "../../../core/store/watch/watcher.ts";
 import { Chance } from "../../helpers/chance.ts";
 import { demand } from "../violation.ts";
 import type { Life } from "./life.ts";
@@ -23,8 +23,6 @@ export class WatchClient {
   /** The first revision that it has not received yet. An empty store is at revision 1. */
   next = 2;
   #watcher: Watcher | null = null;
-  /** Whether nothing was taken since the watch was opened. */
-  #isFresh = false;
   #life: Life | null = null;
   #store: StoreView | null = null;
   #connection = 0;
@@ -64,7 +62,6 @@ export class WatchClient {
           prevKv: this.#chance.hit(0.5),
           onReady: () => this.#plan(connection),
         });
-        this.#isFresh = true;
         this.#plan(connection);
       });
       if (this.#chance.hit(0.5)) engine.after(this.#chance.exponential(4000), () => connection === this.#connection && this.connect());
@@ -88,7 +85,8 @@ export class WatchClient {
   }
 
   #take(connection: number): void {
-    const taken = this.#takeChecked();
+    this.#checkSynced();
+    const taken = this.#watcher?.take(this.#takeBytes);
     const before = this.next;
     if (taken === undefined) {
       this.#checkSynced();
@@ -125,23 +123,6 @@ export class WatchClient {
         `the member reports that ${this.#name} has received everything up to revision ${taken.revision}, but it has received only up to ${this.next - 1}`,
     );
     this.#plan(connection);
-  }
-
-  /**
-   * Takes the next events. Of the compacted revision itself, only puts are kept. As in etcd, a watch that starts exactly there misses its
-   * deletes without any notice. This is the only revision that may be missing.
-   */
-  #takeChecked(): WatchTake | undefined {
-    const begins = this.#isFresh && this.next === this.#store?.compactedRevision;
-    this.#isFresh = false;
-    if (!begins) this.#checkSynced();
-    const taken = this.#watcher?.take(this.#takeBytes);
-    const missing = taken === undefined || (taken.kind === "events" && taken.events[0]?.kv.modRevision !== this.next);
-    if (begins && missing && this.#watcher !== null) {
-      this.#simulation.count("watch without the deletes of the compacted revision");
-      this.next++;
-    }
-    return taken;
   }
 
   /** If the member reports that no events are pending, the client must have received everything. */

@@ -52,10 +52,6 @@ export interface Given {
   readonly from: number;
   readonly to: number;
   readonly events: readonly WatchEvent[];
-  /** The compacted revision of the member that sent it. */
-  readonly compacted: number;
-  /** The first revision that the watch asked for, if these are the first events that it received; otherwise null. */
-  readonly startsAt: number | null;
 }
 
 export class Witness {
@@ -212,22 +208,19 @@ export class Witness {
    * Checks that a watch received exactly the matching events of the given revisions.
    * @param by name of the watch
    */
-  watched(by: string, { wanted, from, to, events, compacted, startsAt }: Given): void {
+  watched(by: string, { wanted, from, to, events }: Given): void {
     demand(to <= this.model.revision, CHECK, () => `${by} received revision ${to}, which does not exist yet`);
     const due: ModelEvent[] = [];
     for (let revision = from; revision <= to; revision++) due.push(...this.model.events(revision).filter((event) => passes(event, wanted)));
-    // Of the compacted revision itself, only puts are kept. As in etcd, a watch that starts there may miss its deletes without any notice.
-    const kept = startsAt === compacted ? due.filter(({ put, revision }) => put !== null || revision !== compacted) : due;
     const is = text(events, toldLine);
-    const lawful = is === text(due, eventLine) ? due : kept;
     demand(
-      is === text(lawful, eventLine),
+      is === text(due, eventLine),
       CHECK,
       () => `${by} received for the revisions ${from} to ${to}: ${is}; expected: ${text(due, eventLine)}`,
     );
     if (!wanted.prevKv) return;
     for (const [at, { prev, kv }] of events.entries()) {
-      const before = lawful[at]!.prev;
+      const before = due[at]!.prev;
       // The previous value may have been compacted in the meantime.
       const gone = prev === null && (before === null || kv.modRevision <= this.model.compacted + 1);
       const right = prev !== null && before !== null && line(prev) === line(before);
