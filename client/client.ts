@@ -117,7 +117,7 @@ export {
   taskChange,
   taskState,
 } from "../core/recipes/task.ts";
-export { publish } from "./acts/topic.ts";
+export { publish, readEvents } from "./acts/topic.ts";
 export {
   type Retention,
   type TopicEvent,
@@ -125,7 +125,6 @@ export {
   readRetention,
   setRetention,
   type Page,
-  readEvents,
   subscribe,
   type Cursor,
   readCursor,

@@ -13,17 +13,20 @@ import {
 import type { Duration } from "../../core/recipes/durations.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { act, callOf, ownOnce, pathWith } from "./act.ts";
+import { asBytes } from "./as-bytes.ts";
+import { requestId } from "./request-id.ts";
 
 /**
  * Publishes changes, all at one revision. Retries have no further effect. The store checks the values against the schema of the namespace.
  * @throws QuorateError `preconditionFailed` if an `ifRevision` does not match; `schemaFailed`; `badField`
  */
-export function publishConfig(
+export async function publishConfig(
   context: RecipeContext,
   namespace: string,
-  changes: readonly ConfigChange[],
+  given: readonly ConfigChange[],
   options: PublishOptions = {},
 ): Promise<AsOf> {
+  const changes = given.map((change) => ({ ...change, value: change.value === null ? null : asBytes(change.value) }));
   return act("publishConfig", [context, namespace, changes, options], async (store) => {
     const { check, signal } = options;
     if (check !== undefined) checkValues(await configSchema(context, namespace, { signal }), changes, check);
@@ -84,6 +87,6 @@ export async function acknowledgeConfig(
 ): Promise<void> {
   const path = `${pathOf(namespace)}/rollout/${segmentOf(consumer, "consumer")}`;
   return act("acknowledgeConfig", [context, namespace, consumer, revision, options], (store) =>
-    store.call(callOf("PUT", pathWith(path, { ttl: options.ttl }), undefined, { revision }), options.signal),
+    store.call(callOf("PUT", pathWith(path, { ttl: options.ttl }), undefined, { revision }, requestId(context.host)), options.signal),
   );
 }

@@ -3,6 +3,7 @@ import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { AsOf, RecipeContext } from "../../core/recipes/client-port.ts";
 import { directTaskBy } from "../../core/recipes/task.ts";
 import { act } from "./act.ts";
+import { asBytes } from "./as-bytes.ts";
 import { putOnce } from "./put-once.ts";
 
 /**
@@ -10,6 +11,7 @@ import { putOnce } from "./put-once.ts";
  * @param ifRevision only if it was last changed at this revision; 0: only if it is not set
  * @throws QuorateError `conflict` if it has been changed
  */
-export function directTask(context: RecipeContext, name: string, spec: Bytes, ifRevision?: number): Promise<AsOf> {
-  return act("directTask", [context, name, spec, ifRevision], () => directTaskBy(putOnce, context, name, spec, ifRevision));
+export async function directTask(context: RecipeContext, name: string, spec: Bytes, ifRevision?: number): Promise<AsOf> {
+  const bytes = asBytes(spec);
+  return act("directTask", [context, name, bytes, ifRevision], () => directTaskBy(putOnce, context, name, bytes, ifRevision));
 }

@@ -10,7 +10,7 @@
 import { type Bytes, ascii } from "../bytes/bytes.ts";
 import { utf8Encode } from "../bytes/utf8.ts";
 import { errBadField, errConflict, isReason } from "../errors.ts";
-import type { KeyValue, Operation, RangeResult } from "../store/command.ts";
+import type { KeyValue, Operation, RangeResult, TxnResult } from "../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "./client-port.ts";
 import { once } from "./dedup.ts";
 import { type LastSeen, remember } from "./last-seen.ts";
@@ -144,23 +144,58 @@ export async function setRetention(context: RecipeContext, name: string, { maxAg
     throw errBadField("maxCount", "maxCount: must be a whole number above 0");
   }
   const value = utf8Encode(JSON.stringify({ maxAgeMs: Math.round(maxAgeMs), maxCount }));
-  return commit(context, txnOf([], [putOp(keyOf(name, "retention"), value)]));
+  const key = keyOf(name, "retention");
+  // Declaring it again must not look like a change to readers: see `mayHaveGap`.
+  return commit(context, txnOf([{ ...oneKey(key), target: "value", operator: "equal", value }], [], [putOp(key, value)]));
 }
 
 export interface Page extends AsOf {
   readonly events: readonly TopicEvent[];
   /** Whether there are more events after these. */
   readonly more: boolean;
+  /** True if events after the cursor may have been deleted before this read. Otherwise left out. */
+  readonly reset?: boolean;
 }
 
-/** Reads the events after a cursor, in order. */
-export async function readEvents(
+/** Which events to read. */
+export interface EventsOptions extends ReadOptions {
+  /** The cursor. Default 0: all events that are kept. */
+  readonly after?: number;
+  readonly limit?: number;
+}
+
+/** Reads the events after a cursor, in order. Says `reset` unless the keys show that none is missing. */
+export async function readEvents(context: RecipeContext, name: string, options: EventsOptions = {}): Promise<Page> {
+  const { after = 0, limit = EVENTS_DEFAULT, ...rest } = options;
+  if (after === 0) return readKeptEvents(context, name, options);
+  const result = await commit(context, txnOf([], [...gapReads(name, after), rangeOp(eventsAfter(name, after), { limit })]), rest);
+  const { kvs, more } = result.responses.at(-1) as RangeResult;
+  const events = kvs.map((kv) => eventIn(kv, name));
+  return { events, more, revision: result.revision, ...(mayHaveGap(result, after) && { reset: true }) };
+}
+
+/** Like `readEvents`, for callers that detect missing events themselves. */
+export async function readKeptEvents(
   context: RecipeContext,
   name: string,
-  { after = 0, limit = EVENTS_DEFAULT, ...options }: ReadOptions & { readonly after?: number; readonly limit?: number } = {},
+  { after = 0, limit = EVENTS_DEFAULT, ...options }: EventsOptions = {},
 ): Promise<Page> {
   const { kvs, more, revision } = await readKeys(context, readOf(eventsAfter(name, after), { limit }), options);
   return { events: kvs.map((kv) => eventIn(kv, name)), more, revision };
+}
+
+/** The reads that `mayHaveGap` needs: the event at the cursor, and the retention. */
+export function gapReads(name: string, after: number): Operation[] {
+  return [keyOf(name, `e/${rev20(after)}`), keyOf(name, "retention")].map((key) => rangeOp(oneKey(key), { keysOnly: true }));
+}
+
+/**
+ * Whether events after a cursor may be deleted. The oldest go first, so none is while the event at the cursor exists, unless later events
+ * were published with another retention.
+ * @param result of a transaction that begins with `gapReads`
+ */
+export function mayHaveGap(result: TxnResult & AsOf, after: number): boolean {
+  return after < result.revision && (foundAt(result, 0).length === 0 || (foundAt(result, 1)[0]?.modRevision ?? 0) > after);
 }
 
 interface FromOptions extends CallOptions {
@@ -181,7 +216,7 @@ interface FromOptions extends CallOptions {
 export async function* subscribe(
   context: RecipeContext,
   name: string,
-  { after, signal, read = readEvents }: FromOptions = {},
+  { after, signal, read = readKeptEvents }: FromOptions = {},
 ): AsyncGenerator<TopicStep, void, void> {
   try {
     let cursor = after ?? (await readEvents(context, name, { limit: 1, signal })).revision;

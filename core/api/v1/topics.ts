@@ -19,7 +19,7 @@ import { PAGE_BYTES_MAX, durationField, leaseParam, nameParam, ttlParam, waitPar
 import { LazyList, SLICE_CHARS, lazyJson } from "./long-json.ts";
 import { BYTES, type Call, type Operation, operation } from "./operation.ts";
 import { bytes, empty, etagOf, json } from "./reply.ts";
-import { type PageOptions, readPage } from "./topic-pages.ts";
+import { type PageOptions, hasGap, readPage } from "./topic-pages.ts";
 import { type ServerEvent, eventStream, lastEventId, wantsEvents, within } from "./waiting.ts";
 import { bytesOut, bytesToJson } from "./wire.ts";
 
@@ -73,6 +73,10 @@ const readStream = operation({
         events: z.array(eventOut),
         more: z.boolean(),
         after: z.int().describe("Value of `after` for the next page."),
+        reset: z
+          .literal(true)
+          .optional()
+          .describe("Events may have been deleted before you saw them. The page has the remaining ones, if any."),
       }),
       events: {
         event: eventOut,
@@ -93,18 +97,27 @@ async function page(call: StreamCall): Promise<ApiReply> {
   const read = (from: number) => readPage(call, name, { ...options, after: from });
   const after = lastEventId(request) ?? query.after ?? (await readEvents(context, name, { limit: 1, signal })).revision;
   let found = await read(after);
-  if (found.last === undefined && query.wait !== undefined) {
+  let reset = await hasGap(call, name, after, found);
+  if (found.last === undefined && !reset && query.wait !== undefined) {
     const from = found.revision;
     const next = await within(services, query.wait, signal, async (until) => {
       for await (const step of subscribe(context, name, { after: from, signal: until })) return step;
       until.throwIfAborted();
       return undefined;
     });
-    if (next !== undefined) found = await read(after);
+    if (next !== undefined) {
+      found = await read(after);
+      // The subscription has seen that there was no event before this one.
+      reset = await hasGap(call, name, next.kind === "event" ? next.revision - 1 : from, found);
+    }
   }
-  if (found.last === undefined) return empty(204, found.revision);
+  if (found.last === undefined && !reset) return empty(204, found.revision);
   const events = new LazyList(found.events, eventToJson, ({ value }) => value.length);
-  return lazyJson({ request, services }, { events, more: found.more, after: found.last }, found.revision);
+  return lazyJson(
+    { request, services },
+    { events, more: found.more, after: found.last ?? found.revision, ...(reset && { reset }) },
+    found.revision,
+  );
 }
 
 async function stream(call: StreamCall): Promise<ApiReply> {

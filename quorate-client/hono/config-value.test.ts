@@ -1,0 +1,27 @@
+import { Hono } from "hono";
+import { expect, test } from "vitest";
+import { Config, text } from "../../client/client.ts";
+import { TestStore } from "../../testing/test-store.ts";
+import { config } from "./config.ts";
+
+test.each<[string, unknown, unknown]>([
+  ["False", true, false],
+  ['"false"', true, false],
+  ["0", true, false],
+  ["ON\n", false, true],
+  ["perhaps", false, false],
+  ["perhaps", true, true],
+  ['"5"', 1, 5],
+  ["five", 1, 1],
+  ["", 1, 1],
+  ["1.10", "", "1.10"],
+  ["a, b", [], []],
+  ["[1]", [], [1]],
+  ["word", null, "word"],
+])("config reads %j with the default %j as %j", async (written, byDefault, value) => {
+  await using store = await TestStore.start();
+  const { q } = store.client();
+  await store.run(new Config(q, "web", text).set("value", written));
+  const app = new Hono().get("/", config(q, "web", { value: byDefault }), (c) => c.text(JSON.stringify(c.var.config)));
+  expect(await (await store.run(Promise.resolve(app.request("/")))).json()).toEqual({ value });
+});
