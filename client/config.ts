@@ -1,5 +1,5 @@
 /** A configuration namespace with typed values: publish one or several at once, read them as of a revision, and subscribe to changes. */
-import type { CallOptions, RecipeContext } from "../core/recipes/client-port.ts";
+import type { CallOptions, RecipeContext, WatchRequest } from "../core/recipes/client-port.ts";
 import {
   type ConfigChange,
   type ConfigSnapshot,
@@ -106,7 +106,7 @@ export class Config<T, In = T> {
   }
 
   /** Yields the current state, and then each later one. @throws QuorateError `badValue` */
-  async *subscribe(options: CallOptions = {}): AsyncGenerator<ConfigUpdate<T>, void, void> {
+  async *subscribe(options: CallOptions & Pick<WatchRequest, "onFollowing"> = {}): AsyncGenerator<ConfigUpdate<T>, void, void> {
     for await (const step of subscribeConfig(this.#context, this.#namespace, options)) {
       const changed = step.changes === "reset" ? step.changes : [...step.changes.keys()];
       yield { ...(await this.#viewOf(step)), changed };

@@ -167,14 +167,16 @@ class EdgeReplica {
     if (kept !== undefined && kept.etag !== null) headers.set("if-none-match", kept.etag);
     else headers.delete("if-none-match");
     headers.delete("quorate-min-revision");
+    const sentMs = this.#now();
     const reply = await this.#fetch(this.#url + at, { method, headers, redirect: "manual", ...(body === undefined ? {} : { body }) });
-    return this.#take(key, reply, kept);
+    return this.#take(key, reply, kept, sentMs);
   }
 
-  async #take(key: string, reply: Response, before: Kept | undefined): Promise<Answer> {
+  /** @param atMs when the request was sent. The function may have been frozen since, so the arrival says nothing about the age */
+  async #take(key: string, reply: Response, before: Kept | undefined, atMs: number): Promise<Answer> {
     const revision = Number(reply.headers.get("quorate-revision"));
     if (reply.status === 304 && before !== undefined) {
-      return { kept: this.#keep(key, { ...before, revision: Math.max(before.revision, revision), atMs: this.#now() }) };
+      return { kept: this.#keep(key, { ...before, revision: Math.max(before.revision, revision), atMs }) };
     }
     const body = new Uint8Array(await reply.arrayBuffer());
     const headers = new Headers(reply.headers);
@@ -184,7 +186,7 @@ class EdgeReplica {
       return { status: reply.status, headers, body };
     }
     const etag = reply.headers.get("etag");
-    return { kept: this.#keep(key, { status: 200, headers: [...headers], body, etag, revision, atMs: this.#now() }) };
+    return { kept: this.#keep(key, { status: 200, headers: [...headers], body, etag, revision, atMs }) };
   }
 
   /** Never replaces a newer response with an older one. */
@@ -224,13 +226,26 @@ class EdgeReplica {
     for (;;) {
       const leftMs = Math.min(waitMs, endMs - this.#now());
       const answer = await within(leftMs, request.signal, this.#poll(key, at, headers, known, context));
-      if (answer === null) return new Response(null, { status: 304, headers: { etag: known, [CACHE_STATUS]: "quorate; detail=waited" } });
+      if (answer === null) return this.#confirm(request, key, { method: "GET", at, headers, body: undefined }, known, context);
       if (!("kept" in answer)) {
         if (answer.status === 304) continue;
         return plain(answer);
       }
       if (answer.kept.etag !== known) return respond(request, answer.kept, null, "fwd=miss; collapsed");
     }
+  }
+
+  /** Ends a wait. A silent store looks like one without changes, so the response says `stale` unless the store has confirmed it. */
+  async #confirm(request: Request, key: string, read: Read, known: string, context: EdgeContext | undefined): Promise<Response> {
+    const unchanged = (detail: string): Response =>
+      new Response(null, { status: 304, headers: { etag: known, [CACHE_STATUS]: `quorate; detail=${detail}` } });
+    const kept = this.#kept.get(key);
+    if (kept?.etag === known && this.#isNewEnough(kept, null, true)) return unchanged("waited");
+    const reading = this.#readOnce(key, () => this.#read(key, read), context).catch(() => null);
+    const answer = await within(BEHIND_MS_MAX, request.signal, reading);
+    if (answer === null) return unchanged("stale");
+    if (!("kept" in answer)) return plain(answer);
+    return answer.kept.etag === known ? unchanged("waited") : respond(request, answer.kept, known, "fwd=stale");
   }
 
   /** All clients that know the same version share one poll. */
@@ -242,7 +257,10 @@ class EdgeReplica {
       headers.set("if-none-match", known);
       headers.delete("quorate-min-revision");
       const path = `${at}${at.includes("?") ? "&" : "?"}wait=${POLL_MS}`;
-      const asked = this.#fetch(this.#url + path, { headers, redirect: "manual" }).then((reply) => this.#take(key, reply, undefined));
+      const sentMs = this.#now();
+      const asked = this.#fetch(this.#url + path, { headers, redirect: "manual" }).then((reply) =>
+        this.#take(key, reply, undefined, sentMs),
+      );
       return (await within(POLL_MS + BEHIND_MS_MAX, undefined, asked)) ?? { status: 304, headers, body: new Uint8Array() };
     })().finally(() => this.#polls.delete(name));
     this.#polls.set(name, poll);

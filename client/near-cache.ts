@@ -7,9 +7,11 @@
  * A Worker ends the watch together with the request in which it began. The next use of the cache notices that, marks the state as stale, and
  * begins a new watch.
  */
+import { errBehind } from "../core/errors.ts";
 import type { RecipeContext } from "../core/recipes/client-port.ts";
-import { Lasting } from "../core/recipes/lasting.ts";
-import type { Change, Entry, Keys } from "./keys.ts";
+import { type Attempt, Lasting } from "../core/recipes/lasting.ts";
+import type { Change, Entry, Keys, WatchStep } from "./keys.ts";
+import type { Codec } from "./values.ts";
 
 /** What is saved of a cache. Values are saved as their codec has decoded them. */
 export interface SavedCache {
@@ -30,12 +32,29 @@ export interface NearCacheOptions {
   readonly name?: string | undefined;
   /** Called after each change of the cache. */
   readonly onChange?: ((cache: NearCache<unknown>) => void) | undefined;
-  /** Called if the store ends the watch, or the storage fails. */
+  /** Called if the store refuses the watch, a value does not match its type, or the storage or `onChange` fails. The cache goes on. */
   readonly onError?: ((error: unknown) => void) | undefined;
 }
 
 /** Minimum time between two writes to the storage. */
 const SAVE_MS = 1_000;
+
+/** A value, or why it cannot be decoded. */
+type Decoded<T> = { readonly value: T } | { readonly error: unknown };
+
+/** Keeps one invalid value from ending the watch of all keys. */
+function tolerant<T>(codec: Codec<T, never>): Codec<Decoded<T>, never> {
+  return {
+    encode: (value) => codec.encode(value),
+    decode: async (bytes) => {
+      try {
+        return { value: await codec.decode(bytes) };
+      } catch (error) {
+        return { error };
+      }
+    },
+  };
+}
 
 /** A local copy of the keys under a prefix, kept up to date. */
 export class NearCache<T> implements AsyncDisposable {
@@ -44,9 +63,13 @@ export class NearCache<T> implements AsyncDisposable {
   readonly #options: NearCacheOptions;
   readonly #watch: Lasting;
   #entries = new Map<string, Entry<T>>();
+  /** Keys whose current value cannot be decoded. They keep their last valid entry. */
+  readonly #invalid = new Map<string, { readonly error: unknown }>();
   #revision = 0;
   /** Whether there is something to show. */
   #isShown = false;
+  /** Whether the state comes from the store, and is worth saving. */
+  #hasFollowed = false;
   /** Why the cache has ended. A Worker does not let one request look at the signal of another, so this is not a signal. */
   #ended: { readonly error: unknown } | undefined;
   #saving: Promise<void> | undefined;
@@ -55,16 +78,17 @@ export class NearCache<T> implements AsyncDisposable {
     this.#keys = keys;
     this.#host = host;
     this.#options = options;
-    this.#watch = new Lasting(host, (signal) => this.#follow(signal));
+    this.#watch = new Lasting(host, (attempt) => this.#follow(attempt));
   }
 
   /**
    * Resolves when there is something to show, saved or current. After the host has ended the watch, it also waits for the current state, but
-   * at most a second. Rejects if the cache ends before there is anything.
+   * at most a second. Until there has been a whole state, it rejects if the cache has ended, the store refuses it, or a value is invalid.
    */
   get ready(): Promise<void> {
     const ready = this.#watch.untilShown(() => {
-      if (!this.#isShown && this.#ended !== undefined) throw this.#ended.error;
+      const failure = this.#ended ?? this.#watch.failure ?? this.#invalid.values().next().value;
+      if (!this.#isShown && failure !== undefined) throw failure.error;
       return this.#isShown;
     });
     ready.catch(() => {}); // whoever awaits it gets the error
@@ -94,58 +118,86 @@ export class NearCache<T> implements AsyncDisposable {
     return this.#revision;
   }
 
-  /** Whether the state may be outdated. It is the saved one then, or the host has ended the watch in the meantime. */
+  /**
+   * Whether the state may be outdated: it is the saved one, the watch is interrupted, the process was just frozen, or a key has a value that
+   * does not match its type. The cache recovers by itself.
+   */
   get stale(): boolean {
-    return !this.#watch.isCurrent;
+    return !this.#watch.isCurrent || this.#invalid.size > 0;
   }
 
   /** Ends the watch and saves the current state. */
   async [Symbol.asyncDispose](): Promise<void> {
-    const isCurrent = this.#watch.isCurrent;
     this.#watch.end();
     this.#ended ??= { error: new DOMException("the cache has ended", "AbortError") };
     this.#watch.changed();
     await this.#saving;
-    if (isCurrent) await this.#save();
+    if (this.#hasFollowed) await this.#save();
   }
 
   get #name(): string {
     return this.#options.name ?? this.#keys.prefix;
   }
 
-  async #follow(signal: AbortSignal): Promise<void> {
+  async #follow(attempt: Attempt): Promise<void> {
+    const { onChange, onError } = this.#options;
+    if (!this.#isShown) await this.#load().catch((error: unknown) => onError?.(error));
     try {
-      if (!this.#isShown) await this.#load();
-      for await (const step of this.#keys.watch({ signal })) {
-        // This member is behind the state already shown.
-        if (step.revision < this.#revision) continue;
-        if (step.kind === "reset") this.#entries = new Map(step.entries.map((entry) => [entry.key, entry]));
-        else for (const change of step.changes) this.#apply(change);
-        this.#revision = step.revision;
-        this.#isShown = true;
+      for await (const step of this.#keys.withCodec(tolerant).watch(attempt)) {
+        if (attempt.signal.aborted) return;
+        // This member is behind the state already shown. Its later changes would not fit that state, so all is read again.
+        if (step.revision < this.#revision) throw errBehind({ revision: step.revision, minRevision: this.#revision });
+        const errors = this.#apply(step);
+        this.#hasFollowed = true;
+        this.#isShown ||= this.#invalid.size === 0;
         this.#watch.arrived();
-        this.#options.onChange?.(this as NearCache<unknown>);
-        this.#saveLater(signal);
+        this.#saveLater(attempt.signal);
+        try {
+          onChange?.(this as NearCache<unknown>);
+        } catch (error) {
+          errors.push(error);
+        }
+        for (const error of errors) onError?.(error);
       }
     } catch (error) {
-      this.#ended = { error };
-      this.#watch.changed();
-      this.#options.onError?.(error);
+      onError?.(error);
+      throw error;
     }
   }
 
   async #load(): Promise<void> {
     const saved = await this.#options.storage?.load(this.#name);
-    if (saved === undefined) return;
+    if (saved === undefined || this.#hasFollowed) return;
     this.#entries = new Map(saved.entries.map((entry) => [entry.key, entry as Entry<T>]));
     this.#revision = saved.revision;
     this.#isShown = true;
     this.#watch.changed();
   }
 
-  #apply(change: Change<T>): void {
-    if (change.type === "put") this.#entries.set(change.key, change.entry);
-    else this.#entries.delete(change.key);
+  /** @returns the errors of invalid values */
+  #apply(step: WatchStep<Decoded<T>>): unknown[] {
+    const errors: unknown[] = [];
+    const before = this.#entries;
+    if (step.kind === "reset") {
+      this.#entries = new Map();
+      this.#invalid.clear();
+    }
+    const changes: readonly Change<Decoded<T>>[] =
+      step.kind === "reset" ? step.entries.map((entry) => ({ type: "put", key: entry.key, entry })) : step.changes;
+    for (const change of changes) {
+      const { key } = change;
+      this.#invalid.delete(key);
+      if (change.type === "delete") this.#entries.delete(key);
+      else if ("value" in change.entry.value) this.#entries.set(key, { ...change.entry, value: change.entry.value.value });
+      else {
+        errors.push(change.entry.value.error);
+        this.#invalid.set(key, change.entry.value);
+        const last = before.get(key);
+        if (last !== undefined) this.#entries.set(key, last);
+      }
+    }
+    this.#revision = step.revision;
+    return errors;
   }
 
   #saveLater(signal: AbortSignal): void {

@@ -1,8 +1,8 @@
 /** Reads a WebSocket like the body of a response, with each message as a line. */
 import { whenAborted } from "../core/recipes/when-aborted.ts";
 
-/** The host of a sleeping store answers pings without waking it. */
-const PING_MS = 20_000;
+/** Often enough to leave a silent member within seconds. The host of a sleeping store answers pings without waking it. */
+const PING_MS = 2_000;
 
 /** @param url with http or https @param signal closes the socket */
 export function socketBody(url: string, signal: AbortSignal): ReadableStream<Uint8Array> {

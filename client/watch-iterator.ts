@@ -1,6 +1,6 @@
 /**
- * A watch that survives its connections. When a connection ends, breaks or goes silent, the watch is opened again at any endpoint, from the
- * revision after the last one delivered.
+ * A watch that survives its connections. When a connection ends, breaks or goes silent, or its member has no leader, the watch is opened
+ * again, preferably at another endpoint, from the revision after the last one delivered.
  */
 import { type QuorateError, isQuorateError } from "../core/errors.ts";
 import type { Host, WatchBatch, WatchRequest } from "../core/recipes/client-port.ts";
@@ -12,6 +12,12 @@ import type { WatchCall, WatchForm } from "./wire.ts";
 
 /** Timeout for the beginning of the response. */
 const OPEN_MS = 10_000;
+/** The same while there are other endpoints to try. */
+const FAILOVER_OPEN_MS = 3_000;
+/** Limit of the factor by which timeouts grow, for a link on which one message takes longer than they allow. */
+const BACKOFF_MAX = 8;
+/** A new connection counts as following after this time, in which the missed changes or a refusal arrive. */
+const SETTLE_MS = 250;
 const PAUSE_MS = 100;
 /** Whoever follows a store that was away should notice soon when it is back. */
 const PAUSE_MS_MAX = 1_000;
@@ -37,7 +43,7 @@ type Read = Partial<WatchBatch & { readonly kind: string; readonly error: Quorat
 /** Begins a watch. Nothing is sent before its first `next`. */
 export function watchIterator(
   host: Host,
-  { startRevision, signal: given }: WatchRequest,
+  { startRevision, signal: given, onFollowing }: WatchRequest,
   { endpoints, forms, callFor, open, renews }: Watched,
 ): AsyncIterator<WatchBatch, void> {
   const left = new AbortController();
@@ -50,23 +56,41 @@ export function watchIterator(
     let polls = 0;
     /** Whether the token has been replaced since the store last sent something. */
     let renewed = false;
+    /** Endpoints that have failed since the watch last worked. */
+    const tried = new Set<Endpoint>();
+    /** Number of consecutive attempts that got no response. */
+    let unanswered = 0;
+    let backoff = 1;
+    let wasFollowing: boolean | undefined;
+    const report = (isFollowing: boolean): void => {
+      if (isFollowing !== wasFollowing && !signal.aborted) onFollowing?.((wasFollowing = isFollowing));
+    };
     try {
       for (let pause = PAUSE_MS; ; pause = Math.min(2 * pause, PAUSE_MS_MAX)) {
         signal.throwIfAborted();
         const all = forms();
         const form = all[skipped % all.length]!;
         const call = callFor(next, form);
-        const endpoint = endpoints.choose();
+        const endpoint = endpoints.choose(tried);
         const connection = openScope(host, [signal]);
+        const openedMs = host.monotonicMs();
+        const streamOpenMs = endpoints.count > Math.max(1, unanswered) ? FAILOVER_OPEN_MS : OPEN_MS;
+        const openMs = form === "poll" ? Math.min(OPEN_MS, backoff * call.silenceMs) : streamOpenMs;
         let heard = false;
-        let silent = form === "socket"; // a WebSocket does not report why it was not opened
+        let failed = false;
+        const settled = (): void => {
+          if (form !== "poll") pause = PAUSE_MS; // a wire may poll without waiting
+          tried.clear();
+          report(true);
+        };
+        let silent = false;
         const inTime = async <T>(work: Promise<T>): Promise<T> => {
           const timer = new AbortController();
           const expired = (): void => {
             silent = true;
             connection.close();
           };
-          host.sleep(heard ? call.silenceMs : OPEN_MS, timer.signal).then(expired, () => {}); // rejects if the work was done in time
+          host.sleep(heard ? backoff * call.silenceMs : openMs, timer.signal).then(expired, () => {}); // rejects if the work was done in time
           try {
             return await work;
           } finally {
@@ -77,32 +101,43 @@ export function watchIterator(
           const body = await inTime(open(endpoint, call, form, connection.signal));
           if (form === "poll" && ++polls % POLLS_MAX === 0) skipped = 0;
           heard = body === null;
-          const lines = body && linesOf(body);
+          const lines = body && linesOf(body, inTime);
           while (lines !== null) {
-            const line = await inTime(lines.next());
+            const line = await lines.next();
             if (line.done) break;
+            if (!heard) host.sleep(SETTLE_MS, connection.signal).then(settled, () => {}); // rejects if it has ended before
             heard = true;
-            pause = PAUSE_MS;
+            if (host.monotonicMs() - openedMs > call.silenceMs) backoff = 1;
             const step: Read | undefined = call.read(line.value);
             if (step?.error) throw step.error;
             renewed = false;
             signal.throwIfAborted();
             if (!step?.events) continue;
+            pause = PAUSE_MS;
             next = step.revision! + 1;
             if (step.events.length > 0) yield step as WatchBatch;
           }
         } catch (error) {
           // Errors that do not come from the store mean that the connection broke, or was silent for too long.
           if (signal.aborted) throw error;
+          failed = isPassing(error);
+          report(false);
           if (isQuorateError(error) && !isPassing(error) && !connection.signal.aborted && (renewed || !(renewed = renews(error))))
             throw error;
         } finally {
           connection.close();
         }
-        if (!heard) {
+        failed ||= silent || !heard;
+        if (form === "poll" && !failed) settled();
+        else report(false);
+        if (failed) {
           endpoints.failed(endpoint);
-          if (silent) skipped++;
+          if (tried.add(endpoint).size === endpoints.count) tried.clear();
         }
+        if (silent && (heard || form === "poll")) backoff = Math.min(2 * backoff, BACKOFF_MAX);
+        // One silent member says nothing about a form. A WebSocket does not report why it was not opened.
+        if (heard) unanswered = 0;
+        else if ((silent || form === "socket") && ++unanswered % endpoints.count === 0) skipped++;
         await host.sleep(jittered(host, pause), signal);
       }
     } catch (error) {

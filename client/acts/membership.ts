@@ -13,7 +13,7 @@ import {
   watchGroup,
 } from "../../core/recipes/groups.ts";
 import { type KeysAsOf, readUnder } from "../../core/recipes/follow.ts";
-import { REFUSED_MS } from "../../core/recipes/repeat.ts";
+import { Lasting } from "../../core/recipes/lasting.ts";
 import { rosterIn } from "../../core/recipes/roster.ts";
 import { unsliced } from "../../core/recipes/slices.ts";
 import { randomLease } from "../../core/recipes/session.ts";
@@ -29,7 +29,7 @@ export class Membership {
   readonly #registration: Registration;
   readonly #context: RecipeContext;
   readonly #name: string;
-  readonly #over = new AbortController();
+  readonly #following: Lasting;
   #view: View;
 
   private constructor(context: RecipeContext, name: string, registration: Registration, read: KeysAsOf) {
@@ -37,8 +37,14 @@ export class Membership {
     this.#name = name;
     this.#registration = registration;
     this.#view = viewOf(unsliced(rosterIn(groupPrefix(name), read)));
-    registration.lost.addEventListener("abort", () => this.#over.abort());
-    context.host.background(this.#follow(read));
+    let first: KeysAsOf | undefined = read;
+    this.#following = new Lasting(context.host, (attempt) => {
+      const views = rawViews(context, name, attempt, first);
+      first = undefined; // a later attempt reads again
+      return this.#follow(views, attempt.signal);
+    });
+    this.#following.arrived();
+    registration.lost.addEventListener("abort", () => this.#following.end());
   }
 
   /** Joins a group. @throws QuorateError `conflict` if the ID belongs to another client; `badField` */
@@ -70,12 +76,18 @@ export class Membership {
 
   /** The latest view known to this client. */
   get view(): View {
+    this.#following.revive();
     return this.#view;
+  }
+
+  /** Whether the view may be outdated. It does not follow the store then, and tries to by itself until the membership ends. */
+  get stale(): boolean {
+    return !this.#following.isCurrent;
   }
 
   /** The members in the latest view known to this client. */
   members(): readonly Member[] {
-    return this.#view.members;
+    return this.view.members;
   }
 
   watch(options?: WatchGroupOptions): AsyncGenerator<ViewStep, void, void> {
@@ -87,7 +99,7 @@ export class Membership {
    * ensures that no two members act on the key.
    */
   owns(key: string): boolean {
-    return assign([key], this.#view).get(key) === this.id;
+    return assign([key], this.view).get(key) === this.id;
   }
 
   /** Changes this member's data. */
@@ -97,27 +109,21 @@ export class Membership {
 
   /** Leaves the group. */
   async leave(): Promise<void> {
-    this.#over.abort();
+    this.#following.end();
     await this.#registration.leave();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#over.abort();
+    this.#following.end();
     await this.#registration[Symbol.asyncDispose]();
   }
 
-  async #follow(read: KeysAsOf): Promise<void> {
-    const { signal } = this.#over;
-    for (let first: KeysAsOf | undefined = read; !signal.aborted; first = undefined) {
-      try {
-        for await (const view of rawViews(this.#context, this.#name, { signal }, first)) {
-          this.#view = view;
-          if (!view.members.some(({ incarnation }) => incarnation === this.incarnation)) this.#registration.look();
-        }
-      } catch {
-        // The client may no longer read the group. The latest view stays.
-        await this.#context.host.sleep(REFUSED_MS, signal).catch(() => {}); // it has left
-      }
+  async #follow(views: AsyncIterable<View>, signal: AbortSignal): Promise<void> {
+    for await (const view of views) {
+      if (signal.aborted) return;
+      this.#view = view;
+      this.#following.arrived();
+      if (!view.members.some(({ incarnation }) => incarnation === this.incarnation)) this.#registration.look();
     }
   }
 }

@@ -14,7 +14,7 @@ import type { WatchEvent } from "../store/watch/watcher.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "./client-port.ts";
 import { once } from "./dedup.ts";
 import { type FollowOptions, follow, readUnder, tagOf } from "./follow.ts";
-import { Lasting } from "./lasting.ts";
+import { type Attempt, Lasting } from "./lasting.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "./names.ts";
 import { commit, isCompacted, readKeys } from "./repeat.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "./requests.ts";
@@ -286,10 +286,17 @@ export async function* newestConfig(
 export class NearConfig {
   readonly #following: Lasting;
   #current: ConfigSnapshot | undefined;
-  #ended: { readonly error?: unknown } | undefined;
+  #isClosed = false;
 
-  constructor(context: RecipeContext, namespace: string, { signal, after }: FollowOptions = {}) {
-    this.#following = new Lasting(context.host, (end) => this.#follow(subscribeConfig(context, namespace, { after, signal: end })));
+  constructor(context: RecipeContext, namespace: string, { signal, after, onFollowing: listener }: FollowOptions = {}) {
+    this.#following = new Lasting(context.host, (attempt) => {
+      const onFollowing = (isFollowing: boolean): void => {
+        attempt.onFollowing(isFollowing);
+        listener?.(isFollowing);
+      };
+      const options = { ...attempt, onFollowing, after: this.#current === undefined ? after : undefined };
+      return this.#follow(subscribeConfig(context, namespace, options), attempt);
+    });
     whenAborted(signal, () => this.close());
   }
 
@@ -298,10 +305,10 @@ export class NearConfig {
    * second.
    */
   get ready(): Promise<void> {
-    return this.#following.untilShown(() => this.#ended !== undefined || this.#current !== undefined);
+    return this.#following.untilShown(() => this.#isClosed || this.#following.failure !== undefined || this.#current !== undefined);
   }
 
-  /** Whether the state may be outdated. The store has not answered yet then, or the host has ended the subscription. */
+  /** Whether the state may be outdated. The copy does not follow the store then, and tries to by itself unless it is closed. */
   get stale(): boolean {
     return !this.#following.isCurrent;
   }
@@ -318,36 +325,30 @@ export class NearConfig {
     return entry && jsonOf(entry.value)?.json;
   }
 
-  /** Waits for a newer state; undefined if the copy is closed. @throws the error with which the store ended the subscription */
+  /** Waits for a newer state; undefined if the copy is closed. @throws the error with which the store refuses the subscription */
   async newerThan(revision: number): Promise<ConfigSnapshot | undefined> {
     for (;;) {
       const { current } = this;
       if (current !== undefined && current.revision > revision) return current;
-      if (this.#ended !== undefined) {
-        if ("error" in this.#ended) throw this.#ended.error;
-        return undefined;
-      }
+      if (this.#isClosed) return undefined;
+      if (this.#following.failure) throw this.#following.failure.error;
       await this.#following.untilChange();
     }
   }
 
   close(): void {
     this.#following.end();
-    this.#ended ??= {};
+    this.#isClosed = true;
     this.#following.changed();
   }
 
-  async #follow(steps: AsyncIterable<ConfigSnapshot>): Promise<void> {
-    try {
-      for await (const step of steps) {
-        // Another member can be behind the state already shown.
-        if (this.#current !== undefined && step.revision < this.#current.revision) continue;
-        this.#current = step;
-        this.#following.arrived();
-      }
-    } catch (error) {
-      this.#ended = { error };
-      this.#following.changed();
+  async #follow(steps: AsyncIterable<ConfigSnapshot>, { signal }: Attempt): Promise<void> {
+    for await (const step of steps) {
+      if (signal.aborted) return;
+      // Another member can be behind the state already shown.
+      if (this.#current !== undefined && step.revision < this.#current.revision) continue;
+      this.#current = step;
+      this.#following.arrived();
     }
   }
 }

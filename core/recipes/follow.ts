@@ -3,11 +3,11 @@ import type { Bytes } from "../bytes/bytes.ts";
 import { isReason } from "../errors.ts";
 import type { KeyValue } from "../store/command.ts";
 import type { WatchEvent } from "../store/watch/watcher.ts";
-import type { AsOf, CallOptions, ReadOptions, RecipeContext } from "./client-port.ts";
+import type { AsOf, CallOptions, ReadOptions, RecipeContext, WatchRequest } from "./client-port.ts";
 import { type RepeatOptions, isCompacted, readKeys } from "./repeat.ts";
 import { keysUnder, readOf } from "./requests.ts";
 
-export interface FollowOptions extends CallOptions {
+export interface FollowOptions extends CallOptions, Pick<WatchRequest, "onFollowing"> {
   /**
    * Revision as of which the caller already knows the keys. They are then yielded first, marked as known, if the history goes back that
    * far.
@@ -52,7 +52,7 @@ export async function readUnder(
 export async function* follow(
   context: RecipeContext,
   prefix: Bytes,
-  { after, signal }: FollowOptions = {},
+  { after, signal, onFollowing }: FollowOptions = {},
   first?: KeysAsOf,
 ): AsyncGenerator<Followed, void, void> {
   let from = after;
@@ -71,7 +71,7 @@ export async function* follow(
       yield { ...seen, isKnown: from !== undefined, events: [] };
       from = undefined;
       try {
-        const request = { ...keysUnder(prefix), startRevision: seen.revision + 1, prevKv: true, signal };
+        const request = { ...keysUnder(prefix), startRevision: seen.revision + 1, prevKv: true, signal, onFollowing };
         for await (const { events } of context.store.watch(request)) yield* byRevision(events);
       } catch (error) {
         if (!isCompacted(error)) throw error;

@@ -101,18 +101,18 @@ export class Pool {
   readonly #picker: Picker;
   readonly #following: Lasting;
   #nodes: readonly PoolNode[] = [];
-  #ended: { readonly error: unknown } | undefined;
 
   private constructor(context: RecipeContext, pool: string, options: PickOptions, read: KeysAsOf) {
     const prefix = poolPrefix(pool);
     let first: KeysAsOf | undefined = read;
     this.#picker = new Picker(context.host, options);
     this.#nodes = unsliced(stateOf(unsliced(rosterIn(prefix, read)))).nodes;
-    this.#following = new Lasting(context.host, (signal) => {
-      const rosters = watchRoster(context, prefix, { signal }, first);
+    this.#following = new Lasting(context.host, (attempt) => {
+      const rosters = watchRoster(context, prefix, attempt, first);
       first = undefined; // if it begins again, it reads again
-      return this.#follow(rosters);
+      return this.#follow(rosters, attempt.signal);
     });
+    this.#following.arrived();
   }
 
   /** Reads a pool and follows its changes. */
@@ -122,13 +122,18 @@ export class Pool {
 
   /**
    * Resolves when the nodes are current. That is at once, unless the host has ended the watch, as a Worker does at the end of a request. It
-   * then waits for the current state, but at most a second. Rejects if the store has ended the watch.
+   * then waits for the current state, but at most a second. Rejects while the store refuses the watch.
    */
   get ready(): Promise<void> {
     return this.#following.untilShown(() => {
-      if (this.#ended) throw this.#ended.error;
+      if (this.#following.failure) throw this.#following.failure.error;
       return true;
     });
+  }
+
+  /** Whether the nodes may be outdated. The pool does not follow the store then, and tries to by itself unless it is closed. */
+  get stale(): boolean {
+    return !this.#following.isCurrent;
   }
 
   /** The nodes known to this client. */
@@ -155,16 +160,12 @@ export class Pool {
     this.#following.end();
   }
 
-  async #follow(rosters: AsyncIterable<Roster>): Promise<void> {
-    try {
-      for await (const roster of rosters) {
-        this.#nodes = unsliced(stateOf(roster)).nodes;
-        this.#picker.keep(new Set(this.#nodes.map((node) => node.id)));
-        this.#following.arrived();
-      }
-    } catch (error) {
-      this.#ended = { error };
-      this.#following.changed();
+  async #follow(rosters: AsyncIterable<Roster>, signal: AbortSignal): Promise<void> {
+    for await (const roster of rosters) {
+      if (signal.aborted) return;
+      this.#nodes = unsliced(stateOf(roster)).nodes;
+      this.#picker.keep(new Set(this.#nodes.map((node) => node.id)));
+      this.#following.arrived();
     }
   }
 }

@@ -3,7 +3,7 @@
  * which `Last-Event-ID` resumes (HTML, section 9.2).
  */
 import { utf8Encode } from "../../bytes/utf8.ts";
-import { errBadField, errInternal, errNoLeader, errWaitCanceled, isQuorateError, isReason } from "../../errors.ts";
+import { errInternal, errNoLeader, errWaitCanceled, isQuorateError, isReason } from "../../errors.ts";
 import type { ApiReply, ApiRequest, ReplySink } from "../exchange.ts";
 import { SinkWriter } from "../sink-writer.ts";
 import { Listing, isLarge, jsonSteps } from "./long-json.ts";
@@ -74,17 +74,9 @@ export function lastEventId(request: ApiRequest): number | undefined {
   return text !== undefined && /^\d{1,16}$/.test(text) ? Number(text) : undefined;
 }
 
-/**
- * The interval of comments that the client requests with `Accept: text/event-stream; heartbeat=2`, in milliseconds. Unlike a query parameter
- * or another header, this is ignored by earlier releases and needs no CORS preflight.
- * @throws QuorateError badField
- */
-export function heartbeatOf(request: ApiRequest): number | undefined {
-  const [, text] = /text\/event-stream[^,]*;\s*heartbeat="?([^;,"]*)/i.exec(request.header("accept") ?? "") ?? [];
-  if (text === undefined) return undefined;
-  const seconds = Number(text);
-  if (Number.isInteger(seconds) && seconds >= 1 && seconds * 1_000 <= PING_MS) return seconds * 1_000;
-  throw errBadField("accept", `accept: heartbeat must be a whole number of seconds from 1 to ${PING_MS / 1_000}`);
+/** The interval of comments for a client that accepts `waitMs` of silence: whole seconds, from 1 to 15. */
+export function heartbeatFor(waitMs: number): number {
+  return Math.min(Math.max(waitMs - (waitMs % PINGS_TOGETHER_MS), PINGS_TOGETHER_MS), PING_MS);
 }
 
 export interface StreamOptions {

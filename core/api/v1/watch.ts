@@ -14,7 +14,7 @@ import { LazyList, longJson } from "./long-json.ts";
 import { type Call, type Operation, operation } from "./operation.ts";
 import { empty, json } from "./reply.ts";
 import { requireLeader } from "./require-leader.ts";
-import { type ServerEvent, eventStream, heartbeatOf, lastEventId, wantsEvents, within } from "./waiting.ts";
+import { type ServerEvent, eventStream, heartbeatFor, lastEventId, wantsEvents, within } from "./waiting.ts";
 import { type Keys, bytesOut, bytesToJson, isOne, keyValueOut, keyValueToJson, rangeIn } from "./wire.ts";
 
 const changeOut = z.object({
@@ -30,7 +30,7 @@ const changesOut = z.object({
 });
 const openOut = z.object({
   revision: z.int(),
-  heartbeatMs: z.int().optional().describe("With `Accept: text/event-stream; heartbeat=2` (1 to 15 seconds): the interval of comments."),
+  heartbeatMs: z.int().optional().describe("With `wait`: the interval of comments."),
 });
 const resetOut = z.object({
   compactRevision: z.int().describe("Earlier history has been compacted."),
@@ -59,7 +59,7 @@ const watch = operation({
   tag: "watch",
   summary: "Returns changes of keys, at once or as a stream.",
   description:
-    'With `Accept: text/event-stream`, an endless stream. Otherwise the changes after `after`; with `wait`, if there are none yet, waits for the next ones. Returns 204 if there are still none. The connection can also be upgraded to a WebSocket. Messages such as `{"id": "a", "watch": {"prefix": "jobs/", "after": 41}}` then start a watch, and `{"id": "a", "cancel": true}` ends it. Changes arrive as `{id, event, data}` with the events of the stream, `error` and `end`. On a member that has had no leader for 3 s, each form ends with the error `no_leader`: continue at another member.',
+    'With `Accept: text/event-stream`, an endless stream, with a comment every 15 s, or as often as `wait` says, down to 1 s. Otherwise the changes after `after`; with `wait`, if there are none yet, waits for the next ones. Returns 204 if there are still none. The connection can also be upgraded to a WebSocket. Messages such as `{"id": "a", "watch": {"prefix": "jobs/", "after": 41}}` then start a watch, and `{"id": "a", "cancel": true}` ends it. Changes arrive as `{id, event, data}` with the events of the stream, `error` and `end`. On a member that has had no leader for 3 s, each form ends with the error `no_leader`: continue at another member.',
   query: watchQuery,
   replies: {
     200: {
@@ -148,7 +148,8 @@ async function stream(call: WatchCall): Promise<ApiReply> {
   const asked = { ...call.query, after: lastEventId(call.request) ?? call.query.after };
   await inItsTurn(call, asked.after);
   checkWatch(call, asked);
-  const pingMs = heartbeatOf(call.request);
+  // Earlier releases ignore `wait` in a stream, but would refuse a new parameter.
+  const pingMs = call.query.wait ? heartbeatFor(call.query.wait) : undefined;
   return eventStream(call.services, (signal) => changesOf(call, asked, signal, pingMs), { pingMs });
 }
 

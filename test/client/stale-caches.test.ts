@@ -1,0 +1,118 @@
+/** Every local copy says `stale` while it does not follow the store, and recovers by itself. */
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { type Client, Membership, NearCache, NearConfig, Pool, connect, json, text } from "../../client/client.ts";
+import { edgeReplica } from "../../client/edge.ts";
+import type { TestNetwork } from "../../testing/test-network.ts";
+import { TestStore } from "../../testing/test-store.ts";
+
+let store: TestStore;
+let network: TestNetwork;
+let q: Client;
+/** Time that has passed on a clock without any timer firing. */
+let frozen: { monotonic: number; wall: number };
+let isDenied: boolean;
+
+beforeEach(async () => {
+  store = await TestStore.start();
+  const client = store.client();
+  ({ network } = client);
+  frozen = { monotonic: 0, wall: 0 };
+  isDenied = false;
+  const denial = (): Response => Response.json({ status: 403, code: "permission_denied", detail: "denied" }, { status: 403 });
+  q = connect({
+    url: "http://store.test",
+    fetch: async (url, init) => (isDenied ? denial() : network.fetch(url, init)),
+    platform: { ...client.q.host, monotonicMs: () => store.time.now + frozen.monotonic, wallMs: () => store.time.now + frozen.wall },
+  });
+});
+afterEach(() => store[Symbol.asyncDispose]());
+
+describe.each<[string, () => Promise<{ readonly stale: boolean }>]>([
+  ["NearCache", async () => new NearCache(q, q.keys("k/", text))],
+  ["NearConfig", async () => new NearConfig(q, "app")],
+  ["Pool", () => Pool.open(q, "p")],
+  ["Membership", () => Membership.join(q, "g", {}, { ttl: "1h" })],
+])("%s", (_, open) => {
+  let cache: { readonly stale: boolean };
+  const staleAfter = (ms: number): Promise<boolean> => store.advance(ms).then(() => cache.stale);
+  beforeEach(async () => {
+    cache = await store.run(open());
+    expect(await staleAfter(3_000)).toBe(false);
+  });
+
+  test("while the store is silent", async () => {
+    network.partition();
+    expect(await staleAfter(7_000)).toBe(true);
+    network.heal();
+    expect(await staleAfter(3_000)).toBe(false);
+  });
+
+  test("while the store refuses it", async () => {
+    isDenied = true;
+    network.breakConnections();
+    expect(await staleAfter(12_000)).toBe(true);
+    isDenied = false;
+    expect(await staleAfter(6_000)).toBe(false);
+  });
+
+  test.each([
+    ["monotonic", 0],
+    ["monotonic", 1_000],
+    ["wall", 0],
+  ] as const)("after each freeze that the %s clock shows, when used %i ms later", async (clock, laterMs) => {
+    for (let round = 0; round < 3; round++) {
+      network.partition();
+      frozen[clock] += 2_000;
+      expect(await staleAfter(laterMs)).toBe(true);
+      network.heal();
+      expect(await staleAfter(3_000)).toBe(false);
+    }
+  });
+});
+
+test("NearCache follows other keys while one has an invalid value", async () => {
+  const errors: unknown[] = [];
+  const put = (key: string, value: string): Promise<void> => store.run(q.kv.put(`f/${key}`, value)).then(() => store.advance(100));
+  await put("first", "no JSON");
+  await put("a", "1");
+  await using cache = new NearCache(q, q.keys("f/", json()), { onError: (error) => errors.push(error) });
+  await expect(store.run(cache.ready)).rejects.toMatchObject({ reason: "badValue" });
+  await put("a", "one");
+  await put("b", "2");
+  expect([cache.entries().map(({ value }) => value), cache.stale]).toEqual([[1, 2], true]);
+  expect(errors).toMatchObject([{ reason: "badValue" }, { reason: "badValue" }]);
+  await store.run(q.kv.delete("f/first"));
+  await put("a", "3");
+  await store.run(cache.ready);
+  expect([cache.entries().map(({ value }) => value), cache.stale]).toEqual([[3, 2], false]);
+});
+
+test("NearCache that was refused from the start tries again at a later use, and is stale once it has ended", async () => {
+  isDenied = true;
+  const cache = new NearCache(q, q.keys("k/", text));
+  await expect(store.run(cache.ready)).rejects.toMatchObject({ reason: "permissionDenied" });
+  isDenied = false;
+  await store.advance(6_000);
+  await store.run(cache.ready);
+  expect(cache.stale).toBe(false);
+  await cache[Symbol.asyncDispose]();
+  expect(cache.stale).toBe(true);
+});
+
+test("an edge replica counts the age of a response from its request", async () => {
+  let [now, revision] = [0, 0];
+  const fetch = async (): Promise<Response> => {
+    now += 60_000; // frozen before the response is handled
+    return new Response(`${++revision}`, { headers: { "quorate-revision": `${revision}` } });
+  };
+  const edge = edgeReplica({ url: "http://store.test", fetch, now: () => now });
+  const read = async (): Promise<string> => (await edge(new Request("http://edge.test/v1/kv/k?serializable"))).text();
+  expect([await read(), await read()]).toEqual(["1", "2"]);
+});
+
+test("an edge replica says stale at the end of a wait that the store has not confirmed", async () => {
+  const fetch = (url: string): Promise<Response> => (url.includes("wait") ? new Promise(() => {}) : Promise.reject(new TypeError("reset")));
+  const request = new Request("http://edge.test/v1/kv/k?wait=1ms", { headers: { "if-none-match": '"1"' } });
+  const reply = await edgeReplica({ url: "http://store.test", fetch })(request);
+  expect([reply.status, reply.headers.get("cache-status")]).toEqual([304, "quorate; detail=stale"]);
+});
