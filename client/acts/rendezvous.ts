@@ -9,6 +9,7 @@ import { Session, checkLease, leaseFor } from "../../core/recipes/session.ts";
 import type { TurnOptions, WaitOptions } from "../../core/recipes/turns.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import { type ActingStore, act, actingStore, answerIn, callOf, inTime, pathWith } from "./act.ts";
+import { requestId } from "./request-id.ts";
 import { type Waited, poll, waitedIn } from "./polls.ts";
 
 /** One party of a complete round. */
@@ -114,7 +115,7 @@ function enter(
       const met = await poll(context, options.wait, async (waitMs, isLast, sentMs) => {
         const query = { parties, id: lease, ttl: `${own.ttlSeconds}s`, wait: waitMs, leave: isLast && leaves };
         const path = pathWith(`/v1/rendezvous/${segmentOf(name)}`, query);
-        const call = callOf("POST", path, undefined, undefined, { waitMs, decode: waitedIn<Answer> });
+        const call = callOf("POST", path, undefined, undefined, { ...requestId(context.host), waitMs, decode: waitedIn<Answer> });
         const { generation, members, waitedMs } = await store.call(call, over);
         ticket = { generation, lease };
         if (members === undefined) return undefined;

@@ -48,7 +48,9 @@ export class RulesKeeper {
 
   /** @param now time of the monotonic clock in milliseconds @param leading whether this member leads */
   tick(now: number, leading: boolean): void {
-    if (now - this.#checkedAt < CHECK_INTERVAL_MS) return;
+    // The first clients of a new cluster should get the newest rules already.
+    const mayBeNew = leading && this.#options.store.rules === FIRST_RULES;
+    if (!mayBeNew && now - this.#checkedAt < CHECK_INTERVAL_MS) return;
     this.#checkedAt = now;
     this.#noticeRaised();
     const { consensus, store, storeMs, newest, atOnce, holdMs, raise } = this.#options;

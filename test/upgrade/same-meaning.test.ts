@@ -123,6 +123,7 @@ const RECORDED: Readonly<Record<number, string>> = {
   3: "603ce30f19bb2ec397ed42ca1a8fe3af847a30d1c298d59e754dc171b19e09fd",
   4: "4f289254339b1d093551f53fc6c73d2ba3f78e55df5a1b116dd5fdc8f3226e88",
   5: "1953daa360b6f0d3cb75c9be88a49052e7f4712f7b58c00f739f3511899f6aeb",
+  6: "612ab8c0e804a0bcad3ca35325c76945777efa5bac79c29d2317b0f27595b4dc",
 };
 
 test("a log means the same as when its rules were released", () => {

@@ -84,6 +84,26 @@ test("a repeat gets the outcome of a first delivery that was not yet committed w
     expect([await statusOf(put(0)), await first]).toEqual([201, 201]);
   }));
 
+test("a write with a TTL that is denied leaves no lease", () =>
+  V1Cluster.run(async (cluster) => {
+    await addUsers(cluster);
+    expect(await statusOf(cluster.request("PUT", "/v1/kv/a?ttl=1h", "1", { ...ID, ...as("bob") })(1))).toBe(403);
+    expect(cluster.lab.leases()).toEqual([]);
+  }));
+
+test.each([
+  ["POST", "/v1/leases", { id: "7", ttl: "60s" }],
+  ["POST", "/v1/locks/l?id=7", undefined],
+  ["PUT", "/v1/barriers/b?id=7&ttl=60s", undefined],
+  ["PUT", "/v1/registrations/7", { kind: "groups", name: "g", id: "1", secret: "s", value: {} }],
+])("without a key, %s %s is recognised by its lease in a full store", (method, path, body) =>
+  V1Cluster.run(async (cluster) => {
+    const deliver = cluster.request(method, path, body);
+    const first = await jsonOf(deliver(0));
+    expect([await jsonOf(cluster.whileFull(() => deliver(1))), cluster.lab.leases()]).toEqual([first, ["7"]]);
+  }),
+);
+
 test("a guarded write that has happened is reported as done after its lock was released", () =>
   V1Cluster.run(async (cluster) => {
     const { guard, lease } = await jsonOf(cluster.request("POST", "/v1/locks/l")(0));

@@ -187,9 +187,13 @@ export class Dispatcher {
       });
     }
     const session = await replySession(request, caller, key);
-    const query = policy === "acquire" ? { ...head.query, id: id ?? leaseOfSession(session) } : head.query;
+    const query: { id?: string; wait?: number } = { ...head.query, ...(policy === "acquire" && { id: id ?? leaseOfSession(session) }) };
     const call = this.#callOf(entry, { ...head, query, headers: { ...head.headers, [IDEMPOTENCY_KEY]: undefined } }, body);
-    return this.#repeatedRequests.handle({ session, policy, waitMs, call, run: async () => operation.handle(call) });
+    const run = async (leftMs: number): Promise<ApiReply> => {
+      if (waitMs > 0) query.wait = leftMs;
+      return operation.handle(call);
+    };
+    return this.#repeatedRequests.handle({ session, policy, waitMs, call, run });
   }
 
   #callOf({ operation, repeats }: Entry, head: Head, body: unknown, once?: CommandSession): CheckedCall {

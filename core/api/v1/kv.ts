@@ -240,14 +240,24 @@ const put = operation({
         const isWritten = kv !== undefined && kv.modRevision === error.details["revision"] && kv.lease === lease && kv.value === body;
         if (isWritten) return written(kv.modRevision, kv.version === 1);
       }
-      // Revokes the unused lease; if that fails, it expires. If the outcome of the write is unknown, the key may be attached to the lease
-      // and would be deleted with it. The same goes for a lease that another delivery of the request has used, or may still use.
-      const isUnused = once === undefined ? isQuorateError(error) && !mayHaveHappened(error) : stateOf(once, services) === "refused";
-      if (own !== null && isUnused) await store.revoke(own.id).catch(() => undefined);
+      // Revokes the unused lease; if that fails, it expires.
+      if (own !== null && (await isLeaseUnused(error, call))) await store.revoke(own.id).catch(() => undefined);
       throw error;
     }
   },
 });
+
+/** Whether the key of a failed write is certainly not attached to its lease, by this delivery of the request or by another one. */
+async function isLeaseUnused(error: unknown, { once, services }: Pick<Call, "once" | "services">): Promise<boolean> {
+  if (!isQuorateError(error) || mayHaveHappened(error)) return false;
+  if (once === undefined || stateOf(once, services) === "refused") return true;
+  const isDenied = error.reason === "permissionDenied";
+  if (!isDenied && !isStoreFull(error)) return false;
+  await services.member.readBarrier();
+  // A denial is not recorded, but holds for later deliveries too.
+  const state = stateOf(once, services);
+  return state === "refused" || (isDenied && state === "new");
+}
 
 /** What this member knows about the write of a session. `refused` is final: no delivery of the request will ever write. */
 function stateOf(once: CommandSession, { member }: Call["services"]): "new" | "refused" | "executed" {

@@ -15,6 +15,8 @@ import { isStoreFull } from "../../replica/capacity.ts";
 import type { RequestResult } from "../../store/command.ts";
 import { type CommandSession, formatOutcome, isRequestSession } from "../../store/sessions.ts";
 import type { ApiReply } from "../exchange.ts";
+import type { Call } from "./operation.ts";
+import { withBodies, withoutBodies } from "./queue-replies.ts";
 import { problemOf, problemReply } from "./problem.ts";
 import type { RepeatPolicy } from "./repeat-policy.ts";
 import type { V1Services } from "./services.ts";
@@ -25,9 +27,9 @@ export interface Delivery {
   readonly policy: Extract<RepeatPolicy, "note" | "reply" | "acquire">;
   /** How long the handler may wait for other clients. */
   readonly waitMs: number;
-  /** Its signal ends the wait for another delivery. */
-  readonly call: { readonly signal: AbortSignal };
-  readonly run: () => Promise<ApiReply>;
+  readonly call: Call;
+  /** Runs the handler. @param waitMs what is left of that time */
+  readonly run: (waitMs: number) => Promise<ApiReply>;
 }
 
 type RecordedReply = Pick<ApiReply, "status" | "headers"> & { readonly body: Bytes };
@@ -50,13 +52,18 @@ export class RepeatedRequests {
   }
 
   /** Runs the handler, or returns the reply of the delivery that did. @throws QuorateError timeout if that outcome is unknown */
-  async handle(delivery: Delivery): Promise<ApiReply> {
-    if (this.#services.member.store.recordsRequests !== true) return this.#runUnrecorded(delivery);
-    for (;;) {
+  async handle(first: Delivery): Promise<ApiReply> {
+    if (this.#services.member.store.recordsRequests !== true) return this.#runUnrecorded(first);
+    const { host } = this.#services;
+    const untilMs = host.monotonicMs() + first.waitMs;
+    for (let delivery = first; ;) {
       let record = await this.#claim(delivery.session);
-      if (record === undefined) return delivery.run();
+      if (record === undefined) return delivery.run(delivery.waitMs);
       if (record.state === "accepted") return this.#runAndRecord(delivery);
-      if (record.state === "running") record = await this.#awaitReply(delivery, record);
+      if (record.state === "running") {
+        record = await this.#awaitReply(delivery, record);
+        delivery = { ...first, waitMs: Math.max(0, Math.ceil(untilMs - host.monotonicMs())) };
+      }
       if (record === undefined) continue; // released without an effect
       if (record.state === "finished") return this.#replay(delivery, JSON.parse(record.text) as RecordedReply);
       if (delivery.policy === "note") throw errTimeout();
@@ -65,8 +72,8 @@ export class RepeatedRequests {
   }
 
   /** Until an upgrade is complete, no reply can be recorded. A repeat that would double an effect is only detected. */
-  async #runUnrecorded({ session, policy, run }: Delivery): Promise<ApiReply> {
-    if (policy !== "note") return run();
+  async #runUnrecorded({ session, policy, waitMs, run }: Delivery): Promise<ApiReply> {
+    if (policy !== "note") return run(waitMs);
     const { member, randomBytes } = this.#services;
     // The store accepts only the first sequence number of the session.
     const sequence = 1 + randomBytes(6).reduce((number, byte) => number * 256 + byte, 0);
@@ -75,7 +82,7 @@ export class RepeatedRequests {
     } catch (error) {
       throw isReason(error, "keyReused") ? errTimeout() : error;
     }
-    return run();
+    return run(waitMs);
   }
 
   /** @returns undefined if the request is new, but a disk is too full for a claim. What frees space has to work all the same */
@@ -120,23 +127,26 @@ export class RepeatedRequests {
     return memberId === member.memberId ? this.#running.has(client) : (await factsOf?.(memberId)) !== undefined;
   }
 
-  async #replay({ policy, run }: Delivery, reply: RecordedReply): Promise<ApiReply> {
-    if (policy !== "acquire" || reply.status >= 300) return reply;
+  async #replay({ policy, call, waitMs, run }: Delivery, reply: RecordedReply): Promise<ApiReply> {
+    if (policy !== "acquire" || reply.status >= 300) {
+      const whole = await withBodies(call, reply);
+      return { ...whole, headers: { ...whole.headers, "idempotent-replayed": "true" } };
+    }
     // The recorded reply would promise a full TTL, and acquiring anew would create a holder that nobody releases.
     const { store } = this.#services.member;
     const { lease, key } = JSON.parse(utf8Decode(reply.body)) as { readonly lease: string; readonly key?: string };
     const lasts = key === undefined ? store.lease(lease) !== undefined : store.range(readOf(oneKey(utf8Encode(key)))).count > 0;
     if (!lasts) throw errSessionLost("the request was carried out before, and what it acquired has been released or has expired");
-    return run();
+    return run(waitMs);
   }
 
-  async #runAndRecord({ session, policy, run }: Delivery): Promise<ApiReply> {
+  async #runAndRecord({ session, policy, waitMs, run }: Delivery): Promise<ApiReply> {
     this.#running.add(session.client);
     // Unless it is certain that nothing has happened, the claim of a `note` operation stays.
     let mayRunAgain = policy !== "note";
     let final: ApiReply | undefined;
     try {
-      return (final = await run());
+      return (final = await run(waitMs));
     } catch (error) {
       if (isQuorateError(error) && problemOf(error).outcome === "none") {
         mayRunAgain = true;
@@ -146,7 +156,7 @@ export class RepeatedRequests {
       }
       throw error;
     } finally {
-      void this.#finish(session, final && textOf(final), mayRunAgain);
+      void this.#finish(session, final && textOf(withoutBodies(final)), mayRunAgain);
     }
   }
 
