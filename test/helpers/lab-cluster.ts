@@ -23,8 +23,8 @@ import { type Revision, STARTED_AT, STORE_OPTIONS, randomBytes } from "../../tes
 import type { VirtualTime } from "../../testing/virtual-time.ts";
 import { Chance } from "./chance.ts";
 
-const IDS = ["1", "2", "3"] as const;
-type Id = (typeof IDS)[number];
+export const IDS = ["1", "2", "3"] as const;
+export type Id = (typeof IDS)[number];
 const TICK_MS = 100;
 /** Time after which members close a connection that has lost a message. */
 const CALL_MS = 2_000;
@@ -54,9 +54,11 @@ export class LabCluster {
   /** Pairs of members whose connection is about to be closed. */
   readonly #breaking = new Set<string>();
   readonly #seen = new Map<number, string>();
+  readonly #quotaBytes: number;
   #closed = false;
 
-  private constructor(time: VirtualTime, seed: number) {
+  private constructor(time: VirtualTime, seed: number, quotaBytes: number) {
+    this.#quotaBytes = quotaBytes;
     this.#time = time;
     this.#chance = new Chance(seed, "members");
     this.#prng = new Xoshiro128(seed, "members' bytes");
@@ -69,8 +71,8 @@ export class LabCluster {
     this.store = this.#anyStore();
   }
 
-  static async start(time: VirtualTime, seed: number): Promise<LabCluster> {
-    const cluster = new LabCluster(time, seed);
+  static async start(time: VirtualTime, seed: number, { quotaBytes = 2 ** 30 } = {}): Promise<LabCluster> {
+    const cluster = new LabCluster(time, seed, quotaBytes);
     for (const id of IDS) await cluster.#start(id);
     cluster.#tick();
     await time.run(cluster.#untilLed());
@@ -102,7 +104,7 @@ export class LabCluster {
       pause: () => Promise.resolve(),
       tickMs: TICK_MS,
       snapshotEntries: 1_000_000,
-      quotaBytes: 2 ** 30,
+      quotaBytes: this.#quotaBytes,
       autoCompaction: { mode: "off" },
       strictReconfigCheck: true,
       attributes: () => null,
@@ -134,6 +136,16 @@ export class LabCluster {
 
   get leader(): Id | undefined {
     return [...this.#up].find(([, { consensus }]) => consensus.status().leading)?.[0];
+  }
+
+  /** Whether a member considers itself the leader. An isolated one does until its election timeout. */
+  isLeading(id: Id): boolean {
+    return this.#up.get(id)?.consensus.status().leading ?? false;
+  }
+
+  /** The replica of a running member. A restart replaces it. */
+  replica(id: Id): Replica {
+    return this.#up.get(id)!.replica;
   }
 
   async #untilLed(): Promise<void> {

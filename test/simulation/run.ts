@@ -7,6 +7,9 @@
  *
  * `npm run sim -- --level s2 …` simulates whole members; see s2/cli.ts. `--level log` simulates only the log; see parts.ts. `--level all`
  * plays all levels by turns; see turns.ts.
+ *
+ * `npm run sim -- --level sdk [--workload NAME] [--without FAULT] [--release COMMIT] …` runs the published client and middleware on three
+ * members; see sdk/cli.ts. It is not part of `all`.
  */
 import { writeFileSync } from "node:fs";
 import { scriptArguments } from "../../runtime-node/script-arguments.ts";
@@ -42,6 +45,8 @@ const { values } = scriptArguments(import.meta.filename, {
     level: { type: "string", default: "s1" },
     minutes: { type: "string" },
     until: { type: "string" },
+    workload: { type: "string" },
+    release: { type: "string" },
     "keep-going": { type: "boolean", default: false },
   },
 });
@@ -182,6 +187,14 @@ async function part(): Promise<number> {
   });
 }
 
+async function sdk(): Promise<number> {
+  const { workload, without, trace, release, coverage, json } = values;
+  const flags = { seed: first, seeds, seconds, workload, without, trace, release, coverage, json, keepGoing: values["keep-going"] };
+  // Only when needed, as above.
+  if (release !== undefined) return (await import("./sdk/on-release.ts")).mainOnRelease(release, flags);
+  return (await import("./sdk/cli.ts")).mainSdk(flags);
+}
+
 /** Default limit of processor time for several levels. */
 const TURNS_SECONDS = 60;
 
@@ -191,5 +204,6 @@ async function byTurns(): Promise<number> {
 }
 
 if (values.level === "s1") process.exitCode = main();
+else if (values.level === "sdk") process.exitCode = await sdk();
 else if (/^all$|,|^exploration$/.test(values.level)) process.exitCode = await byTurns();
 else process.exitCode = values.level === "s2" ? await whole() : await part();

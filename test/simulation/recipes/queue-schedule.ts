@@ -97,7 +97,7 @@ export async function runQueue(seed: number): Promise<{ readonly faults: readonl
  * Checks that a message is in one place at a time and never returns after it was removed, and that at most one message of each group is in
  * flight.
  */
-function checkPlaces(history: readonly Revision[], accepted: ReadonlySet<string>, acknowledged: readonly string[]): string[] {
+export function checkPlaces(history: readonly Revision[], accepted: ReadonlySet<string>, acknowledged: readonly string[]): string[] {
   const faults: string[] = [];
   const places = new Map<string, Set<string>>();
   const gone = new Set<string>();
@@ -132,7 +132,7 @@ function checkPlaces(history: readonly Revision[], accepted: ReadonlySet<string>
  * Checks that a worker always takes the first visible message of its group, ordered by priority and then by age. Messages without a group
  * are treated as one group.
  */
-function checkOrder(history: readonly Revision[]): string[] {
+export function checkOrder(history: readonly Revision[]): string[] {
   const faults: string[] = [];
   const visible = new Map<string, string | null>();
   for (const { revision, events } of history) {

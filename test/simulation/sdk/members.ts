@@ -1,0 +1,74 @@
+/** The v1 API and the background jobs of one member, wired to virtual time. */
+import { nextTick } from "../../../adapters/cron/next-tick.ts";
+import { Authenticator } from "../../../core/api/auth/authenticator.ts";
+import { createApp } from "../../../core/api/create-app.ts";
+import { CheckDuty } from "../../../core/api/v1/check-duty.ts";
+import { v1Routes } from "../../../core/api/v1/routes.ts";
+import { DUTY_LOOK_MS, ScheduleDuty } from "../../../core/api/v1/schedule-duty.ts";
+import { type V1Deps, v1Services } from "../../../core/api/v1/services.ts";
+import { Xoshiro128 } from "../../../core/raft/prng.ts";
+import type { SeenFacts } from "../../../core/replica/member-facts.ts";
+import { STARTED_AT, STORE_OPTIONS, randomBytes } from "../../../testing/memory-member.ts";
+import type { Answer } from "../../../testing/test-network.ts";
+import type { Id } from "../../helpers/lab-cluster.ts";
+import type { Lab } from "./lab.ts";
+
+const BODY_BYTES_MAX = 2 * 1024 * 1024;
+const FACTS_TIMEOUT_MS = 1_000;
+/** What a peer says about itself. Only whether it answers matters here. */
+const FACTS: SeenFacts = {
+  version: "simulation",
+  clockMs: STARTED_AT,
+  startedAt: STARTED_AT,
+  raftIndex: 0,
+  appliedIndex: 0,
+  diskBytes: 0,
+  freeBytes: null,
+  slowestWriteMs: 0,
+  problems: [],
+  aheadMs: 0,
+  tookMs: 10,
+};
+
+/** Health checks of this URL fail. All others pass. */
+export const UNHEALTHY_URL = "http://unhealthy.test/";
+
+/** Starts the background jobs of a member. @returns its request handler */
+export function serveV1(lab: Lab, id: Id): Answer {
+  const { time, onError } = lab;
+  const member = lab.cluster.replica(id);
+  const prng = new Xoshiro128(lab.seed, `api ${id}`);
+  const clocks = { wallMs: () => STARTED_AT + time.now, monotonicMs: () => time.now };
+  const deps: V1Deps = {
+    ...STORE_OPTIONS,
+    ...clocks,
+    member,
+    authenticator: new Authenticator({
+      ...clocks,
+      member,
+      passwords: { hash: async (password) => password, matches: async (password, hash) => password === hash },
+      randomToken: () => randomBytes(prng, 16).join(""),
+    }),
+    after: (ms, act) => time.after(ms, act),
+    randomBytes: (count) => randomBytes(prng, count),
+    onInternalError: onError,
+    maxRequestBytes: BODY_BYTES_MAX,
+    version: "simulation",
+    nextTick,
+    factsOf: async (peer) => {
+      const isReachable = [id, peer as Id].every((one) => lab.nemesis.outageOf(one) === undefined);
+      await time.sleep(isReachable ? FACTS.tookMs : FACTS_TIMEOUT_MS);
+      return isReachable ? FACTS : undefined;
+    },
+    prober: { allows: () => true, probe: async ({ href }) => (href === UNHEALTHY_URL ? "status 500" : null) },
+  };
+  const jobs = [new ScheduleDuty(v1Services(deps)), new CheckDuty(v1Services(deps))];
+  const runJobs = (): void => {
+    for (const job of jobs) void job.tick();
+    time.after(DUTY_LOOK_MS, runJobs);
+  };
+  runJobs();
+  const access = { corsOrigins: [], hosts: ["*"] };
+  const { app } = createApp({ member, routes: v1Routes(deps), access, bodyBytesMax: BODY_BYTES_MAX, onError });
+  return (request) => app.fetch(request);
+}

@@ -1,0 +1,26 @@
+/** The SDK simulation with fixed seeds. `npm run sim -- --level sdk --minutes 10` tries others. */
+import { expect, test } from "vitest";
+import { BUSY_MS_MAX } from "../busy.ts";
+import { CHECKS } from "./checks.ts";
+import { replayCommand } from "./cli.ts";
+import { FAULTS } from "./nemesis.ts";
+import { WORKLOADS, simulate } from "./simulation.ts";
+
+const SEEDS = [1, 2, 3];
+
+test("no check fails, and every fault and every check occurs", { timeout: BUSY_MS_MAX }, async () => {
+  const missing = new Set([...FAULTS, ...CHECKS]);
+  for (const workload of Object.keys(WORKLOADS)) {
+    for (const seed of SEEDS) {
+      const { violations, coverage } = await simulate({ workload, seed });
+      expect.soft(violations, replayCommand({ workload, seed })).toEqual([]);
+      for (const name of coverage.keys()) missing.delete(name);
+    }
+  }
+  expect([...missing], "never occurred with these seeds").toEqual([]);
+});
+
+test("a seed determines the whole trace", { timeout: BUSY_MS_MAX }, async () => {
+  const trace = async (): Promise<string[]> => (await simulate({ workload: "functions", seed: 1 })).lines;
+  expect(await trace()).toEqual(await trace());
+});

@@ -1,0 +1,65 @@
+/**
+ * One run of the SDK simulation: a workload uses the published client and middleware, through v1, on three Raft members with faults.
+ * Workloads reach the product only through its public entry points. Checkers compare what they saw with the committed history.
+ */
+import { createHash } from "node:crypto";
+import { RULES } from "../../../core/store/rules.ts";
+import { VirtualTime } from "../../../testing/virtual-time.ts";
+import { LabCluster } from "../../helpers/lab-cluster.ts";
+import { Lab, type RunOptions } from "./lab.ts";
+import { QUOTA_BYTES } from "./nemesis.ts";
+import type { Report } from "./report.ts";
+import { functions } from "./workloads/functions.ts";
+import { holds } from "./workloads/holds.ts";
+import { limits } from "./workloads/limits.ts";
+import { queues } from "./workloads/queues.ts";
+import { schedules } from "./workloads/schedules.ts";
+import { services } from "./workloads/services.ts";
+import { watches } from "./workloads/watches.ts";
+import { writes } from "./workloads/writes.ts";
+
+/** Each starts its tasks, awaits `lab.run()`, and checks the history. */
+export const WORKLOADS: Readonly<Record<string, (lab: Lab) => Promise<void>>> = {
+  watches,
+  holds,
+  writes,
+  functions,
+  queues,
+  limits,
+  services,
+  schedules,
+};
+
+/** Virtual time after which a workload is stuck. */
+const STUCK_MS = 600_000;
+
+/** Runs a workload. The same options give the same trace. Runs in one process must not overlap. */
+export async function simulate(options: RunOptions): Promise<Report> {
+  const time = new VirtualTime();
+  // Web Crypto's threads finish in any order. `time.close()` restores the original.
+  Object.defineProperty(crypto.subtle, "digest", { value: digestOnThisThread, configurable: true });
+  try {
+    const cluster = await LabCluster.start(time, options.seed, { quotaBytes: QUOTA_BYTES });
+    await time.run(cluster.replica(cluster.leader!).propose({ kind: "rules", rules: RULES })); // as in a new cluster
+    await time.advance(1_000);
+    const lab = new Lab(time, cluster, options);
+    const { report } = lab;
+    report.trace(`faults: ${[...lab.nemesis.enabled].join(", ")}`);
+    process.on("unhandledRejection", lab.onError);
+    try {
+      await time.run(Promise.race([WORKLOADS[options.workload]!(lab).catch(lab.onError), time.sleep(STUCK_MS)]));
+      report.check("terminates", time.now < STUCK_MS, "a call has not returned, long after the last fault");
+      report.checkNone("no-unexpected-error", cluster.differences);
+    } finally {
+      process.off("unhandledRejection", lab.onError);
+    }
+    // Members and clients own nothing but virtual timers, so they need no shutdown.
+    return report;
+  } finally {
+    time.close();
+  }
+}
+
+async function digestOnThisThread(algorithm: string, data: ArrayBuffer | Uint8Array): Promise<ArrayBuffer> {
+  return Uint8Array.from(createHash(algorithm).update(new Uint8Array(data)).digest()).buffer;
+}
