@@ -17,7 +17,9 @@ export function resumedCall<T>(call: Call<T>, elapsedMs: number): Call<T> {
     ...(call.waitMs && parameter.test(call.path) && { waitMs, path: call.path.replace(parameter, `$1${waitMs}`) }),
     decode: (body, given: Headers) => {
       const headers = new Headers(given);
-      if (headers.has(WAITED)) headers.set(WAITED, `${Number(headers.get(WAITED)) + Math.floor(elapsedMs)}`);
+      // A replayed response counts from an earlier attempt already.
+      if (headers.has(WAITED) && !headers.has("idempotent-replayed"))
+        headers.set(WAITED, `${Number(headers.get(WAITED)) + Math.floor(elapsedMs)}`);
       return call.decode(body, headers);
     },
   };

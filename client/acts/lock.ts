@@ -8,6 +8,7 @@ import type { LeaveOptions, WaitOptions } from "../../core/recipes/turns.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import { withJson } from "../../core/recipes/with-json.ts";
 import { act, actingStore, answerIn, callOf, inTime, pathWith, unless } from "./act.ts";
+import { requestId } from "./request-id.ts";
 import { type Turn, queueTurn, releaseTurn, resumeTurn, takeTurn } from "./turns.ts";
 
 function turnOf(name: string, { owner }: LockOptions = {}): Turn<Hold> {
@@ -64,6 +65,7 @@ export function releaseLock(context: RecipeContext, name: string, lease: LeaseId
 export async function breakLock(context: RecipeContext, name: string): Promise<LockEntry | null> {
   const path = pathWith(turnOf(name).at, { force: true, id: randomLease(context) });
   const call = callOf<LockEntry | null>("DELETE", path, undefined, undefined, {
+    ...requestId(context.host),
     decode: (body) => (body === "" ? null : answerIn<LockEntry>(body, "lease")),
   });
   const store = actingStore(context);

@@ -1,5 +1,6 @@
 /** One member of three that stops serving costs a client a short delay. All times are virtual. */
 import { describe, expect, test } from "vitest";
+import { takeUntil } from "../../client/acts/queue.ts";
 import { outcomeOf } from "../../client/client.ts";
 import { IDS } from "../helpers/lab-cluster.ts";
 import { threeMembers } from "./three-members.ts";
@@ -67,9 +68,9 @@ describe.each([
     expect((await second).fence).toBe(line[0]!.fence);
   });
 
-  test("a consumer gets the next message, with all its time", async () => {
+  test("a consumer gets the next message", async () => {
     const { q, rival, time, fail, timed } = await started(role, fault);
-    const taken = q.queue("a").take({ wait: "45s", visibility: "5s" });
+    const taken = q.queue("a").take({ wait: "45s" });
     await time.advance(10_000);
     fail();
     await time.advance(3_000);
@@ -95,6 +96,19 @@ test("a caller that gives up early does not meet the silent member again", async
   await expect(time.run(q.kv.get("a", { signal: early.signal, serializable: true }))).rejects.toThrow("too slow");
   await time.advance(1_000);
   expect(await timed(q.kv.get("a"))).toBeLessThan(200);
+});
+
+test.each(["loseRequest", "loseReply"] as const)("a retried take knows since when it has its message: %s", async (fault) => {
+  const { client, networks, time, leader } = await threeMembers();
+  const q = client([leader]);
+  await time.run(q.queue("a").put("1"));
+  networks[leader].fault = ({ number }) => (number === 2 ? fault : "none");
+  networks[leader].latencyMs = ({ number }) => (number === 2 ? 2_000 : 0);
+  const from = time.now;
+  const { messages, sinceMs } = await time.run(takeUntil(q, "a", {}, from + 10_000));
+  expect(messages).toHaveLength(1);
+  expect(sinceMs - from).toBeLessThan(2_200);
+  if (fault === "loseRequest") expect(sinceMs - from).toBeGreaterThanOrEqual(2_000);
 });
 
 test("a slow network causes no failover", async () => {
