@@ -138,7 +138,7 @@ export interface Alarm {
 export interface RequestCommand {
   readonly kind: "request";
   readonly action: "claim" | "record" | "release" | "refuse";
-  /** `claim`: the ID of the member. `record`: the reply. `refuse`: the reason. */
+  /** `claim`: identifies the member and the delivery. `record`: the reply. `refuse`: the reason. */
   readonly text: Bytes;
 }
 

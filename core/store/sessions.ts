@@ -208,11 +208,11 @@ export class MemorySessionTable implements SessionTable {
     place.newer = null;
     if (this.#newest === null) this.#oldest = place;
     else this.#newest.newer = place;
-    this.#newest = place;
     if (isRequestSession(row.client)) {
       this.#requests++;
       this.#oldestRequest ??= place;
     }
+    this.#newest = place;
     this.#chars += row.outcome?.length ?? 0;
     this.#hash = (this.#hash + sessionHash(row)) >>> 0;
   }

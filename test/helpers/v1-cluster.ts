@@ -15,7 +15,7 @@ const ORIGIN = "http://store.test";
 const BODY_BYTES_MAX = 2 * 1024 * 1024;
 
 /** Delivers a request to a member: 0 is the first leader, 1 and 2 are its followers. */
-export type Deliver = (member: number) => Promise<Response>;
+export type Deliver = (member: number, signal?: AbortSignal) => Promise<Response>;
 
 export class V1Cluster implements AsyncDisposable {
   readonly time: VirtualTime;
@@ -74,7 +74,7 @@ export class V1Cluster implements AsyncDisposable {
   }
 
   #deliver(url: string, init: RequestInit): Deliver {
-    return async (member) => this.#apps[member]!.fetch(new Request(url, init));
+    return async (member, signal) => this.#apps[member]!.fetch(new Request(url, { ...init, ...(signal && { signal }) }));
   }
 
   /** A client whose requests other than GET go through a proxy. */

@@ -28,12 +28,12 @@ async function addUsers(cluster: V1Cluster): Promise<void> {
   await cluster.sync();
 }
 
-/** Lets a member lose every record of a reply, as if it stopped right after the effect. */
-function loseRecords({ members }: V1Cluster, at: number): void {
+/** Lets a member lose records of replies, as if it stopped right after the effect. */
+function loseRecords({ members }: V1Cluster, at: number, count = Infinity): void {
   const member = members[at]!;
   const propose = member.propose.bind(member);
   vi.spyOn(member, "propose").mockImplementation((body, attributes) =>
-    body.kind === "request" && body.action === "record" ? Promise.reject(errTimeout()) : propose(body, attributes),
+    body.kind === "request" && body.action === "record" && count-- > 0 ? Promise.reject(errTimeout()) : propose(body, attributes),
   );
 }
 
@@ -103,6 +103,33 @@ test.each([
     expect([await jsonOf(cluster.whileFull(() => deliver(1))), cluster.lab.leases()]).toEqual([first, ["7"]]);
   }),
 );
+
+test("a reply that could not be recorded at once is recorded later", () =>
+  V1Cluster.run(async (cluster) => {
+    loseRecords(cluster, 1, 1);
+    const add = cluster.request("POST", "/v1/counters/c", undefined, ID);
+    expect(await jsonOf(add(1))).toEqual(await jsonOf(add(2)));
+  }));
+
+test("a claim whose answer was lost does not block the retry", () =>
+  V1Cluster.run(async (cluster) => {
+    const member = cluster.members[1]!;
+    const propose = member.propose.bind(member);
+    vi.spyOn(member, "propose").mockImplementationOnce((...given) => propose(...given).then(() => Promise.reject(errTimeout())));
+    const add = cluster.request("POST", "/v1/counters/c", undefined, ID);
+    expect([await statusOf(add(1)), await jsonOf(add(2))]).toMatchObject([503, { value: 1 }]);
+  }));
+
+test("a late copy of a wait that its client has given up does not queue again", () =>
+  V1Cluster.run(async (cluster) => {
+    await cluster.request("POST", "/v1/locks/l?id=1&ttl=10m")(0);
+    const wait = cluster.request("POST", "/v1/locks/l?id=7&wait=5s&queue", undefined, ID);
+    const client = new AbortController();
+    cluster.time.after(500, () => client.abort());
+    await wait(1, client.signal);
+    await cluster.request("DELETE", "/v1/locks/l/7")(1);
+    expect([await statusOf(wait(2)), cluster.lab.leases()]).toEqual([410, ["1"]]);
+  }));
 
 test("a guarded write that has happened is reported as done after its lock was released", () =>
   V1Cluster.run(async (cluster) => {

@@ -9,7 +9,7 @@
 import { type Bytes, EMPTY, ascii } from "../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
 import { errSessionLost, errTimeout, isQuorateError, isReason } from "../../errors.ts";
-import { isPassing } from "../../recipes/repeat.ts";
+import { isPassing, isUnknown } from "../../recipes/repeat.ts";
 import { oneKey, readOf, txnOf } from "../../recipes/requests.ts";
 import { isStoreFull } from "../../replica/capacity.ts";
 import type { RequestResult } from "../../store/command.ts";
@@ -19,6 +19,7 @@ import type { Call } from "./operation.ts";
 import { withBodies, withoutBodies } from "./queue-replies.ts";
 import { problemOf, problemReply } from "./problem.ts";
 import type { RepeatPolicy } from "./repeat-policy.ts";
+import { json } from "./reply.ts";
 import type { V1Services } from "./services.ts";
 
 /** One delivery of a request. */
@@ -38,14 +39,18 @@ type RecordedReply = Pick<ApiReply, "status" | "headers"> & { readonly body: Byt
 const REPLY_WAIT_MS = 4_000;
 /** How often it checks that the member with the claim still runs. */
 const LIVENESS_MS = 1_000;
+/** How often, and at what interval, a member tries to record a reply while it has no leader. */
+const FINISH_ATTEMPTS = 120;
+const FINISH_RETRY_MS = 250;
 const POLL_MS_MIN = 2;
 const POLL_MS_MAX = 100;
 
 /** Handles the requests of one store that have a recorded reply. */
 export class RepeatedRequests {
   readonly #services: V1Services;
-  /** Sessions that this member has claimed and not finished. */
-  readonly #running = new Set<string>();
+  /** The claims of this member that are not finished. */
+  readonly #running = new Set<Bytes>();
+  #claims = 0;
 
   constructor(services: V1Services) {
     this.#services = services;
@@ -54,12 +59,13 @@ export class RepeatedRequests {
   /** Runs the handler, or returns the reply of the delivery that did. @throws QuorateError timeout if that outcome is unknown */
   async handle(first: Delivery): Promise<ApiReply> {
     if (this.#services.member.store.recordsRequests !== true) return this.#runUnrecorded(first);
-    const { host } = this.#services;
+    const { host, member, wallMs } = this.#services;
+    const claim = ascii(`${member.memberId} ${wallMs()} ${++this.#claims}`);
     const untilMs = host.monotonicMs() + first.waitMs;
     for (let delivery = first; ;) {
-      let record = await this.#claim(delivery.session);
+      let record = await this.#claim(delivery.session, claim);
       if (record === undefined) return delivery.run(delivery.waitMs);
-      if (record.state === "accepted") return this.#runAndRecord(delivery);
+      if (record.state === "accepted") return this.#runAndRecord(delivery, claim);
       if (record.state === "running") {
         record = await this.#awaitReply(delivery, record);
         delivery = { ...first, waitMs: Math.max(0, Math.ceil(untilMs - host.monotonicMs())) };
@@ -67,7 +73,7 @@ export class RepeatedRequests {
       if (record === undefined) continue; // released without an effect
       if (record.state === "finished") return this.#replay(delivery, JSON.parse(record.text) as RecordedReply);
       if (delivery.policy === "note") throw errTimeout();
-      return this.#runAndRecord(delivery);
+      return this.#runAndRecord(delivery, claim);
     }
   }
 
@@ -86,12 +92,12 @@ export class RepeatedRequests {
   }
 
   /** @returns undefined if the request is new, but a disk is too full for a claim. What frees space has to work all the same */
-  async #claim(session: CommandSession): Promise<RequestResult | undefined> {
+  async #claim(session: CommandSession, claim: Bytes): Promise<RequestResult | undefined> {
     const { member } = this.#services;
     try {
-      return (await member.propose({ kind: "request", action: "claim", text: ascii(member.memberId) }, { session }))
-        .result as RequestResult;
+      return (await member.propose({ kind: "request", action: "claim", text: claim }, { session })).result as RequestResult;
     } catch (error) {
+      if (isUnknown(error)) void this.#finish(session, claim, undefined); // it may be in the log, and nothing has run
       if (!isStoreFull(error)) throw error;
       await member.readBarrier();
       return this.#recordOf(session);
@@ -113,7 +119,7 @@ export class RepeatedRequests {
       await host.sleep(pollMs, call.signal);
       let isOver = host.monotonicMs() - startMs >= waitMs + REPLY_WAIT_MS;
       if (!isOver && host.monotonicMs() - checkedMs >= LIVENESS_MS) {
-        isOver = !(await this.#mayBeRunning(session, claim.text));
+        isOver = !(await this.#mayBeRunning(claim.text));
         checkedMs = host.monotonicMs();
       }
       if (isOver) await this.#services.member.readBarrier(); // it may be this member that is behind
@@ -122,9 +128,12 @@ export class RepeatedRequests {
     }
   }
 
-  async #mayBeRunning({ client }: CommandSession, memberId: string): Promise<boolean> {
+  /** False if the member that made the claim does not answer, or has restarted since. */
+  async #mayBeRunning(claim: Bytes): Promise<boolean> {
     const { member, factsOf } = this.#services;
-    return memberId === member.memberId ? this.#running.has(client) : (await factsOf?.(memberId)) !== undefined;
+    const [memberId, claimedMs] = claim.split(" ") as [string, string];
+    if (memberId === member.memberId) return this.#running.has(claim);
+    return ((await factsOf?.(memberId))?.startedAt ?? Infinity) <= Number(claimedMs);
   }
 
   async #replay({ policy, call, waitMs, run }: Delivery, reply: RecordedReply): Promise<ApiReply> {
@@ -140,8 +149,8 @@ export class RepeatedRequests {
     return run(waitMs);
   }
 
-  async #runAndRecord({ session, policy, waitMs, run }: Delivery): Promise<ApiReply> {
-    this.#running.add(session.client);
+  async #runAndRecord({ session, policy, call, waitMs, run }: Delivery, claim: Bytes): Promise<ApiReply> {
+    this.#running.add(claim);
     // Unless it is certain that nothing has happened, the claim of a `note` operation stays.
     let mayRunAgain = policy !== "note";
     let final: ApiReply | undefined;
@@ -153,26 +162,38 @@ export class RepeatedRequests {
         // The client retries these with the same request ID. With a key of its own, it may try again after any refusal.
         const isRetried = isPassing(error) || error.code === "unauthenticated" || isReason(error, "authOldRevision");
         if (!isRetried && isRequestSession(session.client)) final = problemReply(error);
+      } else if (policy === "acquire" && isReason(error, "waitCanceled")) {
+        // The client has left, but is still in the queue. A retry may continue there; after the release, a late copy must not enter it anew.
+        const { id: lease } = call.query as { readonly id: string };
+        if (this.#services.member.store.lease(lease) !== undefined) final = json(202, { lease });
       }
       throw error;
     } finally {
-      void this.#finish(session, final && textOf(withoutBodies(final)), mayRunAgain);
+      const text = final && textOf(withoutBodies(final));
+      if (text !== undefined || mayRunAgain) void this.#finish(session, claim, text);
+      else this.#running.delete(claim);
     }
   }
 
-  /** Records the reply, or releases the claim. The caller does not wait for this, because repeats do. Never rejects. */
-  async #finish(session: CommandSession, text: Bytes | undefined, mayRunAgain: boolean): Promise<void> {
-    const { member, onInternalError } = this.#services;
-    try {
-      if (this.#recordOf(session)?.state === "finished") return; // by a delivery that has taken over
-      if (text !== undefined) await member.propose({ kind: "request", action: "record", text }, { session });
-      else if (mayRunAgain) await member.propose({ kind: "request", action: "release", text: EMPTY }, { session });
-    } catch (error) {
-      // The claim stays, as if this member had stopped.
-      if (!isQuorateError(error)) onInternalError(error);
-    } finally {
-      this.#running.delete(session.client);
+  /** Records the reply, or without one releases the claim. The caller does not wait for this, because repeats do. Never rejects. */
+  async #finish(session: CommandSession, claim: Bytes, text: Bytes | undefined): Promise<void> {
+    const { member, host, onInternalError } = this.#services;
+    for (let attempt = 1; attempt <= FINISH_ATTEMPTS; attempt++) {
+      try {
+        if (text === undefined || attempt > 1) await member.readBarrier();
+        // Another delivery may have taken over.
+        const record = this.#recordOf(session);
+        const isDue = text === undefined ? record?.text === claim : record?.state !== "finished";
+        if (isDue)
+          await member.propose({ kind: "request", action: text === undefined ? "release" : "record", text: text ?? EMPTY }, { session });
+        break;
+      } catch (error) {
+        if (!isQuorateError(error)) onInternalError(error);
+        if (!isPassing(error) || isReason(error, "stopped")) break; // the claim stays
+        await host.sleep(FINISH_RETRY_MS);
+      }
     }
+    this.#running.delete(claim);
   }
 }
 
