@@ -2,6 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { withEachFault } from "../../test/helpers/each-fault.ts";
 import { RecipeLab } from "../../test/helpers/recipe-lab.ts";
 import { ascii } from "../bytes/bytes.ts";
+import type { RecipeContext, Store } from "./client-port.ts";
 import { Hold } from "./hold.ts";
 import { putOp, txnOf } from "./requests.ts";
 import {
@@ -221,4 +222,22 @@ describe("tryPermits()", () => {
     expect(all.filter((hold) => hold !== null)).toHaveLength(2);
     expect(await permits()).toEqual([[2, 2], []]);
   });
+});
+
+test("a duplicate that times out leaves a granted permit alone, even with more holders than a transaction can compare", async () => {
+  /** A client whose transactions are too small for five holders. */
+  const limited = (beforeDelete?: () => Promise<unknown>): RecipeContext => {
+    const { store, host } = context();
+    const txn: Store["txn"] = async (request, options) => {
+      if (request.success.some(({ op }) => op === "delete")) await beforeDelete?.();
+      return store.txn(request, options);
+    };
+    return { host, store: { ...store, opsMax: 6, txn } };
+  };
+  const holds: Hold[] = [];
+  for (let n = 0; n < 5; n++) holds.push(await lab.run(acquire(1)));
+  const original = acquirePermits(limited(), "x", { id: "77", wait: "1m" });
+  const grantOriginal = () => holds[4]!.release().then(() => original);
+  await lab.run(acquirePermits(limited(grantOriginal), "x", { id: "77", wait: "1s" }));
+  expect((await state()).holders.map(({ lease }) => lease)).toContain("77");
 });

@@ -10,7 +10,7 @@
  * was granted before. No transaction can compute that, so it first has `<earlier number> <former limit>`, which readers resolve from the
  * places at its revision, and a second write stores the result.
  */
-import { type Bytes, ascii, successor } from "../bytes/bytes.ts";
+import { type Bytes, EMPTY, ascii, successor } from "../bytes/bytes.ts";
 import { errBadField, errConflict, errHeld } from "../errors.ts";
 import type { Compare, KeyValue, LeaseId, Operation } from "../store/command.ts";
 import type { WatchEvent } from "../store/watch/watcher.ts";
@@ -47,8 +47,8 @@ const KIND = "sem";
 const LIMIT_MAX = 1_000_000;
 /** See `Store.opsMax`. */
 const OPS_MAX = 128;
-/** Comparisons that leaving the queue needs besides those of the holders: the limit, its own key and a guard. */
-const OTHER_COMPARES = 3;
+/** Comparisons that leaving the queue needs besides those of the holders: the limit, its own two keys and a guard. */
+const OTHER_COMPARES = 4;
 
 export interface SemaphoreOptions extends OwnedTurnOptions {
   /** Number of permits. Default 1. */
@@ -85,7 +85,7 @@ export interface SemaphoreTicket extends Ticket {
  */
 export async function acquirePermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold> {
   const wanted = wantedOf(name, options);
-  const place = await takeTurn(context, lineOf(context, wanted), options);
+  const place = await takeTurn(context, lineOf(context, wanted, options.id !== undefined), options);
   if (place === null) throw errHeld(`the semaphore ${JSON.stringify(name)}`);
   return holdOf(context, wanted, place);
 }
@@ -204,11 +204,16 @@ interface Capacity {
   readonly admitted: number;
 }
 
-function lineOf(context: RecipeContext, wanted: Wanted): Line<Pick<SemaphoreTicket, "permits">> {
+/** @param mayBeDuplicate whether another delivery of the request may wait for the same place, and remove it on timeout */
+function lineOf(context: RecipeContext, wanted: Wanted, mayBeDuplicate = false): Line<Pick<SemaphoreTicket, "permits">> {
+  const comparedMax = (context.store.opsMax ?? OPS_MAX) - OTHER_COMPARES;
   const enteredAt = ({ place, kvs }: Numbered, capacity: Capacity): Entered<Pick<SemaphoreTicket, "permits">> => ({
     place,
     granted: fits(capacity, place, kvs),
-    untilGranted: (signal) => untilFits(context, wanted, place, capacity.limit ?? 0, signal),
+    untilGranted: async (signal) => {
+      const limit = await untilFits(context, wanted, place, capacity.limit ?? 0, signal);
+      if (mayBeDuplicate && limit > comparedMax) await recordGrant(context, wanted, place);
+    },
     more: { permits: permitsIn(kvs.find(({ key }) => key === place.key)!) },
   });
   return {
@@ -216,7 +221,12 @@ function lineOf(context: RecipeContext, wanted: Wanted): Line<Pick<SemaphoreTick
     join: async (session, ownSession) => {
       for (;;) {
         const joined = await join(context, wanted, session, ownSession, []);
-        if (joined !== null) return enteredAt(joined.numbered, joined.capacity);
+        if (joined === null) continue;
+        const { numbered, capacity } = joined;
+        const entered = enteredAt(numbered, capacity);
+        const hasWaited = entered.granted && !numbered.isNew;
+        if (mayBeDuplicate && hasWaited && (capacity.limit ?? 0) > comparedMax) await recordGrant(context, wanted, numbered.place);
+        return entered;
       }
     },
     find: async (session, signal) => {
@@ -224,13 +234,15 @@ function lineOf(context: RecipeContext, wanted: Wanted): Line<Pick<SemaphoreTick
       return enteredAt(found, await look(context, wanted, signal, []));
     },
     blockedWhile: async (place) => {
-      const { limit, limitKv } = await look(context, wanted, undefined, []);
+      const beside = besideKey(wanted, place.session.id);
+      const { limit, limitKv, kvs } = await look(context, wanted, undefined, [rangeOp(oneKey(beside))]);
       const head = rangeOp({ key: wanted.line, end: successor(place.key) }, { limit: (limit ?? 0) + 1 });
       const seen = await look(context, wanted, undefined, [head]);
       if (seen.limit === limit && fits(seen, place, seen.kvs)) return [];
-      const ahead = seen.kvs.filter(({ key }) => key < place.key).slice(0, (context.store.opsMax ?? OPS_MAX) - OTHER_COMPARES);
+      const ahead = seen.kvs.filter(({ key }) => key < place.key).slice(0, comparedMax);
       const sameLimit = modifiedAt(limitKey(wanted), limitKv?.modRevision ?? 0);
-      return [sameLimit, ...ahead.map(({ key, createRevision }) => createdAt(key, createRevision))];
+      const noGrantRecorded = modifiedAt(beside, kvs[0]?.modRevision ?? 0);
+      return [sameLimit, noGrantRecorded, ...ahead.map(({ key, createRevision }) => createdAt(key, createRevision))];
     },
   };
 }
@@ -263,6 +275,16 @@ async function join(
   return joined && { numbered: joined, capacity: joined.isNew ? seen : await look(context, wanted, session.signal, []) };
 }
 
+/**
+ * Makes a grant visible to `blockedWhile` where that cannot compare every holder, by writing the session's own key again.
+ * @throws QuorateError `sessionLost` if the place has been removed
+ */
+async function recordGrant(context: RecipeContext, line: NumberedKeys, { key, created, session, ownSession }: Place): Promise<void> {
+  const touch = { ...putOp(besideKey(line, session.id), EMPTY, session.id), ignoreValue: true };
+  const { succeeded } = await commit(context, txnOf([createdAt(key, created)], [touch]), { signal: session.signal });
+  if (!succeeded) throw placeGone(session, ownSession);
+}
+
 async function setFirstLimit(context: RecipeContext, wanted: Wanted, signal: AbortSignal): Promise<void> {
   const { limit, name } = wanted;
   if (limit === undefined) throw errConflict(`the semaphore ${JSON.stringify(name)} has no limit yet: set one`);
@@ -282,16 +304,20 @@ function checkLimit({ name, permits, limit: said }: Wanted, limit: number): void
  */
 const placesFor = (limit: number): number => 2 * (limit + 1);
 
-/** Waits until enough permits are free. Counts events, and reads only when the permits may fit. @param known the limit, as last seen */
-async function untilFits(context: RecipeContext, line: NumberedKeys, place: Place, known: number, signal: AbortSignal): Promise<void> {
+/**
+ * Waits until enough permits are free. Counts events, and reads only when the permits may fit.
+ * @param known the limit, as last seen
+ * @returns the limit at the time of the grant
+ */
+async function untilFits(context: RecipeContext, line: NumberedKeys, place: Place, known: number, signal: AbortSignal): Promise<number> {
   const upToOwn = { key: line.line, end: successor(place.key) };
   for (let before = known; ;) {
     const seen = await look(context, line, signal, [rangeOp(upToOwn, { sortOrder: "descend", limit: placesFor(before) })]);
     const [own] = seen.kvs;
     if (own?.key !== place.key || own.createRevision !== place.created) throw placeGone(place.session, place.ownSession);
-    if (place.created <= seen.admitted) return;
+    if (place.created <= seen.admitted) return seen.limit ?? 0;
     if (!fits(seen, place, seen.kvs)) await untilChanged(context, line, place, seen, signal);
-    else if (seen.kvs.length < placesFor(before)) return;
+    else if (seen.kvs.length < placesFor(before)) return seen.limit ?? 0;
     before = seen.limit ?? 0;
   }
 }
