@@ -6,8 +6,8 @@ import { Chance } from "../../helpers/chance.ts";
 import type { Lab } from "./lab.ts";
 import { ENDPOINTS, Network } from "./network.ts";
 
-/** A diverted request can make a client avoid a healthy member, and so has effects for about this long. */
-const DIVERSION_MS = 15_000;
+/** If the proxy diverts a request to a faulty member, the client blames a healthy one. It gets this long to recover. */
+const DIVERSION_MS = 10_000;
 
 export class ClientProcess {
   readonly name: string;
@@ -57,7 +57,13 @@ export class ClientProcess {
 
   /** Whether this process could reach a quorum throughout a period. One faulty member does not prevent that. */
   hadQuorum(from: number, until = this.#lab.now): boolean {
-    const wasDiverted = this.network.sent.some(({ isDiverted, at }) => isDiverted && at <= until && from <= at + DIVERSION_MS);
+    const wasDiverted = this.network.diversions
+      .filter((one) => one.from <= until && from <= one.until + DIVERSION_MS)
+      .some((one) =>
+        this.#lab.nemesis.episodes.some(
+          (outage) => outage.members.includes(one.member) && outage.from <= one.until && one.from <= outage.until,
+        ),
+      );
     return !wasDiverted && !this.#lab.nemesis.wasActive(["quorumLoss"], from, until);
   }
 

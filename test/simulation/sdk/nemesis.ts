@@ -1,6 +1,7 @@
 /**
  * Injects the faults of the cluster, and records when each fault was active, so that checkers know what could be expected at the time.
- * A seed enables a random subset of the faults (swarm testing), because one fault can mask the effect of another.
+ * A seed enables a random subset of the faults (swarm testing), because one fault can mask the effect of another. Seeds that end
+ * in 1 enable all.
  */
 import { ascii } from "../../../core/bytes/bytes.ts";
 import { isQuorateError } from "../../../core/errors.ts";
@@ -63,7 +64,8 @@ export class Nemesis {
   constructor(lab: Lab, without: readonly Fault[]) {
     this.#lab = lab;
     this.#chance = new Chance(lab.seed, `${lab.workload} faults`);
-    this.enabled = new Set(FAULTS.filter((fault) => this.#chance.hit(fault === "quorumLoss" ? 0.4 : 0.75) && !without.includes(fault)));
+    const drawn = FAULTS.filter((fault) => this.#chance.hit(fault === "quorumLoss" ? 0.4 : 0.75) || lab.seed % 10 === 1);
+    this.enabled = new Set(drawn.filter((fault) => !without.includes(fault)));
     this.#fillAt = this.#chance.int(10_000, 70_000);
   }
 

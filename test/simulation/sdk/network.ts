@@ -15,7 +15,7 @@ import type { Lab } from "./lab.ts";
 export const ENDPOINTS: readonly string[] = IDS.map((id) => `http://m${id}.test`);
 
 /** Longest time between the response to a request and the arrival of its late copy. */
-export const LATE_COPY_MS = 1_000;
+const LATE_COPY_MS = 1_000;
 
 /** A request of the client. */
 export interface Sent {
@@ -23,8 +23,6 @@ export interface Sent {
   readonly path: string;
   readonly init: RequestInit;
   readonly at: number;
-  /** Whether the proxy made the client wait for a faulty member that the client had not chosen. */
-  isDiverted: boolean;
   /** When a member last answered it or its copy. */
   answeredAt?: number;
   /** Node stops forwarding an abort to a `Request` that was garbage collected, which would make runs differ. */
@@ -33,6 +31,8 @@ export interface Sent {
 
 export class Network {
   readonly sent: Sent[] = [];
+  /** Periods in which the proxy made the client wait for a member that the client had not chosen. */
+  readonly diversions: { readonly member: Id; readonly from: number; until: number }[] = [];
   readonly #lab: Lab;
   readonly #name: string;
   readonly #chance: Chance;
@@ -62,7 +62,7 @@ export class Network {
     const signal = init.signal ?? new AbortController().signal;
     signal.throwIfAborted();
     const label = `${this.#name}#${this.sent.length}`;
-    const sent: Sent = { label, path: pathname + search, init, at: this.#lab.now, isDiverted: false, deliveries: [] };
+    const sent: Sent = { label, path: pathname + search, init, at: this.#lab.now, deliveries: [] };
     this.sent.push(sent);
     const roundTrip = async (): Promise<Response> => {
       // Sending takes an event-loop iteration, so a process that is frozen right after the call has sent nothing.
@@ -89,8 +89,11 @@ export class Network {
         nemesis.betweenCopies();
         await time.sleep(this.#chance.int(1, 300));
       }
-      sent.isDiverted = other !== id && nemesis.outageOf(other) !== undefined;
-      return this.#exchange(other, sent);
+      const diversion = { member: other, from: time.now, until: Infinity };
+      if (other !== id) this.diversions.push(diversion);
+      const end = (): void => void (diversion.until = Math.min(diversion.until, time.now));
+      whenAborted(sent.init.signal ?? undefined, end);
+      return this.#exchange(other, sent).finally(end);
     }
     const response = await original;
     if (nemesis.outageOf(other) === undefined && nemesis.injects("lateDuplicate", 0.05)) {

@@ -1,12 +1,13 @@
 /** The SDK simulation with fixed seeds. `npm run sim -- --level sdk --minutes 10` tries others. */
 import { expect, test } from "vitest";
+import { scaled } from "../../helpers/depth.ts";
 import { BUSY_MS_MAX } from "../busy.ts";
 import { CHECKS } from "./checks.ts";
 import { replayCommand } from "./cli.ts";
 import { FAULTS } from "./nemesis.ts";
 import { WORKLOADS, simulate } from "./simulation.ts";
 
-const SEEDS = [1, 2, 3];
+const SEEDS = Array.from({ length: scaled(5) }, (_, n) => n + 1);
 
 test("no check fails, and every fault and every check occurs", { timeout: BUSY_MS_MAX }, async () => {
   const missing = new Set([...FAULTS, ...CHECKS]);

@@ -8,6 +8,7 @@ import { ENDPOINTS } from "../network.ts";
 
 /** The total weight that may be held at once. An exclusive hold has all of it. */
 const CAPACITY = 3;
+const CONNECTION_TTL_MS = 6_000;
 
 interface Recipe {
   readonly name: string;
@@ -111,7 +112,10 @@ async function holdConnection(lab: Lab, client: ClientProcess, endpoint: string,
   const signal = client.timeout(client.chance.int(10_000, 40_000));
   let from: number | undefined;
   try {
-    const { body } = await client.network.direct(`${endpoint}/v1/locks/connected?hold=connection&ttl=6s`, { method: "POST", signal });
+    const { body } = await client.network.direct(`${endpoint}/v1/locks/connected?hold=connection&ttl=${CONNECTION_TTL_MS}ms`, {
+      method: "POST",
+      signal,
+    });
     let events = "";
     for await (const chunk of body!) {
       events += Buffer.from(chunk).toString();
@@ -122,11 +126,11 @@ async function holdConnection(lab: Lab, client: ClientProcess, endpoint: string,
     if (!signal.aborted) throw error;
   }
   if (from === undefined) return;
-  // A black-holed member cannot notify its client, so the guarantee ends when that fault begins.
+  // A black-holed member cannot notify its client, which has to stop when the stream is silent for a third of the TTL.
   const silence = lab.nemesis.episodes.find(
     ({ fault, members, until }) => fault === "blackHole" && endpoint.includes(`m${members[0]}`) && until >= from,
   );
-  beliefs.push({ client: client.name, from, until: Math.min(lab.now, silence?.from ?? Infinity), weight: 1 });
+  beliefs.push({ client: client.name, from, until: Math.min(lab.now, (silence?.from ?? Infinity) + CONNECTION_TTL_MS / 3), weight: 1 });
 }
 
 /** Lowers the limit of a semaphore below what is held, and renews the hold through the semaphore's own route. */

@@ -29,8 +29,9 @@ export async function limits(lab: Lab): Promise<void> {
   const retrier = new ClientProcess(lab, "retrier");
   lab.repeat([100, 2_000], () => retryAfter(lab, retrier, "api"));
   lab.repeat([5_000, 15_000], (n) => changeRule(lab, operator, `changed${n}`));
-  const rivals = Array.from({ length: 12 }, (_, n) => new ClientProcess(lab, `rival${n}`));
-  lab.repeat([15_000, 30_000], (n) => contend(lab, rivals, `burst${n}-`));
+  const rivals = Array.from({ length: 40 }, (_, n) => new ClientProcess(lab, `rival${n}`));
+  await contend(lab, rivals, "first"); // outages spread a burst over time, so that it rarely causes contention
+  lab.repeat([15_000, 30_000], (n) => contend(lab, rivals.slice(0, 10), `burst${n}-`));
   await lab.run();
   checkRate(lab, allowed);
 }
