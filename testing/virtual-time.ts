@@ -95,24 +95,29 @@ export class VirtualTime {
   }
 }
 
-/** The Web Crypto API calculates digests on other threads. Time must not pass until they are done. */
+/** The Web Crypto API calculates digests, also the keyed ones of tokens, on other threads. Time must not pass until they are done. */
 class CountedDigests {
   pending = 0;
   readonly #subtle = globalThis.crypto.subtle;
-  /** The replacement by another instance that started earlier. */
-  readonly #before = Object.getOwnPropertyDescriptor(this.#subtle, "digest");
+  /** The replacements by another instance that started earlier. */
+  readonly #before = new Map<string, PropertyDescriptor | undefined>();
 
   constructor() {
-    const digest = this.#subtle.digest.bind(this.#subtle);
-    const counted = (...given: Parameters<typeof digest>): ReturnType<typeof digest> => {
-      this.pending++;
-      return digest(...given).finally(() => this.pending--);
-    };
-    Object.defineProperty(this.#subtle, "digest", { value: counted, configurable: true });
+    for (const name of ["digest", "importKey", "sign", "verify"] as const) {
+      this.#before.set(name, Object.getOwnPropertyDescriptor(this.#subtle, name));
+      const method = this.#subtle[name].bind(this.#subtle) as (...given: unknown[]) => Promise<unknown>;
+      const counted = (...given: unknown[]): Promise<unknown> => {
+        this.pending++;
+        return method(...given).finally(() => this.pending--);
+      };
+      Object.defineProperty(this.#subtle, name, { value: counted, configurable: true });
+    }
   }
 
   close(): void {
-    if (this.#before === undefined) Reflect.deleteProperty(this.#subtle, "digest");
-    else Object.defineProperty(this.#subtle, "digest", this.#before);
+    for (const [name, before] of this.#before) {
+      if (before === undefined) Reflect.deleteProperty(this.#subtle, name);
+      else Object.defineProperty(this.#subtle, name, before);
+    }
   }
 }

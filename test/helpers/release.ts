@@ -20,7 +20,7 @@ export const LATER_FORMATS: Readonly<Record<string, string>> = {
   "984ec1a": "who has written each revision",
   b87ac7f4: "what members say about themselves when another one asks",
   "0de6ecb7": "copies of versions in snapshots",
-  "922c548e": "records of requests in the log",
+  "172c7acf": "records of requests in the log, and deletions of the compacted revision in snapshots",
 };
 
 /** For the names of tests that need an earlier release. */
