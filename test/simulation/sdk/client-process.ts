@@ -1,4 +1,4 @@
-/** A process of an application: the published client with default settings, on timers and a network that can be frozen. */
+/** A process of an application: the published client, on timers and a network that can be frozen. */
 import { type ConnectOptions, type FullClient, connectAll } from "../../../client/all.ts";
 import { Xoshiro128 } from "../../../core/raft/prng.ts";
 import { STARTED_AT, randomBytes } from "../../../testing/memory-member.ts";
@@ -18,7 +18,7 @@ export class ClientProcess {
   #thawed = Promise.resolve();
 
   /** @param name unique in a run */
-  constructor(lab: Lab, name: string, options: Pick<ConnectOptions, "waitUntil"> = {}) {
+  constructor(lab: Lab, name: string, options: Pick<ConnectOptions, "waitUntil" | "retry"> = {}) {
     this.#lab = lab;
     this.name = name;
     this.chance = new Chance(lab.seed, name);

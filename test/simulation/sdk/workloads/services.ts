@@ -31,8 +31,10 @@ export async function services(lab: Lab): Promise<void> {
   await q.services.register("api", "permanent", ADDRESS, { ttl: "1h" });
   const lives: Life[] = [];
   lab.repeat([500, 3_500], async (n) => lab.spawn(() => live(lab, new ClientProcess(lab, `instance${n}-`), lives)));
+  // The default retries would outlast most outages, so that the call would never fail.
+  const lister = new ClientProcess(lab, "lister", { retry: { attempts: 1, attemptMs: 1_000 } });
   lab.repeat([500, 3_000], async () => {
-    const list = await lab.attempt(q.services.list("api"));
+    const list = await lab.attempt(lister.q.services.list("api"));
     const isComplete = list.kind !== "done" || list.value.some(({ id }) => id === "permanent");
     lab.report.check("service-list-complete", isComplete, `at ${lab.now} ms, the list lacks an instance that is registered`);
   });
