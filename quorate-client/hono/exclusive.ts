@@ -44,19 +44,17 @@ export function exclusive(
 }
 
 /**
- * Waits for the lock. A store that hangs looks like one that waits, so the first request waits only briefly, and a second one for the rest.
+ * Waits for the lock. A store that hangs looks like one that waits, so the first request only joins the queue, and a second one waits.
  * @returns as `reach` @throws HTTPException with status 423 if the time is over
  */
 async function acquire(q: Client, lock: string, waitMs: number, options: ExclusiveOptions, signal: AbortSignal): Promise<Hold | undefined> {
-  const wait = Math.min(waitMs, Math.floor(patienceMs(options) / 2));
-  const join = (over: AbortSignal) => queueForLock(q, lock, { wait, ttl: options.ttl, signal: over });
+  const join = (over: AbortSignal) => queueForLock(q, lock, { wait: 0, ttl: options.ttl, signal: over });
   const first = await reach(q, options, join, { signal, cleansUp: true });
   if (first === undefined || "fence" in first) return first;
-  const rest = waitMs - wait;
-  const resume = (over: AbortSignal) => resumeLock(q, lock, first.lease, { wait: rest, signal: over });
+  const resume = (over: AbortSignal) => resumeLock(q, lock, first.lease, { wait: waitMs, signal: over });
   let found: Hold | typeof first | undefined = first;
   try {
-    if (rest > 0) found = await reach(q, options, resume, { signal, waitMs: rest });
+    if (waitMs > 0) found = await reach(q, options, resume, { signal, waitMs });
     if (found === undefined || "fence" in found) return found;
     throw refusal(423, "another request is in progress");
   } finally {

@@ -279,3 +279,10 @@ test.each<[string, (q: Client) => MiddlewareHandler]>([
   const app = new Hono().post("/", middleware(q), (c) => c.text("done"));
   expect((await store.run(send(app, { method: "POST", headers: { "idempotency-key": "k" } }))).status).toBe(200);
 });
+
+test("exclusive lets a request wait for a slow store's lock, instead of taking the store for unavailable", async () => {
+  client.network.latencyMs = () => 500;
+  const app = new Hono().get("/", exclusive(client.q, "x"), (c) => store.time.sleep(3_000).then(() => c.text("done")));
+  const responses = await store.run(Promise.all([send(app), send(app)]));
+  expect(responses.map(({ status }) => status)).toEqual([200, 200]);
+});
