@@ -16,6 +16,7 @@ import { once } from "./dedup.ts";
 import { type FollowOptions, follow, readUnder, tagOf } from "./follow.ts";
 import { type Attempt, Lasting } from "./lasting.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "./names.ts";
+import { putIfChanged } from "./put-if-changed.ts";
 import { commit, isCompacted, readKeys } from "./repeat.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "./requests.ts";
 import { type Sliced, converted, inSlices } from "./slices.ts";
@@ -176,8 +177,8 @@ export async function setConfigSchema(
   options: CallOptions = {},
 ): Promise<AsOf> {
   const key = schemaKey(namespace);
-  const write = schema === null ? deleteOp(oneKey(key)) : putOp(key, utf8Encode(JSON.stringify(schema)));
-  const { revision } = await commit(context, txnOf([], [write]), options);
+  if (schema !== null) return { revision: await putIfChanged(context, key, utf8Encode(JSON.stringify(schema)), options) };
+  const { revision } = await commit(context, txnOf([], [deleteOp(oneKey(key))]), options);
   return { revision };
 }
 

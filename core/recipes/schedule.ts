@@ -31,6 +31,12 @@ const TOLERANCE_MS = 5_000;
 /** Schedules that are read at once to find those that are due. */
 const PAGE = { keys: 1_000, bytes: 1024 * 1024 };
 const EVERY_MS_MIN = 1_000;
+/** Likely mistakes in JavaScript. Other unknown fields are ignored, so that a `ScheduleState` can be written back. */
+const MISNAMED = [
+  ["every", "everyMs"],
+  ["timezone", "tz"],
+  ["timeZone", "tz"],
+] as const;
 /** Errors that do not go away by themselves. */
 const STOPPING: ReadonlySet<string> = new Set<ErrorCode>(["permissionDenied", "unauthenticated", "invalidArgument"]);
 
@@ -112,7 +118,12 @@ function hasSameTimes(a: Schedule, b: Schedule): boolean {
 }
 
 /** Checks all but the times of a cron expression. @throws QuorateError `badField` */
-export function checkSchedule({ cron, everyMs, queue }: Schedule): void {
+export function checkSchedule(schedule: Schedule): void {
+  const { cron, everyMs, queue } = schedule;
+  for (const [wrong, right] of MISNAMED) {
+    if (Reflect.get(schedule, wrong) !== undefined && schedule[right] === undefined) throw errBadField(wrong, `${wrong}: use ${right}`);
+  }
+  if (Number.isNaN(Number(everyMs ?? 0))) throw errBadField("everyMs", "everyMs: must be a number of milliseconds");
   if ((cron === undefined) === (everyMs === undefined)) throw errBadField("cron", "cron: set either cron or every, but not both");
   if (everyMs !== undefined && !(everyMs >= EVERY_MS_MIN)) throw errBadField("every", "every: must be at least 1s");
   segmentOf(queue, "queue");

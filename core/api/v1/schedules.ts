@@ -82,12 +82,13 @@ function lastRunOf(store: StoreView, { name, modRevision, problem, nextAtMs }: S
 function check(schedule: Schedule, { nextTick }: V1Services): void {
   if (schedule.cron === undefined) return;
   try {
-    nextTick(schedule, 0);
+    if (nextTick(schedule, 0) !== null) return;
   } catch (error) {
     const { message } = error as Error;
     const field = schedule.tz !== undefined && /time ?zone/i.test(message) ? "tz" : "cron";
     throw errBadField(field, `${field}: ${message}`);
   }
+  throw errBadField("cron", "cron: no date matches this expression");
 }
 
 const put = operation({
