@@ -24,7 +24,7 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
   [
     "overload",
     [
-      "runtime-node/{client-limits,many-parts}.test.ts",
+      "runtime-node/{client-limits,kept-requests,large-audience,list-readers,many-parts,many-readers}.test.ts",
       "test/cluster/small-memory.test.ts",
       "test/fuzz/*.test.ts",
       "test/worker/large-restore.test.ts",
@@ -35,11 +35,12 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
   [
     "integration",
     [
+      "adapters/durable-object-storage/sql-state-storage.test.ts",
       "adapters/file-storage/{crash,recovery}.test.ts",
       "core/api/v1/long-recipes.test.ts",
       "core/api/v3/long-reply.test.ts",
       "core/store/mvcc/{large-versions,many-keys}.test.ts",
-      "runtime-node/{process,thrift}.test.ts",
+      "runtime-node/{config-file,one-arena,process,thrift}.test.ts",
       "runtime-node/snapshot/{backup-file,force-new-cluster}.test.ts",
     ],
   ],

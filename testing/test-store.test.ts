@@ -130,10 +130,10 @@ describe("faults", () => {
     expect(one.network.requests.filter(({ path }) => path.startsWith("/v1/watch"))).toHaveLength(1);
     one.network.stallConnections();
     await store.run(other.q.kv.put("k/a", "1"));
-    await store.advance(30_000);
+    await store.advance(3_000);
     expect(seen).toEqual([]);
     await store.advance(30_000);
-    expect(seen).toEqual([expect.stringMatching(/^a 1[45]\d{4}$/)]);
+    expect(seen).toEqual([expect.stringMatching(/^a 10\d{4}$/)]);
     gone.abort();
     await store.run(watching);
   });

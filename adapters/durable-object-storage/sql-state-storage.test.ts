@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { scaled } from "../../test/helpers/depth.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { withoutVerify } from "../../core/invariant.ts";
 import type { Command } from "../../core/store/command.ts";
@@ -10,16 +11,20 @@ import { ROW_BYTES_MAX } from "./sql-database.ts";
 import { SqlSessionTable } from "./sql-session-table.ts";
 import { SqlStateStorage } from "./sql-state-storage.ts";
 
-stateStorageContract("SqlStateStorage", () => {
-  const db = sqliteStorage();
-  const storage = new SqlStateStorage(db);
-  return {
-    storage,
-    transaction: (work) => db.transactionSync(work),
-    reopen: () => new SqlStateStorage(db),
-    sessions: (charsMax) => new SqlSessionTable(db.sql, charsMax),
-  };
-});
+stateStorageContract(
+  "SqlStateStorage",
+  () => {
+    const db = sqliteStorage();
+    const storage = new SqlStateStorage(db);
+    return {
+      storage,
+      transaction: (work) => db.transactionSync(work),
+      reopen: () => new SqlStateStorage(db),
+      sessions: (charsMax) => new SqlSessionTable(db.sql, charsMax),
+    };
+  },
+  scaled(150),
+);
 
 test("tables of a newer release are not changed", () => {
   const db = sqliteStorage();

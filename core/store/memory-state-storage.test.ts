@@ -1,8 +1,13 @@
 import { stateStorageContract } from "../../test/contract/state-storage-port.ts";
+import { scaled } from "../../test/helpers/depth.ts";
 import { MemoryStateStorage } from "./memory-state-storage.ts";
 import { MemorySessionTable } from "./sessions.ts";
 
-stateStorageContract("MemoryStateStorage", () => ({
-  storage: new MemoryStateStorage(),
-  sessions: (charsMax) => new MemorySessionTable(charsMax),
-}));
+stateStorageContract(
+  "MemoryStateStorage",
+  () => ({
+    storage: new MemoryStateStorage(),
+    sessions: (charsMax) => new MemorySessionTable(charsMax),
+  }),
+  scaled(150),
+);

@@ -40,7 +40,7 @@ test("an exception goes to its caller alone", async () => {
 
 test("streams encode a large event one after another, and each gets all of it", async () => {
   const { share, turns, count } = counted();
-  const services = { shares: { events: share }, after: () => () => {}, monotonicMs: () => 0 } as unknown as V1Services;
+  const services = { member: {}, shares: { events: share }, after: () => () => {}, monotonicMs: () => 0 } as unknown as V1Services;
   const value = "v".repeat(SHARE_CHARS);
   const read = (): Promise<string> =>
     new Promise((resolve) => {
@@ -74,7 +74,12 @@ test("while a long text keeps a large piece and waits, only short ones begin", a
 });
 
 test("a stream lets go of a list that it has sent, which its source keeps until the next event", async () => {
-  const services = { shares: { events: counted().share }, after: () => () => {}, monotonicMs: () => 0 } as unknown as V1Services;
+  const services = {
+    member: {},
+    shares: { events: counted().share },
+    after: () => () => {},
+    monotonicMs: () => 0,
+  } as unknown as V1Services;
   const data = new Listing([1, 2], 1);
   const { body } = eventStream(services, async function* () {
     yield { data };

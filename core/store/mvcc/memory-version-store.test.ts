@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { scaled } from "../../../test/helpers/depth.ts";
 import { versionStoreModel } from "../../../test/contract/version-store-model.ts";
 import { rangeOf, versionStoreContract } from "../../../test/contract/version-store-port.ts";
 import { NaiveVersionStore } from "../../../test/helpers/naive-version-store.ts";
@@ -8,9 +9,9 @@ import { MemoryVersionStore } from "./memory-version-store.ts";
 import { VersionBlocks } from "./version-blocks.ts";
 
 versionStoreContract("MemoryVersionStore", () => new MemoryVersionStore());
-versionStoreModel("MemoryVersionStore", () => new MemoryVersionStore());
+versionStoreModel("MemoryVersionStore", () => new MemoryVersionStore(), scaled(500));
 // Blocks for a few versions only, so that versions are moved all the time.
-versionStoreModel("MemoryVersionStore with tiny blocks", () => new MemoryVersionStore(new VersionBlocks(256, 1024)));
+versionStoreModel("MemoryVersionStore with tiny blocks", () => new MemoryVersionStore(new VersionBlocks(256, 1024)), scaled(500));
 // The model used by random tests must pass the same tests.
 versionStoreContract("NaiveVersionStore", () => new NaiveVersionStore());
 
