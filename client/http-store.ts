@@ -198,7 +198,10 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
           // A failure that takes time must not be risked again by the next call.
           const isSlow = host.monotonicMs() - sentMs >= OVERDUE_MS;
           if (health && isSlow) endpoints.suspend(endpoint);
-          if (isUnknown(error)) unknown = error;
+          if (isUnknown(error)) {
+            unknown = error;
+            call.onUnknown?.();
+          }
           if ((isAbandoned || isReason(error, "unreachable")) && host.monotonicMs() < waitsUntil) count--;
           const sent = host.monotonicMs() < until ? count : attempts;
           // Not `>=`: a number from a variable that is not set is NaN, and would never be reached.

@@ -27,6 +27,8 @@ export interface Call<T> extends HttpRequest {
   readonly waitMs?: number;
   /** With several endpoints: interval of health checks while the response is outstanding. Default and maximum: 2 s. */
   readonly checkMs?: number;
+  /** Called when an attempt ends with an unknown outcome. A refusal of a later attempt may then be caused by its effect. */
+  readonly onUnknown?: () => void;
   /** @throws QuorateError if the body contains an error; anything else if the body is incomplete because the connection was lost */
   // `any`, because the first release had no headers, and later ones always had them. Programs of both compile.
   // eslint-disable-next-line typescript/no-explicit-any

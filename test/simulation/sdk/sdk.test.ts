@@ -25,3 +25,7 @@ test("a seed determines the whole trace", { timeout: BUSY_MS_MAX }, async () => 
   const trace = async (): Promise<string[]> => (await simulate({ workload: "functions", seed: 1 })).lines;
   expect(await trace()).toEqual(await trace());
 });
+
+test("a release whose member is partitioned before it responds is not reported as a lost lock", { timeout: BUSY_MS_MAX }, async () => {
+  expect((await simulate({ workload: "holds", seed: 20 })).violations).toEqual([]);
+});
