@@ -83,7 +83,7 @@ test("those who wait for another leader do not keep the line", async () => {
   const { server, url } = await withList("elections");
   const { etag } = (await opened(url)).resume().headers;
   for (let n = 0; n < READERS; n++) opened(`${url}?wait=55s`, { "if-none-match": etag! }).catch(() => {}); // ended with the test
-  await expect.poll(() => watchesOf(server), { timeout: 30_000 }).toBeGreaterThanOrEqual(READERS);
+  await expect.poll(() => watchesOf(server)).toBeGreaterThanOrEqual(READERS);
   expect(server.output()).not.toContain("nearly used up");
 });
 
