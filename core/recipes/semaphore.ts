@@ -151,7 +151,11 @@ export async function setSemaphoreLimit(context: RecipeContext, name: string, li
   const put = putOp(limitKey(line), value);
   for (let isFirst = true; ; isFirst = false) {
     const [former] = (await readKeys(context, readOf(oneKey(limitKey(line))))).kvs;
-    if (former?.value === value) break;
+    if (former?.value === value) {
+      // Never writes, but needs the same rights and guard as a change.
+      await commit(context, txnOf([isAt("version", oneKey(limitKey(line)), -1)], [put]));
+      break;
+    }
     const unchanged = modifiedAt(limitKey(line), former?.modRevision ?? 0);
     let request = txnOf([unchanged], [put]);
     const formerLimit = Number(former?.value);
