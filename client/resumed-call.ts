@@ -15,12 +15,12 @@ export function resumedCall<T>(call: Call<T>, elapsedMs: number): Call<T> {
   return {
     ...call,
     ...(call.waitMs && parameter.test(call.path) && { waitMs, path: call.path.replace(parameter, `$1${waitMs}`) }),
-    decode: (body, given: Headers) => {
-      const headers = new Headers(given);
+    decode: (body, headers: Pick<Headers, "get">) => {
+      const waited = headers.get(WAITED);
       // A replayed response counts from an earlier attempt already.
-      if (headers.has(WAITED) && !headers.has("idempotent-replayed"))
-        headers.set(WAITED, `${Number(headers.get(WAITED)) + Math.floor(elapsedMs)}`);
-      return call.decode(body, headers);
+      if (waited === null || headers.get("idempotent-replayed") !== null) return call.decode(body, headers);
+      const total = `${Number(waited) + Math.floor(elapsedMs)}`;
+      return call.decode(body, { get: (name: string) => (name === WAITED ? total : headers.get(name)) });
     },
   };
 }
