@@ -3,6 +3,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect } from "vitest";
+import { DEPTH } from "../helpers/depth.ts";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 
@@ -89,6 +90,8 @@ export function expectTypes(folder: string, name: string, entries: readonly stri
   writeFileSync(join(folder, "one.mts"), lines[0]!); // each entry has to bring what it needs
   for (const at of [PROJECT_ROOT, toolsFolder()]) {
     for (const mode of [["esnext", "--moduleResolution", "bundler"], ["node16"], ["nodenext"]]) {
+      // The older compiler takes most of the time.
+      if (DEPTH < 1 && at !== PROJECT_ROOT && mode[0] !== "nodenext") continue;
       const flags = ["--noEmit", "--strict", "--target", "es2022", "--skipLibCheck", "false", "--skipDefaultLibCheck", "--module", ...mode];
       // What an entry lacks is missing in every mode.
       for (const file of at === PROJECT_ROOT && mode[0] === "nodenext" ? ["entries.mts", "one.mts"] : ["entries.mts"]) {
