@@ -3,7 +3,11 @@
  * start, and the one after it, must serve everything that was acknowledged, or refuse and name the file and the offset.
  */
 import { expect, test } from "vitest";
+import { DEPTH } from "../helpers/depth.ts";
 import { type WrittenLog, asFirstRelease, tryDamages, withoutSpare, writeLog } from "../helpers/damaged-log.ts";
+
+/** By default every seventh damage is tried, which still flips a bit of every byte. */
+const STRIDE = DEPTH < 1 ? 7 : 1;
 
 const LOGS: Record<string, () => Promise<WrittenLog>> = {
   "a log in one segment": () => writeLog({ entries: 2 }),
@@ -15,8 +19,8 @@ const LOGS: Record<string, () => Promise<WrittenLog>> = {
 
 for (const [name, write] of Object.entries(LOGS)) {
   test(`${name}: no damage loses anything silently`, { timeout: 600_000 }, async () => {
-    const { faults, served, refused } = await tryDamages(await write());
+    const { faults, served, refused } = await tryDamages(await write(), STRIDE);
     expect(faults).toEqual([]);
-    expect(Math.min(served, refused)).toBeGreaterThan(100);
+    expect(Math.min(served, refused)).toBeGreaterThan(100 / STRIDE);
   });
 }
