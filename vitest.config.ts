@@ -21,7 +21,9 @@ function isSelective(): boolean {
 /** Files whose tests wait for processes, leases and disks go first: at the end there is work for every core. */
 class WaitingFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const sorted = await super.sort(files);
+    // The console's tests run one after another for many minutes, and would otherwise finish long after all others.
+    const rank = ({ moduleId }: TestSpecification): number => (moduleId.endsWith("/test/console/console.test.ts") ? 0 : 1);
+    const sorted = (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b));
     const waits = ({ moduleId }: TestSpecification): boolean => /\/test\/(?!history|scenario|simulation)/.test(moduleId);
     return [...sorted.filter(waits), ...sorted.filter((file) => !waits(file))];
   }
