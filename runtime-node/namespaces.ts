@@ -125,7 +125,8 @@ export class ServedNamespaces {
   /** The same for the Fetch API. @param answer calls an app, by default that of the default store */
   async fetch(request: Request, answer: (request: Request, served?: App) => Response | Promise<Response>): Promise<Response> {
     const { path } = pathAndQuery(request.url);
-    const chosen = this.#choose(path, (name) => request.headers.get(name) ?? undefined);
+    // A request that was created in this process has its host only in the URL.
+    const chosen = this.#choose(path, (name) => request.headers.get(name) ?? (name === "host" ? new URL(request.url).host : undefined));
     if ("why" in chosen) return refusal(chosen);
     const inner = chosen.path === path ? request : atPath(request, chosen.path);
     if (chosen.name === DEFAULT_NAMESPACE) return withBase(await answer(inner), chosen.base);

@@ -19,6 +19,7 @@ import type { Member } from "../../replica/member.ts";
 import type { CommandSession } from "../../store/sessions.ts";
 import { type Caller, nameOf } from "../auth/caller.ts";
 import type { ApiReply, ApiRequest } from "../exchange.ts";
+import { NAMESPACE_HEADER } from "../choose-namespace.ts";
 import { SERIALIZABLE, readAsAsked } from "../local-reads.ts";
 import { CheckedCall } from "./checked-call.ts";
 import type { Sliced } from "../../recipes/slices.ts";
@@ -114,7 +115,15 @@ export class Dispatcher {
     }
     const { member, host } = this.#services;
     const time = String(Math.floor(host.clockMs()));
-    const headers = { [REVISION]: String(member.store.revision), [TIME]: time, "cache-control": "no-store", ...reply.headers };
+    const headers: Record<string, string> = {
+      [REVISION]: String(member.store.revision),
+      [TIME]: time,
+      "cache-control": "no-store",
+      ...reply.headers,
+    };
+    // The same URL serves every namespace, so a cache must not give one the response of another.
+    if (headers["cache-control"] !== "no-store")
+      headers["vary"] = "vary" in headers ? `${headers["vary"]}, ${NAMESPACE_HEADER}` : NAMESPACE_HEADER;
     if (request.method !== "HEAD" || typeof reply.body !== "string") return { ...reply, headers };
     const length = reply.status === 204 || reply.status === 304 ? {} : { "content-length": String(reply.body.length) };
     return { ...reply, headers: { ...headers, ...length }, body: EMPTY };

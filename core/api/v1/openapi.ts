@@ -27,6 +27,8 @@ export function* openApiOf(operations: readonly Operation[], version: string): S
       description: "Coordination over plain HTTP: keys, watches, locks, queues, elections and more.",
       license: { name: "Apache-2.0", identifier: "Apache-2.0" },
     },
+    // Relative to this document, so that it is also right in a namespace, in a mounted app and behind a proxy.
+    servers: [{ url: ".." }],
     paths,
     components: {
       schemas: { Problem: schemaOf(problemSchema, "output", "Problem", shared), ...shared },
