@@ -274,7 +274,7 @@ export class MemberStore implements Store {
 
   async keepAlive(id: LeaseId, { signal }: CallOptions = {}): Promise<number> {
     signal?.throwIfAborted();
-    return unlessAborted(this.#member.keepAlive(id), signal);
+    return unlessAborted(this.#member.keepAlive(id, signal), signal);
   }
 
   async revoke(id: LeaseId, { signal }: CallOptions = {}): Promise<void> {

@@ -117,19 +117,20 @@ export class Leadership {
    * Sends a request to the leader, or calls `here` if this member leads. Retries until a leader is found.
    * @param here resolves to undefined if this member turns out not to lead
    * @param contentBytes the memory of its keys and values
+   * @param signal stops the retries, so that an abandoned renewal does not extend a lease when a partition heals
    * @throws QuorateError noLeader if no leader was found in time, or too many wait for one; stopped
    */
-  async ask(request: unknown, here: () => Promise<unknown>, contentBytes = 0): Promise<unknown> {
+  async ask(request: unknown, here: () => Promise<unknown>, contentBytes = 0, signal?: AbortSignal): Promise<unknown> {
     if (!this.#hasRoom(contentBytes)) throw errNoLeader();
     const done = this.#count(contentBytes);
     try {
-      return await this.#untilAnswered(request, here);
+      return await this.#untilAnswered(request, here, signal);
     } finally {
       done();
     }
   }
 
-  async #untilAnswered(request: unknown, here: () => Promise<unknown>): Promise<unknown> {
+  async #untilAnswered(request: unknown, here: () => Promise<unknown>, signal: AbortSignal | undefined): Promise<unknown> {
     const { clock, consensus, goOn } = this.#options;
     const deadline = clock.monotonicMs() + FORWARD_MS_MAX;
     for (;;) {
@@ -146,6 +147,7 @@ export class Leadership {
       }
       if (clock.monotonicMs() > deadline) throw errNoLeader();
       await this.untilTick();
+      signal?.throwIfAborted();
     }
   }
 

@@ -37,7 +37,7 @@ export interface LeaseKeeperOptions {
   readonly propose: (command: CommandBody) => Promise<unknown>;
   readonly readBarrier: () => Promise<void> | undefined;
   /** Sends a request to the leader, or calls `here` if this member leads. `here` resolves to undefined if it turns out not to lead. */
-  readonly askLeader: (request: unknown, here: () => Promise<unknown>) => Promise<unknown>;
+  readonly askLeader: (request: unknown, here: () => Promise<unknown>, signal?: AbortSignal) => Promise<unknown>;
   /** Yields to the event loop. */
   readonly pause: () => Promise<void>;
   /** Runs a task in the background. Its errors are logged. */
@@ -213,8 +213,8 @@ export class LeaseKeeper {
   }
 
   /** Renews a lease. @returns its TTL in seconds @throws QuorateError leaseNotFound */
-  async keepAlive(id: LeaseId): Promise<number> {
-    return (await this.#options.askLeader({ keepAlive: id } satisfies LeaseQuestion, () => this.#keepAliveHere(id))) as number;
+  async keepAlive(id: LeaseId, signal?: AbortSignal): Promise<number> {
+    return (await this.#options.askLeader({ keepAlive: id } satisfies LeaseQuestion, () => this.#keepAliveHere(id), signal)) as number;
   }
 
   /**

@@ -76,7 +76,7 @@ export interface Member {
    */
   onLeaderless?(listener: () => void): () => void;
   /** Renews a lease to its full TTL. @returns the TTL in seconds @throws QuorateError leaseNotFound */
-  keepAlive(id: LeaseId): Promise<number>;
+  keepAlive(id: LeaseId, signal?: AbortSignal): Promise<number>;
   /** Remaining time of a lease in whole seconds, by the leader's clock. @throws QuorateError leaseNotFound */
   leaseRemainingSeconds(id: LeaseId): Promise<number>;
   /** A random id for a new lease that no other lease has: a positive int64, in decimal. */

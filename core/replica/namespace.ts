@@ -57,7 +57,7 @@ export class Namespace implements Member {
       deadlines: new LeaseClock(),
       propose,
       readBarrier: () => member.readBarrier(),
-      askLeader: (request, here) => options.askLeader({ ...(request as object), namespace: name }, here),
+      askLeader: (request, here, signal) => options.askLeader({ ...(request as object), namespace: name }, here, signal),
     });
     const alarms = new AlarmKeeper({ store, memberId: () => member.memberId, propose, background, onNotice });
     this.space = new SpaceKeeper({
@@ -113,8 +113,8 @@ export class Namespace implements Member {
     return this.#member.readBarrier();
   }
 
-  keepAlive(id: LeaseId): Promise<number> {
-    return this.leases.keepAlive(id);
+  keepAlive(id: LeaseId, signal?: AbortSignal): Promise<number> {
+    return this.leases.keepAlive(id, signal);
   }
 
   leaseRemainingSeconds(id: LeaseId): Promise<number> {

@@ -128,7 +128,8 @@ export class Replica implements Member {
       // A stopping leader transfers leadership, which need not be logged.
       onNotice: (...notice) => void (this.#stopping || options.onNotice(...notice)),
     });
-    const askLeader = (request: unknown, here: () => Promise<unknown>): Promise<unknown> => this.#leadership.ask(request, here);
+    const askLeader = (request: unknown, here: () => Promise<unknown>, signal?: AbortSignal): Promise<unknown> =>
+      this.#leadership.ask(request, here, 0, signal);
     this.#alarms = new AlarmKeeper({
       store: this.#store,
       memberId: () => this.memberId,
@@ -258,7 +259,7 @@ export class Replica implements Member {
       member: this,
       isFull: (reserve) => this.#hasAllLeases(reserve),
       termLed: () => (this.#leadership.leading ? this.#leadership.term : null),
-      askLeader: (request, here) => this.#leadership.ask(request, here),
+      askLeader: (request, here, signal) => this.#leadership.ask(request, here, 0, signal),
       background: (what, duty) => this.#background(what, duty),
       stats: this.stats,
       onNotice: (level, message, details) => options.onNotice(level, message, { namespace: name, ...details }),
@@ -508,8 +509,8 @@ export class Replica implements Member {
 
   // ---- leases
 
-  keepAlive(id: LeaseId): Promise<number> {
-    return this.#leases.keepAlive(id);
+  keepAlive(id: LeaseId, signal?: AbortSignal): Promise<number> {
+    return this.#leases.keepAlive(id, signal);
   }
 
   leaseRemainingSeconds(id: LeaseId): Promise<number> {

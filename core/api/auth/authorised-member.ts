@@ -135,13 +135,13 @@ export class AuthorisedMember implements Member {
   }
 
   /** Requires access to all keys of the lease, as in etcd 3.7. */
-  async keepAlive(id: LeaseId): Promise<number> {
+  async keepAlive(id: LeaseId, signal?: AbortSignal): Promise<number> {
     const { store } = this.#member;
     const user = nameOf(this.#caller);
     const { scope } = this.#caller;
     await this.#unlessBehind(user, () => checkLease(store, user, id));
     if (scope !== undefined) this.#checkScopeOfLease(scope, id);
-    return this.#member.keepAlive(id);
+    return this.#member.keepAlive(id, signal);
   }
 
   #checkScopeOfLease(scope: Scope, id: LeaseId): void {

@@ -52,8 +52,8 @@ export class RelayedMember implements Member {
     return this.#member.readBarrier();
   }
 
-  keepAlive(id: LeaseId): Promise<number> {
-    return this.#member.keepAlive(id);
+  keepAlive(id: LeaseId, signal?: AbortSignal): Promise<number> {
+    return this.#member.keepAlive(id, signal);
   }
 
   leaseRemainingSeconds(id: LeaseId): Promise<number> {
