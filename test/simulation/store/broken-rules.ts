@@ -128,8 +128,8 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     says: "is compacted with revision",
     file: COMPACTOR,
-    find: "placesOf(log.entry(revision))",
-    replace: "placesOf(log.entry(Math.min(revision + 1, to)))",
+    find: "places = placesOf(log.entry(revision))",
+    replace: "places = placesOf(log.entry(Math.min(revision + 1, to)))",
   },
   { says: "would never be freed", file: VERSIONS, find: "this.compactStep(Infinity)", replace: "this.compactStep(1)" },
   {
