@@ -95,11 +95,6 @@ export function onceHeader(idempotencyKey: string | undefined): Pick<Call<unknow
   return { repeatable: true, headers: { "idempotency-key": idempotencyKey } };
 }
 
-/** With a key of its own, a request is safe to repeat. */
-export function ownOnce({ host }: RecipeContext, idempotencyKey?: string): ReturnType<typeof onceHeader> {
-  return onceHeader(idempotencyKey ?? host.randomBytes(12).join("-"));
-}
-
 /** With this header, a read is as new as the caller wants. If any member may answer, it is also as new as what this client has seen. */
 export function minRevisionOf({ seen }: ActingStore, { serializable, minRevision = 0 }: ReadOptions): Pick<Call<unknown>, "headers"> {
   return { headers: { "quorate-min-revision": `${serializable ? Math.max(minRevision, seen) : minRevision}` } };

@@ -12,9 +12,9 @@ import {
 } from "../../core/recipes/config.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
-import { act, callOf, ownOnce, pathWith } from "./act.ts";
+import { act, callOf, pathWith } from "./act.ts";
 import { asBytes } from "./as-bytes.ts";
-import { requestId } from "./request-id.ts";
+import { repeatableKey, requestId } from "./request-id.ts";
 
 /**
  * Publishes changes, all at one revision. Retries have no further effect. The store checks the values against the schema of the namespace.
@@ -38,7 +38,7 @@ export async function publishConfig(
       if: named(changes.flatMap(({ key, ifRevision }) => (ifRevision === undefined ? [] : [[key, ifRevision] as const]))),
     };
     const { revision } = await store.call(
-      callOf<AsOf>("PATCH", pathOf(namespace), "revision", message, ownOnce(context, options.idempotencyKey)),
+      callOf<AsOf>("PATCH", pathOf(namespace), "revision", message, repeatableKey(context.host, options.idempotencyKey)),
       signal,
     );
     return { revision };
@@ -66,7 +66,7 @@ export function rollBackConfig(
       const values = [...entries].map(([key, { value }]) => ({ key, value }));
       checkValues(await configSchema(context, namespace, { signal }), values, check);
     }
-    const once = ownOnce(context, options.idempotencyKey);
+    const once = repeatableKey(context.host, options.idempotencyKey);
     return store.call(
       callOf<AsOf & { changed: string[] }>("POST", `${pathOf(namespace)}/rollback`, "revision", { to, if: ifRevisions }, once),
       signal,

@@ -3,10 +3,11 @@ import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import type { putAt } from "../../core/recipes/put-at.ts";
 import { foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../../core/recipes/requests.ts";
 import type { ClientStore } from "../http-store.ts";
+import { newRequestId } from "./request-id.ts";
 
 export const putOnce: typeof putAt = async ({ store, host }: RecipeContext, _, key, value, { ifRevision, before = [], signal }) => {
   const condition = ifRevision === undefined ? [] : [modifiedAt(key, ifRevision)];
   const request = txnOf(condition, [...before, putOp(key, value)], [rangeOp(oneKey(key))]);
-  const result = await (store as ClientStore).txn(request, { signal, idempotencyKey: host.randomBytes(12).join("-") });
+  const result = await (store as ClientStore).txn(request, { signal, idempotencyKey: newRequestId(host) });
   return result.succeeded ? { done: true, revision: result.revision } : { done: false, now: foundAt(result, 0)[0] };
 };

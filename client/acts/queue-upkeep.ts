@@ -4,9 +4,9 @@ import type { CallOptions, ReadOptions, RecipeContext } from "../../core/recipes
 import { segmentOf } from "../../core/recipes/names.ts";
 import type { Gate } from "../../core/recipes/queue-gate.ts";
 import type { QueueState, RedriveOptions } from "../../core/recipes/queue-state.ts";
-import { act, answerIn, ask, callOf, ownOnce, unless } from "./act.ts";
+import { act, answerIn, ask, callOf, unless } from "./act.ts";
 import { queuePath } from "./queue.ts";
-import { requestId } from "./request-id.ts";
+import { repeatableKey, requestId } from "./request-id.ts";
 
 interface StateMessage extends Omit<QueueState, "oldestAtMs"> {
   readonly oldestAgeMs: number | null;
@@ -28,10 +28,13 @@ export function redriveDead(context: RecipeContext, name: string, options: Redri
     const { id, signal } = options;
     const dead = `${queuePath(name)}/dead`;
     if (id !== undefined) {
-      const call = callOf("POST", `${dead}/${segmentOf(id, "id")}/redrive`, undefined, undefined, { ...ownOnce(context), decode: oneIn });
+      const call = callOf("POST", `${dead}/${segmentOf(id, "id")}/redrive`, undefined, undefined, {
+        ...repeatableKey(context.host),
+        decode: oneIn,
+      });
       return unless("keyAbsent", store.call(call, signal), 0);
     }
-    const call = callOf<Counted>("POST", `${dead}/redrive`, "count", undefined, ownOnce(context));
+    const call = callOf<Counted>("POST", `${dead}/redrive`, "count", undefined, repeatableKey(context.host));
     for (let left = Infinity; ;) {
       try {
         return (await store.call(call, signal)).count;
@@ -58,7 +61,7 @@ function oneIn(body: string): number {
 /** Deletes the dead messages. @returns their number */
 export function purgeDead(context: RecipeContext, name: string, options: CallOptions = {}): Promise<number> {
   return act("purgeDead", [context, name, options], async (store) => {
-    const call = callOf<Counted>("DELETE", `${queuePath(name)}/dead`, "count", undefined, ownOnce(context));
+    const call = callOf<Counted>("DELETE", `${queuePath(name)}/dead`, "count", undefined, repeatableKey(context.host));
     return (await store.call(call, options.signal)).count;
   });
 }

@@ -39,7 +39,7 @@ import { parsedStore, sharedStore } from "../../recipes/parsed-store.ts";
 import { problemReply } from "./problem.ts";
 import { IDEMPOTENCY_KEY, commandSession, idempotencyKeyOf, isRequestId, leaseOfSession, replySession } from "./idempotency-key.ts";
 import { RepeatAwareMember } from "./repeat-aware-member.ts";
-import { type RepeatPolicy, repeatPolicyOf, repliesFromHistory } from "./repeat-policy.ts";
+import { type RepeatPolicy, alwaysWritesNote, repeatPolicyOf, repliesFromHistory } from "./repeat-policy.ts";
 import { RepeatedRequests } from "./repeated-requests.ts";
 import { wantsEvents } from "./waiting.ts";
 import { RequestCredentials } from "./request-credentials.ts";
@@ -184,9 +184,11 @@ export class Dispatcher {
     if (policy !== "command" && auth.enabled && nameOf(caller) === "") throw errUserEmpty(); // a claim is a write
     // Until an upgrade is complete, request IDs need notes too.
     const usesNote = (): boolean => !isRequestId(key) || (!recordsRequests && auth.permits(nameOf(caller), "write", keysUnder(NOTES)));
-    if (policy === "command" || (policy === "note" && usesNote())) {
-      const call = this.#callOf(entry, head, body, await commandSession(request, caller, key));
-      if (!repliesFromHistory(operation)) return operation.handle(call);
+    const usesBoth = policy === "note" && isRequestId(key) && alwaysWritesNote(operation);
+    if (policy === "command" || usesBoth || (policy === "note" && usesNote())) {
+      // The session of a request ID holds the reply, so the commands need another one.
+      const call = this.#callOf(entry, head, body, await commandSession(request, caller, usesBoth ? `commands of ${key}` : key));
+      if (!usesBoth && !repliesFromHistory(operation)) return operation.handle(call);
       return this.#repeatedRequests.handle({
         session: await replySession(request, caller, key),
         policy: "reply",

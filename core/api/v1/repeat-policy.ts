@@ -27,6 +27,14 @@ export function repliesFromHistory({ path }: Operation): boolean {
   return path.endsWith("/redrive") || path.endsWith("/rollback");
 }
 
+/**
+ * Whether a `note` operation writes its note for a request ID too, besides recording the reply. These are rare enough to afford both: the
+ * note gives the true outcome even if the member stops, and the record makes a refusal final.
+ */
+export function alwaysWritesNote({ tag, path }: Operation): boolean {
+  return tag === "config" || path.includes("/dead");
+}
+
 /** The policy of an operation. A new operation that writes gets `reply`, unless it declares the header and so handles it itself. */
 export function repeatPolicyOf({ method, path, tag, query, headers }: Operation): RepeatPolicy {
   if (ALWAYS_RUN.some((pattern) => pattern.test(`${method} ${path}`))) return "none";

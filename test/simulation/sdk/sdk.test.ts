@@ -26,6 +26,10 @@ test("a seed determines the whole trace", { timeout: BUSY_MS_MAX }, async () => 
   expect(await trace()).toEqual(await trace());
 });
 
-test("a release whose member is partitioned before it responds is not reported as a lost lock", { timeout: BUSY_MS_MAX }, async () => {
-  expect((await simulate({ workload: "holds", seed: 20 })).violations).toEqual([]);
+test.each([
+  ["a release whose member is partitioned before it responds is not reported as a lost lock", "holds", 20],
+  ["a late copy of a publication that a full store has refused has no effect", "writes", 3],
+  ["a renewal that was abandoned at a partitioned member does not extend the lease later", "services", 11],
+])("%s", { timeout: BUSY_MS_MAX }, async (_, workload, seed) => {
+  expect((await simulate({ workload, seed })).violations).toEqual([]);
 });
