@@ -1,6 +1,7 @@
 /** Operations for semaphores. */
 import * as z from "zod";
-import { errHeld } from "../../errors.ts";
+import { errHeld, errPermissionDenied } from "../../errors.ts";
+import { prefixOf } from "../../recipes/names.ts";
 import {
   type SemaphoreEntry,
   acquirePermits,
@@ -22,6 +23,7 @@ import {
   renewOperation,
 } from "./holding.ts";
 import { LazyList, lazyJson } from "./long-json.ts";
+import { manages } from "./dispatch.ts";
 import { type Operation, operation } from "./operation.ts";
 import { empty } from "./reply.ts";
 
@@ -91,7 +93,10 @@ const setLimit = operation({
   params: namedParams,
   body: z.strictObject({ limit: z.int().min(1).max(1_000_000) }),
   replies: { 204: { description: "The limit is changed." } },
-  handle: async ({ context, params, body }) => {
+  handle: async (call) => {
+    const { context, params, body } = call;
+    // The keys alone would let a token for `acquire` set the first limit.
+    if (!(await manages(call, prefixOf("sem", params.name)))) throw errPermissionDenied();
     await setSemaphoreLimit(context, params.name, body.limit);
     return empty(204);
   },
