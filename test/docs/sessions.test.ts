@@ -58,7 +58,7 @@ test("what is run elsewhere stands on a page", () => {
 const MISSING = ["etcdctl", "openssl", "protoc"].filter((name) => spawnSync("which", [name]).status !== 0);
 if (workerdBinary() === undefined) MISSING.push("dev:worker");
 
-test.concurrent.for(played)("$path", { timeout: 600_000 }, async ({ path, blocks }, { skip }) => {
+test.concurrent.for(played)("$path", { timeout: 10 * PATIENCE_MS }, async ({ path, blocks }, { skip }) => {
   const missing = MISSING.find((name) => blocks.some(({ code }) => code.includes(name)));
   if (missing !== undefined) skip(`${missing} is not there`);
   const home = clone();
