@@ -132,8 +132,9 @@ describe.skipIf(!CAN_COMPARE)("etcdctl", () => {
       const typed = shell.start("etcdctl watch -i");
       typed.type("watch a --rev=4\n");
       await typed.until(/PUT\na\n3\n/);
-      typed.type("watch b --prefix --rev=5\nprogress\n");
+      typed.type("progress\n");
       await typed.until(/progress notify: 4\n/);
+      typed.type("watch b --prefix --rev=5\n");
       await shell.quietly("etcdctl put b1 x");
       await typed.until(/PUT\nb1\nx\n/);
       typed.type("nonsense\n");
