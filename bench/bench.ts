@@ -5,7 +5,7 @@
  */
 import { writeFileSync } from "node:fs";
 import { cpus } from "node:os";
-import { scriptArguments } from "../runtime-node/script-arguments.ts";
+import { scriptArguments } from "../scripts/script-arguments.ts";
 import { chromiumProgram } from "../test/helpers/chromium.ts";
 import { etcdVersion } from "../test/helpers/start-etcd.ts";
 import { contenders } from "./contender.ts";

@@ -4,7 +4,7 @@
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { scriptArguments } from "../runtime-node/script-arguments.ts";
+import { scriptArguments } from "../scripts/script-arguments.ts";
 import { type NamedRow, type Row, figure } from "./row.ts";
 
 const PAGE = join(import.meta.dirname, "..", "docs", "performance.md");

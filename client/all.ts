@@ -5,39 +5,45 @@
 import { errBadField } from "../core/errors.ts";
 import type { CallOptions } from "../core/recipes/client-port.ts";
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
-import { closeBarrier, waitAtBarrier } from "./acts/barrier.ts";
-import { type BarrierWait, type CloseOptions, barrierState, openBarrier } from "../core/recipes/barrier.ts";
-import { campaign, runAsLeader } from "./acts/election.ts";
-import { type Leadership, electionState, observeElection } from "../core/recipes/election.ts";
-import { Sequence, addToCounter, setCounter } from "./acts/counter.ts";
-import { type AddOptions, deleteCounter, readCounter } from "../core/recipes/counter.ts";
-import { checkFence } from "./acts/fence.ts";
-import { type WatchGroupOptions, readGroup, watchGroup } from "../core/recipes/groups.ts";
-import { type JoinOptions, Membership } from "./acts/membership.ts";
-import type { Hold, HoldJson } from "../core/recipes/hold.ts";
-import { resumeHold } from "./acts/hold.ts";
-import { Limiter, type LimiterOptions } from "./acts/limiter.ts";
-import { acquireLock, tryLock, withLock } from "./acts/lock.ts";
-import { acquireLocks } from "./acts/locks.ts";
-import { type LockOptions, lockState } from "../core/recipes/lock.ts";
-import { enterRendezvous } from "./acts/rendezvous.ts";
-import { acquireRead, acquireWrite } from "./acts/rwlock.ts";
-import { type RwOptions, rwState } from "../core/recipes/rwlock.ts";
-import { acquirePermits, tryPermits } from "./acts/semaphore.ts";
-import { type SemaphoreOptions, semaphoreState } from "../core/recipes/semaphore.ts";
-import type { PickOptions } from "../core/recipes/picker.ts";
-import { type NodeStatus, type PickNodeOptions, Pool } from "../core/recipes/pools.ts";
-import { PoolMember } from "./acts/pool-member.ts";
-import { pickInstance, pickNode } from "./acts/pick.ts";
-import type { RegistrationOptions } from "./acts/registration.ts";
-import { registerService } from "./acts/services.ts";
-import { type PickInstanceOptions, type ServiceFilter, type ServiceInfo, listServices, watchServices } from "../core/recipes/services.ts";
-import { type RunScheduleOptions, type Schedule, deleteSchedule, listSchedules, readSchedule } from "../core/recipes/schedule.ts";
-import { putSchedule, runSchedule } from "./acts/schedule.ts";
-import { directTask } from "./acts/task.ts";
-import { Session, type SessionOptions } from "../core/recipes/session.ts";
-import { type Progress, deleteTask, forgetWorker, reportProgress, taskState } from "../core/recipes/task.ts";
-import type { TurnOptions } from "../core/recipes/turns.ts";
+import { closeBarrier, waitAtBarrier } from "./operations/barrier.ts";
+import { type BarrierWait, type CloseOptions, barrierState, openBarrier } from "../core/recipes/locks/barrier.ts";
+import { campaign, runAsLeader } from "./operations/election.ts";
+import { type Leadership, electionState, observeElection } from "../core/recipes/locks/election.ts";
+import { Sequence, addToCounter, setCounter } from "./operations/counter.ts";
+import { type AddOptions, deleteCounter, readCounter } from "../core/recipes/counters/counter.ts";
+import { checkFence } from "./operations/fence.ts";
+import { type WatchGroupOptions, readGroup, watchGroup } from "../core/recipes/registry/groups.ts";
+import { type JoinOptions, Membership } from "./operations/membership.ts";
+import type { Hold, HoldJson } from "../core/recipes/session/hold.ts";
+import { resumeHold } from "./operations/hold.ts";
+import { Limiter, type LimiterOptions } from "./operations/limiter.ts";
+import { acquireLock, tryLock, withLock } from "./operations/lock.ts";
+import { acquireLocks } from "./operations/locks.ts";
+import { type LockOptions, lockState } from "../core/recipes/locks/lock.ts";
+import { enterRendezvous } from "./operations/rendezvous.ts";
+import { acquireRead, acquireWrite } from "./operations/rwlock.ts";
+import { type RwOptions, rwState } from "../core/recipes/locks/rwlock.ts";
+import { acquirePermits, tryPermits } from "./operations/semaphore.ts";
+import { type SemaphoreOptions, semaphoreState } from "../core/recipes/locks/semaphore.ts";
+import type { PickOptions } from "../core/recipes/registry/picker.ts";
+import { type NodeStatus, type PickNodeOptions, Pool } from "../core/recipes/registry/pools.ts";
+import { PoolMember } from "./operations/pool-member.ts";
+import { pickInstance, pickNode } from "./operations/pick.ts";
+import type { RegistrationOptions } from "./operations/registration.ts";
+import { registerService } from "./operations/services.ts";
+import {
+  type PickInstanceOptions,
+  type ServiceFilter,
+  type ServiceInfo,
+  listServices,
+  watchServices,
+} from "../core/recipes/registry/services.ts";
+import { type RunScheduleOptions, type Schedule, deleteSchedule, listSchedules, readSchedule } from "../core/recipes/queues/schedule.ts";
+import { putSchedule, runSchedule } from "./operations/schedule.ts";
+import { directTask } from "./operations/task.ts";
+import { Session, type SessionOptions } from "../core/recipes/session/session.ts";
+import { type Progress, deleteTask, forgetWorker, reportProgress, taskState } from "../core/recipes/queues/task.ts";
+import type { TurnOptions } from "../core/recipes/locks/acquisition.ts";
 import { Client, type ConnectOptions, connect } from "./connect.ts";
 import { Config, type ConfigOptions } from "./config.ts";
 import { Queue, type QueueOptions } from "./queue.ts";

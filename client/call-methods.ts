@@ -1,6 +1,6 @@
 /** The methods of a store, for a wire that describes its requests one by one: see `Wire`. */
 import { isReason } from "../core/errors.ts";
-import { type ActingStore, unless } from "./acts/act.ts";
+import { type ActingStore, unless } from "./operations/operation.ts";
 import type { ClientStore } from "./http-store.ts";
 import type { HttpWire } from "./wire.ts";
 

@@ -50,15 +50,22 @@ export type { ErrorReason } from "../core/error-reasons.ts";
 export type { Host, RecipeContext, Store } from "../core/recipes/client-port.ts";
 export type { Duration } from "../core/recipes/durations.ts";
 
-export { Session, type SessionJson, type SessionOptions } from "../core/recipes/session.ts";
-export { Hold, type HoldJson } from "../core/recipes/hold.ts";
-export { resumeHold } from "./acts/hold.ts";
-export type { TurnOptions, WaitOptions } from "../core/recipes/turns.ts";
-export { acquireLock, breakLock, queueForLock, releaseLock, resumeLock, tryLock, withLock } from "./acts/lock.ts";
-export { type LockEntry, type LockOptions, type LockState, type LockTicket, acquireLockUnder, lockState } from "../core/recipes/lock.ts";
-export { acquireLocks } from "./acts/locks.ts";
-export { Holds } from "../core/recipes/locks.ts";
-export { acquireRead, acquireWrite, downgradeRw, queueForRw, releaseRw, resumeRw, resumeWrite } from "./acts/rwlock.ts";
+export { Session, type SessionJson, type SessionOptions } from "../core/recipes/session/session.ts";
+export { Hold, type HoldJson } from "../core/recipes/session/hold.ts";
+export { resumeHold } from "./operations/hold.ts";
+export type { TurnOptions, WaitOptions } from "../core/recipes/locks/acquisition.ts";
+export { acquireLock, breakLock, queueForLock, releaseLock, resumeLock, tryLock, withLock } from "./operations/lock.ts";
+export {
+  type LockEntry,
+  type LockOptions,
+  type LockState,
+  type LockTicket,
+  acquireLockUnder,
+  lockState,
+} from "../core/recipes/locks/lock.ts";
+export { acquireLocks } from "./operations/locks.ts";
+export { Holds } from "../core/recipes/locks/locks.ts";
+export { acquireRead, acquireWrite, downgradeRw, queueForRw, releaseRw, resumeRw, resumeWrite } from "./operations/rwlock.ts";
 export {
   ReadHold,
   type RwEntry,
@@ -68,8 +75,8 @@ export {
   type RwTicket,
   WriteHold,
   rwState,
-} from "../core/recipes/rwlock.ts";
-export { acquirePermits, queueForPermits, releasePermits, resumePermits, tryPermits } from "./acts/semaphore.ts";
+} from "../core/recipes/locks/rwlock.ts";
+export { acquirePermits, queueForPermits, releasePermits, resumePermits, tryPermits } from "./operations/semaphore.ts";
 export {
   type SemaphoreEntry,
   type SemaphoreOptions,
@@ -77,8 +84,8 @@ export {
   type SemaphoreTicket,
   semaphoreState,
   setSemaphoreLimit,
-} from "../core/recipes/semaphore.ts";
-export { closeBarrier, waitAtBarrier } from "./acts/barrier.ts";
+} from "../core/recipes/locks/semaphore.ts";
+export { closeBarrier, waitAtBarrier } from "./operations/barrier.ts";
 export {
   type BarrierState,
   type BarrierWait,
@@ -87,10 +94,10 @@ export {
   barrierState,
   observeBarrier,
   openBarrier,
-} from "../core/recipes/barrier.ts";
-export { Rendezvous, enterRendezvous, leaveRendezvous, queueForRendezvous } from "./acts/rendezvous.ts";
-export { type RendezvousTicket, rendezvousMembers } from "../core/recipes/rendezvous.ts";
-export { campaign, queueForElection, releaseCandidature, resumeCampaign, runAsLeader, transferElection } from "./acts/election.ts";
+} from "../core/recipes/locks/barrier.ts";
+export { Rendezvous, enterRendezvous, leaveRendezvous, queueForRendezvous } from "./operations/rendezvous.ts";
+export { type RendezvousTicket, rendezvousMembers } from "../core/recipes/locks/rendezvous.ts";
+export { campaign, queueForElection, releaseCandidature, resumeCampaign, runAsLeader, transferElection } from "./operations/election.ts";
 export {
   type Candidate,
   type Candidature,
@@ -101,12 +108,12 @@ export {
   electionState,
   observeElection,
   observeUnder,
-} from "../core/recipes/election.ts";
-export { type Block, Sequence, addToCounter, reserve, setCounter } from "./acts/counter.ts";
-export { type AddOptions, type Count, deleteCounter, readCounter } from "../core/recipes/counter.ts";
-export { checkFence } from "./acts/fence.ts";
-export type { FenceCheck } from "../core/recipes/fence.ts";
-export { directTask } from "./acts/task.ts";
+} from "../core/recipes/locks/election.ts";
+export { type Block, Sequence, addToCounter, reserve, setCounter } from "./operations/counter.ts";
+export { type AddOptions, type Count, deleteCounter, readCounter } from "../core/recipes/counters/counter.ts";
+export { checkFence } from "./operations/fence.ts";
+export type { FenceCheck } from "../core/recipes/locks/fence.ts";
+export { directTask } from "./operations/task.ts";
 export {
   type Progress,
   type TaskState,
@@ -116,8 +123,8 @@ export {
   reportProgress,
   taskChange,
   taskState,
-} from "../core/recipes/task.ts";
-export { publish, readEvents } from "./acts/topic.ts";
+} from "../core/recipes/queues/task.ts";
+export { publish, readEvents } from "./operations/topic.ts";
 export {
   type Retention,
   type TopicEvent,
@@ -130,18 +137,18 @@ export {
   readCursor,
   moveCursor,
   deleteCursor,
-} from "../core/recipes/topic.ts";
-export { type Rule } from "../core/recipes/gcra.ts";
-export { takeFromLimit } from "./acts/limit.ts";
-export { type TakeOptions, type Taken, limitRule, resetLimit, setLimit } from "../core/recipes/limit.ts";
-export * from "./acts/limiter.ts";
-export { acknowledge, enqueue, extendMessage, rejectMessage, takeMessages } from "./acts/queue.ts";
-export type { EnqueueOptions } from "../core/recipes/queue.ts";
-export { type RejectOptions, acknowledgedBy } from "../core/recipes/queue-flight.ts";
-export { type QueueSettings, setQueue } from "../core/recipes/queue-settings.ts";
-export * from "./acts/queue-consume.ts";
-export { Delivery } from "./acts/queue-delivery.ts";
-export { purgeDead, queueState, readGate, redriveDead, removeGate, setGate } from "./acts/queue-upkeep.ts";
+} from "../core/recipes/queues/topic.ts";
+export { type Rule } from "../core/recipes/counters/gcra.ts";
+export { takeFromLimit } from "./operations/limit.ts";
+export { type TakeOptions, type Taken, limitRule, resetLimit, setLimit } from "../core/recipes/counters/limit.ts";
+export * from "./operations/limiter.ts";
+export { acknowledge, enqueue, extendMessage, rejectMessage, takeMessages } from "./operations/queue.ts";
+export type { EnqueueOptions } from "../core/recipes/queues/queue.ts";
+export { type RejectOptions, acknowledgedBy } from "../core/recipes/queues/queue-flight.ts";
+export { type QueueSettings, setQueue } from "../core/recipes/queues/queue-settings.ts";
+export * from "./operations/queue-consume.ts";
+export { Delivery } from "./operations/queue-delivery.ts";
+export { purgeDead, queueState, readGate, redriveDead, removeGate, setGate } from "./operations/queue-upkeep.ts";
 export {
   type Flying,
   type Peeked,
@@ -149,9 +156,9 @@ export {
   type RedriveOptions,
   messagesInFlight,
   peekMessages,
-} from "../core/recipes/queue-state.ts";
-export { type Message, type TakeMessagesOptions, type TakenMessages, untilWorthIt } from "../core/recipes/queue-take.ts";
-export type { Gate } from "../core/recipes/queue-gate.ts";
+} from "../core/recipes/queues/queue-state.ts";
+export { type Message, type TakeMessagesOptions, type TakenMessages, untilWorthIt } from "../core/recipes/queues/queue-take.ts";
+export type { Gate } from "../core/recipes/queues/queue-gate.ts";
 export {
   type Instance,
   type PickInstanceOptions,
@@ -163,9 +170,9 @@ export {
   type ServiceStep,
   listServices,
   watchServices,
-} from "../core/recipes/services.ts";
-export { ServiceRegistration, registerService } from "./acts/services.ts";
-export type { ServiceCheck, Verdict } from "../core/recipes/service-check.ts";
+} from "../core/recipes/registry/services.ts";
+export { ServiceRegistration, registerService } from "./operations/services.ts";
+export type { ServiceCheck, Verdict } from "../core/recipes/registry/service-check.ts";
 export {
   type GroupChange,
   type Member,
@@ -179,9 +186,9 @@ export {
   whenGone,
   whenGroup,
   whenSize,
-} from "../core/recipes/groups.ts";
-export { type JoinOptions, Membership } from "./acts/membership.ts";
-export type { RegistrationOptions } from "./acts/registration.ts";
+} from "../core/recipes/registry/groups.ts";
+export { type JoinOptions, Membership } from "./operations/membership.ts";
+export type { RegistrationOptions } from "./operations/registration.ts";
 export {
   type ConfigChange,
   type ConfigEntry,
@@ -194,10 +201,10 @@ export {
   readConfig,
   setConfigSchema,
   subscribeConfig,
-} from "../core/recipes/config.ts";
-export { acknowledgeConfig, publishConfig, rollBackConfig } from "./acts/config.ts";
-export { type Rollout, configRollout, whenRolledOut } from "../core/recipes/rollout.ts";
-export { type Candidate as PickCandidate, type PickOptions, Picker, type Strategy } from "../core/recipes/picker.ts";
+} from "../core/recipes/config/config.ts";
+export { acknowledgeConfig, publishConfig, rollBackConfig } from "./operations/config.ts";
+export { type Rollout, configRollout, whenRolledOut } from "../core/recipes/config/rollout.ts";
+export { type Candidate as PickCandidate, type PickOptions, Picker, type Strategy } from "../core/recipes/registry/picker.ts";
 export {
   type NodeStatus,
   type PickNodeOptions,
@@ -207,8 +214,8 @@ export {
   type PoolState,
   readPool,
   watchPool,
-} from "../core/recipes/pools.ts";
-export { PoolMember } from "./acts/pool-member.ts";
-export { instanceUrl, pickInstance, pickNode } from "./acts/pick.ts";
-export * from "../core/recipes/schedule.ts";
-export { putSchedule, runSchedule } from "./acts/schedule.ts";
+} from "../core/recipes/registry/pools.ts";
+export { PoolMember } from "./operations/pool-member.ts";
+export { instanceUrl, pickInstance, pickNode } from "./operations/pick.ts";
+export * from "../core/recipes/queues/schedule.ts";
+export { putSchedule, runSchedule } from "./operations/schedule.ts";

@@ -8,8 +8,8 @@ import {
   type SchemaCheck,
   readConfig,
   subscribeConfig,
-} from "../core/recipes/config.ts";
-import { publishConfig, rollBackConfig } from "./acts/config.ts";
+} from "../core/recipes/config/config.ts";
+import { publishConfig, rollBackConfig } from "./operations/config.ts";
 import type { Codec } from "./values.ts";
 
 export interface ConfigOptions {

@@ -11,7 +11,7 @@ import type { AsOf, CallOptions, Host, Store, WatchRequest } from "../core/recip
 import { isPassing, isUnknown, jittered, requestsFor } from "../core/recipes/repeat.ts";
 import { openScope, unlessAborted } from "../core/recipes/scope.ts";
 import type { TxnRequest, TxnResult } from "../core/store/command.ts";
-import { type ActingStore, callOf } from "./acts/act.ts";
+import { type ActingStore, callOf } from "./operations/operation.ts";
 import { callMethods } from "./call-methods.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
 import { OVERDUE_MS, healthChecks } from "./health-checks.ts";

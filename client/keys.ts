@@ -10,11 +10,11 @@ import type { AsOf, CallOptions, ReadOptions, RecipeContext, WatchRequest } from
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
 import { isCompacted, isPassing, jittered } from "../core/recipes/repeat.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../core/recipes/requests.ts";
-import { randomLease } from "../core/recipes/session.ts";
+import { randomLease } from "../core/recipes/session/session.ts";
 import type { KeyRange, KeyValue, LeaseId, Operation } from "../core/store/command.ts";
 import type { WatchEvent } from "../core/store/watch/watcher.ts";
-import { type ActingStore, actingStore, callOf } from "./acts/act.ts";
-import { keyOrRequestId } from "./acts/request-id.ts";
+import { type ActingStore, actingStore, callOf } from "./operations/operation.ts";
+import { keyOrRequestId } from "./operations/request-id.ts";
 import type { ClientStore, TxnOptions } from "./http-store.ts";
 import type { Codec } from "./values.ts";
 

@@ -2,16 +2,16 @@
  * The recipes that run in the client if the store is an etcd. Those that begin with an `append` are not among them: an etcd has none, and a server of
  * this project carries them out itself.
  */
-export { acquireLock, queueForLock, releaseLock, resumeLock, tryLock } from "../core/recipes/lock.ts";
-export { campaign, queueForElection, releaseCandidature, resumeCampaign, transferElection } from "../core/recipes/election.ts";
-export { waitAtBarrier } from "../core/recipes/barrier.ts";
-export { enterRendezvous, leaveRendezvous, queueForRendezvous } from "../core/recipes/rendezvous.ts";
-export { addToCounter, setCounter } from "../core/recipes/counter.ts";
-export { directTask } from "../core/recipes/task.ts";
-export { takeFromLimit } from "../core/recipes/limit.ts";
-export { register, unregister } from "../core/recipes/registration.ts";
-export { checkFence } from "../core/recipes/fence.ts";
-export { publishConfig, rollBackConfig } from "../core/recipes/config.ts";
-export { acknowledgeConfig } from "../core/recipes/rollout.ts";
-export { pickNode } from "../core/recipes/pools.ts";
-export { pickInstance } from "../core/recipes/services.ts";
+export { acquireLock, queueForLock, releaseLock, resumeLock, tryLock } from "../core/recipes/locks/lock.ts";
+export { campaign, queueForElection, releaseCandidature, resumeCampaign, transferElection } from "../core/recipes/locks/election.ts";
+export { waitAtBarrier } from "../core/recipes/locks/barrier.ts";
+export { enterRendezvous, leaveRendezvous, queueForRendezvous } from "../core/recipes/locks/rendezvous.ts";
+export { addToCounter, setCounter } from "../core/recipes/counters/counter.ts";
+export { directTask } from "../core/recipes/queues/task.ts";
+export { takeFromLimit } from "../core/recipes/counters/limit.ts";
+export { register, unregister } from "../core/recipes/registry/registration.ts";
+export { checkFence } from "../core/recipes/locks/fence.ts";
+export { publishConfig, rollBackConfig } from "../core/recipes/config/config.ts";
+export { acknowledgeConfig } from "../core/recipes/config/rollout.ts";
+export { pickNode } from "../core/recipes/registry/pools.ts";
+export { pickInstance } from "../core/recipes/registry/services.ts";

@@ -1,11 +1,11 @@
-/** All recipes whose steps can run in the client, for stores that cannot carry out whole acts: see acts/act.ts. */
+/** All recipes whose steps can run in the client, for stores that cannot carry out whole acts: see operations/operation.ts. */
 export * from "./recipes-for-etcd.ts";
-export { acquirePermits, queueForPermits, releasePermits, resumePermits, tryPermits } from "../core/recipes/semaphore.ts";
-export { acquireRead, acquireWrite, downgradeRw, queueForRw, releaseRw, resumeRw, toReader } from "../core/recipes/rwlock.ts";
-export { publish } from "../core/recipes/topic.ts";
-export { enqueue } from "../core/recipes/queue.ts";
-export { takeMessages, untilWorthIt } from "../core/recipes/queue-take.ts";
-export { acknowledge, extendMessage, rejectMessage } from "../core/recipes/queue-flight.ts";
-export { purgeDead, queueState, redriveDead } from "../core/recipes/queue-state.ts";
-export { readGate, removeGate, setGate } from "../core/recipes/queue-gate.ts";
-export { runSchedule } from "../core/recipes/schedule.ts";
+export { acquirePermits, queueForPermits, releasePermits, resumePermits, tryPermits } from "../core/recipes/locks/semaphore.ts";
+export { acquireRead, acquireWrite, downgradeRw, queueForRw, releaseRw, resumeRw, toReader } from "../core/recipes/locks/rwlock.ts";
+export { publish } from "../core/recipes/queues/topic.ts";
+export { enqueue } from "../core/recipes/queues/queue.ts";
+export { takeMessages, untilWorthIt } from "../core/recipes/queues/queue-take.ts";
+export { acknowledge, extendMessage, rejectMessage } from "../core/recipes/queues/queue-flight.ts";
+export { purgeDead, queueState, redriveDead } from "../core/recipes/queues/queue-state.ts";
+export { readGate, removeGate, setGate } from "../core/recipes/queues/queue-gate.ts";
+export { runSchedule } from "../core/recipes/queues/schedule.ts";

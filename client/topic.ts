@@ -4,8 +4,8 @@
  */
 import { errBadField } from "../core/errors.ts";
 import type { CallOptions, RecipeContext } from "../core/recipes/client-port.ts";
-import { type Cursor, type PublishOptions, moveCursor, readCursor, subscribe } from "../core/recipes/topic.ts";
-import { publish } from "./acts/topic.ts";
+import { type Cursor, type PublishOptions, moveCursor, readCursor, subscribe } from "../core/recipes/queues/topic.ts";
+import { publish } from "./operations/topic.ts";
 import type { Codec } from "./values.ts";
 
 export interface SubscribeOptions extends CallOptions {

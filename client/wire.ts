@@ -6,7 +6,7 @@ import type { Bytes } from "../core/bytes/bytes.ts";
 import type { QuorateError } from "../core/errors.ts";
 import type { AsOf, Host, WatchBatch, WatchRequest } from "../core/recipes/client-port.ts";
 import type { LeaseId, RangeRequest, RangeResult, TxnRequest, TxnResult } from "../core/store/command.ts";
-import type { ActingStore } from "./acts/act.ts";
+import type { ActingStore } from "./operations/operation.ts";
 import type { ClientStore } from "./http-store.ts";
 
 export interface HttpRequest {

@@ -5,7 +5,7 @@
 import { readFile, readdir } from "node:fs/promises";
 import { extname, join } from "node:path";
 import { fromUint8Array } from "../core/bytes/bytes.ts";
-import type { ConsoleFile, ConsoleFiles } from "../core/api/console.ts";
+import type { ConsoleFile, ConsoleFiles } from "../core/api/app/console.ts";
 
 const TYPES: Readonly<Record<string, string>> = {
   ".html": "text/html; charset=utf-8",
@@ -33,7 +33,7 @@ async function load(): Promise<ConsoleFiles> {
 }
 
 async function built(): Promise<ReadonlyMap<string, Uint8Array>> {
-  const script = new URL("../console/build.ts", import.meta.url).href; // a variable, since the package does not have this file
+  const script = new URL("../scripts/build-console.ts", import.meta.url).href; // a variable, since the package does not have this file
   const { buildConsole } = (await import(script)) as { buildConsole(): Promise<ReadonlyMap<string, Uint8Array>> };
   return buildConsole();
 }

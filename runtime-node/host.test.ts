@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { ConfigError } from "./config-error.ts";
-import { readSettings } from "./config.ts";
+import { ConfigError } from "./config/config-error.ts";
+import { readSettings } from "./config/config.ts";
 import { type Host, hostOf, lackOf, NOT_ON_DENO, refuseOn, servesGrpc } from "./host.ts";
 
 const NODE: Host = { name: "Node", version: "24.21.0" };

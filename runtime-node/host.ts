@@ -2,8 +2,8 @@
  * The runtime: Node, Deno or Bun. Settings that a runtime cannot support are refused at the start, and missing features are logged.
  * docs/compatibility.md has the list, and the versions that were tested.
  */
-import { ConfigError } from "./config-error.ts";
-import type { SettingName, Settings } from "./settings.ts";
+import { ConfigError } from "./config/config-error.ts";
+import type { SettingName, Settings } from "./config/settings.ts";
 
 export interface Host {
   readonly name: "Node" | "Deno" | "Bun";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { readSettings } from "./config.ts";
+import { readSettings } from "./config/config.ts";
 import { connectionsMaxOf } from "./listening.ts";
 
 const TLS = { "listen-client-urls": "http://127.0.0.1:1,https://127.0.0.1:2", "auto-tls": "true" };

@@ -1,15 +1,15 @@
 /** Opens the addresses of a member, each with the listeners that its protocols need. */
 import type { MetricsSources } from "../adapters/prometheus/prometheus-metrics.ts";
-import type { App, createApp } from "../core/api/create-app.ts";
-import { type ClientUrl, addressesOf } from "./client-url.ts";
-import { fetchFallback } from "./fetch-fallback.ts";
-import { HttpListener, type HttpListenerOptions } from "./http-listener.ts";
-import type { MemoryShares } from "./memory.ts";
+import type { App, createApp } from "../core/api/app/create-app.ts";
+import { type ClientUrl, addressesOf } from "./config/client-url.ts";
+import { fetchFallback } from "./http/fetch-fallback.ts";
+import { HttpListener, type HttpListenerOptions } from "./http/http-listener.ts";
+import type { MemoryShares } from "./process/memory.ts";
 import type { ServedNamespaces } from "./namespaces.ts";
-import type { Refusal } from "./refusal-notices.ts";
-import type { Settings } from "./settings.ts";
+import type { Refusal } from "./observability/refusal-notices.ts";
+import type { Settings } from "./config/settings.ts";
 import type { ListenerTls } from "./tls/listener-tls.ts";
-import type { WebSockets } from "./web-sockets.ts";
+import type { WebSockets } from "./http/web-sockets.ts";
 
 interface ListenOptions {
   readonly urls: readonly string[];

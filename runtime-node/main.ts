@@ -3,10 +3,10 @@
  * codes.
  */
 import { Command, CommanderError, type Option } from "commander";
-import { CATALOGUE } from "./commands/catalogue.ts";
-import { globalOptions } from "./commands/client-settings.ts";
-import { EXIT } from "./commands/exit-codes.ts";
-import { ConfigError } from "./config-error.ts";
+import { CATALOGUE } from "./cli/catalogue.ts";
+import { globalOptions } from "./cli/connection/client-settings.ts";
+import { EXIT } from "./cli/exit-codes.ts";
+import { ConfigError } from "./config/config-error.ts";
 import { packageVersion } from "./package-version.ts";
 import { tell } from "./visible-text.ts";
 
@@ -39,7 +39,7 @@ export async function main(given: readonly string[]): Promise<void> {
   });
   // Before anything else, since loading the server alone would use the memory.
   if (name === "serve") {
-    const { beThrifty } = await import("./thrift.ts");
+    const { beThrifty } = await import("./process/thrift.ts");
     beThrifty();
   }
   try {
@@ -121,7 +121,7 @@ function nameIn(args: readonly string[]): string | undefined {
 }
 
 async function argumentsFor(name: string | undefined, args: readonly string[], program: Command): Promise<string[]> {
-  if (name === "serve") return (await import("./commands/serve.ts")).serveArguments(args);
+  if (name === "serve") return (await import("./cli/commands/cluster/serve.ts")).serveArguments(args);
   return name !== undefined && CATALOGUE[name]?.onCluster === true ? asGoHasThem(args, program) : [...args];
 }
 

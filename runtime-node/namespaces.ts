@@ -10,19 +10,19 @@ import {
   type NamespaceRules,
   type NotChosen,
   chooseNamespace,
-} from "../core/api/choose-namespace.ts";
-import type { App } from "../core/api/create-app.ts";
+} from "../core/api/http/choose-namespace.ts";
+import type { App } from "../core/api/app/create-app.ts";
 import type { GrpcStore } from "../adapters/grpc/grpc-server.ts";
-import type { ApiReply } from "../core/api/exchange.ts";
-import { atPath, pathAndQuery, withBase } from "../core/api/exchange-fetch.ts";
+import type { ApiReply } from "../core/api/http/exchange.ts";
+import { atPath, pathAndQuery, withBase } from "../core/api/http/exchange-fetch.ts";
 import type { V1Sockets } from "../core/api/v1/routes.ts";
-import { faultProblem } from "../core/api/v1/problem.ts";
+import { faultProblem } from "../core/api/v1/framework/problem.ts";
 import { type ErrorCode, QuorateError } from "../core/errors.ts";
 import type { ErrorReason } from "../core/error-reasons.ts";
 import type { Replica } from "../core/replica/replica.ts";
-import type { FetchFallback } from "./fetch-fallback.ts";
-import { headerOf } from "./http-exchange.ts";
-import { setBase } from "./request-base.ts";
+import type { FetchFallback } from "./http/fetch-fallback.ts";
+import { headerOf } from "./http/http-exchange.ts";
+import { setBase } from "./http/request-base.ts";
 
 /** What answers the requests for one namespace. */
 export interface ServedNamespace {

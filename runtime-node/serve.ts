@@ -6,16 +6,16 @@ import module from "node:module";
 import { join } from "node:path";
 import { IDENTITY_NAME } from "../adapters/file-storage/identity-file.ts";
 import { isQuorateError } from "../core/errors.ts";
-import { ConfigError } from "./config-error.ts";
-import { etcdVariables, strangeVariables, variableMeant } from "./config.ts";
-import { isOfConnection } from "./connection-errors.ts";
+import { ConfigError } from "./config/config-error.ts";
+import { etcdVariables, strangeVariables, variableMeant } from "./config/config.ts";
+import { isOfConnection } from "./connections/connection-errors.ts";
 import { hostOf } from "./host.ts";
-import { LogOutputs } from "./log-outputs.ts";
-import { type Logger, changeLogLevel, createLogger } from "./logger.ts";
+import { LogOutputs } from "./observability/log-outputs.ts";
+import { type Logger, changeLogLevel, createLogger } from "./observability/logger.ts";
 import { type RunningServer, startServer } from "./server.ts";
-import { SETTING_NAMES, type Settings } from "./settings.ts";
-import { notifyReady } from "./systemd.ts";
-import { expectDataIn, expectLoad } from "./thrift.ts";
+import { SETTING_NAMES, type Settings } from "./config/settings.ts";
+import { notifyReady } from "./process/systemd.ts";
+import { expectDataIn, expectLoad } from "./process/thrift.ts";
 
 /** Time for a graceful shutdown. After it, the process exits regardless. */
 const END_MS = 15_000;

@@ -3,8 +3,8 @@
  * service. So only hosts that the operator has allowed are checked, and the responses are not shown to anyone.
  */
 import { BlockList, connect, isIP } from "node:net";
-import type { Prober } from "../core/recipes/service-check.ts";
-import { request as httpRequest } from "./node-http.ts";
+import type { Prober } from "../core/recipes/registry/service-check.ts";
+import { request as httpRequest } from "./http/node-http.ts";
 import { loadHttps } from "../adapters/node-tls/late-modules.ts";
 
 /** Accepts `*`, a host name, `*.` followed by a domain, an IP address, or a block of addresses such as 10.0.0.0/8. */

@@ -6,9 +6,9 @@ import { Client, credentials } from "@grpc/grpc-js";
 import { afterEach, expect, test } from "vitest";
 import { PATIENCE_MS } from "../test/helpers/patience.ts";
 import { tempDir } from "../test/helpers/temp-dir.ts";
-import { nodeFetch } from "./commands/node-fetch.ts";
-import { urlOf } from "./commands/client-settings.ts";
-import { createLogger } from "./logger.ts";
+import { nodeFetch } from "./cli/connection/node-fetch.ts";
+import { urlOf } from "./cli/connection/client-settings.ts";
+import { createLogger } from "./observability/logger.ts";
 import { type RunningServer, startServer } from "./server.ts";
 
 const servers: RunningServer[] = [];

@@ -2,22 +2,22 @@
 import { createHash } from "node:crypto";
 import type { Measures } from "../adapters/prometheus/measures.ts";
 import type { Authenticator } from "../core/api/auth/authenticator.ts";
-import type { App, AppDeps } from "../core/api/create-app.ts";
-import { type StoreApis, storeApis } from "../core/api/store-apis.ts";
-import { StreamSockets } from "../core/api/v3/stream-sockets.ts";
+import type { App, AppDeps } from "../core/api/app/create-app.ts";
+import { type StoreApis, storeApis } from "../core/api/app/store-apis.ts";
+import { StreamSockets } from "../core/api/v3/gateway/stream-sockets.ts";
 import type { V1Sockets } from "../core/api/v1/routes.ts";
-import type { Chronicle } from "../core/api/v1/chronicle.ts";
-import { CheckDuty } from "../core/api/v1/check-duty.ts";
-import { ScheduleDuty } from "../core/api/v1/schedule-duty.ts";
-import { type V1Deps, v1Services } from "../core/api/v1/services.ts";
+import type { Chronicle } from "../core/api/v1/history/cluster-event-log.ts";
+import { CheckDuty } from "../core/api/v1/jobs/health-check-job.ts";
+import { ScheduleDuty } from "../core/api/v1/jobs/schedule-job.ts";
+import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { nextTick } from "../adapters/cron/next-tick.ts";
 import type { Member } from "../core/replica/member.ts";
 import { serviceProber } from "./service-prober.ts";
-import { minLeaseTtlSeconds, watchProgressMs } from "./config.ts";
+import { minLeaseTtlSeconds, watchProgressMs } from "./config/config.ts";
 import { packageVersion } from "./package-version.ts";
-import type { Settings } from "./settings.ts";
-import { validateAside } from "./schema-thread.ts";
-import { timeBudget } from "./time-budget.ts";
+import type { Settings } from "./config/settings.ts";
+import { validateAside } from "./process/schema-thread.ts";
+import { timeBudget } from "./process/time-budget.ts";
 import { after, clock, every, pause, randomBytes } from "./timing.ts";
 
 export interface ViewsOptions {

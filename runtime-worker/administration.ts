@@ -1,11 +1,11 @@
 /** Administration of one namespace: status, quota and snapshots. worker.ts has already checked the permission. */
 import { createHash } from "node:crypto";
 import type { AuditRecord } from "../core/api/auth/audited-member.ts";
-import { readChunks } from "../core/api/exchange-fetch.ts";
+import { readChunks } from "../core/api/http/exchange-fetch.ts";
 import { utf8Decode } from "../core/bytes/utf8.ts";
 import { fromUint8Array } from "../core/bytes/bytes.ts";
 import { isQuorateError } from "../core/errors.ts";
-import { sealed } from "../core/store/snapshot-seal.ts";
+import { sealed } from "../core/store/snapshot/snapshot-seal.ts";
 import { replaceState } from "./replace-state.ts";
 import type { NamespaceMember } from "./namespace-member.ts";
 import { QUOTA_BYTES_MAX } from "./settings.ts";

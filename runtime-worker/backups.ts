@@ -7,7 +7,7 @@ import { readFact, removeFact, writeFact } from "../adapters/durable-object-stor
 import type { SqlDatabase } from "../adapters/durable-object-storage/sql-database.ts";
 import type { Replica } from "../core/replica/replica.ts";
 import { must } from "../core/invariant.ts";
-import { sealed } from "../core/store/snapshot-seal.ts";
+import { sealed } from "../core/store/snapshot/snapshot-seal.ts";
 import { type Bucket, filesIn, remove, upload } from "./bucket.ts";
 
 /** Shortest time after which a backup that has failed is tried again. */

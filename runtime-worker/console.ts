@@ -2,7 +2,7 @@
  * The web console on Workers. Its files are static assets beside the Worker, so the code of the Worker is not larger for them, and no object
  * wakes up to serve them.
  */
-import { type ConsoleFiles, consoleReply, isVisit, toConsole } from "../core/api/console.ts";
+import { type ConsoleFiles, consoleReply, isVisit, toConsole } from "../core/api/app/console.ts";
 import { fromUint8Array, toUint8Array } from "../core/bytes/bytes.ts";
 
 /** All requests of the page go to the Worker that has served it. */

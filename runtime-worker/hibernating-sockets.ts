@@ -2,12 +2,12 @@
  * WebSockets that stay open while their Durable Object sleeps, at no cost except for messages. The platform stores the watches of each
  * socket and the last revision that was sent. The next instance continues from there with the stored revisions.
  */
-import type { Access } from "../core/api/access.ts";
-import type { ApiReply, ApiRequest } from "../core/api/exchange.ts";
-import { pathAndQuery } from "../core/api/exchange-fetch.ts";
-import { RequestCredentials } from "../core/api/v1/request-credentials.ts";
+import type { Access } from "../core/api/http/access.ts";
+import type { ApiReply, ApiRequest } from "../core/api/http/exchange.ts";
+import { pathAndQuery } from "../core/api/http/exchange-fetch.ts";
+import { RequestCredentials } from "../core/api/v1/framework/request-credentials.ts";
 import type { V1Sockets } from "../core/api/v1/routes.ts";
-import type { KeptWatch, TextSocket } from "../core/api/v1/watch-socket.ts";
+import type { KeptWatch, TextSocket } from "../core/api/v1/operations/watch-socket.ts";
 import { EMPTY } from "../core/bytes/bytes.ts";
 import { errBadField } from "../core/errors.ts";
 

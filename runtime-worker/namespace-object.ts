@@ -1,12 +1,12 @@
 /**
  * A namespace as a Durable Object. It passes the platform's events to the member. Only worker.ts sends requests to it.
  */
-import { atPath, originOf, pathAndQuery, toResponse, withBase } from "../core/api/exchange-fetch.ts";
-import type { ApiReply } from "../core/api/exchange.ts";
-import { closedReply } from "../core/api/pages.ts";
-import { Access } from "../core/api/access.ts";
+import { atPath, originOf, pathAndQuery, toResponse, withBase } from "../core/api/http/exchange-fetch.ts";
+import type { ApiReply } from "../core/api/http/exchange.ts";
+import { closedReply } from "../core/api/http/pages.ts";
+import { Access } from "../core/api/http/access.ts";
 import { hasTables } from "../adapters/durable-object-storage/schema.ts";
-import { TIME } from "../core/api/v1/reply.ts";
+import { TIME } from "../core/api/v1/framework/reply.ts";
 import { directoryOf } from "./directory-object.ts";
 import { isOwnersUrl } from "../core/owner-address.ts";
 import { ROOT } from "../core/store/auth/auth-store.ts";
@@ -16,7 +16,7 @@ import { HibernatingSockets } from "./hibernating-sockets.ts";
 import { NamespaceMember } from "./namespace-member.ts";
 import { log, logAudit } from "./log.ts";
 import type { Audit, AuditRecord } from "../core/api/auth/audited-member.ts";
-import { type Chosen, DEFAULT_NAMESPACE } from "../core/api/choose-namespace.ts";
+import { type Chosen, DEFAULT_NAMESPACE } from "../core/api/http/choose-namespace.ts";
 import { ADMIN_PATH, MOUNT, namespaceOf } from "./namespaces.ts";
 import { mayAdminister, ownersRequest } from "./owner.ts";
 import { type Env, type Settings, settingsOf } from "./settings.ts";

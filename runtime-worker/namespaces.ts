@@ -1,6 +1,6 @@
 /** Finds the namespace of a request to the Worker. A namespace is one Durable Object, with its own keys, revisions, leases, users and quota. */
-import { type Chosen, NAMESPACE_HEADER, type NotChosen, chooseNamespace } from "../core/api/choose-namespace.ts";
-import { originOf, pathAndQuery } from "../core/api/exchange-fetch.ts";
+import { type Chosen, NAMESPACE_HEADER, type NotChosen, chooseNamespace } from "../core/api/http/choose-namespace.ts";
+import { originOf, pathAndQuery } from "../core/api/http/exchange-fetch.ts";
 import type { Settings } from "./settings.ts";
 
 /** Paths of the list of namespaces, a namespace, its snapshot, and its backups. */

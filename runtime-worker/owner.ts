@@ -1,5 +1,5 @@
 /** Recognises the owner of a hosted store: by the binding through which a request came, or by the admin token. */
-import { originOf, pathAndQuery } from "../core/api/exchange-fetch.ts";
+import { originOf, pathAndQuery } from "../core/api/http/exchange-fetch.ts";
 import { isOwnersUrl } from "../core/owner-address.ts";
 import type { Settings } from "./settings.ts";
 

@@ -10,7 +10,7 @@
  */
 import type { Hono } from "hono";
 import type { ObjectBinding } from "../client/binding.ts";
-import { mountable } from "../core/api/mountable.ts";
+import { mountable } from "../core/api/app/mountable.ts";
 import type { Env } from "./settings.ts";
 import worker, { QuorateDirectory as Directory, QuorateNamespace as Namespace } from "./worker.ts";
 

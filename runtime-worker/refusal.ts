@@ -1,5 +1,5 @@
 /** Refusals that come from the Worker itself, and not from a store. */
-import type { NotChosen } from "../core/api/choose-namespace.ts";
+import type { NotChosen } from "../core/api/http/choose-namespace.ts";
 
 /** Error response of the Worker itself, as problem details (RFC 9457) like in the v1 API. */
 export function refusal(status: number, reason: string, detail: string, headers: Readonly<Record<string, string>> = {}): Response {

@@ -1,7 +1,7 @@
 /** The state of a namespace is replaced while its member is still at work. */
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
-import { sealed } from "../core/store/snapshot-seal.ts";
+import { sealed } from "../core/store/snapshot/snapshot-seal.ts";
 import { putOf } from "../test/helpers/sample-backup.ts";
 import { sqliteStorage } from "../test/helpers/sqlite-storage.ts";
 import type { Administered } from "./administration.ts";

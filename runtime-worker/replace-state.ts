@@ -11,9 +11,9 @@ import { RestoredVersions, adoptRestored, dropRestored } from "../adapters/durab
 import { SqlLeaseDeadlines } from "../adapters/durable-object-storage/sql-lease-deadlines.ts";
 import { SqlStateStorage } from "../adapters/durable-object-storage/sql-state-storage.ts";
 import { errTooManyRequests, errUnsupported } from "../core/errors.ts";
-import type { SinkMaker } from "../core/store/snapshot-reader.ts";
-import { readSnapshotInto } from "../core/store/snapshot-reader.ts";
-import { unsealing } from "../core/store/snapshot-seal.ts";
+import type { SinkMaker } from "../core/store/snapshot/snapshot-reader.ts";
+import { readSnapshotInto } from "../core/store/snapshot/snapshot-reader.ts";
+import { unsealing } from "../core/store/snapshot/snapshot-seal.ts";
 import { StateMachine } from "../core/store/state-machine.ts";
 import type { Administered } from "./administration.ts";
 import { forgetLastBackup } from "./backups.ts";

@@ -2,12 +2,12 @@
  * Entry point of the Worker. It forwards each request to the Durable Object of its namespace, handles `/admin/…` for holders of the admin
  * token, and rejects what Workers do not support with a clear error.
  */
-import { pathAndQuery, withBase } from "../core/api/exchange-fetch.ts";
+import { pathAndQuery, withBase } from "../core/api/http/exchange-fetch.ts";
 import { consoleResponse } from "./console.ts";
 import { QuorateDirectory, directoryOf } from "./directory-object.ts";
 import { log } from "./log.ts";
 import { QuorateNamespace } from "./namespace-object.ts";
-import { mountOf } from "../core/api/mountable.ts";
+import { mountOf } from "../core/api/app/mountable.ts";
 import { pretendsToBeOwner } from "../core/owner-address.ts";
 import { ADMIN_PATH, MOUNT, namedNamespace, namespaceOf } from "./namespaces.ts";
 import { hasAdminToken } from "./owner.ts";

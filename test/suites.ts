@@ -6,13 +6,13 @@ export const SUITES = ["quick", "integration", "clients", "kubernetes", "overloa
 export type Suite = (typeof SUITES)[number];
 
 /** Tests next to their sources. They leave no global state behind, so that many files can share a process. */
-const UNIT_TESTS = "{adapters,bench,client,core,quorate-client,runtime-node,runtime-worker,testing}/**/*.test.ts";
+const UNIT_TESTS = "{adapters,bench,client,core,quorate-client,runtime-node,runtime-worker,scripts,testing}/**/*.test.ts";
 
 /** For each suite that CI does not run, the test that stands in for it there. */
 const SMOKE_TESTS: Readonly<Record<Exclude<Suite, "quick" | "integration">, string>> = {
   clients: "test/clients/npm-etcd3.test.ts",
   kubernetes: "test/kubernetes/smoke.test.ts",
-  overload: "runtime-node/crowded-member.test.ts",
+  overload: "runtime-node/overload/request-burst.test.ts",
   mutation: "test/simulation/mutants.test.ts",
 };
 
@@ -23,12 +23,7 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
   ["kubernetes", ["test/kubernetes/*.test.ts"]],
   [
     "overload",
-    [
-      "runtime-node/{client-limits,kept-requests,large-audience,list-readers,many-parts,many-readers}.test.ts",
-      "test/cluster/small-memory.test.ts",
-      "test/fuzz/*.test.ts",
-      "test/worker/large-restore.test.ts",
-    ],
+    ["runtime-node/overload/*.test.ts", "test/cluster/small-memory.test.ts", "test/fuzz/*.test.ts", "test/worker/large-restore.test.ts"],
   ],
   ["mutation", ["test/simulation/s2/mutants.test.ts", "test/simulation/store/broken-rules.test.ts"]],
   // Unit tests that start many processes or need large data sets.
@@ -38,9 +33,9 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
       "adapters/durable-object-storage/sql-state-storage.test.ts",
       "adapters/file-storage/{crash,recovery}.test.ts",
       "core/api/v1/long-recipes.test.ts",
-      "core/api/v3/long-reply.test.ts",
+      "core/api/v3/services/long-reply.test.ts",
       "core/store/mvcc/{large-versions,many-keys}.test.ts",
-      "runtime-node/{config-file,one-arena,process,thrift}.test.ts",
+      "runtime-node/{config/config-file,one-arena,process,process/thrift}.test.ts",
       "runtime-node/snapshot/{backup-file,force-new-cluster}.test.ts",
     ],
   ],
@@ -63,7 +58,7 @@ export function filesOf(wanted: Suite | "all"): string[] {
 }
 
 /** Tests that replace modules, or import the console's JSX, which only Vite's module runner can do. */
-const NEEDS_VITE = ["core/api/v3/long-reply.test.ts", "test/helpers/free-port.test.ts", "test/console/*.test.ts"];
+const NEEDS_VITE = ["core/api/v3/services/long-reply.test.ts", "test/helpers/free-port.test.ts", "test/console/*.test.ts"];
 
 /** Kubernetes' own tests allow a write only 100 ms in places, so nothing may run beside them. */
 const EXCLUSIVE = "test/kubernetes/kubernetes.test.ts";

@@ -11,7 +11,7 @@ import { readOf } from "../core/recipes/requests.ts";
 import { Replica } from "../core/replica/replica.ts";
 import { Solo } from "../core/replica/solo.ts";
 import type { KeyValue, LeaseId } from "../core/store/command.ts";
-import { RULES } from "../core/store/rules.ts";
+import { RULES } from "../core/store/state-machine-version.ts";
 import type { WatchEvent } from "../core/store/watch/watcher.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 

@@ -5,11 +5,11 @@
 import { type FullClient, connectAll } from "../client/all.ts";
 import type { ConnectOptions } from "../client/connect.ts";
 import { Authenticator } from "../core/api/auth/authenticator.ts";
-import { createApp } from "../core/api/create-app.ts";
+import { createApp } from "../core/api/app/create-app.ts";
 import { nextTick } from "../adapters/cron/next-tick.ts";
-import { CheckDuty } from "../core/api/v1/check-duty.ts";
-import { DUTY_LOOK_MS, ScheduleDuty } from "../core/api/v1/schedule-duty.ts";
-import { type V1Deps, v1Services } from "../core/api/v1/services.ts";
+import { CheckDuty } from "../core/api/v1/jobs/health-check-job.ts";
+import { DUTY_LOOK_MS, ScheduleDuty } from "../core/api/v1/jobs/schedule-job.ts";
+import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { v1Routes } from "../core/api/v1/routes.ts";
 import { utf8Decode } from "../core/bytes/utf8.ts";
 import { Xoshiro128 } from "../core/raft/prng.ts";

@@ -1,6 +1,6 @@
 /** Computes the next tick of a schedule from a cron expression and a time zone, with the library croner. */
 import { Cron } from "croner";
-import type { NextTick } from "../../core/recipes/schedule.ts";
+import type { NextTick } from "../../core/recipes/queues/schedule.ts";
 import { patternOf } from "./dialects.ts";
 
 /** @throws Error with the parser's message if the expression is invalid */

@@ -6,7 +6,7 @@
  * 2^53, because the platform passes doubles; IDs of leases are decimal text.
  */
 import { QuorateError } from "../../core/errors.ts";
-import { FIRST_RULES } from "../../core/store/rules.ts";
+import { FIRST_RULES } from "../../core/store/state-machine-version.ts";
 import type { SqlDatabase } from "./sql-database.ts";
 
 /** Version of the tables below. */

@@ -3,7 +3,7 @@ import { scaled } from "../../test/helpers/depth.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { withoutVerify } from "../../core/invariant.ts";
 import type { Command } from "../../core/store/command.ts";
-import { RULES } from "../../core/store/rules.ts";
+import { RULES } from "../../core/store/state-machine-version.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
 import { stateStorageContract } from "../../test/contract/state-storage-port.ts";
 import { sqliteStorage } from "../../test/helpers/sqlite-storage.ts";

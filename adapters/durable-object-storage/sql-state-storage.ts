@@ -3,7 +3,7 @@
  * query, and again after a transaction was rolled back.
  */
 import type { Alarm } from "../../core/store/command.ts";
-import { FIRST_RULES, RULES } from "../../core/store/rules.ts";
+import { FIRST_RULES, RULES } from "../../core/store/state-machine-version.ts";
 import type { StateFacts, StateStorage } from "../../core/store/state-storage-port.ts";
 import { readFacts, removeFact, writeFact, writeShortFact } from "./facts.ts";
 import { errUnknownRules, markRules, prepareTables } from "./schema.ts";
@@ -18,7 +18,7 @@ interface Totals {
   readonly versions: VersionTotals;
   readonly leases: LeaseTotals;
   readonly sessions: SessionTotals;
-  /** See core/store/rules.ts. Absent for the first rules. */
+  /** See core/store/state-machine-version.ts. Absent for the first rules. */
   readonly rules?: number;
   /** The newest rules that the release writing this knows, and since when. Earlier releases drop it, which reveals that they have run. */
   readonly known?: KnownRules;

@@ -4,15 +4,15 @@
  */
 import type { Buffer } from "node:buffer";
 import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
-import type { OnInternalError } from "../../core/api/error-table.ts";
-import { asQuorateError } from "../../core/api/error-table.ts";
-import { type Credentials, REQUEST_ID, type ReplySink, type RequestSource, traceIdOf } from "../../core/api/exchange.ts";
+import type { OnInternalError } from "../../core/api/http/error-table.ts";
+import { asQuorateError } from "../../core/api/http/error-table.ts";
+import { type Credentials, REQUEST_ID, type ReplySink, type RequestSource, traceIdOf } from "../../core/api/http/exchange.ts";
 import type { FairShare } from "../../core/api/fair-share.ts";
 import type { Asker } from "../../core/api/read-turns.ts";
 import type { Room } from "../../core/api/room.ts";
-import { grpcMessage, grpcPrefix, wholeLengthAt } from "../../core/api/v3/grpc-message.ts";
-import type { MemoryReply } from "../../core/api/v3/memory-reply.ts";
-import { SinkWriter } from "../../core/api/sink-writer.ts";
+import { grpcMessage, grpcPrefix, wholeLengthAt } from "../../core/api/v3/codec/grpc-message.ts";
+import type { MemoryReply } from "../../core/api/v3/services/memory-reply.ts";
+import { SinkWriter } from "../../core/api/http/sink-writer.ts";
 import { errTooManyRequests, isQuorateError } from "../../core/errors.ts";
 import { headerBlock } from "../http2/header-encoder.ts";
 import type { RequestHead } from "../http2/header-field.ts";

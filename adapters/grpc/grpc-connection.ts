@@ -2,8 +2,8 @@
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import type { TLSSocket } from "node:tls";
-import type { OnInternalError } from "../../core/api/error-table.ts";
-import { addressOf } from "../../core/api/exchange.ts";
+import type { OnInternalError } from "../../core/api/http/error-table.ts";
+import { addressOf } from "../../core/api/http/exchange.ts";
 import { FairShare, SHARE_MESSAGES } from "../../core/api/fair-share.ts";
 import { CODE } from "../http2/frames.ts";
 import { HeldBytes } from "../http2/held-bytes.ts";

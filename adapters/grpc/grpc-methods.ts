@@ -3,16 +3,16 @@
  * same methods.
  */
 import type { Authenticator } from "../../core/api/auth/authenticator.ts";
-import type { OnInternalError } from "../../core/api/error-table.ts";
-import { encodeLate } from "../../core/api/late-replies.ts";
+import type { OnInternalError } from "../../core/api/http/error-table.ts";
+import { encodeLate } from "../../core/api/http/late-replies.ts";
 import { FREE_BYTES, withRoom } from "../../core/api/room.ts";
-import { Cancellation } from "../../core/api/v3/cancellation.ts";
-import { LongReply } from "../../core/api/v3/long-reply.ts";
-import { MemoryReply } from "../../core/api/v3/memory-reply.ts";
-import { checkRequestSize } from "../../core/api/v3/message-size.ts";
-import type { MessageTable } from "../../core/api/v3/message-table.ts";
-import { type ProtobufDecoder, protobufDecoder, protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
-import { type PartsLimit, USUAL_PARTS } from "../../core/api/v3/request-parts.ts";
+import { Cancellation } from "../../core/api/v3/services/cancellation.ts";
+import { LongReply } from "../../core/api/v3/services/long-reply.ts";
+import { MemoryReply } from "../../core/api/v3/services/memory-reply.ts";
+import { checkRequestSize } from "../../core/api/v3/codec/message-size.ts";
+import type { MessageTable } from "../../core/api/v3/codec/message-table.ts";
+import { type ProtobufDecoder, protobufDecoder, protobufEncoder } from "../../core/api/v3/codec/protobuf-codec.ts";
+import { type PartsLimit, USUAL_PARTS } from "../../core/api/v3/codec/request-parts.ts";
 import {
   type Call,
   type InTurnMethod,
@@ -23,10 +23,10 @@ import {
   type WatchMethod,
   callOfStream,
   waitingError,
-} from "../../core/api/v3/services.ts";
-import { SinkWriter } from "../../core/api/sink-writer.ts";
-import { GRPC_WATCH } from "../../core/api/v3/watch-format.ts";
-import type { WatchService } from "../../core/api/v3/watch.ts";
+} from "../../core/api/v3/services/services.ts";
+import { SinkWriter } from "../../core/api/http/sink-writer.ts";
+import { GRPC_WATCH } from "../../core/api/v3/watch/watch-format.ts";
+import type { WatchService } from "../../core/api/v3/watch/watch.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { errTooManyRequests } from "../../core/errors.ts";
 import { unreachable } from "../../core/invariant.ts";

@@ -6,11 +6,11 @@ import { EventEmitter, once } from "node:events";
 import { setImmediate as turnOfLoop } from "node:timers/promises";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { grpcMessage } from "../../core/api/v3/grpc-message.ts";
-import { SNAPSHOT_RESPONSE } from "../../core/api/v3/cluster-messages.ts";
+import { grpcMessage } from "../../core/api/v3/codec/grpc-message.ts";
+import { SNAPSHOT_RESPONSE } from "../../core/api/v3/codec/cluster-messages.ts";
 import { SHARE_MESSAGES } from "../../core/api/fair-share.ts";
-import * as m from "../../core/api/v3/messages.ts";
-import { protobufDecoder, protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
+import * as m from "../../core/api/v3/codec/messages.ts";
+import { protobufDecoder, protobufEncoder } from "../../core/api/v3/codec/protobuf-codec.ts";
 import { type Bytes, EMPTY, ascii } from "../../core/bytes/bytes.ts";
 import {
   FLAG,

@@ -8,13 +8,13 @@
  */
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
-import type { Service } from "../../core/api/v3/services.ts";
+import type { Service } from "../../core/api/v3/services/services.ts";
 import { type QuorateError, errNoLeader, errTooManyRequests, isQuorateError } from "../../core/errors.ts";
-import type { ApiReply } from "../../core/api/exchange.ts";
+import type { ApiReply } from "../../core/api/http/exchange.ts";
 import { FairShare, SHARE_MESSAGES } from "../../core/api/fair-share.ts";
 import { LargeRequests } from "../node-turns/large-requests.ts";
 import { RequestTurns } from "../node-turns/request-turns.ts";
-import type { PageRequest } from "../../core/api/page-guard.ts";
+import type { PageRequest } from "../../core/api/http/page-guard.ts";
 import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
 import type { Member } from "../../core/replica/member.ts";
 import { CODE } from "../http2/frames.ts";

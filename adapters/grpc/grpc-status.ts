@@ -3,7 +3,7 @@
  * Source: https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md.
  */
 import { Buffer } from "node:buffer";
-import { TIMEOUT_UNIT_MS } from "../../core/api/v3/grpc-timeout.ts";
+import { TIMEOUT_UNIT_MS } from "../../core/api/v3/gateway/grpc-timeout.ts";
 import { CODES, type ErrorCode } from "../../core/errors.ts";
 
 export const OK = 0;

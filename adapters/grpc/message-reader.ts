@@ -5,7 +5,7 @@
  */
 import { Buffer } from "node:buffer";
 import type { Bytes } from "../../core/bytes/bytes.ts";
-import { GRPC_PREFIX_BYTES } from "../../core/api/v3/grpc-message.ts";
+import { GRPC_PREFIX_BYTES } from "../../core/api/v3/codec/grpc-message.ts";
 import { QuorateError, errMessageTooLarge, errTooManyRequests } from "../../core/errors.ts";
 import type { HeldBytes } from "../http2/held-bytes.ts";
 import { holdChunk } from "../http2/own-buffers.ts";

@@ -2,7 +2,7 @@
 import type { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
 import { Begun } from "../../core/api/room.ts";
-import type { ConnectionFacts } from "../../core/api/exchange.ts";
+import type { ConnectionFacts } from "../../core/api/http/exchange.ts";
 import { CODE } from "../http2/frames.ts";
 import type { RequestHead } from "../http2/header-field.ts";
 import type { Http2Stream, StreamHandler } from "../http2/http2-stream.ts";

@@ -1,7 +1,7 @@
 /** A method as the server has it: how its calls start, and their counts. */
 import { performance } from "node:perf_hooks";
 import { Histogram, REQUEST_SECONDS } from "../../core/api/histogram.ts";
-import type { Method, Service } from "../../core/api/v3/services.ts";
+import type { Method, Service } from "../../core/api/v3/services/services.ts";
 import type { MessageCounts } from "./grpc-call.ts";
 import { type CallStarter, type MethodDeps, starterOf } from "./grpc-methods.ts";
 import { OK } from "./grpc-status.ts";

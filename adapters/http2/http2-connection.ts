@@ -11,7 +11,7 @@ import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { RequestTurns } from "../node-turns/request-turns.ts";
-import { Allowance } from "./allowance.ts";
+import { Allowance } from "./token-bucket.ts";
 import { FRAMES_AT_ONCE, FrameReader, type FrameTaker } from "./frame-reader.ts";
 import {
   CODE,
@@ -62,7 +62,7 @@ export interface ConnectionLimits {
   readonly arrivals?: NewConnections | undefined;
 }
 
-/** Says when requests wait for new connections. See runtime-node/arrivals.ts. */
+/** Says when requests wait for new connections. See runtime-node/connections/arrivals.ts. */
 export interface NewConnections {
   readonly areComing: boolean;
   /** Does work later, in the order of the calls, and before `areComing` is false for anybody else. */

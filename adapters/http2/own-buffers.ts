@@ -1,6 +1,6 @@
 /** Keeps data from a socket without what was read with it. A small part would keep all of that in memory, and so would a part of Node's pool. */
 import { Buffer } from "node:buffer";
-import { addPiece } from "../../core/bytes/pieces.ts";
+import { addPiece } from "../../core/bytes/chunks.ts";
 
 function copyOf(all: readonly Buffer[]): Buffer {
   const copy = Buffer.allocUnsafeSlow(all.reduce((sum, { length }) => sum + length, 0));

@@ -1,6 +1,6 @@
 /** How long the methods of the v3 API take, over gRPC and over the JSON gateway together, as etcd measures it. */
 import { Histogram, REQUEST_SECONDS } from "../../core/api/histogram.ts";
-import type { RouteTable } from "../../core/api/route-table.ts";
+import type { RouteTable } from "../../core/api/http/route-table.ts";
 import type { MethodCounts } from "../grpc/served-method.ts";
 import { routesOf } from "./method-calls.ts";
 import type { Labels } from "./page.ts";

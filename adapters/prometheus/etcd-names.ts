@@ -7,7 +7,7 @@ import { readdirSync } from "node:fs";
 import { hexId } from "../../core/bytes/hex-id.ts";
 import type { NodeId } from "../../core/raft/types.ts";
 import type { TransportStats } from "../../core/replica/transport-port.ts";
-import type { RouteTable } from "../../core/api/route-table.ts";
+import type { RouteTable } from "../../core/api/http/route-table.ts";
 import { CODES } from "../../core/errors.ts";
 import type { MethodCounts } from "../grpc/served-method.ts";
 import { OK } from "../grpc/grpc-status.ts";

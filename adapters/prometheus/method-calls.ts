@@ -2,7 +2,7 @@
  * Calls of the methods of v3, as etcd counts them: its JSON gateway is a client of its own gRPC server, so that a unary call through it is one of
  * gRPC too. Streams through the gateway are left out, since their end is not known here.
  */
-import type { RouteTable, TableRoute } from "../../core/api/route-table.ts";
+import type { RouteTable, TableRoute } from "../../core/api/http/route-table.ts";
 import type { MethodCounts } from "../grpc/served-method.ts";
 import { OK } from "../grpc/grpc-status.ts";
 

@@ -1,7 +1,7 @@
 import type { IntervalHistogram } from "node:perf_hooks";
 import { Registry, collectDefaultMetrics } from "prom-client";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { RouteTable } from "../../core/api/route-table.ts";
+import { RouteTable } from "../../core/api/http/route-table.ts";
 import { Replica } from "../../core/replica/replica.ts";
 import { Solo } from "../../core/replica/solo.ts";
 import { EMPTY, ascii } from "../../core/bytes/bytes.ts";

@@ -7,7 +7,7 @@ import { errNotSent } from "./calls.ts";
 import { HANDSHAKE_MS_MAX, type Hello, Refusal, Welcome } from "./handshake.ts";
 import { Link, type LinkEvents } from "./link.ts";
 import type { RefusedConnection } from "./listener.ts";
-import { RULES } from "../../core/store/rules.ts";
+import { RULES } from "../../core/store/state-machine-version.ts";
 import type { PeerTls } from "./peer-tls.ts";
 import { loadTls } from "../node-tls/late-modules.ts";
 

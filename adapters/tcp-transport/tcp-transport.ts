@@ -23,7 +23,7 @@ import type {
   TransportHost,
   TransportStats,
 } from "../../core/replica/transport-port.ts";
-import { RULES } from "../../core/store/rules.ts";
+import { RULES } from "../../core/store/state-machine-version.ts";
 import { type Answer, Calls, encodeError, errNotSent } from "./calls.ts";
 import { ANYBODY, Dialler, NobodyListens, type Self } from "./dialler.ts";
 import { FrameError } from "./frame.ts";

@@ -1,9 +1,9 @@
 /** A client of gRPC compresses its messages. A few bytes of its own then stand for much work, and large replies have to be compressed too. */
 import { randomBytes } from "node:crypto";
 import { gzipSync } from "node:zlib";
-import { grpcMessage } from "../../core/api/v3/grpc-message.ts";
-import * as m from "../../core/api/v3/messages.ts";
-import { protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
+import { grpcMessage } from "../../core/api/v3/codec/grpc-message.ts";
+import * as m from "../../core/api/v3/codec/messages.ts";
+import { protobufEncoder } from "../../core/api/v3/codec/protobuf-codec.ts";
 import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
 import { GrpcClient } from "../../test/helpers/grpc-client.ts";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";

@@ -1,9 +1,9 @@
 /** What one client does while another writes, and the means to do it. */
 import http from "node:http";
 import { connect } from "node:http2";
-import { GRPC_PREFIX_BYTES, grpcMessage } from "../../core/api/v3/grpc-message.ts";
-import * as m from "../../core/api/v3/messages.ts";
-import { protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
+import { GRPC_PREFIX_BYTES, grpcMessage } from "../../core/api/v3/codec/grpc-message.ts";
+import * as m from "../../core/api/v3/codec/messages.ts";
+import { protobufEncoder } from "../../core/api/v3/codec/protobuf-codec.ts";
 import { type Bytes, EMPTY, ascii } from "../../core/bytes/bytes.ts";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
 import { base64, fillRequest } from "../load/requests.ts";

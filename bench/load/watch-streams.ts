@@ -6,9 +6,9 @@
  */
 import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:net";
-import { grpcMessage } from "../../core/api/v3/grpc-message.ts";
-import * as m from "../../core/api/v3/messages.ts";
-import { protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
+import { grpcMessage } from "../../core/api/v3/codec/grpc-message.ts";
+import * as m from "../../core/api/v3/codec/messages.ts";
+import { protobufEncoder } from "../../core/api/v3/codec/protobuf-codec.ts";
 import { ascii } from "../../core/bytes/bytes.ts";
 import { base64, toBytes } from "./requests.ts";
 import { ResponseFramer } from "./response-framer.ts";

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
 import { AUDIENCE_WORKS } from "../bystander/audiences.ts";
 import { COMPRESSED_WORKS } from "../bystander/compressed.ts";
-import { CROWD_WORKS } from "../bystander/crowds.ts";
+import { CROWD_WORKS } from "../bystander/bursts.ts";
 import { DEPARTURE_FLAGS, DEPARTURE_WORKS } from "../bystander/departures.ts";
 import { FLOOD_WORKS } from "../bystander/floods.ts";
 import { KEY_WORKS } from "../bystander/keys.ts";

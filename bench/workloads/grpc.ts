@@ -2,8 +2,8 @@
  * gRPC calls in a closed loop, 1, 64 and 512 at a time, on eight connections (one for a single call). All calls have the same key, since
  * h2load only supports one body per run. Loads alternate between the servers as in throughput.ts.
  */
-import * as m from "../../core/api/v3/messages.ts";
-import { protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
+import * as m from "../../core/api/v3/codec/messages.ts";
+import { protobufEncoder } from "../../core/api/v3/codec/protobuf-codec.ts";
 import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
 import { GrpcClient } from "../../test/helpers/grpc-client.ts";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";

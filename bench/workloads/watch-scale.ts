@@ -7,9 +7,9 @@
  */
 import type { ClientHttp2Stream } from "node:http2";
 import { setTimeout as sleep } from "node:timers/promises";
-import { grpcMessage } from "../../core/api/v3/grpc-message.ts";
-import * as m from "../../core/api/v3/messages.ts";
-import { protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
+import { grpcMessage } from "../../core/api/v3/codec/grpc-message.ts";
+import * as m from "../../core/api/v3/codec/messages.ts";
+import { protobufEncoder } from "../../core/api/v3/codec/protobuf-codec.ts";
 import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
 import { GrpcClient } from "../../test/helpers/grpc-client.ts";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";

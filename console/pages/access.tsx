@@ -1,8 +1,8 @@
 /** Users, roles and scoped tokens. */
-import { Roles } from "../parts/roles.tsx";
+import { Roles } from "../parts/auth/roles.tsx";
 import { Tabs } from "../parts/tabs.tsx";
-import { Tokens } from "../parts/tokens.tsx";
-import { Users } from "../parts/users.tsx";
+import { Tokens } from "../parts/auth/tokens.tsx";
+import { Users } from "../parts/auth/users.tsx";
 
 const VIEWS = { users: "Users", roles: "Roles", tokens: "Tokens" } as const;
 type View = keyof typeof VIEWS;

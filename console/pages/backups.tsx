@@ -4,7 +4,7 @@ import { Failure, Nothing } from "../parts/failure.tsx";
 import { Icon } from "../parts/icon.tsx";
 import { Name } from "../parts/name.tsx";
 import { saveFile } from "../parts/save-file.ts";
-import { checkBackup, piecesOf, takeBackup } from "../parts/take-backup.ts";
+import { checkBackup, piecesOf, takeBackup } from "../parts/cluster/take-backup.ts";
 import { size } from "../parts/units.ts";
 
 /** What is going on with a backup. */

@@ -4,13 +4,13 @@
  */
 import { useRef } from "preact/hooks";
 import { type Incident as Report, type IncidentMember, aheadText, incidentText, stillText } from "../../client/incident.ts";
-import { KINDS } from "../../core/recipes/holders.ts";
+import { KINDS } from "../../core/recipes/locks/holders.ts";
 import { isPassing } from "../../core/recipes/repeat.ts";
 import { type ApiCall, send } from "../api.ts";
 import { STORE } from "../base.ts";
 import { placeNamed } from "../key-value.ts";
 import { AsCurl } from "../parts/action.tsx";
-import { Alarms } from "../parts/alarms.tsx";
+import { Alarms } from "../parts/cluster/alarms.tsx";
 import { Commands } from "../parts/commands.tsx";
 import { Failure, Nothing, insteadOf } from "../parts/failure.tsx";
 import { Icon } from "../parts/icon.tsx";

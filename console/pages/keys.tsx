@@ -2,11 +2,11 @@
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { keyAt, nameAt, placeOf, textOf } from "../key-value.ts";
-import { KeyEditor } from "../parts/key-editor.tsx";
-import { KeyList } from "../parts/key-list.tsx";
-import { KeySearch } from "../parts/key-search.tsx";
-import { LiveChanges } from "../parts/live-changes.tsx";
-import { NewPlace } from "../parts/new-place.tsx";
+import { KeyEditor } from "../parts/keys/key-editor.tsx";
+import { KeyList } from "../parts/keys/key-list.tsx";
+import { KeySearch } from "../parts/keys/key-search.tsx";
+import { LiveChanges } from "../parts/keys/live-changes.tsx";
+import { NewPlace } from "../parts/keys/new-place.tsx";
 import { Tabs } from "../parts/tabs.tsx";
 
 const FORMS = { tree: "Folders", list: "List", live: "Live", search: "Search" } as const;

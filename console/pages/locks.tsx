@@ -9,19 +9,19 @@ import {
   linesOf,
   waitsIn,
   whoIs,
-} from "../../core/recipes/holders.ts";
+} from "../../core/recipes/locks/holders.ts";
 import { actIfUnchanged } from "../api.ts";
 import { base64Of, placeOf } from "../key-value.ts";
 import { Confirm } from "../parts/action.tsx";
-import { EndLease } from "../parts/end-lease.tsx";
+import { EndLease } from "../parts/keys/end-lease.tsx";
 import { Empty, Failure, Nothing, insteadOf } from "../parts/failure.tsx";
 import { Filter } from "../parts/filter.tsx";
-import { LeaseCountdown, LeaseLink } from "../parts/lease-countdown.tsx";
+import { LeaseCountdown, LeaseLink } from "../parts/keys/lease-countdown.tsx";
 import { Name, inText } from "../parts/name.tsx";
 import { Paged } from "../parts/paged.tsx";
 import { Table } from "../parts/table.tsx";
 import { counted } from "../parts/units.ts";
-import { type StoredKey, useKeys } from "../parts/use-keys.ts";
+import { type StoredKey, useKeys } from "../parts/keys/use-keys.ts";
 import { Link } from "../router.tsx";
 
 type Line = AnyLine<StoredKey>;

@@ -2,8 +2,8 @@
 import type { Incident } from "../../client/incident.ts";
 import { MEMBER_LIST, act, send } from "../api.ts";
 import { AsCurl, Confirm } from "../parts/action.tsx";
-import { Alarms } from "../parts/alarms.tsx";
-import { type MemberState, useCluster } from "../parts/cluster.ts";
+import { Alarms } from "../parts/cluster/alarms.tsx";
+import { type MemberState, useCluster } from "../parts/cluster/cluster.ts";
 import { Failure, insteadOf } from "../parts/failure.tsx";
 import { Name } from "../parts/name.tsx";
 import { usePoll } from "../parts/poll.ts";

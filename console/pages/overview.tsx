@@ -1,9 +1,9 @@
 /** State of the cluster, what needs attention, and the load of a member. */
 import type { ComponentChildren } from "preact";
-import { Alarms } from "../parts/alarms.tsx";
-import { Attention } from "../parts/attention.tsx";
-import { Charts } from "../parts/charts.tsx";
-import { type ClusterState, useCluster } from "../parts/cluster.ts";
+import { Alarms } from "../parts/cluster/alarms.tsx";
+import { Attention } from "../parts/cluster/attention.tsx";
+import { Charts } from "../parts/cluster/charts.tsx";
+import { type ClusterState, useCluster } from "../parts/cluster/cluster.ts";
 import { Failure, insteadOf } from "../parts/failure.tsx";
 import { size } from "../parts/units.ts";
 import { Link } from "../router.tsx";

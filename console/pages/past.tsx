@@ -7,13 +7,13 @@
 import { useState } from "preact/hooks";
 import { momentIn } from "../../client/moments.ts";
 import { keyAt, nameAt } from "../key-value.ts";
-import { DeletedKeys } from "../parts/deleted-keys.tsx";
+import { DeletedKeys } from "../parts/keys/deleted-keys.tsx";
 import { Failure, insteadOf } from "../parts/failure.tsx";
 import { Field } from "../parts/form.tsx";
-import { PastChanges } from "../parts/past-changes.tsx";
-import { PastKey, PastKeys } from "../parts/past-keys.tsx";
-import { PastConfig, PastLocks, PastServices } from "../parts/past-recipes.tsx";
-import { type Moment, momentAt, pastPlace } from "../parts/past.ts";
+import { PastChanges } from "../parts/history/past-changes.tsx";
+import { PastKey, PastKeys } from "../parts/history/past-keys.tsx";
+import { PastConfig, PastLocks, PastServices } from "../parts/history/past-recipes.tsx";
+import { type Moment, momentAt, pastPlace } from "../parts/history/past.ts";
 import { usePoll } from "../parts/poll.ts";
 import { Tabs } from "../parts/tabs.tsx";
 import { When } from "../parts/when.tsx";

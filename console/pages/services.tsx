@@ -1,19 +1,19 @@
 /** Instances of services with their status and the time until the next heartbeat is due. */
 import { useMemo, useState } from "preact/hooks";
 import { segmentOf } from "../../core/recipes/names.ts";
-import { STATUSES, type ServiceStatus } from "../../core/recipes/services.ts";
+import { STATUSES, type ServiceStatus } from "../../core/recipes/registry/services.ts";
 import { actIfUnchanged } from "../api.ts";
 import { base64Of, nameAt, placeNamed, placeOf } from "../key-value.ts";
 import { Confirm } from "../parts/action.tsx";
 import { Empty, Failure, Nothing, insteadOf } from "../parts/failure.tsx";
 import { Filter } from "../parts/filter.tsx";
-import { type Instance, instanceIn } from "../parts/instances.ts";
-import { LeaseCountdown } from "../parts/lease-countdown.tsx";
+import { type Instance, instanceIn } from "../parts/recipes/instances.ts";
+import { LeaseCountdown } from "../parts/keys/lease-countdown.tsx";
 import { Name, inText } from "../parts/name.tsx";
 import { Paged } from "../parts/paged.tsx";
 import { Table } from "../parts/table.tsx";
 import { counted } from "../parts/units.ts";
-import { useKeys } from "../parts/use-keys.ts";
+import { useKeys } from "../parts/keys/use-keys.ts";
 import { Link } from "../router.tsx";
 
 const TONES: Readonly<Record<ServiceStatus, string>> = { passing: "good", warning: "warn", critical: "bad", draining: "" };

@@ -1,5 +1,5 @@
 /** Who has made a change. */
-import type { By as Author } from "./past.ts";
+import type { By as Author } from "./history/past.ts";
 import { Name } from "./name.tsx";
 
 export function By({ of }: { readonly of: Author | undefined }) {

@@ -1,8 +1,8 @@
 /** JSON and YAML with syntax highlighting. A text field cannot be highlighted, so the coloured text is drawn behind it. */
 import type { ComponentChildren } from "preact";
 import { useId } from "preact/hooks";
-import { LongField, useLongEditor } from "./long-field.tsx";
-import type { EditedText } from "./long-text.ts";
+import { LongField, useLongEditor } from "./editor/long-field.tsx";
+import type { EditedText } from "./editor/long-text.ts";
 
 /** Characters. Longer texts are not highlighted and scroll within their field. */
 const COLOURED_MAX = 20_000;

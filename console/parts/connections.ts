@@ -25,7 +25,7 @@ export interface OpenWatch {
   readonly others: readonly string[];
   /** Empty: none. */
   readonly token: string;
-  /** As in core/api/v1/watch-socket.ts. */
+  /** As in core/api/v1/operations/watch-socket.ts. */
   readonly watch: object;
 }
 

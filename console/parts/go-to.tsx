@@ -7,9 +7,9 @@ import { goTo } from "../router.tsx";
 import { Dialog } from "./dialog.tsx";
 import { textOf } from "./failure.tsx";
 import { Icon, type IconName } from "./icon.tsx";
-import { isFolder, pageOf } from "./key-page.ts";
+import { isFolder, pageOf } from "./keys/key-page.ts";
 import { Name } from "./name.tsx";
-import { namesOf } from "./names-of.ts";
+import { namesOf } from "./recipes/names-of.ts";
 import { isOffered } from "./offered.ts";
 import { usePoll } from "./poll.ts";
 

@@ -1,12 +1,12 @@
 /** Pages that are offered: those that the user may use. Each of the others would only say that it may not be read. */
 import { signal } from "@preact/signals";
 import { isQuorateError } from "../../client/client.ts";
-import { KINDS } from "../../core/recipes/holders.ts";
+import { KINDS } from "../../core/recipes/locks/holders.ts";
 import { kindPrefix } from "../../core/recipes/names.ts";
 import { ask, send } from "../api.ts";
 import type { PageEntry } from "../pages.ts";
 import { token } from "../state.ts";
-import { readableIn } from "./own-ranges.ts";
+import { readableIn } from "./keys/own-ranges.ts";
 
 type Path = PageEntry["path"];
 

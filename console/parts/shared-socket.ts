@@ -5,7 +5,7 @@
 import { socketBody } from "../../client/socket-body.ts";
 import type { FromTab, OpenWatch, ToTab } from "./connections.ts";
 
-/** Name of the worker's script, in the same folder as this one. Set by console/build.ts. */
+/** Name of the worker's script, in the same folder as this one. Set by scripts/build-console.ts. */
 declare const WORKER_SCRIPT: string;
 
 const encoder = new TextEncoder();

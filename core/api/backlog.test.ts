@@ -3,11 +3,11 @@ import { beforeEach, expect, test } from "vitest";
 import { LocalMember } from "../../test/helpers/local-member.ts";
 import { localServices } from "../../test/helpers/local-services.ts";
 import { settle } from "../../test/helpers/stream-call.ts";
-import type { ApiReply, ApiRequest, Handler } from "./exchange.ts";
+import type { ApiReply, ApiRequest, Handler } from "./http/exchange.ts";
 import { ReplyMemory } from "./reply-memory.ts";
 import { v1Routes } from "./v1/routes.ts";
-import { LongReply, listedLeases } from "./v3/long-reply.ts";
-import { innerHeader } from "./v3/response-header.ts";
+import { LongReply, listedLeases } from "./v3/services/long-reply.ts";
+import { innerHeader } from "./v3/services/response-header.ts";
 
 const LARGE = JSON.stringify("x".repeat(600_000));
 

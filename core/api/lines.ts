@@ -1,5 +1,5 @@
 /** Work that has to wait does so in lines, which are served in rotation. So the length of one does not matter to those in another. */
-import type { RequestSource } from "./exchange.ts";
+import type { RequestSource } from "./http/exchange.ts";
 
 /** The name of a line, or the object that it belongs to. */
 export type Line = string | object;

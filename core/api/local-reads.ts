@@ -5,7 +5,7 @@
 import { errLeaseNotFound } from "../errors.ts";
 import { overlay } from "../overlay.ts";
 import type { Member } from "../replica/member.ts";
-import type { ApiRequest } from "./exchange.ts";
+import type { ApiRequest } from "./http/exchange.ts";
 
 /** Name of the query parameter. `?serializable` is short for `?serializable=true`. */
 export const SERIALIZABLE = "serializable";

@@ -4,12 +4,12 @@ import { RecipeLab } from "../../test/helpers/recipe-lab.ts";
 import { ascii } from "../bytes/bytes.ts";
 import { errNoLeader } from "../errors.ts";
 import type { RecipeContext } from "../recipes/client-port.ts";
-import { setQueue } from "../recipes/queue-settings.ts";
-import { enqueue } from "../recipes/queue.ts";
-import { enterRendezvous } from "../recipes/rendezvous.ts";
+import { setQueue } from "../recipes/queues/queue-settings.ts";
+import { enqueue } from "../recipes/queues/queue.ts";
+import { enterRendezvous } from "../recipes/locks/rendezvous.ts";
 import { isReadOnly } from "../store/mvcc/transaction.ts";
 import { NamedLines } from "./named-lines.ts";
-import { QueueTakes } from "./v1/queue-takes.ts";
+import { QueueTakes } from "./v1/operations/queues/queue-takes.ts";
 
 test.each([1, 3])("%d at a time work under a name, in order, and other names do not wait", async (width) => {
   const lines = new NamedLines();

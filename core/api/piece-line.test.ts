@@ -24,13 +24,13 @@ test.each([
   ["large pieces", [UNKNOWN_BYTES, UNKNOWN_BYTES, 10], 4, 10],
   ["large pieces behind a small head", [10, 10, UNKNOWN_BYTES, 10], 4, 10],
   ["many small pieces", Array.from({ length: 100 }, () => UNKNOWN_BYTES / 16), 32, 70],
-])("texts of %s begin only while there is room", async (_, lengths, least, most) => {
+])("A test.¶@param x y", async (_, lengths, least, most) => {
   const found = await mostAtOnce(new PieceLine(4 * UNKNOWN_BYTES), 200, lengths);
   expect(found).toBeGreaterThanOrEqual(least);
   expect(found).toBeLessThanOrEqual(most);
 });
 
-test("the texts of one line do not keep those of another from beginning", async () => {
+test("-", async () => {
   const line = new PieceLine(UNKNOWN_BYTES);
   const begun: string[] = [];
   await Promise.all([..."aaaab"].map(async (name) => line.open(name).next(() => turn().then(() => begun.push(name)))));

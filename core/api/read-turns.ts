@@ -6,7 +6,7 @@
 import { errWaitCanceled } from "../errors.ts";
 import type { KeyList } from "../store/command.ts";
 import { FEW_BYTES } from "../store/mvcc/read-budget.ts";
-import type { RequestSource } from "./exchange.ts";
+import type { RequestSource } from "./http/exchange.ts";
 import { Lines, type Pause, WRITES, lineOf } from "./lines.ts";
 import type { Backlog } from "./piece-line.ts";
 

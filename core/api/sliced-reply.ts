@@ -2,7 +2,7 @@
 import { type Bytes, EMPTY } from "../bytes/bytes.ts";
 import { QuorateError, errWaitCanceled } from "../errors.ts";
 import type { Steps } from "../store/command.ts";
-import type { RequestSource } from "./exchange.ts";
+import type { RequestSource } from "./http/exchange.ts";
 import { type Line, type Pause, lineOf } from "./lines.ts";
 import { FREE_TURNS } from "./piece-line.ts";
 import type { ReadTurns } from "./read-turns.ts";

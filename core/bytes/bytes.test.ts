@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { crc32 as zlibCrc32 } from "node:zlib";
-import { BUFFER_COPIER } from "../../runtime-node/buffer-copier.ts";
+import { BUFFER_COPIER } from "../../runtime-node/process/buffer-copier.ts";
 import {
   type Bytes,
   PORTABLE_COPIER,

@@ -2,7 +2,7 @@
 import { type Bytes, ascii, toUint8Array } from "../bytes/bytes.ts";
 import { crc32 } from "../bytes/crc32.ts";
 import { utf8Encode } from "../bytes/utf8.ts";
-import type { Instance } from "../recipes/services.ts";
+import type { Instance } from "../recipes/registry/services.ts";
 import type { Sliced } from "../recipes/slices.ts";
 import { type KeyValue, NO_LEASE } from "../store/command.ts";
 import { inService, wholeWeights } from "./instances.ts";

@@ -10,11 +10,11 @@
  * Source: CoreDNS, plugin/etcd.
  */
 import { type Bytes, EMPTY, ascii } from "../bytes/bytes.ts";
-import { isLongEntry, parsedKeys } from "../recipes/parsed-store.ts";
+import { isLongEntry, parsedKeys } from "../recipes/registry/parsed-store.ts";
 import { overlay } from "../overlay.ts";
 import { kindPrefix } from "../recipes/names.ts";
 import { keysUnder, readOf } from "../recipes/requests.ts";
-import { servicePrefix, servicesIn } from "../recipes/services.ts";
+import { servicePrefix, servicesIn } from "../recipes/registry/services.ts";
 import { type Sliced, converted, unsliced } from "../recipes/slices.ts";
 import type { KeyValue, RangeRequest, RangeResult, Steps } from "../store/command.ts";
 import { ComputedRange } from "../store/mvcc/computed-range.ts";

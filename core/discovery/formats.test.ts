@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { Instance } from "../recipes/services.ts";
+import type { Instance } from "../recipes/registry/services.ts";
 import { unsliced } from "../recipes/slices.ts";
 import { loadAssignments } from "./envoy.ts";
 import { type Catalogue, hostKind, inService, wholeWeights } from "./instances.ts";

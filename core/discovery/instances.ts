@@ -3,7 +3,7 @@
  * Addresses are text that anybody may have registered. Those that are neither an IP address nor a host name are left out, so that they never
  * change the meaning of a URL or of a record.
  */
-import type { Instance } from "../recipes/services.ts";
+import type { Instance } from "../recipes/registry/services.ts";
 import { type Sliced, converted } from "../recipes/slices.ts";
 
 /** Instances by the name of their service, in the order of the names. */

@@ -5,7 +5,7 @@
  */
 import { isNoted, namesOf, note } from "../json/dense-values.ts";
 import type { PeerInfo } from "../replica/member.ts";
-import type { Instance } from "../recipes/services.ts";
+import type { Instance } from "../recipes/registry/services.ts";
 import type { Sliced } from "../recipes/slices.ts";
 import { type Catalogue, authorityOf, hostKind } from "./instances.ts";
 

@@ -13,7 +13,7 @@ import type { RecipeContext } from "./client-port.ts";
 import { prefixOf } from "./names.ts";
 import { REQUEST_ID_PREFIX } from "./request-id.ts";
 import { createdAt, oneKey, putOp, rangeOp } from "./requests.ts";
-import { type SharedLease, withSharedLease } from "./shared-lease.ts";
+import { type SharedLease, withSharedLease } from "./session/shared-lease.ts";
 
 /** Prefix of all notes. */
 export const NOTES = "/quorate/dedup/" as Bytes;

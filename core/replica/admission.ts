@@ -8,7 +8,7 @@ import { hexId } from "../bytes/hex-id.ts";
 import { isGone, membersOf } from "../raft/config-change.ts";
 import type { Config, NodeId } from "../raft/types.ts";
 import { type MemberMeta, parseMemberMeta } from "./consensus-port.ts";
-import { FIRST_RULES } from "../store/rules.ts";
+import { FIRST_RULES } from "../store/state-machine-version.ts";
 import { forgetsStart } from "./own-starts.ts";
 import type { PeerClaim, PeerRefusal } from "./transport-port.ts";
 

@@ -8,7 +8,7 @@ import { deleteOp, oneKey, putOp, txnOf } from "../recipes/requests.ts";
 import type { RangeRequest } from "../store/command.ts";
 import { encodeCommand } from "../store/command-codec.ts";
 import { TURN_KEYS } from "./heavy-writes.ts";
-import { NAMESPACE_RULES, RULES } from "../store/rules.ts";
+import { NAMESPACE_RULES, RULES } from "../store/state-machine-version.ts";
 import type { StateMachine } from "../store/state-machine.ts";
 import { ALWAYS, type MemberMeta, formatMemberMeta, parseMemberMeta } from "./consensus-port.ts";
 import { FORWARD_MS_MAX } from "./limits.ts";

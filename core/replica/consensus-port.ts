@@ -26,7 +26,7 @@ export interface ConsensusHost {
   leadershipChanged(leading: boolean, term: Term, leader: NodeId | null): void;
   /** Answers a request that another member sent with `askLeader`. Errors are returned to that member. */
   answer(from: NodeId, request: unknown): Promise<unknown>;
-  /** The rules by which commands are applied (core/store/rules.ts). Peers whose release does not know them are refused. */
+  /** The rules by which commands are applied (core/store/state-machine-version.ts). Peers whose release does not know them are refused. */
   rules(): number;
   /** Called once if the member cannot continue because a device failed or an invariant is broken. */
   failed(error: Error): void;

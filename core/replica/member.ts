@@ -2,7 +2,7 @@
 import type { Bytes } from "../bytes/bytes.ts";
 import type { Applied, CommandBody, LeaseId, ResultOf } from "../store/command.ts";
 import type { CommandAuth } from "../store/auth/auth-change.ts";
-import type { StateWriter } from "../store/snapshot.ts";
+import type { StateWriter } from "../store/snapshot/snapshot.ts";
 import type { CommandSession } from "../store/sessions.ts";
 import type { StoreView } from "../store/store-view.ts";
 import type { StoreTime } from "./store-clock.ts";

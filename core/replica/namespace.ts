@@ -5,15 +5,15 @@
 import { errUnsupported } from "../errors.ts";
 import type { Term } from "../raft/types.ts";
 import type { Applied, CommandBody, LeaseId, ResultOf, StoreCommand } from "../store/command.ts";
-import type { StateWriter } from "../store/snapshot.ts";
+import type { StateWriter } from "../store/snapshot/snapshot.ts";
 import type { StateMachine } from "../store/state-machine.ts";
-import { AlarmKeeper } from "./alarm-keeper.ts";
+import { AlarmKeeper } from "./alarm-manager.ts";
 import { AutoCompaction, type AutoCompactionPolicy } from "./auto-compaction.ts";
 import { LeaseClock } from "./lease-clock.ts";
-import { LeaseKeeper, type LeaseKeeperOptions } from "./lease-keeper.ts";
+import { LeaseKeeper, type LeaseKeeperOptions } from "./lessor.ts";
 import { COMPACTION_SLICE } from "./limits.ts";
 import type { Member, MemberStatus, PeerInfo, ProposalAttributes } from "./member.ts";
-import { SpaceKeeper, type SpaceKeeperOptions } from "./space-keeper.ts";
+import { SpaceKeeper, type SpaceKeeperOptions } from "./quota-manager.ts";
 import type { StoreTime } from "./store-clock.ts";
 
 export interface NamespaceOptions

@@ -17,7 +17,7 @@ import { LatestValues } from "./latest-values.ts";
 import { FORWARD_MS_MAX } from "./limits.ts";
 import type { ProposalAttributes } from "./member.ts";
 import type { Leadership } from "./leadership.ts";
-import type { SpaceKeeper } from "./space-keeper.ts";
+import type { SpaceKeeper } from "./quota-manager.ts";
 import type { TimeKeeper } from "./time-keeper.ts";
 
 /** Decides whether a store has room for a command. */

@@ -18,7 +18,7 @@ import type { Ready } from "../raft/ready.ts";
 import type { Contradiction } from "../raft/state.ts";
 import type { Status } from "../raft/status.ts";
 import type { Config, Index, NodeId, SnapshotMeta, Term } from "../raft/types.ts";
-import { FIRST_RULES } from "../store/rules.ts";
+import { FIRST_RULES } from "../store/state-machine-version.ts";
 import { Admission } from "./admission.ts";
 import {
   type Consensus,

@@ -1,7 +1,7 @@
 /**
  * One member of the store. Applies committed entries, and delegates everything else: proposals (`proposals.ts`), the leader (`leadership.ts`),
- * leases (`lease-keeper.ts`), membership (`membership.ts`), snapshots (`snapshot-taker.ts`), alarms (`alarm-keeper.ts`), the space quota
- * (`space-keeper.ts`), newer rules (`rules-keeper.ts`), automatic compaction (`auto-compaction.ts`) and namespaces (`namespace.ts`). It has
+ * leases (`lessor.ts`), membership (`membership.ts`), snapshots (`snapshot-taker.ts`), alarms (`alarm-manager.ts`), the space quota
+ * (`quota-manager.ts`), newer rules (`version-monitor.ts`), automatic compaction (`auto-compaction.ts`) and namespaces (`namespace.ts`). It has
  * no timers: the runtime calls `tick` about ten times a second, and all periodic work happens there.
  *
  * A failed device or a broken invariant stops the member. `onFailed` is then called once, and nothing is acknowledged afterwards.
@@ -11,19 +11,19 @@ import { InvariantError, assert } from "../invariant.ts";
 import { type QuorateError, errBadField, errLeaderChanged, errNotLeader, errNotUpgraded, errStopped } from "../errors.ts";
 import type { Entry, Index, SnapshotMeta, Term } from "../raft/types.ts";
 import type { Applied, CommandBody, LeaseId, ResultOf } from "../store/command.ts";
-import { AUTHOR_RULES, FIRST_RULES, GENERAL_RULES, NAMESPACE_RULES } from "../store/rules.ts";
+import { AUTHOR_RULES, FIRST_RULES, GENERAL_RULES, NAMESPACE_RULES } from "../store/state-machine-version.ts";
 import type { SessionRow } from "../store/sessions.ts";
-import type { StateWriter } from "../store/snapshot.ts";
+import type { StateWriter } from "../store/snapshot/snapshot.ts";
 import { type Outcome, StateMachine } from "../store/state-machine.ts";
 import { checkSession } from "../store/sessions.ts";
 import type { StoreView } from "../store/store-view.ts";
 import { FLUSH_SLICES, type WatchStats } from "../store/watch/watch-hub.ts";
-import { AlarmKeeper } from "./alarm-keeper.ts";
+import { AlarmKeeper } from "./alarm-manager.ts";
 import { AuthLimit } from "./auth-limit.ts";
 import { AutoCompaction } from "./auto-compaction.ts";
 import type { ConsensusMember, StoredHost } from "./consensus-port.ts";
 import { LeaseClock } from "./lease-clock.ts";
-import { LeaseKeeper } from "./lease-keeper.ts";
+import { LeaseKeeper } from "./lessor.ts";
 import { COMPACTION_SLICE, FORWARD_MS_MAX, LEASES_MAX, SNAPSHOT_LOG_BYTES } from "./limits.ts";
 import type { Member, MemberStatus, PeerInfo, ProposalAttributes } from "./member.ts";
 import { Membership } from "./membership.ts";
@@ -31,10 +31,10 @@ import { Leadership } from "./leadership.ts";
 import { Namespace } from "./namespace.ts";
 import { Proposals } from "./proposals.ts";
 import type { ReplicaOptions, ReplicaStats } from "./replica-options.ts";
-import { RulesKeeper } from "./rules-keeper.ts";
+import { RulesKeeper } from "./version-monitor.ts";
 import { SliceWork, joined } from "./slice-work.ts";
 import { SnapshotTaker } from "./snapshot-taker.ts";
-import { SpaceKeeper } from "./space-keeper.ts";
+import { SpaceKeeper } from "./quota-manager.ts";
 import type { StoreTime } from "./store-clock.ts";
 import { TimeKeeper } from "./time-keeper.ts";
 

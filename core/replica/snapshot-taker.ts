@@ -4,7 +4,7 @@
  */
 import { assert } from "../invariant.ts";
 import type { Entry, Index, Term } from "../raft/types.ts";
-import type { StateWriter } from "../store/snapshot.ts";
+import type { StateWriter } from "../store/snapshot/snapshot.ts";
 import { type FrozenState, type StateMachine, writeForMembers } from "../store/state-machine.ts";
 import type { Clock } from "./clock-port.ts";
 import type { Consensus } from "./consensus-port.ts";

@@ -30,7 +30,7 @@ import {
 } from "./command.ts";
 import { AUTHOR_BYTES_MAX } from "./author.ts";
 import { numberOf } from "./numbered-names.ts";
-import { RULES } from "./rules.ts";
+import { RULES } from "./state-machine-version.ts";
 import { isSameContent } from "./same-content.ts";
 import type { AuthChange } from "./auth/auth-change.ts";
 import type { V2Command } from "./v2-tree/v2-command.ts";

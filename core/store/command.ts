@@ -165,7 +165,7 @@ export type StoreCommand =
   | { readonly kind: "alarm"; readonly action: "activate" | "deactivate"; readonly alarm: Alarm }
   | ({ readonly kind: "v2" } & V2Command)
   | RequestCommand
-  /** Sent only by the leader. Raises the rules by which later entries are applied, see rules.ts. Lower rules have no effect. */
+  /** Sent only by the leader. Raises the rules by which later entries are applied, see state-machine-version.ts. Lower rules have no effect. */
   | { readonly kind: "rules"; readonly rules: number };
 
 /** A command for the store of a namespace, which begins to exist with its first one. Since rules 3. */

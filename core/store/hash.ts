@@ -8,7 +8,7 @@
 import { type AuthState, hashAuth } from "./auth/auth-state.ts";
 import type { Alarm } from "./command.ts";
 import type { Lease } from "./lease/lease-table.ts";
-import { FIRST_RULES } from "./rules.ts";
+import { FIRST_RULES } from "./state-machine-version.ts";
 import { finishHash, hashBytes, hashNumber } from "./mvcc/version.ts";
 
 /** Number of leases that are hashed at once. Takes about a millisecond. */
@@ -29,7 +29,7 @@ export interface HashedState {
   readonly sessions: { readonly size: number; readonly hash: number };
   /** `AuthStore.hash`; 0 if there were never any users. */
   readonly auth: number;
-  /** See rules.ts. */
+  /** See state-machine-version.ts. */
   readonly rules: number;
   /** The result of `namespacesHash`. */
   readonly namespaces: number;

@@ -1,7 +1,7 @@
 /** Keeps the state in memory. Nothing survives the process, so there is nothing to load or save. */
 import { MemoryLeaseTable } from "./lease/lease-table.ts";
 import { MemoryVersionStore } from "./mvcc/memory-version-store.ts";
-import { FIRST_RULES } from "./rules.ts";
+import { FIRST_RULES } from "./state-machine-version.ts";
 import { MemorySessionTable } from "./sessions.ts";
 import type { StateFacts, StateStorage } from "./state-storage-port.ts";
 

@@ -8,7 +8,7 @@ import { SAME_KEY_WORD } from "./mvcc/copied-versions.ts";
 import { Block, HEAD_BYTES, UNIT_BYTES, hashAt, sizeOf, writeVersionHead } from "./mvcc/version-block.ts";
 import { VersionRow } from "./mvcc/version-row.ts";
 import type { PackedVersion } from "./packed-version.ts";
-import { readAfterKey } from "./snapshot-rows.ts";
+import { readAfterKey } from "./snapshot/snapshot-rows.ts";
 
 /** Collects the copies of one frame after the other, always in the same memory. */
 export class PackedCopies {

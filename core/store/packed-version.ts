@@ -7,7 +7,7 @@ import { MsgpackReader, MsgpackWriter } from "../bytes/msgpack.ts";
 import { type LeaseId, NO_LEASE } from "./command.ts";
 import { type ReadVersion, type StoredVersion, type VersionNumbers } from "./mvcc/version.ts";
 import { VersionRow } from "./mvcc/version-row.ts";
-import { readVersion } from "./snapshot-rows.ts";
+import { readVersion } from "./snapshot/snapshot-rows.ts";
 
 /** One version. The same object may stand for one after the other. */
 export interface PackedVersion {

@@ -1,6 +1,6 @@
 /**
  * Records of API requests that take several commands, kept in the session table. The member that gets a request claims its session, carries
- * it out, and records the reply, which a second delivery then gets: see core/api/v1/repeated-requests.ts.
+ * it out, and records the reply, which a second delivery then gets: see core/api/v1/idempotency/repeated-requests.ts.
  *
  * Members may differ in which results they still have. What a command changes therefore depends only on whether its session exists.
  */

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { rangeOf } from "../../test/contract/version-store-port.ts";
 import { ascii } from "../bytes/bytes.ts";
 import type { Command, CommandBody, HashResult, Result } from "./command.ts";
-import { NAMESPACE_RULES } from "./rules.ts";
+import { NAMESPACE_RULES } from "./state-machine-version.ts";
 import { SESSION_IDLE_MS_MAX, SESSION_RESULT_CHARS_MAX, MemorySessionTable } from "./sessions.ts";
 import { StateMachine } from "./state-machine.ts";
 

@@ -48,7 +48,7 @@ import { isSharedLease } from "./lease/shared-lease-ids.ts";
 import { MemoryStateStorage } from "./memory-state-storage.ts";
 import { LOOKS_AT_ONCE, LongRange, atOnce, looksOf } from "./mvcc/long-range.ts";
 import type { FrozenVersions } from "./mvcc/frozen-versions.ts";
-import { isRelief } from "./mvcc/relief.ts";
+import { isRelief } from "./mvcc/space-freeing.ts";
 import type { ReadBudget } from "./mvcc/read-budget.ts";
 import {
   type LongTxn,
@@ -60,13 +60,13 @@ import {
   isReadOnly,
   openTxn,
 } from "./mvcc/transaction.ts";
-import { checkEffort, effortOf, isLight } from "./mvcc/txn-effort.ts";
+import { checkEffort, effortOf, isLight } from "./mvcc/txn-cost.ts";
 import { checkOldValues, oldValuesEffort } from "./old-values.ts";
 import { applyRequest } from "./request-records.ts";
-import { AUTHOR_RULES, FIRST_RULES, NAMESPACE_RULES, RELIEF_RULES, REQUEST_RULES, ROW_RULES } from "./rules.ts";
-import { readSnapshot, readable } from "./snapshot-reader.ts";
-import { writeSnapshot } from "./snapshot-writer.ts";
-import type { SnapshotHeader, SnapshotPlace, SnapshotSource, SnapshotState, StateWriter } from "./snapshot.ts";
+import { AUTHOR_RULES, FIRST_RULES, NAMESPACE_RULES, RELIEF_RULES, REQUEST_RULES, ROW_RULES } from "./state-machine-version.ts";
+import { readSnapshot, readable } from "./snapshot/snapshot-reader.ts";
+import { writeSnapshot } from "./snapshot/snapshot-writer.ts";
+import type { SnapshotHeader, SnapshotPlace, SnapshotSource, SnapshotState, StateWriter } from "./snapshot/snapshot.ts";
 import { type CommandSession, type SessionRow, fitResults } from "./sessions.ts";
 import { AuthStore } from "./auth/auth-store.ts";
 import { Alarms, mayGrow } from "./alarms.ts";
@@ -512,7 +512,7 @@ export class StateMachine implements StoreView {
   }
 
   /**
-   * Whether a command that may add data serves to free space, as it would be executed now. See relief.ts. Since rules 2, this is part of
+   * Whether a command that may add data serves to free space, as it would be executed now. See space-freeing.ts. Since rules 2, this is part of
    * what the log means.
    */
   isRelief(command: CommandBody): boolean {

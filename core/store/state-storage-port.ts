@@ -125,7 +125,7 @@ export interface StateFacts {
   readonly alarms: readonly Alarm[];
   /** The result of `AuthStore.dump`. */
   readonly auth: string | null;
-  /** See rules.ts. */
+  /** See state-machine-version.ts. */
   readonly rules: number;
 }
 

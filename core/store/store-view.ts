@@ -40,7 +40,7 @@ export interface StoreView {
   readonly compactedRevision: number;
   /** Timestamp of the last applied command in milliseconds since 1970; 0 before the first. */
   readonly clockMs: number;
-  /** The rules by which commands are applied, see rules.ts. */
+  /** The rules by which commands are applied, see state-machine-version.ts. */
   readonly rules: number;
   /** Whether the command `request` may be proposed. */
   readonly recordsRequests?: boolean;

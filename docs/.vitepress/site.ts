@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { scriptArguments } from "../../runtime-node/script-arguments.ts";
+import { scriptArguments } from "../../scripts/script-arguments.ts";
 import { installOnce } from "../../test/helpers/installed-once.ts";
 
 const VITEPRESS = join(import.meta.dirname, "node_modules", "vitepress", "bin", "vitepress.js");

@@ -6,7 +6,7 @@
  */
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { scriptArguments } from "../../runtime-node/script-arguments.ts";
+import { scriptArguments } from "../../scripts/script-arguments.ts";
 import { startQuorate } from "../../test/helpers/start-quorate.ts";
 import { type WorkerProcess, startWorker } from "../../test/helpers/start-worker.ts";
 import { blocksOf, playSession } from "./session.ts";

@@ -7,7 +7,7 @@
 import type { Client } from "../../client/client.ts";
 import { isReason } from "../../core/errors.ts";
 import { isPassing, jittered, repeat } from "../../core/recipes/repeat.ts";
-import { type SharedLease, withSharedLease } from "../../core/recipes/shared-lease.ts";
+import { type SharedLease, withSharedLease } from "../../core/recipes/session/shared-lease.ts";
 
 /** What a repetition has in common with the first request. */
 export interface Fingerprint {

@@ -12,7 +12,7 @@ import type { Duration } from "../../client/client.ts";
 import { type Bytes, fromUint8Array, toUint8Array } from "../../core/bytes/bytes.ts";
 import { cleanUp } from "../../core/recipes/clean-up.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
-import { sharedLeaseFor } from "../../core/recipes/shared-lease.ts";
+import { sharedLeaseFor } from "../../core/recipes/session/shared-lease.ts";
 import { digest } from "../digest.ts";
 import { credentialsIn } from "./credentials.ts";
 import { type Fingerprint, IdempotencyRecord, type Stored, type StoredResponse } from "./idempotency-record.ts";

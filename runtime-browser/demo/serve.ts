@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
-import { scriptArguments } from "../../runtime-node/script-arguments.ts";
+import { scriptArguments } from "../../scripts/script-arguments.ts";
 import { build } from "esbuild";
 
 const { values } = scriptArguments(import.meta.filename, { options: { port: { type: "string", default: "8788" } } });

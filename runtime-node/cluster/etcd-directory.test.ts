@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { IDENTITY_NAME } from "../../adapters/file-storage/identity-file.ts";
 import { removeTempDir, tempDir } from "../../test/helpers/temp-dir.ts";
-import { readSettings } from "../config.ts";
+import { readSettings } from "../config/config.ts";
 import { refuseEtcdDirectory } from "./etcd-directory.ts";
 
 test("no member starts in the directory of an etcd member, or in a part of it", () => {

@@ -2,8 +2,8 @@
 import { existsSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { IDENTITY_NAME } from "../../adapters/file-storage/identity-file.ts";
-import { ConfigError } from "../config-error.ts";
-import type { Settings } from "../settings.ts";
+import { ConfigError } from "../config/config-error.ts";
+import type { Settings } from "../config/settings.ts";
 
 /** Settings of the new member that `quorate snapshot restore` has to know, with its defaults. */
 const RESTORED = {

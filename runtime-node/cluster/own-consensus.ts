@@ -5,11 +5,11 @@ import { RaftConsensus } from "../../core/replica/raft-consensus.ts";
 import { beginningOf } from "./beginning.ts";
 import { peerNotices } from "./peer-notices.ts";
 import { peerTransport } from "./peer-transport.ts";
-import { initialCluster } from "../config.ts";
-import { type Logger, noticesTo } from "../logger.ts";
-import type { Settings } from "../settings.ts";
+import { initialCluster } from "../config/config.ts";
+import { type Logger, noticesTo } from "../observability/logger.ts";
+import type { Settings } from "../config/settings.ts";
 import type { MemberTls } from "../tls/member-tls.ts";
-import { expectData } from "../thrift.ts";
+import { expectData } from "../process/thrift.ts";
 import { clock, pauseMs, randomId, randomSeed } from "../timing.ts";
 
 /** @param bytes memory for the log since the last snapshot */

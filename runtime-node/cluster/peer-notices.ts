@@ -2,7 +2,7 @@
 import type { RefusedConnection } from "../../adapters/tcp-transport/listener.ts";
 import { hexId } from "../../core/bytes/hex-id.ts";
 import type { PeerAddress } from "../../core/replica/transport-port.ts";
-import { refusalNotices } from "../refusal-notices.ts";
+import { refusalNotices } from "../observability/refusal-notices.ts";
 
 const WHOM_IT_TRUSTS = "its certificate is not from an authority in --peer-trusted-ca-file of this member";
 

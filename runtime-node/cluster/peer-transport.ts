@@ -1,9 +1,9 @@
 /** Creates the transport between members from the settings: addresses and certificates. */
 import type { PeerTls } from "../../adapters/tcp-transport/peer-tls.ts";
 import { TcpTransport } from "../../adapters/tcp-transport/tcp-transport.ts";
-import { parseClientUrl } from "../client-url.ts";
+import { parseClientUrl } from "../config/client-url.ts";
 import type { Start } from "../../core/replica/log-storage-port.ts";
-import type { Settings } from "../settings.ts";
+import type { Settings } from "../config/settings.ts";
 import type { PeerNotices } from "./peer-notices.ts";
 
 /** Bandwidth limit for sending one snapshot to a peer, so that heartbeats and log entries are not delayed. */

@@ -14,11 +14,11 @@ import {
   type StoredUser,
 } from "../../core/api/etcd-file/etcd-schema.ts";
 import { OWN_BUCKET } from "../../core/api/etcd-file/own-part.ts";
-import type { MessageTable } from "../../core/api/v3/message-table.ts";
-import { protobufDecoder } from "../../core/api/v3/protobuf-codec.ts";
+import type { MessageTable } from "../../core/api/v3/codec/message-table.ts";
+import { protobufDecoder } from "../../core/api/v3/codec/protobuf-codec.ts";
 import { isQuorateError } from "../../core/errors.ts";
 import { type ReadVersion, makeTombstone } from "../../core/store/mvcc/version.ts";
-import { CommandError, EXIT } from "../commands/exit-codes.ts";
+import { CommandError, EXIT } from "../cli/exit-codes.ts";
 import { BoltFile } from "./bolt-file.ts";
 import { hashInThread } from "./hash-thread.ts";
 import { type InputFile, PASSING_BYTES_MAX } from "./input-file.ts";

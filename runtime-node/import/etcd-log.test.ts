@@ -2,8 +2,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, test } from "vitest";
-import { PUT_REQUEST } from "../../core/api/v3/messages.ts";
-import { delimitedField, protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
+import { PUT_REQUEST } from "../../core/api/v3/codec/messages.ts";
+import { delimitedField, protobufEncoder } from "../../core/api/v3/codec/protobuf-codec.ts";
 import { type Bytes, ascii, toUint8Array } from "../../core/bytes/bytes.ts";
 import { crc32c } from "../../core/bytes/crc32.ts";
 import { removeTempDir, tempDir } from "../../test/helpers/temp-dir.ts";

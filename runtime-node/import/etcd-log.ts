@@ -12,9 +12,9 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { type Bytes, toUint8Array } from "../../core/bytes/bytes.ts";
 import { crc32c } from "../../core/bytes/crc32.ts";
-import { txnOf } from "../../core/api/v3/kv-service.ts";
-import { AUTH_ENABLE_REQUEST } from "../../core/api/v3/auth-messages.ts";
-import { type MessageTable, bytes, int64, message, one, oneOf, string, uint32, uint64 } from "../../core/api/v3/message-table.ts";
+import { txnOf } from "../../core/api/v3/services/kv-service.ts";
+import { AUTH_ENABLE_REQUEST } from "../../core/api/v3/codec/auth-messages.ts";
+import { type MessageTable, bytes, int64, message, one, oneOf, string, uint32, uint64 } from "../../core/api/v3/codec/message-table.ts";
 import {
   COMPACTION_REQUEST,
   type CompactionRequestMessage,
@@ -28,12 +28,12 @@ import {
   type PutRequestMessage,
   TXN_REQUEST,
   type TxnRequestMessage,
-} from "../../core/api/v3/messages.ts";
-import { protobufDecoder } from "../../core/api/v3/protobuf-codec.ts";
+} from "../../core/api/v3/codec/messages.ts";
+import { protobufDecoder } from "../../core/api/v3/codec/protobuf-codec.ts";
 import { isQuorateError } from "../../core/errors.ts";
 import type { CommandAuth } from "../../core/store/auth/auth-change.ts";
 import type { CommandBody } from "../../core/store/command.ts";
-import { CommandError, EXIT } from "../commands/exit-codes.ts";
+import { CommandError, EXIT } from "../cli/exit-codes.ts";
 import { InputFile } from "./input-file.ts";
 
 const FRAME_BYTES = 8;

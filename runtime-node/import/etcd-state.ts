@@ -4,7 +4,7 @@
  */
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import type { PermissionMessage } from "../../core/api/v3/auth-messages.ts";
+import type { PermissionMessage } from "../../core/api/v3/codec/auth-messages.ts";
 import type { AuthState, Role, User } from "../../core/store/auth/auth-state.ts";
 import { type Permission, type PermissionType, byKey } from "../../core/store/auth/permissions.ts";
 import { LEASE_TTL_SECONDS_MAX, MemoryLeaseTable } from "../../core/store/lease/lease-table.ts";
@@ -12,13 +12,13 @@ import { HistoryLoader } from "../../core/store/mvcc/history-loader.ts";
 import type { LoadedVersions } from "../../core/store/mvcc/store-parts.ts";
 import { VersionLoader } from "../../core/store/mvcc/version-loader.ts";
 import { VersionTotaller } from "../../core/store/mvcc/version-totals.ts";
-import { FIRST_RULES } from "../../core/store/rules.ts";
+import { FIRST_RULES } from "../../core/store/state-machine-version.ts";
 import { MemorySessionTable } from "../../core/store/sessions.ts";
-import { SnapshotCursor } from "../../core/store/snapshot-cursor.ts";
-import { type SinkMaker, readSnapshotInto, snapshotHash } from "../../core/store/snapshot-reader.ts";
-import type { SnapshotState } from "../../core/store/snapshot.ts";
+import { SnapshotCursor } from "../../core/store/snapshot/snapshot-cursor.ts";
+import { type SinkMaker, readSnapshotInto, snapshotHash } from "../../core/store/snapshot/snapshot-reader.ts";
+import type { SnapshotState } from "../../core/store/snapshot/snapshot.ts";
 import { type ForeignState, StateMachine } from "../../core/store/state-machine.ts";
-import { CommandError, EXIT } from "../commands/exit-codes.ts";
+import { CommandError, EXIT } from "../cli/exit-codes.ts";
 import { type SavedFile, type SavedState, savedState } from "../snapshot/saved-state.ts";
 import { savedInMemory } from "../snapshot/state-in-memory.ts";
 import { EtcdFile, type HashCheck, hashOf, readVerified } from "./etcd-file.ts";

@@ -6,8 +6,8 @@ import { closeSync, fstatSync, openSync, readFileSync, readSync } from "node:fs"
 import { freemem, tmpdir } from "node:os";
 import { TextDecoder } from "node:util";
 import { gunzipSync } from "node:zlib";
-import { CommandError, EXIT } from "../commands/exit-codes.ts";
-import { MARK_BYTES, encodingOf, notUtf8, withPlainLineEnds } from "../saved-text.ts";
+import { CommandError, EXIT } from "../cli/exit-codes.ts";
+import { MARK_BYTES, encodingOf, notUtf8, withPlainLineEnds } from "../config/saved-text.ts";
 import { OverflowFile } from "./overflow-file.ts";
 
 /** Size of a read when the whole file is read in order. */

@@ -2,7 +2,7 @@
  * Reads keys and values as JSON: one per line from `quorate export`, or a document with many from `etcdctl get -w json`, `consul kv export`
  * and the v2 API of etcd. Lines are read one by one; a document with several lines is loaded into memory.
  */
-import { CommandError, EXIT } from "../commands/exit-codes.ts";
+import { CommandError, EXIT } from "../cli/exit-codes.ts";
 import type { InputFile } from "./input-file.ts";
 import { isTree, nodesIn } from "./v2-tree.ts";
 import { LEASE_STAYS, type LeftOut, type Pair, type Source } from "./source.ts";

@@ -4,10 +4,10 @@
  */
 import { parseEnv } from "node:util";
 import { type Document, LineCounter, type Node, isMap, isScalar, isSeq, parseAllDocuments } from "yaml";
-import { CommandError, EXIT } from "../commands/exit-codes.ts";
-import { lookAlikeIn } from "../look-alikes.ts";
-import { adviceAt, problemIn } from "../yaml-advice.ts";
-import { expandAliases } from "../yaml-aliases.ts";
+import { CommandError, EXIT } from "../cli/exit-codes.ts";
+import { lookAlikeIn } from "../config/look-alikes.ts";
+import { adviceAt, problemIn } from "../config/yaml-advice.ts";
+import { expandAliases } from "../config/yaml-aliases.ts";
 import type { InputFile } from "./input-file.ts";
 import type { Source } from "./source.ts";
 

@@ -3,11 +3,11 @@
  * renew them as before. They are renewed during the import, so that none expires before it ends.
  */
 import { isQuorateError } from "../../core/errors.ts";
-import { CommandError } from "../commands/exit-codes.ts";
-import { forEachAtOnce } from "../commands/at-once.ts";
-import type { Cluster, Header } from "../commands/cluster.ts";
-import { goQuote } from "../commands/go-quote.ts";
-import { bytesOf } from "../commands/printer.ts";
+import { CommandError } from "../cli/exit-codes.ts";
+import { forEachAtOnce } from "../cli/at-once.ts";
+import type { Cluster, Header } from "../cli/commands/cluster/cluster.ts";
+import { goQuote } from "../cli/output/go-quote.ts";
+import { bytesOf } from "../cli/output/printer.ts";
 import type { Lease, Pair } from "./source.ts";
 
 /** Below the default limits of a transaction and a request: 128 operations and 1.5 MiB. */

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { KEY_VALUE } from "../../core/api/v3/messages.ts";
-import { protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
+import { KEY_VALUE } from "../../core/api/v3/codec/messages.ts";
+import { protobufEncoder } from "../../core/api/v3/codec/protobuf-codec.ts";
 import { ascii } from "../../core/bytes/bytes.ts";
 import { KeyValueReader } from "./stored-key-value.ts";
 

@@ -1,7 +1,7 @@
 /** Reads what etcd's v2 API answers to `/v2/keys/?recursive=true`. The nodes become what they are here: see docs/ARCHITECTURE.md. */
 import { createHash } from "node:crypto";
 import { ownLeaseId } from "../../core/store/lease/shared-lease-ids.ts";
-import { CommandError, EXIT } from "../commands/exit-codes.ts";
+import { CommandError, EXIT } from "../cli/exit-codes.ts";
 import type { Lease, Pair } from "./source.ts";
 
 export interface Tree {

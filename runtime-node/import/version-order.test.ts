@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import { KEY_VALUE } from "../../core/api/v3/messages.ts";
-import { protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
+import { KEY_VALUE } from "../../core/api/v3/codec/messages.ts";
+import { protobufEncoder } from "../../core/api/v3/codec/protobuf-codec.ts";
 import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
 import { MsgpackReader, MsgpackWriter } from "../../core/bytes/msgpack.ts";
 import { NO_LEASE } from "../../core/store/command.ts";
 import { VersionRow } from "../../core/store/mvcc/version-row.ts";
 import { writePacked } from "../../core/store/packed-version.ts";
-import { readVersion } from "../../core/store/snapshot-rows.ts";
+import { readVersion } from "../../core/store/snapshot/snapshot-rows.ts";
 import { Chance } from "../../test/helpers/chance.ts";
 import { tempDir } from "../../test/helpers/temp-dir.ts";
 import { Element } from "./bolt-file.ts";

@@ -11,10 +11,10 @@
 import { platform } from "../../client/host.ts";
 import { type Endpoint, type Endpoints, endpointsOf } from "../../client/endpoints.ts";
 import { neverSent } from "../../client/http-store.ts";
-import { Access } from "../../core/api/access.ts";
-import type { ApiReply } from "../../core/api/exchange.ts";
-import { type FetchBinding, pathAndQuery, readBody, toResponse } from "../../core/api/exchange-fetch.ts";
-import { bodyTooLargeReply, lostReply, noUpgradeReply, unknownPathPage, unreachableReply } from "../../core/api/pages.ts";
+import { Access } from "../../core/api/http/access.ts";
+import type { ApiReply } from "../../core/api/http/exchange.ts";
+import { type FetchBinding, pathAndQuery, readBody, toResponse } from "../../core/api/http/exchange-fetch.ts";
+import { bodyTooLargeReply, lostReply, noUpgradeReply, unknownPathPage, unreachableReply } from "../../core/api/http/pages.ts";
 import { toUint8Array } from "../../core/bytes/bytes.ts";
 
 export interface RelayOptions {

@@ -7,9 +7,9 @@ import { createHash } from "node:crypto";
 import { errMalformed } from "../../core/bytes/msgpack.ts";
 import { QuorateError, isQuorateError } from "../../core/errors.ts";
 import { VersionTotaller } from "../../core/store/mvcc/version-totals.ts";
-import { SnapshotCursor } from "../../core/store/snapshot-cursor.ts";
-import { readSnapshotInto } from "../../core/store/snapshot-reader.ts";
-import { HASH_BYTES, SEAL_BYTES_MIN, sealedBytes } from "../../core/store/snapshot-seal.ts";
+import { SnapshotCursor } from "../../core/store/snapshot/snapshot-cursor.ts";
+import { readSnapshotInto } from "../../core/store/snapshot/snapshot-reader.ts";
+import { HASH_BYTES, SEAL_BYTES_MIN, sealedBytes } from "../../core/store/snapshot/snapshot-seal.ts";
 import type { InputFile } from "../import/input-file.ts";
 import { type SavedState, savedState } from "./saved-state.ts";
 

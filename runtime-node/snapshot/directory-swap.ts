@@ -8,7 +8,7 @@ import { dirname, join, resolve } from "node:path";
 import { type FileSystem, errorCode } from "../../adapters/file-storage/file-system.ts";
 import { IDENTITY_NAME } from "../../adapters/file-storage/identity-file.ts";
 import { errStorageLocked, QuorateError } from "../../core/errors.ts";
-import { ConfigError } from "../config-error.ts";
+import { ConfigError } from "../config/config-error.ts";
 
 /** Names of files in a data directory; see file-log-storage.ts. */
 const OUR_NAMES = /^(identity|identity\.tmp|origin|origin\.tmp|lock|lock-journal|log|snapshots)$/;

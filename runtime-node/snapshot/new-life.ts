@@ -15,7 +15,7 @@ import { must } from "../../core/invariant.ts";
 import { decodeConfig, foundingLog } from "../../core/raft/config-change.ts";
 import { type MemberMeta, formatMemberMeta } from "../../core/replica/consensus-port.ts";
 import type { Identity } from "../../core/replica/log-storage-port.ts";
-import type { SnapshotPlace, StateWriter } from "../../core/store/snapshot.ts";
+import type { SnapshotPlace, StateWriter } from "../../core/store/snapshot/snapshot.ts";
 import type { StateMachine } from "../../core/store/state-machine.ts";
 
 /** Position of the state in the new log. */

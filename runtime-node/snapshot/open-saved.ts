@@ -4,12 +4,12 @@
  */
 import { statSync } from "node:fs";
 import { QuorateError } from "../../core/errors.ts";
-import { useFastBytes } from "../buffer-copier.ts";
+import { useFastBytes } from "../process/buffer-copier.ts";
 import { isBolt } from "../import/bolt-file.ts";
 import type { HashCheck } from "../import/etcd-file.ts";
 import { isEtcdDirectory, openEtcdDatabase, readEtcdDirectory, readEtcdSnapshot } from "../import/etcd-state.ts";
 import { InputFile } from "../import/input-file.ts";
-import { passThriftily } from "../thrift.ts";
+import { passThriftily } from "../process/thrift.ts";
 import { readBackup } from "./backup-file.ts";
 import type { SavedState } from "./saved-state.ts";
 

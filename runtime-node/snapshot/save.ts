@@ -10,7 +10,7 @@ import type { FileSystem, OpenFile } from "../../adapters/file-storage/file-syst
 import { errorCode } from "../../adapters/file-storage/file-system.ts";
 import { isFull, writeWhole } from "../../adapters/file-storage/segment.ts";
 import { QuorateError, errDiskFull, isQuorateError } from "../../core/errors.ts";
-import { passThriftily } from "../thrift.ts";
+import { passThriftily } from "../process/thrift.ts";
 import { withSavedState } from "./open-saved.ts";
 import type { SavedState } from "./saved-state.ts";
 import { type Access, downloadSnapshot } from "./snapshot-download.ts";

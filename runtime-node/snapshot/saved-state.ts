@@ -3,9 +3,9 @@ import type { AuthView } from "../../core/store/auth/auth-store.ts";
 import { AuthStore } from "../../core/store/auth/auth-store.ts";
 import type { ReadVersion } from "../../core/store/mvcc/version.ts";
 import { newestOf, unpacked } from "../../core/store/packed-version.ts";
-import { type SavedRows, type SavedTotals, renewedSnapshot } from "../../core/store/renewed-snapshot.ts";
-import { writeSnapshot } from "../../core/store/snapshot-writer.ts";
-import type { SnapshotHeader, SnapshotPlace } from "../../core/store/snapshot.ts";
+import { type SavedRows, type SavedTotals, renewedSnapshot } from "../../core/store/snapshot/renewed-snapshot.ts";
+import { writeSnapshot } from "../../core/store/snapshot/snapshot-writer.ts";
+import type { SnapshotHeader, SnapshotPlace } from "../../core/store/snapshot/snapshot.ts";
 import type { LeaseTable } from "../../core/store/state-storage-port.ts";
 
 /** What is known of the file itself. */

@@ -5,16 +5,16 @@
 import { InvalidArgumentError, type Command, Option } from "commander";
 import type { FileSystem } from "../../adapters/file-storage/file-system.ts";
 import { passwordsOnlyHere } from "../../core/api/auth/bcrypt-hashes.ts";
-import type { SnapshotFormat } from "../../core/api/v3/snapshot-format.ts";
+import type { SnapshotFormat } from "../../core/api/v3/services/snapshot-format.ts";
 import { hexId } from "../../core/bytes/hex-id.ts";
 import { isQuorateError } from "../../core/errors.ts";
 import { type NamedMember, parseInitialCluster } from "../cluster/initial-cluster.ts";
-import { newCommand, settingsOf, told } from "../commands/client-command.ts";
-import { isSecure, urlOf, withPassword } from "../commands/client-settings.ts";
-import { tlsOf } from "../commands/cluster.ts";
-import { Printer } from "../commands/printer.ts";
-import { Progress } from "../commands/progress.ts";
-import { ConfigError } from "../config-error.ts";
+import { newCommand, settingsOf, told } from "../cli/client-command.ts";
+import { isSecure, urlOf, withPassword } from "../cli/connection/client-settings.ts";
+import { tlsOf } from "../cli/commands/cluster/cluster.ts";
+import { Printer } from "../cli/output/printer.ts";
+import { Progress } from "../cli/output/progress.ts";
+import { ConfigError } from "../config/config-error.ts";
 import { tell } from "../visible-text.ts";
 import { BUMP_REVISION_DEFAULT } from "./limits.ts";
 import type { Restored } from "./restore.ts";
@@ -161,7 +161,7 @@ async function restoreFlags(command: Command): Promise<RestoreFlags> {
   const flags = { ...command.opts<Partial<RestoreFlags>>() };
   const { configFile } = flags;
   if (configFile !== undefined) {
-    const { readConfigFile } = await import("../config-file.ts");
+    const { readConfigFile } = await import("../config/config-file.ts");
     const { values } = readConfigFile(configFile);
     for (const name of ["data-dir", "name", "initial-cluster", "initial-cluster-token", "initial-advertise-peer-urls"] as const) {
       const attribute = new Option(`--${name}`).attributeName();

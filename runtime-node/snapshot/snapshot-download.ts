@@ -8,10 +8,10 @@
 import { type IncomingMessage, request as requestHttp } from "node:http";
 import { request as requestHttps } from "node:https";
 import type { SecureContextOptions } from "node:tls";
-import { SNAPSHOT_FORMAT, type SnapshotFormat } from "../../core/api/v3/snapshot-format.ts";
+import { SNAPSHOT_FORMAT, type SnapshotFormat } from "../../core/api/v3/services/snapshot-format.ts";
 import { QuorateError, isQuorateError } from "../../core/errors.ts";
-import type { Login } from "../commands/client-settings.ts";
-import { connectionProblem } from "../connection-problem.ts";
+import type { Login } from "../cli/connection/client-settings.ts";
+import { connectionProblem } from "../cli/connection/connection-problem.ts";
 
 const SNAPSHOT = "/v3/maintenance/snapshot";
 const AUTHENTICATE = "/v3/auth/authenticate";

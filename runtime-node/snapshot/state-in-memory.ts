@@ -1,7 +1,7 @@
 /** A saved state that had to be completed, by the log of its member, and so is in memory. */
 import { ZERO } from "../../core/bytes/bytes.ts";
 import { readOf } from "../../core/recipes/requests.ts";
-import { writeSnapshot } from "../../core/store/snapshot-writer.ts";
+import { writeSnapshot } from "../../core/store/snapshot/snapshot-writer.ts";
 import type { StateMachine } from "../../core/store/state-machine.ts";
 import { beginNewLife, snapshotOf } from "./new-life.ts";
 import type { SavedFile, SavedState } from "./saved-state.ts";

@@ -1,5 +1,5 @@
 /** What `quorate snapshot status` prints: the four columns of etcdctl, followed by index, term and cluster ID of the backup. */
-import type { Shown } from "../commands/printer.ts";
+import type { Shown } from "../cli/output/printer.ts";
 import type { SavedState } from "./saved-state.ts";
 
 /** The status in all output formats. */

@@ -2,7 +2,7 @@
 import type { Socket } from "node:net";
 import type { SecureContextOptions, TLSSocket } from "node:tls";
 import type { GuardedTls } from "../../adapters/node-tls/certificate-guard.ts";
-import type { Settings } from "../settings.ts";
+import type { Settings } from "../config/settings.ts";
 import { commonNameOf, isNamedAny, isTls } from "./certificate-names.ts";
 import type { TlsSource } from "./tls-source.ts";
 

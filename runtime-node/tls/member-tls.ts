@@ -1,7 +1,7 @@
 /** TLS between members: their certificates, and which ones are accepted. */
 import type { SecureContextOptions, TLSSocket } from "node:tls";
 import type { PeerTls } from "../../adapters/tcp-transport/peer-tls.ts";
-import type { Settings } from "../settings.ts";
+import type { Settings } from "../config/settings.ts";
 import { commonNameOf, isNamedAny, isOneOf } from "./certificate-names.ts";
 import type { TlsSource } from "./tls-source.ts";
 

@@ -2,7 +2,7 @@
  * Finds certificates and keys in files as people have them: PEM in any text encoding, between other text, indented or with the line ends of
  * another system, and DER, the same bytes without text.
  */
-import { encodingOf } from "../saved-text.ts";
+import { encodingOf } from "../config/saved-text.ts";
 
 export interface PemBlock {
   /** Such as `CERTIFICATE` or `EC PRIVATE KEY`. */

@@ -5,7 +5,7 @@
 import { type KeyObject, X509Certificate, createPrivateKey } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { SecureContextOptions } from "node:tls";
-import { ConfigError } from "../config-error.ts";
+import { ConfigError } from "../config/config-error.ts";
 import { type PemBlock, derAsPem, isDer, pemBlocks } from "./pem.ts";
 import { loadTls } from "../../adapters/node-tls/late-modules.ts";
 

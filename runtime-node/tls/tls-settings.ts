@@ -1,9 +1,9 @@
 /** Creates TLS for clients and members from the settings, and refuses settings that contradict each other. */
 import { join } from "node:path";
 import type { SecureContextOptions, SecureVersion } from "node:tls";
-import { parseClientUrl } from "../client-url.ts";
-import { ConfigError } from "../config-error.ts";
-import type { SettingName, Settings } from "../settings.ts";
+import { parseClientUrl } from "../config/client-url.ts";
+import { ConfigError } from "../config/config-error.ts";
+import type { SettingName, Settings } from "../config/settings.ts";
 import { opensslNames } from "./cipher-suites.ts";
 import { ListenerTls } from "./listener-tls.ts";
 import { MemberTls } from "./member-tls.ts";

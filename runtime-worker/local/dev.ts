@@ -5,7 +5,7 @@
  *     npm run dev:worker -- --port 8787 ADMIN_TOKEN=secret
  */
 import { resolve } from "node:path";
-import { scriptArguments } from "../../runtime-node/script-arguments.ts";
+import { scriptArguments } from "../../scripts/script-arguments.ts";
 import { startMiniflare } from "./miniflare.ts";
 import { workerdBinary } from "./workerd.ts";
 

@@ -6,7 +6,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Readable } from "node:stream";
 import { Miniflare } from "miniflare";
-import { buildConsole } from "../../console/build.ts";
+import { buildConsole } from "../../scripts/build-console.ts";
 import { bundleWorker } from "./bundle.ts";
 import { OBJECTS, WORKER, compatibility } from "./workerd.ts";
 

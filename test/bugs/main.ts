@@ -3,7 +3,7 @@
  * prints a row of a table for it. Several are looked for at the same time. Fails if one is not found or no longer applies.
  */
 import { availableParallelism } from "node:os";
-import { scriptArguments } from "../../runtime-node/script-arguments.ts";
+import { scriptArguments } from "../../scripts/script-arguments.ts";
 import { type Bug, type Find, hunt, readBug, readBugs } from "./hunt.ts";
 
 const { values, positionals } = scriptArguments(import.meta.filename, {

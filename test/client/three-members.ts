@@ -2,10 +2,10 @@
 import { onTestFinished } from "vitest";
 import { type FullClient, connectAll } from "../../client/all.ts";
 import type { Fetch } from "../../client/http-store.ts";
-import { createApp } from "../../core/api/create-app.ts";
+import { createApp } from "../../core/api/app/create-app.ts";
 import { v1Routes } from "../../core/api/v1/routes.ts";
 import { Xoshiro128 } from "../../core/raft/prng.ts";
-import { RULES } from "../../core/store/rules.ts";
+import { RULES } from "../../core/store/state-machine-version.ts";
 import { STARTED_AT, STORE_OPTIONS, randomBytes } from "../../testing/memory-member.ts";
 import { TestNetwork } from "../../testing/test-network.ts";
 import { VirtualTime } from "../../testing/virtual-time.ts";

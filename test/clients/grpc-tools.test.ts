@@ -6,7 +6,7 @@ import { Client, type ClientDuplexStream, type ServiceError, credentials } from 
 import { loadFileDescriptorSetFromBuffer, loadSync } from "@grpc/proto-loader";
 import type { MethodDefinition } from "@grpc/grpc-js";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { delimitedField } from "../../core/api/v3/protobuf-codec.ts";
+import { delimitedField } from "../../core/api/v3/codec/protobuf-codec.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { PROTO_FOLDER } from "../helpers/proto-folder.ts";
 import { etcdVersion, startEtcd } from "../helpers/start-etcd.ts";

@@ -7,7 +7,7 @@ import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 
-const SCRIPT = join(PROJECT_ROOT, "runtime-node", "dev-cluster.ts");
+const SCRIPT = join(PROJECT_ROOT, "scripts", "dev-cluster.ts");
 
 test.each([
   [["--help"], 0, /^Usage: npm run dev -- \[--port PORT/],

@@ -5,7 +5,7 @@
  * and the program of the first release. It prints each seed and result, and stops at the first round with a violation.
  */
 import { join } from "node:path";
-import { scriptArguments } from "../../runtime-node/script-arguments.ts";
+import { scriptArguments } from "../../scripts/script-arguments.ts";
 import { FIRST_RELEASE, hasRelease, unpackRelease } from "../helpers/release.ts";
 import { type FaultRunOptions, faultRun } from "./fault-run.ts";
 

@@ -1,5 +1,5 @@
 /** Command line for longer runs of the crash test: `npm run crash -- --cycles 60 --seed 7 [--against etcd]`. See crash-run.ts. */
-import { scriptArguments } from "../../runtime-node/script-arguments.ts";
+import { scriptArguments } from "../../scripts/script-arguments.ts";
 import { startEtcd } from "../helpers/start-etcd.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";

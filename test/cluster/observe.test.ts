@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, renameSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { PUT_REQUEST, PUT_RESPONSE } from "../../core/api/v3/messages.ts";
+import { PUT_REQUEST, PUT_RESPONSE } from "../../core/api/v3/codec/messages.ts";
 import { ascii } from "../../core/bytes/bytes.ts";
 import { GrpcClient } from "../helpers/grpc-client.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";

@@ -6,11 +6,11 @@
 import { type FullClient, isUnknown, text } from "../../client/all.ts";
 import { ascii } from "../../core/bytes/bytes.ts";
 import { isQuorateError } from "../../core/errors.ts";
-import { acquireRead } from "../../core/recipes/rwlock.ts";
-import { setLimit, takeFromLimit } from "../../core/recipes/limit.ts";
+import { acquireRead } from "../../core/recipes/locks/rwlock.ts";
+import { setLimit, takeFromLimit } from "../../core/recipes/counters/limit.ts";
 import { keysUnder, readOf } from "../../core/recipes/requests.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
-import type { Hold } from "../../core/recipes/hold.ts";
+import type { Hold } from "../../core/recipes/session/hold.ts";
 import type { Revision } from "../../testing/memory-member.ts";
 import { checkLine, checkReadersAndWriters, checkRounds, checkSemaphore } from "../simulation/recipes/invariants.ts";
 

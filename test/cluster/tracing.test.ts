@@ -1,7 +1,7 @@
 /** Traces of real members as a collector receives them: a single tree from the request to the store, for every API and member. */
 import { randomBytes } from "node:crypto";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { PUT_REQUEST, PUT_RESPONSE } from "../../core/api/v3/messages.ts";
+import { PUT_REQUEST, PUT_RESPONSE } from "../../core/api/v3/codec/messages.ts";
 import { ascii } from "../../core/bytes/bytes.ts";
 import { GrpcClient } from "../helpers/grpc-client.ts";
 import { Cluster } from "../helpers/start-cluster.ts";

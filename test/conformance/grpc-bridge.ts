@@ -5,7 +5,7 @@
 import { type IncomingMessage, type Server, type ServerResponse, createServer, request as httpRequest } from "node:http";
 import type { AddressInfo } from "node:net";
 import { Metadata } from "@grpc/grpc-js";
-import { statusOf, statusText } from "../../core/api/error-table.ts";
+import { statusOf, statusText } from "../../core/api/http/error-table.ts";
 import { CODES, type ErrorCode } from "../../core/errors.ts";
 import { GrpcGateway, LATER_FIELDS, type GrpcOutcome, type GrpcMethod } from "../helpers/grpc-gateway.ts";
 

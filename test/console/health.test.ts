@@ -1,6 +1,6 @@
 /** The health of services on the overview. */
 import { expect, test } from "vitest";
-import { healthOf } from "../../console/parts/health.ts";
+import { healthOf } from "../../console/parts/cluster/health.ts";
 
 test("counts the instances of each service by status, and looks at each only once", () => {
   let looks = 0;

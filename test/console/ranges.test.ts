@@ -1,6 +1,6 @@
 /** Ranges of keys that a user may read. */
 import { expect, test } from "vitest";
-import { apart } from "../../console/parts/ranges.ts";
+import { apart } from "../../console/parts/keys/ranges.ts";
 import { ZERO, ascii } from "../../core/bytes/bytes.ts";
 
 /** Each range as the letters where it begins and ends; `*`: it has no end. */

@@ -1,7 +1,7 @@
 /** The first view of the console loads quickly, also over a slow connection. */
 import { gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
-import { buildConsole } from "../../console/build.ts";
+import { buildConsole } from "../../scripts/build-console.ts";
 
 const BYTES_MAX = 100_000;
 

@@ -14,7 +14,7 @@ import {
   SESSIONS_MAX,
   SESSION_IDLE_MS_MAX,
 } from "../../core/store/sessions.ts";
-import type { StateWriter } from "../../core/store/snapshot.ts";
+import type { StateWriter } from "../../core/store/snapshot/snapshot.ts";
 import type { LeaseTable, SessionTable, StateStorage } from "../../core/store/state-storage-port.ts";
 import { type Outcome, StateMachine } from "../../core/store/state-machine.ts";
 import { likelyCommand } from "../helpers/likely-command.ts";

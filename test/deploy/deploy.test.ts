@@ -14,7 +14,7 @@ import { Service } from "kubernetes-models/v1";
 import { parse as parseToml } from "smol-toml";
 import { describe, expect, test } from "vitest";
 import { parseAllDocuments, parse as parseYaml } from "yaml";
-import { readSettings, strangeVariables } from "../../runtime-node/config.ts";
+import { readSettings, strangeVariables } from "../../runtime-node/config/config.ts";
 import { freePorts } from "../helpers/free-port.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { PROJECT_ROOT, QUORATE_SCRIPT, startQuorate } from "../helpers/start-quorate.ts";

@@ -5,7 +5,7 @@
  * Without `--view`, each API gets a third of the requests. With `--all`, it continues with the next seed after a difference. The exit code
  * is 1 if there was any difference.
  */
-import { scriptArguments } from "../../runtime-node/script-arguments.ts";
+import { scriptArguments } from "../../scripts/script-arguments.ts";
 import { Pair } from "./compare-servers.ts";
 import type { View } from "./step.ts";
 

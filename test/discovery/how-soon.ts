@@ -1,7 +1,7 @@
 /** Measures how long programs take to follow the registry. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "../../client/client.ts";
-import { watchServices } from "../../core/recipes/services.ts";
+import { watchServices } from "../../core/recipes/registry/services.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
 import { type Follower, followers } from "./followers.ts";
 import { StandIn } from "./stand-in.ts";

@@ -3,7 +3,7 @@
  * configuration that is shown there; what many instances cost the store; and what they cost if it checks them. Programs that are not installed
  * are left out.
  */
-import { scriptArguments } from "../../runtime-node/script-arguments.ts";
+import { scriptArguments } from "../../scripts/script-arguments.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
 import { howSoon } from "./how-soon.ts";

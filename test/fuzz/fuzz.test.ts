@@ -5,8 +5,8 @@
  * This runs each attack once, and some random ones with a fixed seed. `npm run fuzz -- --seed 7 --minutes 10` runs for longer.
  */
 import { expect, test } from "vitest";
-import type { MessageTable } from "../../core/api/v3/message-table.ts";
-import { protobufDecoder, protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
+import type { MessageTable } from "../../core/api/v3/codec/message-table.ts";
+import { protobufDecoder, protobufEncoder } from "../../core/api/v3/codec/protobuf-codec.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { isQuorateError } from "../../core/errors.ts";
 import { Random } from "../differential/random.ts";

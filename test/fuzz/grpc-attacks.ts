@@ -1,7 +1,7 @@
 /** Malformed gRPC calls over valid HTTP/2. Each of them must receive a status. If only one status is correct, the test expects that one. */
 import { gzipSync } from "node:zlib";
 import { fuzzed } from "./messages.ts";
-import type { Method } from "../../core/api/v3/services.ts";
+import type { Method } from "../../core/api/v3/services/services.ts";
 import type { Random } from "../differential/random.ts";
 import { type CallOutcome, GrpcClient } from "../helpers/grpc-client.ts";
 import { servedServices } from "../helpers/served-services.ts";

@@ -2,7 +2,7 @@
  * Command line for longer runs: `npm run fuzz -- --seed N --minutes M [--attack NAME]` runs each attack once and then random ones. It
  * prints what was sent. The exit code is 1 if the server reacted in a wrong way.
  */
-import { scriptArguments } from "../../runtime-node/script-arguments.ts";
+import { scriptArguments } from "../../scripts/script-arguments.ts";
 import { ATTACKS, fuzz } from "./fuzz-run.ts";
 
 const { values } = scriptArguments(import.meta.filename, {

@@ -1,7 +1,7 @@
 /** Random protobuf messages of any table, valid and invalid. */
-import type { Field, MessageTable } from "../../core/api/v3/message-table.ts";
-import { protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
-import type { Method } from "../../core/api/v3/services.ts";
+import type { Field, MessageTable } from "../../core/api/v3/codec/message-table.ts";
+import { protobufEncoder } from "../../core/api/v3/codec/protobuf-codec.ts";
+import type { Method } from "../../core/api/v3/services/services.ts";
 import type { Random } from "../differential/random.ts";
 import { mutated, randomBytes } from "./attack.ts";
 

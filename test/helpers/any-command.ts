@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { Command, Operation, TxnRequest } from "../../core/store/command.ts";
-import { FIRST_RULES, RULES } from "../../core/store/rules.ts";
+import { FIRST_RULES, RULES } from "../../core/store/state-machine-version.ts";
 
 const text = (maxLength: number) => fc.uint8Array({ maxLength }).map((raw) => String.fromCharCode(...raw) as Bytes);
 const bytes = fc.oneof(text(12), text(300));

@@ -1,6 +1,6 @@
 /** Random messages of any protobuf table, for property tests of the codecs. */
 import fc from "fast-check";
-import type { Field, MessageTable } from "../../core/api/v3/message-table.ts";
+import type { Field, MessageTable } from "../../core/api/v3/codec/message-table.ts";
 
 /** Random values for one field. Defaults and extreme values are frequent. */
 function arbitraryOf(field: Field, depth: number): fc.Arbitrary<unknown> {

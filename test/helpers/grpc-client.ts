@@ -10,9 +10,9 @@ import {
   connect,
   constants,
 } from "node:http2";
-import { GRPC_PREFIX_BYTES, grpcMessage } from "../../core/api/v3/grpc-message.ts";
-import type { MessageTable } from "../../core/api/v3/message-table.ts";
-import { protobufDecoder, protobufEncoder } from "../../core/api/v3/protobuf-codec.ts";
+import { GRPC_PREFIX_BYTES, grpcMessage } from "../../core/api/v3/codec/grpc-message.ts";
+import type { MessageTable } from "../../core/api/v3/codec/message-table.ts";
+import { protobufDecoder, protobufEncoder } from "../../core/api/v3/codec/protobuf-codec.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 
 export class GrpcClient {

@@ -15,7 +15,7 @@ import {
   credentials,
 } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
-import type { MessageTable } from "../../core/api/v3/message-table.ts";
+import type { MessageTable } from "../../core/api/v3/codec/message-table.ts";
 import { PATIENCE_MS } from "./patience.ts";
 import { PROTO_FOLDER } from "./proto-folder.ts";
 import { servedServices } from "./served-services.ts";

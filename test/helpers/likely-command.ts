@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { CommandBody } from "../../core/store/command.ts";
-import { RULES } from "../../core/store/rules.ts";
+import { RULES } from "../../core/store/state-machine-version.ts";
 
 const name = fc.constantFrom("a", "b", "c", "/d", "/d/x", "/d/y", "\xff\0") as fc.Arbitrary<Bytes>;
 const value = fc.constantFrom("", "1", "value \x00\xff", "x".repeat(300)) as fc.Arbitrary<Bytes>;

@@ -3,14 +3,14 @@ import { type Socket, connect } from "node:net";
 import { setImmediate as turnOfLoop } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import { HeldBytes } from "../../adapters/http2/held-bytes.ts";
-import { Access } from "../../core/api/access.ts";
-import type { ApiRequest, ReplySink, Route } from "../../core/api/exchange.ts";
-import { RouteTable } from "../../core/api/route-table.ts";
+import { Access } from "../../core/api/http/access.ts";
+import type { ApiRequest, ReplySink, Route } from "../../core/api/http/exchange.ts";
+import { RouteTable } from "../../core/api/http/route-table.ts";
 import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
-import { readSettings } from "../../runtime-node/config.ts";
-import { ConnectionBuffers } from "../../runtime-node/connection-buffers.ts";
-import { HttpListener, type HttpListenerOptions } from "../../runtime-node/http-listener.ts";
-import type { Refusal } from "../../runtime-node/refusal-notices.ts";
+import { readSettings } from "../../runtime-node/config/config.ts";
+import { ConnectionBuffers } from "../../runtime-node/connections/connection-buffers.ts";
+import { HttpListener, type HttpListenerOptions } from "../../runtime-node/http/http-listener.ts";
+import type { Refusal } from "../../runtime-node/observability/refusal-notices.ts";
 import { ListenerTls } from "../../runtime-node/tls/listener-tls.ts";
 import { selfSigned } from "../../runtime-node/tls/self-signed.ts";
 import { TlsSource } from "../../runtime-node/tls/tls-source.ts";
@@ -18,7 +18,7 @@ import { tempDir } from "./temp-dir.ts";
 import { TurnCounter } from "./turn-counter.ts";
 import { untilTrue } from "./until-ready.ts";
 
-/** Makes a request one that Node's server handles; see regular-request.ts. */
+/** Makes a request one that Node's server handles; see fast-path-request.ts. */
 export const UNUSUAL = "Trailer: a\r\n";
 export const HEAD = "Host: x\r\n";
 export const BODY_MAX = 10_000;

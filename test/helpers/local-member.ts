@@ -14,7 +14,7 @@ import type { Member, MemberStatus, PeerInfo, ProposalAttributes } from "../../c
 import type { StoreTime } from "../../core/replica/store-clock.ts";
 import type { CommandAuth } from "../../core/store/auth/auth-change.ts";
 import type { Applied, Command, CommandBody, LeaseId, Result, ResultOf } from "../../core/store/command.ts";
-import type { StateWriter } from "../../core/store/snapshot.ts";
+import type { StateWriter } from "../../core/store/snapshot/snapshot.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
 
 const TERM = 2;

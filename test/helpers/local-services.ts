@@ -1,6 +1,6 @@
 /** What the v1 API needs, for tests of its parts on a member without a log. */
 import { nextTick } from "../../adapters/cron/next-tick.ts";
-import { type V1Deps, type V1Services, v1Services } from "../../core/api/v1/services.ts";
+import { type V1Deps, type V1Services, v1Services } from "../../core/api/v1/framework/services.ts";
 import { localAuthenticator } from "./local-authenticator.ts";
 import type { LocalMember } from "./local-member.ts";
 

@@ -1,12 +1,12 @@
 /** The v3 API of a local member: its services, and the handlers of its JSON routes. */
 import { createHash } from "node:crypto";
-import { ETCD_VERSION } from "../../core/api/create-app.ts";
-import type { Handler, Route } from "../../core/api/exchange.ts";
-import { RouteTable } from "../../core/api/route-table.ts";
-import { v3Routes } from "../../core/api/v3/routes.ts";
-import type { JsonOptions } from "../../core/api/v3/unary.ts";
-import { type Service, type ServiceDeps, v3Services } from "../../core/api/v3/services.ts";
-import { type WatchDeps, WatchService } from "../../core/api/v3/watch.ts";
+import { ETCD_VERSION } from "../../core/api/app/create-app.ts";
+import type { Handler, Route } from "../../core/api/http/exchange.ts";
+import { RouteTable } from "../../core/api/http/route-table.ts";
+import { v3Routes } from "../../core/api/v3/gateway/routes.ts";
+import type { JsonOptions } from "../../core/api/v3/gateway/unary.ts";
+import { type Service, type ServiceDeps, v3Services } from "../../core/api/v3/services/services.ts";
+import { type WatchDeps, WatchService } from "../../core/api/v3/watch/watch.ts";
 import { localAuthenticator } from "./local-authenticator.ts";
 import type { LocalMember } from "./local-member.ts";
 

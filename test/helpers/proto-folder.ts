@@ -1,7 +1,7 @@
 /** The folder with the `.proto` files. `node test/helpers/proto-folder.ts` (`npm run proto`) generates them again. */
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { protoFiles } from "../../adapters/grpc/proto-files.ts";
+import { protoFiles } from "../../scripts/proto-files.ts";
 import { servedServices } from "./served-services.ts";
 import { PROJECT_ROOT } from "./start-quorate.ts";
 

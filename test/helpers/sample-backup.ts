@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { CommandBody } from "../../core/store/command.ts";
-import { Seal } from "../../core/store/snapshot-seal.ts";
+import { Seal } from "../../core/store/snapshot/snapshot-seal.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
 
 /** ID of the cluster that the sample backup comes from. */

@@ -3,7 +3,7 @@
  * or disconnect.
  */
 import type { Bytes } from "../../core/bytes/bytes.ts";
-import type { ApiReply, ApiRequest, Handler, ReplySink } from "../../core/api/exchange.ts";
+import type { ApiReply, ApiRequest, Handler, ReplySink } from "../../core/api/http/exchange.ts";
 
 const encoder = new TextEncoder();
 

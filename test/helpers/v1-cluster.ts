@@ -1,11 +1,11 @@
 /** The v1 API of three members in virtual time, for tests that choose where and how often each request is delivered. */
 import { nextTick } from "../../adapters/cron/next-tick.ts";
 import { type FullClient, connectAll } from "../../client/all.ts";
-import { createApp } from "../../core/api/create-app.ts";
+import { createApp } from "../../core/api/app/create-app.ts";
 import { v1Routes } from "../../core/api/v1/routes.ts";
 import { Xoshiro128 } from "../../core/raft/prng.ts";
 import type { Replica } from "../../core/replica/replica.ts";
-import { RULES } from "../../core/store/rules.ts";
+import { RULES } from "../../core/store/state-machine-version.ts";
 import { STARTED_AT, STORE_OPTIONS, randomBytes } from "../../testing/memory-member.ts";
 import { VirtualTime } from "../../testing/virtual-time.ts";
 import { LabCluster } from "./lab-cluster.ts";

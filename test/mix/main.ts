@@ -5,7 +5,7 @@
  * fault.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { scriptArguments } from "../../runtime-node/script-arguments.ts";
+import { scriptArguments } from "../../scripts/script-arguments.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { peerPortFlags, startQuorate } from "../helpers/start-quorate.ts";
 import { Cluster } from "../helpers/start-cluster.ts";

@@ -4,7 +4,7 @@ import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { runtime } from "../helpers/runtimes.ts";
 
-const MODULE = join(import.meta.dirname, "..", "..", "runtime-node", "schema-thread.ts");
+const MODULE = join(import.meta.dirname, "..", "..", "runtime-node", "process", "schema-thread.ts");
 
 test.each(["deno", "bun"] as const)("a value is checked against a schema in a thread on %s", async (name) => {
   const host = runtime(name);

@@ -3,7 +3,7 @@
  * by the current one.
  */
 import { readFileSync, readdirSync, writeFileSync } from "node:fs";
-import { scriptArguments } from "../../runtime-node/script-arguments.ts";
+import { scriptArguments } from "../../scripts/script-arguments.ts";
 import { replay } from "./interpreter.ts";
 
 const { values, positionals } = scriptArguments(import.meta.filename, {

@@ -12,7 +12,7 @@
  * members; see sdk/cli.ts. It is not part of `all`.
  */
 import { writeFileSync } from "node:fs";
-import { scriptArguments } from "../../runtime-node/script-arguments.ts";
+import { scriptArguments } from "../../scripts/script-arguments.ts";
 import { enableVerify } from "../../core/invariant.ts";
 import { processorSeconds } from "./busy.ts";
 import { exploreAll } from "./explore.ts";

@@ -9,7 +9,7 @@ import * as memoryStateStorage from "../../core/store/memory-state-storage.ts";
 import * as longRange from "../../core/store/mvcc/long-range.ts";
 import * as memoryVersionStore from "../../core/store/mvcc/memory-version-store.ts";
 import * as versionBlocks from "../../core/store/mvcc/version-blocks.ts";
-import * as snapshotSeal from "../../core/store/snapshot-seal.ts";
+import * as snapshotSeal from "../../core/store/snapshot/snapshot-seal.ts";
 import * as stateMachine from "../../core/store/state-machine.ts";
 import { processorSeconds } from "./busy.ts";
 import { Exploration } from "./explore.ts";

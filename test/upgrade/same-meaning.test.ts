@@ -5,7 +5,7 @@
  * Newer rules have no earlier release to compare with, so what their logs mean is recorded here.
  *
  * If it fails after a change of `core/store`, the change would make members of two builds disagree, and lose acknowledged writes during an
- * upgrade. It needs new rules instead: see `core/store/rules.ts`.
+ * upgrade. It needs new rules instead: see `core/store/state-machine-version.ts`.
  */
 import { createHash } from "node:crypto";
 import { join } from "node:path";
@@ -14,7 +14,7 @@ import { isDeepStrictEqual } from "node:util";
 import { describe, expect, test } from "vitest";
 import * as codec from "../../core/store/command-codec.ts";
 import type { Command, OwnCommand } from "../../core/store/command.ts";
-import { FIRST_RULES, NAMESPACE_RULES, RULES } from "../../core/store/rules.ts";
+import { FIRST_RULES, NAMESPACE_RULES, RULES } from "../../core/store/state-machine-version.ts";
 import { type Outcome, StateMachine } from "../../core/store/state-machine.ts";
 import { FIRST_RELEASE, NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";
 import { RandomLog } from "./random-log.ts";

@@ -2,17 +2,17 @@
  * Prints what programs can be written against in a build, except types: `node test/upgrade/surface.ts DIRECTORY`. Each kind of thing is a list
  * of texts, so that whatever a later build lacks can be named.
  */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { Command } from "commander";
-import type { RouteTable } from "../../core/api/route-table.ts";
-import type * as routeTableModule from "../../core/api/route-table.ts";
-import type * as catalogueModule from "../../runtime-node/commands/catalogue.ts";
-import type * as configModule from "../../runtime-node/config.ts";
-import type * as loggerModule from "../../runtime-node/logger.ts";
+import type { RouteTable } from "../../core/api/http/route-table.ts";
+import type * as routeTableModule from "../../core/api/http/route-table.ts";
+import type * as catalogueModule from "../../runtime-node/cli/catalogue.ts";
+import type * as configModule from "../../runtime-node/config/config.ts";
+import type * as loggerModule from "../../runtime-node/observability/logger.ts";
 import type * as serverModule from "../../runtime-node/server.ts";
-import type * as settingsModule from "../../runtime-node/settings.ts";
+import type * as settingsModule from "../../runtime-node/config/settings.ts";
 import { freePort } from "../helpers/free-port.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 
@@ -21,12 +21,21 @@ export type Surface = Readonly<Record<"exports" | "commands" | "settings" | "rou
 const METHODS = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"];
 /** Entries that only a browser can load. The types of all entries are compared elsewhere. */
 const IN_BROWSER = /browser/;
+/** Where the released builds have the internal modules that are loaded here. */
+const RELEASED_PATHS: Readonly<Record<string, string>> = {
+  "core/api/http/route-table.ts": "core/api/route-table.ts",
+  "runtime-node/cli/catalogue.ts": "runtime-node/commands/catalogue.ts",
+  "runtime-node/config/config.ts": "runtime-node/config.ts",
+  "runtime-node/config/settings.ts": "runtime-node/settings.ts",
+  "runtime-node/observability/logger.ts": "runtime-node/logger.ts",
+};
 
 export async function surfaceOf(directory: string): Promise<Surface> {
+  const locate = (path: string): string => join(directory, existsSync(join(directory, path)) ? path : (RELEASED_PATHS[path] ?? path));
   // Modules of another build have the types of this one, as far as they are used here.
-  const load = <T>(path: string): Promise<T> => import(pathToFileURL(join(directory, path)).href) as Promise<T>;
-  const settings = await load<typeof settingsModule>("runtime-node/settings.ts");
-  const { CATALOGUE } = await load<typeof catalogueModule>("runtime-node/commands/catalogue.ts");
+  const load = <T>(path: string): Promise<T> => import(pathToFileURL(locate(path)).href) as Promise<T>;
+  const settings = await load<typeof settingsModule>("runtime-node/config/settings.ts");
+  const { CATALOGUE } = await load<typeof catalogueModule>("runtime-node/cli/catalogue.ts");
   const commands = await Promise.all(Object.values(CATALOGUE).map(async (entry) => namesIn((await entry.load()).command(), [])));
   return {
     exports: await exportsOf(directory, load),
@@ -69,10 +78,10 @@ function namesIn(command: Command, above: readonly string[]): string[] {
 
 /** What a server with the usual settings answers and measures. */
 async function servedBy(load: <T>(path: string) => Promise<T>): Promise<Pick<Surface, "routes" | "metrics">> {
-  const { readSettings } = await load<typeof configModule>("runtime-node/config.ts");
-  const { createLogger } = await load<typeof loggerModule>("runtime-node/logger.ts");
+  const { readSettings } = await load<typeof configModule>("runtime-node/config/config.ts");
+  const { createLogger } = await load<typeof loggerModule>("runtime-node/observability/logger.ts");
   const { startServer } = await load<typeof serverModule>("runtime-node/server.ts");
-  const { RouteTable: Table } = await load<typeof routeTableModule>("core/api/route-table.ts");
+  const { RouteTable: Table } = await load<typeof routeTableModule>("core/api/http/route-table.ts");
   let table: RouteTable | undefined;
   const { find } = Table.prototype;
   Table.prototype.find = function (...request) {

@@ -2,9 +2,9 @@
 import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
-import { FIRST_RULES, GENERAL_RULES } from "../../core/store/rules.ts";
-import { unsealed } from "../../core/store/snapshot-seal.ts";
-import { readSnapshot } from "../../core/store/snapshot-reader.ts";
+import { FIRST_RULES, GENERAL_RULES } from "../../core/store/state-machine-version.ts";
+import { unsealed } from "../../core/store/snapshot/snapshot-seal.ts";
+import { readSnapshot } from "../../core/store/snapshot/snapshot-reader.ts";
 import { FIRST_RELEASE, LATER_FORMATS, NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";
 import { type WorkerOptions, startQuorateWorker, workerd } from "../helpers/start-quorate-worker.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";

@@ -5,7 +5,7 @@ import { errTimeout, errTooManyRequests } from "../../core/errors.ts";
 import { REQUEST_ID_PREFIX } from "../../core/recipes/request-id.ts";
 import { keysUnder } from "../../core/recipes/requests.ts";
 import type { AuthChange } from "../../core/store/auth/auth-change.ts";
-import { REQUEST_RULES } from "../../core/store/rules.ts";
+import { REQUEST_RULES } from "../../core/store/state-machine-version.ts";
 import { V1Cluster } from "../helpers/v1-cluster.ts";
 
 const ID = { "idempotency-key": REQUEST_ID_PREFIX + "5a".repeat(12) };

@@ -8,7 +8,7 @@ import { SCHEDULE_SAMPLES } from "./samples-schedules.ts";
 import { TOPIC_SAMPLES } from "./samples-topics.ts";
 import { LIMIT_SAMPLES } from "./samples-limits.ts";
 import { CONFIG_SAMPLES } from "./samples-config.ts";
-import { ROSTER_SAMPLES } from "./samples-rosters.ts";
+import { ROSTER_SAMPLES } from "./samples-registries.ts";
 
 export const SAMPLES: readonly Sample[] = [
   ...COUNTER_SAMPLES,

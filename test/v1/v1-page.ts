@@ -1,7 +1,7 @@
 /** Generates docs/reference/v1.md from the OpenAPI document of the v1 API, and from what each operation needs: `npm run docs:v1`. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { v1Document } from "../../core/api/v1/description.ts";
+import { v1Document } from "../../core/api/v1/framework/description.ts";
 import { packageVersion } from "../../runtime-node/package-version.ts";
 import { V1_DOORS } from "../auth/access-table.ts";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";

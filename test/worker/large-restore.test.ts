@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { Readable } from "node:stream";
 import { expect, test } from "vitest";
-import { sealed } from "../../core/store/snapshot-seal.ts";
+import { sealed } from "../../core/store/snapshot/snapshot-seal.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
 import { putOf } from "../helpers/sample-backup.ts";
 import { startQuorateWorker, workerd } from "../helpers/start-quorate-worker.ts";

@@ -8,10 +8,10 @@ import { isQuorateError } from "../../errors.ts";
 import type { Member, PeerInfo, ProposalAttributes } from "../../replica/member.ts";
 import { touchCommand } from "../../store/auth/touched-keys.ts";
 import type { Applied, CommandBody, KeyRange, ResultOf } from "../../store/command.ts";
-import type { StateWriter } from "../../store/snapshot.ts";
+import type { StateWriter } from "../../store/snapshot/snapshot.ts";
 import { someKeysOf } from "../../store/lease/lease-keys.ts";
 import type { StoreView } from "../../store/store-view.ts";
-import type { RequestSource } from "../exchange.ts";
+import type { RequestSource } from "../http/exchange.ts";
 import { RelayedMember } from "./relayed-member.ts";
 
 export interface AuditRecord extends RequestSource {

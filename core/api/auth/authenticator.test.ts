@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { gate } from "../../../test/helpers/gate.ts";
 import { localAuthenticator } from "../../../test/helpers/local-authenticator.ts";
 import { LocalMember } from "../../../test/helpers/local-member.ts";
-import type { Credentials } from "../exchange.ts";
+import type { Credentials } from "../http/exchange.ts";
 import { Authenticator } from "./authenticator.ts";
 import { PASSWORDS_WAITING_MAX } from "./password-line.ts";
 

@@ -11,7 +11,7 @@ import { EMPTY } from "../../bytes/bytes.ts";
 import { utf8Decode } from "../../bytes/utf8.ts";
 import { errAuthFailed, errAuthNotEnabled } from "../../errors.ts";
 import type { Member } from "../../replica/member.ts";
-import type { Credentials } from "../exchange.ts";
+import type { Credentials } from "../http/exchange.ts";
 import type { Asker } from "../read-turns.ts";
 import { CacheBudget, TextCache } from "../text-cache.ts";
 import type { KeyRange } from "../../store/command.ts";

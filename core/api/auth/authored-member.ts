@@ -3,8 +3,8 @@ import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import type { Member, ProposalAttributes } from "../../replica/member.ts";
 import { formatAuthor } from "../../store/author.ts";
 import type { Applied, CommandBody, ResultOf } from "../../store/command.ts";
-import { AUTHOR_RULES } from "../../store/rules.ts";
-import type { Credentials } from "../exchange.ts";
+import { AUTHOR_RULES } from "../../store/state-machine-version.ts";
+import type { Credentials } from "../http/exchange.ts";
 import type { Caller } from "./caller.ts";
 import { RelayedMember } from "./relayed-member.ts";
 

@@ -10,7 +10,7 @@ import type { Member, PeerInfo, ProposalAttributes } from "../../replica/member.
 import type { StoreTime } from "../../replica/store-clock.ts";
 import type { AuthView } from "../../store/auth/auth-store.ts";
 import type { Applied, CommandBody, KeyRange, LeaseId, RangeRequest, ResultOf, TxnRequest } from "../../store/command.ts";
-import type { StateWriter } from "../../store/snapshot.ts";
+import type { StateWriter } from "../../store/snapshot/snapshot.ts";
 import { LateLease, keysToCheck } from "../../store/lease/lease-keys.ts";
 import { idsOf } from "../../store/lease/lease-list.ts";
 import type { StoreView } from "../../store/store-view.ts";

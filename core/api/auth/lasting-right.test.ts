@@ -9,7 +9,7 @@ import type { ProposalAttributes } from "../../replica/member.ts";
 import type { AuthChange } from "../../store/auth/auth-change.ts";
 import { NO_LEASE } from "../../store/command.ts";
 import { v2Routes } from "../v2/routes.ts";
-import type { ApiRequest, Handler } from "../exchange.ts";
+import type { ApiRequest, Handler } from "../http/exchange.ts";
 import { MemberStore } from "../member-store.ts";
 import { WatchReader } from "../watch-reader.ts";
 import type { Authenticator } from "./authenticator.ts";

@@ -5,7 +5,7 @@
 import { errTooManyRequests } from "../../errors.ts";
 import type { Member } from "../../replica/member.ts";
 import type { KeyRange } from "../../store/command.ts";
-import type { Credentials } from "../exchange.ts";
+import type { Credentials } from "../http/exchange.ts";
 import { Authenticator, type AuthenticatorOptions } from "./authenticator.ts";
 import { AuthorisedMember, checkAdmin, checkRead } from "./authorised-member.ts";
 import type { Caller } from "./caller.ts";

@@ -2,7 +2,7 @@
 import type { Member, PeerInfo, ProposalAttributes } from "../../replica/member.ts";
 import type { StoreTime } from "../../replica/store-clock.ts";
 import type { Applied, CommandBody, LeaseId, ResultOf } from "../../store/command.ts";
-import type { StateWriter } from "../../store/snapshot.ts";
+import type { StateWriter } from "../../store/snapshot/snapshot.ts";
 import type { StoreView } from "../../store/store-view.ts";
 
 export class RelayedMember implements Member {

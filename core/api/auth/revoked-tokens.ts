@@ -9,7 +9,7 @@ import { utf8Encode } from "../../bytes/utf8.ts";
 import { errBadField } from "../../errors.ts";
 import type { RecipeContext } from "../../recipes/client-port.ts";
 import { keysUnder, oneKey, putOp, readOf, txnOf } from "../../recipes/requests.ts";
-import { randomLease } from "../../recipes/session.ts";
+import { randomLease } from "../../recipes/session/session.ts";
 import type { KeyRange } from "../../store/command.ts";
 import type { StoreView } from "../../store/store-view.ts";
 

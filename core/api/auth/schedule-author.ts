@@ -7,7 +7,7 @@ import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import { errPermissionDenied } from "../../errors.ts";
 import { segmentOf } from "../../recipes/names.ts";
-import { PRIORITY_DEFAULT, queueKey } from "../../recipes/queue-keys.ts";
+import { PRIORITY_DEFAULT, queueKey } from "../../recipes/queues/queue-keys.ts";
 import { keysUnder } from "../../recipes/requests.ts";
 import { objectIn } from "../../recipes/stored.ts";
 import type { AuthView } from "../../store/auth/auth-store.ts";

@@ -5,7 +5,7 @@
 import type { TokenKey } from "../../store/auth/auth-change.ts";
 import { Scope } from "../../tokens/scope.ts";
 import { isScopedToken, readToken, verifyToken } from "../../tokens/scoped-token.ts";
-import type { Credentials } from "../exchange.ts";
+import type { Credentials } from "../http/exchange.ts";
 import { CacheBudget, TextCache } from "../text-cache.ts";
 import type { Caller } from "./caller.ts";
 

@@ -2,7 +2,7 @@
  * Self-contained tokens: whoever has the right key can verify them, so that members need not remember them. Verification takes time, so it is
  * done before a request is handled, and the result is kept with the request.
  */
-import type { Credentials } from "../exchange.ts";
+import type { Credentials } from "../http/exchange.ts";
 import { CacheBudget, TextCache } from "../text-cache.ts";
 
 /** What a valid token says, at least. */

@@ -5,7 +5,7 @@
  *     0 meta   1 meta   2…  the trees of the buckets: leaves in the order of their keys, each branch after its children   last: the root
  */
 import { type Bytes, ascii, copyOf, fromUint8Array, viewOf, writeBytes } from "../../bytes/bytes.ts";
-import { joinBytes } from "../../bytes/pieces.ts";
+import { joinBytes } from "../../bytes/chunks.ts";
 import { assert } from "../../invariant.ts";
 import {
   BOLT_MAGIC,

@@ -2,8 +2,8 @@
  * What etcd keeps in its database besides the versions of keys: names of buckets, and the messages in them.
  * Source: etcd, server/storage/schema, api/authpb/auth.proto, server/lease/leasepb/lease.proto.
  */
-import { type PermissionMessage, PERMISSION, USER_ADD_OPTIONS, type UserAddOptionsMessage } from "../v3/auth-messages.ts";
-import { type MessageTable, int64, int64Text, many, message, one, repeated, string } from "../v3/message-table.ts";
+import { type PermissionMessage, PERMISSION, USER_ADD_OPTIONS, type UserAddOptionsMessage } from "../v3/codec/auth-messages.ts";
+import { type MessageTable, int64, int64Text, many, message, one, repeated, string } from "../v3/codec/message-table.ts";
 
 /** Length of a revision as a key: main u64 · "_" · sub u64, big-endian. That of a deletion has a "t" after it. */
 export const REVISION_BYTES = 17;

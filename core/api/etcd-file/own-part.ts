@@ -7,7 +7,7 @@ import type { AuthState } from "../../store/auth/auth-state.ts";
 import { frozenHash } from "../../store/hash.ts";
 import { MemoryVersionStore } from "../../store/mvcc/memory-version-store.ts";
 import { MemorySessionTable } from "../../store/sessions.ts";
-import type { SnapshotSource } from "../../store/snapshot.ts";
+import type { SnapshotSource } from "../../store/snapshot/snapshot.ts";
 
 /** Name of the bucket. It has the pieces of the snapshot in their order. */
 export const OWN_BUCKET = "quorate";

@@ -6,8 +6,8 @@ import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { copyPart } from "../../bytes/copy-part.ts";
 import { type LeaseId, NO_LEASE } from "../../store/command.ts";
 import { isLive, type StoredVersion } from "../../store/mvcc/version.ts";
-import { KEY_VALUE } from "../v3/messages.ts";
-import { protobufEncoder, varintBytes } from "../v3/protobuf-codec.ts";
+import { KEY_VALUE } from "../v3/codec/messages.ts";
+import { protobufEncoder, varintBytes } from "../v3/codec/protobuf-codec.ts";
 import type { Unwritten } from "./bolt-writer.ts";
 import { REVISION_BYTES, TOMBSTONE_MARK } from "./etcd-schema.ts";
 

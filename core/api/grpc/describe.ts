@@ -6,8 +6,8 @@
  * spelling.
  */
 import { must } from "../../invariant.ts";
-import { type EnumTable, type Field, type MessageTable } from "../v3/message-table.ts";
-import type { Method, Service } from "../v3/services.ts";
+import { type EnumTable, type Field, type MessageTable } from "../v3/codec/message-table.ts";
+import type { Method, Service } from "../v3/services/services.ts";
 import {
   type EnumDescriptor,
   FIELD_TYPE,

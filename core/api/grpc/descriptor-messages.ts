@@ -3,7 +3,7 @@
  * enumerations begin at 1, which the tables do not support, so kinds and labels are plain numbers here.
  * Source: names and numbers of google/protobuf/descriptor.proto.
  */
-import { type MessageTable, bool, int32, many, message, oneOf, repeated, string } from "../v3/message-table.ts";
+import { type MessageTable, bool, int32, many, message, oneOf, repeated, string } from "../v3/codec/message-table.ts";
 
 /** Values of `FieldDescriptor.type`. */
 export const FIELD_TYPE = { int64: 3, uint64: 4, int32: 5, bool: 8, string: 9, message: 11, bytes: 12, uint32: 13, enum: 14 } as const;

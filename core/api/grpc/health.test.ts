@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { LocalMember } from "../../../test/helpers/local-member.ts";
-import { Cancellation } from "../v3/cancellation.ts";
-import type { Call, ServerStreamMethod, UnaryMethod } from "../v3/services.ts";
+import { Cancellation } from "../v3/services/cancellation.ts";
+import type { Call, ServerStreamMethod, UnaryMethod } from "../v3/services/services.ts";
 import { healthService } from "./health.ts";
 
 const SERVING = 1;

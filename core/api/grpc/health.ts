@@ -6,10 +6,10 @@
  */
 import { QuorateError } from "../../errors.ts";
 import type { Member } from "../../replica/member.ts";
-import type { Cancellation } from "../v3/cancellation.ts";
-import { type EnumTable, type MessageTable, enumeration, message, string } from "../v3/message-table.ts";
-import { type Service, erased } from "../v3/services.ts";
-import type { Every } from "../v3/watch.ts";
+import type { Cancellation } from "../v3/services/cancellation.ts";
+import { type EnumTable, type MessageTable, enumeration, message, string } from "../v3/codec/message-table.ts";
+import { type Service, erased } from "../v3/services/services.ts";
+import type { Every } from "../v3/watch/watch.ts";
 
 interface HealthCheckRequest {
   readonly service: string;

@@ -1,8 +1,8 @@
 import { loadFileDescriptorSetFromBuffer } from "@grpc/proto-loader";
 import { describe, expect, test } from "vitest";
-import { delimitedField, protobufDecoder, protobufEncoder } from "../v3/protobuf-codec.ts";
+import { delimitedField, protobufDecoder, protobufEncoder } from "../v3/codec/protobuf-codec.ts";
 import type { Bytes } from "../../bytes/bytes.ts";
-import type { Call, InTurnMethod } from "../v3/services.ts";
+import type { Call, InTurnMethod } from "../v3/services/services.ts";
 import { servedServices } from "../../../test/helpers/served-services.ts";
 
 type Fields = Record<string, unknown>;

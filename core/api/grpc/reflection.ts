@@ -5,9 +5,9 @@
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { CODES, errBadField } from "../../errors.ts";
-import { type MessageTable, bytes, int32, many, message, one, oneOf, repeated, string } from "../v3/message-table.ts";
-import { protobufEncoder } from "../v3/protobuf-codec.ts";
-import { type Service, erased } from "../v3/services.ts";
+import { type MessageTable, bytes, int32, many, message, one, oneOf, repeated, string } from "../v3/codec/message-table.ts";
+import { protobufEncoder } from "../v3/codec/protobuf-codec.ts";
+import { type Service, erased } from "../v3/services/services.ts";
 import { FILE, type FileDescriptor } from "./descriptor-messages.ts";
 import { describe } from "./describe.ts";
 

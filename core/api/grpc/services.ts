@@ -1,5 +1,5 @@
 /** All services of the gRPC server: etcd's API, health and reflection. */
-import type { Service } from "../v3/services.ts";
+import type { Service } from "../v3/services/services.ts";
 import { type HealthDeps, healthService } from "./health.ts";
 import { reflectionServices } from "./reflection.ts";
 

@@ -3,14 +3,14 @@ import { beforeEach, expect, test } from "vitest";
 import { LocalMember } from "../../../test/helpers/local-member.ts";
 import { localServices } from "../../../test/helpers/local-services.ts";
 import { ascii } from "../../bytes/bytes.ts";
-import { MOVED_BYTES_MAX } from "../../recipes/queue-due.ts";
+import { MOVED_BYTES_MAX } from "../../recipes/queues/queue-due.ts";
 import { putOp, txnOf } from "../../recipes/requests.ts";
 import { encodeCommand } from "../../store/command-codec.ts";
 import type { Command } from "../../store/command.ts";
-import type { ApiRequest, Handler } from "../exchange.ts";
+import type { ApiRequest, Handler } from "../http/exchange.ts";
 import { ReadTurns } from "../read-turns.ts";
 import { ReplyMemory } from "../reply-memory.ts";
-import { PAGE_BYTES_MAX } from "./fields.ts";
+import { PAGE_BYTES_MAX } from "./framework/fields.ts";
 import { v1Routes } from "./routes.ts";
 
 const MANY = 3_000;

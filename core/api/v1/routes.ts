@@ -1,17 +1,17 @@
 /** The routes and WebSockets of the v1 API. One route leads to all operations. */
 import { errInternal, isQuorateError } from "../../errors.ts";
-import type { ApiReply, ApiRequest, Handler, Route } from "../exchange.ts";
-import { notFoundPage } from "../pages.ts";
+import type { ApiReply, ApiRequest, Handler, Route } from "../http/exchange.ts";
+import { notFoundPage } from "../http/pages.ts";
 import { nameOf } from "../auth/caller.ts";
 import { checkUser } from "../auth/before-proposing.ts";
-import { Dispatcher, callerOf, checkedQuery, entryOf, memberFor } from "./dispatch.ts";
+import { Dispatcher, callerOf, checkedQuery, entryOf, memberFor } from "./framework/dispatch.ts";
 import { MemberStore } from "../member-store.ts";
-import { description } from "./description.ts";
+import { description } from "./framework/description.ts";
 import { OPERATIONS } from "./operations.ts";
-import { problemReply } from "./problem.ts";
-import { type WatchAsked, type Watching, checkWatch, watchOperation } from "./watch.ts";
-import { type KeptWatch, type TextSocket, WatchSocket } from "./watch-socket.ts";
-import { type V1Deps, v1Services } from "./services.ts";
+import { problemReply } from "./framework/problem.ts";
+import { type WatchAsked, type Watching, checkWatch, watchOperation } from "./operations/watch.ts";
+import { type KeptWatch, type TextSocket, WatchSocket } from "./operations/watch-socket.ts";
+import { type V1Deps, v1Services } from "./framework/services.ts";
 
 export function v1Routes(deps: V1Deps): Route[] {
   const dispatcher = new Dispatcher(v1Services(deps), [...OPERATIONS, description]);

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { ascii } from "../../bytes/bytes.ts";
-import { unescape } from "../url-path.ts";
+import { unescape } from "../http/url-path.ts";
 import { parseForm } from "./form.ts";
 
 const FORM = "application/x-www-form-urlencoded";

@@ -6,7 +6,7 @@
  * Most requests contain neither escapes nor `+`, and are split without decoding.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
-import { hexDigit, unescape } from "../url-path.ts";
+import { hexDigit, unescape } from "../http/url-path.ts";
 import { parseMediaType } from "./media-type.ts";
 
 const FORM_TYPE = "application/x-www-form-urlencoded";

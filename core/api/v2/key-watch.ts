@@ -7,7 +7,7 @@ import type { Bytes } from "../../bytes/bytes.ts";
 import { isQuorateError } from "../../errors.ts";
 import type { V2Event, V2Past } from "../../store/v2-tree/v2-history.ts";
 import type { V2TreeView, V2Watch, V2WatchOptions } from "../../store/v2-tree/v2-tree-view.ts";
-import type { ReplySink } from "../exchange.ts";
+import type { ReplySink } from "../http/exchange.ts";
 import { inTurn } from "../read-turns.ts";
 import type { SlicingHost } from "../sliced-reply.ts";
 import { refusalReply } from "./replies.ts";

@@ -9,7 +9,7 @@ import type { Member } from "../../replica/member.ts";
 import type { Command, CommandBody } from "../../store/command.ts";
 import { MemoryVersionStore } from "../../store/mvcc/memory-version-store.ts";
 import { StateMachine } from "../../store/state-machine.ts";
-import type { ApiReply, ApiRequest, ReplySink } from "../exchange.ts";
+import type { ApiReply, ApiRequest, ReplySink } from "../http/exchange.ts";
 import { v2Routes } from "./routes.ts";
 
 const FORM = "application/x-www-form-urlencoded";

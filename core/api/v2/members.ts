@@ -7,11 +7,11 @@ import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
 import { errBadJson, isQuorateError } from "../../errors.ts";
 import type { Member, PeerInfo } from "../../replica/member.ts";
-import type { ApiReply, ApiRequest } from "../exchange.ts";
+import type { ApiReply, ApiRequest } from "../http/exchange.ts";
 import { readPeerUrls } from "../peer-urls.ts";
 import { hexId } from "../../bytes/hex-id.ts";
-import { innerValue, kindOf } from "../v3/json-exact.ts";
-import { type JsonTree, textOf } from "../v3/json-tree.ts";
+import { innerValue, kindOf } from "../v3/codec/json-exact.ts";
+import { type JsonTree, textOf } from "../v3/codec/json-tree.ts";
 import { jsonString } from "./json.ts";
 import { CORS, methodNotAllowed } from "./replies.ts";
 

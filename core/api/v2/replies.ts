@@ -3,7 +3,7 @@ import type { Bytes } from "../../bytes/bytes.ts";
 import { EMPTY, ascii } from "../../bytes/bytes.ts";
 import { isQuorateError } from "../../errors.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
-import type { ApiReply } from "../exchange.ts";
+import type { ApiReply } from "../http/exchange.ts";
 import { encodeError } from "./json.ts";
 
 /** etcd's default headers, which it sends to all clients. */

@@ -11,8 +11,8 @@ import { withoutAuthor } from "../auth/authored-member.ts";
 import { checkAdmin } from "../auth/authorised-member.ts";
 import { checkUser } from "../auth/before-proposing.ts";
 import { nameOf } from "../auth/caller.ts";
-import type { ApiReply, ApiRequest, Route } from "../exchange.ts";
-import { bodyTooLargeReply } from "../pages.ts";
+import type { ApiReply, ApiRequest, Route } from "../http/exchange.ts";
+import { bodyTooLargeReply } from "../http/pages.ts";
 import type { SlicingHost } from "../sliced-reply.ts";
 import { KeysHandler } from "./keys.ts";
 import { handleMachines, handleMembers } from "./members.ts";
@@ -20,7 +20,7 @@ import { CORS, notFoundPage, preflight, refusalReply, textReply } from "./replie
 import { handleStats } from "./stats.ts";
 import { StoreCounters } from "./store-counters.ts";
 import { UnsentEvents } from "./unsent-events.ts";
-import { decodePath, redirectUnclean } from "../url-path.ts";
+import { decodePath, redirectUnclean } from "../http/url-path.ts";
 
 export interface V2Deps extends Partial<SlicingHost> {
   readonly member: Member;

@@ -2,7 +2,7 @@
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import type { Member } from "../../replica/member.ts";
-import type { ApiReply } from "../exchange.ts";
+import type { ApiReply } from "../http/exchange.ts";
 import { formatDuration, formatTime } from "./go-values.ts";
 import { hexId } from "../../bytes/hex-id.ts";
 import { jsonString } from "./json.ts";

@@ -1,4 +1,4 @@
-/** The IDs of leases that clients share. See core/recipes/shared-lease.ts. */
+/** The IDs of leases that clients share. See core/recipes/session/shared-lease.ts. */
 import type { LeaseId } from "../command.ts";
 
 /** Prefix of all these IDs. */

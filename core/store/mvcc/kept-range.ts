@@ -6,7 +6,7 @@ import type { RangeRequest, RangeResult } from "../command.ts";
 import { keptResult } from "../long-result.ts";
 import type { LazyKeys } from "./counted-tree.ts";
 import { boundsOf } from "./key-range.ts";
-import { lineEnd, wantsLineEnd } from "./line-end.ts";
+import { lineEnd, wantsLineEnd } from "./wait-queue-end.ts";
 import { PlaceRuns, type Places } from "./place-runs.ts";
 import { isFiltered, limitOf, passesAt, planOf, withoutValue } from "./range-request.ts";
 import type { ReadBudget } from "./read-budget.ts";

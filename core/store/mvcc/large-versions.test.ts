@@ -8,7 +8,7 @@ import { withoutVerify } from "../../invariant.ts";
 import { deleteOp, putOp, txnOf } from "../../recipes/requests.ts";
 import type { Command, CommandBody } from "../command.ts";
 import { fewEnough, mayBeLong } from "../long-result.ts";
-import { writeSnapshot } from "../snapshot-writer.ts";
+import { writeSnapshot } from "../snapshot/snapshot-writer.ts";
 import { StateMachine } from "../state-machine.ts";
 import { sortedKeysOf } from "../watch/long-revision.ts";
 import { RecordEvents } from "../watch/record-events.ts";

@@ -5,7 +5,7 @@ import { ascii } from "../../bytes/bytes.ts";
 import { withoutVerify } from "../../invariant.ts";
 import { putOp, txnOf } from "../../recipes/requests.ts";
 import type { Command, CommandBody, RangeRequest } from "../command.ts";
-import { readSnapshot } from "../snapshot-reader.ts";
+import { readSnapshot } from "../snapshot/snapshot-reader.ts";
 import { StateMachine } from "../state-machine.ts";
 import { MANY_PLACES } from "./place-runs.ts";
 import { VersionBlocks } from "./version-blocks.ts";

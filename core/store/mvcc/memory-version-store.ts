@@ -52,7 +52,7 @@ import { type KeyBounds, boundsOf } from "./key-range.ts";
 import { PastCounts, type PendingPlaces } from "./past-counts.ts";
 import { PendingPositions } from "./pending-positions.ts";
 import { PlaceRuns } from "./place-runs.ts";
-import { readLineEnd, wantsLineEnd } from "./line-end.ts";
+import { readLineEnd, wantsLineEnd } from "./wait-queue-end.ts";
 import { type RangeSource, answerRange, answerSingle, isFiltered, passesAt, restOf } from "./range-request.ts";
 import { LoggedRevision, entryOf, noteOf, placesOf } from "./logged-revision.ts";
 import { RevisionLog } from "./revision-log.ts";

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { BUFFER_COPIER } from "../../../runtime-node/buffer-copier.ts";
+import { BUFFER_COPIER } from "../../../runtime-node/process/buffer-copier.ts";
 import { type Bytes, PORTABLE_COPIER, toUint8Array, useCopier } from "../../bytes/bytes.ts";
 import type { KeyValue } from "../command.ts";
 import { hashBytes, makeVersion, versionHash } from "./version.ts";

@@ -1,6 +1,6 @@
 /** One seeded run of the configuration recipe under the faults of schedule.ts, with checks of every revision. */
 import { ascii } from "../../../core/bytes/bytes.ts";
-import { type ConfigStep, publishConfig, readConfig, subscribeConfig } from "../../../core/recipes/config.ts";
+import { type ConfigStep, publishConfig, readConfig, subscribeConfig } from "../../../core/recipes/config/config.ts";
 import { expected, runActors } from "./actors.ts";
 
 const PREFIX = "/quorate/config/x/";

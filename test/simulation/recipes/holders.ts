@@ -1,14 +1,14 @@
 /** A common interface to the recipes that are held, for tests that treat them alike. */
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
 import type { RecipeContext } from "../../../core/recipes/client-port.ts";
-import { campaign } from "../../../core/recipes/election.ts";
-import type { Hold } from "../../../core/recipes/hold.ts";
-import { acquireLock } from "../../../core/recipes/lock.ts";
-import { acquireRead, acquireWrite } from "../../../core/recipes/rwlock.ts";
-import { acquirePermits } from "../../../core/recipes/semaphore.ts";
+import { campaign } from "../../../core/recipes/locks/election.ts";
+import type { Hold } from "../../../core/recipes/session/hold.ts";
+import { acquireLock } from "../../../core/recipes/locks/lock.ts";
+import { acquireRead, acquireWrite } from "../../../core/recipes/locks/rwlock.ts";
+import { acquirePermits } from "../../../core/recipes/locks/semaphore.ts";
 import { ascii } from "../../../core/bytes/bytes.ts";
 import { putOp, txnOf } from "../../../core/recipes/requests.ts";
-import type { TurnOptions } from "../../../core/recipes/turns.ts";
+import type { TurnOptions } from "../../../core/recipes/locks/acquisition.ts";
 import type { Revision } from "../../../testing/memory-member.ts";
 import { checkLine, checkReadersAndWriters, checkSemaphore } from "./invariants.ts";
 

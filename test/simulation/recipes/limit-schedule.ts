@@ -1,5 +1,5 @@
 /** One seeded run of rate limits under the faults of schedule.ts, with checks of every revision. */
-import { takeFromLimit } from "../../../core/recipes/limit.ts";
+import { takeFromLimit } from "../../../core/recipes/counters/limit.ts";
 import { type Revision, STARTED_AT } from "../../../testing/memory-member.ts";
 import { type Actors, expected, runActors } from "./actors.ts";
 

@@ -6,7 +6,7 @@ import { describe, expect, test } from "vitest";
 import { scaled } from "../../helpers/depth.ts";
 import { runConfig } from "./config-schedule.ts";
 import { runLimits } from "./limit-schedule.ts";
-import { runRosters } from "./roster-schedule.ts";
+import { runRosters } from "./registry-schedule.ts";
 import { runTask } from "./task-schedule.ts";
 import { runTicks } from "./tick-schedule.ts";
 import { runTopic } from "./topic-schedule.ts";

@@ -1,11 +1,11 @@
 /** One seeded run of a queue under the faults of schedule.ts, with checks of every message at every revision. */
 import { ascii } from "../../../core/bytes/bytes.ts";
-import { Membership } from "../../../client/acts/membership.ts";
-import { type Gate, gateIn, removeGate, setGate } from "../../../core/recipes/queue-gate.ts";
-import { itemIn } from "../../../core/recipes/queue-keys.ts";
-import { enqueue } from "../../../core/recipes/queue.ts";
-import { acknowledge, extendMessage, rejectMessage } from "../../../core/recipes/queue-flight.ts";
-import { takeMessages } from "../../../core/recipes/queue-take.ts";
+import { Membership } from "../../../client/operations/membership.ts";
+import { type Gate, gateIn, removeGate, setGate } from "../../../core/recipes/queues/queue-gate.ts";
+import { itemIn } from "../../../core/recipes/queues/queue-keys.ts";
+import { enqueue } from "../../../core/recipes/queues/queue.ts";
+import { acknowledge, extendMessage, rejectMessage } from "../../../core/recipes/queues/queue-flight.ts";
+import { takeMessages } from "../../../core/recipes/queues/queue-take.ts";
 import type { Revision } from "../../../testing/memory-member.ts";
 import { expected, runActors } from "./actors.ts";
 

@@ -1,7 +1,7 @@
 /** One seeded run of a task under the faults of schedule.ts, with checks of its directives and reports at every revision. */
 import { ascii } from "../../../core/bytes/bytes.ts";
-import { Session } from "../../../core/recipes/session.ts";
-import { type Progress, directTask, reportProgress, taskState } from "../../../core/recipes/task.ts";
+import { Session } from "../../../core/recipes/session/session.ts";
+import { type Progress, directTask, reportProgress, taskState } from "../../../core/recipes/queues/task.ts";
 import type { Revision } from "../../../testing/memory-member.ts";
 import { expected, runActors } from "./actors.ts";
 

@@ -1,6 +1,6 @@
 /** One seeded run in which all clients fire the same schedules, under the faults of schedule.ts, with checks of every tick. */
 import { nextTick } from "../../../adapters/cron/next-tick.ts";
-import { type ScheduleState, fireSchedules, putSchedule } from "../../../core/recipes/schedule.ts";
+import { type ScheduleState, fireSchedules, putSchedule } from "../../../core/recipes/queues/schedule.ts";
 import { STARTED_AT } from "../../../testing/memory-member.ts";
 import { expected, runActors } from "./actors.ts";
 

@@ -1,7 +1,7 @@
 /** One seeded run of a topic under the faults of schedule.ts, with checks of its events, subscribers and cursors. */
 import { ascii } from "../../../core/bytes/bytes.ts";
 import { isQuorateError } from "../../../core/errors.ts";
-import { moveCursor, publish, readCursor, readEvents, setRetention, subscribe } from "../../../core/recipes/topic.ts";
+import { moveCursor, publish, readCursor, readEvents, setRetention, subscribe } from "../../../core/recipes/queues/topic.ts";
 import type { Revision } from "../../../testing/memory-member.ts";
 import { expected, runActors } from "./actors.ts";
 

@@ -13,7 +13,7 @@ import { RaftConsensus } from "../../../core/replica/raft-consensus.ts";
 import { Replica } from "../../../core/replica/replica.ts";
 import type { Identity } from "../../../core/replica/log-storage-port.ts";
 import type { StateMachine } from "../../../core/store/state-machine.ts";
-import { FIRST_RULES, RULES } from "../../../core/store/rules.ts";
+import { FIRST_RULES, RULES } from "../../../core/store/state-machine-version.ts";
 import { SimulatedDisk, hostError } from "../../helpers/simulated-disk.ts";
 import { Chance } from "../../helpers/chance.ts";
 import { Violation, demand } from "../violation.ts";

@@ -8,7 +8,7 @@ import type { Mutant } from "../mutants.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 /** All folders that the simulation imports from. */
-const COPIED = ["core", "adapters", "test/simulation", "test/history", "test/helpers", "runtime-node/script-arguments.ts", "package.json"];
+const COPIED = ["core", "adapters", "test/simulation", "test/history", "test/helpers", "scripts/script-arguments.ts", "package.json"];
 
 /** Result of one run of `run.ts --level s2 --json`. */
 export interface Trial {

@@ -72,7 +72,7 @@ export const S2_MUTANTS: readonly Mutant[] = [
     what: "a keep-alive is acknowledged without confirming that this member still leads",
     edits: [
       {
-        file: "core/replica/lease-keeper.ts",
+        file: "core/replica/lessor.ts",
         find: "    await readBarrier();\n    const term = ",
         replace: "    const term = ",
       },

@@ -1,11 +1,11 @@
 /** The v1 API and the background jobs of one member, wired to virtual time. */
 import { nextTick } from "../../../adapters/cron/next-tick.ts";
 import { Authenticator } from "../../../core/api/auth/authenticator.ts";
-import { createApp } from "../../../core/api/create-app.ts";
-import { CheckDuty } from "../../../core/api/v1/check-duty.ts";
+import { createApp } from "../../../core/api/app/create-app.ts";
+import { CheckDuty } from "../../../core/api/v1/jobs/health-check-job.ts";
 import { v1Routes } from "../../../core/api/v1/routes.ts";
-import { DUTY_LOOK_MS, ScheduleDuty } from "../../../core/api/v1/schedule-duty.ts";
-import { type V1Deps, v1Services } from "../../../core/api/v1/services.ts";
+import { DUTY_LOOK_MS, ScheduleDuty } from "../../../core/api/v1/jobs/schedule-job.ts";
+import { type V1Deps, v1Services } from "../../../core/api/v1/framework/services.ts";
 import { Xoshiro128 } from "../../../core/raft/prng.ts";
 import type { SeenFacts } from "../../../core/replica/member-facts.ts";
 import { STARTED_AT, STORE_OPTIONS, randomBytes } from "../../../testing/memory-member.ts";

@@ -1,6 +1,6 @@
 /** Reconstructs the life of each message of a queue from the committed history. */
 import type { Bytes } from "../../../core/bytes/bytes.ts";
-import { itemIn } from "../../../core/recipes/queue-keys.ts";
+import { itemIn } from "../../../core/recipes/queues/queue-keys.ts";
 import type { Lab, Write } from "./lab.ts";
 
 type State = "visible" | "delayed" | "in flight" | "dead" | "removed";

@@ -3,7 +3,7 @@
  * Workloads reach the product only through its public entry points. Checkers compare what they saw with the committed history.
  */
 import { createHash } from "node:crypto";
-import { RULES } from "../../../core/store/rules.ts";
+import { RULES } from "../../../core/store/state-machine-version.ts";
 import { VirtualTime } from "../../../testing/virtual-time.ts";
 import { LabCluster } from "../../helpers/lab-cluster.ts";
 import { Lab, type RunOptions } from "./lab.ts";

@@ -9,7 +9,7 @@ import type * as memoryStateStorageModule from "../../../core/store/memory-state
 import type * as longRangeModule from "../../../core/store/mvcc/long-range.ts";
 import type * as memoryVersionStoreModule from "../../../core/store/mvcc/memory-version-store.ts";
 import type * as versionBlocksModule from "../../../core/store/mvcc/version-blocks.ts";
-import type * as snapshotSealModule from "../../../core/store/snapshot-seal.ts";
+import type * as snapshotSealModule from "../../../core/store/snapshot/snapshot-seal.ts";
 import type * as stateMachineModule from "../../../core/store/state-machine.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import type { Command, CommandBody, KeyRange, Operation, RangeRequest, Result } from "../../../core/store/command.ts";

@@ -1,0 +1,83 @@
+/** Counters, to which a client adds with one request. See core/recipes/counters/counter.ts. */
+import type { AsOf, RecipeContext } from "../../core/recipes/client-port.ts";
+import { type AddOptions, type Count, setCounterBy } from "../../core/recipes/counters/counter.ts";
+import { checkCount } from "../../core/recipes/counters/limit.ts";
+import { segmentOf } from "../../core/recipes/names.ts";
+import { repeat } from "../../core/recipes/repeat.ts";
+import { withJson } from "../../core/recipes/with-json.ts";
+import { act, callOf } from "./operation.ts";
+import { putOnce } from "./put-once.ts";
+import { keyOrRequestId } from "./request-id.ts";
+
+/**
+ * Adds to a counter and returns the total. Without an `idempotencyKey`, an unknown outcome is thrown as an error, because a retry could add
+ * twice.
+ * @throws QuorateError `conflict` if a bound would be crossed, or it is no number; `badField`
+ */
+export function addToCounter(context: RecipeContext, name: string, n: bigint, options: AddOptions = {}): Promise<Count> {
+  return act("addToCounter", [context, name, n, options], async (store) => {
+    const { min, max, shards, idempotencyKey, signal } = options;
+    const message = { add: `${n}`, min: min?.toString(), max: max?.toString(), shards };
+    const call = callOf<{ value: number | string } & AsOf>(
+      "POST",
+      `/v1/counters/${segmentOf(name)}`,
+      "value",
+      message,
+      keyOrRequestId(context.host, idempotencyKey),
+    );
+    const { value, revision } = await store.call(call, signal);
+    return withJson({ value: BigInt(value), revision });
+  });
+}
+
+/**
+ * Sets a counter and removes its shards.
+ * @param ifRevision only if it was last changed at this revision; 0: only if it does not exist
+ * @throws QuorateError `conflict` if it has been changed
+ */
+export function setCounter(context: RecipeContext, name: string, value: bigint, ifRevision?: number): Promise<Count> {
+  return act("setCounter", [context, name, value, ifRevision], () => setCounterBy(putOnce, context, name, value, ifRevision));
+}
+
+/** Numbers that no other client gets. They increase for the client that reserves them; after a crash, some are skipped. */
+export interface Block {
+  readonly first: bigint;
+  readonly last: bigint;
+}
+
+/** Reserves `count` numbers of a sequence, which begins with 1. @throws QuorateError as `addToCounter` does */
+export async function reserve(context: RecipeContext, name: string, count: number, options: AddOptions = {}): Promise<Block> {
+  const { value } = await addToCounter(context, name, BigInt(checkCount(count, "count")), options);
+  return withJson({ first: value - BigInt(count) + 1n, last: value });
+}
+
+/** Increasing numbers, reserved in blocks to save requests. */
+export class Sequence {
+  readonly #context: RecipeContext;
+  readonly #name: string;
+  readonly #block: number;
+  #next = 1n;
+  #last = 0n;
+  #reserving: Promise<void> | null = null;
+
+  constructor(context: RecipeContext, name: string, { block = 100 }: { readonly block?: number } = {}) {
+    this.#context = context;
+    this.#name = name;
+    this.#block = checkCount(block, "block");
+  }
+
+  /** Returns the next number. Numbers that a failed call may have reserved are skipped. @throws QuorateError as `addToCounter` does */
+  async next(): Promise<bigint> {
+    while (this.#next > this.#last) {
+      this.#reserving ??= this.#reserve().finally(() => (this.#reserving = null));
+      await this.#reserving;
+    }
+    return this.#next++;
+  }
+
+  async #reserve(): Promise<void> {
+    const { first, last } = await repeat(this.#context, () => reserve(this.#context, this.#name, this.#block));
+    this.#next = first;
+    this.#last = last;
+  }
+}

@@ -1,0 +1,82 @@
+/** Leader elections, in which each act takes one request. See core/recipes/locks/election.ts. */
+import type { Bytes } from "../../core/bytes/bytes.ts";
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import { type Candidature, Leadership, leadAgain } from "../../core/recipes/locks/election.ts";
+import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
+import type { LeaveOptions, TurnOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
+import type { LeaseId } from "../../core/store/command.ts";
+import { act, callOf, inTime, pathWith } from "./operation.ts";
+import { requestId } from "./request-id.ts";
+import { type Turn, queueTurn, releaseTurn, resumeTurn, takeTurn } from "./acquisition.ts";
+
+function turnOf(name: string, body?: Bytes): Turn<Leadership> {
+  return {
+    what: `the leadership of ${JSON.stringify(name)}`,
+    prefix: prefixOf("elections", name),
+    at: `/v1/elections/${segmentOf(name)}`,
+    ...(body !== undefined && { body }),
+    held: (context, place) => new Leadership(context, place),
+  };
+}
+
+/**
+ * Waits until this client is the leader. Another call with the same `id` or session continues the same candidature, with the value it
+ * already has.
+ * @throws QuorateError `held` on timeout, `sessionLost`, `badField`; the signal's reason
+ */
+export function campaign(context: RecipeContext, name: string, value: Bytes, options: TurnOptions = {}): Promise<Leadership> {
+  return inTime(context, options, (given) =>
+    act("campaign", [context, name, value, given], (store) => takeTurn(context, store, turnOf(name, value), given)),
+  );
+}
+
+/** Like `campaign`, but returns a ticket on timeout. The place is kept as long as the session is renewed. */
+export function queueForElection(
+  context: RecipeContext,
+  name: string,
+  value: Bytes,
+  options: TurnOptions = {},
+): Promise<Leadership | Candidature> {
+  return act("queueForElection", [context, name, value, options], (store) => queueTurn(context, store, turnOf(name, value), options));
+}
+
+/** Continues a candidature by its lease, and renews it. @throws QuorateError `sessionLost` if it no longer exists */
+export function resumeCampaign(
+  context: RecipeContext,
+  name: string,
+  lease: LeaseId,
+  options: WaitOptions = {},
+): Promise<Leadership | Candidature> {
+  return act("resumeCampaign", [context, name, lease, options], (store) => resumeTurn(context, store, turnOf(name), lease, options));
+}
+
+/** Resigns or stops waiting, by the lease alone. Has no effect if it is already gone. */
+export function releaseCandidature(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
+  return act("releaseCandidature", [context, name, lease, options], (store) => releaseTurn(context, store, turnOf(name), lease, options));
+}
+
+/**
+ * Hands leadership to a waiting candidate. The leader and all candidates ahead of `to` leave the line; those that are still campaigning
+ * apply again, at the end.
+ * @throws QuorateError `conflict` if `to` is no candidate, or the line has changed
+ */
+export function transferElection(context: RecipeContext, name: string, to: LeaseId): Promise<void> {
+  return act("transferElection", [context, name, to], (store) =>
+    store.call(callOf("POST", pathWith(`${turnOf(name).at}/transfer`, { to }), undefined, undefined, requestId(context.host))),
+  );
+}
+
+/**
+ * Runs `work` while this client is the leader. If leadership is lost or handed over, it campaigns again, until `work` finishes as the
+ * leader or the signal fires. The signal of the leadership tells `work` to stop.
+ * @throws what `work` throws while this client is the leader, and errors of a campaign that are not temporary
+ */
+export function runAsLeader(
+  context: RecipeContext,
+  name: string,
+  value: Bytes,
+  work: (leadership: Leadership) => Promise<void>,
+  options: Pick<TurnOptions, "ttl" | "signal"> = {},
+): Promise<void> {
+  return leadAgain(() => campaign(context, name, value, options), context, work, options);
+}

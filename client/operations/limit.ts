@@ -1,0 +1,57 @@
+/** Rate limits, decided with one request. See core/recipes/counters/limit.ts. */
+import { errNoAnswer, isQuorateError } from "../../core/errors.ts";
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import { milliseconds } from "../../core/recipes/durations.ts";
+import { type TakeOptions, type Taken, checkCount } from "../../core/recipes/counters/limit.ts";
+import { rateOf } from "../../core/recipes/counters/gcra.ts";
+import { segmentOf } from "../../core/recipes/names.ts";
+import { within } from "../../core/recipes/scope.ts";
+import { act, answerIn, callOf, pathWith } from "./operation.ts";
+import { keyOrRequestId } from "./request-id.ts";
+
+/**
+ * Takes from a subject's limit. If the limit has been reached, nothing is taken, and the result says when to try again.
+ *
+ * If a response is lost, the request is retried, and counted once. With etcd or a server of an earlier release, that needs an
+ * `idempotencyKey`; without one the amount may be counted twice, but never too little.
+ * @throws QuorateError `conflict` if there is no rule; `badField`
+ */
+export function takeFromLimit(context: RecipeContext, name: string, subject: string, options: TakeOptions = {}): Promise<Taken> {
+  return act("takeFromLimit", [context, name, subject, options], async (store) => {
+    const { n = 1, reserve = n, rule, idempotencyKey, signal, until = Infinity } = options;
+    checkCount(n, "n");
+    checkCount(reserve, "reserve");
+    if (rule !== undefined) rateOf(rule);
+    const given = rule && { limit: rule.limit, per: milliseconds(rule.per, "per"), burst: rule.burst };
+    const path = `/v1/limits/${segmentOf(name)}/${segmentOf(subject, "subject").replace(/^\./, "%2E")}`;
+    const call = callOf<Taken>("POST", pathWith(path, { n, reserve, ...given }), undefined, undefined, {
+      ...keyOrRequestId(context.host, idempotencyKey),
+      repeatable: true,
+      decode: (body, headers: Pick<Headers, "get">) => ({
+        ...answerIn<Pick<Taken, "taken" | "remaining" | "resetMs" | "limit">>(body, "taken"),
+        ok: true,
+        retryAfterMs: 0,
+        contended: false,
+        revision: Number(headers.get("quorate-revision")),
+      }),
+    });
+    const { host } = context;
+    const left = until === Infinity ? undefined : Math.max(0, until - host.monotonicMs());
+    try {
+      return await within(
+        host,
+        [signal],
+        left,
+        (over) => store.call(call, over),
+        () => {
+          throw errNoAnswer();
+        },
+      );
+    } catch (error) {
+      if (!isQuorateError(error) || !(error.reason === "limited" || error.reason === "contended")) throw error;
+      const said = error.details as unknown as Pick<Taken, "remaining" | "resetMs" | "limit" | "retryAfterMs" | "revision">;
+      const { remaining, resetMs, limit, retryAfterMs, revision } = said;
+      return { ok: false, taken: 0, remaining, resetMs, limit, retryAfterMs, revision, contended: error.reason === "contended" };
+    }
+  });
+}

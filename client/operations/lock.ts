@@ -1,0 +1,88 @@
+/** Locks, each acquired and released with one request. See core/recipes/locks/lock.ts. */
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import { Hold, whileHeld } from "../../core/recipes/session/hold.ts";
+import { type LockEntry, type LockOptions, type LockTicket, breakLock as breakHere } from "../../core/recipes/locks/lock.ts";
+import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
+import { randomLease } from "../../core/recipes/session/session.ts";
+import type { LeaveOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
+import type { LeaseId } from "../../core/store/command.ts";
+import { withJson } from "../../core/recipes/with-json.ts";
+import { act, actingStore, answerIn, callOf, inTime, pathWith, unless } from "./operation.ts";
+import { requestId } from "./request-id.ts";
+import { type Turn, queueTurn, releaseTurn, resumeTurn, takeTurn } from "./acquisition.ts";
+
+function turnOf(name: string, { owner }: LockOptions = {}): Turn<Hold> {
+  return {
+    what: `the lock ${JSON.stringify(name)}`,
+    prefix: prefixOf("locks", name),
+    at: `/v1/locks/${segmentOf(name)}`,
+    query: { owner },
+    held: (context, place) => new Hold(context, place),
+  };
+}
+
+/**
+ * Waits for a lock and acquires it. Another call with the same `id` or session returns the same hold.
+ * @throws QuorateError `held` on timeout, `sessionLost`, `badField`; the signal's reason
+ */
+export function acquireLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold> {
+  return inTime(context, options, (given) =>
+    act("acquireLock", [context, name, given], (store) => takeTurn(context, store, turnOf(name, options), given)),
+  );
+}
+
+/**
+ * Acquires a lock if it is free; otherwise returns null. A lock that others wait for is not free. @throws QuorateError `sessionLost`,
+ * `badField`
+ */
+export function tryLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | null> {
+  return act("tryLock", [context, name, options], () => unless("held", acquireLock(context, name, { ...options, wait: 0 }), null));
+}
+
+/** Like `acquireLock`, but returns a ticket on timeout. The place in line is kept as long as the session is renewed. */
+export function queueForLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | LockTicket> {
+  return act("queueForLock", [context, name, options], (store) => queueTurn(context, store, turnOf(name, options), options));
+}
+
+/**
+ * Continues a hold or a ticket by its lease, and renews it. With a ticket, it goes on waiting.
+ * @throws QuorateError `sessionLost` if it no longer exists
+ */
+export function resumeLock(context: RecipeContext, name: string, lease: LeaseId, options: WaitOptions = {}): Promise<Hold | LockTicket> {
+  return act("resumeLock", [context, name, lease, options], (store) => resumeTurn(context, store, turnOf(name), lease, options));
+}
+
+/** Releases a lock or a place in line, by the lease alone. Has no effect if it is already gone. */
+export function releaseLock(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
+  return act("releaseLock", [context, name, lease, options], (store) => releaseTurn(context, store, turnOf(name), lease, options));
+}
+
+/**
+ * Takes a lock away from its holder. The next client in line gets it. From then on, guarded writes of the former holder fail, but its
+ * session continues.
+ * @returns the former holder; null if there was none
+ */
+export async function breakLock(context: RecipeContext, name: string): Promise<LockEntry | null> {
+  const path = pathWith(turnOf(name).at, { force: true, id: randomLease(context) });
+  const call = callOf<LockEntry | null>("DELETE", path, undefined, undefined, {
+    ...requestId(context.host),
+    decode: (body) => (body === "" ? null : answerIn<LockEntry>(body, "lease")),
+  });
+  const store = actingStore(context);
+  // A server of an earlier release does not know the ID.
+  const entry = store && (await unless("badField", store.call(call), undefined));
+  return entry === undefined ? breakHere(context, name) : entry && withJson({ ...entry, fence: BigInt(entry.fence) });
+}
+
+/**
+ * Runs `work` with a lock, and releases it afterwards.
+ * @throws QuorateError `sessionLost` if the lock was lost, whatever `work` did; otherwise as `acquireLock` does, and what `work` throws
+ */
+export async function withLock<T>(
+  context: RecipeContext,
+  name: string,
+  work: (hold: Hold) => Promise<T>,
+  options: LockOptions = {},
+): Promise<T> {
+  return whileHeld(await acquireLock(context, name, options), work);
+}

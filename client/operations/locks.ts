@@ -1,0 +1,14 @@
+/** Several locks, acquired with two requests if all of them are free, and with one each otherwise. See core/recipes/locks/locks.ts. */
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import type { LockOptions } from "../../core/recipes/locks/lock.ts";
+import { type Holds, acquireAll } from "../../core/recipes/locks/locks.ts";
+import { inTime } from "./operation.ts";
+import { acquireLock } from "./lock.ts";
+
+/**
+ * Waits for several locks and acquires them. `wait` is the time for all of them together. If one cannot be acquired, none is kept.
+ * @throws QuorateError `badField` if a name occurs twice; `held`, `sessionLost`
+ */
+export function acquireLocks(context: RecipeContext, names: readonly string[], options: LockOptions = {}): Promise<Holds> {
+  return inTime(context, options, (given) => acquireAll(acquireLock, context, names, given));
+}

@@ -1,0 +1,129 @@
+/** Membership in a group, which begins, changes and ends with one request each. See core/recipes/registry/groups.ts. */
+import { cleanUp } from "../../core/recipes/clean-up.ts";
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import {
+  type Member,
+  type View,
+  type ViewStep,
+  type WatchGroupOptions,
+  assign,
+  groupPrefix,
+  rawViews,
+  viewOf,
+  watchGroup,
+} from "../../core/recipes/registry/groups.ts";
+import { type KeysAsOf, readUnder } from "../../core/recipes/follow.ts";
+import { Lasting } from "../../core/recipes/lasting.ts";
+import { rosterIn } from "../../core/recipes/registry/registry.ts";
+import { unsliced } from "../../core/recipes/slices.ts";
+import { randomLease } from "../../core/recipes/session/session.ts";
+import { Registration, type RegistrationOptions } from "./registration.ts";
+
+export interface JoinOptions extends RegistrationOptions {
+  /** ID of the member. Default: a random one. */
+  readonly id?: string | undefined;
+}
+
+/** Membership in a group. It renews itself, and follows who else is in the group. */
+export class Membership {
+  readonly #registration: Registration;
+  readonly #context: RecipeContext;
+  readonly #name: string;
+  readonly #following: Lasting;
+  #view: View;
+
+  private constructor(context: RecipeContext, name: string, registration: Registration, read: KeysAsOf) {
+    this.#context = context;
+    this.#name = name;
+    this.#registration = registration;
+    this.#view = viewOf(unsliced(rosterIn(groupPrefix(name), read)));
+    let first: KeysAsOf | undefined = read;
+    this.#following = new Lasting(context.host, (attempt) => {
+      const views = rawViews(context, name, attempt, first);
+      first = undefined; // a later attempt reads again
+      return this.#follow(views, attempt.signal);
+    });
+    this.#following.arrived();
+    registration.lost.addEventListener("abort", () => this.#following.end());
+  }
+
+  /** Joins a group. @throws QuorateError `conflict` if the ID belongs to another client; `badField` */
+  static async join(context: RecipeContext, name: string, data: unknown, options: JoinOptions = {}): Promise<Membership> {
+    const { id = randomLease(context), ...rest } = options;
+    const value = { data, since: context.host.clockMs() };
+    const place = { kind: "groups", name, id, prefix: groupPrefix(name) } as const;
+    const registration = await Registration.open(context, place, value, rest);
+    try {
+      return new Membership(context, name, registration, await readUnder(context, place.prefix, { signal: options.signal }));
+    } catch (error) {
+      await cleanUp(context, registration.leave()); // if this fails, it ends with its TTL
+      throw error;
+    }
+  }
+
+  get id(): string {
+    return this.#registration.id;
+  }
+
+  get incarnation(): number {
+    return this.#registration.incarnation;
+  }
+
+  /** Fires when another client has taken the ID. */
+  get signal(): AbortSignal {
+    return this.#registration.signal;
+  }
+
+  /** The latest view known to this client. */
+  get view(): View {
+    this.#following.revive();
+    return this.#view;
+  }
+
+  /** Whether the view may be outdated. It does not follow the store then, and tries to by itself until the membership ends. */
+  get stale(): boolean {
+    return !this.#following.isCurrent;
+  }
+
+  /** The members in the latest view known to this client. */
+  members(): readonly Member[] {
+    return this.view.members;
+  }
+
+  watch(options?: WatchGroupOptions): AsyncGenerator<ViewStep, void, void> {
+    return watchGroup(this.#context, this.#name, options);
+  }
+
+  /**
+   * Whether `assign` gives a key to this member. Other members may have a different view at the moment. Only a lock or a write with `guard`
+   * ensures that no two members act on the key.
+   */
+  owns(key: string): boolean {
+    return assign([key], this.view).get(key) === this.id;
+  }
+
+  /** Changes this member's data. */
+  async update(data: unknown): Promise<void> {
+    await this.#registration.update((value) => ({ ...value, data }));
+  }
+
+  /** Leaves the group. */
+  async leave(): Promise<void> {
+    this.#following.end();
+    await this.#registration.leave();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#following.end();
+    await this.#registration[Symbol.asyncDispose]();
+  }
+
+  async #follow(views: AsyncIterable<View>, signal: AbortSignal): Promise<void> {
+    for await (const view of views) {
+      if (signal.aborted) return;
+      this.#view = view;
+      this.#following.arrived();
+      if (!view.members.some(({ incarnation }) => incarnation === this.incarnation)) this.#registration.look();
+    }
+  }
+}

@@ -1,0 +1,40 @@
+/** Lets the store choose a node or an instance, so that the answer has this one instead of all. See core/recipes/registry/pools.ts and services.ts. */
+import type { ReadOptions, RecipeContext } from "../../core/recipes/client-port.ts";
+import { segmentOf } from "../../core/recipes/names.ts";
+import type { PickNodeOptions, PoolNode } from "../../core/recipes/registry/pools.ts";
+import type { Instance, PickInstanceOptions } from "../../core/recipes/registry/services.ts";
+import { act, ask, unless } from "./operation.ts";
+
+/** Chooses a node for one call. For many calls, keep a `Pool`. @returns undefined if there is none */
+export function pickNode(context: RecipeContext, pool: string, options: PickNodeOptions = {}): Promise<PoolNode | undefined> {
+  const { strategy, zone, key } = options;
+  return act("pickNode", [context, pool, options], (store) =>
+    unless("nothingThere", ask<PoolNode>(store, `/v1/pools/${segmentOf(pool)}/pick`, "id", options, { strategy, zone, key }), undefined),
+  );
+}
+
+/**
+ * Chooses an instance for one call. Unless you ask for another status, it is a passing one, or one with a warning if no other is left.
+ * @returns undefined if there is none
+ */
+export function pickInstance(
+  context: RecipeContext,
+  name: string,
+  wanted: PickInstanceOptions = {},
+  options: ReadOptions = {},
+): Promise<Instance | undefined> {
+  const { key, status, tag, zone } = wanted;
+  return act("pickInstance", [context, name, wanted, options], (store) =>
+    unless(
+      "nothingThere",
+      ask<Instance>(store, `/v1/services/${segmentOf(name)}/pick`, "id", options, { key, status, tag, zone }),
+      undefined,
+    ),
+  );
+}
+
+/** The URL that the instance was registered with, or that of its address. */
+export function instanceUrl({ url, scheme = "http", address, port }: Pick<Instance, "url" | "scheme" | "address" | "port">): string {
+  const host = /^[^[]*:.*:/.test(address) ? `[${address}]` : address; // an IPv6 address, unless it has brackets already
+  return url ?? `${scheme}://${host}${port === undefined ? "" : `:${port}`}`;
+}

@@ -1,0 +1,128 @@
+/**
+ * A continuous consumer: it takes messages as they arrive, passes a limited number at a time to a function, extends the time for them while
+ * the function works, acknowledges those that succeed, and returns those that fail.
+ *
+ * As long as there are messages, each request acknowledges those that were processed and takes the next.
+ */
+import { errBadField, isReason } from "../../core/errors.ts";
+import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
+import { type TakenSince, takeUntil } from "./queue.ts";
+import { Delivery } from "./queue-delivery.ts";
+import { VISIBILITY_MS } from "../../core/recipes/queues/queue-take.ts";
+import { repeat } from "../../core/recipes/repeat.ts";
+import { whenAborted } from "../../core/recipes/when-aborted.ts";
+
+const CONCURRENCY_MAX = 100;
+
+export interface ConsumeOptions extends CallOptions {
+  /** Number of messages at the same time, 1 to 100. Default 1. */
+  readonly concurrency?: number | undefined;
+  /** Time in ms until others get the messages of a dead process. It is extended as long as the process lives. Default 30 s. */
+  readonly visibilityMs?: number | undefined;
+  /** Name of the consumer. It is stored with the message, to help find out who is working on it. */
+  readonly consumer?: string | undefined;
+  /**
+   * Called with errors, also if an acknowledgement is too late. The message may be processed twice then. Default: errors are ignored. If it
+   * throws, the consumer stops.
+   */
+  readonly onError?: ((error: unknown, delivery: Delivery) => void) | undefined;
+}
+
+/**
+ * Consumes messages until `signal` fires. Those in progress are finished. A message is acknowledged when the function resolves, unless the
+ * function has already done so. It is returned to the queue when the function throws, with a longer delay each time, until it is dead
+ * (`maxDeliveries`).
+ * @throws QuorateError `badField`, and permanent errors of the store, such as `permissionDenied`
+ */
+export async function consumeMessages(
+  context: RecipeContext,
+  name: string,
+  handle: (delivery: Delivery) => Promise<unknown>,
+  options: ConsumeOptions = {},
+): Promise<void> {
+  const { concurrency = 1, visibilityMs = VISIBILITY_MS, consumer, signal } = options;
+  if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > CONCURRENCY_MAX)
+    throw errBadField("concurrency", `concurrency: must be from 1 to ${CONCURRENCY_MAX}`);
+  const working = new Set<Promise<void>>();
+  const over = new AbortController();
+  const end = (): void => over.abort();
+  const unlink = whenAborted(signal, end);
+  let failed: { readonly error: unknown } | undefined;
+  const fail = (error: unknown): void => {
+    failed ??= { error };
+    end();
+  };
+  const acknowledgeEach = (all: readonly Delivery[]): Promise<unknown> =>
+    Promise.all(all.map((delivery) => delivery.ack().catch((error: unknown) => options.onError?.(error, delivery)))).catch(fail);
+  /** Messages that were processed. The next take acknowledges them. */
+  const processed: Delivery[] = [];
+  let isTaking = false;
+  const done = async (delivery: Delivery): Promise<void> => {
+    await delivery.finish();
+    // A take that waits for messages may last long.
+    if (isTaking || over.signal.aborted) await delivery.ack();
+    else processed.push(delivery);
+  };
+  try {
+    while (!over.signal.aborted) {
+      if (working.size >= concurrency) {
+        await Promise.race(working);
+        continue;
+      }
+      isTaking = true;
+      const sent = processed.splice(0);
+      const [acknowledge, end] = sent.length === 0 ? [undefined, Infinity] : [sent.map(({ receipt }) => receipt), 0];
+      const asked = { max: concurrency - working.size, visibilityMs, consumer, acknowledge, signal: over.signal };
+      let taken: TakenSince;
+      try {
+        // If the response is lost, messages that were claimed are delivered again when their time is over.
+        taken = await repeat(context, () => takeUntil(context, name, asked, end), { signal: over.signal, until: Infinity });
+      } catch (error) {
+        await acknowledgeEach(sent); // to find out which ones were too late, or because the request was canceled
+        if (isReason(error, "receiptExpired")) continue;
+        throw error;
+      } finally {
+        isTaking = false;
+      }
+      for (const message of taken.messages) {
+        const delivery = new Delivery(context, name, { ...message, receipt: message.receipt! }, visibilityMs, taken.sinceMs);
+        const work = workOn(delivery, handle, done, options)
+          .catch(fail)
+          .finally(() => working.delete(work));
+        working.add(work);
+      }
+    }
+  } catch (error) {
+    if (!over.signal.aborted) throw error;
+  } finally {
+    end();
+    unlink();
+    await Promise.all(working);
+    await acknowledgeEach(processed);
+  }
+  if (failed !== undefined) throw failed.error;
+}
+
+/** @throws what `onError` throws, and nothing else */
+async function workOn(
+  delivery: Delivery,
+  handle: (delivery: Delivery) => Promise<unknown>,
+  done: (delivery: Delivery) => Promise<void>,
+  { onError = () => {} }: ConsumeOptions,
+): Promise<void> {
+  const kept = delivery.keep();
+  try {
+    await handle(delivery);
+    if (!delivery.isOver) await done(delivery);
+    else if (delivery.signal.aborted) onError(delivery.signal.reason, delivery);
+  } catch (error) {
+    onError(error, delivery);
+    if (!delivery.isOver) {
+      const reason = error instanceof Error ? error.message : String(error);
+      await delivery.reject({ reason }).catch((refused: unknown) => onError(refused, delivery));
+    }
+  } finally {
+    delivery.stop();
+    await kept;
+  }
+}

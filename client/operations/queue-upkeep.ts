@@ -1,0 +1,103 @@
+/** Looks after a queue with one request for each act: its state, its condition and its dead messages. See core/recipes/queues/queue-state.ts. */
+import { isReason } from "../../core/errors.ts";
+import type { CallOptions, ReadOptions, RecipeContext } from "../../core/recipes/client-port.ts";
+import { segmentOf } from "../../core/recipes/names.ts";
+import type { Gate } from "../../core/recipes/queues/queue-gate.ts";
+import type { QueueState, RedriveOptions } from "../../core/recipes/queues/queue-state.ts";
+import { act, answerIn, ask, callOf, unless } from "./operation.ts";
+import { queuePath } from "./queue.ts";
+import { repeatableKey, requestId } from "./request-id.ts";
+
+interface StateMessage extends Omit<QueueState, "oldestAtMs"> {
+  readonly oldestAgeMs: number | null;
+  /** Earlier releases of the server say only its age. */
+  readonly oldestAtMs?: number | null;
+}
+
+/** Counts the messages in each state. */
+export function queueState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<QueueState> {
+  return act("queueState", [context, name, options], async (store) => {
+    const { oldestAgeMs: age, oldestAtMs: at, ...state } = await ask<StateMessage>(store, queuePath(name), "dead", options);
+    return { ...state, oldestAtMs: at ?? (age === null ? null : Math.round(context.host.clockMs() - age)) };
+  });
+}
+
+/** Makes dead messages visible again. They get their original places, and no deliveries are counted. @returns their number */
+export function redriveDead(context: RecipeContext, name: string, options: RedriveOptions = {}): Promise<number> {
+  return act("redriveDead", [context, name, options], async (store) => {
+    const { id, signal } = options;
+    const dead = `${queuePath(name)}/dead`;
+    if (id !== undefined) {
+      const call = callOf("POST", `${dead}/${segmentOf(id, "id")}/redrive`, undefined, undefined, {
+        ...repeatableKey(context.host),
+        decode: oneIn,
+      });
+      return unless("keyAbsent", store.call(call, signal), 0);
+    }
+    const call = callOf<Counted>("POST", `${dead}/redrive`, "count", undefined, repeatableKey(context.host));
+    for (let left = Infinity; ;) {
+      try {
+        return (await store.call(call, signal)).count;
+      } catch (error) {
+        // Thousands of messages take longer than a request may. The next one continues.
+        if (!isReason(error, "timeout")) throw error;
+        const state = await queueState(context, name, { signal });
+        if (state.dead >= left) throw error;
+        left = state.dead;
+      }
+    }
+  });
+}
+
+interface Counted {
+  readonly count: number;
+}
+
+function oneIn(body: string): number {
+  answerIn<void>(body);
+  return 1;
+}
+
+/** Deletes the dead messages. @returns their number */
+export function purgeDead(context: RecipeContext, name: string, options: CallOptions = {}): Promise<number> {
+  return act("purgeDead", [context, name, options], async (store) => {
+    const call = callOf<Counted>("DELETE", `${queuePath(name)}/dead`, "count", undefined, repeatableKey(context.host));
+    return (await store.call(call, options.signal)).count;
+  });
+}
+
+/**
+ * Sets the condition of a queue. Names of earlier messages no longer count. If the queue has this condition already, nothing changes: remove
+ * it first to start over.
+ * @throws QuorateError `badField`
+ */
+export function setGate(context: RecipeContext, name: string, gate: Gate): Promise<Gate> {
+  return act("setGate", [context, name, gate], async (store) => {
+    const { kind, open, mode } = gate;
+    // The store refuses fields that its kind does not have. A gate that was changed from another one can have them.
+    const own = {
+      ...((kind === "size" || kind === "members") && { size: gate.size }),
+      ...(kind === "members" && { group: gate.group }),
+      ...(kind === "has" && { item: gate.item }),
+    };
+    return store.call(callOf<Gate>("PUT", conditionPath(name), "kind", { kind, open, mode, ...own }, requestId(context.host)));
+  });
+}
+
+/** Reads the condition of a queue; null if there is none. One that is met is opened first. */
+export function readGate(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<Gate | null> {
+  return act("readGate", [context, name, options], (store) =>
+    unless("keyAbsent", ask<Gate>(store, conditionPath(name), "kind", options), null),
+  );
+}
+
+/** Removes the condition of a queue. */
+export function removeGate(context: RecipeContext, name: string): Promise<void> {
+  return act("removeGate", [context, name], (store) =>
+    store.call(callOf("DELETE", conditionPath(name), undefined, undefined, requestId(context.host))),
+  );
+}
+
+function conditionPath(name: string): string {
+  return `${queuePath(name)}/condition`;
+}

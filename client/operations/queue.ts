@@ -1,0 +1,177 @@
+/** Queues, in which each act takes one request, whatever the number of messages. See core/recipes/queues/queue.ts. */
+import type { Bytes } from "../../core/bytes/bytes.ts";
+import type { AsOf, CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
+import { segmentOf } from "../../core/recipes/names.ts";
+import type { EnqueueOptions } from "../../core/recipes/queues/queue.ts";
+import type { RejectOptions } from "../../core/recipes/queues/queue-flight.ts";
+import type { Message, TakeMessagesOptions, TakenMessages } from "../../core/recipes/queues/queue-take.ts";
+import { repeat } from "../../core/recipes/repeat.ts";
+import { within } from "../../core/recipes/scope.ts";
+import { type BytesMessage, bytesMessage, bytesOf } from "../v1-messages.ts";
+import type { Call } from "../wire.ts";
+import { act, answerIn, callOf, pathWith } from "./operation.ts";
+import { asBytes } from "./as-bytes.ts";
+import { POLL_MS } from "./polls.ts";
+import { keyOrRequestId, requestId } from "./request-id.ts";
+
+type Head = Pick<Headers, "get">;
+
+/** Returns the path of a queue in the v1 API. @throws QuorateError `badField` */
+export function queuePath(name: string): string {
+  return `/v1/queues/${segmentOf(name)}`;
+}
+
+function revisionIn(headers: Head): number {
+  return Number(headers.get("quorate-revision"));
+}
+
+/**
+ * Adds messages, all or none.
+ * @returns their IDs, in the order of the bodies
+ * @throws QuorateError `badField`; `queueFull`
+ */
+export async function enqueue(
+  context: RecipeContext,
+  name: string,
+  bodies: readonly Bytes[],
+  options: EnqueueOptions = {},
+): Promise<string[]> {
+  const { delayMs: delay, priority, group, itemName: item, idempotencyKey, signal } = options;
+  const encoded = bodies.map(asBytes);
+  return act("enqueue", [context, name, encoded, options], async (store) => {
+    const path = pathWith(`${queuePath(name)}/batch`, { delay, priority, group, item });
+    const call = callOf<{ ids: string[] }>(
+      "POST",
+      path,
+      "ids",
+      { messages: encoded.map(bytesMessage) },
+      keyOrRequestId(context.host, idempotencyKey),
+    );
+    return (await store.call(call, signal)).ids;
+  });
+}
+
+interface MessageMessage {
+  readonly id: string;
+  readonly body: BytesMessage;
+  readonly deliveries: number;
+  readonly priority: number;
+  readonly group?: string;
+  readonly receipt?: string;
+}
+
+function messageOf({ body, group, receipt, ...rest }: MessageMessage): Message {
+  return { ...rest, body: bytesOf(body), group: group ?? null, receipt: receipt ?? null };
+}
+
+/**
+ * Takes the messages that are available. If the response is lost, messages that were claimed are delivered again when their time is over.
+ * @throws QuorateError `badField`; `receiptExpired` if it is too late for one of `details.receipts`
+ */
+export function takeMessages(context: RecipeContext, name: string, options: TakeMessagesOptions = {}): Promise<TakenMessages> {
+  return act("takeMessages", [context, name, options], (store) => store.call(takeCall(context, name, options, 0), options.signal));
+}
+
+/** Messages, and since when they have been taken at the earliest, on the host's monotonic clock. */
+export interface TakenSince extends TakenMessages {
+  readonly sinceMs: number;
+}
+
+/**
+ * Takes messages, and waits if there are none.
+ * @param until when to stop waiting, on the host's monotonic clock
+ * @throws QuorateError as `takeMessages`; the signal's reason
+ */
+export async function takeUntil(context: RecipeContext, name: string, first: TakeMessagesOptions, until: number): Promise<TakenSince> {
+  const { host } = context;
+  const { acknowledge: _, ...others } = first;
+  for (let options = first; ; options = others) {
+    const sentMs = host.monotonicMs();
+    const waitMs = Math.ceil(Math.max(0, Math.min(until - sentMs, POLL_MS)));
+    const taken: TakenMessages & { readonly afterMs?: number } = await act("takeMessages", [context, name, options], (store) =>
+      store.call(takeCall(context, name, options, waitMs), options.signal),
+    );
+    const { afterMs } = taken;
+    if (taken.messages.length > 0 || host.monotonicMs() >= until) return { ...taken, sinceMs: sentMs + (afterMs ?? 0) };
+    // The recipe has run here, and has not waited.
+    if (afterMs === undefined) await whileEmpty(context, name, taken, until, options.signal);
+  }
+}
+
+/** Waits until it is worth taking messages again, or the time is over. */
+function whileEmpty(
+  context: RecipeContext,
+  name: string,
+  taken: TakenMessages,
+  until: number,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const { host } = context;
+  const wait = until === Infinity ? undefined : Math.max(0, until - host.monotonicMs());
+  const untilWorthIt = (over: AbortSignal): Promise<void> =>
+    repeat(context, () => act("untilWorthIt", [context, name, taken, over], async () => {}), { signal: over, until });
+  return within(host, [signal], wait, untilWorthIt, () => {});
+}
+
+type Taking = TakenMessages & { readonly afterMs: number };
+
+function takeCall(
+  { host }: RecipeContext,
+  name: string,
+  { max, visibilityMs: visibility, consumer, pop = false, acknowledge: done = [] }: TakeMessagesOptions,
+  waitMs: number,
+): Call<Taking> {
+  const path = pathWith(`${queuePath(name)}/take`, { max, visibility, consumer, ack: pop && "auto", wait: waitMs || undefined });
+  const message = done.length === 0 ? undefined : { acknowledge: done };
+  return callOf("POST", path, undefined, message, {
+    ...requestId(host),
+    // At a server of an earlier release, a repeat takes the next messages, and the first ones are delivered again.
+    repeatable: !pop,
+    ...(waitMs > 0 && { waitMs }),
+    decode: (body, headers: Head) => {
+      const next = headers.get("quorate-next");
+      return {
+        messages: body === "" ? [] : answerIn<MessageMessage[]>(body, 0).map(messageOf),
+        nextAtMs: next === null ? null : Number(next),
+        revision: revisionIn(headers),
+        afterMs: Number(headers.get("quorate-waited")),
+      };
+    },
+  });
+}
+
+/**
+ * Acknowledges a message. Doing so again with the same receipt succeeds too, at least until an hour after its deadline.
+ * @throws QuorateError `receiptExpired` if it is too late; `badField`
+ */
+export function acknowledge(context: RecipeContext, name: string, receipt: string, options: CallOptions = {}): Promise<AsOf> {
+  const decode = (text: string, headers: Head): AsOf => (answerIn<void>(text), { revision: revisionIn(headers) });
+  return act("acknowledge", [context, name, receipt, options], (store) =>
+    store.call(callOf("POST", `${queuePath(name)}/ack`, undefined, { receipt }, { decode }), options.signal),
+  );
+}
+
+/**
+ * Gives more time for a message, counted from now. If you call it again because the response was lost, count from the first call.
+ * @returns the new receipt, which replaces the old one @throws QuorateError `receiptExpired`; `badField`
+ */
+export function extendMessage(
+  context: RecipeContext,
+  name: string,
+  receipt: string,
+  visibilityMs: number,
+  options: CallOptions = {},
+): Promise<string> {
+  return act("extendMessage", [context, name, receipt, visibilityMs, options], async (store) => {
+    const call = callOf<{ receipt: string }>("POST", `${queuePath(name)}/extend`, "receipt", { receipt, visibility: visibilityMs });
+    return (await store.call(call, options.signal)).receipt;
+  });
+}
+
+/** Returns a message to the queue, or moves it to the dead ones. @throws QuorateError `receiptExpired`; `badField` */
+export function rejectMessage(context: RecipeContext, name: string, receipt: string, options: RejectOptions = {}): Promise<void> {
+  const { delayMs: delay, dead, reason, signal } = options;
+  return act("rejectMessage", [context, name, receipt, options], (store) =>
+    store.call(callOf("POST", `${queuePath(name)}/nack`, undefined, { receipt, delay, dead, reason }), signal),
+  );
+}

@@ -1,0 +1,153 @@
+/** Rendezvous, in which the store waits for the other parties on behalf of the client. See core/recipes/locks/rendezvous.ts. */
+import { isReason } from "../../core/errors.ts";
+import { cleanUp } from "../../core/recipes/clean-up.ts";
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import { segmentOf } from "../../core/recipes/names.ts";
+import { type Met, type RendezvousTicket, errIncomplete, errOthersInside, isMet } from "../../core/recipes/locks/rendezvous.ts";
+import { within } from "../../core/recipes/scope.ts";
+import { Session, checkLease, leaseFor } from "../../core/recipes/session/session.ts";
+import type { TurnOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
+import type { LeaseId } from "../../core/store/command.ts";
+import { type ActingStore, act, actingStore, answerIn, callOf, inTime, pathWith } from "./operation.ts";
+import { requestId } from "./request-id.ts";
+import { type Waited, poll, waitedIn } from "./polls.ts";
+
+/** One party of a complete round. */
+export class Rendezvous implements RendezvousTicket {
+  readonly generation: number;
+  readonly session: Session;
+  readonly #context: RecipeContext;
+  readonly #name: string;
+  readonly #ownSession: boolean;
+
+  /** @internal */
+  constructor(context: RecipeContext, name: string, generation: number, session: Session, ownSession: boolean) {
+    this.generation = generation;
+    this.session = session;
+    this.#context = context;
+    this.#name = name;
+    this.#ownSession = ownSession;
+  }
+
+  get lease(): LeaseId {
+    return this.session.id;
+  }
+
+  /** Fires when the session is lost. To the other parties, it then looks as if this one had left. */
+  get signal(): AbortSignal {
+    return this.session.signal;
+  }
+
+  /** Leaves the round, and waits until all parties have. Safe to repeat. @throws QuorateError `held` on timeout; the signal's reason */
+  async leave(options: WaitOptions = {}): Promise<void> {
+    if (this.#ownSession) this.session.detach(); // first, so that the place is no longer renewed even if the rest fails
+    await leaveRound(this.#context, this.#name, this, options, this.#ownSession);
+    if (this.#ownSession && actingStore(this.#context) === undefined) await this.session.end();
+  }
+}
+
+/**
+ * Enters a round, and waits until it is complete. Another call with the same `id` continues the same entry.
+ * @throws QuorateError `held` on timeout; `conflict` if the first party gave another number; `sessionLost`, `badField`
+ */
+export async function enterRendezvous(
+  context: RecipeContext,
+  name: string,
+  parties: number,
+  options: TurnOptions = {},
+): Promise<Rendezvous> {
+  const met = await inTime(context, options, (given) =>
+    act("enterRendezvous", [context, name, parties, given], async (store) => {
+      const found = await enter(context, store, name, parties, given, true);
+      if (!isMet(found)) throw errIncomplete(name);
+      return found;
+    }),
+  );
+  return rendezvousOf(context, name, met);
+}
+
+/** Like `enterRendezvous`, but on timeout the place is kept. To continue, enter again with the ticket's lease as `id`. */
+export async function queueForRendezvous(
+  context: RecipeContext,
+  name: string,
+  parties: number,
+  options: TurnOptions = {},
+): Promise<Rendezvous | RendezvousTicket> {
+  const found = await inTime(context, options, (given) =>
+    act("queueForRendezvous", [context, name, parties, given], (store) => enter(context, store, name, parties, given, false)),
+  );
+  return isMet(found) ? rendezvousOf(context, name, found) : found;
+}
+
+function rendezvousOf(context: RecipeContext, name: string, { generation, session, ownSession }: Met): Rendezvous {
+  return new Rendezvous(context, name, generation, session, ownSession);
+}
+
+/**
+ * Leaves a round, by the ticket alone. If the round was complete, waits until all parties have left.
+ * @throws QuorateError `held` on timeout; the signal's reason
+ */
+export function leaveRendezvous(context: RecipeContext, name: string, ticket: RendezvousTicket, options: WaitOptions = {}): Promise<void> {
+  return leaveRound(context, name, ticket, options, false);
+}
+
+/** What the store answers. A complete round has `members`. */
+interface Answer extends RendezvousTicket, Waited {
+  readonly members?: readonly string[];
+}
+
+/** @param leaves whether to give up the place if the time ends first. The store then fails with `held`. */
+function enter(
+  context: RecipeContext,
+  store: ActingStore,
+  name: string,
+  parties: number,
+  options: TurnOptions,
+  leaves: boolean,
+): Promise<Met | RendezvousTicket> {
+  const { session, id, signal } = options;
+  session?.check();
+  const own = leaseFor(context, options);
+  const { lease } = own;
+  let ticket: RendezvousTicket | undefined;
+  return within(context.host, [signal, session?.signal], undefined, async (over) => {
+    try {
+      const met = await poll(context, options.wait, async (waitMs, isLast, sentMs) => {
+        const query = { parties, id: lease, ttl: `${own.ttlSeconds}s`, wait: waitMs, leave: isLast && leaves };
+        const path = pathWith(`/v1/rendezvous/${segmentOf(name)}`, query);
+        const call = callOf("POST", path, undefined, undefined, { ...requestId(context.host), waitMs, decode: waitedIn<Answer> });
+        const { generation, members, waitedMs } = await store.call(call, over);
+        ticket = { generation, lease };
+        if (members === undefined) return undefined;
+        return { ...ticket, session: session ?? Session.renewedAt(context, own, sentMs + waitedMs), ownSession: session === undefined };
+      });
+      return met ?? ticket!;
+    } catch (error) {
+      // If the caller chose the ID, a repeated call finds the place. If this fails, it ends with its TTL, like the lease of one that was left.
+      const hasLeft = isReason(error, "held");
+      if (!hasLeft && session === undefined && id === undefined) await cleanUp(context, context.store.revoke(lease));
+      throw error;
+    }
+  });
+}
+
+/** @param endsLease whether a store that carries out the whole act ends the lease too, because nothing else depends on it */
+function leaveRound(
+  context: RecipeContext,
+  name: string,
+  { generation, lease }: RendezvousTicket,
+  options: WaitOptions,
+  endsLease: boolean,
+): Promise<void> {
+  const leave = ({ wait, signal }: WaitOptions): Promise<void> =>
+    act("leaveRendezvous", [context, name, { generation, lease }, { wait, signal }], async (store) => {
+      const isOver = await poll(context, wait, (waitMs) => {
+        const path = pathWith(`/v1/rendezvous/${segmentOf(name)}/${generation}.${checkLease(lease)}`, { wait: waitMs, keep: !endsLease });
+        // As long as others are inside, the answer says who.
+        const decode = (body: string) => body === "" || void answerIn<Answer>(body, "members");
+        return store.call(callOf("DELETE", path, undefined, undefined, { waitMs, decode }), signal);
+      });
+      if (isOver === undefined) throw errOthersInside(name, generation);
+    });
+  return inTime(context, options, leave);
+}

@@ -1,0 +1,28 @@
+/** Idempotency keys that the client generates, so that a request that a proxy delivers twice takes effect once. */
+import { hexOf } from "../../core/bytes/digest.ts";
+import type { Host } from "../../core/recipes/client-port.ts";
+import { REQUEST_ID_PREFIX } from "../../core/recipes/request-id.ts";
+import { onceHeader } from "./operation.ts";
+
+/** Generates the ID of one request. */
+export function newRequestId(host: Pick<Host, "randomBytes">): string {
+  return REQUEST_ID_PREFIX + hexOf(host.randomBytes(12));
+}
+
+/** Like `keyOrRequestId`, for writes that are retried after an unknown outcome in either case. */
+export function repeatableKey(host: Pick<Host, "randomBytes">, idempotencyKey?: string): ReturnType<typeof onceHeader> {
+  return onceHeader(idempotencyKey ?? newRequestId(host));
+}
+
+/** Returns the header that identifies one request. Every attempt of a call must send the same one. */
+export function requestId(host: Pick<Host, "randomBytes">): { readonly headers: Readonly<Record<string, string>> } {
+  return { headers: { "idempotency-key": newRequestId(host) } };
+}
+
+/**
+ * Identifies a write by the caller's key, or else by a request ID. Only with a key does the client retry after an unknown outcome.
+ * @throws QuorateError `badField`
+ */
+export function keyOrRequestId(host: Pick<Host, "randomBytes">, idempotencyKey: string | undefined): ReturnType<typeof onceHeader> {
+  return idempotencyKey === undefined ? { ...requestId(host), repeatable: false } : onceHeader(idempotencyKey);
+}

@@ -1,0 +1,30 @@
+/** Ends what is held, with one request. See `Store.revokeWith`. */
+import { isReason } from "../../core/errors.ts";
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import { type Place, guardOf } from "../../core/recipes/session/hold.ts";
+import { type ActingStore, callOf } from "./operation.ts";
+import { requestId } from "./request-id.ts";
+
+/** Returns what a place needs to end together with its session. */
+export function endingAtOnce({ host }: RecipeContext, store: ActingStore): Required<Pick<Place, "revokeWith">> {
+  return {
+    revokeWith: async (id, key, created) => {
+      // After a lost response, a repetition finds no key. The caller has to know that it is one.
+      let isRetry = false;
+      const onUnknown = (): void => void (isRetry = true);
+      const once = { headers: { ...requestId(host).headers, "quorate-guard": guardOf(key, created) }, repeatable: false, onUnknown };
+      const sentMs = host.monotonicMs();
+      try {
+        await store.call(callOf("DELETE", `/v1/leases/${id}`, undefined, undefined, once));
+        return true;
+      } catch (error) {
+        // `badField`: an earlier release of the server.
+        if (!isReason(error, "staleHolder") && !isReason(error, "badField")) throw error;
+        if (isRetry && isReason(error, "staleHolder")) return true;
+        // The store has no record of the request, for example during an upgrade.
+        // If it ended after the request was sent, a proxy has repeated the request. The store counts whole milliseconds.
+        return Number(error.details["endedMs"]) <= Math.ceil(host.monotonicMs() - sentMs);
+      }
+    },
+  };
+}

@@ -1,0 +1,110 @@
+/** Read-write locks, acquired and released with one request each. See core/recipes/locks/rwlock.ts. */
+import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
+import { isReason } from "../../core/errors.ts";
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import { type HoldJson, type Place, guardOf } from "../../core/recipes/session/hold.ts";
+import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
+import { ReadHold, type RwMode, type RwOptions, type RwTicket, WriteHold } from "../../core/recipes/locks/rwlock.ts";
+import { type LeaveOptions, type WaitOptions, placeGone } from "../../core/recipes/locks/acquisition.ts";
+import type { LeaseId } from "../../core/store/command.ts";
+import { act, callOf, inTime } from "./operation.ts";
+import { takeOver } from "./hold.ts";
+import { type Turn, changeTurn, createdIn, queueTurn, releaseTurn, resumeTurn, takeTurn } from "./acquisition.ts";
+
+function turnOf(name: string, mode?: RwMode, { owner }: RwOptions = {}): Turn<ReadHold | WriteHold> {
+  return {
+    what: `the lock ${JSON.stringify(name)}`,
+    prefix: prefixOf("rw", name),
+    at: `/v1/rwlocks/${segmentOf(name)}`,
+    join: `/${mode}`,
+    wait: "/wait",
+    query: { owner },
+    beside: (lease) => [ascii(`${prefixOf("rw", name)}s/${lease}`)],
+    // The last letter of the key is the mode.
+    held: (context, place, fence) =>
+      place.key.endsWith("r") ? new ReadHold(context, place, fence) : new WriteHold(context, place, fence, toReader),
+  };
+}
+
+/** Lets the store turn a writer's place into a reader's. @throws QuorateError `sessionLost` */
+function toReader(context: RecipeContext, place: Place): Promise<Place> {
+  return act("toReader", [context, place], async (store) => {
+    const { session, key, created, ownSession } = place;
+    session.check();
+    const path = `/v1/rwlocks/${key.split("/")[3]}/${session.id}/downgrade`;
+    const call = callOf<{ key: Bytes; guard: string }>("POST", path, "guard", undefined, {
+      headers: { "quorate-guard": guardOf(key, created) },
+    });
+    try {
+      const reader = await store.call(call, session.signal);
+      return { ...place, key: reader.key, created: createdIn(reader.guard) };
+    } catch (error) {
+      throw isReason(error, "staleHolder") || isReason(error, "sessionLost") ? placeGone(session, ownSession) : error;
+    }
+  });
+}
+
+/** Takes over a lock that another process holds for writing. @throws QuorateError `sessionLost` */
+export async function resumeWrite(context: RecipeContext, hold: HoldJson, signal?: AbortSignal): Promise<WriteHold> {
+  return new WriteHold(context, await takeOver(context, hold, signal), Number(hold.fence), toReader);
+}
+
+/**
+ * Waits for a lock and acquires it for reading. Another call with the same `id` or session returns the same hold.
+ * @throws QuorateError `held` on timeout; `conflict` if the session holds the lock for writing; `sessionLost`, `badField`
+ */
+export function acquireRead(context: RecipeContext, name: string, options: RwOptions = {}): Promise<ReadHold> {
+  return inTime(context, options, (given) =>
+    act("acquireRead", [context, name, given], (store) => takeTurn(context, store, turnOf(name, "read", options), given)),
+  );
+}
+
+/** Waits for a lock and acquires it for writing. Otherwise the same as `acquireRead`. */
+export function acquireWrite(context: RecipeContext, name: string, options: RwOptions = {}): Promise<WriteHold> {
+  return inTime(context, options, (given) =>
+    act(
+      "acquireWrite",
+      [context, name, given],
+      (store) => takeTurn(context, store, turnOf(name, "write", options), given) as Promise<WriteHold>,
+    ),
+  );
+}
+
+/** Like `acquireRead` and `acquireWrite`, but returns a ticket on timeout. The place in line is kept as long as the session is renewed. */
+export function queueForRw(
+  context: RecipeContext,
+  name: string,
+  mode: RwMode,
+  options: RwOptions = {},
+): Promise<ReadHold | WriteHold | RwTicket> {
+  return act("queueForRw", [context, name, mode, options], (store) =>
+    queueTurn<ReadHold | WriteHold, RwTicket>(context, store, turnOf(name, mode, options), options),
+  );
+}
+
+/**
+ * Continues a hold or a ticket by its lease, and renews it. With a ticket, it goes on waiting.
+ * @throws QuorateError `sessionLost` if it no longer exists
+ */
+export function resumeRw(
+  context: RecipeContext,
+  name: string,
+  lease: LeaseId,
+  options: WaitOptions = {},
+): Promise<ReadHold | WriteHold | RwTicket> {
+  return act("resumeRw", [context, name, lease, options], (store) =>
+    resumeTurn<ReadHold | WriteHold, RwTicket>(context, store, turnOf(name), lease, options),
+  );
+}
+
+/** Releases a lock or a place in line, by the lease alone. Has no effect if it is already gone. */
+export function releaseRw(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
+  return act("releaseRw", [context, name, lease, options], (store) => releaseTurn(context, store, turnOf(name), lease, options));
+}
+
+/**
+ * Turns the writer with this lease into a reader. @throws QuorateError `conflict` if it does not hold the lock for writing; `sessionLost`
+ */
+export function downgradeRw(context: RecipeContext, name: string, lease: LeaseId): Promise<ReadHold> {
+  return act("downgradeRw", [context, name, lease], (store) => changeTurn(context, store, turnOf(name), lease, "downgrade"));
+}

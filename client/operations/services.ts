@@ -1,0 +1,72 @@
+/** Instances of services, which register, change and leave with one request each. See core/recipes/registry/services.ts. */
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import { type Duration, milliseconds } from "../../core/recipes/durations.ts";
+import { type ServiceInfo, checkService, servicePrefix } from "../../core/recipes/registry/services.ts";
+import { Registration, type RegistrationOptions } from "./registration.ts";
+
+const TTL = "30s";
+
+/** A registered instance. It renews itself, and registers again after an interruption. */
+export class ServiceRegistration {
+  readonly #registration: Registration;
+  readonly #context: RecipeContext;
+
+  /** @internal */
+  constructor(context: RecipeContext, registration: Registration) {
+    this.#context = context;
+    this.#registration = registration;
+  }
+
+  get id(): string {
+    return this.#registration.id;
+  }
+
+  /** With it, a restarted program can take over. */
+  get secret(): string {
+    return this.#registration.secret;
+  }
+
+  /** Fires when another client has taken the ID. */
+  get signal(): AbortSignal {
+    return this.#registration.signal;
+  }
+
+  /**
+   * Changes what it reports about itself. Fields that are left out stay the same. @throws QuorateError `conflict` if another client has
+   * taken the ID
+   */
+  async update(change: Partial<ServiceInfo>): Promise<void> {
+    await this.#registration.update((value) => checkService({ ...(value as unknown as ServiceInfo), ...change }));
+  }
+
+  /** Marks it as draining, and removes it after this time. It gets no new work. */
+  async drain(drainFor: Duration, signal?: AbortSignal): Promise<void> {
+    await this.update({ status: "draining" });
+    await this.#context.host.sleep(milliseconds(drainFor, "drainFor"), signal);
+    await this.leave();
+  }
+
+  /** Removes the instance. */
+  leave(): Promise<void> {
+    return this.#registration.leave();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#registration[Symbol.asyncDispose]();
+  }
+}
+
+/**
+ * Registers an instance and keeps it registered. The TTL is 30 s by default. @throws QuorateError `conflict` if the ID belongs to another
+ * client; `badField`
+ */
+export async function registerService(
+  context: RecipeContext,
+  name: string,
+  id: string,
+  info: ServiceInfo,
+  { ttl = TTL, ...options }: RegistrationOptions = {},
+): Promise<ServiceRegistration> {
+  const place = { kind: "services", name, id, prefix: servicePrefix(name) } as const;
+  return new ServiceRegistration(context, await Registration.open(context, place, checkService(info), { ttl, ...options }));
+}

@@ -1,0 +1,17 @@
+/** Says what workers have to do, with one request. See core/recipes/queues/task.ts. */
+import type { Bytes } from "../../core/bytes/bytes.ts";
+import type { AsOf, RecipeContext } from "../../core/recipes/client-port.ts";
+import { directTaskBy } from "../../core/recipes/queues/task.ts";
+import { act } from "./operation.ts";
+import { asBytes } from "./as-bytes.ts";
+import { putOnce } from "./put-once.ts";
+
+/**
+ * Sets what to do.
+ * @param ifRevision only if it was last changed at this revision; 0: only if it is not set
+ * @throws QuorateError `conflict` if it has been changed
+ */
+export async function directTask(context: RecipeContext, name: string, spec: Bytes, ifRevision?: number): Promise<AsOf> {
+  const bytes = asBytes(spec);
+  return act("directTask", [context, name, bytes, ifRevision], () => directTaskBy(putOnce, context, name, bytes, ifRevision));
+}

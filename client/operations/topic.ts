@@ -1,0 +1,40 @@
+/** Publishes and reads events. See core/recipes/queues/topic.ts. */
+import { type Bytes, toUint8Array } from "../../core/bytes/bytes.ts";
+import type { AsOf, RecipeContext } from "../../core/recipes/client-port.ts";
+import { segmentOf } from "../../core/recipes/names.ts";
+import {
+  EVENTS_DEFAULT,
+  type EventsOptions,
+  type Page,
+  type PublishOptions,
+  readEvents as readByKeys,
+} from "../../core/recipes/queues/topic.ts";
+import { act, actingStore, answerIn, callOf, minRevisionOf, pathWith } from "./operation.ts";
+import { asBytes } from "./as-bytes.ts";
+import { keyOrRequestId } from "./request-id.ts";
+
+/**
+ * Publishes an event. Without `idempotencyKey`, the outcome can be unknown, and the client does not retry.
+ * @returns its number @throws QuorateError `badField`, `badValue`, and the errors of transactions
+ */
+export async function publish(context: RecipeContext, name: string, value: Bytes, options: PublishOptions = {}): Promise<number> {
+  const bytes = asBytes(value);
+  return act("publish", [context, name, bytes, options], async (store) => {
+    const more = { ...keyOrRequestId(context.host, options.idempotencyKey), body: toUint8Array(bytes) };
+    return (await store.call(callOf<AsOf>("POST", `/v1/topics/${segmentOf(name)}`, "revision", undefined, more), options.signal)).revision;
+  });
+}
+
+/** Reads the events after a cursor, in order. The page says `reset` if some may have been deleted before. */
+export async function readEvents(context: RecipeContext, name: string, options: EventsOptions = {}): Promise<Page> {
+  const { reset, ...page } = await readByKeys(context, name, options);
+  if (!reset) return page;
+  const store = actingStore(context);
+  const limit = page.events.length || 1;
+  if (store === undefined || limit > EVENTS_DEFAULT) return { ...page, reset };
+  // The keys cannot rule out a gap, but the server can, from its history. It answers 204 if there are neither events nor a gap.
+  const path = pathWith(`/v1/topics/${segmentOf(name)}`, { after: options.after, limit, serializable: options.serializable });
+  const decode = (body: string): boolean => body !== "" && answerIn<Page>(body, "events").reset === true;
+  const more = { decode, ...minRevisionOf(store, { minRevision: page.revision }) };
+  return (await store.call(callOf<boolean>("GET", path, undefined, undefined, more), options.signal)) ? { ...page, reset } : page;
+}

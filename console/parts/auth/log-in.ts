@@ -1,0 +1,49 @@
+/**
+ * Signing in with a name and a password. Only a leader can issue a token. Without one, the page keeps both in memory and sends them with each
+ * request of the v1 API, which a member can check alone, until there is a leader.
+ */
+import { decodeBase64, encodeBase64 } from "../../../core/bytes/base64.ts";
+import { EMPTY } from "../../../core/bytes/bytes.ts";
+import { utf8Decode, utf8Encode } from "../../../core/bytes/utf8.ts";
+import { act, isLeaderless, send } from "../../api.ts";
+import { STORE } from "../../base.ts";
+import { hasPassword, token } from "../../state.ts";
+import { usePoll } from "../poll.ts";
+
+const EVERY_MS = 3_000;
+const LOOK_MS = 2_000;
+
+/** @returns what is sent as the token @throws Error, QuorateError */
+export async function logIn(name: string, password: string): Promise<string> {
+  if (await hasLeader()) return tokenFor(name, password);
+  const basic = `Basic ${encodeBase64(utf8Encode(`${name}:${password}`))}`;
+  const { ok } = await fetch(`${STORE}/v1/incident?brief`, { headers: { authorization: basic } });
+  if (!ok) throw new Error("Wrong user name or password.");
+  isLeaderless.value = true; // members tell the page only once it has a token
+  return basic;
+}
+
+async function tokenFor(name: string, password: string): Promise<string> {
+  return (await send<{ readonly token: string }>(act("auth/authenticate", { name, password }))).token;
+}
+
+/** Members say at once if they know no leader. Whatever else happens is reported by the request for a token. */
+async function hasLeader(): Promise<boolean> {
+  try {
+    const reply = await fetch(`${STORE}/health`, { signal: AbortSignal.timeout(LOOK_MS) });
+    return !(await reply.text()).includes("NO LEADER");
+  } catch {
+    return true;
+  }
+}
+
+/** Gets a token as soon as there is a leader. */
+export function useTokenLater(): void {
+  const replace = async (): Promise<void> => {
+    if (!hasPassword() || !(await hasLeader())) return;
+    const text = utf8Decode(decodeBase64(token.value.slice("Basic ".length)) ?? EMPTY);
+    const colon = text.indexOf(":");
+    token.value = await tokenFor(text.slice(0, colon), text.slice(colon + 1));
+  };
+  usePoll(replace, hasPassword() ? EVERY_MS : Infinity);
+}

@@ -1,0 +1,160 @@
+/** Scoped tokens: forms to create and to revoke one, and a button to revoke all. */
+import { useState } from "preact/hooks";
+import { TOKEN_VERBS, isScopedToken } from "../../../client/tokens.ts";
+import { toast } from "../toasts.tsx";
+import { readOnly } from "../../state.ts";
+import { Action, Confirm } from "../action.tsx";
+import { Nothing } from "../failure.tsx";
+import { Choice, Field, Form } from "../form.tsx";
+
+const TTLS = { "15m": "15 minutes", "1h": "1 hour", "12h": "12 hours", "7d": "7 days", "30d": "30 days" };
+const KINDS = Object.fromEntries(Object.keys(TOKEN_VERBS).map((kind) => [kind, kind === "kv" ? "keys" : kind]));
+
+interface Given {
+  readonly token: string;
+  readonly id: string;
+  /** Milliseconds since 1970. */
+  readonly expiresAt: number;
+}
+
+export function Tokens() {
+  const [given, setGiven] = useState<Given | undefined>(undefined);
+  return (
+    <>
+      <Nothing>
+        A scoped token has fewer permissions than your password, for example for a few keys or one lock, and expires. Its holder can derive
+        a narrower token from it.
+      </Nothing>
+      {readOnly.value !== "yes" && <Create onGiven={setGiven} />}
+      {given !== undefined && <Shown given={given} onClose={() => setGiven(undefined)} />}
+      <h2>Revoke</h2>
+      <Nothing>
+        Revoking a token also revokes all tokens derived from it. Whoever has a token can revoke it. Users with the role root can also
+        revoke it by its ID, and all tokens at once.
+      </Nothing>
+      {readOnly.value !== "yes" && <Revoke />}
+      <Confirm
+        ask="Revoke all tokens …"
+        title="Revoke all scoped tokens?"
+        label="Revoke all"
+        call={{ method: "POST", path: "/v1/tokens/void", repeatable: true }}
+        done="Revoked all scoped tokens."
+      >
+        All programs, links and browsers that use a scoped token lose access immediately. Signing in with a password still works.
+      </Confirm>
+    </>
+  );
+}
+
+function Create({ onGiven }: { readonly onGiven: (given: Given) => void }) {
+  const [kind, setKind] = useState("kv");
+  const [name, setName] = useState("");
+  const [verbs, setVerbs] = useState<readonly string[]>(["read"]);
+  const [ttl, setTtl] = useState("1h");
+  const [allow, setAllow] = useState<readonly string[]>([]);
+  const known = TOKEN_VERBS[kind] ?? [];
+  const chosen = known.filter((verb) => verbs.includes(verb));
+  // In an entry, `*` and `%` have a special meaning. A slash can be part of a key, but must be escaped in other names.
+  const entry = `${kind}:${kind === "kv" ? name : name.replaceAll("%", "%25").replaceAll("/", "%2F")}:${chosen.join(",")}`;
+  const isWhole = name !== "" && chosen.length > 0;
+  const all = isWhole && !allow.includes(entry) ? [...allow, entry] : allow;
+  return (
+    <section class="card" aria-label="New token">
+      <Form>
+        <div class="bar top">
+          <Choice label="Resource" value={kind} options={KINDS} onInput={setKind} />
+          <Field label="Name" mono value={name} onInput={setName} hint="End with * to match a prefix." />
+          <fieldset class="field">
+            <legend>Permissions</legend>
+            {known.map((verb) => (
+              <label key={verb}>
+                <input
+                  type="checkbox"
+                  checked={chosen.includes(verb)}
+                  onChange={(event) => setVerbs(event.currentTarget.checked ? [...chosen, verb] : chosen.filter((one) => one !== verb))}
+                />{" "}
+                {verb}
+              </label>
+            ))}
+          </fieldset>
+          <Choice label="Valid for" value={ttl} options={TTLS} onInput={setTtl} />
+        </div>
+        {all.length > 0 && (
+          <ul class="parts" aria-label="Permissions of the token">
+            {all.map((one) => (
+              <li key={one} class="mono">
+                {one}
+                {allow.includes(one) && (
+                  <button type="button" onClick={() => setAllow(allow.filter((other) => other !== one))}>
+                    Remove
+                  </button>
+                )}
+              </li>
+            ))}
+          </ul>
+        )}
+        <div class="bar">
+          <Action
+            label="Create token"
+            call={{ method: "POST", path: "/v1/tokens", body: { allow: all, ttl } }}
+            done="Created the token."
+            disabled={all.length === 0}
+            onDone={(reply) => onGiven(reply as Given)}
+          />
+          <button
+            type="button"
+            disabled={!isWhole}
+            onClick={() => {
+              setAllow(all);
+              setName("");
+            }}
+          >
+            Add another permission
+          </button>
+        </div>
+      </Form>
+    </section>
+  );
+}
+
+function Revoke() {
+  const [text, setText] = useState("");
+  const sent = text.trim();
+  return (
+    <Form>
+      <div class="bar">
+        <Field label="Token or ID" mono value={text} onInput={setText} />
+        <Action
+          label="Revoke token"
+          call={{ method: "POST", path: "/v1/tokens/revoke", body: isScopedToken(sent) ? { token: sent } : { id: sent }, repeatable: true }}
+          done="Revoked the token."
+          disabled={sent === ""}
+          onDone={() => setText("")}
+        />
+      </div>
+    </Form>
+  );
+}
+
+function Shown({ given: { token, id, expiresAt }, onClose }: { readonly given: Given; readonly onClose: () => void }) {
+  const copy = (): void =>
+    void navigator.clipboard.writeText(token).then(
+      () => toast("done", "Token copied."),
+      () => toast("failed", "The clipboard is not available. Select the token and copy it."),
+    );
+  return (
+    <section class="notice" aria-label="The new token">
+      <p>
+        Copy it now, because it will not be shown again. Valid until {new Date(expiresAt).toLocaleString("sv")}. Its ID is <code>{id}</code>
+        .
+      </p>
+      <pre class="token" data-token={token}>
+        {token}
+      </pre>
+      <div class="bar">
+        <button onClick={copy}>Copy</button>
+        <button onClick={onClose}>Done</button>
+      </div>
+    </section>
+  );
+}

@@ -1,0 +1,196 @@
+/** Users with their roles: add and remove users, change passwords, grant and revoke roles. */
+import { useState } from "preact/hooks";
+import { act, ask, send } from "../../api.ts";
+import { token } from "../../state.ts";
+import { Action, AsCurl, Confirm } from "../action.tsx";
+import { Failure, Nothing, insteadOf } from "../failure.tsx";
+import { Choice, Field, Form } from "../form.tsx";
+import { Name, inText } from "../name.tsx";
+import { OpenDialog } from "../open-dialog.tsx";
+import { usePoll } from "../poll.ts";
+import { Table } from "../table.tsx";
+
+const EVERY_MS = 3_000;
+const USERS = ask("auth/user/list");
+
+interface User {
+  readonly name: string;
+  readonly roles: readonly string[];
+}
+
+async function usersNow(signal: AbortSignal) {
+  const [{ users = [] }, { roles = [] }] = await Promise.all([
+    send<{ readonly users?: readonly string[] }>(USERS, signal),
+    send<{ readonly roles?: readonly string[] }>(ask("auth/role/list"), signal),
+  ]);
+  const rolesOf = async (name: string): Promise<User> => ({
+    name,
+    roles: (await send<{ readonly roles?: readonly string[] }>(ask("auth/user/get", { name }), signal)).roles ?? [],
+  });
+  return { users: await Promise.all(users.map(rolesOf)), roles };
+}
+
+export function Users() {
+  const [reloads, setReloads] = useState(0);
+  const polled = usePoll(usersNow, EVERY_MS, "", reloads);
+  const { value, error } = polled;
+  if (value === undefined) return insteadOf(polled, "users");
+  const reload = (): void => setReloads(reloads + 1);
+  const isOn = token.value !== ""; // without a token, the list can only be read if authentication is off
+  return (
+    <>
+      {error !== undefined && <Failure error={error} />}
+      {!isOn && (
+        <p class="notice">
+          Authentication is off: anyone who can reach the members has full access. To turn it on, add a user <code>root</code> and run{" "}
+          <code>quorate auth enable</code>.
+        </p>
+      )}
+      <div class="bar">
+        <AddUser onDone={reload} />
+        <AsCurl call={USERS} />
+      </div>
+      {value.users.length === 0 ? (
+        <Nothing>There are no users yet.</Nothing>
+      ) : (
+        <Table label="Users" columns={["User", "Roles", { hidden: "Actions" }]}>
+          {value.users.map((user) => (
+            <tr key={user.name} data-user={user.name}>
+              <th scope="row">
+                <Name text={user.name} />
+              </th>
+              <td>
+                <RolesOf user={user} onDone={reload} />
+              </td>
+              <td class="does">
+                <GiveRole user={user} roles={value.roles} onDone={reload} />
+                <NewPassword name={user.name} />
+                <Confirm
+                  ask="Remove …"
+                  title={`Remove ${inText(user.name)}?`}
+                  label="Remove"
+                  call={act("auth/user/delete", { name: user.name })}
+                  done={`Removed ${user.name}.`}
+                  onDone={reload}
+                >
+                  All tokens of {user.name} become invalid immediately, including scoped tokens given to others.
+                </Confirm>
+              </td>
+            </tr>
+          ))}
+        </Table>
+      )}
+    </>
+  );
+}
+
+interface OfUser {
+  readonly user: User;
+  readonly onDone: () => void;
+}
+
+function RolesOf({ user: { name, roles }, onDone }: OfUser) {
+  if (roles.length === 0) return <span class="nothing">none</span>;
+  return (
+    <ul class="parts">
+      {roles.map((role) => (
+        <li key={role}>
+          <Name text={role} />
+          <Confirm
+            ask="×"
+            askFor={`Revoke the role ${role} from ${name}`}
+            title={`Revoke the role ${role} from ${name}?`}
+            label="Revoke role"
+            call={act("auth/user/revoke", { name, role })}
+            done={`Revoked the role ${role} from ${name}.`}
+            onDone={onDone}
+          >
+            {name} loses all permissions that come only from this role.
+          </Confirm>
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+function AddUser({ onDone }: { readonly onDone: () => void }) {
+  const [name, setName] = useState("");
+  const [password, setPassword] = useState("");
+  return (
+    <OpenDialog ask="Add user" title="Add a user" isMain>
+      {(close) => (
+        <Form>
+          <Field label="Name" value={name} onInput={setName} />
+          <Field label="Password" type="password" autocomplete="new-password" value={password} onInput={setPassword} />
+          <div class="bar">
+            <Action
+              label="Add"
+              call={act("auth/user/add", { name, password })}
+              done={`Added ${name}.`}
+              disabled={name === "" || password === ""}
+              onDone={() => {
+                setName("");
+                setPassword("");
+                close();
+                onDone();
+              }}
+            />
+          </div>
+        </Form>
+      )}
+    </OpenDialog>
+  );
+}
+
+function NewPassword({ name }: { readonly name: string }) {
+  const [password, setPassword] = useState("");
+  return (
+    <OpenDialog ask="Change password …" title={`Change the password of ${name}`}>
+      {(close) => (
+        <Form>
+          <Field label="New password" type="password" autocomplete="new-password" value={password} onInput={setPassword} />
+          <div class="bar">
+            <Action
+              label="Change password"
+              call={act("auth/user/changepw", { name, password })}
+              done={`Changed the password of ${name}.`}
+              disabled={password === ""}
+              onDone={() => {
+                setPassword("");
+                close();
+              }}
+            />
+          </div>
+        </Form>
+      )}
+    </OpenDialog>
+  );
+}
+
+function GiveRole({ user, roles, onDone }: OfUser & { readonly roles: readonly string[] }) {
+  // The role root always exists, even if it is not in the list.
+  const others = [...new Set([...roles, "root"])].filter((role) => !user.roles.includes(role));
+  const [chosen, setChosen] = useState("");
+  const role = others.includes(chosen) ? chosen : (others[0] ?? "");
+  if (others.length === 0) return null;
+  return (
+    <OpenDialog ask="Grant role …" title={`Grant a role to ${user.name}`}>
+      {(close) => (
+        <Form>
+          <Choice label="Role" value={role} options={Object.fromEntries(others.map((one) => [one, one]))} onInput={setChosen} />
+          <div class="bar">
+            <Action
+              label="Grant"
+              call={act("auth/user/grant", { user: user.name, role })}
+              done={`Granted the role ${role} to ${user.name}.`}
+              onDone={() => {
+                close();
+                onDone();
+              }}
+            />
+          </div>
+        </Form>
+      )}
+    </OpenDialog>
+  );
+}

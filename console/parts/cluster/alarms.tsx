@@ -1,0 +1,50 @@
+/** Errors reported by members, and alarms with a button to disarm them. */
+import { act } from "../../api.ts";
+import { Confirm } from "../action.tsx";
+import type { ClusterState, MemberState } from "./cluster.ts";
+import { Failure } from "../failure.tsx";
+
+/** Meaning of each alarm, and what to do before it is disarmed. */
+const MEANINGS: Readonly<Record<string, string>> = {
+  NOSPACE:
+    "The store has reached its quota, or the disk of this member is full, so the cluster accepts only deletions. Make room before you disarm the alarm: delete keys and compact, raise --quota-backend-bytes, or free space on the disk. Otherwise it will be raised again.",
+  CORRUPT: "The data of this member differs from the other members. Replace the member before you disarm the alarm.",
+};
+
+interface AlarmsProps {
+  readonly of: Pick<ClusterState, "alarms"> & { readonly members: readonly Pick<MemberState, "id" | "name" | "problems">[] };
+}
+
+export function Alarms({ of: { alarms, members } }: AlarmsProps) {
+  return (
+    <>
+      {members.flatMap(({ name, problems }) =>
+        problems.map((problem) => (
+          <Failure key={`${name} ${problem}`} error={new Error(`${name}: ${problem.replace(/^etcdserver: /, "")}`)} />
+        )),
+      )}
+      {alarms.map(({ memberID, alarm }) => {
+        const name = members.find(({ id }) => id === memberID)?.name ?? BigInt(memberID).toString(16);
+        return (
+          <div key={memberID + alarm} class="failure" role="alert">
+            <span>
+              <strong>
+                Alarm {alarm} of {name}.
+              </strong>{" "}
+              {MEANINGS[alarm]}
+            </span>
+            <Confirm
+              ask="Disarm …"
+              title={`Disarm ${alarm} on ${name}?`}
+              label="Disarm"
+              call={act("maintenance/alarm", { action: "DEACTIVATE", memberID, alarm })}
+              done={`Disarmed ${alarm} on ${name}.`}
+            >
+              {MEANINGS[alarm] ?? "The member resumes normal operation."}
+            </Confirm>
+          </div>
+        );
+      })}
+    </>
+  );
+}

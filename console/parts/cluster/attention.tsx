@@ -1,0 +1,158 @@
+/** Problems that need attention, the worst first, each with a link to its page. */
+import { isQuorateError } from "../../../client/client.ts";
+import { useMemo } from "preact/hooks";
+import { linesOf, waitsIn, whoIs } from "../../../core/recipes/locks/holders.ts";
+import { kindPrefix } from "../../../core/recipes/names.ts";
+import { placeNamed } from "../../key-value.ts";
+import { Link } from "../../router.tsx";
+import { useLive } from "../keys/changes.ts";
+import type { ClusterState } from "./cluster.ts";
+import { Failure, Nothing } from "../failure.tsx";
+import { healthOf } from "./health.ts";
+import { Icon } from "../icon.tsx";
+import { type Instance, instanceIn } from "../recipes/instances.ts";
+import { Name } from "../name.tsx";
+import { NAMES_MAX } from "../recipes/names-of.ts";
+import { type QueueNow, queueStates } from "../recipes/queue-states.ts";
+import { CONFIG, type Rollout, rolloutsNow, upToDate } from "../recipes/rollouts.ts";
+import { counted } from "../units.ts";
+import { type KeysAt, useKeys } from "../keys/use-keys.ts";
+
+/** Between two looks at queues and rollouts, which need a request for each name. */
+const PACE_MS = 5_000;
+const PREFIXES = ["/quorate/services/", "/quorate/locks/", "/quorate/rw/"];
+/** Problems shown. If there are more, they have a common cause, and a longer list would not help to find it. */
+const SHOWN_MAX = 50;
+
+interface Problem {
+  readonly tone: "bad" | "warn";
+  /** Name of the affected member, service, queue and so on. */
+  readonly name: string;
+  readonly text: string;
+  /** Page with the details, and the path within it. */
+  readonly page: "incident" | "services" | "locks" | "queues" | "config";
+  readonly of?: string;
+}
+
+/** Problems of services and locks. */
+function problemsOfKeys([services = [], locks = [], rw = []]: KeysAt["keys"]): readonly Problem[] {
+  const { rings } = waitsIn([...linesOf("locks", locks), ...linesOf("rw", rw)]);
+  return [
+    ...rings.map((ring): Problem => {
+      const text = `${ring.map(({ who }) => whoIs(who)).join(" and ")} are waiting for each other`;
+      return { tone: "bad", name: "Deadlock", text, page: "locks" };
+    }),
+    ...servicesProblems(services.flatMap(instanceIn)),
+  ];
+}
+
+function queuesProblems(queues: readonly QueueNow[]): readonly Problem[] {
+  return [
+    ...notAll(queues.length, "queues"),
+    ...queues.flatMap(({ name, state }): Problem[] =>
+      state === undefined || state.dead === 0
+        ? []
+        : [{ tone: "warn", name, text: counted(state.dead, "dead message"), page: "queues", of: name }],
+    ),
+  ];
+}
+
+function rolloutsProblems(rollouts: readonly { readonly name: string; readonly rollout: Rollout }[]): readonly Problem[] {
+  return [
+    ...notAll(rollouts.length, "config"),
+    ...rollouts.flatMap(({ name, rollout }): Problem[] => {
+      const { current, all } = upToDate(rollout);
+      const text = `${counted(all, "consumer")}: ${all - current} outdated`;
+      return current === all ? [] : [{ tone: "warn", name, text, page: "config", of: name }];
+    }),
+  ];
+}
+
+const notAll = (count: number, page: "queues" | "config"): readonly Problem[] =>
+  count < NAMES_MAX
+    ? []
+    : [
+        {
+          tone: "warn",
+          name: "Not everything was checked",
+          text: `Only the first ${NAMES_MAX} ${page === "queues" ? "queues" : "namespaces"} are.`,
+          page,
+        },
+      ];
+
+/** Problems in the programs that use the store, as far as they are known. */
+function useWork(): { readonly problems: readonly Problem[]; readonly isKnown: boolean; readonly error: unknown } {
+  const keys = useKeys(PREFIXES);
+  const queues = useLive({ prefix: kindPrefix("queues") }, queueStates, { paceMs: PACE_MS });
+  const rollouts = useLive({ prefix: CONFIG }, rolloutsNow, { paceMs: PACE_MS });
+  const ofKeys = useMemo(() => problemsOfKeys(keys.value?.keys ?? []), [keys.value]);
+  return {
+    problems: [...ofKeys, ...queuesProblems(queues.value?.queues ?? []), ...rolloutsProblems(rollouts.value?.rollouts ?? [])],
+    isKnown: [keys, queues, rollouts].every(({ value, error }) => value !== undefined && error === undefined),
+    error: keys.error ?? queues.error ?? rollouts.error,
+  };
+}
+
+function servicesProblems(instances: readonly Instance[]): Problem[] {
+  return [...healthOf(instances)].flatMap(([name, { all, critical, warning }]) => {
+    if (critical + warning === 0) return [];
+    const unhealthy = [critical === 0 ? "" : `${critical} critical`, warning === 0 ? "" : `${warning} warning`].filter(
+      (text) => text !== "",
+    );
+    const text = `${counted(all, "instance")}: ${unhealthy.join(", ")}`;
+    return [{ tone: critical > 0 ? "bad" : "warn", name, text, page: "services", of: name } as const];
+  });
+}
+
+/** Unreachable members and a missing leader. Alarms and errors that members report are shown separately. */
+function clusterProblems({ members }: ClusterState): readonly Problem[] {
+  const down = members.filter(({ status }) => status === undefined);
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const spare = Math.ceil(voters.length / 2) - 1 - voters.filter(({ status }) => status === undefined).length;
+  const rest =
+    spare > 0
+      ? `The cluster can lose ${counted(spare, "more member")}.`
+      : spare === 0
+        ? "The cluster cannot lose another member."
+        : "The cluster rejects writes until a member is back.";
+  const text = `${down.length === 1 ? "is" : "are"} not responding. ${rest}`;
+  const lost: Problem[] = down.length === 0 ? [] : [{ tone: "bad", name: down.map(({ name }) => name).join(", "), text, page: "incident" }];
+  if (members.some(({ role }) => role === "leader")) return lost;
+  return [...lost, { tone: "bad", name: "No leader", text: "Writes are blocked until a leader is elected.", page: "incident" }];
+}
+
+export function Attention({ cluster }: { readonly cluster: ClusterState }) {
+  const { problems, isKnown, error } = useWork();
+  const all = [...clusterProblems(cluster), ...problems].toSorted((a, b) => a.tone.localeCompare(b.tone));
+  const isHealthy = all.length === 0 && cluster.alarms.length === 0 && isKnown;
+  return (
+    <section class="attention" aria-label="Needs attention">
+      {isQuorateError(error) && error.reason === "permissionDenied" ? (
+        <Nothing>You do not have permission to see the state of services, locks, queues and rollouts.</Nothing>
+      ) : (
+        error !== undefined && <Failure error={error} />
+      )}
+      {isHealthy && (
+        <p class="well">
+          <Icon name="good" /> No problems with members, services, locks, queues or rollouts.
+        </p>
+      )}
+      {all.length > 0 && (
+        <ul>
+          {all.slice(0, SHOWN_MAX).map(({ tone, name, text, page, of }) => (
+            <li key={`${page} ${name}`} class={tone}>
+              <Link to={of === undefined ? page : `${page}/${placeNamed(of)}`}>
+                <Icon name={page} />
+                <strong>
+                  <Name text={name} />
+                </strong>
+                <span>{text}</span>
+              </Link>
+            </li>
+          ))}
+        </ul>
+      )}
+      {all.length > SHOWN_MAX && <Nothing>and {counted(all.length - SHOWN_MAX, "more", "more")}</Nothing>}
+    </section>
+  );
+}

@@ -1,0 +1,51 @@
+/** Charts of one member: at first the one that served the page. */
+import { useState } from "preact/hooks";
+import { STORE } from "../../base.ts";
+import { Chart } from "./chart.tsx";
+import type { MemberState } from "./cluster.ts";
+import { Failure, insteadOf } from "../failure.tsx";
+import { Choice } from "../form.tsx";
+import { type Point, lookAtMetrics } from "./member-metrics.ts";
+import { usePoll } from "../poll.ts";
+
+/** A page of metrics is the most that the console asks a member for again and again. */
+const EVERY_MS = 4_000;
+
+const perSecond = (count: number): string => `${count.toFixed(count < 10 ? 1 : 0)}/s`;
+const milliseconds = (seconds: number): string =>
+  Number.isFinite(seconds) ? `${(seconds * 1_000).toFixed(seconds < 0.01 ? 1 : 0)} ms` : "over 16 s";
+
+export function Charts({ members }: { readonly members: readonly MemberState[] }) {
+  const [at, setAt] = useState(STORE);
+  const names = Object.fromEntries(
+    members.flatMap(({ name, asked: [url] }) => (url === undefined ? [] : [[url.replace(/\/$/, ""), name]])),
+  );
+  return (
+    <section aria-label="Load">
+      <div class="bar">
+        <h2>Load</h2>
+        <Choice label="Member" value={at} options={{ [STORE]: location.host, ...names }} onInput={setAt} />
+      </div>
+      <ChartsOf key={at} at={at} />
+    </section>
+  );
+}
+
+function ChartsOf({ at }: { readonly at: string }) {
+  const polled = usePoll((signal) => lookAtMetrics(at, signal), EVERY_MS);
+  const { value, error } = polled;
+  if (value === undefined) return insteadOf(polled, "metrics");
+  const times = value.map(({ atMs }) => atMs);
+  const of = (name: string, key: keyof Point) => ({ name, values: value.map((point) => point[key]) });
+  return (
+    <>
+      {error !== undefined && <Failure error={error} />}
+      <div class="charts">
+        <Chart title="Requests" times={times} series={[of("", "requests")]} textOf={perSecond} />
+        <Chart title="Response time" times={times} series={[of("p50", "requestP50"), of("p99", "requestP99")]} textOf={milliseconds} />
+        <Chart title="Log entries applied" times={times} series={[of("", "writes")]} textOf={perSecond} />
+        <Chart title="Disk sync duration" times={times} series={[of("p50", "syncP50"), of("p99", "syncP99")]} textOf={milliseconds} />
+      </div>
+    </>
+  );
+}

@@ -1,0 +1,149 @@
+/** State of the cluster. Each member is asked separately, so that one that does not respond is noticed. */
+import { errNoLeader, isQuorateError } from "../../../core/errors.ts";
+import { isPassing } from "../../../core/recipes/repeat.ts";
+import { MEMBER_LIST, addressesOf, ask, learnFrom, pageLook, send } from "../../api.ts";
+import { STORE } from "../../base.ts";
+import { token } from "../../state.ts";
+import { OneForAll } from "../one-for-all.ts";
+import { type Polled, usePoll } from "../poll.ts";
+
+const EVERY_MS = 1_000;
+/** Time after which the page shows what is known, even if some members have not responded yet. */
+const ANSWER_MS = 700;
+/** Time after which a member counts as down, so that a slow member does not. */
+const GONE_MS = 2_500;
+const NO_LEADER = errNoLeader().message;
+const STATUS = ask("maintenance/status");
+
+export interface MemberInfo {
+  readonly ID: string;
+  readonly name?: string;
+  readonly clientURLs?: readonly string[];
+  readonly isLearner?: boolean;
+}
+
+export interface Status {
+  readonly header: { readonly member_id: string; readonly revision?: string };
+  readonly version: string;
+  readonly dbSize?: string;
+  readonly isLearner?: boolean;
+  readonly leader?: string;
+  readonly raftTerm?: string;
+  readonly raftIndex?: string;
+  /** Errors of the member, and the alarms of all members as text. Every member reports every alarm. */
+  readonly errors?: readonly string[];
+}
+
+export type Role = "leader" | "follower" | "learner" | "down";
+
+export interface MemberState {
+  readonly id: string;
+  readonly name: string;
+  /** As the member advertises them. */
+  readonly urls: readonly string[];
+  /** Those that this page uses. */
+  readonly asked: readonly string[];
+  readonly role: Role;
+  /** Also known while it is down. Learners do not count for the quorum. */
+  readonly isLearner: boolean;
+  /** undefined: the member did not respond. */
+  readonly status: Status | undefined;
+  /** Number of log entries the member is missing. undefined: it did not respond. */
+  readonly behind: number | undefined;
+  /** Errors that the member reports, without alarms. */
+  readonly problems: readonly string[];
+}
+
+export interface Alarm {
+  readonly memberID: string;
+  readonly alarm: string;
+}
+
+export interface ClusterState {
+  readonly members: readonly MemberState[];
+  readonly alarms: readonly Alarm[];
+  readonly term: number;
+}
+
+/** State of the cluster, updated every second. */
+export function useCluster(): Polled<ClusterState> {
+  return usePoll(lookTogether, EVERY_MS);
+}
+
+const looks = new OneForAll<ClusterState>();
+
+async function lookTogether(signal: AbortSignal): Promise<ClusterState> {
+  const state = await looks.get(`cluster ${STORE} ${token.value}`, look, signal);
+  const answering = state.members.flatMap(({ asked, status }) => (status === undefined ? [] : [{ urls: asked, leader: status.leader }]));
+  learnFrom(answering);
+  Object.assign(pageLook, { ms: performance.now(), count: answering.length });
+  return state;
+}
+
+/** Last status of each member by ID, and members with a request in progress. */
+const statusOf = new Map<string, Status>();
+const pending = new Set<string>();
+
+async function readStatus(ID: string, at: string | undefined, signal: AbortSignal): Promise<void> {
+  if (at === undefined || pending.has(ID)) return;
+  pending.add(ID);
+  try {
+    statusOf.set(ID, await send<Status>({ ...STATUS, at }, AbortSignal.any([signal, AbortSignal.timeout(GONE_MS)])));
+  } catch {
+    if (!signal.aborted) statusOf.delete(ID); // the member is shown as down
+  } finally {
+    pending.delete(ID);
+  }
+}
+
+/** The last member list. It is still shown during an election, when the cluster cannot return one. */
+let lastMembers: readonly MemberInfo[] = [];
+
+async function look(signal: AbortSignal): Promise<ClusterState> {
+  const waitMs = lastMembers.length === 0 ? GONE_MS : ANSWER_MS;
+  const soon = AbortSignal.any([signal, AbortSignal.timeout(waitMs)]);
+  const listed = send<{ readonly members: readonly MemberInfo[] }>(MEMBER_LIST, soon).catch((error: unknown) => {
+    // For example, the session has expired. Members refuse to give their status then too. If there was no answer in time, others may respond.
+    if (lastMembers.length === 0 || (isQuorateError(error) && !isPassing(error))) throw error;
+    return { members: lastMembers };
+  });
+  listed.catch(() => {}); // it is awaited later
+  const infos = lastMembers.length > 0 ? lastMembers : (await listed).members;
+  const late = new Promise((resolve) => setTimeout(resolve, waitMs));
+  await Promise.race([late, Promise.all(infos.map((member) => readStatus(member.ID, addressesOf(member, infos)[0], signal)))]);
+  ({ members: lastMembers } = await listed);
+  const statuses = infos.map(({ ID }) => statusOf.get(ID));
+  if (statuses.every((status) => status === undefined)) throw new Error("No member is responding.");
+  const term = Math.max(0, ...statuses.map((status) => Number(status?.raftTerm ?? 0)));
+  const index = Math.max(0, ...statuses.map((status) => Number(status?.raftIndex ?? 0)));
+  const states = infos.map((member, at): MemberState => {
+    const status = statuses[at];
+    return {
+      id: member.ID,
+      name: member.name || "(not started yet)",
+      urls: member.clientURLs ?? [],
+      asked: addressesOf(member, infos),
+      role: roleOf(status, term),
+      // The list has a new voter as one from the start. It has no vote before it has started and caught up.
+      isLearner: status === undefined ? member.isLearner === true || !member.name : status.isLearner === true,
+      status,
+      behind: status === undefined ? undefined : index - Number(status.raftIndex ?? 0),
+      // That there is no leader is shown on every page.
+      problems: (status?.errors ?? []).filter((error) => alarmIn(error).length === 0 && error !== NO_LEADER),
+    };
+  });
+  const errors = new Set(statuses.flatMap((status) => status?.errors ?? []));
+  return { members: states.toSorted((a, b) => (a.name < b.name ? -1 : 1)), alarms: [...errors].flatMap(alarmIn), term };
+}
+
+function alarmIn(error: string): Alarm[] {
+  const [, memberID, alarm] = /^memberID:(\d+) alarm:(\w+)/.exec(error) ?? [];
+  return memberID === undefined || alarm === undefined ? [] : [{ memberID, alarm }];
+}
+
+/** A former leader may still claim leadership, but only in an older term. */
+function roleOf(status: Status | undefined, term: number): Role {
+  if (status === undefined) return "down";
+  if (status.leader === status.header.member_id && Number(status.raftTerm) === term) return "leader";
+  return status.isLearner === true ? "learner" : "follower";
+}

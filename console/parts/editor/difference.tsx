@@ -1,0 +1,67 @@
+/** Line-by-line difference between two texts, with a few lines of context. */
+import { structuredPatch } from "diff";
+import { useState } from "preact/hooks";
+import { isJson, spacedJson } from "../format.ts";
+import { type EditedText, LONG } from "./long-text.ts";
+
+const AROUND = 3;
+/** Timeout, because very different texts take long to compare. */
+const COMPARE_MS = 200;
+const LINES_MAX = 500;
+
+interface DifferenceProps {
+  readonly title: string;
+  readonly before: string;
+  readonly after: string;
+}
+
+const isLineOfJson = (text: string): boolean => !text.trimEnd().includes("\n") && isJson(text);
+
+export function Difference({ title, ...texts }: DifferenceProps) {
+  // Format JSON that is on a single line. Otherwise the difference would be one long line.
+  const areLines = isLineOfJson(texts.before) && isLineOfJson(texts.after);
+  const spaced = areLines ? { before: spacedJson(texts.before), after: spacedJson(texts.after) } : texts;
+  const { before, after } = spaced.before === spaced.after ? texts : spaced;
+  // Report a missing line break at the end only if the other text has one.
+  const end = before.endsWith("\n") || after.endsWith("\n") ? "" : "\n";
+  const [old, fresh] = [before, after].map((text) => (text === "" ? "" : text + end)) as [string, string];
+  const patch = structuredPatch("", "", old, fresh, "", "", { context: AROUND, timeout: COMPARE_MS });
+  const lines = patch?.hunks.flatMap(({ lines: own }, at) => (at === 0 ? own : ["…", ...own])) ?? [];
+  return (
+    <figure>
+      <figcaption>{title}</figcaption>
+      {patch === undefined ? (
+        <p class="nothing">The texts are too different to compare.</p>
+      ) : (
+        <pre class="diff" tabIndex={0}>
+          {lines.slice(0, LINES_MAX).map((line, at) => {
+            if (line.startsWith("\\")) return <small key={at}>{"  (no newline at end)\n"}</small>;
+            const text = `${line.charAt(0)} ${line.slice(1)}\n`;
+            if (line.startsWith("+")) return <ins key={at}>{text}</ins>;
+            if (line.startsWith("-")) return <del key={at}>{text}</del>;
+            return <span key={at}>{text}</span>;
+          })}
+          {lines.length > LINES_MAX && <span>{`… and ${lines.length - LINES_MAX} more lines\n`}</span>}
+        </pre>
+      )}
+    </figure>
+  );
+}
+
+interface ChangesProps {
+  readonly title: string;
+  readonly before: EditedText;
+  readonly after: EditedText;
+}
+
+/** What a save would change. To compare long texts takes so much time that it happens only on request. */
+export function Changes({ title, before, after }: ChangesProps) {
+  const [compared, setCompared] = useState<EditedText | undefined>(undefined);
+  const isLong = Math.max(before.length, after.length) > LONG;
+  if (!isLong || compared === after) return <Difference title={title} before={String(before)} after={String(after)} />;
+  return (
+    <button type="button" onClick={() => setCompared(after)}>
+      Show unsaved changes
+    </button>
+  );
+}

@@ -1,0 +1,164 @@
+/** What differs between two states of the store, who has changed it, and the way back. */
+import { useState } from "preact/hooks";
+import { isQuorateError } from "../../../client/client.ts";
+import type { Bytes } from "../../../core/bytes/bytes.ts";
+import { placeOf, shown } from "../../key-value.ts";
+import { Link } from "../../router.tsx";
+import { AsCurl } from "../action.tsx";
+import { BringBack, Values } from "../keys/bring-back.tsx";
+import { By } from "../by.tsx";
+import { Failure, Nothing, insteadOf } from "../failure.tsx";
+import { Filter } from "../filter.tsx";
+import { KeyPath } from "../keys/key-path.tsx";
+import { Name, inText } from "../name.tsx";
+import { OwnKeys } from "../keys/own-keys.tsx";
+import { Paged } from "../paged.tsx";
+import { type Change, type Span, changesIn, diffCall, pastPlace } from "./past.ts";
+import { usePoll } from "../poll.ts";
+import { Table } from "../table.tsx";
+import { counted } from "../units.ts";
+import { When } from "../when.tsx";
+
+const TONES = { created: "good", changed: "warn", deleted: "bad" } as const;
+/** Folders that are offered. */
+const FOLDERS_MAX = 12;
+
+interface PastChangesProps {
+  readonly span: Span;
+  readonly prefix: Bytes;
+}
+
+const changesPlace = (folder: Bytes): string => pastPlace(`changes/${placeOf(folder)}`);
+
+export function PastChanges({ span, prefix }: PastChangesProps) {
+  const [reloads, setReloads] = useState(0);
+  const [isWhole, setWhole] = useState(false);
+  const [wanted, setWanted] = useState("");
+  const isOfRecipe = prefix.startsWith("/quorate/");
+  const call = diffCall({ prefix }, span, "keysOnly", ...(isWhole || isOfRecipe ? [] : (["plain"] as const)));
+  const polled = usePoll((signal) => changesIn(call, signal), Infinity, call.path, reloads);
+  const { value: changes, error } = polled;
+  const found = changes?.filter(({ key }) => shown(key).toLowerCase().includes(wanted.toLowerCase()));
+  const what = prefix === "" ? "all keys" : inText(shown(prefix));
+  return (
+    <>
+      <div class="bar">
+        <KeyPath name={prefix} placeFor={changesPlace} />
+        <span class="apart">
+          <AsCurl call={call} />
+          {changes !== undefined && changes.length > 0 && (
+            <BringBack
+              wanted={{ prefix }}
+              since={span.from}
+              what={what}
+              label={prefix === "" ? "Bring all back …" : "Bring this folder back …"}
+              onDone={() => setReloads(reloads + 1)}
+            />
+          )}
+        </span>
+      </div>
+      {changes === undefined ? insteadOf(polled, "the changes") : error !== undefined && <Failure error={error} />}
+      <OwnPast error={error} />
+      {changes !== undefined && (
+        <Filter label="Part of a name" value={wanted} onInput={setWanted}>
+          {!isOfRecipe && (
+            <label>
+              <input type="checkbox" checked={isWhole} onChange={(event) => setWhole(event.currentTarget.checked)} /> Also locks, queues and
+              services
+            </label>
+          )}
+        </Filter>
+      )}
+      {changes !== undefined && <Folders changes={changes} prefix={prefix} />}
+      {found?.length === 0 && <Nothing>{changes?.length === 0 ? "Nothing differs." : "No change has this in its name."}</Nothing>}
+      {found !== undefined && found.length > 0 && (
+        <Paged items={found} what="change">
+          {(page) => (
+            <Table label="Changes" columns={["Change", "Key", "When", "By", { hidden: "Actions" }]}>
+              {page.map((change) => (
+                <Changed key={change.key} change={change} span={span} onDone={() => setReloads(reloads + 1)} />
+              ))}
+            </Table>
+          )}
+        </Paged>
+      )}
+    </>
+  );
+}
+
+/** If an error means that the user may not read all of it: links to the changes of what the user may read. */
+export function OwnPast({ error }: { readonly error: unknown }) {
+  if (!isQuorateError(error) || error.reason !== "permissionDenied") return null;
+  return <OwnKeys placeFor={(key, isFolder) => (isFolder ? changesPlace(key) : pastPlace(`key/${placeOf(key)}`))} />;
+}
+
+/** The folders with the most changes: a mistake often concerns one of them. */
+function Folders({ changes, prefix }: { readonly changes: readonly Change[]; readonly prefix: Bytes }) {
+  const counts = new Map<Bytes, number>();
+  for (const { key } of changes) {
+    const slash = key.indexOf("/", prefix.length + 1);
+    const folder = key.slice(0, slash + 1) as Bytes;
+    if (slash > 0) counts.set(folder, (counts.get(folder) ?? 0) + 1);
+  }
+  if (counts.size === 0) return null;
+  const most = [...counts].toSorted(([, a], [, b]) => b - a).slice(0, FOLDERS_MAX);
+  return (
+    <ul class="parts" aria-label="Folders with changes">
+      {most.map(([folder, count]) => (
+        <li key={folder} class="mono">
+          <Link to={changesPlace(folder)}>
+            <Name text={shown(folder.slice(prefix.length) as Bytes)} />
+          </Link>
+          <small>{count.toLocaleString("en")}</small>
+        </li>
+      ))}
+      {counts.size > most.length && <li>and {counted(counts.size - most.length, "more", "more")}</li>}
+    </ul>
+  );
+}
+
+interface ChangedProps {
+  readonly change: Change;
+  readonly span: Span;
+  readonly onDone: () => void;
+}
+
+function Changed({ change: { key, change, revision, time, by }, span, onDone }: ChangedProps) {
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <tr data-changed={shown(key)}>
+      <td>
+        <span class={`tag ${TONES[change]}`}>{change}</span>
+      </td>
+      <th scope="row" class="mono long">
+        <details onToggle={(event) => setOpen(event.currentTarget.open)}>
+          <summary>
+            <Name text={shown(key)} />
+          </summary>
+          {isOpen && <KeyDifference name={key} span={span} />}
+        </details>
+      </th>
+      <td>
+        {time === 0 ? "in an etcd" : <When ms={time} />}
+        <small>revision {revision}</small>
+      </td>
+      <td>
+        <By of={by} />
+      </td>
+      <td class="does">
+        <BringBack wanted={{ key }} since={span.from} what={inText(shown(key))} onDone={onDone} />
+      </td>
+    </tr>
+  );
+}
+
+/** The difference between the values of one key. */
+export function KeyDifference({ name, span }: { readonly name: Bytes; readonly span: Span }) {
+  const call = diffCall({ key: name }, span);
+  const polled = usePoll((signal) => changesIn(call, signal), Infinity, call.path);
+  const { value } = polled;
+  if (value === undefined) return insteadOf(polled, "the values") ?? null;
+  const [change] = value;
+  if (change === undefined) return <Nothing>The value is the same.</Nothing>;
+  return <Values title={`Since revision ${span.from}`} before={change.before} after={change.after} />;
+}

@@ -1,0 +1,149 @@
+/** Keys as they were at an earlier revision: folders, and the page of one key with who has changed it. */
+import { useState } from "preact/hooks";
+import { isQuorateError } from "../../../client/client.ts";
+import type { Bytes } from "../../../core/bytes/bytes.ts";
+import { ask, send } from "../../api.ts";
+import { type RangeMessage, base64Of, bytesOf, keyAt, placeOf, shown } from "../../key-value.ts";
+import { Link, goTo, goToPartBefore, placeNow } from "../../router.tsx";
+import { BringBack } from "../keys/bring-back.tsx";
+import { By } from "../by.tsx";
+import { Code } from "../code.tsx";
+import { Nothing, insteadOf } from "../failure.tsx";
+import { Icon } from "../icon.tsx";
+import { countsOf, isFolder, pageOf } from "../keys/key-page.ts";
+import { KeyPath } from "../keys/key-path.tsx";
+import { Name, inText } from "../name.tsx";
+import { OwnKeys } from "../keys/own-keys.tsx";
+import { KeyDifference } from "./past-changes.tsx";
+import { type By as Author, type Span, pastPlace, queryOf } from "./past.ts";
+import { usePoll } from "../poll.ts";
+import { Table } from "../table.tsx";
+import { counted } from "../units.ts";
+import { When } from "../when.tsx";
+
+const HISTORY_MAX = 50;
+/** Characters of a value that are shown. */
+const SHOWN_MAX = 20_000;
+
+const folderPlace = (folder: Bytes): string => pastPlace(`keys/${placeOf(folder)}`);
+const keyPlace = (key: Bytes): string => pastPlace(`key/${placeOf(key)}`);
+
+export function PastKeys({ span, prefix }: { readonly span: Span; readonly prefix: Bytes }) {
+  const from = placeNow().query.get("from");
+  const load = async (signal: AbortSignal) => {
+    const page = await pageOf(prefix, from === null ? null : keyAt(from), true, signal, span.from);
+    return { ...page, counts: await countsOf(page.rows, signal, span.from) };
+  };
+  const polled = usePoll(load, Infinity, `${span.from} ${from ?? ""}`);
+  const { value: page, error } = polled;
+  return (
+    <>
+      <KeyPath name={prefix} placeFor={folderPlace} />
+      {page === undefined && insteadOf(polled, "keys")}
+      {isQuorateError(error) && error.reason === "permissionDenied" && (
+        <OwnKeys placeFor={(key, isPrefix) => (isPrefix ? folderPlace(key) : keyPlace(key))} />
+      )}
+      {page?.rows.length === 0 && <Nothing>There were no keys {prefix === "" ? "then" : "with this prefix"}.</Nothing>}
+      {page !== undefined && page.rows.length > 0 && (
+        <Table label="Keys" columns={["Key", { number: "Changed at revision" }]}>
+          {page.rows.map((row) => {
+            const key = isFolder(row) ? row.folder : bytesOf(row.kv.key);
+            return (
+              <tr key={key} data-past={shown(key)}>
+                <th scope="row" class="mono long">
+                  <Icon name={isFolder(row) ? "folder" : "key"} />
+                  <Link to={isFolder(row) ? folderPlace(key) : keyPlace(key)}>
+                    <Name text={shown(key.slice(prefix.length) as Bytes) || "(empty)"} />
+                  </Link>
+                </th>
+                <td class="number">{isFolder(row) ? counted(page.counts.get(key) ?? 0, "key") : row.kv.mod_revision}</td>
+              </tr>
+            );
+          })}
+        </Table>
+      )}
+      {page !== undefined && (from !== null || page.next !== null) && (
+        <div class="bar">
+          <button disabled={from === null} onClick={() => goToPartBefore(folderPlace(prefix))}>
+            Previous
+          </button>
+          <button
+            disabled={page.next === null}
+            onClick={() => page.next !== null && goTo(`${folderPlace(prefix)}&from=${placeOf(page.next)}`, { isNextPart: true })}
+          >
+            Next
+          </button>
+        </div>
+      )}
+    </>
+  );
+}
+
+interface History {
+  readonly changes: readonly { readonly type: "put" | "delete"; readonly revision: number; readonly time: number; readonly by?: Author }[];
+  readonly compactRevision: number;
+}
+
+export function PastKey({ span, name }: { readonly span: Span; readonly name: Bytes }) {
+  const [reloads, setReloads] = useState(0);
+  const load = async (signal: AbortSignal) => {
+    const [{ kvs }, history] = await Promise.all([
+      send<RangeMessage>(ask("kv/range", { key: base64Of(name), revision: span.from }), signal),
+      send<History>({ method: "GET", path: `/v1/history?${queryOf({ key: name })}&limit=${HISTORY_MAX}` }, signal),
+    ]);
+    return { kv: kvs?.[0], history };
+  };
+  const polled = usePoll(load, Infinity, span.from, reloads);
+  const { value: seen } = polled;
+  if (seen === undefined) {
+    return (
+      <>
+        <KeyPath name={name} placeFor={folderPlace} />
+        {insteadOf(polled, "the key")}
+      </>
+    );
+  }
+  const { kv, history } = seen;
+  const text = kv === undefined ? "" : shown(bytesOf(kv.value ?? ""));
+  return (
+    <>
+      <div class="bar">
+        <KeyPath name={name} placeFor={folderPlace} />
+        <span class="apart">
+          <Link to={`keys/key/${placeOf(name)}`}>Now</Link>
+          <BringBack wanted={{ key: name }} since={span.from} what={inText(shown(name))} onDone={() => setReloads(reloads + 1)} />
+        </span>
+      </div>
+      {kv === undefined ? (
+        <Nothing>The key did not exist.</Nothing>
+      ) : (
+        <Code text={text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)} …` : text} />
+      )}
+      <h2>{span.to === undefined ? "What is different now" : `What was different at revision ${span.to}`}</h2>
+      <KeyDifference key={reloads} name={name} span={span} />
+      <h2>Who has changed it</h2>
+      {history.changes.length === 0 ? (
+        <Nothing>Nobody, as far as the history goes back.</Nothing>
+      ) : (
+        <Table label="Changes of this key" columns={["Revision", "When", "Change", "By"]}>
+          {history.changes.map(({ revision, time, type, by }) => (
+            <tr key={revision} data-revision={revision}>
+              <td>
+                <Link to={pastPlace(`key/${placeOf(name)}`, { at: String(revision), asked: undefined, oldest: undefined })}>
+                  {revision}
+                </Link>
+              </td>
+              <td>{time === 0 ? "in an etcd" : <When ms={time} />}</td>
+              <td>
+                <span class={`tag ${type === "delete" ? "bad" : "good"}`}>{type}</span>
+              </td>
+              <td>
+                <By of={by} />
+              </td>
+            </tr>
+          ))}
+        </Table>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,96 @@
+/** Earlier states of the store, as the pages of the time machine ask for them. */
+import { type BytesMessage, bytesOf } from "../../../client/v1-messages.ts";
+import type { Bytes } from "../../../core/bytes/bytes.ts";
+import { type ApiCall, send } from "../../api.ts";
+import { percentOf } from "../../key-value.ts";
+import { placeNow } from "../../router.tsx";
+
+/** A state, as `GET /v1/revision` describes it. Times are in milliseconds since 1970. */
+export interface Moment {
+  readonly revision: number;
+  readonly time?: number;
+  /** When the next revision was written. Missing for the latest. */
+  readonly until?: number;
+  /** Whether an earlier one was asked for, which is no longer kept. */
+  readonly oldest: boolean;
+  readonly oldestRevision: number;
+  readonly latestRevision: number;
+}
+
+/** @param at in a form that `momentIn` returns */
+export const momentAt = (at: string, signal?: AbortSignal): Promise<Moment> =>
+  send<Moment>({ method: "GET", path: `/v1/revision?at=${encodeURIComponent(at)}` }, signal);
+
+/** The states that a page of the time machine compares. */
+export interface Span {
+  readonly from: number;
+  /** undefined: the current state. */
+  readonly to: number | undefined;
+}
+
+/**
+ * The path of a page of the time machine that shows the same moments as the current one.
+ * @param change other fields of the query. undefined removes one
+ */
+export function pastPlace(page: string, change: Readonly<Record<string, string | undefined>> = {}): string {
+  const query = new URLSearchParams(placeNow().query);
+  query.delete("from"); // the part of a long list
+  for (const [name, value] of Object.entries(change)) {
+    if (value === undefined) query.delete(name);
+    else query.set(name, value);
+  }
+  return `past/${page}?${query}`;
+}
+
+/** Who has made a change. Only administrators are told more than the name. */
+export interface By {
+  readonly user?: string;
+  readonly token?: string;
+  readonly address?: string;
+  readonly requestId?: string;
+}
+
+/** One key that is not the same in two states. */
+export interface Change {
+  readonly key: Bytes;
+  readonly change: "created" | "changed" | "deleted";
+  /** Revision and time of the last change. */
+  readonly revision: number;
+  readonly time: number;
+  readonly by?: By;
+  readonly before?: Bytes;
+  readonly after?: Bytes;
+}
+
+interface DiffMessage {
+  readonly changes: readonly (Omit<Change, "key" | "before" | "after"> & {
+    readonly key: BytesMessage;
+    readonly before?: BytesMessage;
+    readonly after?: BytesMessage;
+  })[];
+  readonly revision: number;
+}
+
+/** A single key, or all keys with a prefix. */
+export type Wanted = { readonly key: Bytes } | { readonly prefix: Bytes };
+
+/** The keys of a request to the v1 API. */
+export const queryOf = (wanted: Wanted): string =>
+  "key" in wanted ? `key=${percentOf(wanted.key)}` : `prefix=${percentOf(wanted.prefix)}`;
+
+/** @param flags of the request, such as `keysOnly` */
+export function diffCall(wanted: Wanted, { from, to }: Span, ...flags: readonly ("keysOnly" | "plain")[]): ApiCall {
+  const until = to === undefined ? [] : [`until=${to}`];
+  return { method: "GET", path: `/v1/diff?${[queryOf(wanted), `since=${from}`, ...until, ...flags].join("&")}` };
+}
+
+/** Reads what differs between two states. @param call see `diffCall` @throws QuorateError */
+export async function changesIn(call: ApiCall, signal: AbortSignal): Promise<readonly Change[]> {
+  const { changes } = await send<DiffMessage>(call, signal);
+  return changes.map(({ key, before, after, ...rest }) => ({
+    ...rest,
+    key: bytesOf(key),
+    ...(before === undefined ? {} : { before: bytesOf(before) }),
+    ...(after === undefined ? {} : { after: bytesOf(after) }),
+  }));
+}

@@ -1,0 +1,134 @@
+/** Finds deleted keys by a part of their names, and brings them back. */
+import { useState } from "preact/hooks";
+import { type BytesMessage, bytesOf } from "../../../client/v1-messages.ts";
+import { type Bytes, EMPTY, ZERO, prefixEnd, successor } from "../../../core/bytes/bytes.ts";
+import { type ApiCall, send } from "../../api.ts";
+import { placeNamed, placeOf, shown } from "../../key-value.ts";
+import { Link, goTo } from "../../router.tsx";
+import { AsCurl } from "../action.tsx";
+import { BringBack } from "./bring-back.tsx";
+import { By } from "../by.tsx";
+import { Nothing, insteadOf } from "../failure.tsx";
+import { Name, inText } from "../name.tsx";
+import { Paged } from "../paged.tsx";
+import { OwnPast } from "../history/past-changes.tsx";
+import { readableUnder } from "./own-ranges.ts";
+import { type By as Author, type Wanted, pastPlace, queryOf } from "../history/past.ts";
+import { usePoll } from "../poll.ts";
+import { Table } from "../table.tsx";
+import { When } from "../when.tsx";
+
+interface Deletion {
+  readonly key: BytesMessage;
+  readonly revision: number;
+  readonly time: number;
+  readonly by?: Author;
+}
+
+export function DeletedKeys({ text }: { readonly text: string }) {
+  const [typed, setTyped] = useState(text);
+  const [reloads, setReloads] = useState(0);
+  const load = async (signal: AbortSignal) => {
+    const found = await Promise.all((await readable()).map((wanted) => send<Found>(callFor(wanted, text), signal)));
+    return latestOf(found.flatMap(({ deletions }) => deletions));
+  };
+  const polled = usePoll(load, Infinity, text, reloads);
+  const { value: deletions } = polled;
+  return (
+    <>
+      <form
+        class="bar"
+        role="search"
+        onSubmit={(event) => {
+          event.preventDefault();
+          goTo(pastPlace(`deleted/${placeNamed(typed)}`));
+        }}
+      >
+        <input
+          type="search"
+          aria-label="Part of a name"
+          placeholder="Part of a name"
+          value={typed}
+          onInput={(event) => setTyped(event.currentTarget.value)}
+        />
+        <button class="primary">Search</button>
+        <AsCurl call={callFor(ALL, text)} />
+      </form>
+      {deletions === undefined && insteadOf(polled, "deleted keys")}
+      <OwnPast error={polled.error} />
+      {deletions?.length === 0 && (
+        <Nothing>{text === "" ? "No keys were deleted" : "No deleted key has this in its name"}, as far as the history goes back.</Nothing>
+      )}
+      {deletions !== undefined && deletions.length > 0 && (
+        <Paged items={deletions} what="deleted key">
+          {(page) => (
+            <Table label="Deleted keys" columns={["Key", "Deleted", "By", { hidden: "Actions" }]}>
+              {page.map(({ name, revision, time, by }) => (
+                <tr key={name} data-deleted={shown(name)}>
+                  <th scope="row" class="mono long">
+                    <Link
+                      to={pastPlace(`key/${placeOf(name)}`, {
+                        at: String(revision - 1),
+                        to: undefined,
+                        asked: undefined,
+                        oldest: undefined,
+                      })}
+                    >
+                      <Name text={shown(name)} />
+                    </Link>
+                  </th>
+                  <td>
+                    {time === 0 ? "in an etcd" : <When ms={time} />}
+                    <small>revision {revision}</small>
+                  </td>
+                  <td>
+                    <By of={by} />
+                  </td>
+                  <td class="does">
+                    <BringBack
+                      wanted={{ key: name }}
+                      since={revision - 1}
+                      what={inText(shown(name))}
+                      onDone={() => setReloads(reloads + 1)}
+                    />
+                  </td>
+                </tr>
+              ))}
+            </Table>
+          )}
+        </Paged>
+      )}
+    </>
+  );
+}
+
+const ALL: Wanted = { prefix: EMPTY };
+
+const callFor = (wanted: Wanted, text: string): ApiCall => ({
+  method: "GET",
+  path: `/v1/deletions?${queryOf(wanted)}&plain&gone${text === "" ? "" : `&contains=${encodeURIComponent(text)}`}`,
+});
+
+/** What a user with few rights may search: keys and folders. Other ranges cannot be asked for. */
+async function readable(): Promise<readonly Wanted[]> {
+  const found = (await readableUnder(EMPTY)).flatMap(({ key, end }): readonly Wanted[] => {
+    if (key === ZERO && end === ZERO) return [ALL];
+    if (end === successor(key)) return [{ key }];
+    return end === prefixEnd(key) ? [{ prefix: key }] : [];
+  });
+  return found.length === 0 ? [ALL] : found;
+}
+
+interface Found {
+  readonly deletions: readonly Deletion[];
+}
+
+/** A key may have been deleted several times. Only the last time has the value that somebody misses. */
+function latestOf(deletions: readonly Deletion[]): readonly (Omit<Deletion, "key"> & { readonly name: Bytes })[] {
+  const found = new Map<Bytes, Deletion>();
+  for (const deletion of deletions.toSorted((a, b) => b.revision - a.revision)) {
+    const name = bytesOf(deletion.key);
+    if (!found.has(name)) found.set(name, deletion);
+  }
+  return [...found].map(([name, { revision, time, by }]) => ({ name, revision, time, ...(by === undefined ? {} : { by }) }));
+}

@@ -1,0 +1,82 @@
+/** Revokes a lease after showing the keys that this deletes. If it has other keys by then, nothing is revoked. */
+import type { ComponentChildren } from "preact";
+import { act } from "../../api.ts";
+import { bytesOf, shown } from "../../key-value.ts";
+import { token } from "../../state.ts";
+import { Action } from "../action.tsx";
+import { insteadOf } from "../failure.tsx";
+import { lifeOf } from "./lease-countdown.tsx";
+import { Name } from "../name.tsx";
+import { OpenDialog } from "../open-dialog.tsx";
+import { usePoll } from "../poll.ts";
+import { counted } from "../units.ts";
+
+/** Names listed in the dialog. */
+const SHOWN_MAX = 10;
+
+interface EndLeaseProps {
+  /** Decimal ID. */
+  readonly id: string;
+  /** Label of the button that opens the dialog. `label` is for the button that confirms. */
+  readonly ask: string;
+  readonly title: string;
+  readonly label: string;
+  readonly done: string;
+  readonly onDone?: () => void;
+  /** Consequences, besides the deleted keys. */
+  readonly children: ComponentChildren;
+}
+
+export function EndLease({ ask, title, ...ending }: EndLeaseProps) {
+  return (
+    <OpenDialog ask={ask} title={title} isDangerous>
+      {(close) => <Ending {...ending} close={close} />}
+    </OpenDialog>
+  );
+}
+
+function Ending({ id, label, done, onDone, children, close }: Omit<EndLeaseProps, "ask" | "title"> & { readonly close: () => void }) {
+  const polled = usePoll((signal) => lifeOf(id, signal), Infinity, id);
+  const { value: life } = polled;
+  if (life === undefined) return insteadOf(polled, "the lease") ?? null;
+  const { keys } = life;
+  const unless = async (): Promise<string | undefined> => {
+    const now = await lifeOf(id, AbortSignal.timeout(10_000));
+    if (now.keys.toSorted().join() === keys.toSorted().join()) return undefined;
+    return `the lease now has ${counted(now.keys.length, "key")}`;
+  };
+  return (
+    <>
+      <p>
+        {keys.length === 0 ? "No keys are attached to this lease." : `This deletes ${counted(keys.length, "key")}:`}
+        {keys.length > 0 && token.value !== "" && " (Keys that you may not read are not listed.)"}
+      </p>
+      {keys.length > 0 && (
+        <ul class="mono names">
+          {keys.slice(0, SHOWN_MAX).map((key) => (
+            <li key={key}>
+              <Name text={shown(bytesOf(key))} />
+            </li>
+          ))}
+          {keys.length > SHOWN_MAX && <li>and {counted(keys.length - SHOWN_MAX, "more", "more")}</li>}
+        </ul>
+      )}
+      <p>{children}</p>
+      <div class="bar">
+        <Action
+          label={label}
+          danger
+          call={{ ...act("lease/revoke", { ID: id }), unless }}
+          done={done}
+          onDone={() => {
+            close();
+            onDone?.();
+          }}
+        />
+        <button type="button" autofocus onClick={close}>
+          Cancel
+        </button>
+      </div>
+    </>
+  );
+}

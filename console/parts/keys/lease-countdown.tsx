@@ -1,0 +1,78 @@
+/** Time until a lease expires. The page counts down by itself, and asks the cluster from time to time to notice renewals. */
+import { signal as valueSignal } from "@preact/signals";
+import { ask, isLeaderless, send } from "../../api.ts";
+import { Link } from "../../router.tsx";
+import { token } from "../../state.ts";
+import { textOf } from "../failure.tsx";
+import { usePoll } from "../poll.ts";
+import { duration } from "../units.ts";
+
+const EVERY_MS = 5_000;
+const EVERY_MS_MAX = 30_000;
+
+export interface LeaseLife {
+  /** Expiry by this page's clock. undefined: the lease has expired or was revoked. */
+  readonly endsMs: number | undefined;
+  readonly grantedSeconds: number;
+  /** Attached keys, in base64. */
+  readonly keys: readonly string[];
+}
+
+const now = valueSignal(performance.now());
+setInterval(() => (now.value = performance.now()), 1_000);
+
+interface TimeToLive {
+  readonly TTL?: string;
+  readonly grantedTTL?: string;
+  readonly keys?: readonly string[];
+}
+
+/** @param id decimal lease ID @throws QuorateError */
+export async function lifeOf(id: string, signal: AbortSignal): Promise<LeaseLife> {
+  const { TTL = "0", grantedTTL = "0", keys = [] } = await send<TimeToLive>(ask("lease/timetolive", { ID: id, keys: true }), signal);
+  return { endsMs: TTL === "-1" ? undefined : performance.now() + Number(TTL) * 1_000, grantedSeconds: Number(grantedTTL), keys };
+}
+
+/** What was read last of each lease, until it is read again. */
+const lives = new Map<string, { readonly life: LeaseLife; readonly untilMs: number }>();
+// The next user may not be allowed to read the same keys.
+token.subscribe(() => lives.clear());
+
+/**
+ * The same, but read again only when it matters: a lease that has most of its time left does not expire soon, and its holder has renewed it
+ * by then.
+ */
+export async function recentLifeOf(id: string, signal: AbortSignal): Promise<LeaseLife> {
+  const nowMs = performance.now();
+  const known = lives.get(id);
+  if (known !== undefined && nowMs < known.untilMs) return known.life;
+  const life = await lifeOf(id, signal);
+  const spareMs = (life.endsMs ?? 0) - nowMs - (life.grantedSeconds * 1_000) / 2;
+  for (const [other, { untilMs }] of lives) if (untilMs + EVERY_MS_MAX < nowMs) lives.delete(other);
+  lives.set(id, { life, untilMs: nowMs + Math.min(EVERY_MS_MAX, Math.max(EVERY_MS / 2, spareMs)) });
+  return life;
+}
+
+/** @param id decimal lease ID, shown in hexadecimal as in `etcdctl` */
+export function LeaseLink({ id }: { readonly id: string }) {
+  const hex = BigInt(id).toString(16);
+  return <Link to={`leases/${hex}`}>{hex}</Link>;
+}
+
+export function LeaseCountdown({ id }: { readonly id: string }) {
+  const { value, error } = usePoll((over) => recentLifeOf(id, over), EVERY_MS, id);
+  if (value === undefined) return <span>{error === undefined ? "…" : textOf(error)}</span>;
+  return <Life life={value} />;
+}
+
+export function Life({ life: { endsMs, grantedSeconds } }: { readonly life: LeaseLife }) {
+  if (endsMs === undefined) return <span class="life">expired</span>;
+  // Only a leader lets leases expire. The next one starts with at most the full time.
+  if (isLeaderless.value) return <span class="life">not before there is a leader</span>;
+  const left = Math.max(0, Math.round((endsMs - now.value) / 1_000));
+  return (
+    <span class="life">
+      {duration(left)} <small>of {duration(grantedSeconds)}</small>
+    </span>
+  );
+}

@@ -1,0 +1,39 @@
+/** For users who may not read all keys: links to the ranges that their roles let them read. */
+import type { Bytes } from "../../../core/bytes/bytes.ts";
+import { prefixEnd } from "../../../core/bytes/bytes.ts";
+import { bytesOf, placeOf, shown } from "../../key-value.ts";
+import { Link } from "../../router.tsx";
+import { Nothing } from "../failure.tsx";
+import { Name } from "../name.tsx";
+import { ownPermissions } from "./own-ranges.ts";
+import { type Permission, permissionText } from "../auth/permission.ts";
+import { usePoll } from "../poll.ts";
+
+/** @param placeFor path of the page that shows a key, or a folder. Default: of its current state */
+export function OwnKeys({ placeFor = currentPlace }: { readonly placeFor?: (key: Bytes, isFolder: boolean) => string }) {
+  const { value = [] } = usePoll(ownPermissions, Infinity);
+  const readable = value.filter(({ permType }) => permType !== "WRITE");
+  if (readable.length === 0) return null;
+  return (
+    <>
+      <Nothing>Keys you can read:</Nothing>
+      <ul>
+        {readable.map((permission) => {
+          const key = bytesOf(permission.key ?? "");
+          return (
+            <li key={permissionText(permission)}>
+              <Link to={placeFor(key, isPrefix(permission))}>
+                <Name text={shown(key)} />
+              </Link>
+            </li>
+          );
+        })}
+      </ul>
+    </>
+  );
+}
+
+const currentPlace = (key: Bytes, isFolder: boolean): string => `keys/${isFolder ? "tree" : "key"}/${placeOf(key)}`;
+
+const isPrefix = ({ key = "", range_end = "" }: Permission): boolean =>
+  range_end !== "" && bytesOf(range_end) === prefixEnd(bytesOf(key) as Bytes);

@@ -1,0 +1,96 @@
+/**
+ * Which keys a user with few rights may read. Pages then show those instead of an error, and are offered if there are any. The server checks
+ * every request by itself.
+ */
+import { type Bytes, EMPTY, ZERO, prefixEnd, successor } from "../../../core/bytes/bytes.ts";
+import { utf8Encode } from "../../../core/bytes/utf8.ts";
+import { isQuorateError } from "../../../client/client.ts";
+import { ask, send } from "../../api.ts";
+import { bytesOf, rangeUnder } from "../../key-value.ts";
+import { token, user } from "../../state.ts";
+import type { Permission } from "../auth/permission.ts";
+import { type Range, apart } from "./ranges.ts";
+
+const ALL: Range = { key: ZERO, end: ZERO };
+
+/** The keys that the user may read, for each token. */
+const known = new Map<string, Promise<readonly Range[]>>();
+
+function ownRanges(): Promise<readonly Range[]> {
+  const of = token.value;
+  let found = known.get(of);
+  if (found === undefined) {
+    known.clear();
+    known.set(of, (found = of === "" ? Promise.resolve([ALL]) : findRanges()));
+    // The next page asks again.
+    found.catch(() => void known.delete(of));
+  }
+  return found;
+}
+
+/** @throws QuorateError */
+async function findRanges(): Promise<readonly Range[]> {
+  try {
+    await send(ask("kv/range", { ...rangeUnder(EMPTY), count_only: true }));
+    return [ALL];
+  } catch (error) {
+    if (!isQuorateError(error) || error.reason !== "permissionDenied") throw error;
+  }
+  if (user.value === "") return scopeOf(token.value);
+  const permissions = await ownPermissions();
+  return permissions
+    .filter(({ permType }) => permType !== "WRITE")
+    .map(({ key = "", range_end = "" }) => rangeOf(bytesOf(key), bytesOf(range_end)));
+}
+
+const rangeOf = (key: Bytes, end: Bytes): Range => ({ key, end: end === EMPTY ? successor(key) : end });
+
+/** Users may always read their own roles. @throws QuorateError */
+export async function ownPermissions(signal?: AbortSignal): Promise<readonly Permission[]> {
+  if (user.value === "") return [];
+  const { roles = [] } = await send<{ readonly roles?: readonly string[] }>(ask("auth/user/get", { name: user.value }), signal);
+  const all = await Promise.all(
+    roles.map((role) => send<{ readonly perm?: readonly Permission[] }>(ask("auth/role/get", { role }), signal)),
+  );
+  return all.flatMap(({ perm = [] }) => perm);
+}
+
+/** Where recipes keep their keys, if that differs from the name of their kind in a scoped token. */
+const PLACES: Readonly<Record<string, readonly string[]>> = { rwlocks: ["rw"], semaphores: ["sem"], config: ["config", "config-acks"] };
+
+/** The keys that a scoped token is for: see docs/tokens.md. A token that was narrowed several times has the least in its last part. */
+async function scopeOf(text: string): Promise<readonly Range[]> {
+  const { isScopedToken, readToken } = await import("../../../client/tokens.ts");
+  if (!isScopedToken(text)) return [];
+  const allowed = readToken(text).restrictions.findLast(({ allow }) => allow !== undefined)?.allow ?? [];
+  return allowed.flatMap((entry) => {
+    const [kind, name] = [entry.slice(0, entry.indexOf(":")), entry.slice(entry.indexOf(":") + 1, entry.lastIndexOf(":"))];
+    const isWild = name.endsWith("*");
+    const own = decodeURIComponent(name.replace(/\*$/, ""));
+    if (kind === "kv") return isWild ? under(utf8Encode(own)) : rangeOf(utf8Encode(own), EMPTY);
+    return (PLACES[kind] ?? [kind]).map((at) => under(utf8Encode(`/quorate/${at}/${encodeURIComponent(own)}${isWild ? "" : "/"}`)));
+  });
+}
+
+const under = (prefix: Bytes): Range => ({ key: prefix || ZERO, end: prefixEnd(prefix) });
+
+/**
+ * The keys with a prefix that the user may read.
+ * @returns all of them if the user may read none, so that the answer to the request says so
+ * @throws QuorateError
+ */
+export async function readableUnder(prefix: Bytes): Promise<readonly [Range, ...Range[]]> {
+  const [first, ...rest] = await readableIn(prefix);
+  return first === undefined ? [under(prefix)] : [first, ...rest];
+}
+
+/** @throws QuorateError */
+export async function readableIn(prefix: Bytes): Promise<readonly Range[]> {
+  const whole = under(prefix);
+  const isBefore = (a: Bytes, b: Bytes): boolean => (a === ZERO ? false : b === ZERO || a < b); // of two ends
+  const parts = (await ownRanges()).map(({ key, end }) => ({
+    key: key > whole.key ? key : whole.key,
+    end: isBefore(end, whole.end) ? end : whole.end,
+  }));
+  return apart(parts.filter(({ key, end }) => end === ZERO || key < end));
+}

@@ -1,0 +1,229 @@
+/** A value in a namespace, with buttons to edit, publish and delete it. */
+import type { RefObject } from "preact";
+import { useEffect, useMemo, useState } from "preact/hooks";
+import { Action, Confirm } from "../action.tsx";
+import { Code, CodeField } from "../code.tsx";
+import { Changes } from "../editor/difference.tsx";
+import { drafts, setDraft } from "../editor/drafts.ts";
+import { Failure, textOf as messageOf } from "../failure.tsx";
+import { FormatButton } from "../editor/format-button.tsx";
+import { asYaml, isJson, jsonOf, spacedJson } from "../format.ts";
+import { Field } from "../form.tsx";
+import { readOnly } from "../../state.ts";
+import { useKeptFocus } from "../kept-focus.ts";
+import { type EditedText, LONG } from "../editor/long-text.ts";
+import { Merge } from "../editor/merge-dialog.tsx";
+import { Name, inText } from "../name.tsx";
+import { toast } from "../toasts.tsx";
+
+/** Long texts are read when the user has not typed for this time, others after each letter. */
+const PAUSE_MS = 300;
+
+export type Notation = "json" | "yaml";
+
+interface Place {
+  /** URL-encoded name of the namespace. */
+  readonly path: string;
+  readonly onDone: () => void;
+}
+
+interface ValueProps extends Place {
+  readonly name: string;
+  /** As JSON. undefined: the value was deleted, but there is a draft for it. */
+  readonly value: string | undefined;
+  /** Revision of the last change. 0: the value does not exist. */
+  readonly revision: number;
+  readonly notation: Notation;
+}
+
+/** Key of a draft in `drafts`. */
+export const draftPlace = (path: string, name: string): string => `config/${path}#${encodeURIComponent(name)}`;
+
+/** Shows JSON until the YAML package is loaded. */
+function useText(json: string, notation: Notation): string {
+  const [yaml, setYaml] = useState({ of: "", text: "" });
+  useEffect(() => {
+    if (notation !== "yaml") return;
+    asYaml(json).then(
+      (text) => setYaml({ of: json, text }),
+      (error: unknown) => toast("failed", `Cannot show YAML: ${messageOf(error)}`), // the package could not be loaded
+    );
+  }, [json, notation]);
+  return notation === "yaml" && yaml.of === json ? yaml.text : json;
+}
+
+export function ConfigValue({ path, name, value, revision, notation, onDone }: ValueProps) {
+  const now = useMemo(() => (value === undefined ? "" : spacedJson(value)), [value]);
+  const text = useText(now, notation);
+  const place = draftPlace(path, name);
+  const draft = readOnly.value === "yes" ? undefined : drafts.value.get(place);
+  // The user may have chosen another notation since. Lines can only be merged with those of the same one.
+  const { begun: first = "" } = draft ?? {};
+  const theirs = useText(now, first === "" ? notation : isJson(first) ? "json" : "yaml");
+  const write = (next: EditedText, base = Number(draft?.base ?? revision), begun = draft?.begun ?? text): void =>
+    setDraft(place, { title: `${decodeURIComponent(path)}: ${name}`, text: next, begun, base: String(base) });
+  const close = (): void => setDraft(place, undefined);
+  const box = useKeptFocus<HTMLElement>(draft !== undefined);
+  /** Revision published from here. Until it has been read back, the value shown is outdated. */
+  const [published, setPublished] = useState(0);
+  return (
+    <section ref={box} tabIndex={-1} class="card" aria-label={name} data-value={name} data-revision={revision} data-editor>
+      <div class="bar">
+        <h3 class="mono">
+          <Name text={name} />
+        </h3>
+        <small>revision {revision}</small>
+        {draft === undefined && readOnly.value !== "yes" && (
+          <span class="apart">
+            <button disabled={revision < published} onClick={() => write(text)}>
+              Edit
+            </button>
+            <Confirm
+              ask="Delete …"
+              title={`Delete ${inText(name)}?`}
+              label="Delete"
+              call={{ method: "PATCH", path: `/v1/config/${path}`, body: { delete: [name], if: { [name]: revision } } }}
+              done={`Deleted ${name}.`}
+              onDone={onDone}
+            >
+              Consumers are notified immediately. You can restore the value with a rollback.
+            </Confirm>
+          </span>
+        )}
+      </div>
+      {draft === undefined ? (
+        <Code text={text} />
+      ) : (
+        <>
+          {Number(draft.base) !== revision && (
+            <div class="failure" role="alert">
+              <span>Someone else {value === undefined ? "deleted" : "published"} this value while you were editing.</span>
+              <button onClick={close}>Use theirs</button>
+              <button onClick={() => write(draft.text, revision, theirs)}>Keep mine</button>
+              {value !== undefined && (
+                <Merge
+                  base={draft.begun ?? ""}
+                  mine={String(draft.text)}
+                  theirs={theirs}
+                  onMerged={(merged) => write(merged, revision, theirs)}
+                />
+              )}
+            </div>
+          )}
+          <Editor
+            path={path}
+            name={name}
+            base={Number(draft.base)}
+            now={now}
+            text={draft.text}
+            onText={write}
+            onClose={close}
+            onPublished={(at) => {
+              setPublished(at);
+              onDone();
+            }}
+          />
+        </>
+      )}
+    </section>
+  );
+}
+
+interface EditorProps extends Pick<Place, "path"> {
+  readonly name: string;
+  /** Revision that the value must still have when it is published. 0: it must not exist. */
+  readonly base: number;
+  /** Current value as JSON. */
+  readonly now: string;
+  readonly text: EditedText;
+  readonly onText: (text: EditedText) => void;
+  readonly onClose: () => void;
+  /** @param revision new revision of the value */
+  readonly onPublished: (revision: number) => void;
+}
+
+function Editor({ path, name, base, now, text, onText, onClose, onPublished }: EditorProps) {
+  const [read, setRead] = useState<{ readonly of: EditedText; readonly json: string; readonly error?: unknown }>({ of: "", json: "" });
+  useEffect(() => {
+    let isOver = false;
+    const look = (): void =>
+      void jsonOf(String(text)).then(
+        (json) => void (isOver || setRead({ of: text, json })),
+        (error: unknown) => void (isOver || setRead({ of: text, json: "", error })),
+      );
+    const timer = text.length > LONG ? setTimeout(look, PAUSE_MS) : undefined;
+    if (timer === undefined) look();
+    return () => {
+      isOver = true;
+      clearTimeout(timer);
+    };
+  }, [text]);
+  const next = useMemo(() => (read.json === "" ? now : spacedJson(read.json)), [read.json, now]);
+  const isRead = read.of === text && read.error === undefined;
+  return (
+    <>
+      <CodeField label="New value (JSON or YAML)" text={text} onText={onText} />
+      {read.error !== undefined && (text.length > LONG || String(text).trim() !== "") && <Failure error={read.error} />}
+      {next !== now && <Changes title="Changes" before={now} after={next} />}
+      <div class="bar">
+        <Action
+          label="Publish"
+          call={{
+            method: "PUT",
+            path: `/v1/config/${path}/${encodeURIComponent(name)}`,
+            headers: base === 0 ? { "if-none-match": "*" } : { "if-match": `"${base}"` },
+            // As it was typed: parsing it would round large numbers.
+            body: read.json,
+          }}
+          done={`Published ${name}.`}
+          disabled={!isRead || name === ""}
+          onDone={(reply) => {
+            onClose();
+            onPublished((reply as { readonly revision: number }).revision);
+          }}
+        />
+        <FormatButton text={text} onFormatted={onText} />
+        <button type="button" onClick={onClose}>
+          Cancel
+        </button>
+      </div>
+    </>
+  );
+}
+
+export function NewValue({ path, taken, onDone }: Place & { readonly taken: readonly string[] }) {
+  const place = draftPlace(path, "");
+  const draft = drafts.value.get(place);
+  const box = useKeptFocus<HTMLElement>(draft !== undefined);
+  if (readOnly.value === "yes") return null;
+  const title = `${decodeURIComponent(path)}: new value`;
+  const close = (): void => setDraft(place, undefined);
+  if (draft === undefined) {
+    return (
+      <button
+        ref={box as RefObject<HTMLButtonElement>}
+        class="primary"
+        onClick={() => setDraft(place, { title, name: "", text: "", begun: "", base: "0" })}
+      >
+        New value
+      </button>
+    );
+  }
+  const { name = "" } = draft;
+  return (
+    <section ref={box} class="card" aria-label="New value" data-editor>
+      <Field label="Name" mono value={name} onInput={(next) => setDraft(place, { ...draft, name: next })} />
+      {taken.includes(name) && <Failure error={new Error(`${name} already exists.`)} />}
+      <Editor
+        path={path}
+        name={name}
+        base={0}
+        now=""
+        text={draft.text}
+        onText={(text) => setDraft(place, { ...draft, text })}
+        onClose={close}
+        onPublished={onDone}
+      />
+    </section>
+  );
+}

@@ -1,0 +1,37 @@
+/** Service instances, read from the keys of the recipe. Their status is decided by the recipe too, so that it is the same as in the API. */
+import { type Bytes } from "../../../core/bytes/bytes.ts";
+import { entryIn } from "../../../core/recipes/registry/registry.ts";
+import { type Instance as Registered, instanceOf } from "../../../core/recipes/registry/services.ts";
+import { nameIn } from "./names-of.ts";
+import type { StoredKey } from "../keys/use-keys.ts";
+
+export interface Instance extends Pick<Registered, "id" | "status" | "checked"> {
+  readonly stored: StoredKey;
+  readonly service: string;
+  readonly address: string;
+  readonly zone: string;
+  readonly version: string;
+}
+
+/** Of the keys that are still shown: there may be thousands, of which few change at a time. */
+const known = new WeakMap<StoredKey, readonly Instance[]>();
+
+/** Returns an empty list for keys that are not instances, such as the note about the last instance that left. */
+export function instanceIn(stored: StoredKey): readonly Instance[] {
+  let found = known.get(stored);
+  if (found === undefined) known.set(stored, (found = readInstance(stored)));
+  return found;
+}
+
+function readInstance(stored: StoredKey): readonly Instance[] {
+  const { key, value, lease = "0", created, revision } = stored;
+  const prefix = /^\/quorate\/services\/([^/]*)\//.exec(key);
+  if (prefix === null) return [];
+  const kv = { key, value, lease, createRevision: created, modRevision: Number(revision), version: 1 };
+  const entry = entryIn(prefix[0] as Bytes, kv);
+  const instance = entry && instanceOf(entry);
+  if (instance === undefined) return [];
+  const { id, status, checked, scheme, port, zone = "", version = "" } = instance;
+  const address = `${scheme === undefined ? "" : `${scheme}://`}${instance.address}${port === undefined ? "" : `:${port}`}`;
+  return [{ stored, service: nameIn(prefix[1]!), id, status, checked, address, zone, version }];
+}

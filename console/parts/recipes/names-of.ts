@@ -1,0 +1,40 @@
+/** Names of services, queues and so on, as far as the user may read them. Reads one key per name, however many keys there are under each. */
+import { type Bytes, prefixEnd } from "../../../core/bytes/bytes.ts";
+import { kindPrefix } from "../../../core/recipes/names.ts";
+import { ask, send } from "../../api.ts";
+import { type RangeMessage, base64Of, bytesOf } from "../../key-value.ts";
+import { readableUnder } from "../keys/own-ranges.ts";
+
+/** Maximum number of names read. */
+export const NAMES_MAX = 50;
+
+/** @param kind segment after `/quorate/` */
+export const namesOf = async (kind: string, signal: AbortSignal): Promise<readonly string[]> => (await namesAt(kind, signal)).names;
+
+/** The same, and the revision of the store when the first name was read. */
+export async function namesAt(kind: string, signal: AbortSignal): Promise<{ readonly names: readonly string[]; readonly asOf: number }> {
+  const names: string[] = [];
+  let asOf = 0;
+  const prefix = kindPrefix(kind);
+  for (const { key: first, end } of await readableUnder(prefix)) {
+    for (let key = first; names.length < NAMES_MAX && key < end;) {
+      const asked = { key: base64Of(key), range_end: base64Of(end), limit: 1, keys_only: true };
+      const { header, kvs } = await send<RangeMessage>(ask("kv/range", asked), signal);
+      asOf ||= Number(header.revision);
+      if (kvs?.[0] === undefined) break;
+      const [, , , segment = ""] = bytesOf(kvs[0].key).split("/");
+      if (!names.includes(nameIn(segment))) names.push(nameIn(segment)); // a user may read several parts of one
+      key = prefixEnd((prefix + segment + "/") as Bytes);
+    }
+  }
+  return { names, asOf };
+}
+
+/** Decodes the name in a key. Keys of other programs may contain anything. */
+export function nameIn(segment: string): string {
+  try {
+    return decodeURIComponent(segment);
+  } catch {
+    return segment;
+  }
+}

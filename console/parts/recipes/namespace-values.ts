@@ -1,0 +1,31 @@
+/** The values of a configuration namespace, read from its keys. */
+import { shown, textOf } from "../../key-value.ts";
+import { isJson, spacedJson } from "../format.ts";
+import { nameIn } from "./names-of.ts";
+import type { StoredKey } from "../keys/use-keys.ts";
+
+export interface NamespaceValue {
+  readonly key: string;
+  /** As it is stored. JSON, unless another program wrote it. */
+  readonly text: string;
+  readonly isJson: boolean;
+  /** Revision of the last change. */
+  readonly revision: number;
+}
+
+/** Reads the stored text, because the JSON of the API rounds large numbers. */
+export function valuesIn(prefix: string, keys: readonly Pick<StoredKey, "key" | "value" | "revision">[]): NamespaceValue[] {
+  return keys.flatMap(({ key, value, revision }) => {
+    const segment = key.slice(prefix.length);
+    if (segment === ".schema" || segment.includes("/")) return [];
+    const text = textOf(value);
+    const isValid = text !== undefined && isJson(text);
+    return [{ key: nameIn(segment), text: isValid ? text : shown(value), isJson: isValid, revision: Number(revision) }];
+  });
+}
+
+/** A whole namespace as JSON, to compare two states of it. */
+export const allOf = (values: readonly NamespaceValue[]): string =>
+  spacedJson(
+    `{${values.map(({ key, text, isJson: isValid }) => `${JSON.stringify(key)}:${isValid ? text : JSON.stringify(text)}`).join()}}`,
+  );

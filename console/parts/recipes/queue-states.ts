@@ -1,0 +1,39 @@
+/** Message counts of all queues. */
+import { isQuorateError } from "../../../client/client.ts";
+import { type ApiCall, send } from "../../api.ts";
+import { namesAt } from "./names-of.ts";
+
+export interface QueueState {
+  readonly visible: number;
+  readonly delayed: number;
+  readonly inFlight: number;
+  readonly dead: number;
+  readonly oldestAgeMs: number | null;
+  readonly revision: number;
+}
+
+/** @param path after `/v1/queues/` */
+export const getQueue = (path: string): ApiCall => ({ method: "GET", path: `/v1/queues/${path}` });
+
+export interface QueueNow {
+  readonly name: string;
+  /** undefined: no URL can express the name (`.` and `..`), or it was written by another program. */
+  readonly state: QueueState | undefined;
+}
+
+export async function queueStates(signal: AbortSignal): Promise<{ readonly queues: readonly QueueNow[]; readonly asOf: number }> {
+  const { names, asOf } = await namesAt("queues", signal);
+  const queues = await Promise.all(
+    names.map(async (name) => {
+      const asked = send<QueueState>(getQueue(encodeURIComponent(name)), signal);
+      return { name, state: await asked.catch(unlessUnknown) };
+    }),
+  );
+  return { queues, asOf };
+}
+
+/** Ignores the errors of one name, so that it does not hide all others. Other errors concern the whole page. */
+export function unlessUnknown(error: unknown): undefined {
+  if (isQuorateError(error) && (error.code === "notFound" || error.code === "invalidArgument")) return undefined;
+  throw error;
+}

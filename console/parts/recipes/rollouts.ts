@@ -1,0 +1,33 @@
+/** Which consumers use the newest configuration of each namespace. */
+import { utf8Encode } from "../../../core/bytes/utf8.ts";
+import { type ApiCall, send } from "../../api.ts";
+import { namesAt } from "./names-of.ts";
+import { unlessUnknown } from "./queue-states.ts";
+
+export interface Rollout {
+  /** Newest revision. */
+  readonly target: number;
+  /** Revision in use by each consumer. */
+  readonly consumers: Readonly<Record<string, number>>;
+}
+
+/** Of the keys of all namespaces, and of those of `config-acks`, which say what consumers use. */
+export const CONFIG = utf8Encode("/quorate/config");
+
+/** @param path after `/v1/config/` */
+export const getConfig = (path: string): ApiCall => ({ method: "GET", path: `/v1/config/${path}` });
+
+export async function rolloutsNow(signal: AbortSignal) {
+  const { names, asOf } = await namesAt("config", signal);
+  const found = names.map(async (name) => {
+    const rollout = await send<Rollout>(getConfig(`${encodeURIComponent(name)}/rollout`), signal).catch(unlessUnknown);
+    return rollout === undefined ? [] : [{ name, rollout }];
+  });
+  return { rollouts: (await Promise.all(found)).flat(), asOf };
+}
+
+/** Number of consumers, and how many of them use the newest revision. */
+export function upToDate({ target, consumers }: Rollout): { readonly current: number; readonly all: number } {
+  const all = Object.values(consumers);
+  return { current: all.filter((revision) => revision >= target).length, all: all.length };
+}

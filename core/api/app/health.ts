@@ -1,0 +1,174 @@
+/**
+ * Health endpoints: `/health`, and `/livez` and `/readyz` of later releases of etcd. Each
+ * check also has its own path (`/readyz/linearizable_read`). `?verbose` and `?exclude=NAME` are supported.
+ * Source: etcd documentation, "Monitoring etcd".
+ */
+import { ZERO, type Bytes, ascii } from "../../bytes/bytes.ts";
+import { utf8Encode } from "../../bytes/utf8.ts";
+import type { Member } from "../../replica/member.ts";
+import type { ApiReply, ApiRequest, Route } from "../http/exchange.ts";
+import type { GatewayRelease } from "../v3/gateway/gateway-release.ts";
+import { methodNotAllowedPage, textPage, withoutBody } from "../http/pages.ts";
+
+/** Resolves if the check passes. @throws Error that describes the problem */
+type Check = (member: Member) => Promise<void> | void;
+
+const FIRST_KEY = {
+  key: ZERO,
+  end: ZERO,
+  limit: 1,
+  revision: 0,
+  sortOrder: "none",
+  sortTarget: "key",
+  keysOnly: true,
+  countOnly: false,
+  minModRevision: 0,
+  maxModRevision: 0,
+  minCreateRevision: 0,
+  maxCreateRevision: 0,
+} as const;
+
+const serializableRead: Check = (member) => void member.store.range(FIRST_KEY);
+
+const linearizableRead: Check = async (member) => {
+  await member.readBarrier();
+  member.store.range(FIRST_KEY);
+};
+
+const dataCorruption: Check = (member) => {
+  if (member.store.alarms().some(({ alarm }) => alarm === "corrupt")) throw new Error("alarm activated: CORRUPT");
+};
+
+const nonLearner: Check = (member) => {
+  if (member.status().learner) throw new Error("not supported for learner");
+};
+
+/** In the order in which they are reported. */
+const LIVE: readonly (readonly [string, Check])[] = [["serializable_read", serializableRead]];
+const READY: readonly (readonly [string, Check])[] = [
+  ["data_corruption", dataCorruption],
+  ["serializable_read", serializableRead],
+  ["linearizable_read", linearizableRead],
+  ["non_learner", nonLearner],
+];
+
+/** Outcomes of one check of `/livez` or `/readyz`. */
+export interface CheckCount {
+  /** `livez` or `readyz`. */
+  readonly type: string;
+  readonly name: string;
+  passed: number;
+  failed: number;
+  /** Whether it passed the last time. */
+  isPassed: boolean;
+}
+
+/** Counters for metrics. */
+export interface HealthCounts {
+  /** Of `/health`. */
+  success: number;
+  failures: number;
+  readonly checks: CheckCount[];
+}
+
+/** @param release whose JSON `/health` has */
+export function healthRoutes(member: Member, counts: HealthCounts, release: GatewayRelease = "3.4"): Route[] {
+  // Scripts compare the whole text of a healthy member, so the field that later releases have is left out.
+  const healthy = ascii(release === "3.4" ? '{"health":"true"}' : '{"health":"true","reason":""}');
+  const handle = onlyGet((request) => health(member, request, counts, healthy));
+  const routes: Route[] = [{ method: "*", path: "/health", kind: "unary", handle }];
+  for (const [type, known] of [
+    ["livez", LIVE],
+    ["readyz", READY],
+  ] as const) {
+    const checks = known.map(([name, check]) => ({ check, count: { type, name, passed: 0, failed: 0, isPassed: false } }));
+    counts.checks.push(...checks.map(({ count }) => count));
+    const add = (path: string, asked: typeof checks): void => {
+      routes.push({ method: "*", path, kind: "unary", handle: onlyGet((request) => report(member, request, asked)) });
+    };
+    add(`/${type}`, checks);
+    for (const one of checks) add(`/${type}/${one.count.name}`, [one]);
+  }
+  return routes;
+}
+
+/** Refuses all methods except GET, including HEAD, as etcd does. */
+export function onlyGet(handle: Route["handle"]): Route["handle"] {
+  return (request) => {
+    if (request.method === "GET") return handle(request);
+    const refusal = methodNotAllowedPage("GET");
+    return request.method === "HEAD" ? withoutBody(refusal) : refusal;
+  };
+}
+
+/** Splits `?a=1&b` into names and values. They are not decoded, because the supported ones need no escapes. */
+function parameters(query: string): [name: string, value: string][] {
+  if (query === "") return [];
+  return query.split("&").map((part) => {
+    const at = part.indexOf("=");
+    return at < 0 ? [part, ""] : [part.slice(0, at), part.slice(at + 1)];
+  });
+}
+
+async function health(member: Member, request: ApiRequest, counts: HealthCounts, healthy: Bytes): Promise<ApiReply> {
+  const asked = parameters(request.query);
+  const excluded = asked.filter(([name]) => name === "exclude").map(([, value]) => value);
+  const serializable = asked.some(([name, value]) => name === "serializable" && value === "true");
+  const reason = await unhealthyBecause(member, excluded, serializable);
+  const headers = { "content-type": "text/plain; charset=utf-8" };
+  if (reason === undefined) {
+    counts.success++;
+    return { status: 200, headers, body: healthy };
+  }
+  counts.failures++;
+  return {
+    status: 503,
+    headers: { ...headers, "quorate-reason": reason.replace(/[^\x20-\x7e]/g, " ") },
+    body: utf8Encode(`{"health":"false","reason":${JSON.stringify(reason)}}\n`),
+  };
+}
+
+async function unhealthyBecause(member: Member, excluded: readonly string[], serializable: boolean): Promise<string | undefined> {
+  for (const { alarm } of member.store.alarms()) {
+    const name = alarm.toUpperCase();
+    if (!excluded.includes(name)) return `ALARM ${name}`;
+  }
+  if (!serializable && member.status().leaderId === "0") return "RAFT NO LEADER";
+  try {
+    await (serializable ? serializableRead : linearizableRead)(member);
+    return undefined;
+  } catch (error) {
+    return `RANGE ERROR:${textOf(error)}`;
+  }
+}
+
+const textOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
+
+async function report(
+  member: Member,
+  request: ApiRequest,
+  checks: readonly { readonly check: Check; readonly count: CheckCount }[],
+): Promise<ApiReply> {
+  const asked = parameters(request.query);
+  const excluded = new Set(asked.filter(([name]) => name === "exclude").map(([, value]) => value));
+  let text = "";
+  let failed = false;
+  for (const { check, count } of checks) {
+    const { name } = count;
+    if (excluded.has(name)) continue;
+    try {
+      await check(member);
+      count.isPassed = true;
+      count.passed++;
+      text += `[+]${name} ok\n`;
+    } catch (error) {
+      failed = true;
+      count.isPassed = false;
+      count.failed++;
+      text += `[-]${name} failed: ${textOf(error)}\n`;
+    }
+  }
+  if (failed) return { ...textPage(503, ""), body: utf8Encode(text + "\n") };
+  const verbose = asked.some(([name]) => name === "verbose");
+  return textPage(200, ((verbose ? text : "") + "ok\n") as Bytes);
+}

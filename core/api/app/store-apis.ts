@@ -1,0 +1,74 @@
+/** Puts all APIs of one store together from what a runtime provides, so that a runtime has only what it alone knows. */
+import type { OnInternalError } from "../http/error-table.ts";
+import { ETCD_VERSION } from "./create-app.ts";
+import type { Route } from "../http/exchange.ts";
+import { ReadTurns } from "../read-turns.ts";
+import { ReplyMemory } from "../reply-memory.ts";
+import { type V1Sockets, v1Routes, v1Sockets } from "../v1/routes.ts";
+import type { V1Deps } from "../v1/framework/services.ts";
+import { v2Routes } from "../v2/routes.ts";
+import { StoreCounters } from "../v2/store-counters.ts";
+import type { GatewayRelease } from "../v3/gateway/gateway-release.ts";
+import { v3Routes } from "../v3/gateway/routes.ts";
+import { type Service, type ServiceDeps, v3Services } from "../v3/services/services.ts";
+import { WatchService } from "../v3/watch/watch.ts";
+
+/** The same as in etcd. */
+const WATCH_PROGRESS_MS = 10 * 60_000;
+
+export interface StoreApisOptions extends Pick<ServiceDeps, "every" | "sha256" | "quotaBytes" | "onNotice"> {
+  /** What the operations of v1 need. The other APIs need nearly the same. */
+  readonly v1: V1Deps;
+  /** Called if a handler of v3 throws an unexpected error. Default: as for v1. */
+  readonly onInternalError?: OnInternalError;
+  /** Interval at which idle watches that ask for it get the current revision. Default: ten minutes, as in etcd. */
+  readonly watchProgressMs?: number;
+  /** Whether `/v2` is served. Default: yes. */
+  readonly hasV2?: boolean;
+  /** Whose JSON the gateway sends. Default: 3.4. */
+  readonly release?: GatewayRelease | undefined;
+}
+
+export interface StoreApis {
+  readonly routes: readonly Route[];
+  /** Methods to serve over gRPC. */
+  readonly services: readonly Service[];
+  readonly watch: WatchService;
+  readonly sockets: V1Sockets;
+  /** Requests of the v2 API. */
+  readonly v2Counters: StoreCounters;
+}
+
+export function storeApis({ every, sha256, quotaBytes, onNotice, release, ...options }: StoreApisOptions): StoreApis {
+  const turns = options.v1.turns ?? new ReadTurns(options.v1, options.v1.replyMemory?.backlog);
+  const replyMemory = options.v1.replyMemory ?? new ReplyMemory();
+  const v1 = { ...options.v1, turns, replyMemory };
+  const { member, authenticator, maxRequestBytes, maxTxnOps, minLeaseTtlSeconds, pause } = v1;
+  const { onInternalError = v1.onInternalError, watchProgressMs = WATCH_PROGRESS_MS, hasV2 = true } = options;
+  const watch = new WatchService({ member, authenticator, maxRequestBytes, progressIntervalMs: watchProgressMs, every, pause });
+  const limits = { maxTxnOps, maxRequestBytes };
+  const version = ETCD_VERSION.server;
+  const services = v3Services({
+    member,
+    authenticator,
+    limits,
+    version,
+    quotaBytes,
+    minLeaseTtlSeconds,
+    pause,
+    every,
+    turns,
+    replyMemory,
+    sha256,
+    onNotice,
+  });
+  const v2Counters = new StoreCounters();
+  const routes = [
+    ...v3Routes({ services, watch, every, pause, authenticator, maxRequestBytes, onInternalError, release }),
+    ...v1Routes(v1),
+    ...(hasV2
+      ? v2Routes({ member, authenticator, now: v1.wallMs, maxRequestBytes, pause, every, turns, replyMemory, counters: v2Counters })
+      : []),
+  ];
+  return { routes, services, watch, sockets: v1Sockets(v1), v2Counters };
+}

@@ -1,0 +1,106 @@
+/**
+ * Whether a write may have happened in spite of an error, and how etcd's gateway reports one. The HTTP status follows from the code as in etcd 3.4's gateway
+ * (grpc-gateway 1.9: FailedPrecondition is 412 there, 400 from etcd 3.5 on). The v2 view has its own numbers and statuses, next to its replies.
+ */
+import type { Bytes } from "../../bytes/bytes.ts";
+import type { ErrorReason } from "../../error-reasons.ts";
+import { CODES, type ErrorCode, QuorateError, isQuorateError } from "../../errors.ts";
+import type { ApiReply, Credentials, RequestSource } from "./exchange.ts";
+import { quoteText } from "../v3/codec/json-codec.ts";
+
+/** After an error with one of these reasons, a write may have had its effect. After all others, nothing was changed. */
+const UNKNOWN: ReadonlySet<ErrorReason> = new Set<ErrorReason>([
+  "connectionLost",
+  "internal",
+  "leaderChanged",
+  "leaderTransferTimeout",
+  "stopped",
+  "storageFailed",
+  "timeout",
+]);
+
+const STATUS: Readonly<Record<ErrorCode, number>> = {
+  canceled: 408,
+  unknown: 500,
+  invalidArgument: 400,
+  deadlineExceeded: 504,
+  notFound: 404,
+  alreadyExists: 409,
+  permissionDenied: 403,
+  resourceExhausted: 429,
+  failedPrecondition: 412,
+  aborted: 409,
+  outOfRange: 400,
+  unimplemented: 501,
+  internal: 500,
+  unavailable: 503,
+  dataLoss: 500,
+  unauthenticated: 401,
+};
+
+const STATUS_TEXT: Readonly<Record<number, string>> = {
+  400: "Bad Request",
+  401: "Unauthorized",
+  403: "Forbidden",
+  404: "Not Found",
+  405: "Method Not Allowed",
+  408: "Request Timeout",
+  409: "Conflict",
+  410: "Gone",
+  412: "Precondition Failed",
+  413: "Content Too Large",
+  422: "Unprocessable Content",
+  423: "Locked",
+  429: "Too Many Requests",
+  499: "Client Closed Request",
+  500: "Internal Server Error",
+  501: "Not Implemented",
+  503: "Service Unavailable",
+  504: "Gateway Timeout",
+  507: "Insufficient Storage",
+};
+
+/** Whether a write that failed may have had its effect. */
+export function mayHaveHappened({ reason, details }: QuorateError): boolean {
+  return UNKNOWN.has(reason) || details["outcome"] === "unknown";
+}
+
+/** The HTTP status of a code in etcd 3.4's gateway. */
+export function statusOf(code: ErrorCode): number {
+  return STATUS[code];
+}
+
+export function statusText(status: number): string {
+  return STATUS_TEXT[status] ?? "Error";
+}
+
+/** Called if a handler throws an unexpected error. @param source of the request, if known */
+export type OnInternalError = (error: unknown, source?: RequestSource) => void;
+
+/** A request that knows its source. */
+type Sourced = Pick<Credentials, "source">;
+
+const JSON_TYPE = Object.freeze({ "content-type": "application/json" });
+const BUG = new QuorateError("internal", "internal", "internal error; the log of the server has the details");
+
+/**
+ * Returns expected errors unchanged. Anything else is a bug: it is reported, and the client only learns that there was an internal error.
+ */
+export function asQuorateError(error: unknown, onInternalError: OnInternalError, request: Sourced): QuorateError {
+  if (isQuorateError(error)) return error;
+  onInternalError(error, request.source);
+  return BUG;
+}
+
+/** The reply of etcd's gateway to a failed request: `{"error", "message", "code"}`, with the message twice. */
+export function v3Error(error: unknown, onInternalError: OnInternalError, request: Sourced): ApiReply {
+  const { code, message } = asQuorateError(error, onInternalError, request);
+  return v3ErrorReply(code, message);
+}
+
+/** The same for a code and a message. */
+export function v3ErrorReply(code: ErrorCode, message: string): ApiReply {
+  const text = quoteText(message);
+  const body = `{"error":${text},"message":${text},"code":${CODES[code]}}` as Bytes;
+  return { status: STATUS[code], headers: JSON_TYPE, body };
+}

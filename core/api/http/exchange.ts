@@ -1,0 +1,133 @@
+/**
+ * Requests and replies independent of the platform. All routes are written against these types. The Hono app connects them to the Fetch
+ * API, and the Node runtime connects the busiest routes to `node:http` directly. Bodies are byte strings.
+ */
+import type { Bytes } from "../../bytes/bytes.ts";
+import type { QuorateError } from "../../errors.ts";
+import type { Room } from "../room.ts";
+
+/** Header that identifies a request in replies and logs. It is returned to the client. */
+export const REQUEST_ID = "x-request-id";
+
+/** Where a request came from, for logs and audits. */
+export interface RequestSource {
+  /** Address and port of the client. */
+  readonly from?: string | undefined;
+  /** Method and path without the query, such as `PUT /v1/kv/a`; for gRPC, the name of the method. */
+  readonly request?: string | undefined;
+  /** `X-Request-Id` as sent by the client. */
+  readonly requestId?: string | undefined;
+  /** ID of the trace that the client reports to be part of. */
+  readonly traceId?: string | undefined;
+}
+
+/**
+ * Reads the trace ID of a request.
+ * @param traceparent as in https://www.w3.org/TR/trace-context/
+ * @returns undefined if it is missing or malformed
+ */
+export function traceIdOf(traceparent: string | undefined): string | undefined {
+  return traceparent === undefined ? undefined : /^[0-9a-f]{2}-([0-9a-f]{32})-[0-9a-f]{16}-[0-9a-f]{2}/.exec(traceparent)?.[1];
+}
+
+/** Address and port of the other end of a connection; undefined if it is closed. */
+export function addressOf(socket: {
+  readonly remoteAddress?: string | undefined;
+  readonly remotePort?: number | undefined;
+}): string | undefined {
+  const { remoteAddress: address, remotePort: port } = socket;
+  if (address === undefined) return undefined;
+  return `${address.includes(":") ? `[${address}]` : address}:${port}`;
+}
+
+/** The parts of a request that can identify a user. */
+export interface Credentials {
+  /** @param name in lower case */
+  header(name: string): string | undefined;
+  /**
+   * Common name in the client's certificate, if such names identify users (`--client-cert-auth`); empty if the certificate has none.
+   * Undefined if they do not, or without a certificate.
+   */
+  readonly certificateName?: string | undefined;
+  /** Method, and path with the query, for tokens that are valid for a single request. */
+  readonly act?: { readonly method: string; readonly path: string } | undefined;
+  /** Left out if the host does not know it. */
+  readonly source?: RequestSource | undefined;
+  /** See `ApiRequest`. For a password that waits for its check. */
+  isGone?(): boolean;
+  hasLeft?(): boolean;
+}
+
+/** What a host knows about the connection of a request. */
+export interface ConnectionFacts extends Pick<ApiRequest, "whenReading" | "room"> {
+  /** Whether the connection uses TLS. */
+  readonly isSecure: boolean;
+  readonly certificateName?: string | undefined;
+  /** Address and port of the client. */
+  readonly from?: string | undefined;
+}
+
+export interface ApiRequest extends Credentials {
+  readonly method: string;
+  /** As sent: percent-encoded, without the query. */
+  readonly path: string;
+  /** As sent, without the question mark; empty if there is none. */
+  readonly query: string;
+  /** The whole body, within the size limit. Empty for a streaming route. */
+  readonly body: Bytes;
+  /** The body as it arrives, for streaming routes only. It ends when the client has sent everything; the reply may continue. */
+  readonly chunks?: AsyncIterable<Uint8Array>;
+  /**
+   * Calls `listener` once if the client disconnects before the reply begins, for handlers that may wait for long, or if the host ends the
+   * request for a reason of its own, which it then passes. Left out if the host cannot detect this.
+   */
+  onHangUp?(listener: (why?: QuorateError) => void): void;
+  /** Whether the connection is closed, so that nobody can get the reply. Left out if the host cannot detect this. */
+  isGone?(): boolean;
+  /** Like `isGone`, but also true if that is only likely. Left out if the host knows no more. */
+  hasLeft?(): boolean;
+  /** Lets pipelined requests wait for the reply to a large one whose handler pauses before it acts. Left out if they always wait. */
+  keepOrder?(): void;
+  /** See `Asker`. Left out if the connection has one reply at a time. */
+  readonly whenReading?: (() => Promise<void> | undefined) | undefined;
+  /** For the incomplete messages of a streaming route. Left out if the host has no limit. */
+  readonly room?: Room | undefined;
+}
+
+/** Receives a streaming reply. */
+export interface ReplySink {
+  /** @returns false if the client is slow: wait for `onDrain` before writing more */
+  write(chunk: Bytes): boolean;
+  onDrain(resume: () => void): void;
+  /** Called once when the client disconnects or the server closes the stream, also after `end`. */
+  onClose(closed: () => void): void;
+  end(): void;
+  /** While the reply lasts, closes its connection if written data is not acknowledged in time. Left out if the host cannot detect this. */
+  closeIfUnacknowledged?(timeoutMs: number): void;
+}
+
+export interface ApiReply {
+  readonly status: number;
+  /** Names in lower case. */
+  readonly headers: Readonly<Record<string, string>>;
+  /**
+   * A complete body; or the pieces of one that is too large to be made at once, to be read only as fast as the client reads; or a function
+   * that writes a stream. The function is called once, after the headers have been sent.
+   */
+  readonly body: Bytes | AsyncIterable<Bytes> | ((sink: ReplySink) => void);
+  /** The host may call this when it has no more use for the body, which is gone afterwards. */
+  readonly sent?: () => void;
+}
+
+export type Handler = (request: ApiRequest) => ApiReply | Promise<ApiReply>;
+
+export interface Route {
+  readonly method: "GET" | "POST" | "PUT" | "DELETE" | "HEAD" | "OPTIONS" | "*";
+  /** An exact path, or a prefix that ends with "/*". */
+  readonly path: string;
+  /** `stream`: the handler gets `chunks` instead of `body`. `waiting`: the reply depends on other clients, and may take long. */
+  readonly kind: "unary" | "waiting" | "stream";
+  readonly handle: Handler;
+  /** For routes with several operations: the declared path of the one that the request matches, or undefined. */
+  readonly pathOf?: (request: Pick<ApiRequest, "method" | "path">) => string | undefined;
+}

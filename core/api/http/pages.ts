@@ -1,0 +1,115 @@
+/**
+ * Replies that belong to no view: pages for unknown paths and methods, and errors before or outside a handler. Texts and headers are those
+ * of etcd 3.4, which come from Go's `net/http` and etcd's JSON gateway.
+ */
+import { type Bytes, EMPTY, ascii } from "../../bytes/bytes.ts";
+import type { ApiReply } from "./exchange.ts";
+import { faultProblem } from "../v1/framework/problem.ts";
+
+const PLAIN = Object.freeze({ "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" });
+const JSON_TYPE = Object.freeze({ "content-type": "application/json" });
+
+export function textPage(status: number, text: string, headers: Readonly<Record<string, string>> = {}): ApiReply {
+  return { status, headers: { ...PLAIN, ...headers }, body: ascii(text) };
+}
+
+export function notFoundPage(): ApiReply {
+  return { status: 404, headers: PLAIN, body: ascii("404 page not found\n") };
+}
+
+/** @param allow left out where etcd sends no `allow` header, as on paths of the JSON gateway */
+export function methodNotAllowedPage(allow?: string): ApiReply {
+  return textPage(405, "Method Not Allowed\n", allow === undefined ? {} : { allow });
+}
+
+/** The reply to HEAD: the same headers without a body. */
+export function withoutBody(reply: ApiReply): ApiReply {
+  return { ...reply, body: EMPTY };
+}
+
+const isGateway = (path: string): boolean => path.startsWith("/v3/") || path.startsWith("/v3beta/");
+
+/** The page for a path without a route. */
+export function unknownPathPage(path: string, knownUnderOtherMethod: boolean): ApiReply {
+  if (knownUnderOtherMethod) return methodNotAllowedPage();
+  return isGateway(path) ? textPage(404, "Not Found\n") : notFoundPage();
+}
+
+const encodeJson = (value: object): Bytes => JSON.stringify(value) as Bytes;
+
+/** @param reason for problems of v1; the other views use `code` */
+interface Fault {
+  readonly status: number;
+  readonly code: number;
+  readonly reason: string;
+  readonly message: string;
+}
+
+/** An error in the format of the view that the path belongs to. Messages are ASCII. */
+function faultReply(path: string, { status, code, reason, message }: Fault): ApiReply {
+  if (path.startsWith("/v1/")) return faultProblem(status, reason, message);
+  if (isGateway(path)) return { status, headers: JSON_TYPE, body: encodeJson({ error: message, message, code }) };
+  if (path.startsWith("/v2/")) {
+    return { status, headers: JSON_TYPE, body: encodeJson({ errorCode: 300, message: "Raft Internal Error", cause: message, index: 0 }) };
+  }
+  return textPage(status, message + "\n");
+}
+
+/** The reply after a bug: a handler threw an unexpected error. Details are in the log, not in the reply. */
+export function internalErrorReply(path: string): ApiReply {
+  return faultReply(path, { status: 500, code: 13, reason: "internal", message: "internal error; the log of the server has the details" });
+}
+
+export function bodyTooLargeReply(path: string): ApiReply {
+  return faultReply(path, { status: 413, code: 3, reason: "requestTooLarge", message: "etcdserver: request is too large" });
+}
+
+/** What all clients have begun to send takes as much memory as it may. */
+export function noRoomReply(path: string): ApiReply {
+  return faultReply(path, { status: 429, code: 8, reason: "tooManyRequests", message: "etcdserver: too many requests" });
+}
+
+export function slowBodyReply(path: string): ApiReply {
+  return faultReply(path, { status: 408, code: 4, reason: "slowBody", message: "the request body did not arrive in time" });
+}
+
+/** The member is stopping. Another member, or a later attempt, may succeed. */
+export function stoppingReply(path: string): ApiReply {
+  return faultReply(path, { status: 503, code: 14, reason: "stopped", message: "etcdserver: server stopped" });
+}
+
+/**
+ * The reply to a web page of another site: see page-guard.ts.
+ * @param origin of the page; "null" if it has none
+ * @param setting that names origins
+ */
+export function foreignPageReply(path: string, origin: string, setting: string): ApiReply {
+  const named = origin.replace(/[^\x21-\x7e]/g, "?");
+  const message = `web pages of other sites may not use this store while authentication is off; to allow this one, add ${named} to ${setting}`;
+  return faultReply(path, { status: 403, code: 7, reason: "foreignOrigin", message });
+}
+
+/** For a hosted store that answers only its owner. */
+export function closedReply(path: string, message: string): ApiReply {
+  const { status, headers, body } = faultReply(path, { status: 401, code: 16, reason: "unauthenticated", message });
+  return { status, headers: { ...headers, "www-authenticate": "Bearer" }, body };
+}
+
+/** For relays: no member could be reached, so nothing was changed. */
+export function unreachableReply(path: string): ApiReply {
+  return faultReply(path, { status: 503, code: 14, reason: "unreachable", message: "no member of the cluster can be reached" });
+}
+
+/**
+ * For relays: the connection to the member was lost after the request was sent. etcd's clients interpret this message as an unknown
+ * outcome.
+ */
+export function lostReply(path: string): ApiReply {
+  return faultReply(path, { status: 504, code: 14, reason: "timeout", message: "etcdserver: request timed out" });
+}
+
+/** The reply to a WebSocket upgrade, on hosts without WebSockets. */
+export function noUpgradeReply(path: string): ApiReply {
+  const message = "WebSockets are not supported here; use server-sent events (Accept: text/event-stream) or ?wait= instead";
+  return faultReply(path, { status: 501, code: 12, reason: "unsupported", message });
+}

@@ -1,0 +1,144 @@
+/**
+ * The table of all routes, found by method and path: exact paths first, then the longest prefix. Both bindings (Fetch and `node:http`) use
+ * it, so that a path means the same on every runtime. Each route counts its replies for the metrics.
+ */
+import { CODES } from "../../errors.ts";
+import { assert } from "../../invariant.ts";
+import type { ApiReply, Handler, Route } from "./exchange.ts";
+import { Histogram, REQUEST_SECONDS } from "../histogram.ts";
+import { noRoomReply } from "./pages.ts";
+import { FREE_BYTES, withRoom } from "../room.ts";
+import { decodePath } from "./url-path.ts";
+
+/** Known methods. All others are counted as `other`, so that the number of labels is bounded. */
+export const METHODS: ReadonlySet<string> = new Set(["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"]);
+
+export interface TableRoute {
+  /** As declared. Metrics use it as a label, so the number of labels is bounded by the number of routes. */
+  readonly path: string;
+  readonly kind: Route["kind"];
+  readonly handle: Handler;
+  /** Number of replies by status. */
+  readonly replies: Map<number, number>;
+  /** Number of errors of the v3 API by their gRPC code, which the status does not always tell. */
+  readonly codes: Map<number, number>;
+  /** Durations from the complete request to the reply, by method. Streams and requests that wait are not included. */
+  readonly seconds: Map<string, Histogram>;
+  /** The durations among them whose requests failed. */
+  readonly failedSeconds: Histogram;
+}
+
+/** Whether the client waits for something to happen, so that the duration says nothing about the server. */
+export function isWait({ kind }: Pick<Route, "kind">, { query }: { readonly query: string }): boolean {
+  return kind === "waiting" || query.includes("wait");
+}
+
+/** In both forms of the gateway's errors. The quotes of a message are escaped. */
+const CODE = /"code":(\d+)/;
+
+/** Counts a reply. @param seconds duration of the request; undefined if unknown */
+export function countReply(
+  route: TableRoute,
+  request: { readonly method: string; readonly query: string },
+  { status, body }: ApiReply,
+  seconds: number | undefined,
+): void {
+  const { replies, seconds: durations } = route;
+  replies.set(status, (replies.get(status) ?? 0) + 1);
+  if (status >= 400 && typeof body === "string" && route.path.startsWith("/v3")) {
+    const code = Number(CODE.exec(body)?.[1] ?? CODES.unknown);
+    route.codes.set(code, (route.codes.get(code) ?? 0) + 1);
+  }
+  if (seconds === undefined || typeof body !== "string" || isWait(route, request)) return;
+  const name = METHODS.has(request.method) ? request.method : "other";
+  let histogram = durations.get(name);
+  if (histogram === undefined) durations.set(name, (histogram = new Histogram(REQUEST_SECONDS)));
+  histogram.observe(seconds);
+  if (status >= 400) route.failedSeconds.observe(seconds);
+}
+
+const newCounts = (): Pick<TableRoute, "replies" | "codes" | "seconds" | "failedSeconds"> => ({
+  replies: new Map(),
+  codes: new Map(),
+  seconds: new Map(),
+  failedSeconds: new Histogram(REQUEST_SECONDS),
+});
+
+/** A request can wait with its body for a leader, for the check of a password, or for its turn. */
+const withinRoom =
+  (handle: Handler): Handler =>
+  (request) =>
+    request.body.length <= FREE_BYTES
+      ? handle(request)
+      : (withRoom(request.room, request.body.length, () => handle(request)) ?? noRoomReply(request.path));
+
+/** Routes by method; `*` matches all methods that have no route of their own. */
+type Methods = Map<string, TableRoute>;
+
+export class RouteTable {
+  readonly #exact = new Map<string, Methods>();
+  /** Longest first. Each prefix ends with a slash. */
+  readonly #prefixes: { readonly prefix: string; readonly methods: Methods }[] = [];
+  readonly #all: TableRoute[] = [];
+
+  /** @param counting a table that also counts the replies of this one, for routes that both have. Default: there is none */
+  constructor(routes: readonly Route[], counting?: RouteTable) {
+    for (const route of routes) this.#add(route, counting);
+    this.#prefixes.sort((a, b) => b.prefix.length - a.prefix.length);
+  }
+
+  #add(route: Route, counting: RouteTable | undefined): void {
+    const { path, kind, handle } = route;
+    const known = counting === undefined ? undefined : counting.#declared(route);
+    const { replies, codes, seconds, failedSeconds } = known ?? newCounts();
+    const made: TableRoute = { path, kind, handle: withinRoom(handle), replies, codes, seconds, failedSeconds };
+    const methods = this.#methodsAt(route.path);
+    assert(!methods.has(route.method), () => `two routes for ${route.method} ${route.path}`);
+    methods.set(route.method, made);
+    this.#all.push(made);
+  }
+
+  /** Finds a route by the path that it was declared with. */
+  #declared({ method, path }: Route): TableRoute | undefined {
+    const under = this.#prefixes.find(({ prefix }) => `${prefix}*` === path);
+    return (under?.methods ?? this.#exact.get(path))?.get(method);
+  }
+
+  #methodsAt(path: string): Methods {
+    if (!path.endsWith("/*")) {
+      let methods = this.#exact.get(path);
+      if (methods === undefined) this.#exact.set(path, (methods = new Map()));
+      return methods;
+    }
+    const prefix = path.slice(0, -1);
+    let found = this.#prefixes.find((entry) => entry.prefix === prefix);
+    if (found === undefined) this.#prefixes.push((found = { prefix, methods: new Map() }));
+    return found.methods;
+  }
+
+  /** @param path as sent, without the query */
+  find(method: string, path: string): TableRoute | undefined {
+    const exact = this.#exact.get(path);
+    const found = exact?.get(method) ?? exact?.get("*");
+    if (found !== undefined) return found;
+    const decoded = path.includes("%") ? decodePath(path) : undefined;
+    // etcd decodes paths before it looks them up: `/%763/kv/put` is `/v3/kv/put`. It decodes only once.
+    if (decoded !== undefined && /^\/v[23][^%]*$/.test(decoded)) return this.find(method, decoded);
+    for (const { prefix, methods } of this.#prefixes) {
+      if (path.startsWith(prefix)) {
+        const under = methods.get(method) ?? methods.get("*");
+        if (under !== undefined) return under;
+      }
+    }
+    return undefined;
+  }
+
+  /** Whether the path exists for another method. */
+  knows(path: string): boolean {
+    return this.#exact.has(path);
+  }
+
+  all(): readonly TableRoute[] {
+    return this.#all;
+  }
+}

@@ -1,0 +1,43 @@
+/** What an operation of v1 gets. */
+import { errWaitCanceled } from "../../../errors.ts";
+import type { ApiRequest } from "../../http/exchange.ts";
+import type { Call } from "./operation.ts";
+
+/** A class for the same reason as `RequestCredentials`. */
+export class CheckedCall implements Call {
+  readonly params: unknown;
+  readonly query: unknown;
+  readonly headers: unknown;
+  readonly body: unknown;
+  readonly request: Call["request"];
+  readonly member: Call["member"];
+  readonly store: Call["store"];
+  readonly once: Call["once"];
+  readonly context: Call["context"];
+  readonly services: Call["services"];
+  /** Made when it is needed, because most requests do not wait. */
+  #signal: AbortSignal | undefined;
+
+  constructor(given: Omit<Call, "signal">) {
+    this.params = given.params;
+    this.query = given.query;
+    this.headers = given.headers;
+    this.body = given.body;
+    this.request = given.request;
+    this.member = given.member;
+    this.store = given.store;
+    this.once = given.once;
+    this.context = given.context;
+    this.services = given.services;
+  }
+
+  get signal(): AbortSignal {
+    return (this.#signal ??= hangUp(this.request));
+  }
+}
+
+function hangUp(request: ApiRequest): AbortSignal {
+  const controller = new AbortController();
+  request.onHangUp?.((why = errWaitCanceled()) => controller.abort(why));
+  return controller.signal;
+}

@@ -1,0 +1,467 @@
+/** Finds the operation for a request, authenticates the caller, checks each field, and turns errors into replies. */
+import type * as z from "zod";
+import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
+import { utf8Decode } from "../../../bytes/utf8.ts";
+import {
+  errBadField,
+  errBehind,
+  errInternal,
+  errMethodNotAllowed,
+  errNothingThere,
+  errRequestTooLarge,
+  errUserEmpty,
+  isQuorateError,
+} from "../../../errors.ts";
+import { assert } from "../../../invariant.ts";
+import { NOTES } from "../../../recipes/dedup.ts";
+import { keysUnder } from "../../../recipes/requests.ts";
+import type { Member } from "../../../replica/member.ts";
+import type { CommandSession } from "../../../store/sessions.ts";
+import { type Caller, nameOf } from "../../auth/caller.ts";
+import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
+import { NAMESPACE_HEADER } from "../../http/choose-namespace.ts";
+import { SERIALIZABLE, readAsAsked } from "../../local-reads.ts";
+import { CheckedCall } from "./checked-call.ts";
+import type { Sliced } from "../../../recipes/slices.ts";
+import { ReadTurns } from "../../read-turns.ts";
+import { workInTurns } from "../../work-in-turns.ts";
+import { DenseBodies } from "./dense-bodies.ts";
+import { FIELD_MESSAGES, badField } from "./field-messages.ts";
+import { isDense, parseJson, parseJsonInSteps } from "./json-body.ts";
+import { limitLists } from "./long-lists.ts";
+import { checkTxnsSize, limitFields } from "./long-txns.ts";
+import { decodeBytes } from "./percent.ts";
+import { GuardedStore } from "./guarded-store.ts";
+import { MemberStore, type MemberStoreOptions } from "../../member-store.ts";
+import { hasSerializable } from "./openapi.ts";
+import { BYTES, type Operation } from "./operation.ts";
+import { parsedStore, sharedStore } from "../../../recipes/registry/parsed-store.ts";
+import { problemReply } from "./problem.ts";
+import {
+  IDEMPOTENCY_KEY,
+  commandSession,
+  idempotencyKeyOf,
+  isRequestId,
+  leaseOfSession,
+  replySession,
+} from "../idempotency/idempotency-key.ts";
+import { RepeatAwareMember } from "../idempotency/repeat-aware-member.ts";
+import { type RepeatPolicy, alwaysWritesNote, repeatPolicyOf, repliesFromHistory } from "../idempotency/repeat-policy.ts";
+import { RepeatedRequests } from "../idempotency/repeated-requests.ts";
+import { wantsEvents } from "./waiting.ts";
+import { RequestCredentials } from "./request-credentials.ts";
+import { REVISION, TIME } from "./reply.ts";
+import type { V1Services } from "./services.ts";
+
+/** An operation, with everything that can be prepared before a request arrives. */
+export interface Entry {
+  readonly operation: Operation;
+  /** The path, split at slashes. */
+  readonly segments: readonly Segment[];
+  /** Fields of the path and the query that contain arbitrary bytes: see `bytesParam`. */
+  readonly bytes: ReadonlySet<string>;
+  readonly hasEvents: boolean;
+  readonly repeats: RepeatPolicy;
+  /** Whether `?serializable` is handled here, for reads that do not have this parameter themselves. */
+  readonly readsLocally: boolean;
+}
+
+type Segment = { readonly is: "text"; readonly text: string } | { readonly is: "param" | "rest"; readonly name: string };
+
+/** All of a request that is checked before its body. */
+interface Head {
+  readonly params: object;
+  readonly query: object;
+  readonly headers: object;
+  readonly request: ApiRequest;
+  readonly member: Member;
+}
+
+export class Dispatcher {
+  readonly #services: V1Services;
+  /** With turns of its own, so that a write does not stand behind the long reads of others. */
+  readonly #checkInTurns: ReturnType<typeof workInTurns>;
+  readonly #denseBodies: DenseBodies;
+  readonly #repeatedRequests: RepeatedRequests;
+  readonly #recipeOptions: MemberStoreOptions;
+  /** By the first segment after `/v1`, which is never a parameter. */
+  readonly #entries = new Map<string, Entry[]>();
+
+  constructor(services: V1Services, operations: readonly Operation[]) {
+    this.#services = services;
+    this.#repeatedRequests = new RepeatedRequests(services);
+    const { maxTxnOps, minLeaseTtlSeconds, pause, turns } = services;
+    this.#checkInTurns = workInTurns(new ReadTurns(services), services.monotonicMs);
+    this.#denseBodies = services.denseBodies ?? new DenseBodies(services.after);
+    this.#recipeOptions = {
+      maxTxnOps: Math.max(maxTxnOps, RECIPE_OPS_MAX),
+      minLeaseTtlSeconds,
+      pause,
+      turns,
+      replyMemory: services.replyMemory,
+    };
+    // Literal segments take precedence over parameters.
+    for (const entry of operations.map(entryOf).sort(bySpeciality)) {
+      const [, first] = entry.segments;
+      assert(first?.is === "text", () => `an operation at ${entry.operation.path}`);
+      const known = this.#entries.get(first.text);
+      if (known === undefined) this.#entries.set(first.text, [entry]);
+      else known.push(entry);
+    }
+  }
+
+  /** Handles a request. Never throws: errors become replies. */
+  async handle(request: ApiRequest): Promise<ApiReply> {
+    let reply: ApiReply;
+    try {
+      reply = await this.#answer(request);
+    } catch (error) {
+      const known = isQuorateError(error) ? error : undefined;
+      if (known === undefined) this.#services.onInternalError(error, request.source);
+      reply = problemReply(known ?? errInternal());
+    }
+    const { member, host } = this.#services;
+    const time = String(Math.floor(host.clockMs()));
+    const headers: Record<string, string> = {
+      [REVISION]: String(member.store.revision),
+      [TIME]: time,
+      "cache-control": "no-store",
+      ...reply.headers,
+    };
+    // The same URL serves every namespace, so a cache must not give one the response of another.
+    if (headers["cache-control"] !== "no-store")
+      headers["vary"] = "vary" in headers ? `${headers["vary"]}, ${NAMESPACE_HEADER}` : NAMESPACE_HEADER;
+    if (request.method !== "HEAD" || typeof reply.body !== "string") return { ...reply, headers };
+    const length = reply.status === 204 || reply.status === 304 ? {} : { "content-length": String(reply.body.length) };
+    return { ...reply, headers: { ...headers, ...length }, body: EMPTY };
+  }
+
+  /** See `Route`. */
+  pathOf(request: Pick<ApiRequest, "method" | "path">): string | undefined {
+    return this.#find(request).entry?.operation.path;
+  }
+
+  /** @returns `found`: the operations at this path, of any method */
+  #find({ method, path }: Pick<ApiRequest, "method" | "path">) {
+    const segments = path.split("/").slice(1);
+    const found = (this.#entries.get(segments[1] ?? "") ?? []).filter((entry) => matches(entry.segments, segments));
+    const meant = method === "HEAD" ? "GET" : method;
+    return { segments, found, entry: found.find(({ operation }) => operation.method === meant) };
+  }
+
+  async #answer(request: ApiRequest): Promise<ApiReply> {
+    const { segments, found, entry } = this.#find(request);
+    if (found.length === 0) throw errNothingThere(request.path);
+    if (entry === undefined) return methodNotAllowed(request, found);
+    const { operation } = entry;
+    if (request.body.length > this.#services.maxRequestBytes && operation.inSteps === undefined) throw errRequestTooLarge();
+    const isLong = request.body.length > shortBytesOf(operation, this.#services.maxRequestBytes);
+    if (isLong) request.keepOrder?.();
+    const allowed = await memberFor(this.#services, request);
+    const member = entry.readsLocally ? readAsAsked(allowed, request) : allowed;
+    const params = check(operation.params, paramsOf(entry, segments), "path");
+    const query = checkedQuery(entry, request);
+    const headers = check(operation.headers, headersOf(operation, request), "header");
+    const head = { params, query, headers, request, member };
+    if (!isLong) return await this.#call(entry, head, bodyOf(operation, request));
+    const read = (): Promise<unknown> => this.#checkInTurns(Infinity, this.#longBodyOf(operation, request));
+    const use = (body: unknown): Promise<ApiReply> => this.#call(entry, head, body);
+    return (await this.#checkInTurns(1, isDense(request.body))) ? this.#denseBodies.run(read, use) : use(await read());
+  }
+
+  async #call(entry: Entry, head: Head, body: unknown): Promise<ApiReply> {
+    await this.#catchUp(head.request);
+    const key = idempotencyKeyOf(head.request);
+    const reply = await (key === undefined
+      ? entry.operation.handle(this.#callOf(entry, head, body))
+      : this.#callOnce(entry, head, body, key));
+    return entry.hasEvents ? { ...reply, headers: { ...reply.headers, vary: "accept" } } : reply;
+  }
+
+  /** Handles a request with an idempotency key, as repeat-policy.ts says. */
+  async #callOnce(entry: Entry, head: Head, body: unknown, key: string): Promise<ApiReply> {
+    const { operation, repeats: policy, hasEvents } = entry;
+    const { request } = head;
+    const { id, wait: waitMs = 0, hold } = head.query as { readonly id?: string; readonly wait?: number; readonly hold?: string };
+    // What a stream acquires belongs to its connection, so each delivery needs its own.
+    const isStream = hold !== undefined || (hasEvents && wantsEvents(request));
+    if (policy === "none" || isStream) return operation.handle(this.#callOf(entry, head, body));
+    const caller = await callerOf(request, this.#services);
+    const { auth, recordsRequests = false } = this.#services.member.store;
+    if (policy !== "command" && auth.enabled && nameOf(caller) === "") throw errUserEmpty(); // a claim is a write
+    // Until an upgrade is complete, request IDs need notes too.
+    const usesNote = (): boolean => !isRequestId(key) || (!recordsRequests && auth.permits(nameOf(caller), "write", keysUnder(NOTES)));
+    const usesBoth = policy === "note" && isRequestId(key) && alwaysWritesNote(operation);
+    if (policy === "command" || usesBoth || (policy === "note" && usesNote())) {
+      // The session of a request ID holds the reply, so the commands need another one.
+      const call = this.#callOf(entry, head, body, await commandSession(request, caller, usesBoth ? `commands of ${key}` : key));
+      if (!usesBoth && !repliesFromHistory(operation)) return operation.handle(call);
+      return this.#repeatedRequests.handle({
+        session: await replySession(request, caller, key),
+        policy: "reply",
+        waitMs,
+        call,
+        run: async () => operation.handle(call),
+      });
+    }
+    const session = await replySession(request, caller, key);
+    const query: { id?: string; wait?: number } = { ...head.query, ...(policy === "acquire" && { id: id ?? leaseOfSession(session) }) };
+    const call = this.#callOf(entry, { ...head, query, headers: { ...head.headers, [IDEMPOTENCY_KEY]: undefined } }, body);
+    const run = async (leftMs: number): Promise<ApiReply> => {
+      if (waitMs > 0) query.wait = leftMs;
+      return operation.handle(call);
+    };
+    return this.#repeatedRequests.handle({ session, policy, waitMs, call, run });
+  }
+
+  #callOf({ operation, repeats }: Entry, head: Head, body: unknown, once?: CommandSession): CheckedCall {
+    const { params, query, headers, request } = head;
+    const services = this.#services;
+    const writer = operation.method === "GET" ? head.member : new RepeatAwareMember(head.member, services.member, repeats !== "command");
+    const store = this.#storeFor(operation, request, writer);
+    // Requests for recipes share work if they have the same member.
+    const member = repeats === "command" ? writer : head.member;
+    const context = { store: WRAPPERS[operation.tag]?.(store, services.host) ?? store, host: services.host };
+    return new CheckedCall({ params, query, headers, body, request, member, store, once, context, services });
+  }
+
+  *#longBodyOf({ body: schema, inSteps }: Operation, { body }: ApiRequest): Sliced<unknown> {
+    const json = yield* parseJsonInSteps(body, "body");
+    yield;
+    if (inSteps === undefined) return checkedBody(schema as z.ZodType, json, body.length);
+    yield* checkTxnsSize(json, body.length, this.#services.maxRequestBytes);
+    yield* limitFields(json);
+    return yield* inSteps(json);
+  }
+
+  /**
+   * The store for an operation, guarded if the request has a `Quorate-Guard` that the operation does not handle itself.
+   * @throws QuorateError badField
+   */
+  #storeFor({ method, path, tag, headers: own }: Operation, request: ApiRequest, member: Member): MemberStore {
+    const guard = method === "GET" ? undefined : request.header(GUARD);
+    const isReader = method === "GET" || path === "/v3/discovery:endpoints"; // Envoy reads with POST
+    const options = tag === "txn" ? this.#services : this.#recipeOptions;
+    if (guard === undefined || (own !== undefined && GUARD in own.shape)) return new MemberStore(member, options, isReader);
+    if (UNGUARDED.has(tag)) throw errBadField(GUARD, `${GUARD}: is not supported for leases and tokens`);
+    return new GuardedStore(member, options, guard);
+  }
+
+  /**
+   * Ensures that a client that reads from several members never sees an older state: a member that is behind catches up, or refuses the
+   * request.
+   */
+  async #catchUp(request: ApiRequest): Promise<void> {
+    const text = request.header("quorate-min-revision");
+    if (text === undefined) return;
+    if (!/^\d{1,16}$/.test(text))
+      throw errBadField("quorate-min-revision", "quorate-min-revision: must be a revision, which is a whole number");
+    const { member } = this.#services;
+    const wanted = Number(text);
+    if (member.store.revision >= wanted) return;
+    await member.readBarrier();
+    if (member.store.revision >= wanted) return;
+    const details = { revision: member.store.revision, minRevision: wanted };
+    throw errBehind(details);
+  }
+}
+
+/** Header of a write that may only happen while a lock or another hold is held. */
+const GUARD = "quorate-guard";
+/** Tags of operations that do not consist of transactions. */
+const UNGUARDED: ReadonlySet<string> = new Set(["leases", "tokens"]);
+/** By the tags of operations whose readers share the entries of lists. */
+const WRAPPERS: Readonly<Record<string, typeof parsedStore>> = {
+  services: parsedStore,
+  groups: parsedStore,
+  pools: parsedStore,
+  registrations: parsedStore,
+  config: sharedStore,
+};
+/**
+ * Maximum number of operations in a transaction of a recipe. The limit for clients protects against requests of any size, while a recipe only
+ * writes as much as its request allows: three operations for each of a hundred messages.
+ */
+const RECIPE_OPS_MAX = 512;
+
+/** Like `Call.once`, for a key that the request has elsewhere. */
+export async function sessionOf(request: ApiRequest, services: V1Services, key: string): Promise<CommandSession> {
+  return commandSession(request, await callerOf(request, services), key);
+}
+
+/** The user of a request, for operations that check more than access to keys. @throws QuorateError invalidAuthToken, userEmpty */
+export async function callerOf(request: ApiRequest, { authenticator }: V1Services): Promise<Caller> {
+  const credentials = new RequestCredentials(request);
+  if (/^basic /i.test(credentials.header("authorization") ?? "")) return authenticator.basicCaller(credentials);
+  await authenticator.prepare(credentials);
+  return authenticator.callerOf(credentials);
+}
+
+/**
+ * Whether the sender of a request may manage a recipe, for operations whose keys do not show what is done with them. Only scoped tokens
+ * without the verb `manage` may not.
+ * @param prefix of the keys of the name
+ */
+export async function manages({ request, services }: { request: ApiRequest; services: V1Services }, prefix: Bytes): Promise<boolean> {
+  const { scope } = await callerOf(request, services);
+  return scope === undefined || scope.permits("manage", keysUnder(prefix));
+}
+
+/**
+ * The member, restricted to what the user of the request may do, also if authentication is enabled while the request lasts.
+ * @throws QuorateError invalidAuthToken, userEmpty
+ */
+export async function memberFor({ authenticator }: Pick<V1Services, "authenticator">, request: ApiRequest): Promise<Member> {
+  const credentials = new RequestCredentials(request);
+  await authenticator.prepare(credentials);
+  return authenticator.lastingMemberFor(credentials);
+}
+
+/** Returns the checked query of a request. @throws QuorateError badField */
+export function checkedQuery(entry: Entry, request: ApiRequest): object {
+  return check(entry.operation.query, queryOf(entry, request.query), "query");
+}
+
+/** Entries by operation. Each store that a process serves has the same operations. */
+const entries = new WeakMap<Operation, Entry>();
+
+export function entryOf(operation: Operation): Entry {
+  let entry = entries.get(operation);
+  if (entry === undefined) entries.set(operation, (entry = makeEntry(operation)));
+  return entry;
+}
+
+function makeEntry(operation: Operation): Entry {
+  const fields = Object.entries({ ...operation.params?.shape, ...operation.query?.shape });
+  return {
+    operation,
+    segments: segmentsOf(operation.path),
+    bytes: new Set(fields.filter(([, field]) => (field as z.ZodType).meta()?.["bytes"] === true).map(([name]) => name)),
+    repeats: repeatPolicyOf(operation),
+    readsLocally: hasSerializable(operation),
+    hasEvents: Object.values(operation.replies).some(({ events }) => events !== undefined),
+  };
+}
+
+function segmentsOf(path: string): Segment[] {
+  return path
+    .split("/")
+    .slice(1)
+    .map((text) => {
+      const [, name, star] = /^\{(\w+)(\*?)\}$/.exec(text) ?? [];
+      return name === undefined ? { is: "text", text } : { is: star === "*" ? "rest" : "param", name };
+    });
+}
+
+const RANK = { text: 0, param: 1, rest: 2 } as const;
+
+function bySpeciality(a: Entry, b: Entry): number {
+  for (let at = 0; at < Math.min(a.segments.length, b.segments.length); at++) {
+    const difference = RANK[a.segments[at]!.is] - RANK[b.segments[at]!.is];
+    if (difference !== 0) return difference;
+  }
+  return b.segments.length - a.segments.length;
+}
+
+function matches(segments: readonly Segment[], sent: readonly string[]): boolean {
+  const isOpen = segments.at(-1)?.is === "rest";
+  if (isOpen ? sent.length < segments.length : sent.length !== segments.length) return false;
+  return segments.every((segment, at) => (segment.is === "text" ? segment.text === sent[at] : sent[at] !== "" || segment.is === "rest"));
+}
+
+function paramsOf({ bytes, segments }: Entry, sent: readonly string[]): Record<string, string> {
+  const params: Record<string, string> = {};
+  for (const [at, segment] of segments.entries()) {
+    if (segment.is === "text") continue;
+    const raw = segment.is === "rest" ? sent.slice(at).join("/") : sent[at]!;
+    const read = bytes.has(segment.name) ? decodeBytes : decodeSegment;
+    params[segment.name] = read(raw, segment.name);
+  }
+  return params;
+}
+
+/** No text begins with the byte 0xFF. It marks the names `.` and `..`, which URLs drop from a path otherwise. */
+function decodeSegment(text: string, field: string): string {
+  return decode(text.replace(/^%FF(?=\.|%2E)/i, ""), field);
+}
+
+function decode(text: string, field: string): string {
+  return utf8Decode(decodeBytes(text, field));
+}
+
+function queryOf({ bytes, readsLocally }: Entry, query: string): Record<string, string | string[]> {
+  const found: Record<string, string | string[]> = {};
+  for (const part of query === "" ? [] : query.split("&")) {
+    const equals = part.indexOf("=");
+    const [name, value] = equals < 0 ? [part, ""] : [part.slice(0, equals), part.slice(equals + 1)];
+    const key = decode(name, "query");
+    if (key === "token" || key === "") continue; // credentials
+    if (key === SERIALIZABLE && readsLocally) continue;
+    const plain = value.replaceAll("+", "%20");
+    const text = bytes.has(key) ? decodeBytes(plain, key) : decode(plain, key);
+    const before = found[key];
+    found[key] = before === undefined ? text : [...(Array.isArray(before) ? before : [before]), text];
+  }
+  return found;
+}
+
+function headersOf({ headers }: Operation, request: ApiRequest): Record<string, string> {
+  const found: Record<string, string> = {};
+  for (const name of Object.keys(headers?.shape ?? {})) {
+    const value = request.header(name);
+    if (value !== undefined) found[name] = value;
+  }
+  return found;
+}
+
+/** A body up to this size is checked within a few milliseconds, whatever it has: one with transactions, and any other. */
+const SHORT_TXN_BYTES = 1_024;
+const SHORT_BODY_BYTES = 64 * 1_024;
+
+/** The size of the largest body that is read without a break. */
+function shortBytesOf({ body, inSteps }: Operation, maxRequestBytes: number): number {
+  if (inSteps !== undefined) return Math.min(SHORT_TXN_BYTES, maxRequestBytes);
+  return body === undefined || body === BYTES ? Infinity : SHORT_BODY_BYTES;
+}
+
+function bodyOf({ body }: Operation, request: ApiRequest): unknown {
+  if (body === BYTES) return request.body;
+  if (body === undefined) {
+    if (request.body !== EMPTY) throw errBadField("body", "body: must be empty for this request");
+    return undefined;
+  }
+  return checkedBody(body, parseJson(request.body, "body"), request.body.length);
+}
+
+function checkedBody(schema: z.ZodType, json: unknown, bytes: number): unknown {
+  limitLists(schema, json, bytes);
+  const result = schema.safeParse(json, FIELD_MESSAGES);
+  if (!result.success) throw badField(result.error, "body");
+  return result.data;
+}
+
+/** Checks the fields against the schema. @throws QuorateError badField for the first invalid field */
+function check(schema: z.ZodObject | undefined, fields: Readonly<Record<string, unknown>>, place: "path" | "query" | "header"): object {
+  if (schema === undefined) {
+    const [name] = Object.keys(fields);
+    if (name !== undefined) throw errBadField(name, `${name}: is not a parameter of this request, which has none`);
+    return {};
+  }
+  const result = schema.safeParse(fields, FIELD_MESSAGES);
+  if (result.success) return result.data;
+  const [issue] = result.error.issues;
+  if (issue?.code === "unrecognized_keys") {
+    const [name] = issue.keys;
+    throw errBadField(name!, `${name}: is not a parameter of this request; the parameters are ${Object.keys(schema.shape).join(", ")}`);
+  }
+  const name = String(issue?.path[0]);
+  if (place === "query" && Array.isArray(fields[name])) throw errBadField(name, `${name}: must be given once`);
+  throw badField(result.error, place);
+}
+
+function methodNotAllowed(request: ApiRequest, found: readonly Entry[]): ApiReply {
+  const methods = new Set<string>(found.map(({ operation }) => operation.method));
+  if (methods.has("GET")) methods.add("HEAD");
+  const allow = [...methods].join(", ");
+  return problemReply(errMethodNotAllowed(request.method, allow), { allow });
+}

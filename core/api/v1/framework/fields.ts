@@ -1,0 +1,102 @@
+/** Fields that several operations share. */
+import * as z from "zod";
+import type { Bytes } from "../../../bytes/bytes.ts";
+import { isQuorateError } from "../../../errors.ts";
+import { type Duration, milliseconds } from "../../../recipes/durations.ts";
+import { FIELD_MESSAGES } from "./field-messages.ts";
+
+/** Proxies often close requests that take longer. */
+export const WAIT_MS_MAX = 55_000;
+
+const DURATION = 'A duration such as "15s" or "250ms", or a number of milliseconds.';
+
+/** A duration, parsed to milliseconds. */
+export const durationField = z
+  .union([z.string(), z.number()])
+  .meta({ description: DURATION, examples: ["15s"] })
+  .transform((value: Duration, context) => {
+    try {
+      return milliseconds(value, "duration");
+    } catch (error) {
+      context.addIssue({ code: "custom", message: `must be ${DURATION.toLowerCase().replace(/\.$/, "")}` });
+      if (!isQuorateError(error)) throw error;
+      return z.NEVER;
+    }
+  });
+
+/** Time to wait for something to happen, in milliseconds. Default: do not wait. */
+export const waitParam = durationField
+  .refine((ms) => ms <= WAIT_MS_MAX, "must be at most 55s")
+  .optional()
+  .describe("Time to wait, at most 55s. Default: do not wait.");
+
+/** Time to live, as the client wrote it: the recipes parse and check it. */
+export const ttlParam = z.string().optional().describe('Time to live without a renewal, "2s" to "1h". Default: 15s.');
+
+/** Name of a lock, queue or another resource: 1 to 256 bytes, in one segment of the path. */
+export const nameParam = z.string().min(1).describe("1 to 256 bytes. Write a slash as %2F.");
+
+/** A signed 64-bit number. Accepts those beyond 2^53 as strings, because JSON parsers lose their last digits. */
+export const bigIn = z
+  .union([z.int(), z.string().regex(/^-?\d{1,19}$/, "must be a signed 64-bit integer")])
+  .transform((value) => BigInt(value));
+/** See `jsonNumber`. */
+export const bigOut = z.union([z.int(), z.string()]).describe("A string if it is above 2^53.");
+
+/** Any bytes, percent-encoded in the path or the query where necessary. */
+export const bytesParam = z.custom<Bytes>((value) => typeof value === "string", "must be given once").meta({ type: "string", bytes: true });
+
+/** A key in the path. */
+export const keyParam = bytesParam.meta({
+  type: "string",
+  bytes: true,
+  description: "Any bytes, percent-encoded. Slashes need no encoding.",
+});
+
+/** Optional bytes in the query. */
+export function optionalBytesParam(description: string): z.ZodOptional<typeof bytesParam> {
+  return bytesParam.optional().meta({ type: "string", bytes: true, description });
+}
+
+export const leaseParam = z
+  .string()
+  .regex(/^[1-9]\d{0,18}$/, "must be a lease ID: a decimal number from 1 to 2^63 - 1")
+  .describe("ID of a lease, in decimal.");
+
+const isObject = (value: unknown): value is Record<string, unknown> => typeof value === "object" && value !== null && !Array.isArray(value);
+
+/** A list of messages or events ends early at this size. */
+export const PAGE_BYTES_MAX = 8 * 1024 * 1024;
+
+/** An object with names that the client chooses, as it was sent. `z.record` leaves out the name `__proto__`. */
+export const objectField = z
+  .custom<Record<string, unknown>>(isObject, { error: ({ input }) => (input === undefined ? "is required" : "must be an object") })
+  .meta({ type: "object", additionalProperties: {} });
+
+/** Like `objectField`, with values of one type. */
+export function objectOf<Out, In>(value: z.ZodType<Out, In>) {
+  return objectField.meta({ type: "object", additionalProperties: z.toJSONSchema(value, { io: "input" }) }).transform((sent, context) => {
+    const checked = Object.entries(sent).map(([name, one]) => {
+      const { data, error } = value.safeParse(one, FIELD_MESSAGES);
+      for (const { message, path } of error?.issues ?? []) context.addIssue({ code: "custom", message, path: [name, ...path] });
+      return [name, data as Out] as const;
+    });
+    return Object.fromEntries(checked);
+  });
+}
+
+/** Content type of a value (RFC 9110 section 8.3), stored unchanged. */
+export const contentTypeField = z
+  .string()
+  .min(1)
+  .max(200)
+  .regex(/^[\x20-\x7e]+$/, "must contain only printable ASCII characters")
+  .describe("Content type of the value, such as text/plain. It is stored with the value.");
+
+export const revisionParam = z.coerce.number().pipe(z.int().min(1));
+
+/** A flag in the query: `true`, `1` or only the name turns it on, `false` and `0` turn it off. */
+export const flagParam = z
+  .enum(["", "1", "true", "0", "false"], "must be true, false, 1, 0 or empty")
+  .optional()
+  .transform((value) => value !== undefined && value !== "0" && value !== "false");

@@ -1,0 +1,271 @@
+/** JSON with lists that take long to convert and to encode: it is done in slices, with pauses in between. */
+import type { Bytes } from "../../../bytes/bytes.ts";
+import { utf8Encode } from "../../../bytes/utf8.ts";
+import { isNoted, stringify } from "../../../json/dense-values.ts";
+import type { Steps } from "../../../store/command.ts";
+import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
+import { hasLeft, inTurn } from "../../read-turns.ts";
+import { type HeldContent, SlicedReply } from "../../sliced-reply.ts";
+import { json } from "./reply.ts";
+import type { V1Services } from "./services.ts";
+
+/** Up to this length and size, a list is encoded at once. */
+const LONG = 1_000;
+const LONG_BYTES = 512 * 1024;
+/** See `Listing.isShort`. */
+const FEW_ENTRIES = 64;
+/** Length of the text of a slice. */
+export const SLICE_CHARS = 64 * 1024;
+
+/** About what a number takes, or a string besides its characters. */
+const VALUE_CHARS = 8;
+
+/** A list whose elements are converted only when they are encoded. `JSON.stringify` accepts it like any other list. */
+export class LazyList<T> {
+  #items: Iterable<T>;
+  readonly #convert: (item: T) => unknown;
+  readonly #bytesOf: (item: T) => number;
+
+  /** @param items anything but an array counts as long, because it has to be read first @param bytesOf for items that can be large */
+  constructor(items: Iterable<T>, convert: (item: T) => unknown, bytesOf: (item: T) => number = () => 0) {
+    this.#items = items;
+    this.#convert = convert;
+    this.#bytesOf = bytesOf;
+  }
+
+  get isLong(): boolean {
+    return this.#exceeds(LONG, LONG_BYTES);
+  }
+
+  /** Whether it takes as long as any reply. */
+  get isShort(): boolean {
+    return !this.#exceeds(FEW_ENTRIES, SLICE_CHARS);
+  }
+
+  #exceeds(entries: number, bytes: number): boolean {
+    const items = this.#items;
+    return !Array.isArray(items) || items.length > entries || (items as T[]).reduce((sum, item) => sum + this.#bytesOf(item), 0) > bytes;
+  }
+
+  /** Lets go of the elements, for a list that is encoded but still referred to. */
+  drop(): void {
+    this.#items = [];
+  }
+
+  toJSON(): unknown[] {
+    return Array.from(this.#items, (item) => this.#convert(item));
+  }
+
+  /** The list as text. */
+  *slices(): Generator<string, void, void> {
+    let [text, lead] = ["[", ""];
+    for (const item of this.#items) {
+      text += lead + JSON.stringify(this.#convert(item));
+      lead = ",";
+      if (text.length < SLICE_CHARS) continue;
+      yield text;
+      text = "";
+    }
+    yield `${text}]`;
+  }
+}
+
+/** A list whose entries are each short or have long lists, but may be long together. `JSON.stringify` accepts it like any other list. */
+export class InParts {
+  readonly entries: readonly object[];
+
+  constructor(entries: readonly object[]) {
+    this.entries = entries;
+  }
+
+  toJSON(): readonly object[] {
+    return this.entries;
+  }
+}
+
+/** An entry of a `Listing` that is JSON already, on a single line. */
+export class JsonText {
+  readonly text: string;
+
+  /** @param text must be valid JSON, in which a line can only end between two tokens */
+  constructor(text: string) {
+    this.text = text.replace(/[\r\n][\r\n\t ]*/g, "");
+  }
+}
+
+const entryText = (entry: unknown): string => (entry instanceof JsonText ? entry.text : stringify(entry ?? null));
+
+/**
+ * A value that may have very many entries, each of which is encoded at once. Above them, it has arrays, plain objects, and maps, which become
+ * objects. Only `jsonPieces` and `listJson` can encode it.
+ */
+export class Listing {
+  #value: unknown;
+  readonly #depth: number;
+
+  /** @param depth how many levels down the entries are. What is below may come from users, and have any size and shape */
+  constructor(value: unknown, depth: number) {
+    this.#value = value;
+    this.#depth = depth;
+  }
+
+  /** Lets go of the value, when it is encoded but still referred to. */
+  drop(): void {
+    this.#value = null;
+  }
+
+  /** Whether it has no more entries than take as long as any reply. */
+  get isShort(): boolean {
+    let left = FEW_ENTRIES;
+    const fits = (value: unknown, depth: number): boolean => {
+      if (depth === 0 || typeof value !== "object" || value === null) return --left >= 0;
+      for (const [, part] of entriesOf(value)) if (!fits(part, depth - 1)) return false;
+      return true;
+    };
+    return fits(this.#value, this.#depth);
+  }
+
+  /** Whether its text is about a slice at most. Finding out takes no longer than making that. */
+  get isSmall(): boolean {
+    let left = SLICE_CHARS;
+    const fits = (value: unknown): boolean => {
+      if (typeof value !== "object" || value === null)
+        return (left -= typeof value === "string" ? value.length + VALUE_CHARS : VALUE_CHARS) >= 0;
+      if (isNoted(value)) return false;
+      for (const [name, part] of entriesOf(value)) if (!fits(name) || !fits(part)) return false;
+      return true;
+    };
+    return fits(this.#value);
+  }
+
+  /** The value as text. */
+  *slices(value = this.#value, depth = this.#depth): Generator<string, void, void> {
+    if (depth === 0 || typeof value !== "object" || value === null) return yield entryText(value);
+    const isArray = Array.isArray(value);
+    let [text, lead] = [isArray ? "[" : "{", ""];
+    for (const [name, part] of entriesOf(value)) {
+      if (part === undefined && !isArray) continue;
+      text += isArray ? lead : `${lead}${JSON.stringify(name)}:`;
+      lead = ",";
+      if (depth === 1) text += entryText(part);
+      if (depth === 1 && text.length < SLICE_CHARS) continue;
+      yield text;
+      text = "";
+      if (depth > 1) yield* this.slices(part, depth - 1);
+    }
+    yield text + (isArray ? "]" : "}");
+  }
+}
+
+const entriesOf = (value: object): Iterable<readonly [unknown, unknown]> =>
+  Array.isArray(value) || value instanceof Map ? value.entries() : Object.entries(value);
+
+const hasLong = (value: unknown): value is object =>
+  value instanceof Listing || value instanceof InParts
+    ? true
+    : value instanceof LazyList
+      ? value.isLong
+      : typeof value === "object" && value !== null && !isNoted(value) && Object.values(value).some(hasLong);
+
+const hasOnlyShortLists = (value: unknown): boolean =>
+  [value, ...(Object.values(value ?? {}) as unknown[])].every((one) => !(one instanceof LazyList) || one.isShort);
+
+/** Whether the text of a value may have several pieces, or has a list that is not short. */
+export const isLarge = (value: unknown): boolean =>
+  value instanceof Listing ? !value.isSmall : hasLong(value) || (typeof value === "object" && !hasOnlyShortLists(value));
+
+function* partsOf(value: unknown): Generator<string, void, void> {
+  if (!hasLong(value)) return yield stringify(value);
+  if (value instanceof LazyList || value instanceof Listing) return yield* value.slices();
+  const whole = value instanceof InParts ? value.entries : value;
+  const isArray = Array.isArray(whole);
+  let lead = isArray ? "[" : "{";
+  for (const [name, part] of Object.entries(whole)) {
+    if (part === undefined) continue;
+    yield isArray ? lead : `${lead}${JSON.stringify(name)}:`;
+    yield* partsOf(part);
+    lead = ",";
+  }
+  yield isArray ? (lead === "[" ? "[]" : "]") : "}";
+}
+
+/** Encodes a value. If there is a long `LazyList` or a `Listing` in it, the text may have several pieces. */
+export function* jsonPieces(value: unknown): Generator<string, void, void> {
+  yield yield* jsonSteps(value);
+}
+
+/** The same, but the last piece is returned. */
+export function* jsonSteps(value: unknown): Generator<string, string, void> {
+  let text = "";
+  for (const part of partsOf(value)) {
+    if (text.length >= SLICE_CHARS) {
+      yield text;
+      text = "";
+    }
+    text += part;
+  }
+  return text;
+}
+
+/** A value that is made in steps. */
+export interface LongValue extends Partial<Pick<HeldContent, "prepare">> {
+  /** Called after `prepare`. */
+  value(): unknown;
+}
+
+/** Like `json` with status 200, but the reply is made in slices, as fast as the client reads. @throws QuorateError those of `SlicedReply` */
+export async function longJson(
+  { request, services }: { readonly request: ApiRequest; readonly services: V1Services },
+  content: LongValue,
+  revision?: number,
+  headers?: ApiReply["headers"],
+): Promise<ApiReply> {
+  const { pause, after, replyMemory } = services;
+  const prepare = function* (): Steps {
+    yield* content.prepare?.() ?? [];
+  };
+  const reply = new SlicedReply({ isOfWrite: mayWrite(request), prepare, release: () => {} }, { pause, every: after, replyMemory });
+  await reply.prepare(() => !hasLeft(request), request.source);
+  const head = json(200, null, revision, headers);
+  const encoded = function* (): Generator<Bytes, void, void> {
+    for (const piece of jsonPieces(content.value())) yield utf8Encode(piece);
+    yield utf8Encode("\n");
+  };
+  if (request.method !== "HEAD") return { ...head, body: reply.pieces(encoded()) };
+  let body = "";
+  for await (const piece of reply.pieces(encoded())) body += piece; // for its length
+  return { ...head, body: body as Bytes };
+}
+
+/** Like `json` with status 200, or like `longJson` if a list is long. @param value a `LazyList`, or an object with some as its fields */
+export function lazyJson(
+  call: Parameters<typeof longJson>[0],
+  value: object,
+  revision?: number,
+  headers?: ApiReply["headers"],
+): ApiReply | Promise<ApiReply> {
+  if (hasLong(value)) return longJson(call, { value: () => value }, revision, headers);
+  const isLight = (): boolean => hasOnlyShortLists(value);
+  const read = (): ApiReply => json(200, value, revision, headers);
+  return inTurn(call.services.turns, { read, isLight, bytesOf: () => 0, isOfWrite: mayWrite(call.request) });
+}
+
+/** Like `json` with status 200, or like `longJson` if the text turns out to be long. */
+export async function listJson(
+  call: Parameters<typeof longJson>[0],
+  listing: Listing,
+  revision?: number,
+  headers?: ApiReply["headers"],
+): Promise<ApiReply> {
+  const read = (): string | undefined => {
+    let text = "";
+    for (const slice of listing.slices()) if ((text += slice).length >= SLICE_CHARS) return undefined;
+    return text;
+  };
+  const [asker, isOfWrite] = [call.request, mayWrite(call.request)];
+  const text = await inTurn(call.services.turns, { read, isLight: () => listing.isShort, bytesOf: () => 0, asker, isOfWrite });
+  if (text === undefined) return longJson(call, { value: () => listing }, revision, headers);
+  return { ...json(200, null, revision, headers), body: utf8Encode(`${text}\n`) };
+}
+
+const mayWrite = ({ method }: { readonly method: string }): boolean => method !== "GET" && method !== "HEAD";

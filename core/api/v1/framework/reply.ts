@@ -1,0 +1,37 @@
+/** Helpers for replies. Each reply has the revision of the store for which it is valid. */
+import { EMPTY, type Bytes } from "../../../bytes/bytes.ts";
+import { utf8Encode } from "../../../bytes/utf8.ts";
+import { stringify } from "../../../json/dense-values.ts";
+import type { ApiReply } from "../../http/exchange.ts";
+
+export const REVISION = "quorate-revision";
+/** The store's clock when the reply was created, in milliseconds since 1970. `Date` has only whole seconds. */
+export const TIME = "quorate-time";
+
+type Headers = Readonly<Record<string, string>>;
+
+/** Creates a JSON reply. @param revision default: that of the store when the reply is sent */
+export function json(status: number, value: unknown, revision?: number, headers: Headers = {}): ApiReply {
+  return {
+    status,
+    headers: { "content-type": "application/json", ...asOf(revision), ...headers },
+    body: utf8Encode(`${stringify(value)}\n`),
+  };
+}
+
+export function bytes(status: number, body: Bytes, contentType: string, revision?: number, headers: Headers = {}): ApiReply {
+  return { status, headers: { "content-type": contentType, ...asOf(revision), ...headers }, body };
+}
+
+export function empty(status: number, revision?: number, headers: Headers = {}): ApiReply {
+  return { status, headers: { ...asOf(revision), ...headers }, body: EMPTY };
+}
+
+function asOf(revision: number | undefined): Headers {
+  return revision === undefined ? {} : { [REVISION]: String(revision) };
+}
+
+/** The ETag of a revision. */
+export function etagOf(revision: number): string {
+  return `"${revision}"`;
+}

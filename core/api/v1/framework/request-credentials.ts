@@ -1,0 +1,54 @@
+/** The credentials of a v1 request: from the `Authorization` header, or from `?token=` where only a link can be used. */
+import { utf8Decode } from "../../../bytes/utf8.ts";
+import type { ApiRequest, Credentials, RequestSource } from "../../http/exchange.ts";
+import { hasLeft } from "../../read-turns.ts";
+import { decodeBytes } from "./percent.ts";
+
+/** The query without the token, which may have changed by the time a request is repeated. */
+export function queryOfRest(query: string): string {
+  return query
+    .split("&")
+    .filter((part) => !part.startsWith("token="))
+    .join("&");
+}
+
+/** A class, because V8 makes a hidden class for each object literal with a getter, which keeps the whole request until a full collection. */
+export class RequestCredentials implements Credentials {
+  readonly #request: ApiRequest;
+  readonly #authorization: string | undefined;
+
+  /** @throws QuorateError badField */
+  constructor(request: ApiRequest) {
+    const parts = request.query === "" ? [] : request.query.split("&");
+    const given = parts.find((part) => part.startsWith("token="))?.slice("token=".length);
+    const header = given === undefined ? request.header("authorization") : utf8Decode(decodeBytes(given, "token"));
+    this.#request = request;
+    this.#authorization = header?.replace(/^bearer +/i, "");
+  }
+
+  header(name: string): string | undefined {
+    return name === "authorization" ? this.#authorization : this.#request.header(name);
+  }
+
+  get certificateName(): string | undefined {
+    return this.#request.certificateName;
+  }
+
+  get source(): RequestSource | undefined {
+    return this.#request.source;
+  }
+
+  isGone(): boolean {
+    return this.#request.isGone?.() === true;
+  }
+
+  hasLeft(): boolean {
+    return hasLeft(this.#request);
+  }
+
+  get act(): NonNullable<Credentials["act"]> {
+    const { method, path, query } = this.#request;
+    const rest = queryOfRest(query);
+    return { method: method === "HEAD" ? "GET" : method, path: rest === "" ? path : `${path}?${rest}` };
+  }
+}

@@ -1,0 +1,36 @@
+/** Ends long polls on a member without a leader. It learns of no changes, so its "nothing has happened" could be false. */
+import { errNoLeader } from "../../../errors.ts";
+import { whenAborted } from "../../../recipes/when-aborted.ts";
+import type { ApiReply } from "../../http/exchange.ts";
+import type { MemberStore } from "../../member-store.ts";
+import type { V1Services } from "./services.ts";
+
+interface LongPoll {
+  readonly services: Pick<V1Services, "member">;
+  readonly store: MemberStore;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Runs a handler whose signal also fires when the member has no leader. The client is then answered at once, because the cleanup of the
+ * handler may need a leader itself.
+ * @throws QuorateError noLeader, with an unknown outcome if the handler has proposed a write
+ */
+export async function requireLeader<C extends LongPoll>(call: C, handle: (call: C) => Promise<ApiReply> | ApiReply): Promise<ApiReply> {
+  const ended = new AbortController();
+  let unsubscribe: (() => void) | undefined;
+  try {
+    return await new Promise<ApiReply>((resolve, reject) => {
+      unsubscribe = call.services.member.onLeaderless?.(() => {
+        const error = errNoLeader(call.store.hasProposed ? { outcome: "unknown" } : {});
+        reject(error);
+        ended.abort(error);
+      });
+      if (ended.signal.aborted) return;
+      whenAborted(call.signal, () => ended.abort(call.signal.reason));
+      Promise.resolve(handle({ ...call, signal: ended.signal })).then(resolve, reject);
+    });
+  } finally {
+    unsubscribe?.();
+  }
+}

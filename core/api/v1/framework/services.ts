@@ -1,0 +1,104 @@
+/** What the operations of v1 depend on. The runtime provides it once. */
+import type { Host } from "../../../recipes/client-port.ts";
+import type { NextTick } from "../../../recipes/queues/schedule.ts";
+import type { Prober } from "../../../recipes/registry/service-check.ts";
+import type { Member } from "../../../replica/member.ts";
+import type { SeenFacts } from "../../../replica/member-facts.ts";
+import type { TransportStats } from "../../../replica/transport-port.ts";
+import type { Authenticator } from "../../auth/authenticator.ts";
+import type { OnInternalError } from "../../http/error-table.ts";
+import { FairShare } from "../../fair-share.ts";
+import type { HostWithLines } from "../../../recipes/in-line.ts";
+import { NamedLines } from "../../named-lines.ts";
+import { workInTurns } from "../../work-in-turns.ts";
+import type { DenseBodies } from "./dense-bodies.ts";
+import type { Note } from "../history/cluster-event-log.ts";
+import type { DutyRefusal } from "../jobs/job-context.ts";
+import type { SchemaHost } from "../operations/config/schema-checks.ts";
+import type { ReplyMemory } from "../../reply-memory.ts";
+import type { MemberStoreOptions } from "../../member-store.ts";
+import { EventShare } from "./event-share.ts";
+
+export interface V1Deps extends MemberStoreOptions {
+  readonly member: Member;
+  readonly authenticator: Authenticator;
+  /** Maximum size of a request body; for transactions, of what it says. */
+  readonly maxRequestBytes: number;
+  /** Milliseconds since 1970. */
+  readonly wallMs: () => number;
+  readonly monotonicMs: () => number;
+  /** Calls `act` once after `ms`, without keeping the process alive. @returns a function that cancels the timer */
+  readonly after: (ms: number, act: () => void) => () => void;
+  /** Cryptographically secure random bytes. */
+  readonly randomBytes: (count: number) => Uint8Array;
+  /** Called if a handler throws an unexpected error. */
+  readonly onInternalError: OnInternalError;
+  /** Called if background work lacks the rights that it needs. */
+  readonly onDutyRefused?: ((refusal: DutyRefusal) => void) | undefined;
+  readonly version: string;
+  /** Computes the next time of a schedule. */
+  readonly nextTick: NextTick;
+  /** Runs health checks of services. Without it, services cannot have health checks. */
+  readonly prober?: Prober | undefined;
+  /** The connections to other members. Not in a store with a single one. */
+  readonly links?: (() => readonly TransportStats[]) | undefined;
+  /** What this member has seen of leaders, members and alarms. */
+  readonly chronicle?: (() => readonly Note[]) | undefined;
+  /** Asks a member about itself. Undefined if it does not answer, or cannot. Not in a store with a single one. */
+  readonly factsOf?: ((memberId: string) => Promise<SeenFacts | undefined>) | undefined;
+  /** Default: replies keep as much as they need. */
+  readonly replyMemory?: ReplyMemory | undefined;
+  /** For stores that share a heap. Default: one of its own. */
+  readonly denseBodies?: DenseBodies | undefined;
+  /** Limits the time that checking values against a schema may take. Default: no limit. */
+  readonly schemas?: SchemaHost | undefined;
+}
+
+export interface V1Services extends V1Deps {
+  /** Clock and random numbers for recipes on this member. */
+  readonly host: Host;
+  /** For what begins or ends a wait, and for events: thousands of them can be due at once. */
+  readonly shares: { readonly waits: FairShare; readonly events: EventShare };
+}
+
+/** Waits that begin or end without a break. Each takes several writes. */
+const WAITS_AT_ONCE = 8;
+
+/** Duties have services of their own, and stand in the same lines as requests. */
+const linesOfMembers = new WeakMap<object, NamedLines>();
+
+export function v1Services(deps: V1Deps): V1Services {
+  const { member, monotonicMs, randomBytes, after, pause, turns } = deps;
+  const lines = linesOfMembers.get(member) ?? new NamedLines();
+  linesOfMembers.set(member, lines);
+  // A pause lasts until all long work has had a slice, which is too long for these.
+  const nextTurn = (): Promise<void> =>
+    new Promise((resolve) => {
+      const end = after(1, resolve);
+      void pause().then(() => (end(), resolve()));
+    });
+  const shares = { waits: new FairShare(nextTurn, WAITS_AT_ONCE), events: new EventShare(nextTurn, deps.replyMemory?.pieces) };
+  const host: HostWithLines = {
+    monotonicMs,
+    clockMs: () => member.time().dueMs,
+    randomBytes,
+    sleep: (ms, signal) =>
+      new Promise((resolve, reject) => {
+        if (signal?.aborted) return reject(signal.reason as Error);
+        const wake = (): void => {
+          signal?.removeEventListener("abort", stop);
+          resolve();
+        };
+        const end = after(ms, () => (shares.waits.take() ? wake() : void shares.waits.wait().then(wake)));
+        const stop = (): void => {
+          end();
+          reject(signal!.reason as Error);
+        };
+        signal?.addEventListener("abort", stop);
+      }),
+    background: () => {}, // a server keeps running anyway
+    inLine: lines.run,
+    ...(turns && { inTurns: workInTurns(turns, monotonicMs) }),
+  };
+  return { ...deps, host, shares };
+}

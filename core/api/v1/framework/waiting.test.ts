@@ -1,0 +1,87 @@
+import { expect, test } from "vitest";
+import { settle as turnOfLoop } from "../../../../test/helpers/stream-call.ts";
+import { TurnCounter } from "../../../../test/helpers/turn-counter.ts";
+import type { Bytes } from "../../../bytes/bytes.ts";
+import type { ReplySink } from "../../http/exchange.ts";
+import { EventShare } from "./event-share.ts";
+import { eventStream } from "./waiting.ts";
+import type { V1Services } from "./services.ts";
+
+test("sends a comment every 15 s on an idle stream, together with other streams, until the client disconnects", async () => {
+  let now = 5_300;
+  let due: { readonly ms: number; readonly act: () => void } | null = null;
+  const share = new EventShare(() => Promise.resolve());
+  const services = {
+    member: {},
+    shares: { events: share },
+    after: (ms: number, act: () => void) => {
+      due = { ms, act };
+      return () => (due = null);
+    },
+    monotonicMs: () => now,
+    onInternalError: (error: unknown) => expect(error).toBeUndefined(),
+  } as unknown as V1Services;
+  const written: Bytes[] = [];
+  let hangUp = (): void => {};
+  let begun = (): void => {};
+  const beginning = new Promise<void>((resolve) => (begun = resolve));
+  const ended = new Promise<void>((resolve) => {
+    const sink: ReplySink = {
+      write: (chunk) => {
+        written.push(chunk);
+        if (written.length === 1) begun();
+        return true;
+      },
+      onDrain: () => {},
+      onClose: (closed) => (hangUp = closed),
+      end: resolve,
+    };
+    const reply = eventStream(services, async function* (signal) {
+      yield { event: "open", id: 7, data: { a: 1 } };
+      await new Promise<void>((stop) => signal.addEventListener("abort", () => stop()));
+      expect(signal.aborted).toBe(true);
+    });
+    if (typeof reply.body === "function") reply.body(sink);
+  });
+  await beginning;
+  await new Promise<void>((resolve) => setImmediate(resolve)); // all immediate effects have happened
+  for (const ms of [14_700, 15_000, 15_000]) {
+    expect(due).toMatchObject({ ms });
+    now += ms;
+    due!.act();
+  }
+  hangUp();
+  await ended;
+  expect(due).toBeNull();
+  expect(written).toEqual(['event: open\nid: 7\ndata: {"a":1}\n\n', ": ping\n\n", ": ping\n\n", ": ping\n\n"]);
+});
+
+test("the comments of thousands of streams are written in turns, and none for a stream that ends meanwhile", async () => {
+  const timers = new Set<() => void>();
+  const services = {
+    member: {},
+    shares: { events: new EventShare(turnOfLoop) },
+    after: (_ms: number, act: () => void) => (timers.add(act), () => timers.delete(act)),
+    monotonicMs: () => 0,
+  } as unknown as V1Services;
+  const turns = new TurnCounter();
+  const hangUps: (() => void)[] = [];
+  for (let n = 0; n < 2_000; n++) {
+    const { body } = eventStream(services, async function* (signal) {
+      await new Promise((stop) => signal.addEventListener("abort", stop));
+      yield* [];
+    });
+    const sink: ReplySink = { write: () => turns.count() > 0, onDrain: () => {}, onClose: (closed) => hangUps.push(closed), end: () => {} };
+    if (typeof body === "function") body(sink);
+  }
+  const due = [...timers];
+  timers.clear();
+  for (const act of due) act();
+  for (const hangUp of hangUps.slice(1_000, 1_500)) hangUp();
+  await services.shares.events.run(
+    () => {},
+    () => 0,
+  );
+  expect(timers.size).toBe(1_500);
+  expect(turns.most).toBeLessThan(1_000);
+});

@@ -1,0 +1,191 @@
+/**
+ * Waiting over HTTP: long polls, which are answered when something has happened or the time is over, and streams of server-sent events,
+ * which `Last-Event-ID` resumes (HTML, section 9.2).
+ */
+import { utf8Encode } from "../../../bytes/utf8.ts";
+import { errInternal, errNoLeader, errWaitCanceled, isQuorateError, isReason } from "../../../errors.ts";
+import type { ApiReply, ApiRequest, ReplySink } from "../../http/exchange.ts";
+import { SinkWriter } from "../../http/sink-writer.ts";
+import { Listing, isLarge, jsonSteps } from "./long-json.ts";
+import { problemOf } from "./problem.ts";
+import type { V1Services } from "./services.ts";
+
+/** Interval of comments on an idle stream, so that proxies do not close it. */
+const PING_MS = 15_000;
+/** Those of all streams are written at the same moments, so that a member with a thousand of them does not wake up for each. */
+const PINGS_TOGETHER_MS = 1_000;
+const PING = utf8Encode(": ping\n\n");
+
+/**
+ * Runs `work` with a time limit. Its signal fires when the time is over, or when the client disconnects.
+ * @param isBusy while this holds, the time is not over
+ * @returns undefined if the time is over
+ * @throws what `work` throws
+ */
+export async function within<T>(
+  { after }: Pick<V1Services, "after">,
+  ms: number,
+  signal: AbortSignal,
+  work: (signal: AbortSignal) => Promise<T>,
+  isBusy = (): boolean => false,
+): Promise<T | undefined> {
+  const over = new AbortController();
+  const timedOut = Symbol("the time is over");
+  const hungUp = (): void => over.abort(signal.reason);
+  signal.addEventListener("abort", hungUp);
+  if (isReason(signal.reason, "noLeader")) hungUp(); // the request has been answered already
+  const look = (): void => (isBusy() ? void (end = after(1, look)) : over.abort(timedOut));
+  let end = after(ms, look);
+  try {
+    return await work(over.signal);
+  } catch (error) {
+    if (over.signal.reason === timedOut) return undefined;
+    throw error;
+  } finally {
+    end();
+    signal.removeEventListener("abort", hungUp);
+  }
+}
+
+/** Whether the client requests a stream of events. */
+export function wantsEvents(request: ApiRequest): boolean {
+  return (
+    request
+      .header("accept")
+      ?.split(",")
+      .some((type) => type.trim().startsWith("text/event-stream")) === true
+  );
+}
+
+export interface ServerEvent {
+  /** Name of the event. Default: `message`. */
+  readonly event?: string;
+  /** Revision from which a resumed stream continues. */
+  readonly id?: number;
+  /** Sent as JSON. A `Listing` is emptied afterwards. */
+  readonly data: unknown;
+  /** For data that does not show it; see `isLarge`. */
+  readonly isLarge?: boolean;
+}
+
+/** The revision after which to resume a stream; undefined if the header is missing, or does not come from this API. */
+export function lastEventId(request: ApiRequest): number | undefined {
+  const text = request.header("last-event-id");
+  return text !== undefined && /^\d{1,16}$/.test(text) ? Number(text) : undefined;
+}
+
+/** The interval of comments for a client that accepts `waitMs` of silence: whole seconds, from 1 to 15. */
+export function heartbeatFor(waitMs: number): number {
+  return Math.min(Math.max(waitMs - (waitMs % PINGS_TOGETHER_MS), PINGS_TOGETHER_MS), PING_MS);
+}
+
+export interface StreamOptions {
+  /** Interval of comments, at least a second. Default: 15 s. */
+  readonly pingMs?: number | undefined;
+}
+
+type EventProducer = (signal: AbortSignal) => AsyncIterable<ServerEvent>;
+
+/**
+ * Streams the events of `source` until it ends. The signal fires if the client disconnects first, or the member has no leader. An error is
+ * sent as a last event named `error`, with the problem as its data; after a status other than 200, `EventSource` would not reconnect. A slow
+ * client receives events only as fast as it reads them.
+ */
+export function eventStream(services: V1Services, source: EventProducer, { pingMs = PING_MS }: StreamOptions = {}): ApiReply {
+  const headers = { "content-type": "text/event-stream", "cache-control": "no-store", "x-accel-buffering": "no" };
+  return { status: 200, headers, body: (sink) => void send(services, sink, source, pingMs) };
+}
+
+async function send(services: V1Services, sink: ReplySink, source: EventProducer, pingMs: number): Promise<void> {
+  const writer = new SinkWriter(sink);
+  const hungUp = new AbortController();
+  writer.onClose(() => hungUp.abort(errWaitCanceled()));
+  let isBusy = false;
+  let isOver = false;
+  let endPing = (): void => {};
+  const ping = (): void => {
+    const inMs = pingMs - Math.floor(services.monotonicMs() % PINGS_TOGETHER_MS);
+    endPing = services.after(inMs, () => void services.shares.events.run(pingNow, () => 0));
+  };
+  const pingNow = (): void => {
+    if (isOver) return;
+    if (!isBusy) sink.write(PING);
+    ping();
+  };
+  const write = async (event: ServerEvent): Promise<void> => {
+    const nextPiece = services.shares.events.pieces(formatEvent(event), event.isLarge ?? isLarge(event.data));
+    for (let isLast = false; !isLast && !writer.isClosed;) {
+      const next = await nextPiece();
+      if (isOver) return;
+      isLast = next.done === true;
+      isBusy = true;
+      await writer.write(utf8Encode(next.value));
+    }
+    isBusy = false;
+    if (event.data instanceof Listing) event.data.drop(); // it would be kept until the next event
+  };
+  const end = (): void => {
+    if (isOver) return;
+    isOver = true;
+    endPing();
+    sink.end();
+  };
+  ping();
+  // Does not wait for the source, whose cleanup may need a leader. Clients discard an event that is cut short.
+  const unsubscribe = services.member.onLeaderless?.(() => {
+    const error = errNoLeader();
+    hungUp.abort(error);
+    if (!isBusy && !writer.isClosed) sink.write(utf8Encode(`event: error\ndata: ${JSON.stringify(problemOf(error))}\n\n`));
+    end();
+  });
+  try {
+    if (isOver) return;
+    for await (const event of source(hungUp.signal)) {
+      if (writer.isClosed || isOver) break;
+      await write(event);
+    }
+  } catch (error) {
+    const known = isQuorateError(error) ? error : undefined;
+    if (known === undefined) services.onInternalError(error);
+    if (!writer.isClosed) await write({ event: "error", data: problemOf(known ?? errInternal()) });
+  } finally {
+    unsubscribe?.();
+    end();
+  }
+}
+
+/** Nearly always a single piece. The last one is returned. */
+function* formatEvent({ event, id, data }: ServerEvent): Generator<string, string, void> {
+  let head = `${event === undefined ? "" : `event: ${event}\n`}${id === undefined ? "" : `id: ${id}\n`}data: `;
+  for (const pieces = jsonSteps(data); ; head = "") {
+    const { done, value } = pieces.next();
+    if (done === true) return `${head}${value}\n\n`;
+    yield head + value;
+  }
+}
+
+/** Takes a request out of a line. @returns false if it was not there any more */
+export function leave<T>(line: T[], one: T): boolean {
+  const at = line.indexOf(one);
+  if (at >= 0) line.splice(at, 1);
+  return at >= 0;
+}
+
+/** Who waits for a request. Its signal also fires if it has only closed its side, and still reads. */
+export interface Client {
+  readonly signal: AbortSignal;
+  readonly request: Pick<ApiRequest, "isGone">;
+}
+
+/** Adds a request to a line, which it leaves if its client is gone before its turn. */
+export function joinUntilGone<T extends { readonly reject: (error: unknown) => void }>(line: T[], one: T, client?: Client): void {
+  line.push(one);
+  client?.signal.addEventListener("abort", () => {
+    if (client.request.isGone?.() === true && leave(line, one)) one.reject(client.signal.reason);
+  });
+}
+
+/** If this error says that no leader was found, refuses all in a line. Otherwise each would wait as long, one after another. */
+export function refuseIfLeaderless(line: { readonly reject: (error: unknown) => void }[], error: unknown): void {
+  if (isQuorateError(error) && error.reason === "noLeader") for (const { reject } of line.splice(0)) reject(error);
+}

@@ -1,0 +1,290 @@
+/**
+ * Keys, values and transactions as readable JSON. Byte strings are returned as text if they are valid UTF-8, and as `{"base64": "…"}`
+ * otherwise. Requests can use either. Values can also be sent as `{"json": …}`.
+ */
+import * as z from "zod";
+import { decodeBase64, encodeBase64 } from "../../../bytes/base64.ts";
+import { type Bytes, EMPTY, ZERO, prefixEnd } from "../../../bytes/bytes.ts";
+import { utf8Decode, utf8Encode } from "../../../bytes/utf8.ts";
+import { isWritable, stringify } from "../../../json/dense-values.ts";
+import {
+  type Compare,
+  type KeyList,
+  type KeyRange,
+  type KeyValue,
+  NO_LEASE,
+  type Operation as StoreOperation,
+  type OperationResult,
+  type RangeRequest,
+  type TxnRequest,
+  type TxnResult,
+} from "../../../store/command.ts";
+import { FEW_KEYS } from "../../../store/mvcc/read-budget.ts";
+import { LazyList } from "./long-json.ts";
+import { contentTypeField, leaseParam } from "./fields.ts";
+
+const base64Text = z.string().refine((text) => decodeBase64(text) !== undefined, "must be standard base64 with padding");
+const base64 = z.strictObject({ base64: base64Text });
+
+/** Bytes in base64. */
+export const base64Field = base64Text.transform((text) => decodeBase64(text)!);
+type Text = string | { readonly base64: string };
+
+const fromText = (text: Text): Bytes => (typeof text === "string" ? utf8Encode(text) : decodeBase64(text.base64)!);
+
+/** Bytes in a request. */
+export const bytesField = z.union([z.string(), base64]).transform(fromText).meta({ description: 'Text, or {"base64": "…"}.' });
+
+/** `z.json` would take several times as long, and leave out the name `__proto__`. */
+const jsonField = z.strictObject({
+  json: z.unknown().refine(isWritable, { error: "must be JSON, with numbers below 1e308", abort: true }),
+});
+
+export const valueField = z
+  .union([z.string(), base64, jsonField])
+  .transform((value) => (typeof value === "object" && "json" in value ? utf8Encode(stringify(value.json)) : fromText(value)))
+  .meta({ description: 'Text, {"base64": "…"}, or {"json": …}.' });
+
+/** Bytes in a reply. */
+export const bytesOut = z.union([z.string(), z.object({ base64: z.string() })]);
+
+/** Converts bytes to text if that can be converted back to the same bytes, and to base64 otherwise. */
+export function bytesToJson(value: Bytes): z.infer<typeof bytesOut> {
+  const text = utf8Decode(value);
+  return utf8Encode(text) === value ? text : { base64: encodeBase64(value) };
+}
+
+export const keyValueOut = z.object({
+  key: bytesOut,
+  value: bytesOut.optional().describe("Missing if only keys were requested."),
+  createRevision: z.int(),
+  modRevision: z.int(),
+  version: z.int(),
+  lease: z.string().optional(),
+  contentType: z.string().optional().describe("Content type that was sent with the value."),
+});
+
+export function keyValueToJson(
+  { key, value, createRevision, modRevision, version, lease, contentType }: KeyValue,
+  keysOnly = false,
+): z.infer<typeof keyValueOut> {
+  return {
+    key: bytesToJson(key),
+    ...(keysOnly ? {} : { value: bytesToJson(value) }),
+    createRevision,
+    modRevision,
+    version,
+    ...(lease === NO_LEASE ? {} : { lease }),
+    ...(contentType === undefined ? {} : { contentType }),
+  };
+}
+
+const keysShape = {
+  key: bytesField.optional().describe("A single key."),
+  prefix: bytesField.optional().describe("All keys with this prefix."),
+  from: bytesField.optional().describe("All keys from this one on, up to but not including `to`."),
+  to: bytesField.optional(),
+};
+const ONE_OF = "must have exactly one of key, prefix and from";
+
+export interface Keys {
+  readonly key?: Bytes | undefined;
+  readonly prefix?: Bytes | undefined;
+  readonly from?: Bytes | undefined;
+  readonly to?: Bytes | undefined;
+}
+
+/** Whether exactly one of `key`, `prefix` and `from` is present. */
+export const isOne = ({ key, prefix, from, to }: Keys): boolean =>
+  [key, prefix, from].filter((one) => one !== undefined).length === 1 && (to === undefined || from !== undefined);
+
+/** The range of keys that the fields describe. An empty prefix means all keys. */
+export function rangeIn({ key, prefix, from, to }: Keys): KeyRange {
+  if (key !== undefined) return { key, end: EMPTY };
+  if (prefix !== undefined) return prefix === EMPTY ? { key: ZERO, end: ZERO } : { key: prefix, end: prefixEnd(prefix) };
+  return { key: from === EMPTY ? ZERO : from!, end: to ?? ZERO };
+}
+
+const revision = z.int().min(0);
+
+/** One comparison of a transaction. */
+export const compareIn = z
+  .strictObject({
+    ...keysShape,
+    target: z.enum(["exists", "createRevision", "modRevision", "version", "value", "lease"]).default("exists"),
+    is: z.enum(["equal", "notEqual", "greater", "less"]).default("equal"),
+    than: z.union([z.boolean(), z.int(), z.string(), base64, jsonField]).default(true),
+  })
+  .refine(isOne, ONE_OF)
+  .transform((compare, context): Compare => {
+    const range = rangeIn(compare);
+    const { target, is: operator, than } = compare;
+    const wrong = (what: string): never => {
+      context.addIssue({ code: "custom", path: ["than"], message: `must be ${what} if target is ${target}` });
+      return z.NEVER;
+    };
+    switch (target) {
+      case "exists":
+        if (typeof than !== "boolean" || operator !== "equal") return wrong("true or false, and `is` must be equal,");
+        return { ...range, target: "create", operator: than ? "greater" : "equal", value: 0 };
+      case "value": {
+        const value = valueField.safeParse(than);
+        return value.success ? { ...range, target, operator, value: value.data } : wrong('a string, {"base64": "…"} or {"json": …}');
+      }
+      case "lease":
+        if (typeof than !== "string" || !/^\d{1,19}$/.test(than)) return wrong("a lease ID in decimal");
+        return { ...range, target, operator, value: than as Bytes };
+      default: {
+        if (typeof than !== "number") return wrong("a number");
+        const of = target === "createRevision" ? "create" : target === "modRevision" ? "mod" : "version";
+        return { ...range, target: of, operator, value: than };
+      }
+    }
+  });
+
+const sort = z.strictObject({
+  by: z.enum(["key", "version", "createRevision", "modRevision", "value"]).default("key"),
+  order: z.enum(["ascend", "descend"]).default("ascend"),
+});
+const SORT_TARGETS = { key: "key", version: "version", createRevision: "create", modRevision: "mod", value: "value" } as const;
+
+const getIn = z
+  .strictObject({
+    op: z.literal("get"),
+    ...keysShape,
+    revision: revision.default(0),
+    limit: z.int().min(0).default(0),
+    sort: sort.optional(),
+    keysOnly: z.boolean().default(false),
+    countOnly: z.boolean().default(false),
+    minModRevision: revision.default(0),
+    maxModRevision: revision.default(0),
+    minCreateRevision: revision.default(0),
+    maxCreateRevision: revision.default(0),
+  })
+  .refine(isOne, ONE_OF)
+  .transform(({ op: _, key, prefix, from, to, sort: by, ...rest }): { op: "range" } & RangeRequest => ({
+    op: "range",
+    ...rangeIn({ key, prefix, from, to }),
+    ...rest,
+    sortTarget: SORT_TARGETS[by?.by ?? "key"],
+    sortOrder: by?.order ?? "none",
+  }));
+
+const leaseIn = leaseParam.optional().transform((lease) => lease ?? NO_LEASE);
+
+const putIn = z
+  .strictObject({
+    op: z.literal("put"),
+    key: bytesField,
+    value: valueField.optional().describe("Default: the value does not change."),
+    lease: leaseIn,
+    keepLease: z.boolean().default(false).describe("Keep the lease of the key."),
+    prev: z.boolean().default(false).describe("Include the previous value in the result."),
+    contentType: contentTypeField.optional(),
+  })
+  .transform(({ key, value, lease, keepLease, prev, contentType }): StoreOperation => ({
+    op: "put",
+    key,
+    value: value ?? EMPTY,
+    lease,
+    prevKv: prev,
+    ignoreValue: value === undefined,
+    ignoreLease: keepLease,
+    ...(contentType === undefined ? {} : { contentType: contentType as Bytes }),
+  }));
+
+const appendIn = z
+  .strictObject({
+    op: z.literal("append"),
+    prefix: bytesField,
+    suffix: bytesField.default(EMPTY),
+    value: valueField,
+    lease: leaseIn,
+    contentType: contentTypeField.optional(),
+  })
+  .transform(({ contentType, ...append }): StoreOperation =>
+    contentType === undefined ? append : { ...append, contentType: contentType as Bytes },
+  );
+
+const deleteIn = z
+  .strictObject({ op: z.literal("delete"), ...keysShape, prev: z.boolean().default(false) })
+  .refine(isOne, ONE_OF)
+  .transform(({ prev, ...keys }): StoreOperation => ({ op: "delete", ...rangeIn(keys), prevKv: prev }));
+
+interface TxnIn {
+  readonly compare?: readonly z.input<typeof compareIn>[] | undefined;
+  readonly success?: readonly OperationIn[] | undefined;
+  readonly failure?: readonly OperationIn[] | undefined;
+}
+export type OperationIn =
+  | z.input<typeof getIn>
+  | z.input<typeof putIn>
+  | z.input<typeof appendIn>
+  | z.input<typeof deleteIn>
+  | ({ readonly op: "txn" } & TxnIn);
+
+const txnShape = {
+  compare: z
+    .array(compareIn)
+    .default([])
+    .describe("Comparisons, which must all be true for `success` to run. An empty list counts as true."),
+  success: z.array(z.lazy((): z.ZodType<StoreOperation, OperationIn> => operationIn)).default([]),
+  failure: z.array(z.lazy((): z.ZodType<StoreOperation, OperationIn> => operationIn)).default([]),
+};
+const nestedIn = z.strictObject({ op: z.literal("txn"), ...txnShape }).transform((txn): StoreOperation => txn);
+
+/** One operation of a transaction. */
+export const operationIn: z.ZodType<StoreOperation, OperationIn> = z.discriminatedUnion("op", [getIn, putIn, appendIn, deleteIn, nestedIn]);
+
+/** Maximum nesting of transactions, as through the v3 API. The log has room for a few more levels, which conditions of headers add. */
+const TXN_NESTING_MAX = 100;
+
+const isNestedWithin = ({ success, failure }: TxnRequest, levels: number): boolean =>
+  levels > 0 && [...success, ...failure].every((one) => one.op !== "txn" || isNestedWithin(one, levels - 1));
+
+const nesting = z.refine<TxnRequest>(
+  (txn) => isNestedWithin(txn, TXN_NESTING_MAX),
+  `must not nest transactions deeper than ${TXN_NESTING_MAX}`,
+);
+
+export const txnIn: z.ZodType<TxnRequest, TxnIn> = z.strictObject(txnShape).check(nesting);
+/** What `txnIn` checks after the operations. */
+export const TXN_NESTING = z.custom<TxnRequest>().check(nesting);
+
+export const resultOut = z.looseObject({ op: z.enum(["get", "put", "append", "delete", "txn"]) });
+
+export const txnOut = z.object({ succeeded: z.boolean(), results: z.array(resultOut), revision: z.int() });
+
+function keysToJson(kvs: KeyList, keysOnly = false): unknown {
+  const convert = (kv: KeyValue): unknown => keyValueToJson(kv, keysOnly);
+  if (Array.isArray(kvs) && kvs.length <= FEW_KEYS) return kvs.map(convert);
+  return new LazyList({ [Symbol.iterator]: () => kvs[Symbol.iterator]() }, convert); // long, since a result may have many such lists
+}
+
+/** Many keys are only converted when the result is encoded: see `LazyList`. */
+export function resultToJson(result: OperationResult, asked: StoreOperation): z.infer<typeof resultOut> {
+  switch (result.op) {
+    case "range": {
+      const keysOnly = asked.op === "range" && asked.keysOnly;
+      return { op: "get", kvs: keysToJson(result.kept ?? result.kvs, keysOnly), count: result.count, more: result.more };
+    }
+    case "put":
+      return { op: "put", ...(result.prev === null ? {} : { prev: keyValueToJson(result.prev) }) };
+    case "append":
+      return { op: "append", key: bytesToJson(result.key) };
+    case "delete":
+      return {
+        op: "delete",
+        deleted: result.deleted,
+        ...(asked.op === "delete" && asked.prevKv ? { prev: keysToJson(result.kept ?? result.prev) } : {}),
+      };
+    case "txn":
+      return { op: "txn", ...txnToJson(result, asked as TxnRequest) };
+  }
+}
+
+export function txnToJson(result: TxnResult, asked: TxnRequest): { succeeded: boolean; results: z.infer<typeof resultOut>[] } {
+  const operations = result.succeeded ? asked.success : asked.failure;
+  return { succeeded: result.succeeded, results: result.responses.map((response, at) => resultToJson(response, operations[at]!)) };
+}

@@ -1,0 +1,100 @@
+import { expect, test } from "vitest";
+import type { PeerInfo } from "../../../replica/member.ts";
+import type { Alarm } from "../../../store/command.ts";
+import { Chronicle, NOTES_MAX, type Note } from "./cluster-event-log.ts";
+
+const peer = (id: string, name: string, learner = false): PeerInfo => ({
+  id,
+  name,
+  learner,
+  peerUrls: [`http://${id}:2380`],
+  clientUrls: [],
+});
+
+/** A member named a, and what it sees. */
+class Scene {
+  leaderId = "1";
+  term = 2;
+  leaderSince = 1_000;
+  members = [peer("1", "a"), peer("2", "b"), peer("3", "c")];
+  alarms: Alarm[] = [];
+  links = ["2", "3"].map((id) => ({ peer: id, connected: true, problem: null as string | null, changedAt: 500 }));
+  nowMs = 9_000;
+
+  chronicle(earlier: readonly Note[] = [], keep?: (note: Note) => void): Chronicle {
+    const status = () => ({ leaderId: this.leaderId, term: this.term, leaderSince: this.leaderSince, startedAt: 100 });
+    const member = { memberId: "1", status, members: () => this.members, store: { alarms: () => this.alarms } };
+    const options = {
+      links: () => this.links,
+      wallMs: () => this.nowMs,
+      version: "1.2.3",
+      earlier,
+      ...(keep === undefined ? {} : { keep }),
+    };
+    return new Chronicle({ member: member as never, ...options });
+  }
+}
+
+const told = ({ notes }: Chronicle, from = 0): string[] => notes.slice(from).map(({ time, name, text }) => `${time} ${name} ${text}`);
+
+test("a change of leader is noted with its time, also if nobody led in between", () => {
+  const scene = new Scene();
+  const chronicle = scene.chronicle();
+  chronicle.look();
+  chronicle.look();
+  expect(told(chronicle)).toEqual(["100 a started with version 1.2.3", "1000 a leads in term 2"]);
+  Object.assign(scene, { leaderId: "0", leaderSince: 2_000 });
+  chronicle.look();
+  Object.assign(scene, { leaderId: "2", term: 4, leaderSince: 3_000.5 });
+  chronicle.look();
+  expect(told(chronicle, 2)).toEqual(["2000 a no longer leads, and no other member does yet", "3000 b leads in term 4"]);
+});
+
+test("members that come, vote, go, or cannot be reached are noted", () => {
+  const scene = new Scene();
+  scene.links[1] = { ...scene.links[1]!, connected: false };
+  const chronicle = scene.chronicle();
+  chronicle.look();
+  scene.links = [
+    { peer: "2", connected: false, problem: "connection refused", changedAt: 4_000 },
+    { peer: "3", connected: true, problem: null, changedAt: 4_500 },
+  ];
+  scene.members = [...scene.members, peer("4", "", true)];
+  chronicle.look();
+  scene.links[0] = { peer: "2", connected: true, problem: null, changedAt: 5_000 };
+  scene.members = [peer("1", "a"), peer("2", "b"), peer("4", "d")];
+  chronicle.look();
+  expect(told(chronicle, 2)).toEqual([
+    "9000 http://4:2380 was added, and learns what the others know",
+    "4000 b cannot be reached from a: connection refused",
+    "9000 d votes from now on",
+    "9000 c was removed from the cluster",
+    "5000 b can be reached again from a",
+  ]);
+});
+
+test("alarms are noted when they are raised and when they end", () => {
+  const scene = new Scene();
+  const chronicle = scene.chronicle();
+  chronicle.look();
+  scene.alarms = [{ alarm: "nospace", memberId: "2" }];
+  chronicle.look();
+  scene.alarms = [];
+  chronicle.look();
+  expect(told(chronicle, 2)).toEqual(["9000 b is full: the alarm NOSPACE was raised", "9000 b no longer has the alarm NOSPACE"]);
+});
+
+test("a member that starts again remembers, repeats nothing, and forgets the oldest notes", () => {
+  const scene = new Scene();
+  const kept: Note[] = [];
+  scene.chronicle([], (note) => void kept.push(note)).look();
+  const again = scene.chronicle(kept);
+  again.look();
+  expect(told(again, 1)).toEqual(["1000 a leads in term 2", "100 a started with version 1.2.3"]);
+  for (let n = 0; n < NOTES_MAX; n++) {
+    scene.term++;
+    again.look();
+  }
+  expect(again.notes).toHaveLength(NOTES_MAX);
+  expect(again.notes[0]?.text).toBe("leads in term 3");
+});

@@ -1,0 +1,61 @@
+/** Which keys were deleted, so that their last values can be found again. */
+import * as z from "zod";
+import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
+import { utf8Decode } from "../../../bytes/utf8.ts";
+import { errBadField } from "../../../errors.ts";
+import { isPlain } from "../../../recipes/names.ts";
+import { oneKey, readOf } from "../../../recipes/requests.ts";
+import { flagParam, optionalBytesParam } from "../framework/fields.ts";
+import { changeOut, changesToJson } from "./history.ts";
+import { lazyJson } from "../framework/long-json.ts";
+import { type Operation, operation } from "../framework/operation.ts";
+import { pastChanges, plainParam } from "./past-changes.ts";
+import { isOne, rangeIn } from "../framework/wire.ts";
+
+/** The newest ones are returned. */
+const DELETIONS_MAX = 1_000;
+
+const deletionOut = changeOut.omit({ type: true });
+
+const deletions = operation({
+  method: "GET",
+  path: "/v1/deletions",
+  tag: "kv",
+  summary: "Returns which keys were deleted since the last compaction, and when.",
+  description: "The value that a key had last can be read at the revision before its deletion.",
+  query: z.object({
+    key: optionalBytesParam("One key."),
+    prefix: optionalBytesParam("All keys with this prefix. An empty prefix means all keys."),
+    plain: plainParam,
+    gone: flagParam.describe("Leave out keys that exist again."),
+    contains: z.string().optional().describe("Only keys that contain this text, in any case."),
+  }),
+  replies: {
+    200: {
+      description: "The deletions.",
+      schema: z.object({
+        deletions: z.array(deletionOut).describe(`Newest first, up to ${DELETIONS_MAX} or 8 MiB of keys.`),
+        compactRevision: z.int().describe("Deletions up to this revision are no longer known."),
+        revision: z.int(),
+      }),
+    },
+  },
+  handle: async (call) => {
+    const { contains = "", plain, gone, ...asked } = call.query;
+    const keys = { ...asked, from: undefined, to: undefined };
+    if (!isOne(keys) || keys.key === EMPTY) throw errBadField("key", "key: exactly one of key and prefix is required");
+    const wanted = contains.toLowerCase();
+    const isThere = (key: Bytes): boolean => call.member.store.range(readOf(oneKey(key), { countOnly: true })).count > 0;
+    const { changes, compactRevision, revision } = await pastChanges(call, rangeIn(keys), {
+      max: DELETIONS_MAX,
+      noPut: true,
+      isWanted: ({ kv: { key } }) =>
+        (!plain || isPlain(key)) && (wanted === "" || utf8Decode(key).toLowerCase().includes(wanted)) && !(gone && isThere(key)),
+    });
+    const { store } = call.member;
+    const found = changesToJson(store, changes, { hasType: false });
+    return lazyJson(call, { deletions: found, compactRevision: Math.max(compactRevision, store.compactedRevision), revision }, revision);
+  },
+});
+
+export const deletionOperations: readonly Operation[] = [deletions];

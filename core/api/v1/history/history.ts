@@ -1,0 +1,99 @@
+/** Who has changed which keys, and when. */
+import * as z from "zod";
+import { EMPTY } from "../../../bytes/bytes.ts";
+import { errBadField } from "../../../errors.ts";
+import type { Author } from "../../../store/author.ts";
+import type { RevisionOrigin, StoreView } from "../../../store/store-view.ts";
+import type { WatchEvent } from "../../../store/watch/watcher.ts";
+import { optionalBytesParam } from "../framework/fields.ts";
+import { LazyList, lazyJson } from "../framework/long-json.ts";
+import { type Operation, operation } from "../framework/operation.ts";
+import { pastChanges } from "./past-changes.ts";
+import { bytesOut, bytesToJson, isOne, rangeIn } from "../framework/wire.ts";
+
+const CHANGES_MAX = 1_000;
+const CHANGES = 100;
+
+export const authorOut = z.object({
+  user: z.string().optional().describe("Missing if authentication was off."),
+  token: z.string().optional().describe("ID of the scoped token, or what a platform calls the job that signed in."),
+  address: z.string().optional(),
+  requestId: z.string().optional().describe("`X-Request-Id` of the request."),
+});
+export const changeOut = z.object({
+  type: z.enum(["put", "delete"]),
+  key: bytesOut,
+  revision: z.int(),
+  time: z.int().describe("In milliseconds since 1970; 0 for a change that was made in an etcd, which keeps no times."),
+  by: authorOut
+    .optional()
+    .describe(
+      "Missing if the store has made the change itself, for example because a lease has expired, or for several clients at once, and before an upgrade to this release is complete.",
+    ),
+});
+
+const history = operation({
+  method: "GET",
+  path: "/v1/history",
+  tag: "kv",
+  summary: "Returns who has changed keys since the last compaction, and when.",
+  description:
+    "The value before a change can be read at the revision before it. While authentication is on, only administrators see more of `by` than the user.",
+  query: z.object({
+    key: optionalBytesParam("One key."),
+    prefix: optionalBytesParam("All keys with this prefix. An empty prefix means all keys."),
+    limit: z.coerce
+      .number()
+      .pipe(z.int().min(1).max(CHANGES_MAX))
+      .default(CHANGES)
+      .describe(`Number of changes, at most ${CHANGES_MAX}. Default: ${CHANGES}.`),
+  }),
+  replies: {
+    200: {
+      description: "The changes.",
+      schema: z.object({
+        changes: z.array(changeOut).describe("Newest first. The list ends early at 8 MiB of keys."),
+        compactRevision: z.int().describe("Changes up to this revision are no longer known."),
+        revision: z.int(),
+      }),
+    },
+  },
+  handle: async (call) => {
+    const { limit, ...asked } = call.query;
+    const keys = { ...asked, from: undefined, to: undefined };
+    if (!isOne(keys) || keys.key === EMPTY) throw errBadField("key", "key: exactly one of key and prefix is required");
+    const { changes, compactRevision, revision } = await pastChanges(call, rangeIn(keys), { max: limit });
+    const { store } = call.member;
+    const found = changesToJson(store, changes);
+    return lazyJson(call, { changes: found, compactRevision: Math.max(compactRevision, store.compactedRevision), revision }, revision);
+  },
+});
+
+/** What each change was, when, and who has made it. Changes that were compacted in the meantime are left out. */
+export function changesToJson(store: StoreView, changes: readonly WatchEvent[], { hasType = true } = {}): LazyList<Change> {
+  const known = changes
+    .filter(({ kv }) => kv.modRevision > store.compactedRevision)
+    .map((change): Change => ({ ...change, ...store.origin(change.kv.modRevision) }));
+  const convert = ({ type, kv, time, author }: Change): Partial<z.infer<typeof changeOut>> => ({
+    ...(hasType && { type }),
+    key: bytesToJson(kv.key),
+    revision: kv.modRevision,
+    time,
+    ...(author !== null && { by: authorToJson(author) }),
+  });
+  return new LazyList(known, convert, ({ kv }) => kv.key.length);
+}
+
+type Change = WatchEvent & RevisionOrigin;
+
+/** See `GET /v1/history`. */
+export function authorToJson({ user, token, address, request }: Author): z.infer<typeof authorOut> {
+  return {
+    ...(user === "" ? {} : { user }),
+    ...(token === "" ? {} : { token }),
+    ...(address === "" ? {} : { address }),
+    ...(request === "" ? {} : { requestId: request }),
+  };
+}
+
+export const historyOperations: readonly Operation[] = [history];

@@ -1,0 +1,132 @@
+import { expect, test } from "vitest";
+import type { PeerInfo } from "../../../replica/member.ts";
+import { type IncidentFacts, incidentReport } from "./incident-report.ts";
+
+const STATUS = {
+  leaderId: "1",
+  term: 2,
+  raftIndex: 9,
+  appliedIndex: 9,
+  diskBytes: 1,
+  learner: false,
+  problems: [],
+  startedAt: 1,
+  leaderSince: 5,
+};
+const member = (id: string, learner = false): PeerInfo => ({ id, name: "abcde"[Number(id) - 1]!, peerUrls: [], clientUrls: [], learner });
+const link = (peer: string, problem: string | null = null, changedAt = 7): IncidentFacts["links"][number] => {
+  const counts = { sentBytes: 0, sentFrames: 0, receivedBytes: 0, dropped: 0, reconnects: 0, roundTripMs: null };
+  return { peer, connected: problem === null, problem, changedAt, ...counts };
+};
+const facts = (more: Partial<IncidentFacts> = {}): IncidentFacts => ({
+  memberId: "1",
+  status: STATUS,
+  members: ["1", "2", "3"].map((id) => member(id)),
+  links: [link("2"), link("3")],
+  alarms: [],
+  ...more,
+});
+
+test.each<readonly [string, Partial<IncidentFacts>, string, RegExp]>([
+  ["a healthy cluster", {}, "ok", /^Nothing is wrong/],
+  ["a single member", { members: [member("1")], links: [] }, "ok", /^Nothing is wrong/],
+  ["a member that is away", { links: [link("2"), link("3", "refused")] }, "warning", /^c cannot be reached from a\. .*cannot lose another/],
+  [
+    "one of five",
+    { members: ["1", "2", "3", "4", "5"].map((id) => member(id)), links: [link("2"), link("3"), link("4"), link("5", "refused")] },
+    "warning",
+    /can lose 1 more/,
+  ],
+  [
+    "no majority here, but perhaps among the others",
+    { status: { ...STATUS, leaderId: "0" }, links: [link("2", "refused", 20), link("3", "refused", 30)] },
+    "bad",
+    /^b and c cannot be reached from a, so nothing can be written through a\.$/,
+  ],
+  ["a learner without its voters", { members: [member("1", true), member("2")], links: [link("2", "refused")] }, "bad", /through a\.$/],
+  [
+    "no majority anywhere",
+    { members: [member("1"), member("2")], links: [link("2", "refused")] },
+    "bad",
+    /^b cannot be reached from a, so there is no majority/,
+  ],
+  ["an election", { status: { ...STATUS, leaderId: "0" } }, "bad", /^There is no leader, although/],
+  [
+    "a learner that is away",
+    { members: [member("1"), member("2", true)], links: [link("2", "refused")] },
+    "warning",
+    /^b cannot be reached from a\. It has no vote/,
+  ],
+  ["a full store", { alarms: [{ memberId: "1", alarm: "nospace" }] }, "bad", /^The store is full/],
+  ["damaged data", { alarms: [{ memberId: "3", alarm: "corrupt" }] }, "bad", /^The data of c differs/],
+  ["a hanging disk", { status: { ...STATUS, problems: ["the disk hangs"] } }, "bad", /^a has a problem: the disk hangs\./],
+])("%s", (_, more, state, summary) => {
+  const found = incidentReport(facts(more));
+  expect([found.state, found.summary]).toEqual([state, expect.stringMatching(summary)]);
+  expect(found.next.length > 0).toBe(state !== "ok");
+});
+
+test("a lost majority is told since the member was lost that was one too many, whatever was lost later", () => {
+  const links = [link("2", "refused", 40), link("3", "refused", 20), link("4", "refused", 30), link("5", "refused", 10)];
+  const members = ["1", "2", "3", "4", "5"].map((id) => member(id));
+  expect(incidentReport(facts({ status: { ...STATUS, leaderId: "0" }, members, links })).since).toBe(30);
+});
+
+test("a member that is connected and says nothing when it is asked does not count as reachable", () => {
+  const heard = (heardAt: number) => [link("2"), { ...link("3"), heardAt }];
+  const asked = { askedMs: 9_050, nowMs: 10_050, facts: new Map() };
+  expect(incidentReport(facts({ ...asked, links: heard(9_000) }))).toMatchObject({
+    state: "warning",
+    since: 9_000,
+    members: [{}, { reachable: true }, { reachable: false, problem: "does not answer", since: 9_000 }],
+  });
+  // One of an earlier release refuses the question at once, while another one is waited for.
+  expect(incidentReport(facts({ ...asked, links: heard(9_060) })).state).toBe("ok");
+  // If nobody had to be waited for, silence says nothing: members that have nothing to say send something every few seconds.
+  expect(incidentReport(facts({ ...asked, askedMs: 10_040, links: heard(8_000) })).state).toBe("ok");
+});
+
+test("a full disk is told from a full store, since when, and by which member", () => {
+  const said = {
+    version: "1",
+    tookMs: 1,
+    clockMs: 1,
+    appliedIndex: 9,
+    raftIndex: 9,
+    diskBytes: 1,
+    slowestWriteMs: 1,
+    aheadMs: 0,
+    startedAt: 1,
+    problems: [],
+  };
+  const alarms = [{ memberId: "2", alarm: "nospace" }] as const;
+  const report = (freeBytes: number, more = {}) => incidentReport(facts({ facts: new Map([["2", { ...said, freeBytes }]]), ...more }));
+  expect(report(0, { alarms, alarmedSince: 77 })).toMatchObject({
+    state: "bad",
+    summary: "The disk of b is full, so the store accepts no more data.",
+    since: 77,
+    members: [{}, { problem: "its disk is nearly full" }, {}],
+  });
+  expect(report(2 ** 40, { alarms }).summary).toBe("The store is full, so it accepts no more data.");
+  expect(report(100 * 2 ** 20).summary).toBe("The disk of b is nearly full: 100 MiB are left.");
+});
+
+test("what runs and hangs is restarted, because to start it has no effect", () => {
+  const [hangs, refuses] = ["does not answer: no handshake within 5000 ms", "refused"];
+  const next = (...problems: string[]) =>
+    incidentReport(facts({ links: problems.map((problem, at) => link(String(at + 2), problem)) })).next[0];
+  expect(next(hangs!, refuses!)).toMatch(
+    /^Start c, .*`systemctl start quorate`.* b runs, but does not answer: .*`systemctl restart quorate`\./,
+  );
+  expect(next(hangs!, hangs!)).toMatch(/^b and c run, but do not answer: /);
+  expect(next(refuses!, refuses!)).not.toContain("restart");
+});
+
+test("the facts of members that are away say why, and since when", () => {
+  const links = [link("2", "connect ECONNREFUSED", 20), link("3", "timed out", 30)];
+  const found = incidentReport(facts({ status: { ...STATUS, leaderId: "0" }, links }));
+  expect(found).toMatchObject({
+    since: 30,
+    members: [{ role: "follower", reachable: true }, { problem: "connect ECONNREFUSED", since: 20 }, {}],
+  });
+});

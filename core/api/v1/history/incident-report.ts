@@ -1,0 +1,280 @@
+/**
+ * What is wrong with a cluster, as one of its members sees it: in a sentence, with what still works and what to do next. It needs no leader, so
+ * that it can be read when little else can.
+ */
+import * as z from "zod";
+import { hexId } from "../../../bytes/hex-id.ts";
+import type { SeenFacts } from "../../../replica/member-facts.ts";
+import type { MemberStatus, PeerInfo } from "../../../replica/member.ts";
+import { NO_ANSWER, type TransportStats } from "../../../replica/transport-port.ts";
+import type { Alarm } from "../../../store/command.ts";
+
+export interface IncidentFacts {
+  /** Of the member that is asked. */
+  readonly memberId: string;
+  readonly status: MemberStatus;
+  readonly members: readonly PeerInfo[];
+  /** The connections to the other members. */
+  readonly links: readonly TransportStats[];
+  readonly alarms: readonly Alarm[];
+  /** When the first of them was raised, in milliseconds since 1970. */
+  readonly alarmedSince?: number | undefined;
+  /** What members say about themselves, by ID. */
+  readonly facts?: ReadonlyMap<string, SeenFacts>;
+  /** When the members were asked for `facts`, and when the last one had answered or was given up, by the clock that `links` are told by. */
+  readonly askedMs?: number;
+  readonly nowMs?: number;
+}
+
+export interface IncidentReport {
+  /** `warning`: everything works, but not if something else happens. */
+  readonly state: "ok" | "warning" | "bad";
+  readonly summary: string;
+  /** In milliseconds since 1970; undefined if it is unknown or nothing is wrong. */
+  readonly since?: number | undefined;
+  readonly works: string;
+  /** What to do, in this order. Commands are between backticks. */
+  readonly next: readonly string[];
+  readonly members: readonly SeenMember[];
+}
+
+const figure = (description: string) => z.number().optional().describe(description);
+
+/** A member, as the one that is asked sees it. */
+export const memberOut = z.object({
+  id: z.string(),
+  name: z.string(),
+  role: z.enum(["leader", "follower", "learner"]),
+  reachable: z.boolean().describe("Whether this member is connected to it."),
+  problem: z.string().optional().describe("Why it is not, or what it says is wrong with it."),
+  since: z.int().optional().describe("When it was connected or lost, in milliseconds since 1970."),
+  version: z.string().optional().describe("This and what follows is missing if it does not answer."),
+  lag: figure("Number of log entries that it has yet to apply."),
+  diskBytes: figure("Size of its data on disk."),
+  freeBytes: figure("Free space on that disk."),
+  slowestWriteMs: figure("The longest time that a write to the log took in the last minute."),
+  aheadMs: figure("How far its clock is ahead of that of this member."),
+  startedAt: figure("In milliseconds since 1970."),
+});
+export type SeenMember = Readonly<z.infer<typeof memberOut>>;
+
+const ALL_WORKS = "Everything works.";
+const LOCAL_READS =
+  "Each member answers reads of its own data: `quorate get KEY --consistency s`. Writes, other reads, locks and leases wait.";
+const LOOK = "Run `quorate doctor --config-file FILE` on its machine, and look at the end of its log.";
+/** As for `quorate doctor`. */
+const CLOCKS_MS_MAX = 1_000;
+/** With less, the log may soon find no space. */
+const FREE_BYTES_MIN = 512 * 1024 * 1024;
+/** With less, an alarm comes from the disk, because the log reserves 32 MiB ahead, and not from the limit for the data. */
+const FULL_BYTES = 64 * 1024 * 1024;
+
+/**
+ * A member that has sent nothing since it was asked about itself may be suspended. One of an earlier release refuses the question, which is an
+ * answer too.
+ */
+const SILENT_MS = 900;
+
+type Told = Omit<IncidentReport, "members">;
+
+export function incidentReport(facts: IncidentFacts): IncidentReport {
+  const members = seenMembers(facts);
+  return { ...(withoutMajority(facts, members) ?? brokenStore(facts, members) ?? atRisk(facts, members) ?? WELL), members };
+}
+
+const WELL: Told = { state: "ok", summary: "Nothing is wrong with the cluster.", works: ALL_WORKS, next: [] };
+
+const voterAway = (members: readonly SeenMember[]): readonly SeenMember[] =>
+  members.filter(({ role, reachable }) => role !== "learner" && !reachable);
+
+/** How many more voters the cluster can lose; negative: it has lost its majority. */
+function spareOf(members: readonly SeenMember[]): number {
+  const voters = members.filter(({ role }) => role !== "learner");
+  return Math.ceil(voters.length / 2) - 1 - voterAway(members).length;
+}
+
+function withoutMajority({ memberId }: IncidentFacts, members: readonly SeenMember[]): Told | undefined {
+  if (spareOf(members) >= 0) return undefined;
+  const away = voterAway(members);
+  const here = nameOf(members, memberId);
+  // The others may be a majority without this member, which cannot know.
+  const isCertain = away.length <= members.filter(({ role }) => role !== "learner").length / 2;
+  const effect = isCertain ? "so there is no majority, and nothing can be written" : `so nothing can be written through ${here}`;
+  return {
+    state: "bad",
+    summary: `${namesOf(away)} cannot be reached from ${here}, ${effect}.`,
+    since: lostOneTooMany(members),
+    works: isCertain ? LOCAL_READS : `If a majority of the members reach each other, everything works through them. If not: ${LOCAL_READS}`,
+    next: [
+      `${startAgain(away)} As long as their disks are intact, nothing is lost.`,
+      "Only if a majority of the disks is lost for good: continue with the rest, as docs/operations.md says under “Nothing can be written”.",
+    ],
+  };
+}
+
+function brokenStore({ status, alarms, alarmedSince: since, memberId }: IncidentFacts, members: readonly SeenMember[]): Told | undefined {
+  const own = withoutAlarms(status.problems);
+  if (own.length > 0) {
+    return {
+      state: "bad",
+      summary: `${nameOf(members, memberId)} has a problem: ${own.join("; ")}.`,
+      works: "The other members work if a majority of them does.",
+      next: [LOOK],
+    };
+  }
+  if (status.leaderId === "0") {
+    return {
+      state: "bad",
+      summary: "There is no leader, although a majority of the members can be reached.",
+      since: status.leaderSince,
+      works: LOCAL_READS,
+      next: [
+        "Wait: an election takes less than a second or two.",
+        "If it lasts longer, run `quorate doctor --config-file FILE` on each machine. A disk that is full or slow is the usual cause.",
+      ],
+    };
+  }
+  const corrupt = alarms.find(({ alarm }) => alarm === "corrupt");
+  if (corrupt !== undefined) {
+    const name = nameOf(members, corrupt.memberId);
+    return {
+      state: "bad",
+      summary: `The data of ${name} differs from that of the others, so all requests are refused.`,
+      since,
+      works: "Nothing, until the alarm is disarmed.",
+      next: [
+        `Remove ${name}: \`quorate member remove ${hexId(corrupt.memberId)}\`. Then add it again with an empty disk, as docs/operations.md says under “Replace a disk or a machine”.`,
+        "Run `quorate alarm disarm`.",
+      ],
+    };
+  }
+  if (alarms.length === 0) return undefined;
+  const works = "Reads, deletions, the end of leases and locks, and taking messages out of queues work.";
+  const full = members.filter(({ id, freeBytes = Infinity }) => freeBytes < FULL_BYTES && alarms.some((alarm) => alarm.memberId === id));
+  if (full.length > 0) {
+    const disks = full.length === 1 ? `The disk of ${namesOf(full)} is` : `The disks of ${namesOf(full)} are`;
+    return {
+      state: "bad",
+      summary: `${disks} full, so the store accepts no more data.`,
+      since,
+      works,
+      next: [
+        "Free space there, for example with `journalctl --vacuum-size=200M`, or enlarge the disk. 32 MiB and the size of the last snapshot are enough, and the store then continues by itself.",
+      ],
+    };
+  }
+  return {
+    state: "bad",
+    summary: "The store is full, so it accepts no more data.",
+    since,
+    works,
+    next: [
+      "Delete what nobody needs, for example with `quorate del KEY --prefix`, or run `quorate compact` if the history is kept.",
+      "Run `quorate alarm disarm`.",
+    ],
+  };
+}
+
+/** What does no harm yet. */
+function atRisk({ memberId }: IncidentFacts, members: readonly SeenMember[]): Told | undefined {
+  const warning = (summary: string, next: string, since?: number): Told => ({
+    state: "warning",
+    summary,
+    since,
+    works: ALL_WORKS,
+    next: [next],
+  });
+  const away = voterAway(members);
+  if (away.length > 0) {
+    const spare = spareOf(members);
+    const rest = spare === 0 ? "The cluster cannot lose another member." : `The cluster can lose ${spare} more.`;
+    return warning(
+      `${namesOf(away)} cannot be reached from ${nameOf(members, memberId)}. ${rest}`,
+      startAgain(away),
+      lossesOf(away).at(-1),
+    );
+  }
+  const learners = members.filter(({ reachable }) => !reachable);
+  if (learners.length > 0) {
+    const rest = `${learners.length === 1 ? "It has" : "They have"} no vote, so the cluster can lose as many others as before.`;
+    return warning(
+      `${namesOf(learners)} cannot be reached from ${nameOf(members, memberId)}. ${rest}`,
+      startAgain(learners),
+      lossesOf(learners).at(-1),
+    );
+  }
+  const full = members.find(({ freeBytes = Infinity }) => freeBytes < FREE_BYTES_MIN);
+  if (full !== undefined) {
+    const left = Math.floor(full.freeBytes! / 1024 ** 2);
+    return warning(`The disk of ${full.name} is nearly full: ${left} MiB are left.`, "Free some space there, or give it a larger disk.");
+  }
+  const ill = members.find(({ reachable, problem }) => reachable && problem !== undefined);
+  if (ill !== undefined) return warning(`${ill.name} has a problem: ${ill.problem}.`, LOOK);
+  const wrong = members.find(({ aheadMs = 0 }) => Math.abs(aheadMs) > CLOCKS_MS_MAX);
+  if (wrong === undefined) return undefined;
+  const seconds = (Math.abs(wrong.aheadMs!) / 1_000).toFixed(1);
+  const here = nameOf(members, memberId);
+  return warning(
+    `The clock of ${wrong.name} is ${seconds} s ${wrong.aheadMs! > 0 ? "ahead of" : "behind"} that of ${here}.`,
+    "Look at both with `timedatectl`, and synchronise them with NTP. Tokens, certificates and schedules depend on them; leases and locks do not.",
+  );
+}
+
+/** Alarms are told on their own. */
+const withoutAlarms = (problems: readonly string[]): readonly string[] => problems.filter((problem) => !problem.startsWith("alarm "));
+
+function seenMembers({ memberId, status, members, links, facts, askedMs = 0, nowMs = 0 }: IncidentFacts): readonly SeenMember[] {
+  const newest = Math.max(status.raftIndex, ...[...(facts?.values() ?? [])].map(({ raftIndex }) => raftIndex));
+  const seen = members.map(({ id, name, learner }): SeenMember => {
+    const link = links.find(({ peer }) => peer === id);
+    const isHere = id === memberId || link === undefined; // without connections, a store has one member
+    const said = facts?.get(id);
+    const { heardAt = nowMs } = link ?? {};
+    const isSilent = !isHere && link.connected && said === undefined && heardAt < askedMs && nowMs - askedMs >= SILENT_MS;
+    const since = isHere ? undefined : isSilent ? heardAt : link.changedAt;
+    const problem = isSilent ? NO_ANSWER : ((isHere ? null : link.problem) ?? problemsOf(said).join("; "));
+    return {
+      id,
+      name: name === "" ? hexId(id) : name,
+      role: learner ? "learner" : id === status.leaderId ? "leader" : "follower",
+      reachable: isHere || (link.connected && !isSilent),
+      ...(problem === "" ? {} : { problem }),
+      ...(since === undefined ? {} : { since: Math.floor(since) }),
+      ...(said === undefined ? {} : saidOf(said, newest)),
+    };
+  });
+  return seen.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+function problemsOf({ problems = [], freeBytes = null }: Partial<SeenFacts> = {}): readonly string[] {
+  return [...withoutAlarms(problems), ...(freeBytes !== null && freeBytes < FREE_BYTES_MIN ? ["its disk is nearly full"] : [])];
+}
+
+function saidOf({ version, appliedIndex, diskBytes, freeBytes, slowestWriteMs, aheadMs, startedAt }: SeenFacts, newest: number) {
+  const free = freeBytes === null ? {} : { freeBytes };
+  return { version, lag: Math.max(0, newest - appliedIndex), diskBytes, ...free, slowestWriteMs, aheadMs, startedAt };
+}
+
+const nameOf = (members: readonly SeenMember[], id: string): string => members.find((one) => one.id === id)?.name ?? hexId(id);
+
+/** The list format is made here and not before, because it loads data about languages: 5 MB, which a member without an incident does not need. */
+function namesOf(members: readonly SeenMember[]): string {
+  return new Intl.ListFormat("en").format(members.map(({ name }) => name));
+}
+
+function startAgain(away: readonly SeenMember[]): string {
+  const hanging = away.filter(({ problem }) => problem?.startsWith(NO_ANSWER));
+  const gone = away.filter((one) => !hanging.includes(one));
+  const where = gone.length === 1 ? "on its machine" : "on each machine";
+  const start = `Start ${namesOf(gone)}, for example with \`systemctl start quorate\` ${where}, or repair the network between the members.`;
+  // To start what runs has no effect.
+  const [runs, machine] = hanging.length === 1 ? ["runs, but does", "its machine"] : ["run, but do", "each machine"];
+  const restart = `${namesOf(hanging)} ${runs} not answer: look at ${machine}, and restart with \`systemctl restart quorate\`.`;
+  return [...(gone.length > 0 ? [start] : []), ...(hanging.length > 0 ? [restart] : [])].join(" ");
+}
+
+/** When each of them was lost, in this order. */
+const lossesOf = (away: readonly SeenMember[]): readonly number[] => away.flatMap(({ since }) => since ?? []).toSorted((a, b) => a - b);
+
+/** When the majority was lost. Members that were lost after that changed nothing. */
+const lostOneTooMany = (members: readonly SeenMember[]): number | undefined => lossesOf(voterAway(members)).at(spareOf(members));

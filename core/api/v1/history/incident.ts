@@ -1,0 +1,102 @@
+/** What is wrong, told by any member that still runs. */
+import * as z from "zod";
+import { KINDS, type Kind } from "../../../recipes/locks/holders.ts";
+import { checkUser } from "../../auth/before-proposing.ts";
+import { nameOf } from "../../auth/caller.ts";
+import { alarmedSince } from "./cluster-event-log.ts";
+import { callerOf } from "../framework/dispatch.ts";
+import { flagParam } from "../framework/fields.ts";
+import { incidentReport, memberOut } from "./incident-report.ts";
+import { LISTED_MAX, workOf } from "./incident-work.ts";
+import { type Operation, operation } from "../framework/operation.ts";
+import { json } from "../framework/reply.ts";
+
+const sinceOut = z.int().optional();
+const listOf = (item: z.ZodType) => z.object({ count: z.int(), first: z.array(item).describe(`The worst ones, at most ${LISTED_MAX}.`) });
+const ownerOut = z.string().describe("Name that it has given, or else the ID of its lease in hexadecimal.");
+
+const failingOut = z.object({
+  service: z.string(),
+  id: z.string(),
+  status: z.enum(["warning", "critical"]),
+  output: z.string().describe("What the check has found. Empty if the instance has reported its status itself."),
+  since: sinceOut.describe("When the instance has last changed."),
+});
+
+const heldOut = z.object({
+  kind: z.enum(Object.keys(KINDS) as [Kind, ...Kind[]]),
+  name: z.string(),
+  owner: ownerOut,
+  since: z.int().describe("When the holder got it."),
+  waiting: z.int().describe("Number of clients that wait for it."),
+  deadlock: z.boolean().describe("Whether the holder waits for one of them."),
+});
+
+const stillOut = z.object({
+  kind: z.enum(["queues", "topics", "config"]),
+  name: z.string(),
+  consumer: z.string().optional().describe("Missing for a queue: nobody takes its messages."),
+  behind: z.int().optional().describe("Number of messages or events that wait."),
+  since: sinceOut,
+});
+
+const incident = operation({
+  method: "GET",
+  path: "/v1/incident",
+  tag: "about",
+  summary: "Says what is wrong with the cluster, what still works, and what to do next.",
+  description:
+    "Any member answers from what it sees itself, also without a leader. It contains no values, and of the names in the store only those that you may read.",
+  query: z.object({ brief: flagParam.describe("Leave out `failing`, `held` and `still`.") }),
+  replies: {
+    200: {
+      description: "The state of the cluster, as this member sees it.",
+      schema: z.object({
+        state: z.enum(["ok", "warning", "bad"]).describe("`warning`: everything works, but not if something else happens."),
+        summary: z.string(),
+        since: sinceOut.describe("In milliseconds since 1970."),
+        works: z.string(),
+        next: z.array(z.string()).describe("What to do, in this order. Commands are between backticks."),
+        members: z.array(memberOut),
+        alarms: z.array(z.object({ member: z.string().describe("Its ID."), alarm: z.enum(["nospace", "corrupt"]) })),
+        failing: listOf(failingOut).optional().describe("Instances of services whose health check fails."),
+        held: listOf(heldOut).optional().describe("Locks that have been held for a minute or longer, first those that others wait for."),
+        still: listOf(stillOut).optional().describe("Consumers that have had something to do for a minute, and do not go on."),
+        seenBy: z.string().describe("ID of this member."),
+        time: z.int().describe("When this was so, in milliseconds since 1970."),
+        version: z.string(),
+      }),
+    },
+  },
+  handle: async ({ member, services, request, signal, query: { brief } }) => {
+    const caller = await callerOf(request, services);
+    checkUser(services.member.store.auth, nameOf(caller)); // like the list of members
+    const members = member.members();
+    const askedMs = services.wallMs();
+    const asked = members.map(async ({ id }) => [id, await services.factsOf?.(id)] as const);
+    const said = (await Promise.all(asked)).flatMap(([id, facts]) => (facts === undefined ? [] : [[id, facts] as const]));
+    const alarms = member.store.alarms();
+    const alarmed = members.filter(({ id }) => alarms.some(({ memberId }) => memberId === id)).map(({ name }) => name);
+    const report = incidentReport({
+      memberId: member.memberId,
+      status: member.status(),
+      members,
+      links: services.links?.() ?? [],
+      alarms,
+      alarmedSince: alarmedSince(services.chronicle?.() ?? [], alarmed),
+      facts: new Map(said),
+      askedMs,
+      nowMs: services.wallMs(),
+    });
+    return json(200, {
+      ...report,
+      alarms: alarms.map(({ memberId, alarm }) => ({ member: memberId, alarm })),
+      ...(brief ? {} : await workOf(services, caller, signal)),
+      seenBy: member.memberId,
+      time: Math.floor(services.wallMs()),
+      version: services.version,
+    });
+  },
+});
+
+export const incidentOperations: readonly Operation[] = [incident];

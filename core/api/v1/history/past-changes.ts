@@ -1,0 +1,134 @@
+/** Changes of keys since the last compaction. */
+import { EMPTY } from "../../../bytes/bytes.ts";
+import type { KeyRange } from "../../../store/command.ts";
+import { KeySlices } from "../../../store/mvcc/read-budget.ts";
+import type { WatchEvent, Watcher } from "../../../store/watch/watcher.ts";
+import { readOf } from "../../../recipes/requests.ts";
+import { errBrokenOff } from "../../sliced-reply.ts";
+import { PAGE_BYTES_MAX, flagParam } from "../framework/fields.ts";
+import type { Call } from "../framework/operation.ts";
+
+const STEP_BYTES_MAX = 64 * 1024;
+/** Number of events that a reader looks at without a pause. */
+const SLICE_EVENTS = 1_000;
+/** A reader of more revisions waits for its turn before the first step too, and for about the memory that it will keep. */
+const FEW_REVISIONS = 16;
+const READER_BYTES = 512 * 1024;
+
+export const plainParam = flagParam.describe("Leave out the keys of recipes, which begin with `/quorate/`, except for configuration.");
+
+export interface PastChanges {
+  /** Newest first, without values. */
+  readonly changes: readonly WatchEvent[];
+  /** Changes up to this revision are no longer known. */
+  readonly compactRevision: number;
+  readonly revision: number;
+}
+
+interface PastWanted {
+  readonly max: number;
+  readonly noPut?: boolean;
+  readonly after?: number;
+  readonly isWanted?: (event: WatchEvent) => boolean;
+}
+
+export type Reader = Pick<Call, "member" | "store" | "services" | "signal">;
+
+/**
+ * Reads the latest changes of a range, at most `max`, or as many as have `PAGE_BYTES_MAX` of keys. They are as recent as any
+ * other read, and end with `revision`, however many are written meanwhile.
+ * @param wanted.after only changes after this revision @param wanted.isWanted only these changes
+ * @throws QuorateError permissionDenied
+ */
+export async function pastChanges(
+  call: Reader,
+  range: KeyRange,
+  { max, noPut = false, after = 0, isWanted = () => true }: PastWanted,
+): Promise<PastChanges> {
+  await mayRead(call, range);
+  const { store } = call.member;
+  for (;;) {
+    const { revision } = store;
+    const compactRevision = Math.max(0, store.compactedRevision); // negative before the first compaction
+    let changes: WatchEvent[] = [];
+    const wanted = { ...range, noPut, after: Math.max(after, compactRevision), revision };
+    const isWhole = await eachStep(call, wanted, (events) => {
+      changes = firstOf([...events.filter(isWanted).slice(-max).toReversed().map(withoutValue), ...changes], max);
+    });
+    if (isWhole) return { changes, compactRevision, revision };
+    await call.services.pause();
+  }
+}
+
+/** A thousand values can be larger than the heap. */
+const withoutValue = (event: WatchEvent): WatchEvent => ({ ...event, kv: { ...event.kv, value: EMPTY } });
+
+function firstOf(changes: readonly WatchEvent[], max: number): WatchEvent[] {
+  let bytes = 0;
+  const last = changes.findIndex(({ kv }, at) => (bytes += kv.key.length) >= PAGE_BYTES_MAX || at + 1 === max);
+  return changes.slice(0, last < 0 ? max : last + 1);
+}
+
+/** Waits until this member knows everything that was committed. @throws QuorateError permissionDenied for keys that the caller may not read */
+export async function mayRead({ store, signal }: Reader, range: KeyRange): Promise<void> {
+  await store.range(readOf(range, { limit: 1, countOnly: true }), { signal });
+}
+
+interface Wanted extends KeyRange {
+  readonly noPut: boolean;
+  readonly after: number;
+  readonly revision: number;
+}
+
+/**
+ * Reads all changes after one revision up to another, the oldest first, and lets others work in between.
+ * @param take is waited for
+ * @returns false if a compaction has overtaken the reader, which has to begin again
+ * @throws QuorateError timeout if the reader was ended for lack of memory
+ */
+export async function eachStep(
+  { member, services, signal }: Reader,
+  { after, revision, ...range }: Wanted,
+  take: (events: readonly WatchEvent[]) => unknown,
+): Promise<boolean> {
+  if (after >= revision) return true;
+  await member.store.untilEventsQueued?.(); // otherwise the last changes might seem not to exist
+  const claim = revision - after > FEW_REVISIONS ? services.replyMemory?.claim(() => {}) : undefined;
+  let watcher: Watcher | undefined;
+  try {
+    if (claim !== undefined) {
+      await claim.add(READER_BYTES);
+      await services.pause();
+      signal.throwIfAborted();
+    }
+    watcher = member.store.watch({ ...range, startRevision: after + 1, noDelete: false, prevKv: false, isBrief: true, onReady: () => {} });
+    for (let step = watcher.take(STEP_BYTES_MAX); step !== undefined; step = watcher.take(STEP_BYTES_MAX)) {
+      if (step.kind !== "events" && step.compactRevision > member.store.compactedRevision) throw errBrokenOff();
+      if (step.kind !== "events") return false;
+      for (const [at, events] of slicesOf(step.events, revision)) {
+        if (at > 0) await services.pause();
+        signal.throwIfAborted();
+        await take(events);
+      }
+      if (step.revision >= revision) break;
+      await services.pause();
+      signal.throwIfAborted();
+    }
+  } finally {
+    watcher?.close();
+    claim?.end();
+  }
+  return true;
+}
+
+/** The events up to a revision, each slice with the position of its first. A step has whole revisions, and one may have deleted all keys. */
+function* slicesOf(events: readonly WatchEvent[], revision: number): Generator<[number, readonly WatchEvent[]], void, void> {
+  const slices = new KeySlices(SLICE_EVENTS);
+  let [from, end] = [0, 0];
+  while (end < events.length && events[end]!.kv.modRevision <= revision) {
+    if (!slices.endsWith(events[end++]!.kv.key.length)) continue;
+    yield [from, events.slice(from, end)];
+    from = end;
+  }
+  if (end > from) yield [from, events.slice(from, end)];
+}

@@ -1,0 +1,68 @@
+/** Which state the store had at a time. */
+import * as z from "zod";
+import { isQuorateError } from "../../../errors.ts";
+import type { StoreView } from "../../../store/store-view.ts";
+import { checkUser } from "../../auth/before-proposing.ts";
+import { nameOf } from "../../auth/caller.ts";
+import { callerOf } from "../framework/dispatch.ts";
+import { type Operation, operation } from "../framework/operation.ts";
+import { json } from "../framework/reply.ts";
+import { STATE, stateAt } from "./since.ts";
+
+const timeOut = z.int().optional();
+
+const revision = operation({
+  method: "GET",
+  path: "/v1/revision",
+  tag: "kv",
+  summary: "Returns the revision that the store had at a time.",
+  query: z.object({ at: z.string().describe(`An earlier state. ${STATE}`) }),
+  replies: {
+    200: {
+      description: "The state.",
+      schema: z.object({
+        revision: z.int(),
+        time: timeOut.describe("When it was written, in milliseconds since 1970. Missing if that is no longer known."),
+        until: timeOut.describe("When the next revision was written. Missing for the latest."),
+        oldest: z.boolean().describe("States before it are no longer known, so it may be later than the time that you gave."),
+        oldestRevision: z.int().describe("The oldest state that can be read."),
+        latestRevision: z.int(),
+      }),
+    },
+  },
+  handle: async ({ member, services, request, query: { at } }) => {
+    const { store } = member;
+    checkUser(services.member.store.auth, nameOf(await callerOf(request, services)));
+    await member.readBarrier();
+    const found = stateAt(store, at, services.host.clockMs(), "at");
+    const latestRevision = store.revision;
+    const [time, until] = [
+      writtenAt(store, found.revision),
+      found.revision === latestRevision ? undefined : writtenAt(store, found.revision + 1),
+    ];
+    return json(
+      200,
+      {
+        revision: found.revision,
+        ...(time === undefined ? {} : { time }),
+        ...(until === undefined ? {} : { until }),
+        oldest: found.isOldest,
+        oldestRevision: Math.max(1, store.compactedRevision),
+        latestRevision,
+      },
+      latestRevision,
+    );
+  },
+});
+
+/** @returns undefined if the store no longer knows it */
+export function writtenAt(store: Pick<StoreView, "origin">, of: number): number | undefined {
+  try {
+    return store.origin(of).time || undefined; // 0: written in an etcd
+  } catch (error) {
+    if (isQuorateError(error) && error.reason === "compacted") return undefined;
+    throw error;
+  }
+}
+
+export const revisionOperations: readonly Operation[] = [revision];

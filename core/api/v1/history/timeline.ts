@@ -1,0 +1,228 @@
+/** What happened, the latest first: to the cluster, and to locks, configuration, queues and other recipes. */
+import * as z from "zod";
+import { type Bytes, ascii } from "../../../bytes/bytes.ts";
+import { errBadField, errCompacted } from "../../../errors.ts";
+import { nameOfSegment } from "../../../recipes/names.ts";
+import { isCompacted } from "../../../recipes/repeat.ts";
+import { keysUnder, readOf } from "../../../recipes/requests.ts";
+import { converted, inSlices } from "../../../recipes/slices.ts";
+import type { KeyRange } from "../../../store/command.ts";
+import type { StoreView } from "../../../store/store-view.ts";
+import { checkCurrent, mayRead } from "../../auth/authorised-member.ts";
+import { checkUser } from "../../auth/before-proposing.ts";
+import { nameOf } from "../../auth/caller.ts";
+import { MemberStore } from "../../member-store.ts";
+import type { Note } from "./cluster-event-log.ts";
+import { callerOf } from "../framework/dispatch.ts";
+import { HAPPENING_KINDS, type Happening, readersFor } from "./recipe-events.ts";
+import { authorOut, authorToJson } from "./history.ts";
+import { type Call, type Operation, operation } from "../framework/operation.ts";
+import { eachStep } from "./past-changes.ts";
+import { json } from "../framework/reply.ts";
+import { STATE, stateAt, timeOf } from "./since.ts";
+
+const KINDS = ["leader", "member", "alarm", ...HAPPENING_KINDS] as const;
+const ENTRIES_MAX = 1_000;
+const ENTRIES = 100;
+/** Revisions that are read for one part of a page, and for the whole one. */
+const PART_REVISIONS = 10_000;
+const PAGE_REVISIONS = 200_000;
+
+const entryOut = z.object({
+  time: z.int().describe("In milliseconds since 1970."),
+  kind: z.enum(KINDS),
+  name: z.string().describe("Of the member, the lock, the queue and so on."),
+  text: z.string().describe("What happened, to be read after the name."),
+  tone: z.enum(["good", "warn", "bad"]).optional().describe("How good or bad it is; missing if it is neither."),
+  revision: z.int().optional().describe("State of the store right after it. Missing if that is no longer kept."),
+  by: authorOut.optional().describe("Who has done it, as in `GET /v1/history`."),
+});
+type Entry = z.infer<typeof entryOut>;
+
+const timeline = operation({
+  method: "GET",
+  path: "/v1/timeline",
+  tag: "about",
+  summary: "Returns what happened, the latest first: to the cluster, locks, configuration, queues and services.",
+  description:
+    "Leaders, members and alarms are as the member that you ask has seen them. The rest comes from the history of the keys, and only about those that you may read.",
+  query: z.object({
+    kind: z.enum(KINDS).optional().describe("Only this kind."),
+    name: z.string().optional().describe("Only what has this name."),
+    since: z.string().optional().describe(`Only after this state. ${STATE}`),
+    until: z.string().optional().describe(`Only up to this state. ${STATE}`),
+    before: z.coerce.number().pipe(z.int().min(0)).optional().describe("`next` of the previous page."),
+    limit: z.coerce
+      .number()
+      .pipe(z.int().min(1).max(ENTRIES_MAX))
+      .default(ENTRIES)
+      .describe(`Number of entries, at most ${ENTRIES_MAX}. Those of the same millisecond are not separated. Default: ${ENTRIES}.`),
+  }),
+  replies: {
+    200: {
+      description: "What happened.",
+      schema: z.object({
+        entries: z.array(entryOut).describe("The latest first. A page can be empty although there are older entries."),
+        next: z.int().nullable().describe("Pass this as `before` to get older entries; null if there are none."),
+        oldest: z.int().nullable().describe("What happened to keys before this time is no longer known; null if all is known."),
+        revision: z.int(),
+      }),
+    },
+  },
+  handle: async (call) => {
+    const { member, services, request, query, context } = call;
+    checkUser(services.member.store.auth, nameOf(await callerOf(request, services)));
+    await member.readBarrier();
+    const { store } = services.member;
+    const { revision } = store;
+    const page = await pageOf(call, rangeOf(store, query, context.host.clockMs()));
+    const compacted = Math.max(1, store.compactedRevision);
+    const oldest = compacted > 1 && compacted < store.revision ? store.origin(compacted + 1).time : null;
+    return json(200, { ...page, oldest, revision }, revision);
+  },
+});
+
+type Asked = { readonly [name in "since" | "until"]?: string | undefined } & { readonly before?: number | undefined };
+
+/** A part of the past: what is after `after` and not after `end`. */
+interface Span {
+  /** In milliseconds since 1970. */
+  readonly after: number;
+  readonly end: number;
+  readonly afterRevision: number;
+  readonly endRevision: number;
+}
+
+/** @throws QuorateError badField, compacted */
+function rangeOf(store: StoreView, { since, until, before = Infinity }: Asked, nowMs: number): Span {
+  const compacted = Math.max(1, store.compactedRevision);
+  const timeIn = (text: string, field: string): number => {
+    if (!/^\s*\d+\s*$/.test(text)) return timeOf(text.trim(), nowMs, field);
+    const { revision } = stateAt(store, text, nowMs, field);
+    return revision > compacted ? store.origin(revision).time : -1; // nobody knows when that was
+  };
+  const end = Math.min(until === undefined ? Infinity : timeIn(until, "until"), before - 1);
+  const last = until === undefined ? store.revision : stateAt(store, until, nowMs, "until").revision;
+  const first = Math.max(compacted, since === undefined ? 0 : stateAt(store, since, nowMs).revision);
+  const after = since === undefined ? -1 : timeIn(since, "since");
+  if (until !== undefined && (last < first || timeIn(until, "until") < after))
+    throw errBadField("until", "until: must not be before since");
+  return {
+    after,
+    end,
+    // What an etcd has written has no time.
+    afterRevision: Math.max(first, lastUntil(store, 0)),
+    endRevision: Math.min(last, lastUntil(store, end)),
+  };
+}
+
+/** The last revision that was written at this time or before. Times never fall from one revision to the next. */
+function lastUntil(store: StoreView, time: number): number {
+  let [from, to] = [Math.max(1, store.compactedRevision) + 1, store.revision + 1];
+  while (from < to) {
+    const middle = Math.floor((from + to) / 2);
+    if (store.origin(middle).time > time) to = middle;
+    else from = middle + 1;
+  }
+  return from - 1;
+}
+
+interface PageQuery {
+  readonly kind?: (typeof KINDS)[number] | undefined;
+  readonly name?: string | undefined;
+  readonly limit: number;
+}
+
+type TimelineCall = Call<unknown, PageQuery>;
+
+async function pageOf(call: TimelineCall, span: Span): Promise<{ readonly entries: readonly Entry[]; readonly next: number | null }> {
+  const { services, query } = call;
+  const { kind, name, limit } = query;
+  const isWanted = (one: Note | Happening): boolean => (kind ?? one.kind) === one.kind && (name ?? one.name) === one.name;
+  const isOfCluster = kind !== undefined && !HAPPENING_KINDS.some((one) => one === kind);
+  const { found, readTo } = await happenings(call, isOfCluster ? { ...span, endRevision: span.afterRevision } : span, isWanted);
+  const notes = (services.chronicle?.() ?? []).filter(
+    (note) => note.time > Math.max(span.after, readTo - 1) && note.time <= span.end && isWanted(note),
+  );
+  const all = [...found, ...notes.map((note) => withState(services.member.store, note))].toSorted(
+    (a, b) => b.time - a.time || (b.revision ?? 0) - (a.revision ?? 0),
+  );
+  const last = all[limit - 1]?.time ?? readTo;
+  const entries = all.filter(({ time }) => time >= last);
+  const hasMore = entries.length < all.length || readTo > 0;
+  return { entries, next: hasMore ? Math.max(last, 0) : null };
+}
+
+/** A note of a member, with the state of the store at that time. */
+function withState(store: StoreView, { time, kind, name, text, tone }: Note): Entry {
+  const revision = lastUntil(store, time);
+  const isKept = revision > Math.max(1, store.compactedRevision);
+  return { time, kind, name, text, ...(tone === undefined ? {} : { tone }), ...(isKept ? { revision } : {}) };
+}
+
+interface Found {
+  readonly found: readonly Entry[];
+  /** Everything since this time was read; 0: everything there is. */
+  readonly readTo: number;
+}
+
+/** Reads the history part by part, the latest first, until there is enough for a page. */
+async function happenings(call: TimelineCall, span: Span, isWanted: (one: Happening) => boolean): Promise<Found> {
+  const { store } = call.services.member;
+  let found: Entry[] = [];
+  const caller = await callerOf(call.request, call.services);
+  const shown = (one: Happening): Entry | undefined =>
+    isWanted(one) && mayRead(store.auth, caller, one.range) ? entryOf(call, one) : undefined;
+  let [end, first] = [span.endRevision, span.afterRevision];
+  while (end > first && found.length < call.query.limit && span.endRevision - end < PAGE_REVISIONS) {
+    // A page ends between two milliseconds, so that the next one can begin there.
+    const after =
+      end - first <= PART_REVISIONS ? first : Math.max(first, lastUntil(store, store.origin(end - PART_REVISIONS + 1).time - 1));
+    try {
+      const part = await happeningsIn(call, after, end);
+      found = found.concat(await inSlices(call.context.host, part.length, converted(part, shown)));
+      checkCurrent(store.auth, caller); // otherwise nothing would seem to have happened
+      end = after;
+    } catch (error) {
+      if (!isCompacted(error)) throw error;
+      first = Math.max(first, store.compactedRevision); // meanwhile
+    }
+  }
+  return { found, readTo: end > first ? store.origin(end + 1).time : 0 };
+}
+
+function entryOf({ member }: TimelineCall, { kind, name, text, tone, revision }: Happening): Entry {
+  const { time, author } = member.store.origin(revision);
+  const by = author === null ? {} : { by: authorToJson(author) };
+  return { time, kind, name, text, ...(tone === undefined ? {} : { tone }), revision, ...by };
+}
+
+/** The keys of all recipes. */
+const RECIPES = ascii("/quorate/");
+
+/** @throws QuorateError compacted */
+async function happeningsIn(call: TimelineCall, after: number, revision: number): Promise<readonly Happening[]> {
+  const { services, signal } = call;
+  const found: Happening[] = [];
+  // With all rights, because a lock that the caller may read can lie beside one that he may not. What he gets is checked afterwards.
+  const whole = new MemberStore(services.member, services);
+  const count = async (range: KeyRange, at: number): Promise<number> =>
+    (await whole.range(readOf(range, { countOnly: true, revision: at }), { signal, serializable: true, bytesMax: 0 })).count;
+  const readers = readersFor({ store: services.member.store, host: services.host, count }, (one) => void found.push(one));
+  const { name } = call.query;
+  const isWhole = await eachStep(
+    { member: services.member, store: whole, services, signal },
+    { ...keysUnder(RECIPES), noPut: false, after, revision },
+    async (events) => {
+      for (const event of events) {
+        const [, , kind = "", segment = ""] = event.kv.key.split("/", 4);
+        if (name === undefined || nameOfSegment(segment as Bytes) === name) await readers[kind]?.take(event, segment as Bytes);
+      }
+    },
+  );
+  if (!isWhole) throw errCompacted({ wanted: after, compactRevision: services.member.store.compactedRevision });
+  for (const reader of Object.values(readers)) await reader.finish?.();
+  return found;
+}
+
+export const timelineOperations: readonly Operation[] = [timeline];

@@ -1,0 +1,290 @@
+/**
+ * What has changed since an earlier state, and the way back to it.
+ *
+ * Keys with a lease are never brought back or deleted: they belong to somebody who keeps them alive, such as the holder of a lock, and a copy
+ * of one would belong to nobody. The keys of recipes are only touched if the request names them, because each recipe has its own rules.
+ */
+import * as z from "zod";
+import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
+import { errBadField, errCompacted, errConflict, errResultNotKept, isQuorateError } from "../../../errors.ts";
+import { isPlain } from "../../../recipes/names.ts";
+import { isCompacted } from "../../../recipes/repeat.ts";
+import { deleteOp, modifiedAt, oneKey, putOp, txnOf } from "../../../recipes/requests.ts";
+import { type KeyRange, NO_LEASE, type Operation as StoreOperation, type TxnResult } from "../../../store/command.ts";
+import type { CommandSession } from "../../../store/sessions.ts";
+import { MemberStore } from "../../member-store.ts";
+import { beginningOf, revisionOfStep, stepOf } from "../idempotency/start-revision.ts";
+import { type ConditionHeaders, conditionHeaders, conditionsOf } from "../framework/conditions.ts";
+import { type Difference, type Differences, KEYS_MAX, differences, lengthOf } from "./differences.ts";
+import { flagParam, optionalBytesParam } from "../framework/fields.ts";
+import { mayRead, plainParam } from "./past-changes.ts";
+import { authorOut, authorToJson } from "./history.ts";
+import { type Call, type Operation, operation } from "../framework/operation.ts";
+import { LazyList, lazyJson } from "../framework/long-json.ts";
+import { type PastState, STATE, stateAt } from "./since.ts";
+import { type Keys, bytesField, bytesOut, bytesToJson, isOne, rangeIn } from "../framework/wire.ts";
+
+const RECIPES = "/quorate/";
+/** Size of the values in a reply. */
+const VALUES_BYTES_MAX = 4 * 1024 * 1024;
+
+const sinceOut = z.object({
+  revision: z.int(),
+  oldest: z.boolean().describe("States before it are no longer known, so it may be later than the time that you gave."),
+});
+const changeOut = z.enum(["created", "changed", "deleted"]);
+
+/** @throws QuorateError badField */
+function rangeOf({ key, prefix }: Keys): KeyRange {
+  const keys = { key, prefix, from: undefined, to: undefined };
+  if (!isOne(keys) || key === EMPTY) throw errBadField("key", "key: exactly one of key and prefix is required");
+  return rangeIn(keys);
+}
+
+const changeOf = ({ before, after }: Difference): z.infer<typeof changeOut> =>
+  before === undefined ? "created" : after === undefined ? "deleted" : "changed";
+
+const diff = operation({
+  method: "GET",
+  path: "/v1/diff",
+  tag: "kv",
+  summary: "Returns the keys that are not as they were, with both values.",
+  query: z.object({
+    key: optionalBytesParam("One key."),
+    prefix: optionalBytesParam("All keys with this prefix. An empty prefix means all keys."),
+    since: z.string().describe(`The earlier state. ${STATE}`),
+    until: z.string().optional().describe("The later state. Default: the current one."),
+    keysOnly: flagParam.describe("Leave out the values."),
+    plain: plainParam,
+  }),
+  replies: {
+    200: {
+      description: "The differences.",
+      schema: z.object({
+        since: sinceOut,
+        changes: z
+          .array(
+            z.object({
+              key: bytesOut,
+              change: changeOut,
+              before: bytesOut.optional(),
+              after: bytesOut.optional(),
+              revision: z.int().describe("Revision of the last change."),
+              time: z.int().describe("When that was, in milliseconds since 1970."),
+              by: authorOut.optional().describe("Who made the last change, as in `GET /v1/history`."),
+            }),
+          )
+          .describe(`In the order of the keys. More than ${KEYS_MAX} are refused.`),
+        revision: z.int().describe("Revision of the later state."),
+      }),
+    },
+  },
+  handle: async (call) => {
+    const { since, until, keysOnly, plain } = call.query;
+    const period = { since, until, nowMs: call.context.host.clockMs(), isWanted: plain ? isPlain : undefined };
+    const { store } = call.member;
+    let bytes = 0;
+    const found = await differences(call, rangeOf(call.query), period, (one) => {
+      const { key, before, after, revision } = one;
+      bytes += lengthOf(before) + lengthOf(after);
+      if (!keysOnly && bytes > VALUES_BYTES_MAX)
+        throw errBadField("keysOnly", `keysOnly: is required, because the values have more than ${VALUES_BYTES_MAX} bytes`);
+      const { time, author } = store.origin(revision);
+      return {
+        key,
+        change: changeOf(one),
+        ...(keysOnly || before === undefined ? {} : { before: bytesToJson(before.value) }),
+        ...(keysOnly || after === undefined ? {} : { after: bytesToJson(after.value) }),
+        revision,
+        time,
+        ...(author === null ? {} : { by: authorToJson(author) }),
+      };
+    });
+    return lazyJson(call, { since: sinceOf(found.since), changes: listOf(found.keys), revision: found.revision }, found.revision);
+  },
+});
+
+/** Nothing limits the length of all keys together. */
+const listOf = <T extends { readonly key: Bytes }>(items: readonly T[]): LazyList<T> =>
+  new LazyList(
+    items,
+    (one) => ({ ...one, key: bytesToJson(one.key) }),
+    ({ key }) => key.length,
+  );
+
+const sinceOf = ({ revision, isOldest }: PastState): z.infer<typeof sinceOut> => ({ revision, oldest: isOldest });
+
+/**
+ * Returns the state to go back to, and the revision at which the request began, both as at the first time.
+ * @param find returns the state for a first time
+ */
+async function beginningAt({ store }: Pick<UndoCall, "store">, session: CommandSession, key: Bytes, find: () => PastState) {
+  let kept = 0;
+  let gone = errCompacted();
+  try {
+    const { revision, isOldest } = find();
+    kept = 2 * revision + Number(isOldest);
+  } catch (error) {
+    if (!isQuorateError(error) || !isCompacted(error)) throw error;
+    gone = error; // perhaps only since the first time
+  }
+  const { revision, number } = await beginningOf(store, session, key, kept);
+  if (number === 0) throw gone;
+  return { revision, since: { revision: Math.floor(number / 2), isOldest: number % 2 === 1 } };
+}
+
+/** @param begun of a request that may be a repetition @throws QuorateError `resultNotKept` if it is, and the history is gone since */
+async function plan(
+  call: UndoCall,
+  range: KeyRange,
+  { revision: since }: PastState,
+  begun: { readonly revision: number; readonly session: CommandSession } | undefined,
+): Promise<Differences<Planned>> {
+  const until = begun && String(begun.revision);
+  try {
+    // Thousands of messages that came and went must not stand in the way of the keys that are brought back.
+    const isNeeded = isOfRecipes(range) ? undefined : isPlain;
+    const period = { since: String(since), until, nowMs: call.context.host.clockMs(), isNeeded };
+    return await differences(call, range, period, planner(call, range));
+  } catch (error) {
+    const done = begun && isCompacted(error) ? await revisionOfStep(call.store, begun.session, range.key) : undefined;
+    throw done === undefined ? error : errResultNotKept(done);
+  }
+}
+
+/** What is done with a key, or why nothing is. */
+const actionOut = z
+  .enum(["write", "delete", "keepLeased", "keepRecipe"])
+  .describe(
+    "`keepLeased`: the key belongs to a lease, now or then, and stays as it is. `keepRecipe`: it belongs to a lock, a queue or another recipe, and stays unless `prefix` or `key` begins with `/quorate/`.",
+  );
+type Action = z.infer<typeof actionOut>;
+
+const undo = operation({
+  method: "POST",
+  path: "/v1/undo",
+  tag: "kv",
+  summary: "Brings keys back as they were, at one revision. Writes former values, and deletes keys that did not exist.",
+  headers: conditionHeaders.pick({ "quorate-guard": true, "idempotency-key": true }),
+  body: z.strictObject({
+    key: bytesField.optional().describe("One key."),
+    prefix: bytesField.optional().describe("All keys with this prefix. An empty prefix means all keys."),
+    since: z.union([z.string(), z.int().transform(String)]).describe(`The earlier state. ${STATE}`),
+    dryRun: z.boolean().default(false).describe("Only say what would be done."),
+    revision: z
+      .int()
+      .optional()
+      .describe(
+        "`revision` of a dry run. Returns 409 and does nothing if one of the keys has changed since, so that you get what you have seen.",
+      ),
+  }),
+  replies: {
+    200: {
+      description: "What was done, or would be.",
+      schema: z.object({
+        since: sinceOut,
+        keys: z
+          .array(z.object({ key: bytesOut, action: actionOut }))
+          .describe(`In the order of the keys. If more than ${KEYS_MAX} have changed, without those of recipes.`),
+        revision: z.int().describe("Revision at which it was done; for a dry run, the current one."),
+      }),
+    },
+  },
+  handle: async (call) => {
+    const { body, context } = call;
+    const range = rangeOf(body);
+    const once = body.dryRun ? undefined : call.once;
+    await mayRead(call, range);
+    let find = (): PastState => stateAt(call.member.store, body.since, context.host.clockMs());
+    for (let step = 0; ; step += 2) {
+      const begun = once && (await beginningAt(call, stepOf(once, step), range.key, find));
+      const since = begun?.since ?? find();
+      find = () => since; // the same state, however often this is tried
+      const session = once && stepOf(once, step + 1);
+      const found = await plan(call, range, since, begun && { revision: begun.revision, session: session! });
+      const due = found.keys.filter(({ action }) => isChange(action));
+      if (body.revision !== undefined && due.some(({ changedAt }) => changedAt > body.revision!)) throw errChangedSince(body.revision);
+      const revision = body.dryRun || due.length === 0 ? found.revision : await bringBack(call, due, session);
+      if (revision === undefined) continue; // somebody else was quicker
+      const keys = listOf(found.keys.map(({ key, action }) => ({ key, action })));
+      return lazyJson(call, { since: sinceOf(since), keys, revision }, revision);
+    }
+  },
+});
+
+/** What is done with a key that is not as it was. */
+interface Planned {
+  readonly key: Bytes;
+  readonly action: Action;
+  /** Revision of the last change; 0: the key does not exist. */
+  readonly modRevision: number;
+  /** The same, but also for a key that was deleted. */
+  readonly changedAt: number;
+  /** undefined if nothing is done. */
+  readonly operation: StoreOperation | undefined;
+}
+
+/** Whether the request names the keys of recipes. */
+const isOfRecipes = ({ key }: KeyRange): boolean => key.startsWith(RECIPES);
+
+const isChange = (action: Action): boolean => action === "write" || action === "delete";
+
+/** @returns plans one key. Refuses one that no longer fits into the same transaction */
+function planner({ body, services }: Pick<UndoCall, "body" | "services">, range: KeyRange): (one: Difference) => Planned {
+  const { maxRequestBytes } = services;
+  let bytes = 0;
+  let expired: Bytes | undefined;
+  return (one) => {
+    const { key, before, after, revision } = one;
+    if (isExpiredDirectory(one) && (expired === undefined || !key.startsWith(expired))) expired = key;
+    const action = expired !== undefined && key.startsWith(expired) ? "keepLeased" : actionFor(one, range);
+    const isDone = isChange(action) && !body.dryRun;
+    if (isDone) bytes += key.length + lengthOf(before);
+    if (bytes > maxRequestBytes)
+      throw errBadField("prefix", `prefix: more than ${maxRequestBytes} bytes would be written at once; choose a longer prefix`);
+    const operation = isDone ? operationFor(one) : undefined;
+    return { key, action, modRevision: after?.modRevision ?? 0, changedAt: revision, operation };
+  };
+}
+
+/** A directory of the v2 API had a TTL, and took all keys below it along. They follow in the order of the keys. */
+const isExpiredDirectory = ({ key, before, after }: Difference): boolean =>
+  after === undefined && before?.value === EMPTY && before.lease !== NO_LEASE && key.startsWith("/") && key.endsWith("/");
+
+const errChangedSince = (revision: number) =>
+  errConflict(`one of the keys has changed since revision ${revision}: look at the changes again`, { revision });
+
+function actionFor({ key, before, after }: Difference, range: KeyRange): Action {
+  if ([before, after].some((kv) => kv !== undefined && kv.lease !== NO_LEASE)) return "keepLeased";
+  if (key.startsWith(RECIPES) && !isOfRecipes(range)) return "keepRecipe";
+  return before === undefined ? "delete" : "write";
+}
+
+type UndoCall = Call<unknown, unknown, Pick<ConditionHeaders, "quorate-guard">, { readonly dryRun: boolean }>;
+
+/** @returns the revision; undefined if one of the keys has changed meanwhile */
+async function bringBack(
+  { member, services, headers, context, signal }: UndoCall,
+  due: readonly Planned[],
+  session: CommandSession | undefined,
+): Promise<number | undefined> {
+  const same = due.map(({ key, modRevision }) => modifiedAt(key, modRevision));
+  const inner = txnOf(
+    same,
+    due.flatMap(({ operation }) => operation ?? []),
+  );
+  const conditions = conditionsOf({ "quorate-guard": headers["quorate-guard"] }, EMPTY, context.host.clockMs);
+  const store = new MemberStore(member, { ...services, maxTxnOps: KEYS_MAX + 1 });
+  const request = txnOf(conditions.compares, [{ op: "txn", ...inner }], conditions.looks);
+  const { succeeded, responses, revision } = await store.txn(request, { signal, session });
+  if (!succeeded) throw conditions.why(responses);
+  return (responses[0] as TxnResult).succeeded ? revision : undefined;
+}
+
+function operationFor({ key, before }: Difference): StoreOperation {
+  if (before === undefined) return deleteOp(oneKey(key));
+  const { value, contentType } = before;
+  return { ...putOp(key, value), ...(contentType === undefined ? {} : { contentType }) } as StoreOperation;
+}
+
+export const undoOperations: readonly Operation[] = [diff, undo];

@@ -1,0 +1,108 @@
+/**
+ * Replies with messages that were taken. They are recorded for repeats (repeated-requests.ts), but can be far larger than a record. A large
+ * one is therefore recorded without the bodies, and a repeat reads those from the store.
+ */
+import * as z from "zod";
+import type { Bytes } from "../../../bytes/bytes.ts";
+import { utf8Decode } from "../../../bytes/utf8.ts";
+import { errResultNotKept } from "../../../errors.ts";
+import type { RecipeContext } from "../../../recipes/client-port.ts";
+import { receiptIn } from "../../../recipes/queues/queue-flight.ts";
+import { heldIn, itemIn, queueKey } from "../../../recipes/queues/queue-keys.ts";
+import type { Message, TakenMessages } from "../../../recipes/queues/queue-take.ts";
+import { isCompacted, readKeys } from "../../../recipes/repeat.ts";
+import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
+import type { ApiReply } from "../../http/exchange.ts";
+import { LazyList, lazyJson } from "../framework/long-json.ts";
+import type { Call } from "../framework/operation.ts";
+import { json } from "../framework/reply.ts";
+import { bytesOut, bytesToJson } from "../framework/wire.ts";
+
+/** Bodies up to this size together are recorded with the reply. */
+const RECORDED_BYTES_MAX = 4_096;
+/** Content type of a recorded `Summary`. No client gets it. */
+const SUMMARY_TYPE = "application/x-quorate-take";
+
+interface Summary {
+  readonly name: string;
+  /** Revision of the read that found the messages. */
+  readonly revision: number;
+  readonly headers: ApiReply["headers"];
+  readonly messages: readonly Omit<Message, "body">[];
+}
+
+const summaries = new WeakMap<ApiReply, Summary>();
+
+/** Schema of a message that was taken. */
+export const messageOut = z.object({
+  id: z.string(),
+  body: bytesOut,
+  deliveries: z.int().describe("Number of deliveries, including this one."),
+  priority: z.int(),
+  group: z.string().optional(),
+  receipt: z.string().optional().describe("Needed to acknowledge the message; missing with `ack=auto`."),
+});
+
+function messageToJson({ id, body, deliveries, priority, group, receipt }: Message): z.infer<typeof messageOut> {
+  return {
+    id,
+    body: bytesToJson(body),
+    deliveries,
+    priority,
+    ...(group === null ? {} : { group }),
+    ...(receipt === null ? {} : { receipt }),
+  };
+}
+
+/** Size of a message in a list. */
+export const bodyBytes = ({ body }: { readonly body: Bytes }): number => body.length;
+
+/** The reply to a take that has found messages. */
+export async function takeReply(
+  call: Pick<Call, "request" | "services">,
+  name: string,
+  { messages, revision }: Pick<TakenMessages, "messages" | "revision">,
+  headers: ApiReply["headers"],
+): Promise<ApiReply> {
+  const reply = await lazyJson(call, new LazyList(messages, messageToJson, bodyBytes), revision, headers);
+  if (typeof reply.body !== "string" || messages.reduce((sum, one) => sum + bodyBytes(one), 0) > RECORDED_BYTES_MAX)
+    summaries.set(reply, { name, revision, headers, messages: messages.map(({ body: _, ...rest }) => rest) });
+  return reply;
+}
+
+/** Returns what to record of a reply. Only that of a large take is changed. */
+export function withoutBodies(reply: ApiReply): ApiReply {
+  const summary = summaries.get(reply);
+  return summary === undefined ? reply : { ...json(200, summary), headers: { "content-type": SUMMARY_TYPE } };
+}
+
+/** Reverses `withoutBodies`. @throws QuorateError resultNotKept if a message is neither in flight nor in the history */
+export async function withBodies(call: Pick<Call, "request" | "services" | "context">, recorded: ApiReply): Promise<ApiReply> {
+  if (recorded.headers["content-type"] !== SUMMARY_TYPE) return recorded;
+  const summary = JSON.parse(utf8Decode(recorded.body as Bytes)) as Summary;
+  const { name, revision, headers } = summary;
+  const messages: Message[] = [];
+  for (const message of summary.messages) {
+    const body = await bodyOf(call.context, summary, message).catch((error: unknown) => {
+      if (!isCompacted(error)) throw error;
+    });
+    if (body === undefined) throw errResultNotKept(revision);
+    messages.push({ ...message, body });
+  }
+  return takeReply(call, name, { messages, revision }, headers);
+}
+
+async function bodyOf(
+  context: RecipeContext,
+  { name, revision }: Summary,
+  { id, priority, receipt }: Omit<Message, "body">,
+): Promise<Bytes | undefined> {
+  if (receipt === null) {
+    const { kvs } = await readKeys(context, readOf(keysUnder(queueKey(name, `i/${priority}/${id}`)), { revision }));
+    return kvs.find(({ key }) => itemIn(key)?.id === id)?.value;
+  }
+  const flight = receiptIn(name, receipt);
+  const read = async (at: number) => (await readKeys(context, readOf(oneKey(flight.key), { revision: at }))).kvs[0];
+  const kv = (await read(0)) ?? (await read(flight.revision));
+  return kv && heldIn(kv.value).body;
+}

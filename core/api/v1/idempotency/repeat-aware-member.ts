@@ -1,0 +1,87 @@
+/**
+ * A member that tells a repeated write from a new one when the store is full. The leader refuses such a write before the state machine can
+ * recognise it, and passing that refusal on would report a write that has happened as failed.
+ */
+import { type QuorateError, errLeaseExists, isReason } from "../../../errors.ts";
+import { isStoreFull, refusalCommand } from "../../../replica/capacity.ts";
+import type { Member, ProposalAttributes } from "../../../replica/member.ts";
+import type { Applied, CommandBody, Operation, ResultOf, TxnRequest, TxnResult } from "../../../store/command.ts";
+import { type CommandSession, isRequestSession } from "../../../store/sessions.ts";
+import { RelayedMember } from "../../auth/relayed-member.ts";
+
+export class RepeatAwareMember extends RelayedMember {
+  readonly #unrestricted: Member;
+  readonly #runsRecipes: boolean;
+
+  /**
+   * @param unrestricted the same member without the limits of the caller's rights
+   * @param runsRecipes recipes recognise a repeat by a comparison that fails, so they get that result. As in etcd, the transactions of
+   * clients are refused whatever their comparisons say
+   */
+  constructor(member: Member, unrestricted: Member, runsRecipes: boolean) {
+    super(member);
+    this.#unrestricted = unrestricted;
+    this.#runsRecipes = runsRecipes;
+  }
+
+  override propose<B extends CommandBody>(body: B, attributes?: ProposalAttributes): Promise<Applied<ResultOf<B["kind"]>>> {
+    return super
+      .propose(body, attributes)
+      .catch((error: unknown) => this.#afterError(error, body, attributes?.session) as Promise<Applied<ResultOf<B["kind"]>>>);
+  }
+
+  async #afterError(error: unknown, body: CommandBody, session: CommandSession | undefined): Promise<Applied> {
+    const member = this.#unrestricted;
+    // An overloaded member only looks at what it knows already. The client retries with the same key.
+    if (session !== undefined && isReason(error, "tooManyRequests")) return recordedOr(error, member, session);
+    if (!isStoreFull(error)) throw error;
+    if (session !== undefined) return settleRefusal(error, member, session);
+    if (body.kind === "leaseGrant") {
+      await member.readBarrier();
+      if (member.store.lease(body.id) !== undefined) throw errLeaseExists();
+    } else if (body.kind === "txn" && this.#runsRecipes && body.compare.length > 0) {
+      await member.readBarrier();
+      const result = this.store.readTxn(withoutWrites(body));
+      if (tookNoWrite(body, result)) return { result, revision: member.store.revision };
+    }
+    throw error;
+  }
+}
+
+/**
+ * Returns the outcome of an earlier delivery of a command that a full store has refused. For a request ID, the refusal otherwise becomes the
+ * outcome, so that a delayed copy cannot succeed after the caller has seen it fail. A caller's own key stays free for a later attempt.
+ * @throws QuorateError the refusal, or the error of the earlier delivery
+ */
+export async function settleRefusal(refusal: QuorateError, member: Member, session: CommandSession): Promise<Applied> {
+  if (isRequestSession(session.client) && member.store.recordsRequests === true) {
+    try {
+      return await member.propose(refusalCommand(refusal), { session });
+    } catch (error) {
+      if (!isStoreFull(error)) throw error; // a full disk refuses this command too
+    }
+  }
+  await member.readBarrier();
+  return recordedOr(refusal, member, session);
+}
+
+function recordedOr(refusal: QuorateError, { store }: Member, session: CommandSession): Applied {
+  const outcome = store.recorded?.(session);
+  if (outcome?.ok !== true) throw outcome?.error ?? refusal;
+  return outcome;
+}
+
+const isWrite = ({ op }: Operation): boolean => op !== "range" && op !== "txn";
+
+/** The same transaction, in which every branch that writes is empty. */
+function withoutWrites({ compare, success, failure }: TxnRequest): TxnRequest {
+  const readsOf = (branch: readonly Operation[]): Operation[] =>
+    branch.some(isWrite) ? [] : branch.map((one) => (one.op === "txn" ? { op: "txn", ...withoutWrites(one) } : one));
+  return { compare, success: readsOf(success), failure: readsOf(failure) };
+}
+
+/** Whether the comparisons chose only branches that read. */
+function tookNoWrite({ success, failure }: TxnRequest, { succeeded, responses }: TxnResult): boolean {
+  const branch = succeeded ? success : failure;
+  return !branch.some(isWrite) && branch.every((one, at) => one.op !== "txn" || tookNoWrite(one, responses[at] as TxnResult));
+}

@@ -1,0 +1,205 @@
+/**
+ * Makes a request of several commands take effect once, however often and wherever it is delivered. The first delivery claims the session of
+ * the request, runs the handler, and records the reply. Any other one finds the claim, and waits for that reply.
+ *
+ * The records are in the session table (core/store/request-records.ts). They need no permission, wake no watcher, and depend neither on
+ * history nor on the space quota. The effect and the record are separate log entries: repeat-policy.ts says what happens if a member stops
+ * between them.
+ */
+import { type Bytes, EMPTY, ascii } from "../../../bytes/bytes.ts";
+import { utf8Decode, utf8Encode } from "../../../bytes/utf8.ts";
+import { errSessionLost, errTimeout, isQuorateError, isReason } from "../../../errors.ts";
+import { isPassing, isUnknown } from "../../../recipes/repeat.ts";
+import { oneKey, readOf, txnOf } from "../../../recipes/requests.ts";
+import { isStoreFull } from "../../../replica/capacity.ts";
+import type { RequestResult } from "../../../store/command.ts";
+import { type CommandSession, formatOutcome, isRequestSession } from "../../../store/sessions.ts";
+import type { ApiReply } from "../../http/exchange.ts";
+import type { Call } from "../framework/operation.ts";
+import { withBodies, withoutBodies } from "./queue-replies.ts";
+import { problemOf, problemReply } from "../framework/problem.ts";
+import type { RepeatPolicy } from "./repeat-policy.ts";
+import { json } from "../framework/reply.ts";
+import type { V1Services } from "../framework/services.ts";
+
+/** One delivery of a request. */
+export interface Delivery {
+  readonly session: CommandSession;
+  readonly policy: Extract<RepeatPolicy, "note" | "reply" | "acquire">;
+  /** How long the handler may wait for other clients. */
+  readonly waitMs: number;
+  readonly call: Call;
+  /** Runs the handler. @param waitMs what is left of that time */
+  readonly run: (waitMs: number) => Promise<ApiReply>;
+}
+
+type RecordedReply = Pick<ApiReply, "status" | "headers"> & { readonly body: Bytes };
+
+/** How long a repeat waits for the reply, besides `waitMs`. Shorter than the default timeout of the client. */
+const REPLY_WAIT_MS = 4_000;
+/** How often it checks that the member with the claim still runs. */
+const LIVENESS_MS = 1_000;
+/** How often, and at what interval, a member tries to record a reply while it has no leader. */
+const FINISH_ATTEMPTS = 120;
+const FINISH_RETRY_MS = 250;
+const POLL_MS_MIN = 2;
+const POLL_MS_MAX = 100;
+
+/** Handles the requests of one store that have a recorded reply. */
+export class RepeatedRequests {
+  readonly #services: V1Services;
+  /** The claims of this member that are not finished. */
+  readonly #running = new Set<Bytes>();
+  #claims = 0;
+
+  constructor(services: V1Services) {
+    this.#services = services;
+  }
+
+  /** Runs the handler, or returns the reply of the delivery that did. @throws QuorateError timeout if that outcome is unknown */
+  async handle(first: Delivery): Promise<ApiReply> {
+    if (this.#services.member.store.recordsRequests !== true) return this.#runUnrecorded(first);
+    const { host, member, wallMs } = this.#services;
+    const claim = ascii(`${member.memberId} ${wallMs()} ${++this.#claims}`);
+    const untilMs = host.monotonicMs() + first.waitMs;
+    for (let delivery = first; ;) {
+      let record = await this.#claim(delivery.session, claim);
+      if (record === undefined) return delivery.run(delivery.waitMs);
+      if (record.state === "accepted") return this.#runAndRecord(delivery, claim);
+      if (record.state === "running") {
+        record = await this.#awaitReply(delivery, record);
+        delivery = { ...first, waitMs: Math.max(0, Math.ceil(untilMs - host.monotonicMs())) };
+      }
+      if (record === undefined) continue; // released without an effect
+      if (record.state === "finished") return this.#replay(delivery, JSON.parse(record.text) as RecordedReply);
+      if (delivery.policy === "note") throw errTimeout();
+      return this.#runAndRecord(delivery, claim);
+    }
+  }
+
+  /** Until an upgrade is complete, no reply can be recorded. A repeat that would double an effect is only detected. */
+  async #runUnrecorded({ session, policy, waitMs, run }: Delivery): Promise<ApiReply> {
+    if (policy !== "note") return run(waitMs);
+    const { member, randomBytes } = this.#services;
+    // The store accepts only the first sequence number of the session.
+    const sequence = 1 + randomBytes(6).reduce((number, byte) => number * 256 + byte, 0);
+    try {
+      await member.propose({ kind: "txn", ...txnOf([], []) }, { session: { ...session, sequence } });
+    } catch (error) {
+      throw isReason(error, "keyReused") ? errTimeout() : error;
+    }
+    return run(waitMs);
+  }
+
+  /** @returns undefined if the request is new, but a disk is too full for a claim. What frees space has to work all the same */
+  async #claim(session: CommandSession, claim: Bytes): Promise<RequestResult | undefined> {
+    const { member } = this.#services;
+    try {
+      return (await member.propose({ kind: "request", action: "claim", text: claim }, { session })).result as RequestResult;
+    } catch (error) {
+      if (isUnknown(error)) void this.#finish(session, claim, undefined); // it may be in the log, and nothing has run
+      if (!isStoreFull(error)) throw error;
+      await member.readBarrier();
+      return this.#recordOf(session);
+    }
+  }
+
+  /** @throws QuorateError keyReused, resultNotKept */
+  #recordOf(session: CommandSession): RequestResult | undefined {
+    const outcome = this.#services.member.store.recorded?.(session);
+    return outcome?.ok === true && outcome.result.op === "request" ? outcome.result : undefined;
+  }
+
+  /** @returns the record once it has changed; the claim if there is no point in waiting longer */
+  async #awaitReply({ session, policy, waitMs, call }: Delivery, claim: RequestResult): Promise<RequestResult | undefined> {
+    if (policy === "acquire" && waitMs > 0) return claim; // both wait for the same lease
+    const { host } = this.#services;
+    const startMs = host.monotonicMs();
+    for (let pollMs = POLL_MS_MIN, checkedMs = startMs; ; pollMs = Math.min(2 * pollMs, POLL_MS_MAX)) {
+      await host.sleep(pollMs, call.signal);
+      let isOver = host.monotonicMs() - startMs >= waitMs + REPLY_WAIT_MS;
+      if (!isOver && host.monotonicMs() - checkedMs >= LIVENESS_MS) {
+        isOver = !(await this.#mayBeRunning(claim.text));
+        checkedMs = host.monotonicMs();
+      }
+      if (isOver) await this.#services.member.readBarrier(); // it may be this member that is behind
+      const record = this.#recordOf(session);
+      if (isOver || record?.state !== "running") return record;
+    }
+  }
+
+  /** False if the member that made the claim does not answer, or has restarted since. */
+  async #mayBeRunning(claim: Bytes): Promise<boolean> {
+    const { member, factsOf } = this.#services;
+    const [memberId, claimedMs] = claim.split(" ") as [string, string];
+    if (memberId === member.memberId) return this.#running.has(claim);
+    return ((await factsOf?.(memberId))?.startedAt ?? Infinity) <= Number(claimedMs);
+  }
+
+  async #replay({ policy, call, waitMs, run }: Delivery, reply: RecordedReply): Promise<ApiReply> {
+    if (policy !== "acquire" || reply.status >= 300) {
+      const whole = await withBodies(call, reply);
+      return { ...whole, headers: { ...whole.headers, "idempotent-replayed": "true" } };
+    }
+    // The recorded reply would promise a full TTL, and acquiring anew would create a holder that nobody releases.
+    const { store } = this.#services.member;
+    const { lease, key } = JSON.parse(utf8Decode(reply.body)) as { readonly lease: string; readonly key?: string };
+    const lasts = key === undefined ? store.lease(lease) !== undefined : store.range(readOf(oneKey(utf8Encode(key)))).count > 0;
+    if (!lasts) throw errSessionLost("the request was carried out before, and what it acquired has been released or has expired");
+    return run(waitMs);
+  }
+
+  async #runAndRecord({ session, policy, call, waitMs, run }: Delivery, claim: Bytes): Promise<ApiReply> {
+    this.#running.add(claim);
+    // Unless it is certain that nothing has happened, the claim of a `note` operation stays.
+    let mayRunAgain = policy !== "note";
+    let final: ApiReply | undefined;
+    try {
+      return (final = await run(waitMs));
+    } catch (error) {
+      if (isQuorateError(error) && problemOf(error).outcome === "none") {
+        mayRunAgain = true;
+        // The client retries these with the same request ID. With a key of its own, it may try again after any refusal.
+        const isRetried = isPassing(error) || error.code === "unauthenticated" || isReason(error, "authOldRevision");
+        if (!isRetried && isRequestSession(session.client)) final = problemReply(error);
+      } else if (policy === "acquire" && isReason(error, "waitCanceled")) {
+        // The client has left, but is still in the queue. A retry may continue there; after the release, a late copy must not enter it anew.
+        const { id: lease } = call.query as { readonly id: string };
+        if (this.#services.member.store.lease(lease) !== undefined) final = json(202, { lease });
+      }
+      throw error;
+    } finally {
+      const text = final && textOf(withoutBodies(final));
+      if (text !== undefined || mayRunAgain) void this.#finish(session, claim, text);
+      else this.#running.delete(claim);
+    }
+  }
+
+  /** Records the reply, or without one releases the claim. The caller does not wait for this, because repeats do. Never rejects. */
+  async #finish(session: CommandSession, claim: Bytes, text: Bytes | undefined): Promise<void> {
+    const { member, host, onInternalError } = this.#services;
+    for (let attempt = 1; attempt <= FINISH_ATTEMPTS; attempt++) {
+      try {
+        if (text === undefined || attempt > 1) await member.readBarrier();
+        // Another delivery may have taken over.
+        const record = this.#recordOf(session);
+        const isDue = text === undefined ? record?.text === claim : record?.state !== "finished";
+        if (isDue)
+          await member.propose({ kind: "request", action: text === undefined ? "release" : "record", text: text ?? EMPTY }, { session });
+        break;
+      } catch (error) {
+        if (!isQuorateError(error)) onInternalError(error);
+        if (!isPassing(error) || isReason(error, "stopped")) break; // the claim stays
+        await host.sleep(FINISH_RETRY_MS);
+      }
+    }
+    this.#running.delete(claim);
+  }
+}
+
+/** @returns undefined if the reply is too large for the session table */
+function textOf({ status, headers, body }: ApiReply): Bytes | undefined {
+  if (typeof body !== "string") return undefined;
+  const text = JSON.stringify({ status, headers, body } satisfies RecordedReply) as Bytes;
+  return formatOutcome({ ok: true, revision: 0, result: { op: "request", state: "finished", text } }) === null ? undefined : text;
+}

@@ -1,0 +1,92 @@
+/**
+ * Runs the health checks of services, on the leader only. Results are written in the name of root: a result only changes the instance that
+ * was checked, so nobody gains rights by registering one.
+ */
+import type { Bytes } from "../../../bytes/bytes.ts";
+import { isQuorateError } from "../../../errors.ts";
+import type { Host } from "../../../recipes/client-port.ts";
+import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
+import { ServiceChecks } from "../../../recipes/registry/service-check.ts";
+import { inSlices } from "../../../recipes/slices.ts";
+import { ROOT } from "../../../store/auth/auth-store.ts";
+import type { KeyValue } from "../../../store/command.ts";
+import { someKeysOf } from "../../../store/lease/lease-keys.ts";
+import { LongRange } from "../../../store/mvcc/long-range.ts";
+import { ReadTurns } from "../../read-turns.ts";
+import { workInTurns } from "../../work-in-turns.ts";
+import { contextAs } from "./job-context.ts";
+import { isLongEntry, parsedKey, parsedStore } from "../../../recipes/registry/parsed-store.ts";
+import type { V1Services } from "../framework/services.ts";
+
+const SERVICES = keysUnder("/quorate/services/" as Bytes);
+
+export class CheckDuty {
+  readonly #services: V1Services;
+  readonly #host: Host;
+  readonly #checks: ServiceChecks;
+  /** Revision up to which all instances are known. */
+  #seen = 0;
+  #reading: Promise<void> | null = null;
+
+  constructor(services: V1Services) {
+    this.#services = services;
+    const { member, prober } = services;
+    // With turns of its own, since a duty does not share those of requests.
+    this.#host = { ...services.host, inTurns: workInTurns(new ReadTurns(services), services.monotonicMs) };
+    const context = { store: parsedStore(contextAs(services, ROOT).store, this.#host), host: this.#host };
+    this.#checks = new ServiceChecks(context, {
+      prober,
+      leaseOf: (key) => member.store.range(readOf(oneKey(key))).kvs[0]?.lease,
+      isOwnLease: (lease) => someKeysOf(member.store.lease(lease), 2).length === 1,
+    });
+  }
+
+  /** Call this several times a second. Never throws. */
+  tick(): void {
+    const { member, onInternalError, onDutyRefused } = this.#services;
+    if (member.status().leaderId !== member.memberId) {
+      this.#checks.clear();
+      this.#seen = 0;
+      return;
+    }
+    if (member.store.revision !== this.#seen && this.#reading === null) this.#seeNewer();
+    this.#checks.tick((error) => {
+      // Without a leader or a quorum, results cannot be written. The member reports that itself.
+      if (!isQuorateError(error)) onInternalError(error);
+      else if (error.code === "permissionDenied") onDutyRefused?.({ duty: "check", user: ROOT, error });
+    });
+  }
+
+  #seeNewer(): void {
+    const { member, onInternalError } = this.#services;
+    const found = member.store.openRange(readOf(SERVICES, { minModRevision: this.#seen + 1 }));
+    this.#seen = member.store.revision;
+    if (!(found instanceof LongRange) && !found.kvs.some(isLongEntry)) return found.kvs.forEach((kv) => this.#checks.see(kv));
+    this.#reading = (found instanceof LongRange ? this.#seeInSlices(found) : this.#see(found.kvs))
+      .catch((error: unknown) => {
+        this.#seen = 0;
+        if (!isQuorateError(error)) onInternalError(error);
+      })
+      .finally(() => {
+        if (found instanceof LongRange) found.release();
+        this.#reading = null;
+      });
+  }
+
+  async #seeInSlices(range: LongRange): Promise<void> {
+    const { pause } = this.#services;
+    for (const _ of range.prepare(() => 0)) await pause();
+    for (const slice of range.slices()) {
+      if (this.#seen === 0) return; // no longer the leader
+      await this.#see(slice);
+      await pause();
+    }
+  }
+
+  async #see(kvs: readonly KeyValue[]): Promise<void> {
+    for (const kv of kvs) {
+      const parsed = isLongEntry(kv) ? await inSlices(this.#host, Infinity, parsedKey(kv)) : kv;
+      if (this.#seen !== 0) this.#checks.see(parsed);
+    }
+  }
+}

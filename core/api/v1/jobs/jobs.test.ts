@@ -1,0 +1,212 @@
+/** Background work while authentication is on. */
+import { beforeEach, describe, expect, test } from "vitest";
+import { LocalMember } from "../../../../test/helpers/local-member.ts";
+import { localServices } from "../../../../test/helpers/local-services.ts";
+import { type Bytes, EMPTY, ascii, prefixEnd } from "../../../bytes/bytes.ts";
+import { utf8Decode, utf8Encode } from "../../../bytes/utf8.ts";
+import { appendOp, keysUnder, oneKey, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
+import { type Schedule, putSchedule, readSchedule } from "../../../recipes/queues/schedule.ts";
+import type { AuthChange } from "../../../store/auth/auth-change.ts";
+import type { PermissionType } from "../../../store/auth/permissions.ts";
+import { type CommandBody, NO_LEASE } from "../../../store/command.ts";
+import { LOOKS_AT_ONCE } from "../../../store/mvcc/long-range.ts";
+import { Scope } from "../../../tokens/scope.ts";
+import { AuthorisedMember } from "../../auth/authorised-member.ts";
+import { CheckDuty } from "./health-check-job.ts";
+import { type DutyRefusal, contextAs } from "./job-context.ts";
+import { LATE_TIMER_TOLERANCE_MS, ScheduleDuty } from "./schedule-job.ts";
+import type { V1Services } from "../framework/services.ts";
+
+const EVERY: Schedule = { everyMs: 1_000, queue: "q", body: "tick", catchUp: "one" };
+const SCHEDULE = "/quorate/schedules/s" as Bytes;
+
+let member: LocalMember;
+let services: V1Services;
+let refusals: DutyRefusal[];
+beforeEach(() => {
+  member = new LocalMember();
+  refusals = [];
+  services = localServices(member, {
+    onInternalError: (error) => expect.unreachable(String(error)),
+    onDutyRefused: (refusal) => refusals.push(refusal),
+    prober: { allows: () => true, probe: () => Promise.resolve("connection refused") },
+  });
+});
+
+const change = (...changes: AuthChange[]) =>
+  changes.reduce((before, one) => before.then(() => member.propose({ kind: "auth", change: one }, rootNow())), Promise.resolve<unknown>(0));
+const rootNow = () => (member.store.auth.enabled ? { auth: { user: "root", revision: member.store.auth.revision } } : {});
+
+/** Enables authentication, with the user u, who may use these prefixes. */
+async function enable(...prefixes: string[]): Promise<void> {
+  await change({ op: "userAdd", name: "root", hash: null }, { op: "userGrant", name: "root", role: "root" });
+  await change({ op: "userAdd", name: "u", hash: null }, { op: "roleAdd", name: "r" }, { op: "userGrant", name: "u", role: "r" });
+  for (const prefix of prefixes) await change({ op: "roleGrant", name: "r", permission: allOf(prefix) });
+  await change({ op: "enable" });
+}
+
+const allOf = (prefix: string) => ({
+  type: "readwrite" as PermissionType,
+  key: ascii(prefix),
+  end: prefixEnd(ascii(prefix)),
+});
+const messages = (queue = "q"): number => member.store.range(readOf(keysUnder(ascii(`/quorate/queues/${queue}/i/`)))).count;
+const stored = (): Record<string, unknown> =>
+  JSON.parse(utf8Decode(member.store.range(readOf(oneKey(SCHEDULE))).kvs[0]!.value)) as Record<string, unknown>;
+
+const putOf = (key: Bytes, value: Bytes): CommandBody => ({
+  kind: "put",
+  key,
+  value,
+  lease: NO_LEASE,
+  prevKv: false,
+  ignoreValue: false,
+  ignoreLease: false,
+});
+
+async function run(duty: ScheduleDuty, seconds: number): Promise<void> {
+  for (let n = 0; n <= seconds * 2; n++) {
+    await duty.tick();
+    member.advance(500);
+  }
+}
+
+describe("a schedule", () => {
+  test.each([
+    ["none", 3_600_000, 60_000, 1],
+    ["none", 3_600_000, 600_000, 0],
+    ["none", 1_000, 60_000, 1],
+    ["one", 1_000, 60_000, 1],
+    ["all", 10_000, 60_000, 7],
+  ] as const)(
+    "with catchUp %s and an interval of %i ms, whose first alarm is %i ms late, sends %i",
+    async (catchUp, everyMs, lateMs, count) => {
+      const duty = new ScheduleDuty(services, { toleranceMs: LATE_TIMER_TOLERANCE_MS });
+      await putSchedule(contextAs(services, "root"), "s", { ...EVERY, everyMs, catchUp });
+      member.advance(everyMs + lateMs);
+      for (let n = 0; n < 3; n++) await duty.tick();
+      expect(messages()).toBe(count);
+    },
+  );
+
+  test("that another user declares again gets that author, and keeps its next time", async () => {
+    await enable("/quorate/schedules/", "/quorate/queues/q/");
+    const declare = (author: string) => putSchedule(contextAs(services, author), "s", EVERY, { author });
+    await declare("root");
+    await new ScheduleDuty(services).tick();
+    const { nextAtMs } = stored();
+    const first = await declare("u");
+    expect(stored()).toMatchObject({ by: "u", nextAtMs });
+    expect(await declare("u")).toEqual(first);
+  });
+
+  test("runs with the rights of its author, until these are lost", async () => {
+    await enable("/quorate/schedules/", "/quorate/queues/q/");
+    const duty = new ScheduleDuty(services);
+    await putSchedule(contextAs(services, "u"), "s", EVERY);
+    await run(duty, 3);
+    const before = messages();
+    expect(before).toBeGreaterThan(1);
+    expect(stored()).toMatchObject({ by: "u", problem: null });
+
+    await putSchedule(contextAs(services, "root"), "other", { ...EVERY, queue: "other" });
+    await change({ op: "roleRevoke", name: "r", key: allOf("/quorate/queues/q/").key, end: allOf("/quorate/queues/q/").end });
+    await run(duty, 3);
+    expect(messages()).toBe(before);
+    expect(messages("other")).toBeGreaterThan(1);
+    expect(refusals).toMatchObject([{ duty: "schedule", subject: "s", user: "u" }]);
+    expect(stored()).toMatchObject({ by: "u", problem: expect.stringContaining("u no longer has the rights") });
+
+    await putSchedule(contextAs(services, "root"), "s", EVERY);
+    await run(duty, 3);
+    expect(messages()).toBeGreaterThan(before);
+  });
+
+  test("stops when its author is deleted", async () => {
+    await enable("/quorate/");
+    await putSchedule(contextAs(services, "u"), "s", EVERY);
+    await change({ op: "userDelete", name: "u" });
+    await run(new ScheduleDuty(services), 3);
+    expect(messages()).toBe(0);
+    expect(refusals).toHaveLength(1);
+  });
+
+  test("cannot name an author who did not write it", async () => {
+    await enable("/quorate/schedules/");
+    const forged = utf8Encode(JSON.stringify({ ...EVERY, nextAtMs: 0, problem: null, by: "root" }));
+    const asU = new AuthorisedMember(member, { user: "u" });
+    const put = putOp(SCHEDULE, forged);
+    const writes: readonly CommandBody[] = [
+      putOf(SCHEDULE, forged),
+      { kind: "txn", compare: [], success: [put], failure: [] },
+      { kind: "txn", compare: [], success: [{ op: "txn", compare: [], success: [put], failure: [] }], failure: [] },
+    ];
+    for (const write of writes) {
+      await asU.propose(write);
+      await run(new ScheduleDuty(services), 2);
+      expect(messages()).toBe(0);
+    }
+    expect(refusals.map(({ user }) => user)).toEqual(["u", "u", "u"]);
+    const append = appendOp(ascii("/quorate/schedules/"), EMPTY, forged);
+    await expect(asU.propose({ ...append, kind: "append" } as unknown as CommandBody)).rejects.toThrow("permission denied");
+    await expect(asU.propose({ kind: "txn", compare: [], success: [append], failure: [] })).rejects.toThrow("permission denied");
+  });
+
+  test("that was written with a token for schedules alone does not reach a queue", async () => {
+    await enable();
+    const scope = new Scope({ restrictions: [{ allow: ["schedules:s:manage"] }] } as never);
+    await new AuthorisedMember(member, { user: "root", scope }).propose({
+      kind: "txn",
+      compare: [],
+      success: [putOp(SCHEDULE, utf8Encode(JSON.stringify({ ...EVERY, nextAtMs: null, problem: null })))],
+      failure: [],
+    });
+    await run(new ScheduleDuty(services), 3);
+    expect(messages()).toBe(0);
+    expect(stored()["problem"]).toContain("token");
+  });
+
+  test.each([
+    ["runs", ["/quorate/"], 1],
+    ["runs", ["/quorate/queues/"], 1],
+    ["does not run if a user may write it, but not its queue", ["/quorate/schedules/"], 0],
+  ])("that was written before authentication was enabled %s", async (_, prefixes, least) => {
+    await putSchedule(contextAs(services, ""), "s", EVERY);
+    await enable(...prefixes);
+    await run(new ScheduleDuty(services), 3);
+    expect(Math.min(1, messages())).toBe(least);
+    expect(refusals).toHaveLength(1 - least);
+    expect((await readSchedule(contextAs(services, "root"), "s"))!.problem === null).toBe(least === 1);
+  });
+});
+
+test("the result of a health check is written", async () => {
+  await enable();
+  const key = "/quorate/services/web/i1" as Bytes;
+  const check = { url: "tcp://127.0.0.1:1", interval: "1s", failAfter: 2 };
+  const value = utf8Encode(JSON.stringify({ address: "a", check }));
+  await new AuthorisedMember(member, { user: "root" }).propose(putOf(key, value));
+  const duty = new CheckDuty(services);
+  for (let n = 0; n < 5; n++) {
+    duty.tick();
+    member.advance(1_000);
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+  expect(utf8Decode(member.store.range(readOf(oneKey(key))).kvs[0]!.value)).toContain('"critical"');
+});
+
+test("a health check is found among more instances than are looked at without a pause", async () => {
+  const keyOf = (name: string | number) => `/quorate/services/web/${name}` as Bytes;
+  const others = Array.from({ length: LOOKS_AT_ONCE + 1 }, (_, n) => putOp(keyOf(n), ascii('{"address":"a"}')));
+  const checked = putOp(keyOf("last"), ascii('{"address":"a","check":{"url":"tcp://127.0.0.1:1","interval":"1s"}}'));
+  await member.propose({ kind: "txn", ...txnOf([], [...others, checked]) });
+  let pauses = 0;
+  const duty = new CheckDuty({ ...services, pause: () => Promise.resolve(void pauses++) });
+  for (let n = 0; n < 8; n++) {
+    duty.tick();
+    member.advance(1_000);
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+  expect(utf8Decode(member.store.range(readOf(oneKey(keyOf("last")))).kvs[0]!.value)).toContain('"critical"');
+  expect(pauses).toBeGreaterThan(10);
+});

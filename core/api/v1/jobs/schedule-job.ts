@@ -1,0 +1,121 @@
+/**
+ * Fires schedules, on the leader only: when a schedule is written, and when the next one is due. Running late, or on two members at once,
+ * does no harm. While authentication is on, a schedule runs with the rights of its author.
+ */
+import { errPermissionDenied, isQuorateError } from "../../../errors.ts";
+import type { RecipeContext } from "../../../recipes/client-port.ts";
+import { readOf } from "../../../recipes/requests.ts";
+import { type ScheduleState, fireSchedules } from "../../../recipes/queues/schedule.ts";
+import { ROOT } from "../../../store/auth/auth-store.ts";
+import { SCHEDULES, couldMisuse } from "../../auth/schedule-author.ts";
+import { contextAs } from "./job-context.ts";
+import type { V1Services } from "../framework/services.ts";
+
+export { SCHEDULES };
+/** Time before a failed run is repeated. */
+const AGAIN_MS = 1_000;
+/** Time between two calls of `tick`, for this and other duties. */
+export const DUTY_LOOK_MS = 200;
+/** Tolerance where timers can be a minute late in normal operation: alarms of Durable Objects, and hidden pages. */
+export const LATE_TIMER_TOLERANCE_MS = 90_000;
+
+export class ScheduleDuty {
+  readonly #services: V1Services;
+  readonly #context: RecipeContext;
+  /** When the next schedule is due; null if nothing is due until a schedule is written. */
+  #nextAtMs: number | null = 0;
+  #isBusy = false;
+  /** Revision up to which all schedules are known. */
+  #seen = 0;
+  /** Duration of the last run, if it succeeded. */
+  #busyMs = 0;
+  readonly #toleranceMs: number | undefined;
+
+  /**
+   * @param options.seen revision up to which schedules are known already, because an alarm covers them that outlives this process
+   * @param options.toleranceMs see `FireOptions`
+   */
+  constructor(services: V1Services, { seen, toleranceMs }: { readonly seen?: number; readonly toleranceMs?: number } = {}) {
+    this.#services = services;
+    this.#toleranceMs = toleranceMs;
+    if (seen !== undefined) {
+      this.#seen = seen;
+      this.#nextAtMs = null;
+    }
+    this.#context = contextAs(services, ROOT);
+  }
+
+  /** When the next schedule is due, as far as is known; null if nothing is due until a schedule is written. */
+  get nextAtMs(): number | null {
+    return this.#nextAtMs;
+  }
+
+  /** Whether there are schedules. */
+  get hasAny(): boolean {
+    return this.#services.member.store.range(readOf(SCHEDULES, { limit: 1, keysOnly: true })).kvs.length > 0;
+  }
+
+  /** Makes the next tick look at all schedules. */
+  lookAgain(): void {
+    this.#nextAtMs = 0;
+  }
+
+  /**
+   * Call this several times a second. Never throws.
+   * @returns a promise that resolves when all due schedules have run; undefined if none is due
+   */
+  tick(): Promise<void> | undefined {
+    const { member, host } = this.#services;
+    if (this.#isBusy || member.status().leaderId !== member.memberId) return undefined;
+    if (this.#hasChanged()) this.#nextAtMs = 0;
+    if (this.#nextAtMs === null || this.#nextAtMs > host.clockMs()) return undefined;
+    this.#isBusy = true;
+    const startedMs = host.monotonicMs();
+    const options = {
+      toleranceMs: this.#toleranceMs,
+      busyMs: this.#busyMs,
+      writtenAtMs: (schedule: ScheduleState) => this.#writtenAtMs(schedule),
+      contextOf: (schedule: ScheduleState) => this.#contextOf(schedule),
+      onRefused: ({ name, by }: ScheduleState, error: Error) =>
+        this.#services.onDutyRefused?.({ duty: "schedule", subject: name, user: by, error }),
+    };
+    return fireSchedules(this.#context, this.#services.nextTick, options)
+      .then(
+        (next) => {
+          this.#nextAtMs = next;
+          this.#busyMs = host.monotonicMs() - startedMs;
+        },
+        (error: unknown) => {
+          // Without a leader or a quorum, nothing can be written. The member reports that itself.
+          if (!isQuorateError(error)) this.#services.onInternalError(error);
+          this.#nextAtMs = host.clockMs() + AGAIN_MS;
+          this.#busyMs = 0;
+        },
+      )
+      .finally(() => void (this.#isBusy = false));
+  }
+
+  /** undefined if the revision is compacted, or was imported without a time. */
+  #writtenAtMs({ modRevision }: ScheduleState): number | undefined {
+    const { store } = this.#services.member;
+    return (modRevision > store.compactedRevision && store.origin(modRevision).time) || undefined;
+  }
+
+  /** @throws QuorateError permissionDenied */
+  #contextOf({ name, queue, by }: ScheduleState): RecipeContext {
+    const { auth } = this.#services.member.store;
+    if (by !== undefined) return contextAs(this.#services, by);
+    // Written before authentication was enabled, or by a member of an earlier release.
+    if (couldMisuse(auth, name, queue)) throw errPermissionDenied();
+    return this.#context;
+  }
+
+  /** Whether a schedule was written since the last call. Deletions do not matter. */
+  #hasChanged(): boolean {
+    const { store } = this.#services.member;
+    if (store.revision === this.#seen) return false;
+    const newer = readOf(SCHEDULES, { limit: 1, keysOnly: true, minModRevision: this.#seen + 1 });
+    this.#seen = store.revision;
+    return store.range(newer).kvs.length > 0;
+  }
+}

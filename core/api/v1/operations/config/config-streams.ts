@@ -1,0 +1,106 @@
+/**
+ * The event streams of a configuration. A whole fleet may listen, so a stream keeps only a revision between its events, where the recipe
+ * for clients keeps all values.
+ */
+import type { Bytes } from "../../../../bytes/bytes.ts";
+import type { RecipeContext } from "../../../../recipes/client-port.ts";
+import { type ConfigSnapshot, configPrefix, keyIn, readConfig } from "../../../../recipes/config/config.ts";
+import { byRevision, isHistoryGone } from "../../../../recipes/follow.ts";
+import { isCompacted, readKeys } from "../../../../recipes/repeat.ts";
+import { keysUnder, oneKey, readOf } from "../../../../recipes/requests.ts";
+import { type Sliced, inSlices } from "../../../../recipes/slices.ts";
+import type { WatchEvent } from "../../../../store/watch/watcher.ts";
+import { changeToJson, snapshotToJson } from "./config-json.ts";
+import type { ServerEvent } from "../../framework/waiting.ts";
+
+/** What a stream follows, and until when. */
+export interface ConfigStream {
+  readonly context: RecipeContext;
+  readonly namespace: string;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Yields all values, and then the changes of each revision. If history that it needs is gone, it yields all values again.
+ * @param after revision as of which the client knows the values
+ */
+export async function* configEvents(stream: ConfigStream, after: number | undefined): AsyncGenerator<ServerEvent, void, void> {
+  const { context, namespace, signal } = stream;
+  const prefix = configPrefix(namespace);
+  let known = after !== undefined && (await isInHistory(stream, after)) ? after : undefined;
+  for (let name = after === undefined ? "snapshot" : "reset"; !signal.aborted; [name, known] = ["reset", undefined]) {
+    if (known === undefined) {
+      const all = await read(stream).then((snapshot) => eventOf(stream, name, snapshot));
+      known = all.id;
+      yield all;
+    }
+    try {
+      for await (const batch of context.store.watch({ ...keysUnder(prefix), startRevision: known + 1, signal })) {
+        for (const { revision, events } of byRevision(batch.events)) {
+          const changes = await inSlices(context.host, events.length, changesIn(prefix, events));
+          if (changes.size > 0) yield { event: "change", id: revision, data: await changeToJson(context, revision, changes) };
+        }
+      }
+    } catch (error) {
+      if (!isCompacted(error)) throw error;
+    }
+  }
+}
+
+/** Yields all values, and does so again if they have changed by the time that the reader is ready for more. */
+export async function* newestConfigEvents(stream: ConfigStream): AsyncGenerator<ServerEvent, void, void> {
+  const { context, namespace, signal } = stream;
+  const prefix = configPrefix(namespace);
+  let sent: { readonly etag: string; readonly revision: number } | undefined;
+  const next = async (snapshot: ConfigSnapshot): Promise<ServerEvent | undefined> => {
+    const before = sent;
+    sent = { etag: snapshot.etag, revision: snapshot.revision };
+    return before?.etag === snapshot.etag ? undefined : eventOf(stream, before === undefined ? "snapshot" : "reset", snapshot);
+  };
+  const newest = async function* (): AsyncGenerator<ServerEvent, void, void> {
+    const event = await read(stream).then(next);
+    if (event !== undefined) yield event;
+  };
+  while (!signal.aborted) {
+    yield* newest();
+    try {
+      // One watch for all changes, since a new one could be refused at their limit.
+      for await (const { events } of context.store.watch({ ...keysUnder(prefix), startRevision: sent!.revision + 1, signal })) {
+        if (events.some(({ kv }) => kv.modRevision > sent!.revision)) yield* newest();
+      }
+    } catch (error) {
+      if (!isCompacted(error)) throw error;
+    }
+  }
+}
+
+/** A stream outlasts elections. */
+const patiently = (signal: AbortSignal): { signal: AbortSignal; until: number } => ({ signal, until: Infinity });
+
+/** Its result goes to `then`, because a generator would keep it in a variable. */
+const read = ({ context, namespace, signal }: ConfigStream): Promise<ConfigSnapshot> => readConfig(context, namespace, patiently(signal));
+
+async function eventOf({ context }: ConfigStream, event: string, snapshot: ConfigSnapshot): Promise<ServerEvent & { id: number }> {
+  return { event, id: snapshot.revision, data: await snapshotToJson(context, snapshot) };
+}
+
+async function isInHistory({ context, namespace, signal }: ConfigStream, revision: number): Promise<boolean> {
+  try {
+    await readKeys(context, readOf(oneKey(configPrefix(namespace)), { revision }), patiently(signal));
+    return revision > 0;
+  } catch (error) {
+    if (!isHistoryGone(error)) throw error;
+    return false;
+  }
+}
+
+/** The new values by key; null for a deleted one. */
+function* changesIn(prefix: Bytes, events: readonly WatchEvent[]): Sliced<ReadonlyMap<string, Bytes | null>> {
+  const changes = new Map<string, Bytes | null>();
+  for (const { type, kv } of events) {
+    const key = keyIn(prefix, kv.key);
+    if (key !== undefined) changes.set(key, type === "put" ? kv.value : null);
+    yield;
+  }
+  return changes;
+}

@@ -1,0 +1,360 @@
+/** Operations for configuration: see core/recipes/config/config.ts and core/recipes/config/rollout.ts. */
+import * as z from "zod";
+import { utf8Decode, utf8Encode } from "../../../../bytes/utf8.ts";
+import { errBadField, errKeyAbsent } from "../../../../errors.ts";
+import {
+  type ConfigChange,
+  configPrefix,
+  configSchema,
+  publishConfig,
+  readConfig,
+  readConfigEntry,
+  rollBackConfig,
+  setConfigSchema,
+} from "../../../../recipes/config/config.ts";
+import type { AsOf, RecipeContext } from "../../../../recipes/client-port.ts";
+import { inSlices } from "../../../../recipes/slices.ts";
+import { type Rollout, acknowledgeConfig, configRollout, isRolledOut, whenRolledOut } from "../../../../recipes/config/rollout.ts";
+import { inTurn } from "../../../read-turns.ts";
+import { ENTRY_BYTES, snapshotToJson, valuesToSet } from "./config-json.ts";
+import { configEvents, newestConfigEvents } from "./config-streams.ts";
+import { conditionHeaders, idempotencyKey, revisionIn } from "../../framework/conditions.ts";
+import { isJson, textOf, withoutMark } from "../../framework/json-body.ts";
+import { flagParam, nameParam, objectField, objectOf, revisionParam, ttlParam, waitParam } from "../../framework/fields.ts";
+import { Listing, listJson } from "../../framework/long-json.ts";
+import { BYTES, type Call, type Operation, operation } from "../../framework/operation.ts";
+import { bytes, empty, etagOf, json } from "../../framework/reply.ts";
+import { listHeaders, listReply } from "../registry/registries.ts";
+import { withSchemaCheck } from "./schema-checks.ts";
+import { eventStream, lastEventId, wantsEvents } from "../../framework/waiting.ts";
+import { base64Field } from "../../framework/wire.ts";
+
+const params = z.object({ namespace: nameParam });
+const keyParams = z.object({ namespace: nameParam, key: nameParam });
+const publishedOut = z.object({ revision: z.int() });
+
+const valuesOut = {
+  values: z.record(z.string(), z.unknown()).describe("Keys with JSON values."),
+  bytes: z.record(z.string(), z.string()).optional().describe("Keys with other values, in base64."),
+};
+const snapshotOut = z.object({
+  revision: z.int(),
+  ...valuesOut,
+  revisions: z.record(z.string(), z.int()).describe("Revision of each key's last change."),
+});
+const changeOut = z.object({ revision: z.int(), ...valuesOut, deleted: z.array(z.string()) });
+
+const matchHeaders = z.object({
+  "if-match": conditionHeaders.shape["if-match"],
+  "if-none-match": z.literal("*").optional().describe(conditionHeaders.shape["if-none-match"].description!),
+  "idempotency-key": idempotencyKey,
+});
+
+function conditionIn(headers: z.output<typeof matchHeaders>): ConfigChange["ifRevision"] {
+  if (headers["if-none-match"] !== undefined) return 0;
+  const match = headers["if-match"];
+  return match === undefined ? undefined : (revisionIn(match, "if-match") ?? "any");
+}
+
+type Publishing = Call<z.output<typeof params>, unknown, { readonly "idempotency-key"?: string | undefined }>;
+
+function publish(
+  { params: { namespace }, headers, context, signal, services }: Publishing,
+  changes: readonly ConfigChange[],
+): Promise<AsOf> {
+  const options = { idempotencyKey: headers["idempotency-key"], signal };
+  return withSchemaCheck(services.schemas, (check) => publishConfig(context, namespace, changes, { ...options, check }));
+}
+
+const put = operation({
+  method: "PUT",
+  path: "/v1/config/{namespace}/{key}",
+  tag: "config",
+  summary: "Publishes a value. Returns 412 if a condition is not met, and 422 if the value does not match the schema of the namespace.",
+  params: keyParams,
+  headers: matchHeaders,
+  body: BYTES,
+  replies: { 200: { description: "The value is published.", schema: publishedOut } },
+  handle: async (call) => {
+    const {
+      params: { key },
+      headers,
+      body,
+    } = call;
+    const value = await inSlices(call.context.host, 1, withoutMark(body));
+    const { revision } = await publish(call, [{ key, value, ifRevision: conditionIn(headers) }]);
+    return json(200, { revision }, revision, { etag: etagOf(revision) });
+  },
+});
+
+const remove = operation({
+  method: "DELETE",
+  path: "/v1/config/{namespace}/{key}",
+  tag: "config",
+  summary: "Deletes a value. Returns 412 if a condition is not met. If the value does not exist, nothing happens.",
+  params: keyParams,
+  headers: matchHeaders,
+  replies: { 204: { description: "The value is deleted." } },
+  handle: async (call) => {
+    const { revision } = await publish(call, [{ key: call.params.key, value: null, ifRevision: conditionIn(call.headers) }]);
+    return empty(204, revision);
+  },
+});
+
+const patch = operation({
+  method: "PATCH",
+  path: "/v1/config/{namespace}",
+  tag: "config",
+  summary: "Publishes several values: subscribers see all or none.",
+  params,
+  headers: z.object({ "idempotency-key": idempotencyKey }),
+  body: z.strictObject({
+    set: objectField.default({}).describe("Values by key, as JSON."),
+    bytes: objectOf(base64Field).default({}).describe("Other values by key, in base64."),
+    delete: z.array(z.string()).default([]).describe("Keys to delete."),
+    if: objectOf(z.union([z.int().min(0), z.literal("any")]))
+      .default({})
+      .describe(
+        "Expected revision of the last change, by key; 0 means that the key does not exist, and `any` that it does. Only for keys that are set or deleted. Returns 412 if one differs.",
+      ),
+  }),
+  replies: { 200: { description: "The values are published.", schema: publishedOut } },
+  handle: async (call) => {
+    const { body, request, context } = call;
+    const deleted = new Set(body.delete);
+    const twice = Object.keys(body.bytes).find((key) => Object.hasOwn(body.set, key));
+    if (twice !== undefined) throw errBadField("bytes", `bytes: must not contain ${twice}, which is also in set`);
+    const written = { ...body.set, ...body.bytes };
+    const both = Object.keys(written).find((key) => deleted.has(key));
+    if (both !== undefined) throw errBadField("delete", `delete: must not contain ${both}, which is also set`);
+    const alone = Object.keys(body.if).find((key) => !deleted.has(key) && !Object.hasOwn(written, key));
+    if (alone !== undefined) throw errBadField("if", `if: must contain only keys that are set or deleted; ${alone} is neither`);
+    const expected = new Map(Object.entries(body.if)); // a key can have a name that every object knows, such as toString
+    const set = await inSlices(context.host, request.body.length / ENTRY_BYTES, valuesToSet(textOf(request.body, "body")));
+    const changes: ConfigChange[] = [
+      ...[...set].map(([key, value]) => ({ key, value: utf8Encode(value), ifRevision: expected.get(key) })),
+      ...Object.entries(body.bytes).map(([key, value]) => ({ key, value, ifRevision: expected.get(key) })),
+      ...[...deleted].map((key) => ({ key, value: null, ifRevision: expected.get(key) })),
+    ];
+    const { revision } = await publish(call, changes);
+    return json(200, { revision }, revision);
+  },
+});
+
+const get = operation({
+  method: "GET",
+  path: "/v1/config/{namespace}/{key}",
+  tag: "config",
+  summary: "Returns a value, current or at an earlier revision.",
+  params: keyParams,
+  query: z.object({
+    revision: revisionParam.optional().describe("The value at this revision. Returns 410 if that history has been compacted."),
+  }),
+  replies: { 200: { description: "The value.", schema: z.unknown(), bytes: true, headers: { etag: "Revision of the last change." } } },
+  handle: async ({ params: { namespace, key }, query, context, signal }) => {
+    const { entry, revision } = await readConfigEntry(context, namespace, key, { revision: query.revision, signal });
+    if (entry === undefined) throw errKeyAbsent();
+    const isInJson = await inSlices(context.host, entry.value.length / ENTRY_BYTES, isJson(utf8Decode(entry.value)));
+    const type = isInJson ? "application/json" : "application/octet-stream";
+    return bytes(200, entry.value, type, revision, { etag: etagOf(entry.revision), "cache-control": "no-cache" });
+  },
+});
+
+const list = operation({
+  method: "GET",
+  path: "/v1/config/{namespace}",
+  tag: "config",
+  summary: "Returns all values of a namespace as of one revision.",
+  description:
+    "With `wait` and the ETag of an earlier reply in `If-None-Match`, waits until the values have changed. With `Accept: text/event-stream`, streams all values and then the changes of each revision, or `reset` if history has been compacted. With `conflate`, each event has the newest state.",
+  params,
+  query: z.object({
+    revision: revisionParam.optional().describe("The values at this revision. Returns 410 if that history has been compacted."),
+    wait: waitParam,
+    conflate: flagParam.describe("For streams: a slow reader gets only the newest state."),
+  }),
+  headers: listHeaders,
+  replies: {
+    200: {
+      description: "The values.",
+      schema: snapshotOut,
+      events: { snapshot: snapshotOut, change: changeOut, reset: snapshotOut },
+      headers: { etag: "Changes whenever a value changes." },
+    },
+    304: { description: "The values have not changed." },
+  },
+  handle: async (call) => {
+    const {
+      context,
+      params: { namespace },
+      query,
+      request,
+      services,
+      signal,
+    } = call;
+    const after = lastEventId(request);
+    if (wantsEvents(request)) {
+      return eventStream(services, (until) => {
+        const stream = { context, namespace, signal: until };
+        return query.conflate ? newestConfigEvents(stream) : configEvents(stream, after);
+      });
+    }
+    if (query.revision !== undefined) {
+      const then = await readConfig(context, namespace, { revision: query.revision, signal });
+      return listJson(call, await snapshotToJson(context, then), then.revision, { etag: then.etag });
+    }
+    return listReply(
+      call,
+      query.wait ?? 0,
+      "no-cache",
+      () => readConfig(context, namespace, { signal }),
+      { prefix: configPrefix(namespace) },
+      (snapshot) => snapshotToJson(context, snapshot),
+    );
+  },
+});
+
+const SCHEMA_PATH = "/v1/config/{namespace}/.schema";
+
+const putSchema = operation({
+  method: "PUT",
+  path: SCHEMA_PATH,
+  tag: "config",
+  summary: "Sets the JSON Schema of a namespace: an object with a property for each key.",
+  description:
+    "From now on, each value is checked against the property of its key before it is published. `required` is ignored, and values that are already published stay. Draft 2020-12.",
+  params,
+  body: objectField,
+  replies: { 200: { description: "The schema is set.", schema: publishedOut } },
+  handle: async ({ params: { namespace }, body, context, signal, services }) => {
+    // Refuses an invalid schema at once.
+    await withSchemaCheck(services.schemas, (check) =>
+      inTurn(services.turns, { read: () => check(body, "key", null), isLight: () => false, bytesOf: () => 0, isOfWrite: true }),
+    );
+    const { revision } = await setConfigSchema(context, namespace, body, { signal });
+    return json(200, { revision }, revision);
+  },
+});
+
+const getSchema = operation({
+  method: "GET",
+  path: SCHEMA_PATH,
+  tag: "config",
+  summary: "Returns the JSON Schema of a namespace.",
+  params,
+  replies: { 200: { description: "The schema.", schema: z.record(z.string(), z.unknown()) } },
+  handle: async ({ params: { namespace }, context, signal }) => {
+    const schema = await configSchema(context, namespace, { signal });
+    if (schema === null) throw errKeyAbsent();
+    return json(200, schema);
+  },
+});
+
+const removeSchema = operation({
+  method: "DELETE",
+  path: SCHEMA_PATH,
+  tag: "config",
+  summary: "Removes the schema of a namespace.",
+  params,
+  replies: { 204: { description: "The namespace has no schema." } },
+  handle: async ({ params: { namespace }, context, signal }) => {
+    const { revision } = await setConfigSchema(context, namespace, null, { signal });
+    return empty(204, revision);
+  },
+});
+
+const rollBack = operation({
+  method: "POST",
+  path: "/v1/config/{namespace}/rollback",
+  tag: "config",
+  summary: "Publishes the values of an earlier revision again. Returns 410 if that history has been compacted.",
+  params,
+  headers: z.object({ "idempotency-key": idempotencyKey }),
+  body: z.strictObject({
+    to: z.int().min(1).describe("Revision whose values are published again."),
+    if: z
+      .record(z.string(), z.int().min(1))
+      .optional()
+      .describe("`revisions` of the state to roll back from. Returns 412 if any key has been added, changed or deleted since."),
+  }),
+  replies: {
+    200: {
+      description: "The values are published.",
+      schema: z.object({ revision: z.int(), changed: z.array(z.string()).describe("Keys whose values have changed.") }),
+    },
+  },
+  handle: async ({ params: { namespace }, headers, body, context, signal, services }) => {
+    const options = { idempotencyKey: headers["idempotency-key"], ifRevisions: body.if, signal };
+    const { revision, changed } = await withSchemaCheck(services.schemas, (check) =>
+      rollBackConfig(context, namespace, body.to, { ...options, check }),
+    );
+    return json(200, { revision, changed }, revision);
+  },
+});
+
+const rolloutOut = z.object({
+  target: z.int().describe("Revision that the counts refer to."),
+  consumers: z.record(z.string(), z.int()).describe("Revision that each consumer uses."),
+  done: z.boolean(),
+});
+
+const rollout = operation({
+  method: "GET",
+  path: "/v1/config/{namespace}/rollout",
+  tag: "config",
+  summary: "Shows which consumer uses which revision.",
+  description: "With `wait`, waits until all consumers use this revision or a newer one. `done` is false if the time ends first.",
+  params,
+  query: z.object({
+    revision: revisionParam.optional().describe("Revision that consumers should use. Default: that of the last change."),
+    quorum: z
+      .union([z.literal("all"), z.coerce.number().pipe(z.int().min(1))])
+      .default("all")
+      .describe("Number of consumers to wait for, or `all`."),
+    wait: waitParam,
+  }),
+  replies: { 200: { description: "The current state.", schema: rolloutOut } },
+  handle: async ({ params: { namespace }, query, request, context, services, signal }) => {
+    const target = query.revision ?? (await lastChange(context, namespace, signal));
+    const atLeast = query.quorum === "all" ? undefined : query.quorum;
+    const { wait = 0 } = query;
+    const found = wait === 0 ? null : await whenRolledOut(context, namespace, target, { wait, atLeast, signal });
+    const now: Rollout = found ?? (await configRollout(context, namespace, { signal }));
+    const body = { target, consumers: now.consumers, done: isRolledOut(now, target, atLeast) };
+    return listJson({ request, services }, new Listing(body, 2), now.revision, { "cache-control": "no-store" });
+  },
+});
+
+async function lastChange(context: RecipeContext, namespace: string, signal: AbortSignal): Promise<number> {
+  const { entries } = await readConfig(context, namespace, { signal });
+  return [...entries.values()].reduce((last, { revision }) => Math.max(last, revision), 0);
+}
+
+const acknowledge = operation({
+  method: "PUT",
+  path: "/v1/config/{namespace}/rollout/{consumer}",
+  tag: "config",
+  summary: "Reports which revision a consumer uses. It never goes back.",
+  params: z.object({ namespace: nameParam, consumer: nameParam }),
+  query: z.object({ ttl: ttlParam.describe("Time without a report after which the consumer no longer counts. Default: 1m.") }),
+  body: z.strictObject({ revision: z.int().min(1) }),
+  replies: { 204: { description: "The report is stored." } },
+  handle: async ({ params: { namespace, consumer }, query, body, context, signal }) => {
+    await acknowledgeConfig(context, namespace, consumer, body.revision, { ttl: query.ttl, signal });
+    return empty(204);
+  },
+});
+
+export const configOperations: readonly Operation[] = [
+  put,
+  get,
+  remove,
+  list,
+  patch,
+  putSchema,
+  getSchema,
+  removeSchema,
+  rollBack,
+  rollout,
+  acknowledge,
+];

@@ -1,0 +1,96 @@
+/**
+ * Checks the values of a configuration against their JSON Schema. A schema can be faulty, refer to itself without end, or take a very long time.
+ * Nearly all checks are done in a moment. One that is not is broken off, and done again where nobody waits for it.
+ */
+import { type Schema, Validator } from "@cfworker/json-schema";
+import { errSchemaFailed } from "../../../../errors.ts";
+import type { SchemaCheck } from "../../../../recipes/config/config.ts";
+
+/** Time for the checks of a request before others are served, and for its slow ones together. */
+const AT_ONCE_MS = 20;
+const ASIDE_MS = 500;
+const DRAFT = "2020-12";
+
+/** The arguments of the validator. */
+export interface Validation {
+  readonly schema: Schema;
+  readonly draft: typeof DRAFT;
+  readonly instance: object;
+}
+
+/** What is wrong with a value: the last error of the validator; null if nothing is. */
+export type Verdict = string | null;
+
+/** What a host provides that can stop a computation. */
+export interface SchemaHost {
+  /** Begins a time budget. The function returned runs a task without side effects. It throws `TooSlow` if they take longer together. */
+  readonly timeBudget: (ms: number) => <T>(task: () => T) => T;
+  /** Validates in another thread. @throws TooSlow, and what the validator throws */
+  readonly validateAside: (validation: Validation, msMax: number) => Promise<{ readonly verdict: Verdict; readonly tookMs: number }>;
+}
+
+/** A computation was stopped. */
+export class TooSlow extends Error {
+  constructor() {
+    super("it takes too long");
+  }
+}
+
+/**
+ * Runs work that checks values. It begins again after each slow check, so it must not write before all are done.
+ * @param host default: checks take as long as they need @throws QuorateError schemaFailed, and what the work throws
+ */
+export async function withSchemaCheck<T>(host: SchemaHost | undefined, work: (check: SchemaCheck) => T | Promise<T>): Promise<T> {
+  /** By the text of the schema, and by key. */
+  const verdicts = new Map<string, Map<string, Verdict>>();
+  let last: { readonly schema: unknown; readonly known: Map<string, Verdict> } | undefined;
+  const knownFor = (schema: unknown): Map<string, Verdict> => {
+    if (last !== undefined && last.schema === schema) return last.known;
+    const text = JSON.stringify(schema);
+    last = { schema, known: verdicts.get(text) ?? new Map<string, Verdict>() };
+    verdicts.set(text, last.known);
+    return last.known;
+  };
+  for (let leftMs = ASIDE_MS; ;) {
+    const run = host?.timeBudget(AT_ONCE_MS) ?? ((task) => task());
+    let again: (() => Promise<void>) | undefined;
+    const check: SchemaCheck = (schema, key, value) => {
+      const known = knownFor(schema);
+      // Keys are checked one at a time, so `required`, which is about the whole object, does not apply.
+      const { required: _, ...rest } = schema as Schema;
+      const validation = { schema: rest, draft: DRAFT, instance: { [key]: value } } as const;
+      try {
+        if (!known.has(key))
+          known.set(
+            key,
+            run(() => validate(validation)),
+          );
+        return known.get(key)!;
+      } catch (error) {
+        if (!(error instanceof TooSlow)) throw errUnusable(error);
+        again = async () => {
+          const { verdict, tookMs } = await host!.validateAside(validation, leftMs);
+          known.set(key, verdict);
+          leftMs -= tookMs;
+        };
+        throw error;
+      }
+    };
+    try {
+      return await work(check);
+    } catch (error) {
+      if (again === undefined) throw error;
+    }
+    await again().catch((error: unknown) => Promise.reject(errUnusable(error)));
+  }
+}
+
+/** The validator interprets the schema instead of compiling it to code, so it also runs where `eval` is forbidden. */
+function validate({ schema, draft, instance }: Validation): Verdict {
+  const { valid, errors } = new Validator(schema, draft).validate(instance);
+  return valid ? null : (errors.at(-1)?.error ?? "the value does not match the schema");
+}
+
+/** The validator only computes, so whatever it throws is due to the schema. */
+const errUnusable = (error: unknown): Error =>
+  errSchemaFailed(`the schema cannot be applied: ${error instanceof Error ? error.message : String(error)}`);

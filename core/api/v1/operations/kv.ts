@@ -1,0 +1,351 @@
+/** Operations for keys and values: the body is the value, and the ETag is the revision of the key. */
+import * as z from "zod";
+import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
+import { utf8Decode } from "../../../bytes/utf8.ts";
+import { errBadField, errKeyAbsent, isQuorateError, isReason } from "../../../errors.ts";
+import { deleteOp, keysUnder, oneKey, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
+import { randomLease } from "../../../recipes/session/session.ts";
+import { type KeyValue, type LeaseId, NO_LEASE, type Operation as StoreOperation } from "../../../store/command.ts";
+import { isStoreFull } from "../../../replica/capacity.ts";
+import type { CommandSession } from "../../../store/sessions.ts";
+import { mayHaveHappened } from "../../http/error-table.ts";
+import type { ApiReply } from "../../http/exchange.ts";
+import { conditionHeaders, conditionsOf, idempotencyKey, matcherOf } from "../framework/conditions.ts";
+import { contentTypeField, durationField, flagParam, keyParam, leaseParam, revisionParam, waitParam } from "../framework/fields.ts";
+import { BYTES, type Call, type Operation, operation } from "../framework/operation.ts";
+import { leaseOfSession } from "../idempotency/idempotency-key.ts";
+import { settleRefusal } from "../idempotency/repeat-aware-member.ts";
+import { bytes, empty, etagOf, json } from "../framework/reply.ts";
+import { within } from "../framework/waiting.ts";
+import { bytesOut, bytesToJson, keyValueOut, keyValueToJson } from "../framework/wire.ts";
+
+const params = z.object({ key: keyParam });
+const UNTYPED = "application/octet-stream";
+/** Stored HTML must not run as a page of this origin. */
+const INERT = { "x-content-type-options": "nosniff", "content-security-policy": "sandbox" };
+/** Default type of curl and HTML forms, which says nothing about the value. */
+const FORM = "application/x-www-form-urlencoded";
+
+const typeHeader = {
+  "content-type": contentTypeField
+    .optional()
+    .describe(`Stored and returned with the value. If it is missing, or \`${FORM}\` (curl's default), it is \`${UNTYPED}\`.`),
+};
+
+/** The content type as a field of a put or an append. */
+function typeOf(headers: { "content-type"?: string | undefined }): { contentType?: Bytes } {
+  const type = headers["content-type"];
+  return type === undefined || type === UNTYPED || type.startsWith(FORM) ? {} : { contentType: type as Bytes };
+}
+const PAGE_MAX = 10_000;
+const PAGE = 1_000;
+/** A page with more bytes of keys and values ends early, so that it takes a few milliseconds at most. Four values of 1 MiB fit. */
+const PAGE_BYTES = (4 * 1024 + 64) * 1024;
+
+const listOut = z.object({
+  kvs: z.array(keyValueOut),
+  count: z.int().describe("Number of keys with this prefix, on all pages."),
+  revision: z.int().describe("All pages show the keys as of this revision."),
+  cursor: z.string().optional().describe("Cursor of the next page; missing on the last page."),
+});
+
+const readQuery = z.object({
+  prefix: flagParam.describe("All keys with this prefix, as JSON."),
+  limit: z.coerce
+    .number()
+    .pipe(z.int().min(1).max(PAGE_MAX))
+    .optional()
+    .describe(`Keys per page. Default: ${PAGE}. A page with large values has fewer.`),
+  cursor: z.string().optional().describe("`cursor` of the previous page."),
+  keysOnly: flagParam.describe("Leave out the values."),
+  revision: revisionParam.optional().describe("The state at this revision."),
+  serializable: flagParam.describe("This member answers at once, from data that can be slightly out of date."),
+  wait: waitParam,
+});
+
+const read = operation({
+  method: "GET",
+  path: "/v1/kv/{key*}",
+  tag: "kv",
+  summary: "Returns the value of a key, or all keys with a prefix.",
+  description:
+    "With `wait`, waits until a missing key exists, or until a key differs from the ETag in `If-None-Match`. Returns 304 if nothing has changed.",
+  params,
+  query: readQuery,
+  headers: z.object({
+    "if-none-match": z.string().optional().describe("ETags, or `*`. Returns 304 while the key is at one of these revisions."),
+  }),
+  replies: {
+    200: {
+      description: "The value, or with `prefix` a page of keys.",
+      bytes: true,
+      schema: listOut,
+      headers: {
+        ETag: "Revision of the last write.",
+        "Quorate-Create-Revision": "Revision at which the key was created.",
+        "Quorate-Version": "Number of writes since the key was created.",
+        "Quorate-Lease": "Lease with which the key expires, if it has one.",
+      },
+    },
+    304: { description: "Nothing has changed." },
+  },
+  handle: (call) => (call.query.prefix ? list(call) : readOne(call)),
+});
+
+type ReadCall = Call<z.output<typeof params>, z.output<typeof readQuery>, { "if-none-match"?: string | undefined }>;
+
+async function readOne(call: ReadCall): Promise<ApiReply> {
+  const {
+    params: { key },
+    query,
+    headers,
+    store,
+    services,
+  } = call;
+  checkKey(key);
+  const known = headers["if-none-match"] === undefined ? undefined : matcherOf(headers["if-none-match"]);
+  const options = { serializable: query.serializable, asker: call.request };
+  const look = async (): Promise<{ kv: KeyValue | undefined; revision: number }> => {
+    const { kvs, revision } = await store.range(readOf(oneKey(key), { revision: query.revision ?? 0 }), options);
+    return { kv: kvs[0], revision };
+  };
+  const isSame = (kv: KeyValue | undefined): boolean =>
+    known === undefined ? kv === undefined : kv !== undefined && known(kv.modRevision);
+  let seen = await look();
+  if (query.wait !== undefined && query.revision === undefined && isSame(seen.kv)) {
+    const { revision } = seen;
+    const changed = await within(services, query.wait, call.signal, async (until) => {
+      for await (const _ of store.watch({ ...oneKey(key), startRevision: revision + 1, signal: until })) return true;
+      until.throwIfAborted();
+      return undefined;
+    });
+    if (changed === true) seen = await look();
+  }
+  const { kv, revision } = seen;
+  if (kv === undefined) throw errKeyAbsent({ key: utf8Decode(key) });
+  const head = headOf(kv);
+  if (known !== undefined && isSame(kv)) return empty(304, revision, head);
+  return bytes(200, kv.value, kv.contentType ?? UNTYPED, revision, { ...head, ...INERT });
+}
+
+/** Headers of a key. Caches must revalidate with the ETag, because the value can change at any time. */
+function headOf({ modRevision, createRevision, version, lease }: KeyValue): Record<string, string> {
+  return {
+    etag: etagOf(modRevision),
+    "cache-control": "no-cache",
+    "quorate-create-revision": String(createRevision),
+    "quorate-version": String(version),
+    ...(lease === NO_LEASE ? {} : { "quorate-lease": lease }),
+  };
+}
+
+async function list({ params: { key: prefix }, query, store, request: asker }: ReadCall): Promise<ApiReply> {
+  if (query.wait !== undefined) throw errBadField("wait", "wait: is not supported with prefix; use /v1/watch instead");
+  const page = query.cursor === undefined ? null : readCursor(query.cursor, prefix);
+  const limit = query.limit ?? PAGE;
+  const { key, end } = prefix === EMPTY ? { key: "\0" as Bytes, end: "\0" as Bytes } : keysUnder(prefix);
+  const request = readOf(
+    { key: page?.from ?? key, end },
+    { limit, revision: page?.revision ?? query.revision ?? 0, keysOnly: query.keysOnly },
+  );
+  const {
+    kvs,
+    more,
+    count,
+    revision: now,
+  } = await store.range(request, {
+    serializable: query.serializable,
+    bytesMax: PAGE_BYTES,
+    asker,
+  });
+  const revision = request.revision === 0 ? now : request.revision;
+  const before = page?.before ?? 0;
+  const cursor = more ? writeCursor({ from: `${kvs.at(-1)!.key}\0` as Bytes, revision, before: before + kvs.length }) : undefined;
+  return json(200, { kvs: kvs.map((kv) => keyValueToJson(kv, query.keysOnly)), count: before + count, revision, cursor }, now, {
+    "cache-control": "no-cache",
+  });
+}
+
+/** Where the next page begins. */
+interface Cursor {
+  readonly from: Bytes;
+  readonly revision: number;
+  /** Number of keys on the previous pages. */
+  readonly before: number;
+}
+
+function writeCursor({ from, revision, before }: Cursor): string {
+  return btoa(JSON.stringify([from, revision, before]))
+    .replace(/\+/g, "-")
+    .replace(/\//g, "_")
+    .replace(/=+$/, "");
+}
+
+/** @throws QuorateError badField */
+function readCursor(text: string, prefix: Bytes): Cursor {
+  try {
+    const [from, revision, before] = JSON.parse(atob(text.replace(/-/g, "+").replace(/_/g, "/"))) as [Bytes, number, number];
+    if (from.startsWith(prefix) && Number.isSafeInteger(revision) && Number.isSafeInteger(before)) return { from, revision, before };
+  } catch {
+    // Reported below.
+  }
+  throw errBadField("cursor", "cursor: must be the cursor of an earlier page with the same prefix");
+}
+
+const putOut = z.object({
+  key: bytesOut,
+  revision: z.int(),
+  created: z.boolean(),
+  lease: z.string().optional().describe("The lease with which the key expires. PUT /v1/leases/{lease} renews it."),
+  ttl: z.int().optional().describe("In seconds."),
+});
+
+const put = operation({
+  method: "PUT",
+  path: "/v1/kv/{key*}",
+  tag: "kv",
+  summary: "Writes a value.",
+  params,
+  query: z.object({
+    ttl: durationField.optional().describe("Time after which the key expires, unless its lease is renewed."),
+    lease: leaseParam.optional().describe("Lease with which the key expires."),
+  }),
+  headers: conditionHeaders.extend(typeHeader),
+  body: BYTES,
+  replies: {
+    200: { description: "The value is written.", schema: putOut, headers: { ETag: "Revision of the write." } },
+    201: { description: "The value is written, and the key is new.", schema: putOut },
+  },
+  handle: async (call) => {
+    const { params, query, headers, body, store, once, context, services } = call;
+    const { key } = params;
+    checkKey(key);
+    const conditions = conditionsOf(headers, key, context.host.clockMs);
+    const own = await leaseFor(query, call);
+    const lease = own?.id ?? query.lease ?? NO_LEASE;
+    const written = (revision: number, created: boolean): ApiReply => {
+      const extra = lease === NO_LEASE ? {} : { lease, ...(own === null ? {} : { ttl: own.ttl }) };
+      return json(created ? 201 : 200, { key: bytesToJson(key), revision, created, ...extra }, revision, { etag: etagOf(revision) });
+    };
+    try {
+      const writing = [{ ...putOp(key, body, lease), prevKv: true, ...typeOf(headers) } as StoreOperation, ...conditions.beside];
+      const result = await store.txn(txnOf(conditions.compares, writing, conditions.looks), { session: once, keepsPrevious: true });
+      if (!result.succeeded) throw conditions.why(result.responses);
+      const [first] = result.responses;
+      return written(result.revision, first?.op === "put" && first.prev === null);
+    } catch (error) {
+      if (isReason(error, "resultNotKept") && (own !== null || conditions.compares.length === 0)) {
+        // The result contains the previous value, which may be large. The key itself shows that the write has happened.
+        const [kv] = services.member.store.range(readOf(oneKey(key))).kvs;
+        const isWritten = kv !== undefined && kv.modRevision === error.details["revision"] && kv.lease === lease && kv.value === body;
+        if (isWritten) return written(kv.modRevision, kv.version === 1);
+      }
+      // Revokes the unused lease; if that fails, it expires.
+      if (own !== null && (await isLeaseUnused(error, call))) await store.revoke(own.id).catch(() => undefined);
+      throw error;
+    }
+  },
+});
+
+/** Whether the key of a failed write is certainly not attached to its lease, by this delivery of the request or by another one. */
+async function isLeaseUnused(error: unknown, { once, services }: Pick<Call, "once" | "services">): Promise<boolean> {
+  if (!isQuorateError(error) || mayHaveHappened(error)) return false;
+  if (once === undefined || stateOf(once, services) === "refused") return true;
+  const isDenied = error.reason === "permissionDenied";
+  if (!isDenied && !isStoreFull(error)) return false;
+  await services.member.readBarrier();
+  // A denial is not recorded, but holds for later deliveries too.
+  const state = stateOf(once, services);
+  return state === "refused" || (isDenied && state === "new");
+}
+
+/** What this member knows about the write of a session. `refused` is final: no delivery of the request will ever write. */
+function stateOf(once: CommandSession, { member }: Call["services"]): "new" | "refused" | "executed" {
+  try {
+    const outcome = member.store.recorded?.(once);
+    if (outcome === undefined) return "new";
+    return outcome.ok && outcome.result.op === "txn" && outcome.result.succeeded ? "executed" : "refused";
+  } catch (error) {
+    if (!isQuorateError(error)) throw error;
+    return error.reason === "keyReused" ? "refused" : "executed";
+  }
+}
+
+/** Creates the lease for `ttl`. @returns null without a `ttl` */
+async function leaseFor(
+  { ttl, lease }: { ttl?: number | undefined; lease?: LeaseId | undefined },
+  { once, context, services }: Pick<Call, "once" | "context" | "services">,
+): Promise<{ id: LeaseId; ttl: number } | null> {
+  if (ttl === undefined) return null;
+  if (lease !== undefined) throw errBadField("ttl", "ttl: must not be combined with lease");
+  const seconds = Math.ceil(ttl / 1_000);
+  if (seconds < 1) throw errBadField("ttl", "ttl: must be at least 1s");
+  // A repeated request must use the same lease.
+  const id = once === undefined ? randomLease(context) : leaseOfSession(once);
+  try {
+    // Granting it again would extend the life of the key.
+    if (once === undefined || stateOf(once, services) === "new") await context.store.grant(id, seconds);
+  } catch (error) {
+    if (once === undefined || !isStoreFull(error)) throw error;
+    await settleRefusal(error, services.member, once);
+  }
+  return { id, ttl: seconds };
+}
+
+const append = operation({
+  method: "POST",
+  path: "/v1/kv/{key*}",
+  tag: "kv",
+  summary: "Writes a value under a new key: the prefix and the revision. The keys therefore sort in the order in which they were created.",
+  params,
+  query: z.object({ lease: leaseParam.optional().describe("Lease with which the key expires.") }),
+  headers: z.object({ "idempotency-key": idempotencyKey, ...typeHeader }),
+  body: BYTES,
+  replies: {
+    201: {
+      description: "The value is written.",
+      schema: z.object({ key: bytesOut, revision: z.int() }),
+      headers: { Location: "Address of the new key.", ETag: "Revision of the write." },
+    },
+  },
+  handle: async ({ params: { key: prefix }, query, headers, body, store, once }) => {
+    const request = txnOf([], [{ op: "append", prefix, suffix: EMPTY, value: body, lease: query.lease ?? NO_LEASE, ...typeOf(headers) }]);
+    const { responses, revision } = await store.txn(request, { session: once });
+    const [first] = responses;
+    const key = first?.op === "append" ? first.key : prefix;
+    const location = `/v1/kv/${key.split("/").map(percentEncoded).join("/")}`;
+    return json(201, { key: bytesToJson(key), revision }, revision, { location, etag: etagOf(revision) });
+  },
+});
+
+function percentEncoded(text: string): string {
+  return text.replace(/[^A-Za-z0-9._~-]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`);
+}
+
+const remove = operation({
+  method: "DELETE",
+  path: "/v1/kv/{key*}",
+  tag: "kv",
+  summary: "Deletes a key, or all keys with a prefix. If no key exists, nothing happens.",
+  params,
+  query: z.object({ prefix: flagParam.describe("All keys with this prefix.") }),
+  headers: conditionHeaders,
+  replies: { 200: { description: "The keys are deleted.", schema: z.object({ deleted: z.int(), revision: z.int() }) } },
+  handle: async ({ params: { key }, query, headers, store, once, context }) => {
+    if (key === EMPTY) throw errBadField("key", "key: must not be empty; to delete all keys, use POST /v1/txn");
+    const conditions = conditionsOf(headers, key, context.host.clockMs);
+    const range = query.prefix ? keysUnder(key) : oneKey(key);
+    const result = await store.txn(txnOf(conditions.compares, [deleteOp(range), ...conditions.beside], conditions.looks), {
+      session: once,
+    });
+    if (!result.succeeded) throw conditions.why(result.responses);
+    const [first] = result.responses;
+    return json(200, { deleted: first?.op === "delete" ? first.deleted : 0, revision: result.revision }, result.revision);
+  },
+});
+
+function checkKey(key: Bytes): void {
+  if (key === EMPTY) throw errBadField("key", "key: must not be empty; to list all keys, add ?prefix");
+}
+
+export const kvOperations: readonly Operation[] = [read, put, append, remove];

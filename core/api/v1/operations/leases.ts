@@ -1,0 +1,150 @@
+/** Operations for leases. */
+import * as z from "zod";
+import { EMPTY } from "../../../bytes/bytes.ts";
+import { type ErrorDetails, errBadField, errLeaseNotFound, errStaleHolder, isReason } from "../../../errors.ts";
+import { oneKey, txnOf } from "../../../recipes/requests.ts";
+import { randomLease } from "../../../recipes/session/session.ts";
+import type { Compare, LeaseId, Steps } from "../../../store/command.ts";
+import { LateLease } from "../../../store/lease/lease-keys.ts";
+import { ONE_COMMAND } from "../../../store/sessions.ts";
+import { beginningOf } from "../idempotency/start-revision.ts";
+import { conditionHeaders, conditionsOf } from "../framework/conditions.ts";
+import { durationField, leaseParam } from "../framework/fields.ts";
+import { LazyList, lazyJson, longJson } from "../framework/long-json.ts";
+import { type Call, type Operation, operation } from "../framework/operation.ts";
+import { pastChanges } from "../history/past-changes.ts";
+import { empty, json } from "../framework/reply.ts";
+import { bytesOut, bytesToJson } from "../framework/wire.ts";
+
+/** A shorter time between the clocks of two members says nothing about the order of events. */
+const CLOCK_SKEW_MS_MAX = 1_000;
+
+const leaseOut = z.object({ lease: z.string(), ttl: z.int().describe("In seconds.") });
+const params = z.object({ lease: leaseParam });
+const guardHeader = conditionHeaders.pick({ "quorate-guard": true });
+
+const grant = operation({
+  method: "POST",
+  path: "/v1/leases",
+  tag: "leases",
+  summary: "Creates a lease.",
+  description: "A repeated request with the same ID and time to live renews the lease instead.",
+  body: z.strictObject({ id: leaseParam.optional(), ttl: durationField }),
+  replies: { 201: { description: "The lease is created.", schema: leaseOut } },
+  handle: async ({ body: { id, ttl }, context, store, signal }) => {
+    const seconds = Math.ceil(ttl / 1_000);
+    if (seconds < 1) throw errBadField("ttl", "ttl: must be at least 1s");
+    const lease = id ?? randomLease(context);
+    await store.grant(lease, seconds, { signal });
+    return json(201, { lease, ttl: seconds }, undefined, { location: `/v1/leases/${lease}` });
+  },
+});
+
+const renew = operation({
+  method: "PUT",
+  path: "/v1/leases/{lease}",
+  tag: "leases",
+  summary: "Renews a lease.",
+  params,
+  headers: guardHeader,
+  replies: { 200: { description: "The lease is renewed.", schema: leaseOut } },
+  handle: async ({ params: { lease }, headers, store, context, signal }) => {
+    const { compares } = conditionsOf(headers, EMPTY, context.host.clockMs);
+    if (compares.length > 0 && !(await store.txn(txnOf(compares, []), { signal })).succeeded) throw errStaleHolder();
+    return json(200, { lease, ttl: await store.keepAlive(lease, { signal }) });
+  },
+});
+
+const look = operation({
+  method: "GET",
+  path: "/v1/leases/{lease}",
+  tag: "leases",
+  summary: "Returns the remaining time and the keys.",
+  params,
+  replies: {
+    200: {
+      description: "The current state.",
+      schema: leaseOut.extend({ remaining: z.int().describe("In seconds."), keys: z.array(bytesOut) }),
+    },
+  },
+  handle: async (call) => {
+    const { params, store, member, signal } = call;
+    const { lease } = params;
+    const remaining = await store.remaining(lease, { signal });
+    const known = member.store.lease(lease);
+    if (known === undefined) throw errLeaseNotFound(); // revoked a moment ago
+    const value = (): object => ({
+      lease,
+      ttl: known.ttlSeconds,
+      remaining,
+      keys: new LazyList(known.keys, bytesToJson, (key) => key.length),
+    });
+    if (!(known instanceof LateLease)) return lazyJson(call, value());
+    const prepare = function* (): Steps {
+      yield* known.list();
+      if (known.hasEnded) throw errLeaseNotFound();
+    };
+    return longJson(call, { prepare, value });
+  },
+});
+
+const revoke = operation({
+  method: "DELETE",
+  path: "/v1/leases/{lease}",
+  tag: "leases",
+  summary: "Ends a lease and deletes its keys. If it does not exist, nothing happens.",
+  description:
+    "With the guard of a hold that has ended together with its lease, the error says in `endedMs` how long ago that was: 0 if such a request ended it within the last second. If it was after you sent the request, a proxy has repeated it.",
+  params,
+  headers: guardHeader,
+  replies: { 204: { description: "The lease has ended." } },
+  handle: async (call) => {
+    const { params, headers, store, context, signal } = call;
+    const { compares } = conditionsOf(headers, EMPTY, context.host.clockMs);
+    if (compares.length > 0) {
+      const { succeeded } = await store.txn(txnOf(compares, []), { signal });
+      const isRecorded = call.request.header("idempotency-key") !== undefined && call.services.member.store.recordsRequests === true;
+      const wasHeld = !isRecorded && (await wasHeldAtFirst(call, params.lease, compares[0]!, succeeded));
+      if (!succeeded) {
+        const details = await endOf(call, params.lease, compares[0]!);
+        throw errStaleHolder(wasHeld && Number(details["endedMs"] ?? 0) < CLOCK_SKEW_MS_MAX ? { endedMs: 0 } : details);
+      }
+    }
+    await store.revoke(params.lease, { signal });
+    return empty(204);
+  },
+});
+
+/**
+ * Whether the guard was valid at the first request to end this hold. Without a recorded reply, only this record shows that a release has
+ * ended it: the members' clocks differ by more than a request takes, and the history may be compacted.
+ */
+async function wasHeldAtFirst({ store }: Pick<Call, "store">, lease: LeaseId, { key, value }: Compare, isHeld: boolean): Promise<boolean> {
+  const session = { client: `${ONE_COMMAND}end ${lease}@${value}`, sequence: 1 };
+  try {
+    return (await beginningOf(store, session, key, Number(isHeld))).number === 1;
+  } catch (error) {
+    if (isReason(error, "permissionDenied") || isReason(error, "resultNotKept")) return false; // a guard needs only the right to read
+    throw error;
+  }
+}
+
+/**
+ * When a lease has ended together with the key of a hold. From this the holder learns that it has ended the hold itself, with a request that a
+ * proxy has repeated.
+ * @param guard the condition that the key exists
+ */
+async function endOf(
+  { store, services, signal }: Pick<Call, "store" | "services" | "signal">,
+  lease: LeaseId,
+  { key, value: created }: Compare,
+): Promise<ErrorDetails> {
+  const { member } = services; // the caller was allowed to read the key
+  if (member.store.lease(lease) !== undefined) return {};
+  const { changes } = await pastChanges({ store, member, services, signal }, oneKey(key), { max: 1, after: Number(created) });
+  const [last] = changes;
+  if (last?.type !== "delete" || last.kv.modRevision <= member.store.compactedRevision) return {};
+  return { endedMs: Math.max(0, member.time().commandMs - member.store.origin(last.kv.modRevision).time) };
+}
+
+export const leaseOperations: readonly Operation[] = [grant, renew, look, revoke];

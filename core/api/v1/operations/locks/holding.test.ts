@@ -1,0 +1,52 @@
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { RecipeLab } from "../../../../../test/helpers/recipe-lab.ts";
+import { acquireLock } from "../../../../recipes/locks/lock.ts";
+import { FairShare } from "../../../fair-share.ts";
+import { type AcquireQuery, acquireReply } from "./holding.ts";
+import type { Call } from "../../framework/operation.ts";
+
+let lab: RecipeLab;
+beforeEach(async () => {
+  lab = await RecipeLab.start();
+});
+afterEach(() => lab.close());
+
+/** Runs a request whose client disconnects at the moment when the lock is granted. @returns the remaining keys */
+async function hungUpWhenGranted(id: string | undefined, accept?: string): Promise<number> {
+  const { context } = lab.client();
+  const query: AcquireQuery = { ttl: "10s", wait: undefined, id, owner: undefined, queue: false, hold: undefined };
+  const hungUp = new AbortController();
+  const share = new FairShare(() => Promise.resolve());
+  const services = {
+    member: {},
+    shares: { waits: share, events: share },
+    after: () => () => {},
+    monotonicMs: () => 0,
+  } as unknown as Call["services"];
+  const request = { header: () => accept } as unknown as Call["request"];
+  const work = async (): Promise<void> => {
+    const { body } = await acquireReply({ query, context, signal: hungUp.signal, services, request } as Call<unknown, AcquireQuery>, {
+      acquire: async ({ ttl }) => {
+        const hold = await acquireLock(context, "x", { ttl, id });
+        hungUp.abort();
+        return hold;
+      },
+      queue: () => Promise.reject(new Error("not asked for")),
+      holder: () => Promise.resolve(undefined),
+    });
+    if (typeof body !== "function") return;
+    await new Promise<void>((end) =>
+      body({ write: () => true, onDrain: () => {}, onClose: (closed) => hungUp.signal.addEventListener("abort", closed), end }),
+    );
+  };
+  await lab.run(work());
+  return lab.keys().length;
+}
+
+test.each([
+  ["a reply", undefined],
+  ["a stream", "text/event-stream"],
+])("releases a hold if the client has disconnected, unless the client can ask for it again by its ID: %s", async (_, accept) => {
+  expect(await hungUpWhenGranted(undefined, accept)).toBe(0);
+  expect(await hungUpWhenGranted("4711", accept)).toBe(1);
+});

@@ -1,0 +1,243 @@
+/**
+ * Common parts of the operations that acquire something: locks, leadership, permits. Over HTTP, only the client keeps a session alive: what
+ * it acquires is held for its TTL and is renewed with PUT. With `?hold=connection`, it is held as long as the connection is open.
+ */
+import * as z from "zod";
+import { errHeld, isQuorateError } from "../../../../errors.ts";
+import { overlay } from "../../../../overlay.ts";
+import type { CallOptions, RecipeContext, Store } from "../../../../recipes/client-port.ts";
+import { Hold } from "../../../../recipes/session/hold.ts";
+import type { Session } from "../../../../recipes/session/session.ts";
+import type { LeaveOptions, WaitOptions } from "../../../../recipes/locks/acquisition.ts";
+import type { LeaseId } from "../../../../store/command.ts";
+import type { ApiReply } from "../../../http/exchange.ts";
+import { flagParam, leaseParam, nameParam, ttlParam, waitParam } from "../../framework/fields.ts";
+import { heldStream } from "./held-stream.ts";
+import { type Call, type Operation, type ReplyDoc, operation } from "../../framework/operation.ts";
+import { empty, json } from "../../framework/reply.ts";
+import { type ServerEvent, eventStream, wantsEvents } from "../../framework/waiting.ts";
+
+export const namedParams = z.object({ name: nameParam });
+export const leasedParams = z.object({ name: nameParam, lease: leaseParam });
+
+export const acquireQuery = z.object({
+  ttl: ttlParam,
+  wait: waitParam,
+  id: leaseParam
+    .optional()
+    .describe("ID for the lease: a random number, new after each release. A repeated request with the same ID has no second effect."),
+  owner: z.string().max(256).optional().describe("Name of the holder, shown to others."),
+  queue: flagParam.describe("If the wait ends first, keep the place in line and return a ticket."),
+  hold: z
+    .literal("connection")
+    .optional()
+    .describe("Return an event stream, and hold what is acquired while it is open. Without `wait`, there is no time limit."),
+});
+export type AcquireQuery = z.output<typeof acquireQuery>;
+
+export const pollQuery = z.object({ wait: waitParam });
+
+export const holdOut = z.object({
+  lease: z.string().describe("ID that you need to renew and to release."),
+  key: z.string(),
+  fence: z.int().describe("Fencing token: increases with each new holder. Send it to systems that can compare it."),
+  guard: z.string().describe("Value for the header Quorate-Guard. A write with it succeeds only while this is held."),
+  ttl: z.int().describe("In seconds."),
+});
+
+export const ticketOut = z.object({
+  lease: z.string().describe("ID that you need to renew the place, to continue waiting and to give it up."),
+  key: z.string(),
+  position: z.int().describe("Number of clients ahead, including holders."),
+  permits: z.int().optional().describe("For a semaphore: number of permits."),
+  mode: z.enum(["read", "write"]).optional().describe("For a read-write lock."),
+});
+
+/** A holder or a waiting client. */
+export const entryOut = z.object({
+  lease: z.string(),
+  key: z.string(),
+  fence: z.int(),
+  owner: z.string().nullable(),
+});
+
+/** How much later than the request the time to live begins, in milliseconds. */
+const WAITED = "quorate-waited";
+export const HELD_HEADERS = { [WAITED]: "Time between the request and the last renewal, in milliseconds. `ttl` counts from then on." };
+
+/** Replies of an operation that acquires. */
+export const acquireReplies: Readonly<Record<number, ReplyDoc>> = {
+  200: {
+    description:
+      "With `Accept: text/event-stream`, a stream that ends with `granted`; without `wait`, it has no time limit. With `hold=connection`, also a stream: you hold it from `granted` until the stream ends, or is silent for 5 s or a third of the TTL, whichever is less.",
+    events: { granted: holdOut },
+  },
+  201: { description: "You hold it.", schema: holdOut, headers: HELD_HEADERS },
+  202: {
+    description: "With `queue`, if the wait has ended: you do not hold it yet. Your place is kept as long as you renew it.",
+    schema: ticketOut,
+  },
+};
+
+/** Replies of an operation that renews or continues to wait. */
+export const pollReplies: Readonly<Record<number, ReplyDoc>> = {
+  200: { description: "You hold it, and it is renewed.", schema: holdOut, headers: HELD_HEADERS },
+  202: { description: "You do not hold it yet. Your place is renewed.", schema: ticketOut },
+};
+
+interface Options extends CallOptions {
+  readonly ttl: string | undefined;
+  readonly id: LeaseId | undefined;
+  readonly owner: string | undefined;
+  readonly wait: number | undefined;
+}
+
+/** A place in line. */
+interface Ticket {
+  readonly lease: LeaseId;
+  readonly key: string;
+  readonly position: number;
+}
+
+export interface Acquisition {
+  /** @throws QuorateError held */
+  readonly acquire: (options: Options) => Promise<Hold>;
+  readonly queue: (options: Options) => Promise<Hold | Ticket>;
+  /** The current holder, whose remaining time the reply contains. @param context reads only the first place of a line */
+  readonly holder: (context: RecipeContext) => Promise<{ readonly lease: LeaseId; readonly owner: string | null } | undefined>;
+}
+
+/** Acquires as the query specifies, and returns the reply. */
+export async function acquireReply(call: Call<unknown, AcquireQuery>, { acquire, queue, holder }: Acquisition): Promise<ApiReply> {
+  const { query, context, services } = call;
+  const arrivedMs = context.host.monotonicMs();
+  const { ttl, id, owner, wait } = query;
+  if (!services.shares.waits.take()) await services.shares.waits.wait();
+  if (query.hold === "connection") {
+    return heldStream(call, { id, acquire: (signal) => acquire({ ttl, id, owner, wait, signal }), eventOf: grantedBy });
+  }
+  if (wantsEvents(call.request)) {
+    return eventStream(services, (signal) => grantedEvent(signal, id, () => acquire({ ttl, id, owner, wait, signal })));
+  }
+  const options = { ttl, id, owner, wait: wait ?? 0, signal: call.signal };
+  try {
+    const held = query.queue ? await queue(options) : await acquire(options);
+    // If the client disconnected while it was granted, it does not know about the hold. Without an ID of its own it can never ask for it
+    // again.
+    if (call.signal.aborted && id === undefined && held instanceof Hold) await held.release();
+    return heldReply(201, held, arrivedMs);
+  } catch (error) {
+    if (!isQuorateError(error) || error.reason !== "held") throw error;
+    throw errHeld(error.message.replace(/ is held by another client$/, ""), await heldBy(context, holder));
+  }
+}
+
+/** Replies with a hold or a ticket. @param status for a hold @param arrivedMs when the request arrived, on the monotonic clock */
+export function heldReply(status: 200 | 201, held: Hold | Ticket, arrivedMs: number): ApiReply {
+  if (held instanceof Hold) {
+    held.session.detach();
+    return json(status, holdToJson(held), undefined, waitedHeader(held.session, arrivedMs));
+  }
+  return json(202, held);
+}
+
+/** @param arrivedMs when the request arrived, on the monotonic clock */
+export function waitedHeader({ renewedAt }: Session, arrivedMs: number): Readonly<Record<string, string>> {
+  return { [WAITED]: String(Math.max(0, Math.floor(renewedAt - arrivedMs))) };
+}
+
+export function holdToJson({ lease, key, fence, guardHeader, session }: Hold): z.infer<typeof holdOut> {
+  return { lease, key, fence: Number(fence), guard: guardHeader, ttl: session.ttlSeconds };
+}
+
+/** The holder, and the time after which it loses the hold if it does not renew. */
+async function heldBy(context: RecipeContext, holder: Acquisition["holder"]): Promise<Record<string, string | number | null>> {
+  try {
+    const found = await holder(withFirstKeys(context));
+    if (found === undefined) return {};
+    return { holder: found.lease, owner: found.owner, retryAfterMs: 1_000 * (1 + (await context.store.remaining(found.lease))) };
+  } catch (error) {
+    if (isQuorateError(error)) return {}; // for example released meanwhile; the refusal matters more than these details
+    throw error;
+  }
+}
+
+/** If thousands are refused, each would otherwise read the places of all others. */
+function withFirstKeys({ store, host }: RecipeContext): RecipeContext {
+  const first: Partial<Store> = {
+    range: (request, options) => store.range({ ...request, limit: 1 }, options),
+    txn: ({ success, ...rest }, options) =>
+      store.txn({ ...rest, success: success.map((one) => (one.op === "range" ? { ...one, limit: 1 } : one)) }, options),
+  };
+  return { host, store: overlay(store, first) };
+}
+
+/** From then on it is held for its TTL, as with any other request. */
+async function* grantedEvent(signal: AbortSignal, id: LeaseId | undefined, acquire: () => Promise<Hold>): AsyncGenerator<ServerEvent> {
+  const hold = await acquire();
+  // As in `acquireReply`. Once `granted` has been sent, the client holds it, whatever happens to the stream.
+  if (signal.aborted && id === undefined) return hold.release();
+  hold.session.detach();
+  yield grantedBy(hold);
+}
+
+function grantedBy(hold: Hold): ServerEvent {
+  return { event: "granted", id: Number(hold.fence), data: holdToJson(hold) };
+}
+
+/** Continues with the place in line, or the hold, of a lease. */
+type Resume = (context: RecipeContext, name: string, lease: LeaseId, options: WaitOptions) => Promise<Hold | Ticket>;
+
+/** Creates the operation that renews a hold or a place in line. */
+export function renewOperation(kind: string, summary: string, resume: Resume): Operation {
+  return operation({
+    method: "PUT",
+    path: `/v1/${kind}/{name}/{lease}`,
+    tag: kind,
+    summary,
+    params: leasedParams,
+    replies: pollReplies,
+    handle: async ({ context, params: { name, lease }, signal }) => {
+      const arrivedMs = context.host.monotonicMs();
+      return heldReply(200, await resume(context, name, lease, { wait: 0, signal }), arrivedMs);
+    },
+  });
+}
+
+/** Creates the operation that continues to wait with a ticket. @param rest appended to the path, if another POST uses the short path */
+export function pollOperation(kind: string, resume: Resume, rest = ""): Operation {
+  return operation({
+    method: "POST",
+    path: `/v1/${kind}/{name}/{lease}${rest}`,
+    tag: kind,
+    summary: "Continues to wait in line, and renews the place. Returns 410 if the place is lost.",
+    params: leasedParams,
+    query: pollQuery,
+    replies: pollReplies,
+    handle: async ({ context, params: { name, lease }, query: { wait = 0 }, signal }) => {
+      const arrivedMs = context.host.monotonicMs();
+      return heldReply(200, await resume(context, name, lease, { wait, signal }), arrivedMs);
+    },
+  });
+}
+
+/** Creates the operation that releases a hold or gives up a place in line. */
+export function releaseOperation(
+  kind: string,
+  summary: string,
+  release: (context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions) => Promise<void>,
+): Operation {
+  return operation({
+    method: "DELETE",
+    path: `/v1/${kind}/{name}/{lease}`,
+    tag: kind,
+    summary,
+    params: leasedParams,
+    query: z.object({ keep: flagParam.describe("Keep the lease, which other holds may share. Default: it ends.") }),
+    replies: { 204: { description: "You no longer hold it or wait for it." } },
+    handle: async ({ context, params: { name, lease }, query }) => {
+      await release(context, name, lease, { keepsLease: query.keep });
+      return empty(204);
+    },
+  });
+}

@@ -1,0 +1,122 @@
+/** Operations for locks. */
+import * as z from "zod";
+import { errHeld } from "../../../../errors.ts";
+import {
+  type LockEntry,
+  acquireLock,
+  breakLock,
+  lockState,
+  queueForLock,
+  releaseLock,
+  resumeLock,
+  tryLock,
+} from "../../../../recipes/locks/lock.ts";
+import { prefixOf } from "../../../../recipes/names.ts";
+import { beginningOf } from "../../idempotency/start-revision.ts";
+import { sessionOf } from "../../framework/dispatch.ts";
+import { flagParam, leaseParam } from "../../framework/fields.ts";
+import {
+  acquireQuery,
+  acquireReplies,
+  acquireReply,
+  entryOut,
+  namedParams,
+  pollOperation,
+  releaseOperation,
+  renewOperation,
+} from "./holding.ts";
+import { LazyList, lazyJson } from "../../framework/long-json.ts";
+import { type Operation, operation } from "../../framework/operation.ts";
+import { empty, json } from "../../framework/reply.ts";
+
+const lockEntryOut = entryOut.extend({ since: z.number().nullable().describe("In milliseconds since 1970.") });
+
+const acquire = operation({
+  method: "POST",
+  path: "/v1/locks/{name}",
+  tag: "locks",
+  summary: "Acquires a lock.",
+  description:
+    "A lock has one holder at a time, in the order of the requests. `etcdctl lock /quorate/locks/{name}` and a mutex of the Go client compete for the same lock. Returns 423 if another client still holds it when the wait ends.",
+  params: namedParams,
+  query: acquireQuery,
+  replies: acquireReplies,
+  handle: (call) => {
+    const { context, params } = call;
+    const { name } = params;
+    return acquireReply(call, {
+      acquire: async (options) => {
+        if (options.wait !== 0) return acquireLock(context, name, options);
+        // A refusal should not cost a lease.
+        const { holder } = await lockState(context, name);
+        const isTaken = holder !== null && holder.lease !== options.id;
+        const hold = isTaken ? null : await tryLock(context, name, options);
+        if (hold === null) throw errHeld(`the lock ${JSON.stringify(name)}`);
+        return hold;
+      },
+      queue: (options) => queueForLock(context, name, options),
+      holder: async (first) => (await lockState(first, name)).holder ?? undefined,
+    });
+  },
+});
+
+const look = operation({
+  method: "GET",
+  path: "/v1/locks/{name}",
+  tag: "locks",
+  summary: "Returns the holder of a lock, and who waits for it.",
+  params: namedParams,
+  replies: {
+    200: {
+      description: "The current state.",
+      schema: z.object({ holder: lockEntryOut.nullable(), line: z.array(lockEntryOut), revision: z.int() }),
+    },
+  },
+  handle: async ({ request, context, services, params, signal }) => {
+    const { holder, line, revision } = await lockState(context, params.name, { signal });
+    const value = { holder: holder === null ? null : entryToJson(holder), line: new LazyList(line, entryToJson), revision };
+    return lazyJson({ request, services }, value, revision);
+  },
+});
+
+const force = operation({
+  method: "DELETE",
+  path: "/v1/locks/{name}",
+  tag: "locks",
+  summary: "Takes a lock away from its holder. The next client in line gets it.",
+  description:
+    "From now on, guarded writes of the former holder fail. With `Quorate-Guard: <key>@<fence>` of the holder that you mean, no other one loses the lock, even if a proxy repeats the request.",
+  params: namedParams,
+  query: z.object({
+    force: flagParam
+      .refine((given) => given, "must be set; to release a lock that you hold, use DELETE /v1/locks/{name}/{lease}")
+      .describe("Required. Nobody should do this by mistake."),
+    id: leaseParam.optional().describe("A random number. A repeated request with the same ID has no second effect."),
+  }),
+  replies: {
+    200: { description: "The former holder.", schema: lockEntryOut },
+    204: { description: "The lock was free." },
+  },
+  handle: async ({ services, request, context, store, params: { name }, query: { id } }) => {
+    // A repetition means the holder of the first time.
+    const begun = id && (await beginningOf(store, await sessionOf(request, services, `force ${id}`), prefixOf("locks", name)));
+    const broken = await breakLock(context, name, begun ? begun.revision : undefined);
+    return broken === null ? empty(204) : json(200, entryToJson(broken));
+  },
+});
+
+const renew = renewOperation("locks", "Renews a lock or a place in line. Returns 410 if it is lost.", resumeLock);
+
+const poll = pollOperation("locks", resumeLock);
+
+const release = releaseOperation(
+  "locks",
+  "Releases a lock, or gives up a place in line. If it has ended already, nothing happens.",
+  releaseLock,
+);
+
+function entryToJson({ lease, key, fence, owner, since }: LockEntry): z.infer<typeof lockEntryOut> {
+  return { lease, key, fence: Number(fence), owner, since };
+}
+
+export const lockOperations: readonly Operation[] = [acquire, look, force, renew, poll, release];

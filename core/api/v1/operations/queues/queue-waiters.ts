@@ -1,0 +1,104 @@
+/**
+ * Requests that wait for a message. A member keeps one watch and one timer per queue, whatever the number of requests, and gives each
+ * message to the request that has waited longest. A new message therefore wakes one request, not all.
+ */
+import type { RecipeContext } from "../../../../recipes/client-port.ts";
+import { rejectMessage } from "../../../../recipes/queues/queue-flight.ts";
+import { type TakeMessagesOptions, type TakenMessages, takeMessages, untilWorthIt } from "../../../../recipes/queues/queue-take.ts";
+import { inTakeLine } from "./queue-takes.ts";
+import { leave, within } from "../../framework/waiting.ts";
+import type { V1Services } from "../../framework/services.ts";
+
+/** Messages, and since when they have been taken at the earliest, on the monotonic clock. */
+export interface TakenSince extends TakenMessages {
+  readonly sinceMs: number;
+}
+
+interface Waiter {
+  readonly context: RecipeContext;
+  readonly options: TakeMessagesOptions;
+  readonly resolve: (taken: TakenSince) => void;
+  readonly reject: (error: unknown) => void;
+  /** Fires when the request no longer waits. */
+  readonly over: AbortSignal;
+  /** Whether messages are being taken for it. */
+  isServed: boolean;
+}
+
+export interface QueueWait {
+  /** Requests with the same value share a watch. They must have the same rights on the same queue, and the same options. */
+  readonly line: string;
+  readonly context: RecipeContext;
+  readonly name: string;
+  readonly options: TakeMessagesOptions;
+  readonly waitMs: number;
+}
+
+export class QueueWaiters {
+  readonly #lines = new Map<string, Waiter[]>();
+
+  /**
+   * Takes messages, and waits if there are none.
+   * @returns undefined if the time is over
+   * @throws QuorateError as `takeMessages`; the signal's reason
+   */
+  take(services: V1Services, { line, context, name, options, waitMs }: QueueWait, signal: AbortSignal): Promise<TakenSince | undefined> {
+    let own: Waiter | undefined;
+    const wait = (over: AbortSignal): Promise<TakenSince> =>
+      new Promise((resolve, reject) => {
+        const waiter = (own = { context, options, resolve, reject, over, isServed: false });
+        over.addEventListener("abort", () => {
+          leave(this.#lines.get(line) ?? [], waiter);
+          reject(over.reason as Error);
+        });
+        this.#join(line, name, waiter);
+      });
+    // Messages that are removed as they are taken cannot be returned, so the time does not end while that is going on.
+    return within(services, waitMs, signal, wait, () => options.pop === true && own?.isServed === true);
+  }
+
+  #join(line: string, name: string, waiter: Waiter): void {
+    const waiting = this.#lines.get(line);
+    if (waiting !== undefined) return void waiting.push(waiter);
+    this.#lines.set(line, [waiter]);
+    void this.#serve(line, name);
+  }
+
+  /** Runs as long as requests wait. Never rejects: errors go to the waiting requests. */
+  async #serve(line: string, name: string): Promise<void> {
+    const waiting = this.#lines.get(line)!;
+    for (;;) {
+      const [first] = waiting;
+      if (first === undefined) return void this.#lines.delete(line);
+      try {
+        const taken = await inTakeLine(first.context, name, async () => {
+          first.over.throwIfAborted();
+          first.isServed = true;
+          const sinceMs = first.context.host.monotonicMs();
+          return { ...(await takeMessages(first.context, name, first.options)), sinceMs };
+        });
+        if (taken.messages.length > 0) await handOver(waiting, first, name, taken);
+        else {
+          first.isServed = false;
+          await untilWorthIt(first.context, name, taken, first.over);
+        }
+      } catch (error) {
+        // If the request has ended, the error is only its own abort. Continue with the next request.
+        leave(waiting, first);
+        first.reject(error);
+      }
+    }
+  }
+}
+
+/**
+ * Gives the messages to the first request that still waits, because the one they were taken for may have ended. If none waits, returns them
+ * to the queue.
+ */
+async function handOver(waiting: Waiter[], first: Waiter, name: string, taken: TakenSince): Promise<void> {
+  const next = waiting.shift();
+  if (next !== undefined) return next.resolve(taken);
+  for (const { receipt } of taken.messages) {
+    if (receipt !== null) await rejectMessage(first.context, name, receipt, { delayMs: 0 });
+  }
+}

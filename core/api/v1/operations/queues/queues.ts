@@ -1,0 +1,454 @@
+/** Operations for queues: see core/recipes/queues/queue.ts. */
+import * as z from "zod";
+import { enqueue } from "../../../../recipes/queues/queue.ts";
+import { acknowledge, acknowledgeAll, extendMessage, rejectMessage } from "../../../../recipes/queues/queue-flight.ts";
+import { queueKey } from "../../../../recipes/queues/queue-keys.ts";
+import { setQueue } from "../../../../recipes/queues/queue-settings.ts";
+import { type Peeked, messagesInFlight, peekMessages, purgeDead, queueState, redriveDead } from "../../../../recipes/queues/queue-state.ts";
+import type { TakenMessages } from "../../../../recipes/queues/queue-take.ts";
+import { type Gate, readGate, removeGate, setGate } from "../../../../recipes/queues/queue-gate.ts";
+import { errKeyAbsent } from "../../../../errors.ts";
+import type { MemberTxnOptions } from "../../../member-store.ts";
+import { withoutAuthor } from "../../../auth/authored-member.ts";
+import { beginningOf } from "../../idempotency/start-revision.ts";
+import { idempotencyKey } from "../../framework/conditions.ts";
+import { PAGE_BYTES_MAX, durationField, nameParam, waitParam } from "../../framework/fields.ts";
+import { GuardedStore } from "../../framework/guarded-store.ts";
+import { countedJson } from "../../framework/kept-lists.ts";
+import { BYTES, type Call, type Operation, operation } from "../../framework/operation.ts";
+import { bodyBytes, messageOut, takeReply } from "../../idempotency/queue-replies.ts";
+import { QueueTakes } from "./queue-takes.ts";
+import { QueueWaiters } from "./queue-waiters.ts";
+import { empty, json } from "../../framework/reply.ts";
+import type { V1Services } from "../../framework/services.ts";
+import { bytesOut, bytesToJson, valueField } from "../../framework/wire.ts";
+
+const params = z.object({ name: nameParam });
+const PATH = "/v1/queues/{name}";
+
+const putQuery = z.object({
+  delay: durationField.optional().describe("Time until the message is handed out."),
+  priority: z.coerce.number().pipe(z.int().min(0).max(9)).optional().describe("0 is first, 9 is last. Default: 5."),
+  group: z.string().min(1).optional().describe("Messages of one group are handed out one at a time, in order."),
+  item: z.string().min(1).optional().describe("Name of the message, for a condition of the kind `has`."),
+});
+
+function putOptions({ delay, priority, group, item }: z.output<typeof putQuery>): Parameters<typeof enqueue>[3] {
+  return { delayMs: delay, priority, group, itemName: item };
+}
+
+const put = operation({
+  method: "POST",
+  path: PATH,
+  tag: "queues",
+  summary: "Adds a message. The body is its content.",
+  params,
+  query: putQuery,
+  headers: z.object({ "idempotency-key": idempotencyKey }),
+  body: BYTES,
+  replies: { 201: { description: "The message is in the queue.", schema: z.object({ id: z.string() }) } },
+  handle: async ({ params: { name }, query, headers, body, context, signal }) => {
+    const options = { ...putOptions(query), idempotencyKey: headers["idempotency-key"], signal };
+    const [id] = await enqueue(context, name, [body], options);
+    return json(201, { id });
+  },
+});
+
+const putMany = operation({
+  method: "POST",
+  path: `${PATH}/batch`,
+  tag: "queues",
+  summary: "Adds several messages: all or none.",
+  params,
+  query: putQuery,
+  headers: z.object({ "idempotency-key": idempotencyKey }),
+  body: z.strictObject({ messages: z.array(valueField).min(1).max(50) }),
+  replies: { 201: { description: "The messages are in the queue.", schema: z.object({ ids: z.array(z.string()) }) } },
+  handle: async ({ params: { name }, query, headers, body, context, signal }) => {
+    const options = { ...putOptions(query), idempotencyKey: headers["idempotency-key"], signal };
+    return json(201, { ids: await enqueue(context, name, body.messages, options) });
+  },
+});
+
+/** Requests of one member that take messages at the same time. */
+interface Crowd {
+  readonly takes: QueueTakes;
+  readonly waiters: QueueWaiters;
+}
+
+type Taken = TakenMessages & { readonly sinceMs?: number };
+
+const crowds = new WeakMap<V1Services, Crowd>();
+/** Numbers of the stores and members that requests act through. */
+const numbers = new WeakMap<object, number>();
+let last = 0;
+
+function numberOf(one: object): number {
+  let number = numbers.get(one);
+  if (number === undefined) numbers.set(one, (number = ++last));
+  return number;
+}
+
+function crowdOf(services: V1Services): Crowd {
+  let crowd = crowds.get(services);
+  if (crowd === undefined) crowds.set(services, (crowd = { takes: new QueueTakes(), waiters: new QueueWaiters() }));
+  return crowd;
+}
+
+const TAKE_HEADERS = {
+  "quorate-waited": "Time between the request and the delivery, in milliseconds. `visibility` counts from then on.",
+  "quorate-next": "When another message becomes visible, in milliseconds since 1970 by the store's clock. Missing if none is due.",
+};
+
+const receipt = z.string().min(1).describe("Receipt that was returned with the message.");
+
+const takeSome = operation({
+  method: "POST",
+  path: `${PATH}/take`,
+  tag: "queues",
+  summary: "Takes messages. A message that is not acknowledged in time is handed out again.",
+  description:
+    "The body can name messages to acknowledge first. If the time for one of them was over, the reply is 409 with its receipt in `receipts`: the others are acknowledged, and no messages are taken.",
+  params,
+  query: z.object({
+    max: z.coerce.number().pipe(z.int().min(1).max(100)).default(1).describe("Messages to take at most. Default: 1."),
+    visibility: durationField.optional().describe("Time for a message, at most 12h. Default: 30s."),
+    wait: waitParam,
+    consumer: z.string().max(256).optional().describe("Name of the consumer, shown to others."),
+    ack: z
+      .enum(["auto", "manual"])
+      .default("manual")
+      .describe("`auto` removes the messages at once. They are then delivered at most once instead of at least once."),
+  }),
+  body: z.strictObject({ acknowledge: z.array(receipt).min(1).max(100).describe("Receipts of up to 100 messages.") }).optional(),
+  replies: {
+    200: { description: "The messages.", schema: z.array(messageOut), headers: TAKE_HEADERS },
+    204: { description: "There are no messages." },
+  },
+  handle: async ({ params: { name }, query, body, request, context, store, member, services, signal }) => {
+    if (body !== undefined) await acknowledgeAll(context, name, body.acknowledge, { signal });
+    const arrivedMs = context.host.monotonicMs();
+    const options = { max: query.max, visibilityMs: query.visibility, consumer: query.consumer, pop: query.ack === "auto" };
+    // Without authentication, all requests act through the same member, and share takes and watches. Otherwise each has its own rights.
+    const isGuarded = store instanceof GuardedStore;
+    const anyone = withoutAuthor(member);
+    const rights = String(numberOf(isGuarded ? store : anyone));
+    const together = isGuarded ? context : { ...context, store: store.through(anyone) };
+    let taken: Taken = await crowdOf(services).takes.take(rights, together, name, { ...options, client: { signal, request } });
+    if (taken.messages.length === 0 && query.wait !== undefined) {
+      const wait = { line: JSON.stringify([rights, name, options]), context: together, name, options, waitMs: query.wait };
+      taken = (await crowdOf(services).waiters.take(services, wait, signal)) ?? taken;
+    }
+    const { nextAtMs, revision, sinceMs = arrivedMs } = taken;
+    const headers = {
+      "quorate-waited": String(Math.max(0, Math.floor(sinceMs - arrivedMs))),
+      ...(nextAtMs === null ? {} : { "quorate-next": String(Math.ceil(nextAtMs)) }),
+    };
+    if (taken.messages.length === 0) return empty(204, revision, headers);
+    return takeReply({ request, services }, name, taken, headers);
+  },
+});
+
+const ack = operation({
+  method: "POST",
+  path: `${PATH}/ack`,
+  tag: "queues",
+  summary: "Acknowledges a message, which removes it. The header `Quorate-Ack` of any write does the same together with that write.",
+  params,
+  body: z.strictObject({ receipt }),
+  replies: { 204: { description: "The message is removed." } },
+  handle: async ({ params: { name }, body, context, signal }) => {
+    const { revision } = await acknowledge(context, name, body.receipt, { signal });
+    return empty(204, revision);
+  },
+});
+
+const more = operation({
+  method: "POST",
+  path: `${PATH}/extend`,
+  tag: "queues",
+  summary: "Extends the time for a message.",
+  description: "A repeat with the same receipt and `visibility` returns the same new receipt, and adds no time.",
+  params,
+  body: z.strictObject({ receipt, visibility: durationField.default(30_000).describe("Time from now on. Default: 30s.") }),
+  replies: { 200: { description: "The new receipt, which replaces the old one.", schema: z.object({ receipt: z.string() }) } },
+  handle: async ({ params: { name }, body, context, signal }) =>
+    json(200, { receipt: await extendMessage(context, name, body.receipt, body.visibility, { once: true, signal }) }),
+});
+
+const nack = operation({
+  method: "POST",
+  path: `${PATH}/nack`,
+  tag: "queues",
+  summary: "Returns a message that could not be processed. It is handed out again later, or becomes dead.",
+  params,
+  body: z.strictObject({
+    receipt,
+    delay: durationField.optional().describe("Time until it is handed out again. Default: 1s, doubled with each delivery, at most 5m."),
+    dead: z.boolean().default(false).describe("Make the message dead at once instead of handing it out again."),
+    reason: z.string().optional().describe("Why it could not be processed. Returned with dead messages."),
+  }),
+  replies: { 204: { description: "The message is returned." } },
+  handle: async ({ params: { name }, body: { delay, dead, reason, ...rest }, context, signal }) => {
+    await rejectMessage(context, name, rest.receipt, { delayMs: delay, dead, reason, signal });
+    return empty(204);
+  },
+});
+
+const settingsOut = z.object({
+  maxLength: z.int().nullable(),
+  maxDeliveries: z.int(),
+  fair: z.enum(["strict", "weighted"]),
+});
+
+const state = operation({
+  method: "GET",
+  path: PATH,
+  tag: "queues",
+  summary: "Returns the number of messages in each state.",
+  params,
+  replies: {
+    200: {
+      description: "The current state.",
+      schema: z.object({
+        visible: z.int().describe("Messages that can be taken now."),
+        delayed: z.int().describe("Messages whose delay has not passed."),
+        inFlight: z.int().describe("Messages that were taken and not yet acknowledged."),
+        dead: z.int().describe("Messages that could not be processed."),
+        oldestAgeMs: z.int().nullable().describe("Age of the oldest visible message; null if there is none, or if its age is unknown."),
+        oldestAtMs: z.int().nullable().describe("When it was added, in milliseconds since 1970."),
+        settings: settingsOut,
+        revision: z.int(),
+      }),
+    },
+  },
+  handle: async ({ params: { name }, context, services, signal }) => {
+    const { revision, ...rest } = await queueState(context, name, { signal });
+    const { oldestAtMs } = rest;
+    const oldestAgeMs = oldestAtMs === null ? null : Math.max(0, Math.floor(services.host.clockMs() - oldestAtMs));
+    return json(200, { ...rest, oldestAgeMs, revision }, revision);
+  },
+});
+
+const configure = operation({
+  method: "PUT",
+  path: PATH,
+  tag: "queues",
+  summary: "Sets the limits of a queue.",
+  params,
+  body: z.strictObject({
+    maxLength: z
+      .int()
+      .min(1)
+      .nullable()
+      .default(null)
+      .describe("Maximum number of messages; null means no limit. Further messages are refused with 429."),
+    maxDeliveries: z
+      .int()
+      .min(1)
+      .default(10)
+      .describe("Number of deliveries after which a message that was not acknowledged becomes dead."),
+    fair: z
+      .enum(["strict", "weighted"])
+      .default("strict")
+      .describe(
+        "`strict`: messages of the highest priority first. `weighted`: lower priorities get a share too: 1 in 2, 1 in 4 and so on.",
+      ),
+  }),
+  replies: { 200: { description: "The current limits.", schema: settingsOut } },
+  handle: async ({ params: { name }, body, context }) => json(200, await setQueue(context, name, body)),
+});
+
+const peekedOut = z.object({ id: z.string(), body: bytesOut, deliveries: z.int(), priority: z.int(), reason: z.string().optional() });
+
+const peekedToJson = (one: Peeked): z.infer<typeof peekedOut> => ({ ...one, body: bytesToJson(one.body) });
+
+const limitQuery = z.object({
+  limit: z.coerce
+    .number()
+    .pipe(z.int().min(1).max(1_000))
+    .default(10)
+    .describe("Messages to return at most; fewer if they exceed 8 MiB. Default: 10."),
+});
+
+const pageOptions = ({ query: { limit }, signal }: Call<unknown, z.output<typeof limitQuery>>) => ({
+  limit,
+  signal,
+  bytesMax: PAGE_BYTES_MAX,
+});
+
+const look = operation({
+  method: "GET",
+  path: `${PATH}/messages`,
+  tag: "queues",
+  summary: "Returns the next messages without taking them.",
+  params,
+  query: limitQuery,
+  replies: { 200: { description: "Visible messages.", schema: z.array(peekedOut) } },
+  handle: (call) => countedJson(call, () => peekMessages(call.context, call.params.name, pageOptions(call)), peekedToJson, bodyBytes),
+});
+
+const dead = operation({
+  method: "GET",
+  path: `${PATH}/dead`,
+  tag: "queues",
+  summary: "Returns the dead messages.",
+  params,
+  query: limitQuery,
+  replies: { 200: { description: "Dead messages.", schema: z.array(peekedOut) } },
+  handle: (call) => {
+    const read = () => peekMessages(call.context, call.params.name, { ...pageOptions(call), dead: true });
+    return countedJson(call, read, peekedToJson, bodyBytes);
+  },
+});
+
+const flight = operation({
+  method: "GET",
+  path: `${PATH}/flight`,
+  tag: "queues",
+  summary: "Returns the messages taken and not yet acknowledged.",
+  params,
+  query: limitQuery,
+  replies: {
+    200: {
+      description: "Messages in flight. Those whose time ends first come first.",
+      schema: z.array(
+        peekedOut.omit({ reason: true }).extend({
+          consumer: z.string().optional().describe("Name that the consumer has given itself."),
+          until: z.int().describe("When it is handed out again if it is not acknowledged, in milliseconds since 1970."),
+        }),
+      ),
+    },
+  },
+  handle: (call) => {
+    const read = () => messagesInFlight(call.context, call.params.name, pageOptions(call));
+    return countedJson(call, read, ({ untilMs, ...one }) => ({ ...one, body: bytesToJson(one.body), until: untilMs }), bodyBytes);
+  },
+});
+
+const countOut = z.object({ count: z.int() });
+
+/** @returns the number of messages, also to a repetition, which finds those that were dead when the first request began */
+function redrive({ params: { name, id }, store, context, once, signal }: Call<{ name: string; id?: string }>): Promise<number> {
+  const asOf = once && (async () => (await beginningOf(store, once, queueKey(name, "x/"))).revision);
+  return redriveDead(context, name, { id, asOf, signal });
+}
+
+const again = operation({
+  method: "POST",
+  path: `${PATH}/dead/redrive`,
+  tag: "queues",
+  summary: "Makes the dead messages visible again, as new.",
+  params,
+  headers: z.object({ "idempotency-key": idempotencyKey }),
+  replies: { 200: { description: "Number of messages.", schema: countOut } },
+  handle: async (call) => json(200, { count: await redrive(call) }),
+});
+
+const oneAgain = operation({
+  method: "POST",
+  path: `${PATH}/dead/{id}/redrive`,
+  tag: "queues",
+  summary: "Makes one dead message visible again, as new.",
+  params: z.object({ name: nameParam, id: z.string().min(1).describe("ID of the message.") }),
+  headers: z.object({ "idempotency-key": idempotencyKey }),
+  replies: { 204: { description: "The message is in the queue." } },
+  handle: async (call) => {
+    const { name, id } = call.params;
+    if ((await redrive(call)) === 0) throw errKeyAbsent({ name, id });
+    return empty(204);
+  },
+});
+
+const purge = operation({
+  method: "DELETE",
+  path: `${PATH}/dead`,
+  tag: "queues",
+  summary: "Deletes the dead messages.",
+  description: "A repetition with the same `Idempotency-Key` within an hour gets the same number.",
+  params,
+  headers: z.object({ "idempotency-key": idempotencyKey }),
+  replies: { 200: { description: "Number of messages.", schema: countOut } },
+  handle: async ({ params: { name }, context, once, signal }) => {
+    const options: MemberTxnOptions = { signal, session: once };
+    return json(200, { count: await purgeDead(context, name, options) });
+  },
+});
+
+const mode = z
+  .enum(["latch", "cycle"])
+  .default("latch")
+  .describe("`latch`: once met, the condition stays met. `cycle`: it applies again when the queue is empty.");
+const open = z.boolean().default(false).describe("Treat the condition as met from the start.");
+const gateIn = z.discriminatedUnion("kind", [
+  z.strictObject({ kind: z.literal("manual"), open, mode }),
+  z.strictObject({ kind: z.literal("size"), size: z.int().min(1).describe("Opens when this number of messages is visible."), open, mode }),
+  z.strictObject({ kind: z.literal("has"), item: z.string().min(1).describe("Opens when a message with this name is added."), open, mode }),
+  z.strictObject({
+    kind: z.literal("members"),
+    group: nameParam,
+    size: z.int().min(1).describe("Opens when the group has this number of members."),
+    open,
+    mode,
+  }),
+]);
+const gateOut = z.looseObject({ kind: z.enum(["manual", "size", "has", "members"]), open: z.boolean(), mode: z.enum(["latch", "cycle"]) });
+
+const readCondition = operation({
+  method: "GET",
+  path: `${PATH}/condition`,
+  tag: "queues",
+  summary: "Returns the condition of a queue, and whether it is met.",
+  params,
+  replies: { 200: { description: "The current state.", schema: gateOut } },
+  handle: async ({ params: { name }, context, signal }) => {
+    const gate = await readGate(context, name, { signal });
+    if (gate === null) throw errKeyAbsent({ name });
+    return json(200, gate);
+  },
+});
+
+const setCondition = operation({
+  method: "PUT",
+  path: `${PATH}/condition`,
+  tag: "queues",
+  summary: "Sets the condition of a queue. No messages are handed out until it is met.",
+  description: "If the queue has this condition already, nothing changes. Remove it first to start over.",
+  params,
+  body: gateIn,
+  replies: { 200: { description: "The condition is set.", schema: gateOut } },
+  handle: async ({ params: { name }, body, context }) => json(200, await setGate(context, name, body satisfies Gate)),
+});
+
+const removeCondition = operation({
+  method: "DELETE",
+  path: `${PATH}/condition`,
+  tag: "queues",
+  summary: "Removes the condition of a queue.",
+  params,
+  replies: { 204: { description: "The queue has no condition." } },
+  handle: async ({ params: { name }, context }) => {
+    await removeGate(context, name);
+    return empty(204);
+  },
+});
+
+export const queueOperations: readonly Operation[] = [
+  put,
+  putMany,
+  takeSome,
+  ack,
+  more,
+  nack,
+  state,
+  configure,
+  look,
+  flight,
+  dead,
+  again,
+  oneAgain,
+  purge,
+  readCondition,
+  setCondition,
+  removeCondition,
+];

@@ -1,0 +1,173 @@
+/** Operations for schedules: see core/recipes/queues/schedule.ts. */
+import * as z from "zod";
+import { errBadField, errKeyAbsent } from "../../../../errors.ts";
+import {
+  type Schedule,
+  type ScheduleState,
+  deleteSchedule,
+  putSchedule,
+  readSchedule,
+  runSchedule,
+  scheduleKey,
+  stateIn,
+} from "../../../../recipes/queues/schedule.ts";
+import { readKeys } from "../../../../recipes/repeat.ts";
+import { oneKey, rangeOp, readOf } from "../../../../recipes/requests.ts";
+import { objectIn } from "../../../../recipes/stored.ts";
+import type { StoreView } from "../../../../store/store-view.ts";
+import { idempotencyKey } from "../../framework/conditions.ts";
+import { callerOf } from "../../framework/dispatch.ts";
+import { durationField, nameParam } from "../../framework/fields.ts";
+import { SCHEDULES } from "../../../auth/schedule-author.ts";
+import { inTurn } from "../../../read-turns.ts";
+import { keptKeys } from "../../framework/kept-lists.ts";
+import { LazyList, lazyJson } from "../../framework/long-json.ts";
+import { type Operation, operation } from "../../framework/operation.ts";
+import { empty, etagOf, json } from "../../framework/reply.ts";
+import type { V1Services } from "../../framework/services.ts";
+
+const params = z.object({ name: nameParam });
+const PATH = "/v1/schedules/{name}";
+
+const scheduleIn = z.strictObject({
+  cron: z
+    .string()
+    .optional()
+    .describe("Cron expression of five fields, of six with the seconds first, or of AWS EventBridge. It may begin with `CRON_TZ=ZONE`."),
+  every: durationField.optional().describe("Interval, instead of `cron`. At least 1s."),
+  tz: z.string().optional().describe("Time zone of the cron expression, such as `Europe/Berlin`. Default: UTC."),
+  queue: nameParam.describe("Queue that gets the messages."),
+  body: z.string().default("").describe("Content of each message."),
+  catchUp: z
+    .enum(["none", "one", "all"])
+    .default("one")
+    .describe("What to do after an outage: send nothing, one message, or one for each missed time."),
+});
+
+const scheduleOut = z.object({
+  name: z.string(),
+  cron: z.string().optional(),
+  every: z.number().optional().describe("In milliseconds."),
+  tz: z.string().optional(),
+  queue: z.string(),
+  body: z.string(),
+  catchUp: z.enum(["none", "one", "all"]),
+  next: z.int().nullable().describe("In milliseconds since 1970, by the store's clock; null if it is not known yet."),
+  last: z
+    .int()
+    .nullable()
+    .describe(
+      "When it last ran or skipped one of its times, in milliseconds since 1970; null if it has not since it was changed, or if the history of the store does not go back that far.",
+    ),
+  problem: z.string().nullable().describe("Why it does not run; null if it does."),
+  by: z.string().optional().describe("User with whose rights it runs, if authentication is on."),
+});
+
+function toJson(store: StoreView, state: ScheduleState): z.infer<typeof scheduleOut> {
+  const { everyMs, nextAtMs, modRevision: _, ...rest } = state;
+  const every = everyMs === undefined ? {} : { every: everyMs };
+  return { ...rest, ...every, next: nextAtMs === null ? null : Math.round(nextAtMs), last: lastRunOf(store, state) };
+}
+
+/** A run writes the schedule with its next time. So the last change was a run if one was due before it. */
+function lastRunOf(store: StoreView, { name, modRevision, problem, nextAtMs }: ScheduleState): number | null {
+  if (problem !== null || modRevision - 1 < Math.max(1, store.compactedRevision)) return null;
+  const [before] = store.range(readOf(oneKey(scheduleKey(name)), { revision: modRevision - 1 })).kvs;
+  const due = before && objectIn(before.value)?.["nextAtMs"];
+  const { time } = store.origin(modRevision);
+  return typeof due === "number" && due <= time && due !== nextAtMs ? time : null;
+}
+
+/** @throws QuorateError badField, with the message of the cron parser */
+function check(schedule: Schedule, { nextTick }: V1Services): void {
+  if (schedule.cron === undefined) return;
+  try {
+    if (nextTick(schedule, 0) !== null) return;
+  } catch (error) {
+    const { message } = error as Error;
+    const field = schedule.tz !== undefined && /time ?zone/i.test(message) ? "tz" : "cron";
+    throw errBadField(field, `${field}: ${message}`);
+  }
+  throw errBadField("cron", "cron: no date matches this expression");
+}
+
+const put = operation({
+  method: "PUT",
+  path: PATH,
+  tag: "schedules",
+  summary: "Sets a schedule, which adds messages to a queue at set times.",
+  description: "Setting the same schedule again changes nothing. Its next time stays as long as `cron`, `every` and `tz` do.",
+  params,
+  body: scheduleIn,
+  replies: { 200: { description: "The schedule is stored.", schema: z.object({ revision: z.int() }) } },
+  handle: async ({ params: { name }, body: { every, ...rest }, request, context, services, signal }) => {
+    const schedule = { ...rest, everyMs: every };
+    check(schedule, services);
+    const author = (services.member.store.auth.enabled && (await callerOf(request, services)).user) || undefined;
+    const { revision } = await putSchedule(context, name, schedule, { author, signal });
+    return json(200, { revision });
+  },
+});
+
+const read = operation({
+  method: "GET",
+  path: PATH,
+  tag: "schedules",
+  summary: "Returns a schedule, and when it runs next.",
+  params,
+  replies: { 200: { description: "The current state.", schema: scheduleOut } },
+  handle: async ({ params: { name }, context, member, signal }) => {
+    const found = await readSchedule(context, name, { signal });
+    if (found === undefined) throw errKeyAbsent({ name });
+    return json(200, toJson(member.store, found), undefined, { etag: etagOf(found.modRevision), "cache-control": "no-cache" });
+  },
+});
+
+const list = operation({
+  method: "GET",
+  path: "/v1/schedules",
+  tag: "schedules",
+  summary: "Returns all schedules.",
+  replies: { 200: { description: "The schedules.", schema: z.array(scheduleOut) } },
+  handle: async ({ request, context, member, services, signal }) => {
+    await readKeys(context, readOf(SCHEDULES, { countOnly: true }), { signal }); // waits until the member is up to date
+    const read = () => keptKeys(member.store, rangeOp(SCHEDULES)).kvs;
+    const all = await inTurn(services.turns, { read, isLight: () => false, bytesOf: () => 0 });
+    // The caller may read these keys, and a long reply must not break off because its token expires.
+    const list = new LazyList(
+      all,
+      (kv) => toJson(services.member.store, stateIn(kv)),
+      ({ value }) => value.length,
+    );
+    return lazyJson({ request, services }, list);
+  },
+});
+
+const run = operation({
+  method: "POST",
+  path: `${PATH}/run`,
+  tag: "schedules",
+  summary: "Sends the message of a schedule now.",
+  params,
+  headers: z.object({ "idempotency-key": idempotencyKey }),
+  replies: { 201: { description: "The message is in the queue.", schema: z.object({ revision: z.int() }) } },
+  handle: async ({ params: { name }, headers, context, signal }) => {
+    const { revision } = await runSchedule(context, name, { idempotencyKey: headers["idempotency-key"], signal });
+    return json(201, { revision }, revision);
+  },
+});
+
+const remove = operation({
+  method: "DELETE",
+  path: PATH,
+  tag: "schedules",
+  summary: "Deletes a schedule.",
+  params,
+  replies: { 204: { description: "The schedule is deleted." } },
+  handle: async ({ params: { name }, context }) => {
+    await deleteSchedule(context, name);
+    return empty(204);
+  },
+});
+
+export const scheduleOperations: readonly Operation[] = [put, read, list, run, remove];

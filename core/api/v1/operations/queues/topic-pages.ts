@@ -1,0 +1,81 @@
+/**
+ * Pages of a topic whose events stay where the store has them, until each is sent. Hundreds of consumers may catch up at the same time, and
+ * none of them may keep megabytes in the heap while it waits for its turn or for its client.
+ */
+import { rangeOp, txnOf } from "../../../../recipes/requests.ts";
+import {
+  EVENTS_DEFAULT,
+  type TopicEvent,
+  eventIn,
+  eventsAfter,
+  gapReads,
+  mayHaveGap,
+  readKeptEvents,
+} from "../../../../recipes/queues/topic.ts";
+import type { AsOf } from "../../../../recipes/client-port.ts";
+import type { KeyList } from "../../../../store/command.ts";
+import { ReadBudget } from "../../../../store/mvcc/read-budget.ts";
+import type { StoreView } from "../../../../store/store-view.ts";
+import { inTurn } from "../../../read-turns.ts";
+import { keptKeys } from "../../framework/kept-lists.ts";
+import type { Call } from "../../framework/operation.ts";
+import { type Reader, eachStep } from "../../history/past-changes.ts";
+
+/** Which events a page has. */
+export interface PageOptions {
+  readonly after: number;
+  readonly limit?: number;
+  /** The first event may exceed it. Default: no limit. */
+  readonly bytesMax?: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface KeptPage extends AsOf {
+  /** An array if they are few. */
+  readonly events: Iterable<TopicEvent>;
+  /** The number of the last one; undefined if there is none. */
+  readonly last: number | undefined;
+  readonly more: boolean;
+}
+
+/** Like `readKeptEvents`. */
+export async function readPage(call: Pick<Call, "context" | "member" | "services">, name: string, options: PageOptions): Promise<KeptPage> {
+  // A store in a database has nothing to keep, and its host does not count the memory of replies.
+  const keeps = call.services.replyMemory !== undefined;
+  const first = await readKeptEvents(call.context, name, keeps ? { ...options, limit: 1 } : options);
+  if (!keeps || !first.more) return { ...first, last: first.events.at(-1)?.revision };
+  const read = (): KeptPage => keepPage(call.member.store, name, options);
+  return inTurn(call.services.turns, { read, isLight: () => false, bytesOf: () => 0 });
+}
+
+/** Whether events that belong on a page were deleted before it was read. Also true if compaction has made that unknown. */
+export async function hasGap(call: Reader, name: string, after: number, { last, revision }: KeptPage): Promise<boolean> {
+  if (after === 0 || after >= revision) return false;
+  // The read of the page has passed the barrier.
+  if (!mayHaveGap(await call.store.txn(txnOf([], gapReads(name, after)), { serializable: true }), after)) return false;
+  if (after < call.member.store.compactedRevision) return true;
+  const range = { ...eventsAfter(name, after), ...(last !== undefined && { end: eventsAfter(name, last).key }) };
+  let deleted = 0;
+  const isKnown = await eachStep(call, { ...range, noPut: true, after, revision }, (events) => (deleted += events.length));
+  return deleted > 0 || !isKnown;
+}
+
+function keepPage(store: StoreView, name: string, { after, limit = EVENTS_DEFAULT, bytesMax = Infinity }: PageOptions): KeptPage {
+  const { kvs, more } = keptKeys(store, rangeOp(eventsAfter(name, after), { limit }));
+  const room = new ReadBudget(bytesMax);
+  let [length, last]: [number, number | undefined] = [0, undefined];
+  for (const kv of kvs.sized?.() ?? kvs) {
+    if (!room.take(kv.key.length + kv.value.length)) break;
+    [length, last] = [length + 1, eventIn(kv, name).revision];
+  }
+  const events = { [Symbol.iterator]: () => eventsIn(kvs, length, name) };
+  return { events: Array.isArray(kvs) ? [...events] : events, last, more: more || room.isSpent, revision: store.revision };
+}
+
+function* eventsIn(kvs: KeyList, length: number, name: string): Generator<TopicEvent, void, void> {
+  let left = length;
+  for (const kv of kvs) {
+    yield eventIn(kv, name);
+    if (--left === 0) return;
+  }
+}

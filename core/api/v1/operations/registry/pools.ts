@@ -1,0 +1,129 @@
+/** Operations for pools of nodes that share a load: see core/recipes/registry/pools.ts. */
+import * as z from "zod";
+import { errNothingThere } from "../../../../errors.ts";
+import { Picker, STRATEGIES } from "../../../../recipes/registry/picker.ts";
+import { type PoolState, checkNode, poolPrefix, readPool, watchPool } from "../../../../recipes/registry/pools.ts";
+import { nameParam, ttlParam, waitParam } from "../../framework/fields.ts";
+import { Listing } from "../../framework/long-json.ts";
+import { type Operation, operation } from "../../framework/operation.ts";
+import { json } from "../../framework/reply.ts";
+import {
+  enterReply,
+  enteredOut,
+  entryParams,
+  heartbeatOperation,
+  leaveOperation,
+  listHeaders,
+  listReply,
+  newSecretHeader,
+} from "./registries.ts";
+import { type ServerEvent, eventStream, wantsEvents } from "../../framework/waiting.ts";
+
+const params = z.object({ name: nameParam });
+const amount = z.number().min(0).max(1e9);
+const status = {
+  address: z.string().optional(),
+  cpu: amount.optional().describe("From 0 to 1."),
+  zone: z.string().optional(),
+};
+const statusIn = z.strictObject({
+  ...status,
+  capacity: amount.optional().describe("Amount of work that it can do at once. Default: 1."),
+  inflight: amount.optional().describe("Amount of work in progress. Default: 0."),
+  weight: amount.optional().describe("Its share of the load, compared with others. Default: 1."),
+});
+const nodeOut = z.looseObject({ id: z.string(), ...status, capacity: amount, inflight: amount, weight: amount, revision: z.int() });
+const poolOut = z.object({ nodes: z.array(nodeOut), revision: z.int() });
+
+const report = operation({
+  method: "PUT",
+  path: "/v1/pools/{name}/{id}",
+  tag: "pools",
+  summary: "Reports the state of a node, and renews it. It is enough to report changes of at least 10%, and at most once a second.",
+  params: entryParams,
+  query: z.object({ ttl: ttlParam }),
+  headers: newSecretHeader,
+  body: statusIn,
+  replies: {
+    200: { description: "The node was listed already, and is renewed.", schema: enteredOut },
+    201: { description: "The node is listed.", schema: enteredOut },
+  },
+  handle: (call) => {
+    const { name, id } = call.params;
+    const value = { ...checkNode(call.body), updatedAt: call.context.host.clockMs() };
+    return enterReply(call, { prefix: poolPrefix(name), id }, call.query, () => value);
+  },
+});
+
+const heartbeat = heartbeatOperation("pools", "Renews a node without a new report. Returns 410 if it is no longer listed.", poolPrefix);
+
+const leave = leaveOperation("pools", "Removes a node from a pool. If it is not listed, nothing happens.", poolPrefix);
+
+const list = operation({
+  method: "GET",
+  path: "/v1/pools/{name}",
+  tag: "pools",
+  summary: "Returns the nodes and their state.",
+  description:
+    "With `wait` and the ETag of an earlier reply in `If-None-Match`, waits until something changes. With `Accept: text/event-stream`, streams the nodes and then each change.",
+  params,
+  query: z.object({ wait: waitParam }),
+  headers: listHeaders,
+  replies: {
+    200: {
+      description: "The nodes.",
+      schema: poolOut,
+      events: { nodes: poolOut },
+      headers: { etag: "Changes whenever a node or its report changes." },
+    },
+    304: { description: "The nodes have not changed." },
+  },
+  handle: (call) => {
+    const { context, params: of, query, request, services, signal } = call;
+    if (wantsEvents(request)) return eventStream(services, (until) => events(watchPool(context, of.name, { signal: until })));
+    return listReply(
+      call,
+      query.wait ?? 0,
+      "no-cache",
+      () => readPool(context, of.name, { signal }),
+      { prefix: poolPrefix(of.name) },
+      poolToJson,
+    );
+  },
+});
+
+async function* events(states: AsyncIterable<PoolState>): AsyncGenerator<ServerEvent> {
+  for await (const state of states) yield { event: "nodes", id: state.revision, data: poolToJson(state) };
+}
+
+const pick = operation({
+  method: "GET",
+  path: "/v1/pools/{name}/pick",
+  tag: "pools",
+  summary: "Chooses a node by what the nodes report. Returns 404 if there is none.",
+  description: "If you need nodes often, choose from a local copy of the list, as `Pool` of the JavaScript client does.",
+  params,
+  query: z.object({
+    strategy: z
+      .enum(STRATEGIES)
+      .default("p2c")
+      .describe(
+        "`p2c`: of two random nodes, the less busy one. `weighted`: random, by weight. `zone`: a node in `zone`. `hash`: always the same node for `key`.",
+      ),
+    key: z.string().optional().describe("For the strategy `hash`."),
+    zone: z.string().optional().describe("For the strategy `zone`."),
+  }),
+  replies: { 200: { description: "The node.", schema: nodeOut } },
+  handle: async ({ context, params: { name }, query: { strategy, key, zone }, request, signal }) => {
+    const { nodes, revision } = await readPool(context, name, { signal });
+    const node = new Picker(context.host, { strategy, zone }).pick(nodes, key);
+    if (node === undefined) throw errNothingThere(request.path);
+    return json(200, node, revision, { "cache-control": "no-store" });
+  },
+});
+
+function poolToJson({ nodes, revision }: PoolState): Listing {
+  return new Listing({ nodes, revision }, 2);
+}
+
+export const poolOperations: readonly Operation[] = [report, list, pick, heartbeat, leave];

@@ -1,0 +1,67 @@
+/**
+ * Registrations: the acts of programs that keep themselves on the roster of a service, a group or a pool, with a lease of their own. See
+ * core/recipes/registry/registration.ts. For requests by hand, each kind has operations of its own, which also check what an entry says.
+ */
+import * as z from "zod";
+import { ROSTER_KINDS, register, unregister } from "../../../../recipes/registry/registration.ts";
+import { leaseParam, nameParam, objectField, ttlParam } from "../../framework/fields.ts";
+import { type Operation, operation } from "../../framework/operation.ts";
+import { empty, etagOf, json } from "../../framework/reply.ts";
+
+const params = z.object({ lease: leaseParam });
+const seat = {
+  kind: z.enum(ROSTER_KINDS).describe("Kind of the roster."),
+  name: nameParam.describe("Name of the service, group or pool."),
+  id: nameParam.describe("ID of the entry on it."),
+};
+
+const enter = operation({
+  method: "PUT",
+  path: "/v1/registrations/{lease}",
+  tag: "registrations",
+  summary: "Registers an instance, member or node, on a lease that the client chooses and renews.",
+  description:
+    "Creates the lease or renews it, and creates or updates the entry, which becomes what `value` says. Repeating the request has no further effect. Clients in programs use this. By hand, `PUT /v1/services/{name}/{id}` and its like are easier. Returns 409 if the ID belongs to another client.",
+  params,
+  body: z.strictObject({
+    ...seat,
+    secret: z.string().describe("Secret of the owner. Only its hash is stored."),
+    value: objectField.describe("The entry, as it is stored."),
+    ttl: ttlParam.describe("Time to live without a renewal."),
+    former: leaseParam
+      .optional()
+      .describe("Lease of the registration before this one. If the entry is on any other, it belongs to a later client."),
+    replace: z.boolean().default(false).describe("Replace an entry whose owner has given no secret."),
+  }),
+  replies: {
+    200: {
+      description: "The entry is on the roster.",
+      schema: z.object({
+        incarnation: z.int().describe("Revision at which it was added."),
+        revision: z.int().describe("Revision of its last change."),
+      }),
+    },
+  },
+  handle: async ({ params: { lease }, body: { value, ttl, former, replace, ...at }, context, signal }) => {
+    const { session, entry } = await register(context, at, value, { id: lease, ttl, former, replaces: replace, signal });
+    session.detach();
+    const { incarnation, revision, asOf } = entry;
+    return json(200, { incarnation, revision }, asOf, { etag: etagOf(revision) });
+  },
+});
+
+const leave = operation({
+  method: "DELETE",
+  path: "/v1/registrations/{lease}",
+  tag: "registrations",
+  summary: "Removes the entry, and ends its lease. If it has ended already, nothing happens.",
+  params,
+  query: z.object(seat),
+  replies: { 204: { description: "The entry is removed." } },
+  handle: async ({ params: { lease }, query, context, signal }) => {
+    await unregister(context, query, lease, { signal });
+    return empty(204);
+  },
+});
+
+export const registrationOperations: readonly Operation[] = [enter, leave];

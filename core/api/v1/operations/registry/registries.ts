@@ -1,0 +1,248 @@
+/**
+ * Common parts of the operations for services, groups and pools. An entry is kept alive by heartbeats, and only requests with its secret
+ * can change it. Lists support ETags, long polls and event streams.
+ */
+import * as z from "zod";
+import type { Bytes } from "../../../../bytes/bytes.ts";
+import { isQuorateError, isReason } from "../../../../errors.ts";
+import type { RecipeContext } from "../../../../recipes/client-port.ts";
+import { type LongestTtl, holdTtlSeconds } from "../../../../recipes/durations.ts";
+import { isCompacted } from "../../../../recipes/repeat.ts";
+import { keysUnder } from "../../../../recipes/requests.ts";
+import {
+  type Entry,
+  type RosterPlace,
+  type Value,
+  enroll,
+  ownEntry,
+  ownerOf,
+  randomSecret,
+  withdraw,
+} from "../../../../recipes/registry/registry.ts";
+import { Session, renewOnce } from "../../../../recipes/session/session.ts";
+import type { KeyValue } from "../../../../store/command.ts";
+import type { WatchEvent } from "../../../../store/watch/watcher.ts";
+import type { ApiReply } from "../../../http/exchange.ts";
+import { CacheBudget, TextCache } from "../../../text-cache.ts";
+import { nameParam } from "../../framework/fields.ts";
+import { type Listing, listJson } from "../../framework/long-json.ts";
+import { type Call, type Operation, operation } from "../../framework/operation.ts";
+import { empty, etagOf, json } from "../../framework/reply.ts";
+import { within } from "../../framework/waiting.ts";
+
+export const entryParams = z.object({ name: nameParam, id: nameParam });
+
+const secret = z.string().min(1).max(256);
+const OF_SECRET =
+  "Secret of the entry, without which nobody can change it (409). If you send none, the reply has one, and the next registration without one replaces the entry.";
+/** For requests that create an entry. */
+export const newSecretHeader = z.object({ "quorate-secret": secret.optional().describe(OF_SECRET) });
+/** For requests that change an entry. */
+export const secretHeader = z.object({ "quorate-secret": secret.describe(OF_SECRET) });
+
+export const enteredOut = z.object({
+  id: z.string(),
+  ttl: z.int().describe("In seconds. Send a heartbeat before this time has passed."),
+  incarnation: z.int().describe("Revision at which it was added."),
+  revision: z.int().describe("Revision of its last change."),
+  secret: z.string().optional().describe("Only if the request had no secret."),
+});
+const heartbeatOut = z.object({ ttl: z.int().describe("In seconds, counted from now.") });
+
+export const listHeaders = z.object({
+  "if-none-match": z
+    .string()
+    .optional()
+    .describe("ETag of an earlier reply. Returns 304 if the list has not changed; with `wait`, only after waiting for a change."),
+  "last-event-id": z.string().optional().describe("Resumes a stream of events."),
+});
+
+interface EntryTerms {
+  readonly ttl?: string | undefined;
+  readonly longest?: LongestTtl;
+  /** Secret for a request without one. Default: a random one. */
+  readonly defaultSecret?: string | undefined;
+}
+
+/** Adds an entry, or renews an existing one. @param value creates the new value from the existing one, if there is one */
+export async function enterReply(
+  { context, headers, signal }: Call<unknown, unknown, z.output<typeof newSecretHeader>>,
+  at: Omit<RosterPlace, "secret">,
+  terms: EntryTerms,
+  value: (before: Value | undefined) => Value,
+): Promise<ApiReply> {
+  const given = headers["quorate-secret"];
+  const known = given ?? terms.defaultSecret;
+  const place = { ...at, secret: known ?? randomSecret(context) };
+  let before: Entry | undefined;
+  try {
+    if (known !== undefined) before = await unlessGone(ownEntry(context, place, await ownerOf(known), { signal }));
+  } catch (error) {
+    if (given !== undefined || !isReason(error, "conflict")) throw error; // without a secret, `enroll` may replace the entry
+  }
+  const session = await sessionFor(context, before, terms, signal);
+  try {
+    const entry = await enroll(context, place, value(before?.value), session, { replaces: given === undefined });
+    session.detach();
+    const { incarnation, revision } = entry;
+    const body = { id: at.id, ttl: session.ttlSeconds, incarnation, revision, ...(given === undefined ? { secret: place.secret } : {}) };
+    return json(before === undefined ? 201 : 200, body, entry.asOf, { etag: etagOf(revision) });
+  } catch (error) {
+    if (session.id === before?.lease) session.detach();
+    else session.end().catch(() => {}); // otherwise it ends with its TTL
+    throw error;
+  }
+}
+
+/** The session of the existing entry, renewed, if it has this TTL; otherwise a new session. */
+async function sessionFor(
+  context: RecipeContext,
+  before: Entry | undefined,
+  { ttl, longest }: EntryTerms,
+  signal: AbortSignal,
+): Promise<Session> {
+  const session = before && (await unlessGone(Session.resume(context, before.lease, signal)));
+  if (session?.ttlSeconds === holdTtlSeconds(ttl, longest)) return session;
+  session?.detach();
+  return Session.open(context, { ttl, signal }, longest);
+}
+
+/** Returns undefined if the entry or its lease no longer exists. */
+export async function unlessGone<T>(work: Promise<T>): Promise<T | undefined> {
+  try {
+    return await work;
+  } catch (error) {
+    if (isQuorateError(error) && error.reason === "sessionLost") return undefined;
+    throw error;
+  }
+}
+
+type Own = Call<unknown, unknown, z.output<typeof secretHeader>>;
+
+/** Owners by secret. Each heartbeat brings the same one again, and hashing it would cost as much as the rest of the work. */
+const owners = new TextCache<string>(new CacheBudget(2 * 1024 * 1024));
+
+async function knownOwner(secret: string): Promise<string> {
+  const known = owners.get(secret);
+  if (known !== undefined) return known;
+  const owner = await ownerOf(secret);
+  owners.set(secret, owner);
+  return owner;
+}
+
+/** Renews the lease of an entry without writing it. Returns 410 if the entry no longer exists. */
+async function heartbeatReply({ context, headers, signal }: Own, place: Pick<RosterPlace, "prefix" | "id">): Promise<ApiReply> {
+  const { lease } = await ownEntry(context, place, await knownOwner(headers["quorate-secret"]), { signal });
+  return json(200, { ttl: await renewOnce(context, lease, signal) });
+}
+
+/** Removes an entry, if it still exists. */
+export async function leaveReply({ context, headers, signal }: Own, place: Pick<RosterPlace, "prefix" | "id">): Promise<ApiReply> {
+  const entry = await unlessGone(ownEntry(context, place, await ownerOf(headers["quorate-secret"]), { signal }));
+  if (entry !== undefined) {
+    await withdraw(context, place, entry.lease);
+    await context.store.revoke(entry.lease);
+  }
+  return empty(204);
+}
+
+/** The keys of a list. */
+export interface ListKeys {
+  readonly prefix: Bytes;
+  /** For a list with a filter: false if it leaves this version of a key out. Changes among such versions cost no read. */
+  readonly mayShow?: ((kv: KeyValue) => boolean) | undefined;
+}
+
+/** A list with an ETag that changes whenever the list does. */
+interface Tagged {
+  readonly etag: string;
+  readonly revision: number;
+}
+
+/**
+ * Replies with the list if it differs from the client's copy. Otherwise waits for a change, and replies with 304 if there is none in time.
+ * @param keys those that the list is made of
+ */
+export async function listReply<T extends Tagged>(
+  call: Call<unknown, unknown, z.output<typeof listHeaders>>,
+  waitMs: number,
+  cacheControl: string,
+  read: () => Promise<T>,
+  keys: ListKeys,
+  body: (list: T) => Listing | Promise<Listing>,
+): Promise<ApiReply> {
+  const { context, headers, services, signal } = call;
+  const reply = async (list: T): Promise<ApiReply> =>
+    listJson(call, await body(list), list.revision, { etag: list.etag, "cache-control": cacheControl });
+  const known = headers["if-none-match"];
+  // Thousands may wait here, so only the tag is kept, and the list is read again when one of its keys has changed.
+  const look = (): Promise<ApiReply | Tagged> =>
+    read().then<ApiReply | Tagged>((list) =>
+      known === list.etag || known === `W/${list.etag}` ? { etag: list.etag, revision: list.revision } : reply(list),
+    );
+  const first = await look();
+  if ("status" in first) return first;
+  const changed = await within(services, waitMs, signal, async (until) => {
+    let seen: ApiReply | Tagged = first;
+    while (!("status" in seen)) {
+      await untilChange(context, keys, seen.revision, until);
+      seen = await look();
+    }
+    return seen;
+  });
+  return changed ?? empty(304, first.revision, { etag: first.etag, "cache-control": cacheControl });
+}
+
+/** Waits until one of the keys may have changed after a revision. @throws the signal's reason */
+export async function untilChange(
+  { store }: RecipeContext,
+  { prefix, mayShow }: ListKeys,
+  after: number,
+  signal: AbortSignal,
+): Promise<void> {
+  signal.throwIfAborted();
+  try {
+    const request = { ...keysUnder(prefix), startRevision: after + 1, prevKv: mayShow !== undefined, signal };
+    for await (const { events } of store.watch(request)) if (mayShow === undefined || mayConcern(events, mayShow)) return;
+  } catch (error) {
+    if (!isCompacted(error)) throw error;
+  }
+  signal.throwIfAborted();
+}
+
+/** More events take longer to look at than others should wait. */
+const FEW_EVENTS = 100;
+
+function mayConcern(events: readonly WatchEvent[], mayShow: (kv: KeyValue) => boolean): boolean {
+  // Unless a key is new, a previous version that is missing was compacted.
+  const mayHaveShown = ({ kv, prev }: WatchEvent): boolean => (prev === null ? kv.version !== 1 : mayShow(prev));
+  return events.length > FEW_EVENTS || events.some((event) => (event.type === "put" && mayShow(event.kv)) || mayHaveShown(event));
+}
+
+/** Creates the operation that renews an entry without changing it. @param prefixOf returns the prefix for the entries of a name */
+export function heartbeatOperation(kind: string, summary: string, prefixOf: (name: string) => RosterPlace["prefix"]): Operation {
+  return operation({
+    method: "POST",
+    path: `/v1/${kind}/{name}/{id}/heartbeat`,
+    tag: kind,
+    summary,
+    params: entryParams,
+    headers: secretHeader,
+    replies: { 200: { description: "The entry is renewed.", schema: heartbeatOut } },
+    handle: (call) => heartbeatReply(call, { prefix: prefixOf(call.params.name), id: call.params.id }),
+  });
+}
+
+/** Creates the operation that removes an entry. */
+export function leaveOperation(kind: string, summary: string, prefixOf: (name: string) => RosterPlace["prefix"]): Operation {
+  return operation({
+    method: "DELETE",
+    path: `/v1/${kind}/{name}/{id}`,
+    tag: kind,
+    summary,
+    params: entryParams,
+    headers: secretHeader,
+    replies: { 204: { description: "The entry is removed." } },
+    handle: (call) => leaveReply(call, { prefix: prefixOf(call.params.name), id: call.params.id }),
+  });
+}

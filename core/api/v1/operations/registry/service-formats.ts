@@ -1,0 +1,117 @@
+/** Operations and formats for programs that find instances of services by themselves: see core/discovery. */
+import * as z from "zod";
+import { utf8Encode } from "../../../../bytes/utf8.ts";
+import { ENDPOINTS_TYPE, loadAssignments } from "../../../../discovery/envoy.ts";
+import type { Catalogue } from "../../../../discovery/instances.ts";
+import { memberTargets, serviceTargets } from "../../../../discovery/prometheus.ts";
+import { traefikConfig } from "../../../../discovery/traefik.ts";
+import { errBadField } from "../../../../errors.ts";
+import type { RecipeContext } from "../../../../recipes/client-port.ts";
+import { tagOf } from "../../../../recipes/follow.ts";
+import { type ServiceCatalogue, type ServiceList, listAllServices, listServices } from "../../../../recipes/registry/services.ts";
+import { inSlices } from "../../../../recipes/slices.ts";
+import { checkUser } from "../../../auth/before-proposing.ts";
+import { nameOf } from "../../../auth/caller.ts";
+import { callerOf } from "../../framework/dispatch.ts";
+import { Listing, listJson } from "../../framework/long-json.ts";
+import { type Call, type Operation, operation } from "../../framework/operation.ts";
+import { json } from "../../framework/reply.ts";
+
+const FORMATS = ["prometheus", "traefik"] as const;
+type Format = (typeof FORMATS)[number];
+
+export const formatParam = z
+  .enum(FORMATS)
+  .optional()
+  .describe("What this program expects: Prometheus (targets) or Traefik (services). Default: as in this API.");
+
+const targetsOut = z.array(z.object({ targets: z.array(z.string()), labels: z.record(z.string(), z.string()) }));
+const serverOut = z.object({ url: z.string(), weight: z.int() });
+const traefikOut = z.strictObject({
+  http: z
+    .object({
+      services: z.record(
+        z.string(),
+        z.object({ loadBalancer: z.object({ passHostHeader: z.literal(true), servers: z.array(serverOut).optional() }) }),
+      ),
+    })
+    .optional(),
+});
+/** Schemas of the replies in these formats. */
+export const FORMATS_OUT = [targetsOut, traefikOut] as const;
+
+const instanceCount = (services: Catalogue): number => [...services.values()].reduce((sum, { length }) => sum + length, 0);
+
+/** How many levels down the replies for Traefik and Envoy have their instances. */
+const SERVERS_DEPTH = 6;
+
+export async function writeAs({ host }: RecipeContext, format: Format, services: Catalogue): Promise<Listing> {
+  const count = instanceCount(services);
+  if (format === "prometheus") return new Listing(await inSlices(host, count, serviceTargets(services)), 1);
+  return new Listing(await inSlices(host, count, traefikConfig(services)), SERVERS_DEPTH);
+}
+
+const members = operation({
+  method: "GET",
+  path: "/v1/members",
+  tag: "about",
+  summary: "Returns the members of the cluster, as targets for Prometheus.",
+  query: z.object({
+    format: z.literal("prometheus").describe("Only `prometheus`. `etcdctl member list` and `quorate member list` have others."),
+  }),
+  replies: { 200: { description: "The members.", schema: targetsOut } },
+  handle: async ({ member, request, services }) => {
+    checkUser(services.member.store.auth, nameOf(await callerOf(request, services)));
+    return json(200, memberTargets(member.members()));
+  },
+});
+
+/** More short lists are a long one together. */
+const FEW_NAMES = 4;
+
+/** Reads only the services that are asked for, so that rights for these are enough. */
+async function listNamed(
+  { context, store, signal }: Pick<Call, "context" | "store" | "signal">,
+  names: readonly string[],
+): Promise<Pick<ServiceCatalogue, "services" | "etag">> {
+  const read = (): Promise<ServiceList[]> => Promise.all(names.map((name) => listServices(context, name, {}, { signal })));
+  const entriesOf = (all: ServiceList[]): number => all.reduce((sum, { instances }) => sum + instances.length, 0);
+  const lists = await (names.length <= FEW_NAMES
+    ? read()
+    : store.readList({ key: utf8Encode(`services ${names[0]}`), signal, read, entriesOf }));
+  const services = new Map(lists.map(({ instances }, at) => [names[at]!, instances]));
+  return { services, etag: tagOf(lists.flatMap(({ instances }) => instances)) };
+}
+
+const endpoints = operation({
+  method: "POST",
+  path: "/v3/discovery:endpoints",
+  tag: "services",
+  summary: "Returns the instances of services as endpoints for Envoy.",
+  description:
+    "This is Envoy's endpoint discovery over REST. Instances without a port, or with a host name instead of an IP address, are not included, because Envoy accepts none.",
+  body: z.looseObject({
+    resource_names: z.array(z.string()).max(1_000).optional().describe("Names of services. Default: all."),
+    type_url: z.string().optional(),
+  }),
+  replies: {
+    200: {
+      description: "A `DiscoveryResponse`.",
+      schema: z.object({
+        version_info: z.string(),
+        type_url: z.literal(ENDPOINTS_TYPE),
+        resources: z.array(z.looseObject({ cluster_name: z.string() })),
+      }),
+    },
+  },
+  handle: async (call) => {
+    const { body, context, signal } = call;
+    const { resource_names: names = [], type_url: type = "" } = body;
+    if (type !== "" && type !== ENDPOINTS_TYPE) throw errBadField("type_url", `type_url: only ${ENDPOINTS_TYPE} is served here`);
+    const { services, etag } = await (names.length === 0 ? listAllServices(context, {}, { signal }) : listNamed(call, names));
+    const resources = await inSlices(context.host, instanceCount(services), loadAssignments(services, names));
+    return listJson(call, new Listing({ version_info: etag.slice(1, -1), type_url: ENDPOINTS_TYPE, resources }, SERVERS_DEPTH));
+  },
+});
+
+export const discoveryOperations: readonly Operation[] = [members, endpoints];

@@ -1,0 +1,348 @@
+/** Operations for services and their instances: see core/recipes/registry/services.ts. */
+import * as z from "zod";
+import type { RecipeContext } from "../../../../recipes/client-port.ts";
+import { type Entry, type Value, derivedSecret, entryIn, revise } from "../../../../recipes/registry/registry.ts";
+import {
+  STATUSES,
+  type ServiceChange,
+  type ServiceFilter,
+  type ServiceList,
+  WEIGHT_MAX,
+  checkService,
+  instanceOf,
+  listAllServices,
+  listServices,
+  pickFrom,
+  servicePrefix,
+  takes,
+  watchServices,
+} from "../../../../recipes/registry/services.ts";
+import { type Prober, type ServiceCheck, keepVerdict, termsOf } from "../../../../recipes/registry/service-check.ts";
+import { errBadField, errNothingThere } from "../../../../errors.ts";
+import { milliseconds } from "../../../../recipes/durations.ts";
+import { isLongEntry } from "../../../../recipes/registry/parsed-store.ts";
+import type { KeyValue } from "../../../../store/command.ts";
+import { durationField, nameParam, objectField, ttlParam, waitParam } from "../../framework/fields.ts";
+import { Listing, listJson } from "../../framework/long-json.ts";
+import { type Operation, operation } from "../../framework/operation.ts";
+import { FORMATS_OUT, formatParam, writeAs } from "./service-formats.ts";
+import { empty, etagOf, json } from "../../framework/reply.ts";
+import { placed } from "./service-url.ts";
+import {
+  type ListKeys,
+  enterReply,
+  enteredOut,
+  entryParams,
+  heartbeatOperation,
+  leaveReply,
+  listHeaders,
+  listReply,
+  newSecretHeader,
+  secretHeader,
+  unlessGone,
+} from "./registries.ts";
+import { type ServerEvent, eventStream, lastEventId, wantsEvents } from "../../framework/waiting.ts";
+
+const TTL = "30s";
+/** Number of checks in each TTL, if they are to renew it: one of them may come late, or fail. */
+const CHECKS_IN_TTL = 3;
+/** A list that is some seconds old is fine. If the store fails, one that is some minutes old is better than none. */
+const CACHE = "max-age=2, stale-while-revalidate=30, stale-if-error=600";
+const DRAIN_MS_MAX = 55_000;
+
+const addressField = z.string().min(1).optional().describe("Host name or IP address. Required without `url`.");
+
+const fields = {
+  port: z.int().min(0).max(65_535),
+  scheme: z.string(),
+  zone: z.string(),
+  weight: z.number().min(0).max(WEIGHT_MAX).describe("Share of the load, compared with other instances. Default: 1."),
+  tags: z.array(z.string()),
+  version: z.string(),
+  status: z.enum(STATUSES).describe("`draining`: accepts no new work. Default: passing."),
+  meta: objectField,
+  check: z
+    .strictObject({
+      url: z
+        .string()
+        .describe(
+          "`http://…` or `https://…`, which passes with a status from 200 to 299, or `tcp://HOST:PORT`, which passes if it connects. With `url`, a path is enough.",
+        ),
+      interval: z.union([z.string(), z.number()]).optional().describe('Time between two checks, "1s" to "1h". Default: 10s.'),
+      timeout: z.union([z.string(), z.number()]).optional().describe("Time limit of a check, at most the interval. Default: 2s."),
+      failAfter: z.int().min(1).max(100).optional().describe("Failures in a row after which the instance is critical. Default: 3."),
+      renews: z
+        .boolean()
+        .optional()
+        .describe("Whether a check that passes renews the registration, so that it needs no heartbeats. Default: false."),
+    })
+    .describe("Health check that the store runs. Only for addresses that `--service-check-hosts` allows; returns 400 for others."),
+};
+const checkedOut = z
+  .object({ status: z.enum(["passing", "critical", "refused"]), output: z.string() })
+  .optional()
+  .describe("Result of the last health check.");
+const infoIn = z.strictObject({
+  address: addressField,
+  url: z.string().optional().describe("An `http` or `https` URL, instead of `address`, `port` and `scheme`, which follow from it."),
+  ...z.object(fields).partial().shape,
+});
+const changeIn = z.strictObject({ address: z.string().min(1).optional(), ...z.object(fields).partial().shape });
+const instanceOut = z.looseObject({
+  id: z.string(),
+  address: z.string(),
+  url: z.string().optional(),
+  ...z.object(fields).partial({ port: true, scheme: true, zone: true, version: true, check: true }).shape,
+  checked: checkedOut,
+  incarnation: z.int(),
+  revision: z.int(),
+});
+const listOut = z.object({ instances: z.array(instanceOut), revision: z.int() });
+const allOut = z.object({ services: z.record(z.string(), z.array(instanceOut)), revision: z.int() });
+
+const propertyParams = {
+  status: z.enum(STATUSES).optional().describe("Only instances with this status."),
+  tag: z.string().optional().describe("Only instances with this tag."),
+  zone: z.string().optional().describe("Only instances in this zone."),
+};
+const filterParams = { ...propertyParams, format: formatParam };
+
+const register = operation({
+  method: "PUT",
+  path: "/v1/services/{name}/{id}",
+  tag: "services",
+  summary: "Registers an instance, or renews it.",
+  description:
+    "It is listed until it is removed, or until its TTL ends without a heartbeat. An instance that was registered without a secret is renewed by the same request, and replaced by one with another body and no secret; its heartbeats then return 409. In all other cases, a request that does not have the secret of a live instance returns 409.",
+  params: entryParams,
+  query: z.object({ ttl: ttlParam.describe('Time without a renewal after which it is removed, "2s" to "7d". Default: 30s.') }),
+  headers: newSecretHeader,
+  body: infoIn,
+  replies: {
+    200: { description: "The instance was registered already, and is renewed.", schema: enteredOut },
+    201: { description: "The instance is registered.", schema: enteredOut },
+  },
+  handle: async (call) => {
+    const { name, id } = call.params;
+    const { ttl = TTL } = call.query;
+    const value = checkService(placed(call.body));
+    refuseCheck(value, call.services.prober);
+    refuseRareChecks(value["check"] as ServiceCheck | undefined, ttl);
+    const place = { prefix: servicePrefix(name), id, merge: keepVerdict };
+    const defaultSecret = call.headers["quorate-secret"] === undefined ? await derivedSecret(place, call.request.body) : undefined;
+    return enterReply(call, place, { ttl, longest: "7d", defaultSecret }, () => value);
+  },
+});
+
+const heartbeat = heartbeatOperation(
+  "services",
+  "Renews an instance. Returns 410 if it is no longer listed; register again in that case.",
+  servicePrefix,
+);
+
+const change = operation({
+  method: "PATCH",
+  path: "/v1/services/{name}/{id}",
+  tag: "services",
+  summary: "Changes some fields of an instance. Returns 410 if it is no longer listed.",
+  params: entryParams,
+  headers: secretHeader,
+  body: changeIn,
+  replies: { 200: { description: "The instance is changed.", schema: z.object({ revision: z.int() }) } },
+  handle: async ({ params: { name, id }, headers, body, context, services, signal }) => {
+    const place = { prefix: servicePrefix(name), id, secret: headers["quorate-secret"] };
+    const merged = (value: Value, { lease }: Entry) => {
+      const next = checkService(placed({ ...value, ...body }));
+      if (body.check !== undefined) {
+        refuseCheck(next, services.prober);
+        refuseRareChecks(next["check"] as ServiceCheck, `${services.member.store.lease(lease)?.ttlSeconds ?? 0}s`);
+      }
+      return keepVerdict(next, value);
+    };
+    const { revision } = await revise(context, place, merged, { signal });
+    return json(200, { revision }, revision, { etag: etagOf(revision) });
+  },
+});
+
+const leave = operation({
+  method: "DELETE",
+  path: "/v1/services/{name}/{id}",
+  tag: "services",
+  summary: "Removes an instance. If it is not listed, nothing happens.",
+  params: entryParams,
+  query: z.object({
+    drain: durationField
+      .refine((ms) => ms <= DRAIN_MS_MAX, "must be at most 55s")
+      .optional()
+      .describe("First mark it as `draining` for this time, at most 55s. Clients then stop choosing it. The reply comes after that."),
+  }),
+  headers: secretHeader,
+  replies: { 204: { description: "The instance is removed." } },
+  handle: async (call) => {
+    const { context, headers, params, query, services, signal } = call;
+    const place = { prefix: servicePrefix(params.name), id: params.id };
+    if (query.drain !== undefined) {
+      const draining = (value: Value) => ({ ...value, status: "draining" });
+      const entry = await unlessGone(revise(context, { ...place, secret: headers["quorate-secret"] }, draining, { signal }));
+      if (entry === undefined) return empty(204);
+      await services.host.sleep(query.drain, signal);
+    }
+    return leaveReply(call, place);
+  },
+});
+
+const list = operation({
+  method: "GET",
+  path: "/v1/services/{name}",
+  tag: "services",
+  summary: "Returns the instances.",
+  description:
+    "With `wait` and the ETag of an earlier reply in `If-None-Match`, waits until the list changes. With `Accept: text/event-stream`, streams all instances and then each change. If the store cannot answer, it returns an error, never an empty list.",
+  params: z.object({ name: nameParam }),
+  query: z.object({
+    ...filterParams,
+    wait: waitParam,
+  }),
+  headers: listHeaders,
+  replies: {
+    200: {
+      description: "The instances.",
+      schema: z.union([listOut, ...FORMATS_OUT]),
+      events: {
+        snapshot: listOut,
+        up: instanceOut,
+        changed: instanceOut,
+        down: z.looseObject({ cause: z.enum(["delete", "expire", "changed"]), ...instanceOut.shape }),
+      },
+      headers: { etag: "Changes whenever the list changes." },
+    },
+    304: { description: "The list has not changed." },
+  },
+  handle: (call) => {
+    const { context, params, query, request, services, signal } = call;
+    const { wait = 0, format, ...filter } = query;
+    if (wantsEvents(request)) return eventStream(services, (until) => events(context, params.name, filter, lastEventId(request), until));
+    return listReply(
+      call,
+      wait,
+      CACHE,
+      () => listServices(context, params.name, filter, { signal }),
+      keysOf(params.name, filter),
+      format === undefined ? listToJson : ({ instances }) => writeAs(context, format, new Map([[params.name, instances]])),
+    );
+  },
+});
+
+function keysOf(name: string, filter: ServiceFilter): ListKeys {
+  const prefix = servicePrefix(name);
+  if (Object.values(filter).every((wanted) => wanted === undefined)) return { prefix };
+  const mayShow = (kv: KeyValue): boolean => {
+    if (isLongEntry(kv)) return true; // the read of the list parses it in steps
+    const entry = entryIn(prefix, kv);
+    const instance = entry && instanceOf(entry);
+    return instance !== undefined && takes(filter, instance);
+  };
+  return { prefix, mayShow };
+}
+
+const pick = operation({
+  method: "GET",
+  path: "/v1/services/{name}/pick",
+  tag: "services",
+  summary: "Chooses an instance for one call. Returns 404 if there is none.",
+  description:
+    "Without `status`, it is a passing one, or one with a warning if no other is left. If you need instances often, keep the list and watch it instead.",
+  params: z.object({ name: nameParam }),
+  query: z.object({
+    ...propertyParams,
+    key: z.string().optional().describe("The same instance for the same key, as long as it exists. Default: at random, by weight."),
+  }),
+  replies: { 200: { description: "The instance.", schema: instanceOut } },
+  handle: async ({ context, params, query, request, signal }) => {
+    const { key: _, ...filter } = query;
+    const list = await listServices(context, params.name, filter, { signal });
+    const instance = pickFrom(context.host, list, query);
+    if (instance === undefined) throw errNothingThere(request.path);
+    return json(200, instance, list.revision, { "cache-control": "no-store" });
+  },
+});
+
+const listAll = operation({
+  method: "GET",
+  path: "/v1/services",
+  tag: "services",
+  summary: "Returns the instances of all services.",
+  description: "Services without instances are not included. If the store cannot answer, it returns an error, never an empty list.",
+  query: z.object(filterParams),
+  headers: z.object({
+    "if-none-match": z.string().optional().describe("ETag of an earlier reply. Returns 304 if no instance has changed."),
+  }),
+  replies: {
+    200: {
+      description: "The instances by the name of their service.",
+      schema: z.union([allOut, ...FORMATS_OUT]),
+      headers: { etag: "Changes whenever an instance changes." },
+    },
+    304: { description: "No instance has changed." },
+  },
+  handle: async (call) => {
+    const { context, query, headers, signal } = call;
+    const { format, ...filter } = query;
+    const { services, revision, etag } = await listAllServices(context, filter, { signal });
+    const cached = { etag, "cache-control": CACHE };
+    const known = headers["if-none-match"];
+    if (known === etag || known === `W/${etag}`) return empty(304, revision, cached);
+    return listJson(
+      call,
+      format === undefined ? new Listing({ services, revision }, 3) : await writeAs(context, format, services),
+      revision,
+      cached,
+    );
+  },
+});
+
+async function* events(
+  context: RecipeContext,
+  name: string,
+  filter: ServiceFilter,
+  after: number | undefined,
+  signal: AbortSignal,
+): AsyncGenerator<ServerEvent> {
+  for await (const step of watchServices(context, name, filter, { after, signal })) {
+    if (step.changes === null) yield { event: "snapshot", id: step.revision, data: listToJson(step) };
+    else {
+      // Only the last event of a revision has its ID. A client that resumes after an earlier one gets the whole revision again and loses
+      // nothing.
+      for (const [at, one] of step.changes.entries()) {
+        yield eventOf(one, at === step.changes.length - 1 ? step.revision : step.revision - 1);
+      }
+    }
+  }
+}
+
+/** @throws QuorateError badField if this server is not allowed to check the address */
+function refuseCheck({ check }: Value, prober: Prober | undefined): void {
+  if (check === undefined) return;
+  const { url } = termsOf(check as ServiceCheck);
+  if (prober === undefined)
+    throw errBadField("check", "check: this store checks no services. A member on Node does if it is started with --service-check-hosts");
+  if (!prober.allows(url))
+    throw errBadField("check.url", `check.url: must be an address that --service-check-hosts allows; ${url.host} is not`);
+}
+
+/** @throws QuorateError badField if the registration would end between two checks that should renew it */
+function refuseRareChecks(check: ServiceCheck | undefined, ttl: string): void {
+  if (check?.renews === true && milliseconds(ttl, "ttl") < CHECKS_IN_TTL * termsOf(check).intervalMs)
+    throw errBadField("ttl", `ttl: must be at least ${CHECKS_IN_TTL} times check.interval, because only checks renew the registration`);
+}
+
+function eventOf(one: ServiceChange, id: number): ServerEvent {
+  const data = one.type === "down" ? { ...one.instance, cause: one.cause } : one.instance;
+  return { event: one.type, id, data };
+}
+
+function listToJson({ instances, revision }: ServiceList): Listing {
+  return new Listing({ instances, revision }, 2);
+}
+
+export const serviceOperations: readonly Operation[] = [register, list, pick, listAll, heartbeat, change, leave];

@@ -1,0 +1,160 @@
+/** Transactions, alone or several in one request. */
+import * as z from "zod";
+import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
+import { errBadField, isQuorateError } from "../../../errors.ts";
+import { txnOf } from "../../../recipes/requests.ts";
+import type { KeyList, TxnRequest, TxnResult } from "../../../store/command.ts";
+import { isUnread, listsOf, mayBeLong, prepareAll, replacedBy } from "../../../store/long-result.ts";
+import { LIGHT_KEYS } from "../../../replica/heavy-writes.ts";
+import type { Member } from "../../../replica/member.ts";
+import { FEW_KEYS } from "../../../store/mvcc/read-budget.ts";
+import { isReadOnly, operationsIn } from "../../../store/mvcc/transaction.ts";
+import { hasRanges } from "../../../store/mvcc/txn-cost.ts";
+import { readsOldValues } from "../../../store/old-values.ts";
+import type { ApiReply } from "../../http/exchange.ts";
+import { WRITES } from "../../lines.ts";
+import { inTurn } from "../../read-turns.ts";
+import { type Conditions, conditionHeaders, conditionsOf, idempotencyKey } from "../framework/conditions.ts";
+import { flagParam } from "../framework/fields.ts";
+import { InParts, longJson } from "../framework/long-json.ts";
+import { BATCH_MAX, batchInSteps, txnInSteps } from "../framework/long-txns.ts";
+import { type Call, type Operation, operation } from "../framework/operation.ts";
+import { problemOf, problemSchema } from "../framework/problem.ts";
+import { json } from "../framework/reply.ts";
+import { txnIn, txnOut, txnToJson } from "../framework/wire.ts";
+
+/** Size of a batch from which its transactions begin in groups, between which other requests have their turn. */
+const GROUP_BYTES = 64 * 1024;
+/** The same for its number of operations. */
+const GROUP_OPERATIONS = 512;
+
+const txn = operation({
+  method: "POST",
+  path: "/v1/txn",
+  tag: "txn",
+  summary:
+    "Runs all operations of `success` if every comparison is true, and all of `failure` otherwise. All of them take effect at one revision, or none does.",
+  description:
+    'A comparison has the form `{key, target, is, than}`, such as `{"key": "a", "target": "modRevision", "than": 17}`. By default, `target` is `exists`, `is` is `equal`, and `than` is true. Operations are `get`, `put`, `append`, `delete` and `txn`, and each sees the effect of those before it.',
+  query: z.object({
+    serializable: flagParam.describe(
+      "For transactions that only read. This member answers at once, from data that can be slightly out of date.",
+    ),
+  }),
+  headers: conditionHeaders.omit({ "if-match": true, "if-none-match": true }),
+  body: txnIn,
+  inSteps: txnInSteps,
+  replies: { 200: { description: "The results.", schema: txnOut } },
+  handle: async (call) => {
+    const { serializable } = call.query;
+    if (serializable && !isReadOnly(call.body))
+      throw errBadField("serializable", "serializable: is only supported for transactions that only read");
+    const conditions = conditionsOf(call.headers, EMPTY, call.context.host.clockMs);
+    const options = { serializable, session: call.once, lists: [] };
+    const done = await (conditions.compares.length === 0 ? run(call, call.body, options) : guarded(call, conditions, options));
+    return replyWith(call, done, options.lists, done.revision);
+  },
+});
+
+const batchIn = z.strictObject({ txns: z.array(txnIn).min(1).max(BATCH_MAX) });
+
+const batch = operation({
+  method: "POST",
+  path: "/v1/batch",
+  tag: "txn",
+  summary: "Runs several transactions in one request. Each succeeds or fails by itself.",
+  headers: z.object({ "idempotency-key": idempotencyKey }),
+  body: batchIn,
+  inSteps: (body) => batchInSteps(batchIn, body),
+  replies: {
+    200: {
+      description: "The result of each transaction, in the order of the request, with `problem` for those that failed.",
+      schema: z.object({ results: z.array(z.union([txnOut, z.object({ problem: problemSchema })])) }),
+    },
+  },
+  handle: async (call) => {
+    const { once, body } = call;
+    // Each transaction has its own session, so a repeated request only runs those that have not run yet.
+    const session = (at: number): Call["once"] => once && { ...once, client: `${once.client}.${at}` };
+    const operations = body.txns.reduce((sum, one) => sum + operationsIn(one), 0);
+    const groups = Math.ceil(Math.max(call.request.body.length / GROUP_BYTES, operations / GROUP_OPERATIONS));
+    const perGroup = Math.ceil(body.txns.length / groups);
+    const results: Promise<object>[] = [];
+    const lists: KeyList[] = [];
+    for (const [at, one] of body.txns.entries()) {
+      if (groups > 1 && at % perGroup === 0) await call.services.pause(WRITES);
+      const result = run(call, one, { session: session(at), lists }).catch(asProblem);
+      result.catch(() => {}); // awaited below
+      results.push(result);
+      // One that may have to wait for its turn would be overtaken.
+      if (at < body.txns.length - 1 && mayWait(call.member, one)) await result;
+    }
+    return replyWith(call, { results: new InParts(await Promise.all(results)) }, lists);
+  },
+});
+
+/** Whether a transaction may have to wait for its turn. Only the leader knows how many keys the ranges of a write have. */
+function mayWait(member: Member, one: TxnRequest): boolean {
+  const { store } = member;
+  const isLongRead = operationsIn(one) > FEW_KEYS && isReadOnly(one);
+  if (!isLongRead && !hasRanges(one) && !deletesRange(one) && !readsOldValues(one)) return false;
+  if (!isReadOnly(one) && member.status().leaderId !== member.memberId) return true;
+  return store.isLight?.(one) === false || (store.effortOf?.({ kind: "txn", ...one }) ?? 0) > LIGHT_KEYS;
+}
+
+const deletesRange = ({ success, failure }: TxnRequest): boolean =>
+  [...success, ...failure].some((one) => one.op === "delete" && one.end !== EMPTY);
+
+/**
+ * Wraps the transaction in one with the conditions of the headers, so that a failed guard is an error and does not run `failure`. A message
+ * is only acknowledged together with `success`, because `failure` means that its effect did not happen.
+ */
+async function guarded(call: Call<unknown, unknown, unknown, TxnRequest>, conditions: Conditions, { lists, ...options }: RunOptions) {
+  const { store, signal, body } = call;
+  const inner = { ...body, success: [...body.success, ...conditions.beside] };
+  const around = txnOf(conditions.compares, [{ op: "txn", ...inner }], conditions.looks);
+  const { succeeded, responses, revision } = await store.txn(around, { signal, ...options, leavesUnread: true });
+  if (!succeeded) throw conditions.why(responses);
+  const result = responses[0] as TxnResult;
+  lists.push(...listsOf(result), replacedBy(result));
+  const own = (result.succeeded ? body.success : body.failure).length;
+  return { ...txnToJson({ ...result, responses: result.responses.slice(0, own) }, body), revision };
+}
+
+interface RunOptions {
+  readonly serializable?: boolean;
+  readonly session?: Call["once"];
+  /** The lists of keys in the result are added to these. */
+  readonly lists: KeyList[];
+}
+
+async function run(
+  { store, signal }: Pick<Call, "store" | "signal">,
+  request: TxnRequest,
+  { lists, ...options }: RunOptions,
+): Promise<z.infer<typeof txnOut>> {
+  const result = await store.txn(request, { signal, ...options, leavesUnread: true });
+  lists.push(...listsOf(result), replacedBy(result));
+  return { ...txnToJson(result, request), revision: result.revision };
+}
+
+/** @param lists the lists of keys in the value */
+function replyWith(
+  call: Pick<Call, "request" | "services">,
+  value: object,
+  lists: readonly KeyList[],
+  revision?: number,
+): ApiReply | Promise<ApiReply> {
+  if (mayBeLong(lists)) return longJson(call, { prepare: () => prepareAll(lists), value: () => value }, revision);
+  const read = (): ApiReply => json(200, value, revision);
+  if (!isUnread(lists)) return read();
+  const bytesOf = ({ body }: ApiReply): number => (body as Bytes).length;
+  return inTurn(call.services.turns, { read, isLight: () => false, bytesOf, asker: call.request, isOfWrite: true });
+}
+
+function asProblem(error: unknown): { problem: z.infer<typeof problemSchema> } {
+  if (!isQuorateError(error)) throw error;
+  return { problem: problemOf(error) };
+}
+
+export const txnOperations: readonly Operation[] = [txn, batch];

@@ -1,0 +1,351 @@
+/**
+ * The watches of one WebSocket. A socket can watch several ranges, each with an ID that the client chooses.
+ *
+ *     → {"id": "jobs", "watch": {"prefix": "jobs/", "after": 41}}
+ *     ← {"id": "jobs", "event": "open", "data": {"revision": 41}}
+ *     ← {"id": "jobs", "event": "change", "data": {"events": […], "revision": 42}}
+ *     → {"id": "jobs", "cancel": true}
+ *     ← {"id": "jobs", "event": "end"}
+ *
+ * Events and their data are the same as in the stream of server-sent events at the same path, and `after` resumes a watch. A range in the
+ * query of the URL is watched from the start, with an empty ID. `ping` is answered with `pong`. A slow client gets nothing more until it
+ * has read what was sent; in the meantime its watches fall back to the history of the store, like all watches. An invalid message is
+ * answered with an `error`, with the problem as its data.
+ */
+import * as z from "zod";
+import { utf8Encode } from "../../../bytes/utf8.ts";
+import {
+  errBadField,
+  errEventTooLarge,
+  errInternal,
+  errNoLeader,
+  errPermissionDenied,
+  errWaitCanceled,
+  isQuorateError,
+} from "../../../errors.ts";
+import type { V1Services } from "../framework/services.ts";
+import { FIELD_MESSAGES, badField } from "../framework/field-messages.ts";
+import { isLarge, jsonSteps } from "../framework/long-json.ts";
+import { problemOf } from "../framework/problem.ts";
+import type { ServerEvent } from "../framework/waiting.ts";
+import { type WatchAsked, type Watching, changesOf, checkWatch, isLongAgo } from "./watch.ts";
+import { bytesField } from "../framework/wire.ts";
+
+/** A text WebSocket, as any host can provide it. */
+export interface TextSocket {
+  /** Size from which on messages do not arrive. Default: unlimited. */
+  readonly messageBytesMax?: number;
+  /** Resolves when the client is ready for more, or gone. Does nothing on a closed socket. */
+  send(text: string): Promise<void>;
+  /**
+   * Like `send`, for a part of a message (RFC 6455 section 5.4). Whole messages wait for its last part. Left out if the host cannot do that.
+   */
+  sendPart?(text: string, isLast: boolean): Promise<void>;
+  /** @param code as in RFC 6455 section 7.4.1 */
+  close(code: number, reason: string): void;
+  /** Sets the only listener. */
+  onMessage(listener: (text: string) => void): void;
+  /** Sets the only listener. It is called once, immediately if the socket is closed already. */
+  onClose(listener: () => void): void;
+  /** Stops the arrival of messages, or lets it go on. Left out if the host cannot do that. */
+  hold?(isHeld: boolean): void;
+  /**
+   * Stores what the socket watches, on hosts that can suspend a member while its sockets stay open. `resume` gets the last stored value.
+   * @throws QuorateError badField if it is too large to be stored
+   */
+  keep?(watches: readonly KeptWatch[]): void;
+}
+
+/** A running watch. Everything up to `asked.after` has been sent. */
+export interface KeptWatch {
+  readonly id: string;
+  readonly asked: WatchAsked;
+}
+
+type SocketServices = Pick<V1Services, "onInternalError" | "pause"> & { readonly shares: Pick<V1Services["shares"], "events"> };
+
+interface OpenWatch {
+  asked: WatchAsked;
+  readonly canceled: AbortController;
+}
+
+/** What has become of an event. `behind`: it was sent, and there are probably many more. */
+type Sent = "sent" | "behind" | "end";
+
+/** A message of this length is probably not the last one that is due. */
+const LARGE_CHARS = 16 * 1024;
+/** Maximum number of watches of a socket. Each can have one batch of changes in progress. */
+export const SOCKET_WATCHES_MAX = 100;
+/** A socket with more watches ends them in its turn, since hundreds of sockets may close together. */
+const ENDED_AT_ONCE = 4;
+const ID_CHARS_MAX = 128;
+/** In UTF-8, of a character in a JavaScript string. */
+const BYTES_PER_CHAR_MAX = 3;
+/** Close code of RFC 6455 section 7.4.1 for a policy violation. */
+const POLICY = 1008;
+/** Close code "Try Again Later" of IANA's registry. */
+const TRY_AGAIN = 1013;
+/** Maximum number of unsent errors and pongs, for clients that do not read them. */
+const ANSWERS_WAITING_MAX = 100;
+/** The same for those that wait for the end of a long message, which is not the client's fault. */
+const ANSWERS_BEHIND_MAX = 10_000;
+
+const watchIn = z.strictObject({
+  key: bytesField.optional(),
+  prefix: bytesField.optional(),
+  from: bytesField.optional(),
+  to: bytesField.optional(),
+  after: z.int().min(0).optional(),
+  noPut: z.boolean().default(false),
+  noDelete: z.boolean().default(false),
+  prev: z.boolean().default(false),
+});
+const id = z.string().max(ID_CHARS_MAX);
+const messageIn = z.union([z.strictObject({ id, watch: watchIn }), z.strictObject({ id, cancel: z.literal(true) })]);
+
+export class WatchSocket {
+  readonly #socket: TextSocket;
+  readonly #watching: Watching;
+  readonly #services: SocketServices;
+  readonly #isLink: boolean;
+  readonly #watches = new Map<string, OpenWatch>();
+  #isClosed = false;
+  /** Whether a part of a message was sent, but not the last one. */
+  #isInParts = false;
+  readonly #answersLeft = { waiting: ANSWERS_WAITING_MAX, behind: ANSWERS_BEHIND_MAX };
+  #last: Promise<unknown> = Promise.resolve();
+
+  /** @param isLink whether a presigned link opened the socket, so that only the watch in its query is allowed */
+  constructor(socket: TextSocket, watching: Watching, services: SocketServices, isLink = false) {
+    this.#isLink = isLink;
+    this.#socket = socket;
+    this.#watching = watching;
+    this.#services = services;
+  }
+
+  /** Starts serving the socket. @param first the watch in the query of the URL */
+  run(first: WatchAsked | undefined): void {
+    this.#listen();
+    if (first !== undefined && !this.#isClosed) this.#open("", first);
+  }
+
+  /** Continues the watches that the socket had before the member was suspended. */
+  resume(watches: readonly KeptWatch[]): void {
+    this.#listen();
+    if (this.#isClosed) return;
+    for (const { id: name, asked } of watches) this.#start(name, asked, true);
+  }
+
+  #listen(): void {
+    const unsubscribe = this.#watching.member.onLeaderless?.(() => this.#endLeaderless());
+    this.#socket.onClose(() => {
+      unsubscribe?.();
+      this.#closed();
+    });
+    this.#socket.onMessage((text) => this.#message(text));
+  }
+
+  /** Fails every watch and closes the socket, so that the client continues at a member that learns of changes. */
+  #endLeaderless(): void {
+    const error = errNoLeader();
+    for (const name of this.#watches.size === 0 ? [""] : this.#watches.keys()) this.#refuse(name, error);
+    this.#socket.close(TRY_AGAIN, "this member has no leader");
+    this.#closed();
+  }
+
+  #closed(): void {
+    this.#isClosed = true;
+    const watches = [...this.#watches.values()];
+    this.#watches.clear();
+    const end = (): void => {
+      const why = errWaitCanceled(); // without a reason, each would get one with its own stack
+      for (const { canceled } of watches) canceled.abort(why);
+    };
+    if (watches.length <= ENDED_AT_ONCE) end();
+    else void this.#services.pause().then(end);
+  }
+
+  #message(text: string): void {
+    if (this.#isClosed) return;
+    if (text === "ping") return this.#answer("pong");
+    let name = "";
+    try {
+      const sent = readMessage(text);
+      name = typeof sent["id"] === "string" ? sent["id"] : "";
+      const result = messageIn.safeParse(sent, FIELD_MESSAGES);
+      if (!result.success) throw whichIsWrong(sent);
+      const message = result.data;
+      if ("watch" in message && this.#isLink) throw errPermissionDenied();
+      if ("watch" in message) this.#open(message.id, message.watch);
+      else this.#cancel(message.id);
+    } catch (error) {
+      this.#refuse(name, error);
+    }
+  }
+
+  /** Opens a watch. @throws QuorateError badField, permissionDenied, … */
+  #open(name: string, asked: WatchAsked): void {
+    if (this.#watches.has(name)) throw errBadField("id", `id: must be unique; the watch ${JSON.stringify(name)} already exists`);
+    if (this.#watches.size >= SOCKET_WATCHES_MAX)
+      throw errBadField("watch", `watch: a socket can have at most ${SOCKET_WATCHES_MAX} watches`);
+    checkWatch(this.#watching, asked);
+    this.#start(name, { ...asked, after: asked.after ?? this.#watching.member.store.revision }, false);
+  }
+
+  /**
+   * @param resumed whether it was open before, so that the client needs no `open` event.
+   * @throws QuorateError badField if it cannot be stored
+   */
+  #start(name: string, asked: WatchAsked, resumed: boolean): void {
+    const canceled = new AbortController();
+    this.#watches.set(name, { asked, canceled });
+    try {
+      this.#keep();
+    } catch (error) {
+      this.#watches.delete(name);
+      throw error;
+    }
+    void this.#tell(name, asked, resumed, canceled.signal);
+  }
+
+  #keep(): void {
+    this.#socket.keep?.([...this.#watches].map(([name, { asked }]) => ({ id: name, asked })));
+  }
+
+  #forget(name: string): void {
+    this.#watches.delete(name);
+    this.#keep();
+  }
+
+  #cancel(name: string): void {
+    const watch = this.#watches.get(name);
+    if (watch === undefined) throw errBadField("id", `id: must be the ID of a watch; ${JSON.stringify(name)} does not exist`);
+    watch.canceled.abort();
+  }
+
+  /** Sends the events of a watch. Never rejects. */
+  async #tell(name: string, asked: WatchAsked, resumed: boolean, signal: AbortSignal): Promise<void> {
+    const changes = changesOf(this.#watching, asked, signal);
+    const send = async (step: IteratorResult<ServerEvent>): Promise<Sent> => {
+      if (step.done === true || signal.aborted) return "end";
+      const { event, id: revision, data } = step.value;
+      const beginsInPast = event === "open" && isLongAgo(this.#watching, revision);
+      // Even one revision can be long.
+      if (event === "open" && !beginsInPast && revision! < this.#watching.member.store.revision) await this.#services.pause();
+      if (resumed && event === "open") return beginsInPast ? "behind" : "sent";
+      const chars = await this.#send({ id: name, event }, data, revision!);
+      const open = this.#watches.get(name);
+      if (open === undefined) return "end"; // the socket is closed
+      open.asked = { ...asked, after: revision };
+      this.#keep();
+      return beginsInPast || chars >= LARGE_CHARS ? "behind" : "sent";
+    };
+    try {
+      for (let isBehind = false; ;) {
+        // One that reads the history takes its events only in its turn, so that they are not kept for a client that does not read.
+        let next: Promise<IteratorResult<ServerEvent>> | undefined;
+        let sent: Sent | undefined = isBehind
+          ? await this.#inTurn(async () => {
+              await this.#services.pause();
+              const step = await Promise.race([(next = changes.next()), this.#moment()]);
+              return step && send(step);
+            })
+          : undefined;
+        if (sent === undefined) {
+          const step = await (next ?? changes.next());
+          sent = await this.#inTurn(() => send(step));
+        }
+        if (sent === "end") break;
+        isBehind = sent === "behind";
+      }
+      this.#forget(name); // first, because the client can reuse the ID as soon as it reads `end`
+      await this.#socket.send(JSON.stringify({ id: name, event: "end" }));
+    } catch (error) {
+      this.#forget(name);
+      this.#refuse(name, error);
+    } finally {
+      await changes.return(undefined);
+    }
+  }
+
+  /** Messages are made one at a time, each when the socket has taken the one before. */
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.#last.then(work);
+    this.#last = done.catch(() => {}); // its caller gets the error
+    return done;
+  }
+
+  /** Long enough for a watch to take events that are there. */
+  async #moment(): Promise<undefined> {
+    await this.#services.pause();
+    await this.#services.pause();
+  }
+
+  /** @throws QuorateError replyTooLarge */
+  #checkSize(text: string, revision: number): void {
+    const { messageBytesMax: max = Infinity } = this.#socket;
+    if (text.length <= max / BYTES_PER_CHAR_MAX) return;
+    const bytes = utf8Encode(text).length;
+    if (bytes > max) throw errEventTooLarge(revision, bytes, max);
+  }
+
+  /** Sends a message, in slices if its data has a long list. @returns its length @throws QuorateError replyTooLarge */
+  async #send(message: object, data: unknown, revision: number): Promise<number> {
+    const socket = this.#socket;
+    let text = `${JSON.stringify(message).slice(0, -1)},"data":`;
+    let sent = 0;
+    const nextPiece = this.#services.shares.events.pieces(jsonSteps(data), isLarge(data));
+    for (let next = await nextPiece(); ; next = await nextPiece(() => this.#services.pause())) {
+      if (this.#isClosed) return sent;
+      text += next.value;
+      if (next.done === true) break;
+      if (socket.sendPart !== undefined) {
+        this.#isInParts = true;
+        await socket.sendPart(text, false);
+        [text, sent] = ["", sent + text.length];
+      }
+      if (this.#isClosed) return sent;
+    }
+    text += "}";
+    this.#isInParts = false;
+    this.#checkSize(text, revision);
+    await (sent === 0 ? socket.send(text) : socket.sendPart!(text, true));
+    return sent + text.length;
+  }
+
+  #refuse(name: string, error: unknown): void {
+    const known = isQuorateError(error) ? error : undefined;
+    if (known === undefined) this.#services.onInternalError(error);
+    this.#answer(JSON.stringify({ id: name, event: "error", data: problemOf(known ?? errInternal()) }));
+  }
+
+  /** Sends an answer to a message of the client, who is disconnected if too many of them are unread. */
+  #answer(text: string): void {
+    const kind = this.#isInParts ? "behind" : "waiting";
+    if (this.#answersLeft[kind] === 0) return this.#socket.close(POLICY, "too many answers have not been read");
+    this.#answersLeft[kind]--;
+    void this.#socket.send(text).finally(() => this.#answersLeft[kind]++);
+  }
+}
+
+/** @throws QuorateError badField */
+function readMessage(text: string): Record<string, unknown> {
+  let sent: unknown;
+  try {
+    sent = JSON.parse(text);
+  } catch (error) {
+    throw errBadField("message", `message: must be valid JSON: ${(error as Error).message}`);
+  }
+  if (typeof sent !== "object" || sent === null || Array.isArray(sent)) throw errBadField("message", "message: must be a JSON object");
+  return sent as Record<string, unknown>;
+}
+
+/**
+ * The error for an invalid message. Chooses the alternative that the client meant, because a union alone does not say which field is
+ * invalid.
+ */
+function whichIsWrong(sent: Record<string, unknown>): Error {
+  const schema = "cancel" in sent ? messageIn.options[1] : messageIn.options[0];
+  const result = schema.safeParse(sent, FIELD_MESSAGES);
+  return result.success ? errBadField("message", "message: must contain either watch or cancel") : badField(result.error, "message");
+}

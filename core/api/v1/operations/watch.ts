@@ -1,0 +1,213 @@
+/** Changes of keys, as a long poll or as a stream that can be resumed. */
+import * as z from "zod";
+import { EMPTY } from "../../../bytes/bytes.ts";
+import { errBadField, isQuorateError } from "../../../errors.ts";
+import type { WatchBatch, WatchRequest } from "../../../recipes/client-port.ts";
+import type { KeyRange } from "../../../store/command.ts";
+import { eventBytes } from "../../../store/watch/record-events.ts";
+import type { WatchEvent } from "../../../store/watch/watcher.ts";
+import { readOf } from "../../../recipes/requests.ts";
+import type { ApiReply } from "../../http/exchange.ts";
+import type { MemberStore } from "../../member-store.ts";
+import { flagParam, optionalBytesParam, waitParam } from "../framework/fields.ts";
+import { LazyList, longJson } from "../framework/long-json.ts";
+import { type Call, type Operation, operation } from "../framework/operation.ts";
+import { empty, json } from "../framework/reply.ts";
+import { requireLeader } from "../framework/require-leader.ts";
+import { type ServerEvent, eventStream, heartbeatFor, lastEventId, wantsEvents, within } from "../framework/waiting.ts";
+import { type Keys, bytesOut, bytesToJson, isOne, keyValueOut, keyValueToJson, rangeIn } from "../framework/wire.ts";
+
+const changeOut = z.object({
+  type: z.enum(["put", "delete"]),
+  key: bytesOut,
+  kv: keyValueOut.optional().describe("For a put: the key and its new value."),
+  prev: keyValueOut.optional(),
+  revision: z.int(),
+});
+const changesOut = z.object({
+  events: z.array(changeOut).describe("Changes of whole revisions, in ascending order."),
+  revision: z.int().describe("All changes up to this revision have been delivered. Continue after it."),
+});
+const openOut = z.object({
+  revision: z.int(),
+  heartbeatMs: z.int().optional().describe("With `wait`: the interval of comments."),
+});
+const resetOut = z.object({
+  compactRevision: z.int().describe("Earlier history has been compacted."),
+  revision: z.int().describe("The stream continues after this revision. Read the state as of it."),
+});
+
+const watchQuery = z.object({
+  key: optionalBytesParam("One key."),
+  prefix: optionalBytesParam("All keys with this prefix. An empty prefix means all keys."),
+  from: optionalBytesParam("All keys from this one on."),
+  to: optionalBytesParam("End of the range, not included. Default: after the last key."),
+  after: z.coerce
+    .number()
+    .pipe(z.int().min(0))
+    .optional()
+    .describe("Changes after this revision. Default: only new ones. `Last-Event-ID` has the same effect."),
+  noPut: flagParam.describe("Leave out writes."),
+  noDelete: flagParam.describe("Leave out deletions."),
+  prev: flagParam.describe("Include previous values."),
+  wait: waitParam,
+});
+
+const watch = operation({
+  method: "GET",
+  path: "/v1/watch",
+  tag: "watch",
+  summary: "Returns changes of keys, at once or as a stream.",
+  description:
+    'With `Accept: text/event-stream`, an endless stream, with a comment every 15 s, or as often as `wait` says, down to 1 s. Otherwise the changes after `after`; with `wait`, if there are none yet, waits for the next ones. Returns 204 if there are still none. The connection can also be upgraded to a WebSocket. Messages such as `{"id": "a", "watch": {"prefix": "jobs/", "after": 41}}` then start a watch, and `{"id": "a", "cancel": true}` ends it. Changes arrive as `{id, event, data}` with the events of the stream, `error` and `end`. On a member that has had no leader for 3 s, each form ends with the error `no_leader`: continue at another member.',
+  query: watchQuery,
+  replies: {
+    200: {
+      description: "The changes.",
+      schema: changesOut,
+      events: { open: openOut, change: changesOut, reset: resetOut },
+    },
+    204: { description: "There are no changes. Continue after the revision in `Quorate-Revision`." },
+  },
+  handle: (call) => {
+    if (wantsEvents(call.request)) return stream(call);
+    // A poll has no read barrier, so it needs a leader even if it does not wait.
+    return call.query.wait ? poll(call) : requireLeader(call, poll);
+  },
+});
+
+type WatchCall = Call<unknown, z.output<typeof watchQuery>>;
+
+/** Parameters of a watch, from a query or a message. */
+export interface WatchAsked extends Keys {
+  /** Revision after which changes are sent. Default: the current one. */
+  readonly after?: number | undefined;
+  readonly noPut: boolean;
+  readonly noDelete: boolean;
+  readonly prev: boolean;
+}
+
+/** The member and the store of the caller who watches. */
+export type Watching = Pick<Call, "member" | "store">;
+
+function rangeOf({ key, prefix, from, to }: Keys): KeyRange {
+  if (!isOne({ key, prefix, from, to })) throw errBadField("key", "key: exactly one of key, prefix and from is required");
+  if (key === EMPTY) throw errBadField("key", "key: must not be empty");
+  return rangeIn({ key, prefix, from, to });
+}
+
+function requestOf(asked: WatchAsked, startRevision: number, signal: AbortSignal): WatchRequest {
+  const { noPut, noDelete, prev } = asked;
+  return { ...rangeOf(asked), startRevision, noPut, noDelete, prevKv: prev, signal };
+}
+
+/** Checks a watch before anything is sent, so that a refusal comes first. @throws QuorateError badField, permissionDenied, … */
+export function checkWatch({ member }: Pick<Watching, "member">, asked: WatchAsked): void {
+  member.store.range(readOf(rangeOf(asked), { limit: 1, countOnly: true }));
+}
+
+/**
+ * Yields `open`, `change` and `reset` events until the signal fires. Each has to be encoded before the next one is asked for.
+ * @param heartbeatMs confirms the heartbeat that the client has requested
+ */
+export async function* changesOf(
+  { member, store }: Watching,
+  asked: WatchAsked,
+  signal: AbortSignal,
+  heartbeatMs?: number,
+): AsyncGenerator<ServerEvent> {
+  let after = asked.after ?? member.store.revision;
+  yield { event: "open", id: after, data: { revision: after, ...(heartbeatMs !== undefined && { heartbeatMs }) } };
+  while (!signal.aborted) {
+    let batches: AsyncIterator<WatchBatch> | undefined;
+    try {
+      batches = store.watch(requestOf(asked, after + 1, signal))[Symbol.asyncIterator]();
+      for (let data = await nextChanges(batches); data !== undefined; data = await nextChanges(batches)) {
+        after = data.revision;
+        yield { event: "change", id: after, data };
+        data.events.drop();
+      }
+    } catch (error) {
+      if (!isQuorateError(error) || error.reason !== "compacted") throw error;
+      const { revision } = member.store;
+      yield { event: "reset", id: revision, data: { compactRevision: error.details["compactRevision"], revision } };
+      after = revision;
+    } finally {
+      await batches?.return?.();
+    }
+  }
+}
+
+/** Not `for await`, which would keep the last batch of each of thousands of streams until its next one. */
+async function nextChanges(batches: AsyncIterator<WatchBatch>): Promise<ReturnType<typeof changesToJson> | undefined> {
+  const next = await batches.next();
+  return next.done === true ? undefined : changesToJson(next.value);
+}
+
+async function stream(call: WatchCall): Promise<ApiReply> {
+  const asked = { ...call.query, after: lastEventId(call.request) ?? call.query.after };
+  await inItsTurn(call, asked.after);
+  checkWatch(call, asked);
+  // Earlier releases ignore `wait` in a stream, but would refuse a new parameter.
+  const pingMs = call.query.wait ? heartbeatFor(call.query.wait) : undefined;
+  return eventStream(call.services, (signal) => changesOf(call, asked, signal, pingMs), { pingMs });
+}
+
+/** A watch that begins so few revisions ago reads them at once. */
+const RECENT_REVISIONS = 16;
+
+/** Whether a watch after this revision may have much history to read. */
+export const isLongAgo = ({ member }: Pick<Watching, "member">, after: number | undefined): boolean =>
+  after !== undefined && after < member.store.revision - RECENT_REVISIONS;
+
+/** Hundreds of clients that come back at the same time would all read their first part of the history in one turn of the event loop. */
+async function inItsTurn(call: WatchCall, after: number | undefined): Promise<void> {
+  if (isLongAgo(call, after)) await call.services.pause();
+}
+
+async function poll(call: WatchCall): Promise<ApiReply> {
+  const after = lastEventId(call.request) ?? call.query.after ?? call.member.store.revision;
+  await inItsTurn(call, after);
+  // A client that does not wait must get what was written before it asked.
+  const queued = call.member.store.untilEventsQueued?.();
+  if (queued !== undefined) await queued;
+  let batches: ReturnType<MemberStore["batches"]> | undefined;
+  const first = (signal: AbortSignal) => firstOf((batches = call.store.batches(requestOf(call.query, after + 1, signal))), signal);
+  // Changes that take longer to read than the client waits are still there.
+  const batch = await within(call.services, call.query.wait ?? 0, call.signal, first, () => batches?.isBusy === true);
+  if (batch === undefined) return empty(204, after);
+  const changes = changesToJson(batch);
+  // Thousands may have waited for the same write.
+  if (!changes.events.isLong)
+    return call.services.shares.events.run(
+      () => json(200, changes, batch.revision),
+      ({ body }) => (typeof body === "string" ? body.length : 0),
+    );
+  await call.services.pause();
+  return longJson(call, { value: () => changes }, batch.revision);
+}
+
+async function firstOf(batches: AsyncIterator<WatchBatch, undefined>, signal: AbortSignal): Promise<WatchBatch | undefined> {
+  for await (const batch of { [Symbol.asyncIterator]: () => batches }) return batch;
+  signal.throwIfAborted();
+  return undefined;
+}
+
+/** As `changesOut`. A revision with many changes is never split, so it may take long to encode. */
+function changesToJson({ events: changes, revision }: WatchBatch): { events: LazyList<WatchEvent>; revision: number } {
+  return { events: new LazyList(changes, changeToJson, eventBytes), revision };
+}
+
+function changeToJson({ type, kv, prev }: WatchEvent): z.infer<typeof changeOut> {
+  return {
+    type,
+    key: bytesToJson(kv.key),
+    ...(type === "put" ? { kv: keyValueToJson(kv) } : {}),
+    ...(prev === null ? {} : { prev: keyValueToJson(prev) }),
+    revision: kv.modRevision,
+  };
+}
+
+export { watch as watchOperation };
+
+export const watchOperations: readonly Operation[] = [watch];

@@ -1,0 +1,50 @@
+/** Reads the messages of a streaming request as they arrive. They are consecutive JSON values, with or without white space between them. */
+import { type Bytes, EMPTY, fromUint8Array } from "../../../bytes/bytes.ts";
+import { addPiece, joinBytes } from "../../../bytes/chunks.ts";
+import { errBadJson, errRequestTooLarge, errTooManyRequests } from "../../../errors.ts";
+import { Begun, type Room } from "../../room.ts";
+import type { JsonDecoder } from "../codec/json-codec.ts";
+import { JsonScanner } from "../../../json/json-scanner.ts";
+
+/**
+ * @param bytesMax maximum size of a message
+ * @param room for the beginning of a message, while its rest is awaited
+ * @throws QuorateError badJson, also if the stream ends within a message; requestTooLarge, tooManyRequests
+ */
+export async function* jsonMessages<T>(
+  chunks: AsyncIterable<Uint8Array>,
+  decode: JsonDecoder<T>,
+  bytesMax: number,
+  room?: Room,
+): AsyncGenerator<T, void, void> {
+  /** The beginning of a message. */
+  const pieces: Bytes[] = [];
+  const begun = new Begun(room);
+  let scanner = new JsonScanner();
+  /** Before each message is passed on, since its reader may never come back. */
+  const take = (last: Bytes): Bytes => {
+    begun.end();
+    return joinBytes([...pieces.splice(0), last]);
+  };
+  try {
+    for await (const chunk of chunks) {
+      let text = fromUint8Array(chunk);
+      for (;;) {
+        const end = scanner.scan(text, 0);
+        if (end === "failed") throw errBadJson(scanner.error);
+        if (end === "more") break;
+        yield decode(take(text.slice(0, end) as Bytes));
+        text = text.slice(end) as Bytes;
+        scanner = new JsonScanner();
+      }
+      if (begun.bytes + text.length > bytesMax) throw errRequestTooLarge();
+      if (!scanner.started) continue;
+      if (!begun.add(text.length)) throw errTooManyRequests();
+      addPiece(pieces, text, joinBytes);
+    }
+    if (scanner.finish()) yield decode(take(EMPTY));
+    else if (scanner.started) throw errBadJson(scanner.error === "" ? "unexpected EOF" : scanner.error);
+  } finally {
+    begun.end();
+  }
+}

@@ -1,0 +1,46 @@
+/**
+ * The messages of a streaming request. etcd's gateway replies after it has read the first message, with an error if that is invalid. An
+ * invalid later message only ends reading, and the reply continues.
+ */
+import { isQuorateError, isReason } from "../../../errors.ts";
+import type { ApiRequest } from "../../http/exchange.ts";
+import { FairShare } from "../../fair-share.ts";
+import type { JsonDecoder } from "../codec/json-codec.ts";
+import { jsonMessages } from "./json-stream.ts";
+
+export class StreamBody<T> {
+  /** undefined if the request contains no message. */
+  readonly first: T | undefined;
+  readonly #rest: AsyncGenerator<T, void, void>;
+
+  private constructor(first: T | undefined, rest: AsyncGenerator<T, void, void>) {
+    this.first = first;
+    this.#rest = rest;
+  }
+
+  /** Waits for the first message. @param bytesMax maximum size of a message @throws QuorateError badJson, requestTooLarge, tooManyRequests */
+  static async open<T>(request: ApiRequest, decode: JsonDecoder<T>, bytesMax: number): Promise<StreamBody<T>> {
+    const messages = jsonMessages(request.chunks ?? noChunks(), decode, bytesMax, request.room);
+    const { done, value } = await messages.next();
+    return new StreamBody(done ? undefined : value, messages);
+  }
+
+  /**
+   * The messages after the first one as they arrive, up to the end of the request or the first invalid message.
+   * @param pause lets others work when many have come
+   * @throws errors of the connection, and QuorateError tooManyRequests, for which the message is not to blame
+   */
+  async *rest(pause: () => Promise<void>): AsyncGenerator<T, void, void> {
+    const share = new FairShare(pause);
+    try {
+      for await (const message of this.#rest) {
+        if (!share.take()) await share.wait();
+        yield message;
+      }
+    } catch (error) {
+      if (!isQuorateError(error) || isReason(error, "tooManyRequests")) throw error;
+    }
+  }
+}
+
+async function* noChunks(): AsyncGenerator<Uint8Array, void, void> {}

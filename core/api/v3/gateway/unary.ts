@@ -1,0 +1,98 @@
+/**
+ * One request with one reply, as in etcd's JSON gateway. If the service returns its result without a promise, the reply is created
+ * synchronously.
+ */
+import type { Authenticator } from "../../auth/authenticator.ts";
+import { type OnInternalError, v3Error } from "../../http/error-table.ts";
+import type { ApiReply, ApiRequest, Handler } from "../../http/exchange.ts";
+import { encodeLate, forgetful } from "../../http/late-replies.ts";
+import { readAsAsked } from "../../local-reads.ts";
+import { hasLeft } from "../../read-turns.ts";
+import { Cancellation } from "../services/cancellation.ts";
+import { type GatewayRelease, inRelease } from "./gateway-release.ts";
+import { type JsonEncoder, jsonDecoder, jsonEncoder } from "../codec/json-codec.ts";
+import { LongReply } from "../services/long-reply.ts";
+import { checkMessageSize, checkRequestSize } from "../codec/message-size.ts";
+import type { MessageTable } from "../codec/message-table.ts";
+import { type PartsLimit, USUAL_PARTS } from "../codec/request-parts.ts";
+import { type UnaryMethod, type WaitingMethod, waitingError } from "../services/services.ts";
+
+export interface JsonOptions {
+  readonly maxRequestBytes: number;
+  readonly onInternalError: OnInternalError;
+  readonly authenticator: Authenticator;
+  /** Default: 3.4. */
+  readonly release?: GatewayRelease | undefined;
+}
+
+const HEADERS = Object.freeze({ "content-type": "application/json" });
+
+export function unaryHandler<Request, Reply>(method: UnaryMethod<Request, Reply>, options: JsonOptions): Handler {
+  const { onInternalError, authenticator, release = "3.4" } = options;
+  const decode = requestDecoder(method, options);
+  const encode = jsonEncoder(inRelease(method.reply, release));
+  return (request: ApiRequest) => {
+    try {
+      const message = decode(request);
+      // JSON with base64 is never shorter than protobuf.
+      const member = readAsAsked(authenticator.memberFor(request), request);
+      const call = { member, credentials: request, asker: request, bytesAtMost: request.body.length };
+      const answer = method.call(message, call);
+      if (!(answer instanceof Promise) && !(answer instanceof LongReply)) return replyOf(answer, encode);
+      return Promise.resolve(answer)
+        .then((reply) =>
+          reply instanceof LongReply ? longReplyOf(reply, request) : forgetful(replyOf(reply, (one) => encodeLate(one, encode))),
+        )
+        .catch((error: unknown) => v3Error(error, onInternalError, request));
+    } catch (error) {
+      return v3Error(error, onInternalError, request);
+    }
+  };
+}
+
+/** Handles a request whose reply can take long. It is canceled if the client disconnects. See `waitingError`. */
+export function waitingHandler<Request, Reply>(method: WaitingMethod<Request, Reply>, options: JsonOptions): Handler {
+  const { maxRequestBytes, onInternalError, authenticator } = options;
+  const decode = requestDecoder(method, options);
+  const encode = jsonEncoder(method.reply);
+  return async (request: ApiRequest): Promise<ApiReply> => {
+    let message: Request;
+    try {
+      message = decode(request);
+    } catch (error) {
+      return v3Error(error, onInternalError, request);
+    }
+    const cancellation = new Cancellation();
+    request.onHangUp?.(() => cancellation.cancel());
+    try {
+      const bytesAtMost = request.body.length;
+      checkRequestSize(method.request, message, bytesAtMost, maxRequestBytes);
+      const call = { member: authenticator.memberFor(request), credentials: request, bytesAtMost };
+      return replyOf(await method.call(message, call, cancellation), encode);
+    } catch (error) {
+      return v3Error(waitingError(error), onInternalError, request);
+    }
+  };
+}
+
+/** Decodes a message and checks its size. @throws QuorateError badJson, messageTooLarge */
+export function requestDecoder<Request>(
+  { request: table, parts = USUAL_PARTS }: { readonly request: MessageTable<Request>; readonly parts?: PartsLimit },
+  { maxRequestBytes }: Pick<JsonOptions, "maxRequestBytes">,
+): (request: ApiRequest) => Request {
+  const decode = jsonDecoder(table, parts);
+  return ({ body }) => {
+    const message = decode(body);
+    checkMessageSize(table, message, body.length, maxRequestBytes);
+    return message;
+  };
+}
+
+async function longReplyOf(reply: LongReply, request: ApiRequest): Promise<ApiReply> {
+  await reply.prepare(() => (reply.isOfWrite ? request.isGone?.() !== true : !hasLeft(request)), request.source);
+  return { status: 200, headers: HEADERS, body: reply.json() };
+}
+
+function replyOf<Reply>(answer: Reply, encode: JsonEncoder<Reply>): ApiReply {
+  return { status: 200, headers: HEADERS, body: encode(answer) };
+}

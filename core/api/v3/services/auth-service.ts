@@ -1,0 +1,169 @@
+/** etcd's Auth service. Source: etcd's rpc.proto, auth/store.go and etcdserver/apply_auth.go. */
+import { decodeBase64 } from "../../../bytes/base64.ts";
+import { errBadField, errRoleNotFound, errUserNotFound } from "../../../errors.ts";
+import type { Member } from "../../../replica/member.ts";
+import type { AuthChange } from "../../../store/auth/auth-change.ts";
+import type { Authenticator } from "../../auth/authenticator.ts";
+import { checkUnscoped } from "../../auth/authorised-member.ts";
+import { type Caller, nameOf } from "../../auth/caller.ts";
+import type { Asker } from "../../read-turns.ts";
+import type { SlicingHost } from "../../sliced-reply.ts";
+import { PERMISSION_TYPES, roleGetReply, roleListReply, userGetReply, userListReply } from "./auth-lists.ts";
+import type {
+  AuthStatusResponseMessage,
+  AuthenticateResponseMessage,
+  NameMessage,
+  NamePasswordMessage,
+  RoleGetResponseMessage,
+  RoleGrantPermissionRequestMessage,
+  RoleMessage,
+  RoleRevokePermissionRequestMessage,
+  RolesMessage,
+  UserAddRequestMessage,
+  UserGrantRoleRequestMessage,
+  UserRevokeRoleRequestMessage,
+  UsersMessage,
+} from "../codec/auth-messages.ts";
+import type { LongReply } from "./long-reply.ts";
+import type { HeaderOnly } from "../codec/messages.ts";
+import { headerOf } from "./response-header.ts";
+
+/** A hash of bcrypt or scrypt, as stores have it. The cost of bcrypt is from 4 to 31. */
+const PASSWORD_HASH =
+  /^(\$2[aby]\$(?:0[4-9]|[12]\d|3[01])\$[./0-9A-Za-z]{53}|scrypt\$\d{1,6}\$[+/=0-9A-Za-z]{1,88}\$[+/=0-9A-Za-z]{1,88})$/;
+
+function hashIn(base64: string): string {
+  const hash = decodeBase64(base64);
+  if (hash !== undefined && PASSWORD_HASH.test(hash)) return hash;
+  throw errBadField("hashedPassword", "quorate: hashedPassword is not the base64 of a bcrypt or scrypt hash");
+}
+
+export class AuthService {
+  readonly #member: Member;
+  readonly #authenticator: Authenticator;
+  readonly #caller: Caller;
+  readonly #host: SlicingHost;
+
+  /** @param member restricted to the rights of the caller */
+  constructor(member: Member, authenticator: Authenticator, caller: Caller, host: SlicingHost) {
+    this.#member = member;
+    this.#authenticator = authenticator;
+    this.#caller = caller;
+    this.#host = host;
+  }
+
+  enable(): Promise<HeaderOnly> {
+    return this.#change({ op: "enable" });
+  }
+
+  disable(): Promise<HeaderOnly> {
+    return this.#change({ op: "disable" });
+  }
+
+  /** Anybody may ask, as in etcd: clients do so to find out whether they need a user. */
+  async status(): Promise<AuthStatusResponseMessage> {
+    await this.#member.readBarrier();
+    const { enabled, revision } = this.#member.store.auth;
+    return { header: headerOf(this.#member), enabled, authRevision: revision };
+  }
+
+  /** @throws QuorateError authNotEnabled, authFailed */
+  async authenticate({ name, password }: NamePasswordMessage, asker?: Asker): Promise<AuthenticateResponseMessage> {
+    const token = await this.#authenticator.authenticate(name, password, asker);
+    return { header: headerOf(this.#member), token };
+  }
+
+  /** @throws QuorateError badField for a password hash that this store cannot verify */
+  async userAdd({ name, password, options, hashedPassword }: UserAddRequestMessage): Promise<HeaderOnly> {
+    this.#checkAdmin(); // before the expensive hashing
+    if (hashedPassword !== "") return this.#change({ op: "userAdd", name, hash: hashIn(hashedPassword) });
+    const hash = options?.noPassword === true ? null : await this.#authenticator.hash(password);
+    return this.#change({ op: "userAdd", name, hash });
+  }
+
+  userDelete({ name }: NameMessage): Promise<HeaderOnly> {
+    return this.#change({ op: "userDelete", name });
+  }
+
+  async userChangePassword({ name, password }: NamePasswordMessage): Promise<HeaderOnly> {
+    this.#checkAdmin();
+    return this.#change({ op: "userPassword", name, hash: await this.#authenticator.hash(password) });
+  }
+
+  userGrant({ user, role }: UserGrantRoleRequestMessage): Promise<HeaderOnly> {
+    return this.#change({ op: "userGrant", name: user, role });
+  }
+
+  userRevoke({ name, role }: UserRevokeRoleRequestMessage): Promise<HeaderOnly> {
+    return this.#change({ op: "userRevoke", name, role });
+  }
+
+  /** Users may read their own entry. */
+  async userGet({ name }: NameMessage): Promise<RolesMessage | LongReply> {
+    const auth = await this.#fresh();
+    nameOf(this.#caller);
+    if (!auth.enabled || nameOf(this.#caller) !== name) this.#checkAdmin();
+    const user = auth.user(name);
+    if (user === undefined) throw errUserNotFound();
+    return userGetReply(headerOf(this.#member), user.roles, this.#host);
+  }
+
+  async userList(): Promise<UsersMessage | LongReply> {
+    const auth = await this.#fresh();
+    this.#checkAdmin();
+    return userListReply(headerOf(this.#member), auth.userNames(), this.#host);
+  }
+
+  roleAdd({ name }: NameMessage): Promise<HeaderOnly> {
+    return this.#change({ op: "roleAdd", name });
+  }
+
+  roleDelete({ role }: RoleMessage): Promise<HeaderOnly> {
+    return this.#change({ op: "roleDelete", name: role });
+  }
+
+  /** Users may read their own roles. */
+  async roleGet({ role: name }: RoleMessage): Promise<RoleGetResponseMessage | LongReply> {
+    const auth = await this.#fresh();
+    nameOf(this.#caller);
+    const own = auth.enabled && auth.user(nameOf(this.#caller))?.roles.includes(name) === true;
+    if (!own) this.#checkAdmin();
+    const role = auth.role(name);
+    if (role === undefined) throw errRoleNotFound();
+    return roleGetReply(headerOf(this.#member), role.permissions, this.#host);
+  }
+
+  async roleList(): Promise<RolesMessage | LongReply> {
+    const auth = await this.#fresh();
+    this.#checkAdmin();
+    return roleListReply(headerOf(this.#member), auth.roleNames(), this.#host);
+  }
+
+  async roleGrant({ name, perm }: RoleGrantPermissionRequestMessage): Promise<HeaderOnly> {
+    this.#checkAdmin(); // before any error that reveals something
+    if ((await this.#fresh()).role(name) === undefined) throw errRoleNotFound(); // before the permission is checked, as in etcd
+    const type = PERMISSION_TYPES[perm?.permType ?? 0];
+    if (perm === null) throw errBadField("perm", "etcdserver: permission not given");
+    if (type === undefined) throw errBadField("perm.permType", `quorate: unknown permission type ${perm.permType}`);
+    return this.#change({ op: "roleGrant", name, permission: { type, key: perm.key, end: perm.rangeEnd } });
+  }
+
+  roleRevoke({ role, key, rangeEnd }: RoleRevokePermissionRequestMessage): Promise<HeaderOnly> {
+    return this.#change({ op: "roleRevoke", name: role, key, end: rangeEnd });
+  }
+
+  async #change(change: AuthChange): Promise<HeaderOnly> {
+    const { revision } = await this.#member.propose({ kind: "auth", change });
+    return { header: headerOf(this.#member, revision) };
+  }
+
+  async #fresh(): Promise<Member["store"]["auth"]> {
+    checkUnscoped(this.#caller);
+    await this.#member.readBarrier();
+    return this.#member.store.auth;
+  }
+
+  #checkAdmin(): void {
+    this.#member.store.auth.checkAdmin(nameOf(this.#caller));
+  }
+}

@@ -1,0 +1,164 @@
+/**
+ * The lines of keys on which etcd's locks and elections are built (core/recipes/locks/wait-queue.ts), for its Lock and Election services. A client of these
+ * services, one of this store's own and a Go `concurrency.Mutex` therefore wait in the same line.
+ *
+ * This differs from etcd's `concurrency` package in two ways. A waiter whose own key has been deleted (because its lease expired, or by
+ * another client) fails immediately and never becomes the holder, whereas in etcd 3.4 it does. And a lease that was created for the request
+ * is kept alive while the request waits.
+ * Source: etcd 3.4's clientv3/concurrency (key.go, mutex.go, election.go, session.go).
+ */
+import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
+import {
+  errElectionNoLeader,
+  errElectionNotLeader,
+  errEmptyKey,
+  errSessionExpired,
+  errWaitCanceled,
+  isQuorateError,
+} from "../../../errors.ts";
+import type { AsOf } from "../../../recipes/client-port.ts";
+import { afterJoining, aheadOp, firstOp, followFirst, joining } from "../../../recipes/locks/wait-queue.ts";
+import { createdAt, deleteOp, foundAt, oneKey, putOp, txnOf } from "../../../recipes/requests.ts";
+import { untilFree } from "../../../recipes/locks/acquisition.ts";
+import type { Member } from "../../../replica/member.ts";
+import { type KeyValue, type LeaseId, NO_LEASE, type TxnRequest, type TxnResult } from "../../../store/command.ts";
+import { MemberStore, type MemberStoreOptions } from "../../member-store.ts";
+import type { Cancellation } from "./cancellation.ts";
+import type { Every } from "../watch/watch.ts";
+
+/** TTL of a lease that is created because the request has none. */
+const SESSION_TTL_SECONDS = 60;
+
+/** A key in a line. */
+export interface Place {
+  readonly key: Bytes;
+  /** Revision at which the key was created. It determines the place in the line. */
+  readonly created: number;
+}
+
+/** The result of joining a line, with the revision for the header of the reply. */
+export interface Joined extends AsOf {
+  readonly place: Place;
+  /** The key as it is, which it was before if the lease was in the line already. */
+  readonly own: KeyValue;
+  readonly isFirst: boolean;
+}
+
+export interface Seen extends AsOf {
+  readonly kv: KeyValue;
+}
+
+/** A lease for one request: the one in the request, or one created for it. */
+export interface Session {
+  readonly lease: LeaseId;
+  /** Stops keeping the lease alive, when the request no longer waits. */
+  release(): void;
+  /** Revokes a lease that was created for the request, when that has failed. */
+  abandon(): Promise<void>;
+}
+
+/** Operations in a transaction, whatever the limit for those of clients is. */
+const OPS_MAX = 3;
+
+export interface LeaseLinesOptions extends Omit<MemberStoreOptions, "maxTxnOps"> {
+  readonly every: Every;
+  /** Used in error messages. */
+  readonly kind: "mutex" | "election";
+}
+
+export class LeaseLines {
+  readonly #member: Member;
+  readonly #store: MemberStore;
+  readonly #options: LeaseLinesOptions;
+  readonly #read = (look: TxnRequest): Promise<TxnResult & AsOf> => this.#store.txn(look);
+
+  constructor(member: Member, options: LeaseLinesOptions) {
+    this.#member = member;
+    this.#store = new MemberStore(member, { ...options, maxTxnOps: OPS_MAX });
+    this.#options = options;
+  }
+
+  async session(lease: LeaseId): Promise<Session> {
+    if (lease !== NO_LEASE) return { lease, release: () => {}, abandon: () => Promise.resolve() };
+    const member = this.#member;
+    const id = member.newLeaseId();
+    await member.propose({ kind: "leaseGrant", id, ttlSeconds: SESSION_TTL_SECONDS });
+    const release = this.#options.every((SESSION_TTL_SECONDS * 1000) / 3, () => {
+      // Two more attempts follow before it expires. If it does, its key is deleted, which the waiter notices.
+      member.keepAlive(id).catch(() => {});
+    });
+    return { lease: id, release, abandon: async () => void (await member.propose({ kind: "leaseRevoke", id, term: 0 })) };
+  }
+
+  /** Adds the lease's key to the line, if it is missing. @throws QuorateError leaseNotFound, and errors of transactions */
+  async join(name: Bytes, lease: LeaseId, value: Bytes): Promise<Joined> {
+    const result = await this.#store.txn(joining(lineOf(name), lease, value));
+    const { own, first } = afterJoining(result);
+    const place = { key: own.key, created: own.createRevision };
+    return { revision: result.revision, own, place, isFirst: first.key === own.key };
+  }
+
+  /**
+   * Waits until the place is the first in the line.
+   * @returns the revision as of which it was first
+   * @throws QuorateError sessionExpired, waitCanceled; the caller must remove the key
+   */
+  async untilFirst(name: Bytes, place: Place, cancellation: Cancellation): Promise<number> {
+    const signal = signalOf(cancellation);
+    signal.throwIfAborted();
+    const ahead = aheadOp(lineOf(name), place.created);
+    const revision = await untilFree(this.#store, this.#read, place, ahead, ([last]) => last, signal);
+    if (revision === undefined) throw errSessionExpired(this.#options.kind);
+    return revision;
+  }
+
+  /** Leaves the line after a failure, and revokes a lease that was created for the request. */
+  async giveUp(session: Session, joined: Joined | null): Promise<void> {
+    try {
+      if (joined !== null) await this.leave(joined.place);
+      await session.abandon();
+    } catch (error) {
+      // The client gets the original error. Anything left over is deleted when the lease expires.
+      if (!isQuorateError(error)) throw error;
+    }
+  }
+
+  /** Changes the value of a place that is held. @throws QuorateError electionNotLeader if it is not held, emptyKey */
+  async proclaim({ key, created }: Place, lease: LeaseId, value: Bytes): Promise<number> {
+    if (key === EMPTY) throw errEmptyKey();
+    const { succeeded, revision } = await this.#store.txn(txnOf([createdAt(key, created)], [putOp(key, value, lease)]));
+    if (!succeeded) throw errElectionNotLeader();
+    return revision;
+  }
+
+  /** Removes a place from its line, if it still exists. @throws QuorateError emptyKey */
+  async leave({ key, created }: Place): Promise<number> {
+    if (key === EMPTY) throw errEmptyKey();
+    return (await this.#store.txn(txnOf([createdAt(key, created)], [deleteOp(oneKey(key))]))).revision;
+  }
+
+  /** The first key in the line. @throws QuorateError electionNoLeader */
+  async first(name: Bytes): Promise<Seen> {
+    const seen = await this.#read(txnOf([], [firstOp(lineOf(name))]));
+    const [kv] = foundAt(seen, 0);
+    if (kv === undefined) throw errElectionNoLeader();
+    return { kv, revision: seen.revision };
+  }
+
+  /** Yields the current first key, each new value of it, and each successor, until it is canceled. */
+  async *observe(name: Bytes, cancellation: Cancellation): AsyncGenerator<Seen, void, void> {
+    for await (const { first, revision } of followFirst(this.#store, this.#read, lineOf(name), signalOf(cancellation))) {
+      if (first !== undefined) yield { kv: first, revision };
+    }
+  }
+}
+
+function lineOf(name: Bytes): Bytes {
+  return (name + "/") as Bytes;
+}
+
+function signalOf(cancellation: Cancellation): AbortSignal {
+  const canceled = new AbortController();
+  cancellation.onCancel(() => canceled.abort(errWaitCanceled()));
+  return canceled.signal;
+}

@@ -1,0 +1,135 @@
+/**
+ * etcd's Lease service.
+ * Source: etcd's rpc.proto, v3rpc/lease.go and lease/lessor.go.
+ */
+import { errLeaseTtlTooLarge, errPermissionDenied, isQuorateError } from "../../../errors.ts";
+import type { Member } from "../../../replica/member.ts";
+import type { Bytes } from "../../../bytes/bytes.ts";
+import { type LeaseId, NO_LEASE, type Steps } from "../../../store/command.ts";
+import { LateLease } from "../../../store/lease/lease-keys.ts";
+import type { LeaseList } from "../../../store/lease/lease-list.ts";
+import type { StoreView } from "../../../store/store-view.ts";
+import { type Asker, TURN_BYTES, inTurn } from "../../read-turns.ts";
+import type { SlicingHost } from "../../sliced-reply.ts";
+import { LongReply, leasedKeys, listedLeases } from "./long-reply.ts";
+import type {
+  HeaderOnly,
+  LeaseGrantRequestMessage,
+  LeaseGrantResponseMessage,
+  LeaseIdRequestMessage,
+  LeaseKeepAliveResponseMessage,
+  LeaseLeasesResponseMessage,
+  LeaseTimeToLiveRequestMessage,
+  LeaseTimeToLiveResponseMessage,
+} from "../codec/messages.ts";
+import { headerOf } from "./response-header.ts";
+
+/** In seconds, about 285 years. This is etcd's limit. */
+const TTL_MAX = 9_000_000_000;
+/** TTL that etcd reports for an unknown lease. */
+const TTL_OF_NONE = -1;
+/** Size of a lease in a reply. */
+const LISTED_BYTES = 40;
+
+export class LeaseService {
+  readonly #member: Member;
+  readonly #minTtlSeconds: number;
+  readonly #host: SlicingHost;
+
+  /** @param minTtlSeconds shorter TTLs are raised to this; one and a half times the election timeout, as in etcd */
+  constructor(member: Member, minTtlSeconds: number, host: SlicingHost) {
+    this.#host = host;
+    this.#member = member;
+    this.#minTtlSeconds = minTtlSeconds;
+  }
+
+  async grant({ id, ttl }: LeaseGrantRequestMessage): Promise<LeaseGrantResponseMessage> {
+    if (ttl > TTL_MAX) throw errLeaseTtlTooLarge();
+    const { revision, result } = await this.#member.propose({
+      kind: "leaseGrant",
+      id: id === NO_LEASE ? this.#member.newLeaseId() : id,
+      ttlSeconds: Math.max(ttl, this.#minTtlSeconds),
+    });
+    return { header: headerOf(this.#member, revision), id: result.id, ttl: result.ttlSeconds, error: "" };
+  }
+
+  async revoke({ id }: LeaseIdRequestMessage): Promise<HeaderOnly> {
+    const { revision } = await this.#member.propose({ kind: "leaseRevoke", id, term: 0 });
+    return { header: headerOf(this.#member, revision) };
+  }
+
+  /** An unknown lease has a TTL of zero. */
+  async keepAlive({ id }: LeaseIdRequestMessage): Promise<LeaseKeepAliveResponseMessage> {
+    let ttl = 0;
+    try {
+      ttl = await this.#member.keepAlive(id);
+    } catch (error) {
+      if (!isQuorateError(error) || error.reason !== "leaseNotFound") throw error;
+    }
+    return { header: headerOf(this.#member), id, ttl };
+  }
+
+  /**
+   * @param whole the store without restrictions: an answer that would lack keys of it is refused. null: what the caller may not read is left out
+   * @throws QuorateError permissionDenied
+   */
+  async timeToLive(
+    { id, keys }: LeaseTimeToLiveRequestMessage,
+    whole: StoreView | null,
+  ): Promise<LeaseTimeToLiveResponseMessage | LongReply> {
+    let ttl: number;
+    try {
+      ttl = await this.#member.leaseRemainingSeconds(id);
+    } catch (error) {
+      if (isQuorateError(error) && error.reason === "leaseNotFound") return this.#unknown(id);
+      throw error;
+    }
+    const lease = this.#member.store.lease(id);
+    if (lease === undefined) return this.#unknown(id);
+    if (keys && lease instanceof LateLease) {
+      let head: LeaseTimeToLiveResponseMessage | undefined;
+      const before = (): LeaseTimeToLiveResponseMessage =>
+        (head ??= { ...this.#unknown(id), ...(lease.hasEnded ? {} : { ttl, grantedTtl: lease.ttlSeconds }) });
+      return new LongReply(leasedKeys(before, keysOf(lease, whole !== null)), this.#host);
+    }
+    if (keys && whole !== null && lease.keys.length < (whole.lease(id)?.keys.length ?? 0)) throw errPermissionDenied();
+    return { header: headerOf(this.#member), id, ttl, grantedTtl: lease.ttlSeconds, keys: keys ? lease.keys : [] };
+  }
+
+  #unknown(id: string): LeaseTimeToLiveResponseMessage {
+    return { header: headerOf(this.#member), id, ttl: TTL_OF_NONE, grantedTtl: 0, keys: [] };
+  }
+
+  /** @param whole see `timeToLive` @throws QuorateError permissionDenied */
+  leases(whole: StoreView | null, asker?: Asker): Leases | Promise<Leases> {
+    const bytesOf = (reply: Leases): number => (reply instanceof LongReply ? TURN_BYTES : reply.leases.length * LISTED_BYTES);
+    return inTurn(this.#host.turns, { read: () => this.#leases(whole), isLight: () => false, bytesOf, asker });
+  }
+
+  #leases(whole: StoreView | null): Leases {
+    const listing = this.#member.store.listLeases();
+    const header = headerOf(this.#member);
+    const first = listing.next();
+    if (first.done === true) return { header, leases: wholeOf(first.value, whole !== null).map((id) => ({ id })) };
+    const rest = function* (): Steps<readonly LeaseId[]> {
+      yield first.value;
+      return wholeOf(yield* listing, whole !== null);
+    };
+    return new LongReply(listedLeases(header, rest()), this.#host);
+  }
+}
+
+type Leases = LeaseLeasesResponseMessage | LongReply;
+
+/** @throws QuorateError permissionDenied, if all keys are wanted but some may not be read */
+function* keysOf(lease: LateLease, wantsAll: boolean): Steps<readonly Bytes[]> {
+  yield* lease.list();
+  if (wantsAll && lease.isPartial) throw errPermissionDenied();
+  return lease.keys;
+}
+
+/** @throws QuorateError permissionDenied, if all leases are wanted but some may not be seen */
+function wholeOf({ ids, isPartial }: LeaseList, wantsAll: boolean): LeaseId[] {
+  if (wantsAll && isPartial) throw errPermissionDenied();
+  return ids;
+}

@@ -1,0 +1,429 @@
+/**
+ * Replies that take too long to be made at once: their keys are read and encoded in slices, only as fast as the client reads. Everybody else
+ * waits for one slice at most, and memory is needed for one slice. The client gets the same message as in any other reply.
+ *
+ * A list of keys is a field of its message, and all slices are encoded by the encoder of that message. In protobuf, the parts of a message
+ * can simply be joined; in JSON, brackets and commas are added.
+ */
+import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
+import { errReplyTooLarge } from "../../../errors.ts";
+import {
+  type DeleteResult,
+  type KeyValue,
+  type LeaseId,
+  NO_LEASE,
+  type OperationResult,
+  type RangeResult,
+  type Steps,
+  type TxnResult,
+} from "../../../store/command.ts";
+import { slicesOfKeys } from "../../../store/lease/lease-keys.ts";
+import { KeptKeys, type LongList, type LongRange, SLICE_LIMITS } from "../../../store/mvcc/long-range.ts";
+import type { LongRangeOp, LongTxn } from "../../../store/mvcc/transaction.ts";
+import type { RequestSource } from "../../http/exchange.ts";
+import { type HeldContent, SlicedReply, type SlicingHost } from "../../sliced-reply.ts";
+import { jsonEncoder } from "../codec/json-codec.ts";
+import type { MessageTable } from "../codec/message-table.ts";
+import {
+  DELETE_RANGE_RESPONSE,
+  KEY_VALUE,
+  LEASE_LEASES_RESPONSE,
+  LEASE_TIME_TO_LIVE_RESPONSE,
+  type LeaseTimeToLiveResponseMessage,
+  RANGE_RESPONSE,
+  RESPONSE_OP,
+  type ResponseHeader,
+  type ResponseOpMessage,
+  TXN_RESPONSE,
+} from "../codec/messages.ts";
+import { fieldHead, protobufEncoder, varintBytes } from "../codec/protobuf-codec.ts";
+import { innerHeader } from "./response-header.ts";
+
+/** The largest message that etcd's clients accept and etcd sends, in protobuf. */
+const REPLY_BYTES_MAX = 2 ** 31 - 1;
+/** A message that is encoded in slices. */
+export interface LongMessage extends HeldContent {
+  /** Size in protobuf. Known after `prepare`. */
+  readonly bytes: number;
+  json(): Generator<Bytes, void, void>;
+  protobuf(): Generator<Bytes, void, void>;
+}
+
+/** A message with a list of keys, by the codecs of its table. */
+class Form<T, Element> {
+  readonly json: (part: Partial<T>) => Bytes;
+  readonly protobuf: (part: Partial<T>) => Bytes;
+  readonly list: keyof T;
+  /** Where the elements begin in a message that has only the list. */
+  readonly opening: string;
+  /** Size of an element in protobuf. */
+  readonly bytesOf: (element: Element) => number;
+
+  constructor(table: MessageTable<T>, list: keyof T, bytesOf: (element: Element) => number) {
+    this.bytesOf = bytesOf;
+    const [json, protobuf] = [jsonEncoder(table), protobufEncoder(table)];
+    this.json = (part) => json({ ...table.defaults, ...part });
+    this.protobuf = (part) => protobuf({ ...table.defaults, ...part });
+    this.list = list;
+    this.opening = `{"${table.fields.find(({ property }) => property === list)!.name}":[`;
+  }
+}
+
+const RANGE = new Form(RANGE_RESPONSE, "kvs", elementBytes);
+const DELETED = new Form(DELETE_RANGE_RESPONSE, "prevKvs", elementBytes);
+const TXN = new Form(TXN_RESPONSE, "responses", () => 0); // its elements are messages that know their size
+const LEASED = new Form(LEASE_TIME_TO_LIVE_RESPONSE, "keys", (key: Bytes) => 1 + varintBytes(key.length) + key.length);
+const encodeLeases = protobufEncoder(LEASE_LEASES_RESPONSE);
+const LEASES = new Form(
+  LEASE_LEASES_RESPONSE,
+  "leases",
+  (lease: { id: LeaseId }) => encodeLeases({ header: null, leases: [lease] }).length,
+);
+
+/** Like `LongList`, with any elements. */
+interface Elements<Element> extends Pick<LongList, "size" | "release"> {
+  prepare(sizeOf: (element: Element) => number): Steps;
+  slices(): Iterable<readonly Element[]>;
+}
+
+function* slicesOfLeases(ids: readonly LeaseId[]): Generator<readonly { id: LeaseId }[], void, void> {
+  for (let at = 0; at < ids.length; at += SLICE_LIMITS.keys) yield ids.slice(at, at + SLICE_LIMITS.keys).map((id) => ({ id }));
+}
+
+/** A list whose elements are in memory. */
+class Names<Name, Element> implements Elements<Element> {
+  size = 0;
+  readonly #find: () => Steps<readonly Name[]>;
+  readonly #cut: (all: readonly Name[]) => Iterable<readonly Element[]>;
+  #all: readonly Name[] = [];
+
+  constructor(find: () => Steps<readonly Name[]>, cut: (all: readonly Name[]) => Iterable<readonly Element[]>) {
+    this.#find = find;
+    this.#cut = cut;
+  }
+
+  *prepare(sizeOf: (element: Element) => number): Steps {
+    this.#all = yield* this.#find();
+    for (const slice of this.slices()) {
+      for (const element of slice) this.size += sizeOf(element);
+      yield;
+    }
+  }
+
+  slices(): Iterable<readonly Element[]> {
+    return this.#cut(this.#all);
+  }
+
+  release(): void {}
+}
+
+/** A message with one long list of keys. */
+class ListMessage<T, Element> implements LongMessage {
+  bytes = 0;
+  readonly #form: Form<T, Element>;
+  readonly #list: Elements<Element>;
+  readonly #head: () => Partial<T>;
+  readonly #after: () => Partial<T>;
+
+  /** @param before the fields before the list, with a header @param after those after it. Functions are called once it is prepared */
+  constructor(
+    form: Form<T, Element>,
+    list: Elements<Element>,
+    before: Partial<T> | (() => Partial<T>),
+    after: () => Partial<T> = () => ({}),
+  ) {
+    this.#form = form;
+    this.#list = list;
+    this.#head = typeof before === "function" ? before : () => before;
+    this.#after = after;
+  }
+
+  get #before(): Partial<T> {
+    return this.#head();
+  }
+
+  *prepare(): Steps {
+    yield* this.#list.prepare(this.#form.bytesOf);
+    const { protobuf } = this.#form;
+    this.bytes = protobuf(this.#before).length + this.#list.size + protobuf(this.#after()).length;
+  }
+
+  *json(): Generator<Bytes, void, void> {
+    const { json, opening } = this.#form;
+    let text = json(this.#before).slice(0, -1);
+    let lead = `,${opening.slice(1)}`;
+    for (const slice of this.#list.slices()) {
+      if (slice.length > 0) {
+        text += lead + json(this.#partOf(slice)).slice(opening.length, -2);
+        lead = ",";
+      }
+      yield text as Bytes;
+      text = "";
+    }
+    const after = json(this.#after()).slice(1);
+    yield `${text}${lead === "," ? "]" : ""}${after === "}" ? "" : ","}${after}` as Bytes;
+  }
+
+  *protobuf(): Generator<Bytes, void, void> {
+    const { protobuf } = this.#form;
+    yield protobuf(this.#before);
+    for (const slice of this.#list.slices()) yield protobuf(this.#partOf(slice));
+    yield protobuf(this.#after());
+  }
+
+  #partOf(slice: readonly Element[]): Partial<T> {
+    return { [this.#form.list]: slice } as Partial<T>;
+  }
+
+  release(): void {
+    this.#list.release();
+  }
+}
+
+/** Size of a key as an element of a list. The numbers of the fields are below 16, so that each tag takes a byte. */
+function elementBytes({ key, value, createRevision, modRevision, version, lease }: KeyValue): number {
+  let bytes = 0;
+  for (const text of [key, value]) if (text !== EMPTY) bytes += 1 + varintBytes(text.length) + text.length;
+  for (const number of [createRevision, modRevision, version]) if (number !== 0) bytes += 1 + varintBytes(number);
+  if (lease !== NO_LEASE) bytes += encodeKeyValue({ ...KEY_VALUE.defaults, lease }).length;
+  return 1 + varintBytes(bytes) + bytes;
+}
+
+const encodeKeyValue = protobufEncoder(KEY_VALUE);
+const opJson = jsonEncoder(RESPONSE_OP);
+const opProtobuf = protobufEncoder(RESPONSE_OP);
+
+/** The response to an operation that is encoded at once. */
+class ShortOp implements LongMessage {
+  readonly bytes: number;
+  readonly #message: ResponseOpMessage;
+
+  constructor(message: ResponseOpMessage) {
+    this.#message = message;
+    this.bytes = opProtobuf(message).length;
+  }
+
+  *prepare(): Steps {}
+
+  *json(): Generator<Bytes, void, void> {
+    yield opJson(this.#message);
+  }
+
+  *protobuf(): Generator<Bytes, void, void> {
+    yield opProtobuf(this.#message);
+  }
+
+  release(): void {}
+}
+
+/** The response to an operation with a long list. */
+class LongOp implements LongMessage {
+  readonly #message: LongMessage;
+  readonly #name: string;
+  readonly #number: number;
+
+  constructor(property: keyof ResponseOpMessage, message: LongMessage) {
+    const { name, number } = RESPONSE_OP.fields.find((field) => field.property === property)!;
+    this.#message = message;
+    this.#name = name;
+    this.#number = number;
+  }
+
+  get bytes(): number {
+    return this.#head.length + this.#message.bytes;
+  }
+
+  get #head(): Bytes {
+    return fieldHead(this.#number, this.#message.bytes);
+  }
+
+  prepare(): Steps {
+    return this.#message.prepare();
+  }
+
+  *json(): Generator<Bytes, void, void> {
+    yield `{"${this.#name}":` as Bytes;
+    yield* this.#message.json();
+    yield "}" as Bytes;
+  }
+
+  *protobuf(): Generator<Bytes, void, void> {
+    yield this.#head;
+    yield* this.#message.protobuf();
+  }
+
+  release(): void {
+    this.#message.release();
+  }
+}
+
+const RESPONSES_FIELD = TXN_RESPONSE.fields.find(({ property }) => property === "responses")!.number;
+
+/** The response to a transaction. */
+class TxnMessage implements LongMessage {
+  readonly #before: { readonly header: ResponseHeader; readonly succeeded: boolean };
+  readonly #responses: readonly LongMessage[];
+
+  constructor(before: { readonly header: ResponseHeader; readonly succeeded: boolean }, responses: readonly LongMessage[]) {
+    this.#before = before;
+    this.#responses = responses;
+  }
+
+  get bytes(): number {
+    return this.#responses.reduce(
+      (sum, { bytes }) => sum + fieldHead(RESPONSES_FIELD, bytes).length + bytes,
+      TXN.protobuf(this.#before).length,
+    );
+  }
+
+  *prepare(): Steps {
+    let bytes = 0;
+    for (const response of this.#responses) {
+      yield* response.prepare();
+      if ((bytes += response.bytes) > REPLY_BYTES_MAX) return; // it is refused, whatever the others have
+    }
+    if (this.#responses.length > 0) yield; // there may be thousands of transactions whose responses need no step
+  }
+
+  *json(): Generator<Bytes, void, void> {
+    if (this.#responses.length === 0) return yield TXN.json(this.#before);
+    let lead = `${TXN.json(this.#before).slice(0, -1)},${TXN.opening.slice(1)}`;
+    for (const response of this.#responses) {
+      yield lead as Bytes;
+      yield* response.json();
+      lead = ",";
+    }
+    yield "]}" as Bytes;
+  }
+
+  *protobuf(): Generator<Bytes, void, void> {
+    yield TXN.protobuf(this.#before);
+    for (const response of this.#responses) {
+      yield fieldHead(RESPONSES_FIELD, response.bytes);
+      yield* response.protobuf();
+    }
+  }
+
+  release(): void {
+    for (const response of this.#responses) response.release();
+  }
+}
+
+/** The reply to a range request that has not been read yet. */
+export function longRange(header: ResponseHeader, range: LongRange): LongMessage {
+  return new ListMessage(RANGE, range, { header }, () => ({ more: range.more, count: range.count }));
+}
+
+/** The reply to a range request with many keys, or large ones. */
+export function foundKeys(header: ResponseHeader, found: RangeResult): LongMessage {
+  return new ListMessage(RANGE, new KeptKeys(found.kept ?? found.kvs), { header }, () => ({ more: found.more, count: found.count }));
+}
+
+/** The reply to a deletion that returns many keys, or large ones. */
+export function deletedKeys(header: ResponseHeader, result: DeleteResult): LongMessage {
+  return new ListMessage(DELETED, new KeptKeys(result.kept ?? result.prev), { header, deleted: result.deleted });
+}
+
+/** The reply about a lease with many keys. */
+export function leasedKeys(before: () => Omit<LeaseTimeToLiveResponseMessage, "keys">, keys: Steps<readonly Bytes[]>): LongMessage {
+  return new ListMessage(LEASED, new Names(() => keys, slicesOfKeys), before);
+}
+
+/** The reply with many leases. */
+export function listedLeases(header: ResponseHeader, ids: Steps<readonly LeaseId[]>): LongMessage {
+  return new ListMessage(LEASES, new Names(() => ids, slicesOfLeases), { header });
+}
+
+/** For replies that have only a header and a list. @returns what makes one from the slices of the list, which are read twice */
+export function listedItems<T extends { readonly header: ResponseHeader | null }>(
+  table: MessageTable<T>,
+  list: keyof T,
+): (header: ResponseHeader, slices: () => Iterable<readonly unknown[]>) => LongMessage {
+  let form: Form<T, unknown> | undefined;
+  return (header, slices) => {
+    const { protobuf } = (form ??= new Form(table, list, () => 0));
+    const elements = {
+      size: 0,
+      *prepare(): Steps {
+        for (const slice of slices()) {
+          elements.size += protobuf({ [list]: slice } as Partial<T>).length;
+          yield;
+        }
+      },
+      slices,
+      release: () => {},
+    };
+    return new ListMessage(form, elements, { header } as Partial<T>);
+  };
+}
+
+/** The reply to a transaction that only reads, and has not read yet. */
+export function longTxn(header: ResponseHeader, { succeeded, responses }: LongTxn): LongMessage {
+  const opened = (op: LongRangeOp | LongTxn): LongMessage =>
+    op.op === "longTxn"
+      ? new LongOp("responseTxn", longTxn(innerHeader(0), op))
+      : new LongOp("responseRange", longRange(innerHeader(op.revision), op.range));
+  return new TxnMessage({ header, succeeded }, responses.map(opened));
+}
+
+/** The reply to a transaction with many keys, or large ones. @param short converts the result of an operation that has none */
+export function executedTxn(
+  header: ResponseHeader,
+  { succeeded, responses }: TxnResult,
+  short: (result: OperationResult) => ResponseOpMessage,
+): LongMessage {
+  const responseOf = (result: OperationResult): LongMessage => {
+    const inner = innerHeader(result.revision);
+    if (result.op === "range") return new LongOp("responseRange", foundKeys(inner, result));
+    if (result.op === "delete") return new LongOp("responseDeleteRange", deletedKeys(inner, result));
+    if (result.op === "txn") return new LongOp("responseTxn", executedTxn(inner, result, short));
+    return new ShortOp(short(result));
+  };
+  return new TxnMessage({ header, succeeded }, responses.map(responseOf));
+}
+
+/** A reply that is made in slices. Call `prepare` first, and then `json` or `protobuf`, and read at least the first piece. */
+export class LongReply {
+  /** Whether it is the answer to a write, which must not be reported as canceled while its client may still read. */
+  readonly isOfWrite: boolean;
+  /** null if the reply was broken off. */
+  #message: LongMessage | null;
+  readonly #reply: SlicedReply;
+
+  constructor(message: LongMessage, host: SlicingHost, isOfWrite = false) {
+    this.isOfWrite = isOfWrite;
+    this.#message = message;
+    this.#reply = new SlicedReply(
+      { isOfWrite, prepare: () => message.prepare(), release: () => message.release(), drop: () => (this.#message = null) },
+      host,
+    );
+  }
+
+  /** Size in protobuf. Known after `prepare`. */
+  get bytes(): number {
+    return this.#message!.bytes;
+  }
+
+  /**
+   * Does everything that can fail.
+   * @param isWanted whether the client still waits for the reply
+   * @param source that client
+   * @throws QuorateError replyTooLarge, compacted, waitCanceled
+   */
+  async prepare(isWanted: () => boolean, source?: RequestSource): Promise<void> {
+    await this.#reply.prepare(isWanted, source);
+    if (this.bytes <= REPLY_BYTES_MAX) return;
+    this.#reply.end();
+    throw errReplyTooLarge(this.bytes, REPLY_BYTES_MAX);
+  }
+
+  /** The message as JSON, in pieces. */
+  json(): AsyncGenerator<Bytes, void, void> {
+    return this.#reply.pieces(this.#message!.json());
+  }
+
+  /** The message in protobuf, in pieces. */
+  protobuf(): AsyncGenerator<Bytes, void, void> {
+    return this.#reply.pieces(this.#message!.protobuf());
+  }
+}

@@ -1,0 +1,44 @@
+/**
+ * The replies of `RangeStream`: the keys of a range in parts, only as fast as the client reads. The revision is held meanwhile, so that the
+ * parts fit together.
+ */
+import type { RangeResult } from "../../../store/command.ts";
+import { KeptKeys, LongRange } from "../../../store/mvcc/long-range.ts";
+import { HOLD_MS_MAX, type SlicingHost } from "../../sliced-reply.ts";
+import type { RangeResponseMessage, RangeStreamResponseMessage, ResponseHeader } from "../codec/messages.ts";
+
+interface Opened {
+  readonly header: ResponseHeader;
+  readonly found: RangeResult | LongRange;
+}
+
+const part = (rangeResponse: RangeResponseMessage): RangeStreamResponseMessage => ({ rangeResponse });
+
+/**
+ * @param open called once, when the client begins to read
+ * @throws QuorateError while iterating: those of `open`, and compacted if the client reads so slowly that history could not wait for it
+ */
+export async function* rangeParts(
+  open: () => Promise<Opened>,
+  { pause, every }: SlicingHost,
+): AsyncGenerator<RangeStreamResponseMessage, void, void> {
+  const { header, found } = await open();
+  const keys = found instanceof LongRange ? found : new KeptKeys(found.kvs);
+  const letGo = every(HOLD_MS_MAX, () => keys.release());
+  try {
+    for (const _ of keys.prepare(() => 0)) await pause();
+    // The last part has further fields, so each one waits until it is known whether another follows.
+    let next: RangeResponseMessage["kvs"] = [];
+    for (const slice of keys.slices()) {
+      if (slice.length > 0) {
+        if (next.length > 0) yield part({ header: null, kvs: next, more: false, count: 0 });
+        next = slice;
+      }
+      await pause();
+    }
+    yield part({ header, kvs: next, more: found.more, count: found.count });
+  } finally {
+    letGo();
+    keys.release();
+  }
+}

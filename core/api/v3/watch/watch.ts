@@ -1,0 +1,152 @@
+/**
+ * The watch streams of a member, for all formats. Sending takes place in rounds over all streams with pending messages. Events of one batch
+ * of commands are sent with one write per stream, and encoded once for all of them.
+ */
+import { errNotForLearner } from "../../../errors.ts";
+import type { Member } from "../../../replica/member.ts";
+import type { Authenticator } from "../../auth/authenticator.ts";
+import { LastingRight } from "../../auth/lasting-right.ts";
+import type { Credentials, ReplySink } from "../../http/exchange.ts";
+import { WatchEncoder } from "./watch-encoder.ts";
+import type { WatchFormat } from "./watch-format.ts";
+import { ROUND_BYTES_MAX, WatchStream } from "./watch-stream.ts";
+
+/** Calls a function repeatedly, the first time after one interval. @returns a function that stops the timer */
+export type Every = (intervalMs: number, call: () => void) => () => void;
+
+export interface WatchDeps {
+  readonly authenticator: Authenticator;
+  readonly member: Member;
+  /** Limit for requests. Also limits messages that create watches, and the size of fragments. */
+  readonly maxRequestBytes: number;
+  /** Interval at which idle watches with `progress_notify` receive the current revision. etcd's interval is ten minutes. */
+  readonly progressIntervalMs: number;
+  readonly every: Every;
+  /** Yields to the event loop of the host between large rounds. */
+  readonly pause: () => Promise<void>;
+}
+
+/** The client, format and connection of a stream. */
+export interface WatchOpening {
+  readonly credentials: Credentials;
+  readonly format: WatchFormat;
+  readonly sink: ReplySink;
+  /** Ends the stream because of an error. */
+  readonly fail: (error: unknown) => void;
+}
+
+/** Allowance on top of the limit for requests, where etcd limits messages (`grpcOverheadBytes`). */
+const ENVELOPE_BYTES = 512 * 1024;
+/** Number of streams in a round, before the host's event loop gets its turn. */
+const ROUND_STREAMS_MAX = 256;
+
+export class WatchService {
+  readonly #deps: WatchDeps;
+  readonly #encoders = new Map<WatchFormat, WatchEncoder>();
+  readonly #streams = new Set<WatchStream>();
+  /** Stops the progress timer; null if no stream is open, so that no timer keeps the host awake. */
+  #endProgress: (() => void) | null = null;
+  /** Maximum size of a message that creates a watch. */
+  readonly messageBytesMax: number;
+  #due: WatchStream[] = [];
+  /**
+   * What was sent since the event loop had its turn. A client that reads quickly makes room again at once, without a turn in between, so its
+   * stream alone could keep everybody else waiting.
+   */
+  #spent = 0;
+  /** Whether a round is scheduled or running. */
+  #underWay = false;
+
+  constructor(deps: WatchDeps) {
+    this.#deps = deps;
+    this.messageBytesMax = deps.maxRequestBytes + ENVELOPE_BYTES;
+  }
+
+  /** Number of open streams, for metrics. */
+  get streamCount(): number {
+    return this.#streams.size;
+  }
+
+  /** Stops the timer. Streams end with their connections. */
+  stop(): void {
+    this.#endProgress?.();
+    this.#endProgress = null;
+  }
+
+  /** @throws QuorateError notForLearner */
+  checkServed(): void {
+    if (this.#deps.member.isLearner) throw errNotForLearner();
+  }
+
+  /** Opens a stream that answers requests until its sink is closed. */
+  open({ credentials, format, sink, fail }: WatchOpening): WatchStream {
+    const { authenticator, member } = this.#deps;
+    const stream = new WatchStream(sink, {
+      store: member.store,
+      permit: (range) => authenticator.checkRead(credentials, range),
+      right: new LastingRight(member.store.auth, authenticator.callerOf(credentials)),
+      encoder: this.#encoderOf(format),
+      fragmentTurnBytes: this.messageBytesMax,
+      schedule: (one) => this.#schedule(one),
+      pause: this.#deps.pause,
+      fail,
+    });
+    this.#streams.add(stream);
+    this.#endProgress ??= this.#deps.every(this.#deps.progressIntervalMs, () => {
+      for (const one of this.#streams) one.progressInterval();
+    });
+    sink.onClose(() => {
+      this.#streams.delete(stream);
+      if (this.#streams.size === 0) this.stop();
+      stream.close();
+    });
+    return stream;
+  }
+
+  #encoderOf(format: WatchFormat): WatchEncoder {
+    let encoder = this.#encoders.get(format);
+    if (encoder === undefined) {
+      encoder = new WatchEncoder(this.#deps.member, format, this.messageBytesMax);
+      this.#encoders.set(format, encoder);
+    }
+    return encoder;
+  }
+
+  #schedule(stream: WatchStream): void {
+    if (stream.scheduled) return;
+    stream.scheduled = true;
+    this.#due.push(stream);
+    if (this.#underWay) return;
+    this.#underWay = true;
+    if (this.#spent < ROUND_BYTES_MAX) queueMicrotask(() => this.#round());
+    else this.#roundLater();
+  }
+
+  #roundLater(): void {
+    void this.#deps.pause().then(() => {
+      this.#spent = 0;
+      this.#round();
+    });
+  }
+
+  /** Serves the streams that are due, as far as the limits of a round allow. Those that become due in the meantime come last. */
+  #round(): void {
+    const due = this.#due;
+    this.#due = [];
+    let at = 0;
+    for (const encoder of this.#encoders.values()) encoder.beginRound();
+    for (; at < due.length && at < ROUND_STREAMS_MAX && this.#spent < ROUND_BYTES_MAX; at++) {
+      const stream = due[at]!;
+      stream.scheduled = false;
+      try {
+        this.#spent += stream.send(ROUND_BYTES_MAX - this.#spent);
+      } catch (error) {
+        stream.fail(error);
+      }
+    }
+    for (const encoder of this.#encoders.values()) encoder.endRound(at === due.length);
+    if (at < due.length) this.#due = [...due.slice(at), ...this.#due];
+    this.#underWay = this.#due.length > 0;
+    if (this.#underWay) this.#roundLater();
+  }
+}

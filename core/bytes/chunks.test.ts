@@ -1,0 +1,21 @@
+import { expect, test } from "vitest";
+import { type Bytes, ascii } from "./bytes.ts";
+import { addPiece, joinBytes } from "./chunks.ts";
+
+function collected(sent: readonly string[]): Bytes[] {
+  const pieces: Bytes[] = [];
+  for (const one of sent) addPiece(pieces, ascii(one), joinBytes);
+  return pieces;
+}
+
+test("a message that is sent byte by byte takes few pieces", () => {
+  const sent = Array.from({ length: 10_000 }, (_, at) => String(at % 7));
+  const pieces = collected(sent);
+  expect(joinBytes(pieces)).toBe(sent.join(""));
+  expect(pieces).toHaveLength(10);
+});
+
+test("large pieces stay as they are, in their order", () => {
+  const large = "l".repeat(2_000);
+  expect(collected(["a", "b", large, "c", "", "d", large])).toEqual(["ab", large, "cd", large]);
+});

@@ -1,0 +1,450 @@
+/**
+ * Configuration: clients publish values, one or several at once, and subscribe to them. Values that are published together become visible
+ * together, and every version can be read until the history is compacted.
+ *
+ *     /quorate/config/<namespace>/<key>             the value: any bytes, usually JSON
+ *     /quorate/config/<namespace>/.schema           a JSON Schema of an object; each value is checked as the property of its key
+ *     /quorate/config-acks/<namespace>/<consumer>   the revision that a consumer uses, in decimal, on a lease; see rollout.ts
+ */
+import { type Bytes, ascii } from "../../bytes/bytes.ts";
+import { utf8Encode } from "../../bytes/utf8.ts";
+import { errBadField, errPreconditionFailed, errSchemaFailed, isReason } from "../../errors.ts";
+import type { Compare, KeyValue } from "../../store/command.ts";
+import type { WatchEvent } from "../../store/watch/watcher.ts";
+import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
+import { once } from "../dedup.ts";
+import { type FollowOptions, follow, readUnder, tagOf } from "../follow.ts";
+import { type Attempt, Lasting } from "../lasting.ts";
+import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
+import { putIfChanged } from "../put-if-changed.ts";
+import { commit, isCompacted, readKeys } from "../repeat.ts";
+import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
+import { type Sliced, converted, inSlices } from "../slices.ts";
+import { jsonOf, storedIn } from "../stored.ts";
+import { whenAborted } from "../when-aborted.ts";
+
+const KIND = "config";
+const SCHEMA = ".schema";
+const ROLLBACK_TRIES = 5;
+
+export interface ConfigEntry {
+  readonly value: Bytes;
+  /** Revision of the last change. */
+  readonly revision: number;
+}
+
+/** A namespace as of one revision. */
+export interface ConfigSnapshot {
+  readonly entries: ReadonlyMap<string, ConfigEntry>;
+  readonly revision: number;
+  /** Changes whenever a value changes. */
+  readonly etag: string;
+}
+
+export interface ConfigStep extends ConfigSnapshot {
+  /** Changed values by key, null if deleted; `reset`: all was read again. */
+  readonly changes: ReadonlyMap<string, Bytes | null> | "reset";
+}
+
+export interface ConfigChange {
+  readonly key: string;
+  /** null: delete the key. */
+  readonly value: Bytes | null;
+  /** Only if it was last changed at this revision; 0: if it does not exist; `any`: if it does. */
+  readonly ifRevision?: number | "any" | undefined;
+}
+
+/** Checks a value against a JSON Schema. @returns what is wrong with it, or null */
+export type SchemaCheck = (schema: unknown, key: string, value: unknown) => string | null;
+
+export interface PublishOptions extends OnceOptions {
+  /**
+   * Checks the values before the store does. This takes a request for the schema. Required for a schema if the recipe runs in the client.
+   */
+  readonly check?: SchemaCheck | undefined;
+}
+
+/** The prefix of a namespace's keys. @throws QuorateError `badField` */
+export function configPrefix(namespace: string): Bytes {
+  return prefixOf(KIND, namespace);
+}
+
+/** @throws QuorateError `badField` */
+export function configKey(namespace: string, key: string): Bytes {
+  if (key === "rollout") throw errBadField("key", "key: the name rollout is reserved");
+  return ascii(configPrefix(namespace) + segmentOf(key, "key").replace(/^\./, "%2E"));
+}
+
+function schemaKey(namespace: string): Bytes {
+  return ascii(configPrefix(namespace) + SCHEMA);
+}
+
+/**
+ * Publishes changes, all at one revision. Retries have no further effect.
+ * @throws QuorateError `preconditionFailed` if an `ifRevision` does not match; `schemaFailed`; `badField`
+ */
+export async function publishConfig(
+  context: RecipeContext,
+  namespace: string,
+  changes: readonly ConfigChange[],
+  options: PublishOptions = {},
+): Promise<AsOf> {
+  if (changes.length === 0) throw errBadField("changes", "changes: must not be empty");
+  return publish(context, namespace, { changes, more: [], request: changes }, options);
+}
+
+interface Publication {
+  readonly changes: readonly ConfigChange[];
+  /** Further conditions. */
+  readonly more: readonly Compare[];
+  /** Identifies the request: a retry has to be the same. */
+  readonly request: readonly unknown[];
+}
+
+async function publish(
+  context: RecipeContext,
+  namespace: string,
+  { changes, more, request }: Publication,
+  { check, idempotencyKey, signal }: PublishOptions,
+): Promise<AsOf> {
+  const schema = schemaKey(namespace);
+  const keyed = changes.map((change) => ({ ...change, at: configKey(namespace, change.key) }));
+  const conditions = keyed.flatMap(conditionOf);
+  const looks = [rangeOp(oneKey(schema)), ...keyed.map(({ at }) => rangeOp(oneKey(at)))];
+  const writes = keyed.map(({ at, value }) => (value === null ? deleteOp(oneKey(at)) : putOp(at, value)));
+  // There is a note even without an idempotency key: a retry that arrives late must not undo newer changes.
+  const key = idempotencyKey ?? context.host.randomBytes(12).join("-");
+  return once(context, { kind: KIND, name: namespace, key, request, signal }, async (parts) => {
+    let seen = await commit(context, txnOf([], [...looks, ...parts.look]), { signal });
+    for (;;) {
+      const noted = parts.noted(foundAt(seen, looks.length));
+      if (noted !== undefined) return { revision: noted.revision };
+      const [kv] = foundAt(seen, 0);
+      if (kv !== undefined) {
+        // A single value can take as long as the schema likes.
+        const checking = converted([schemaIn(kv)], (rules) => checkValues(rules, changes, check));
+        await inSlices(context.host, Infinity, checking);
+      }
+      const compare = [modifiedAt(schema, kv?.modRevision ?? 0), ...conditions, ...more, ...parts.compare];
+      const publishing = txnOf(compare, [...writes, ...parts.note()], [...looks, ...parts.look]);
+      const result = await commit(context, publishing, { signal });
+      if (result.succeeded) return { revision: result.revision };
+      const failed = foundAt(result, looks.length).length > 0 ? undefined : keyed.find((one, n) => !holds(one, foundAt(result, n + 1)[0]));
+      if (failed !== undefined) {
+        const now = foundAt(result, keyed.indexOf(failed) + 1)[0]?.modRevision ?? 0;
+        throw errPreconditionFailed(`${failed.key} does not match ifRevision`, now);
+      }
+      const isSchemaSame = foundAt(result, 0)[0]?.modRevision === kv?.modRevision;
+      if (more.length > 0 && isSchemaSame && foundAt(result, looks.length).length === 0) {
+        throw errPreconditionFailed("the namespace has been changed in the meantime", 0);
+      }
+      seen = result;
+    }
+  });
+}
+
+function conditionOf({ at, ifRevision }: ConfigChange & { readonly at: Bytes }): Compare[] {
+  if (ifRevision === undefined) return [];
+  if (ifRevision === "any") return [{ ...oneKey(at), target: "create", operator: "greater", value: 0 }];
+  return [modifiedAt(at, ifRevision)];
+}
+
+function holds({ ifRevision }: ConfigChange, kv: KeyValue | undefined): boolean {
+  if (ifRevision === undefined) return true;
+  return ifRevision === "any" ? kv !== undefined : (kv?.modRevision ?? 0) === ifRevision;
+}
+
+/** @param schema of the namespace; null if it has none @throws QuorateError `schemaFailed` */
+export function checkValues(schema: unknown, changes: readonly ConfigChange[], check: SchemaCheck | undefined): void {
+  if (schema === null) return;
+  if (check === undefined) throw errSchemaFailed("this namespace has a schema: publishing requires the option check");
+  for (const { key, value } of changes) {
+    if (value === null) continue;
+    const parsed = jsonOf(value);
+    const wrong = parsed === undefined ? "it is not valid JSON, or nested too deeply" : check(schema, key, parsed.json);
+    if (wrong !== null) throw errSchemaFailed(`${key}: ${wrong}`, { field: key });
+  }
+}
+
+/**
+ * Sets the JSON Schema of a namespace; null removes it. It describes an object with a property for each key. Values that are already
+ * published are not checked.
+ */
+export async function setConfigSchema(
+  context: RecipeContext,
+  namespace: string,
+  schema: unknown,
+  options: CallOptions = {},
+): Promise<AsOf> {
+  const key = schemaKey(namespace);
+  if (schema !== null) return { revision: await putIfChanged(context, key, utf8Encode(JSON.stringify(schema)), options) };
+  const { revision } = await commit(context, txnOf([], [deleteOp(oneKey(key))]), options);
+  return { revision };
+}
+
+/** Reads the JSON Schema of a namespace; null if it has none. */
+export async function configSchema(context: RecipeContext, namespace: string, options: ReadOptions = {}): Promise<unknown> {
+  const { kvs } = await readKeys(context, readOf(oneKey(schemaKey(namespace))), options);
+  return kvs[0] === undefined ? null : schemaIn(kvs[0]);
+}
+
+/** @throws QuorateError `conflict` if the key holds something else */
+function schemaIn(kv: KeyValue): object {
+  return storedIn(kv, "a JSON Schema", []);
+}
+
+/** Reads a namespace, as it is or was. @throws QuorateError `compacted` if that history is gone */
+export async function readConfig(
+  context: RecipeContext,
+  namespace: string,
+  options: ReadOptions & { readonly revision?: number | undefined } = {},
+): Promise<ConfigSnapshot> {
+  const prefix = configPrefix(namespace);
+  const { kvs, revision } = await readUnder(context, prefix, options);
+  return snapshotOf(await inSlices(context.host, kvs.length, entriesIn(prefix, kvs)), revision);
+}
+
+/** Reads one value, as it is or was. @throws QuorateError `compacted` if that history is gone */
+export async function readConfigEntry(
+  context: RecipeContext,
+  namespace: string,
+  key: string,
+  { revision: at = 0, ...options }: ReadOptions & { readonly revision?: number | undefined } = {},
+): Promise<AsOf & { readonly entry: ConfigEntry | undefined }> {
+  if (/^[\w-][\w.-]{0,255}$/.test(key)) {
+    const { kvs, revision } = await readKeys(context, readOf(oneKey(ascii(configPrefix(namespace) + key)), { revision: at }), options);
+    if (kvs[0] !== undefined) return { entry: { value: kvs[0].value, revision: kvs[0].modRevision }, revision: at || revision };
+  }
+  // A name has several spellings as a key, and whoever writes it with etcdctl may have chosen any.
+  const { entries, revision } = await readConfig(context, namespace, { ...options, revision: at });
+  return { entry: entries.get(key), revision };
+}
+
+/**
+ * Yields a namespace, now and after each change. No change is skipped. If the history that it needs has been compacted, it yields a
+ * `reset`. An older state never follows a newer one. Ends without an error when the signal fires.
+ */
+export async function* subscribeConfig(
+  context: RecipeContext,
+  namespace: string,
+  options: FollowOptions = {},
+): AsyncGenerator<ConfigStep, void, void> {
+  const prefix = configPrefix(namespace);
+  let entries: ReadonlyMap<string, ConfigEntry> = new Map();
+  for await (const { revision, kvs, isKnown, events } of follow(context, prefix, options)) {
+    if (kvs !== null) {
+      entries = await inSlices(context.host, kvs.length, entriesIn(prefix, kvs));
+      if (!isKnown) yield { ...snapshotOf(entries, revision), changes: "reset" };
+      continue;
+    }
+    const [next, changes] = await inSlices(context.host, entries.size + events.length, afterEvents(prefix, entries, events));
+    entries = next;
+    if (changes.size > 0) yield { ...snapshotOf(entries, revision), changes };
+  }
+}
+
+function* afterEvents(
+  prefix: Bytes,
+  before: ReadonlyMap<string, ConfigEntry>,
+  events: readonly WatchEvent[],
+): Sliced<[entries: ReadonlyMap<string, ConfigEntry>, changes: ReadonlyMap<string, Bytes | null>]> {
+  const entries = new Map(before);
+  const changes = new Map<string, Bytes | null>();
+  for (const { type, kv } of events) {
+    yield;
+    const key = keyIn(prefix, kv.key);
+    if (key === undefined) continue;
+    changes.set(key, type === "put" ? kv.value : null);
+    if (type === "put") entries.set(key, { value: kv.value, revision: kv.modRevision });
+    else entries.delete(key);
+  }
+  return [entries, changes];
+}
+
+/** Like `subscribeConfig`, but skips states that are outdated. Ends without an error when the signal fires. */
+export async function* newestConfig(
+  context: RecipeContext,
+  namespace: string,
+  options: FollowOptions = {},
+): AsyncGenerator<ConfigSnapshot, void, void> {
+  const all = new NearConfig(context, namespace, options);
+  try {
+    for (let last = -1; ;) {
+      const next = await all.newerThan(last);
+      if (next === undefined) return;
+      last = next.revision;
+      yield next;
+    }
+  } finally {
+    all.close();
+  }
+}
+
+/**
+ * A local copy of a namespace, kept up to date. It never goes back to an earlier state, and keeps the last one while the store does not
+ * answer. If the host has ended the subscription, as a Worker does at the end of a request, the next use of the copy begins a new one.
+ */
+export class NearConfig {
+  readonly #following: Lasting;
+  #current: ConfigSnapshot | undefined;
+  #isClosed = false;
+
+  constructor(context: RecipeContext, namespace: string, { signal, after, onFollowing: listener }: FollowOptions = {}) {
+    this.#following = new Lasting(context.host, (attempt) => {
+      const onFollowing = (isFollowing: boolean): void => {
+        attempt.onFollowing(isFollowing);
+        listener?.(isFollowing);
+      };
+      const options = { ...attempt, onFollowing, after: this.#current === undefined ? after : undefined };
+      return this.#follow(subscribeConfig(context, namespace, options), attempt);
+    });
+    whenAborted(signal, () => this.close());
+  }
+
+  /**
+   * Resolves when there is a state to show. After the host has ended the subscription, it also waits for the current state, but at most a
+   * second.
+   */
+  get ready(): Promise<void> {
+    return this.#following.untilShown(() => this.#isClosed || this.#following.failure !== undefined || this.#current !== undefined);
+  }
+
+  /** Whether the state may be outdated. The copy does not follow the store then, and tries to by itself unless it is closed. */
+  get stale(): boolean {
+    return !this.#following.isCurrent;
+  }
+
+  /** undefined until the first state has arrived. */
+  get current(): ConfigSnapshot | undefined {
+    this.#following.revive();
+    return this.#current;
+  }
+
+  /** Returns the JSON of a value; undefined if there is none. */
+  get(key: string): unknown {
+    const entry = this.current?.entries.get(key);
+    return entry && jsonOf(entry.value)?.json;
+  }
+
+  /** Waits for a newer state; undefined if the copy is closed. @throws the error with which the store refuses the subscription */
+  async newerThan(revision: number): Promise<ConfigSnapshot | undefined> {
+    for (;;) {
+      const { current } = this;
+      if (current !== undefined && current.revision > revision) return current;
+      if (this.#isClosed) return undefined;
+      if (this.#following.failure) throw this.#following.failure.error;
+      await this.#following.untilChange();
+    }
+  }
+
+  close(): void {
+    this.#following.end();
+    this.#isClosed = true;
+    this.#following.changed();
+  }
+
+  async #follow(steps: AsyncIterable<ConfigSnapshot>, { signal }: Attempt): Promise<void> {
+    for await (const step of steps) {
+      if (signal.aborted) return;
+      // Another member can be behind the state already shown.
+      if (this.#current !== undefined && step.revision < this.#current.revision) continue;
+      this.#current = step;
+      this.#following.arrived();
+    }
+  }
+}
+
+export interface RollBackOptions extends PublishOptions {
+  /** Only if the namespace has these keys, last changed at these revisions. */
+  readonly ifRevisions?: Readonly<Record<string, number>> | undefined;
+}
+
+/**
+ * Restores the state of revision `to` as a new revision.
+ * @throws QuorateError `compacted` if that history is gone; `schemaFailed`; `preconditionFailed`, also if other clients keep publishing
+ */
+export async function rollBackConfig(
+  context: RecipeContext,
+  namespace: string,
+  to: number,
+  { ifRevisions, ...options }: RollBackOptions = {},
+): Promise<{ readonly revision: number; readonly changed: readonly string[] }> {
+  const request = ["rollback", to];
+  const done = await publishedBefore(context, namespace, request, options);
+  if (done !== undefined) return { revision: done, changed: await changedAt(context, namespace, done, options) };
+  const old = await readConfig(context, namespace, { revision: to, signal: options.signal });
+  for (let tries = 1; ; tries++) {
+    const now = await readConfig(context, namespace, { signal: options.signal });
+    if (ifRevisions !== undefined && !isAsExpected(now, ifRevisions)) {
+      throw errPreconditionFailed("the namespace has been changed in the meantime", now.revision);
+    }
+    const changes = differences(now, old);
+    // With a key, even this is noted: a retry that arrives late must not undo newer changes.
+    if (changes.length === 0 && options.idempotencyKey === undefined) return { revision: now.revision, changed: [] };
+    // Requires that everything is still as it was read: nothing added, changed or deleted.
+    const nothingNewer: Compare = { ...keysUnder(configPrefix(namespace)), target: "mod", operator: "less", value: now.revision + 1 };
+    const asRead = [...now.entries].map(([key, { revision }]) => modifiedAt(configKey(namespace, key), revision));
+    try {
+      const { revision } = await publish(context, namespace, { changes, more: [nothingNewer, ...asRead], request }, options);
+      return { revision, changed: changes.map(({ key }) => key) };
+    } catch (error) {
+      if (!isReason(error, "preconditionFailed") || tries >= ROLLBACK_TRIES) throw error;
+    }
+  }
+}
+
+/** The revision at which an earlier attempt with the same key has published. */
+function publishedBefore(
+  context: RecipeContext,
+  namespace: string,
+  request: readonly unknown[],
+  { idempotencyKey: key, signal }: PublishOptions,
+): Promise<number | undefined> {
+  return once(context, { kind: KIND, name: namespace, key, request, signal }, async ({ look, noted }) => {
+    if (look.length === 0) return undefined;
+    const seen = await commit(context, txnOf([], look), { signal });
+    return noted(foundAt(seen, 0))?.revision;
+  });
+}
+
+/** The keys that changed at a revision; none if the history no longer goes back that far. */
+async function changedAt(context: RecipeContext, namespace: string, revision: number, { signal }: CallOptions): Promise<string[]> {
+  try {
+    const before = await readConfig(context, namespace, { revision: revision - 1, signal });
+    return differences(before, await readConfig(context, namespace, { revision, signal })).map(({ key }) => key);
+  } catch (error) {
+    if (!isCompacted(error)) throw error;
+    return [];
+  }
+}
+
+function isAsExpected({ entries }: ConfigSnapshot, revisions: Readonly<Record<string, number>>): boolean {
+  return entries.size === Object.keys(revisions).length && [...entries].every(([key, { revision }]) => revisions[key] === revision);
+}
+
+function differences(now: ConfigSnapshot, old: ConfigSnapshot): ConfigChange[] {
+  const back = [...old.entries].filter(([key, { value }]) => now.entries.get(key)?.value !== value);
+  const gone = [...now.entries.keys()].filter((key) => !old.entries.has(key));
+  return [...back.map(([key, { value }]) => ({ key, value })), ...gone.map((key) => ({ key, value: null }))];
+}
+
+function* entriesIn(prefix: Bytes, kvs: readonly (KeyValue & { config?: ConfigEntry })[]): Sliced<ReadonlyMap<string, ConfigEntry>> {
+  const entries = new Map<string, ConfigEntry>();
+  for (const kv of kvs) {
+    const name = keyIn(prefix, kv.key);
+    // Noted in the key, which all readers on a member share (parsed-store.ts).
+    if (name !== undefined) entries.set(name, (kv.config ??= { value: kv.value, revision: kv.modRevision }));
+    yield;
+  }
+  return entries;
+}
+
+/** The name of the value in a key of a namespace; undefined for keys that are not values. */
+export function keyIn(prefix: Bytes, key: Bytes): string | undefined {
+  const segment = key.slice(prefix.length) as Bytes;
+  return segment === SCHEMA || segment === "" || segment.includes("/") ? undefined : nameOfSegment(segment);
+}
+
+function snapshotOf(entries: ReadonlyMap<string, ConfigEntry>, revision: number): ConfigSnapshot {
+  return { entries, revision, etag: tagOf(entries.values()) };
+}

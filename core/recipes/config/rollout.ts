@@ -1,0 +1,128 @@
+/**
+ * Which revision of a configuration each consumer uses. Consumers report it under separate keys, so that no subscriber of the values is
+ * woken. A consumer that does not report within its TTL is no longer counted.
+ *
+ *     /quorate/config-acks/<namespace>/<consumer>   the revision, in decimal, on a lease that all consumers of a slice of time share
+ */
+import { type Bytes, ascii } from "../../bytes/bytes.ts";
+import { errBadField } from "../../errors.ts";
+import type { KeyValue } from "../../store/command.ts";
+import type { CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
+import { type Duration, milliseconds } from "../durations.ts";
+import { follow, readUnder } from "../follow.ts";
+import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
+import { commit } from "../repeat.ts";
+import { foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../requests.ts";
+import { within } from "../scope.ts";
+import { withSharedLease } from "../session/shared-lease.ts";
+import { converted, inSlices } from "../slices.ts";
+import type { WaitOptions } from "../locks/acquisition.ts";
+
+const KIND = "config-acks";
+/** Shared leases use the families from this number on: one for each TTL, in powers of two. */
+const FAMILIES = 512;
+const TTL_SECONDS_MIN = 16;
+const TTL_SECONDS_MAX = 86_400;
+
+export interface Rollout {
+  /** Revision that each consumer uses. */
+  readonly consumers: ReadonlyMap<string, number>;
+  readonly revision: number;
+}
+
+/**
+ * Reports that a consumer uses a revision. The recorded revision never decreases. Report it again within `ttl`, by default 1 min.
+ * @throws QuorateError `badField`
+ */
+export async function acknowledgeConfig(
+  context: RecipeContext,
+  namespace: string,
+  consumer: string,
+  revision: number,
+  { ttl = "1m", signal }: CallOptions & { readonly ttl?: Duration | undefined } = {},
+): Promise<void> {
+  if (!Number.isSafeInteger(revision) || revision < 1) throw errBadField("revision", "revision must be a whole number above 0");
+  const seconds = milliseconds(ttl, "ttl") / 1_000;
+  if (seconds < 2 || seconds > TTL_SECONDS_MAX) throw errBadField("ttl", `ttl must be from 2s to 1d; it is ${JSON.stringify(ttl)}`);
+  const key = ascii(prefixOf(KIND, namespace) + segmentOf(consumer, "consumer"));
+  const power = Math.ceil(Math.log2(Math.max(seconds, TTL_SECONDS_MIN)));
+  const ms = 2 ** power * 1_000;
+  const look = [rangeOp(oneKey(key))];
+  let seen = await commit(context, txnOf([], look), { signal });
+  for (;;) {
+    const [kv] = foundAt(seen, 0);
+    const value = ascii(Math.max(revision, kv === undefined ? 0 : runs(kv)).toString());
+    seen = await withSharedLease(
+      context,
+      { family: FAMILIES + power, sliceMs: ms, keepMs: ms },
+      (lease) => {
+        const request = txnOf([modifiedAt(key, kv?.modRevision ?? 0)], [putOp(key, value, lease)], look);
+        return commit(context, request, { signal });
+      },
+      { signal },
+    );
+    if (seen.succeeded) return;
+  }
+}
+
+/** Reads which revision each consumer uses. */
+export async function configRollout(context: RecipeContext, namespace: string, options: ReadOptions = {}): Promise<Rollout> {
+  const prefix = prefixOf(KIND, namespace);
+  const { kvs, revision } = await readUnder(context, prefix, options);
+  const consumers = new Map<string, number>();
+  await noteAll(context, prefix, kvs, consumers);
+  return { consumers, revision };
+}
+
+/**
+ * Waits until all current consumers use a revision or a newer one.
+ * @param options.atLeast wait only until this many consumers do
+ * @returns the rollout; null on timeout
+ * @throws the signal's reason
+ */
+export async function whenRolledOut(
+  context: RecipeContext,
+  namespace: string,
+  revision: number,
+  { wait, signal, atLeast }: WaitOptions & { readonly atLeast?: number | undefined } = {},
+): Promise<Rollout | null> {
+  const prefix = prefixOf(KIND, namespace);
+  const consumers = new Map<string, number>();
+  return within(context.host, [signal], wait, async (over) => {
+    for await (const step of follow(context, prefix, { signal: over })) {
+      if (step.kvs !== null) consumers.clear();
+      await noteAll(context, prefix, step.kvs ?? [], consumers);
+      for (const { type, kv } of step.events) {
+        if (type === "put") consumers.set(consumerIn(prefix, kv), runs(kv));
+        else consumers.delete(consumerIn(prefix, kv));
+      }
+      const rollout = { consumers, revision: step.revision };
+      if (isRolledOut(rollout, revision, atLeast)) return rollout;
+    }
+    signal?.throwIfAborted();
+    return null;
+  });
+}
+
+export function isRolledOut({ consumers }: Rollout, revision: number, atLeast?: number): boolean {
+  let done = 0;
+  for (const one of consumers.values()) if (one >= revision) done++;
+  return done >= (atLeast ?? consumers.size);
+}
+
+function noteAll({ host }: RecipeContext, prefix: Bytes, kvs: readonly KeyValue[], consumers: Map<string, number>): Promise<unknown> {
+  return inSlices(
+    host,
+    kvs.length,
+    converted(kvs, (kv) => void consumers.set(consumerIn(prefix, kv), runs(kv))),
+  );
+}
+
+function consumerIn(prefix: Bytes, { key }: KeyValue): string {
+  return nameOfSegment(key.slice(prefix.length) as Bytes);
+}
+
+/** 0 if the value is not a number, but written by another program. */
+function runs({ value }: KeyValue): number {
+  return /^\d{1,15}$/.test(value) ? Number(value) : 0;
+}

@@ -1,0 +1,183 @@
+/**
+ * Rate limits: each subject, such as an address, may take a limited number in a period, across all clients. What a subject has taken is one
+ * small key, updated by compare-and-swap, which is deleted once it no longer matters.
+ *
+ *     /quorate/limits/<name>/.rule       {"limit", "per", "burst"}
+ *     /quorate/limits/<name>/<subject>   {"tat", "part", "by", "under"}, on a lease that all subjects of the same slice of time share
+ *
+ * Time is the clock of the store, as estimated by the client.
+ */
+import { type Bytes, ascii } from "../../bytes/bytes.ts";
+import { utf8Encode } from "../../bytes/utf8.ts";
+import { errBadField, errConflict } from "../../errors.ts";
+import type { KeyValue } from "../../store/command.ts";
+import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
+import { type Once, once } from "../dedup.ts";
+import { type Answer, type Arrival, type Rate, type Rule, rateOf, refillMs, rescale, take } from "./gcra.ts";
+import { prefixOf, segmentOf } from "../names.ts";
+import { putIfChanged } from "../put-if-changed.ts";
+import { type RepeatOptions, commit, readKeys, repeat } from "../repeat.ts";
+import { deleteOp, foundAt, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
+import { sharedLeaseFor, withSharedLease } from "../session/shared-lease.ts";
+import { storedIn } from "../stored.ts";
+
+const KIND = "limits";
+/** After this many lost races, the caller gets `contended`. */
+const TRIES = 6;
+const CONTENDED_RETRY_MS = 100;
+/** If a subject was written further in the future than this, that clock was wrong, and is not waited for. */
+const SKEW_MS_MAX = 1_000;
+
+export interface TakeOptions extends RepeatOptions, OnceOptions {
+  /** Number to take. Default 1. */
+  readonly n?: number | undefined;
+  /** Take up to this many in advance, if available. They can be used without further requests. */
+  readonly reserve?: number | undefined;
+  /** Rule to apply. Default: the one that was set for the name. */
+  readonly rule?: Rule | undefined;
+}
+
+export interface Taken extends Answer {
+  readonly limit: number;
+  /** Nothing was decided, because too many clients took at once. */
+  readonly contended: boolean;
+  readonly revision: number;
+}
+
+/**
+ * Takes from a subject's limit. If the limit has been reached, nothing is taken, and the result says when to try again.
+ *
+ * If a response is lost, the request is retried. If others have taken in the meantime, the amount may then be counted twice, but never too
+ * little. With an `idempotencyKey`, it is counted exactly once.
+ * @throws QuorateError `conflict` if there is no rule; `badField`
+ */
+export async function takeFromLimit(context: RecipeContext, name: string, subject: string, options: TakeOptions = {}): Promise<Taken> {
+  const keys = { rule: ruleKey(name), subject: subjectKey(name, subject) };
+  const rate = options.rule === undefined ? undefined : rateOf(options.rule);
+  const request = [subject, options.n, options.reserve, rate];
+  return once(context, { kind: KIND, name, key: options.idempotencyKey, request, signal: options.signal }, (parts) =>
+    attempt(context, keys, rate, options, parts),
+  );
+}
+
+/** What is stored for a subject. */
+interface Usage extends Arrival {
+  /** Random ID of the call that wrote it. */
+  readonly by?: string;
+  /** When it was written, and under which rule. Earlier releases leave it out. */
+  readonly under?: readonly [atMs: number, limit: number, perMs: number] | undefined;
+}
+
+interface Keys {
+  readonly rule: Bytes;
+  readonly subject: Bytes;
+}
+
+async function attempt(context: RecipeContext, keys: Keys, given: Rate | undefined, options: TakeOptions, parts: Once): Promise<Taken> {
+  const { store, host } = context;
+  const { n = 1, reserve = n, signal } = options;
+  const by = [...host.randomBytes(6)].map((byte) => byte.toString(36)).join("");
+  const looks = [rangeOp(oneKey(keys.subject)), rangeOp(oneKey(keys.rule)), ...parts.look];
+  let result = await repeat(context, () => store.txn(txnOf([], looks), options), options);
+  let mine: Omit<Taken, "revision"> | undefined;
+  for (let tries = 1; ; tries++) {
+    const [[kv], [ruleKv]] = [foundAt(result, 0), foundAt(result, 1)];
+    const noted = parts.noted(foundAt(result, 2));
+    if (noted !== undefined) return { ...(JSON.parse(noted.result) as Omit<Taken, "revision">), revision: noted.revision };
+    const last = arrivalIn(kv);
+    // The response of an earlier attempt was lost, and this is its result.
+    if (mine !== undefined && last?.by === by) return { ...mine, revision: kv!.modRevision };
+    const rate = given ?? rateIn(ruleKv);
+    const { next, ...decision } = decide(rate, last, Math.floor(host.clockMs()), { n, reserve });
+    const { revision } = result;
+    const taken = { ...decision, limit: rate.limit, contended: false };
+    if (next === null) return { ...taken, revision };
+    if (tries >= TRIES) return { ...taken, ok: false, taken: 0, retryAfterMs: CONTENDED_RETRY_MS, contended: true, revision };
+    mine = taken;
+    const value = utf8Encode(JSON.stringify({ ...next, by }));
+    const compare = [modifiedAt(keys.subject, kv?.modRevision ?? 0), ...parts.compare];
+    if (given === undefined) compare.push(modifiedAt(keys.rule, ruleKv!.modRevision));
+    const note = taken.ok ? parts.note(utf8Encode(JSON.stringify(taken))) : [];
+    result = await withSharedLease(
+      context,
+      sharedLeaseFor(refillMs(rate)),
+      (lease) => {
+        const request = txnOf(compare, [putOp(keys.subject, value, lease), ...note], looks);
+        return repeat(context, () => store.txn(request, { signal }), options);
+      },
+      { signal },
+    );
+    if (result.succeeded) return { ...taken, revision: result.revision };
+  }
+}
+
+/** Decides by the current rule, whichever rule and clock the subject was last written with. `next` is what to store, if anything. */
+function decide(
+  rate: Rate,
+  last: Usage | undefined,
+  now: number,
+  { n, reserve }: { readonly n: number; readonly reserve: number },
+): Answer & { readonly next: Usage | null } {
+  const known = last?.under !== undefined && last.under[0] <= now + SKEW_MS_MAX ? last.under : undefined;
+  const [writtenMs, limit, perMs] = known ?? [now, rate.limit, rate.perMs];
+  const arrival = last && rescale(last, writtenMs, { limit, perMs }, rate);
+  const atMs = Math.max(now, writtenMs);
+  const { next, ...answer } = take(rate, arrival, atMs, n, reserve);
+  const under = [atMs, rate.limit, rate.perMs] as const;
+  if (next !== null) return { ...answer, next: { ...next, under } };
+  // What was capped as of now has to be stored. Otherwise the retry would be capped again, and refused with the same `retryAfterMs`.
+  const isCapped = known === undefined && last !== undefined && arrival !== undefined && arrival.tat < last.tat;
+  return { ...answer, retryAfterMs: answer.retryAfterMs + atMs - now, next: isCapped ? { ...arrival, under } : null };
+}
+
+/** Sets the rule of a name, at once for all subjects. @returns the revision of its last change @throws QuorateError `badField` */
+export async function setLimit(context: RecipeContext, name: string, rule: Rule, options: CallOptions = {}): Promise<AsOf> {
+  const { limit, perMs, burst } = rateOf(rule);
+  const value = utf8Encode(JSON.stringify({ limit, per: perMs, burst }));
+  return { revision: await putIfChanged(context, ruleKey(name), value, options) };
+}
+
+/** Reads the rule of a name; null if there is none. `changed` is the revision at which it was set. */
+export async function limitRule(
+  context: RecipeContext,
+  name: string,
+  options: ReadOptions = {},
+): Promise<(AsOf & { readonly rate: Rate; readonly changed: number }) | null> {
+  const { kvs, revision } = await readKeys(context, readOf(oneKey(ruleKey(name))), options);
+  const [kv] = kvs;
+  return kv === undefined ? null : { rate: rateIn(kv), changed: kv.modRevision, revision };
+}
+
+/** Makes the whole burst of a subject available again. */
+export async function resetLimit(context: RecipeContext, name: string, subject: string, options: CallOptions = {}): Promise<void> {
+  await commit(context, txnOf([], [deleteOp(oneKey(subjectKey(name, subject)))]), options);
+}
+
+function ruleKey(name: string): Bytes {
+  return ascii(`${prefixOf(KIND, name)}.rule`);
+}
+
+/** The key of a subject must differ from that of the rule. */
+function subjectKey(name: string, subject: string): Bytes {
+  return ascii(prefixOf(KIND, name) + segmentOf(subject, "subject").replace(/^\./, "%2E"));
+}
+
+function arrivalIn(kv: KeyValue | undefined): Usage | undefined {
+  if (kv === undefined) return undefined;
+  const usage = storedIn<Usage>(kv, "the data of a limit", ["tat", "part"]);
+  const { under } = usage;
+  const isValid = Array.isArray(under) && under.length === 3 && under.every((one) => Number.isSafeInteger(one) && one > 0);
+  return isValid ? usage : { ...usage, under: undefined };
+}
+
+/** @throws QuorateError `conflict` */
+function rateIn(kv: KeyValue | undefined): Rate {
+  if (kv === undefined) throw errConflict("this limit has no rule: set one, or send one with the request");
+  return rateOf(storedIn<{ limit: number; per: number; burst: number }>(kv, "the data of a limit", ["limit", "per", "burst"]));
+}
+
+/** @throws QuorateError `badField` unless it is a whole number above 0 */
+export function checkCount(count: number, field: string): number {
+  if (Number.isSafeInteger(count) && count > 0) return count;
+  throw errBadField(field, `${field} must be a whole number above 0; it is ${count}`);
+}

@@ -1,0 +1,138 @@
+/**
+ * Barriers: closed while the key `/quorate/barriers/<name>` exists. A client that waits at a closed barrier continues when that closing
+ * ends, even if the barrier is closed again at once.
+ */
+import { type Bytes, ascii } from "../../bytes/bytes.ts";
+import { QuorateError } from "../../errors.ts";
+import type { LeaseId } from "../../store/command.ts";
+import type { CallOptions, RecipeContext } from "../client-port.ts";
+import { segmentOf } from "../names.ts";
+import { type RepeatOptions, isCompacted, readKeys, repeat } from "../repeat.ts";
+import { createdAt, deleteOp, foundAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
+import { within } from "../scope.ts";
+import type { Session, SessionOptions } from "../session/session.ts";
+import { placeValue } from "../stored.ts";
+import { type WaitOptions, withSession } from "./acquisition.ts";
+import { untilOneGone } from "../until-event.ts";
+
+export interface CloseOptions extends SessionOptions {
+  /**
+   * Session whose end opens the barrier. With `ttl` or `id` instead, a session is opened and kept alive. With none of them, the barrier
+   * stays closed until it is opened.
+   */
+  readonly session?: Session | undefined;
+  /** Name of the owner, for the console and other tools. */
+  readonly owner?: string | undefined;
+}
+
+export interface Closing {
+  /** Revision at which the barrier was closed. It identifies this closing. */
+  readonly closed: number;
+  /** Whether another client had already closed the barrier. That closing is left as it is. */
+  readonly before: boolean;
+  /** Session whose end opens the barrier; null: none does. */
+  readonly session: Session | null;
+}
+
+/** Closes a barrier, unless it is already closed. @throws QuorateError `badField`, `sessionLost` */
+export async function closeBarrier(context: RecipeContext, name: string, options: CloseOptions = {}): Promise<Closing> {
+  const key = keyOf(name);
+  const { owner, session, ttl, id, signal } = options;
+  const close = async (lease?: LeaseId): Promise<Closing> => {
+    const look = rangeOp(oneKey(key));
+    const value = placeValue(context, { owner });
+    const request = txnOf([createdAt(key, 0)], [putOp(key, value, lease), look], [look]);
+    const put = async (isAgain: boolean): Promise<Closing> => {
+      const result = await context.store.txn(request, { signal });
+      const kv = foundAt(result, result.succeeded ? 1 : 0)[0]!;
+      // A lease shows whose it is. Without one, only an earlier attempt can have written the same.
+      const isOwn = result.succeeded || (lease === undefined ? isAgain && kv.value === value : kv.lease === lease);
+      return { closed: kv.createRevision, before: !isOwn, session: null };
+    };
+    return repeat(context, put, { signal });
+  };
+  if (session === undefined && ttl === undefined && id === undefined) return close();
+  return withSession(context, options, async (opened, ownSession) => {
+    const closing = await close(opened.id);
+    if (!closing.before) return { ...closing, session: opened };
+    if (ownSession) await opened.end();
+    return closing;
+  });
+}
+
+/** Opens a barrier, so that all who wait continue. @returns false if it was already open; after a lost answer, true */
+export async function openBarrier(context: RecipeContext, name: string, options: CallOptions = {}): Promise<boolean> {
+  const request = txnOf([], [deleteOp(oneKey(keyOf(name)))]);
+  const open = async (isAgain: boolean): Promise<boolean> => {
+    const [response] = (await context.store.txn(request, options)).responses;
+    return isAgain || (response?.op === "delete" && response.deleted > 0);
+  };
+  return repeat(context, open, options);
+}
+
+export interface BarrierState {
+  /** Revision at which the barrier was closed; null: it is open. */
+  readonly closed: number | null;
+  readonly revision: number;
+}
+
+/** Reads whether a barrier is closed. */
+export async function barrierState(context: RecipeContext, name: string, options: RepeatOptions = {}): Promise<BarrierState> {
+  const { kvs, revision } = await readKeys(context, readOf(oneKey(keyOf(name))), options);
+  return { closed: kvs[0]?.createRevision ?? null, revision };
+}
+
+/** Yields the state of a barrier, now and after each change. Ends without an error when the signal fires. */
+export async function* observeBarrier(context: RecipeContext, name: string, signal: AbortSignal): AsyncGenerator<BarrierState, void, void> {
+  const key = keyOf(name);
+  let last: number | null | undefined;
+  while (!signal.aborted) {
+    try {
+      const seen = await barrierState(context, name, { signal, until: Infinity });
+      if (seen.closed !== last) yield seen;
+      last = seen.closed;
+      for await (const { events } of context.store.watch({ ...oneKey(key), startRevision: seen.revision + 1, signal })) {
+        for (const { type, kv } of events) {
+          last = type === "delete" ? null : kv.createRevision;
+          yield { closed: last, revision: kv.modRevision };
+        }
+      }
+    } catch (error) {
+      if (!signal.aborted && !isCompacted(error)) throw error;
+    }
+  }
+}
+
+export interface BarrierWait extends WaitOptions {
+  /** The closing to wait for, as `closed` of a state. Default: the current one. */
+  readonly closed?: number | undefined;
+}
+
+/**
+ * Waits until a barrier is open, or was open in the meantime.
+ * @throws QuorateError `held` on timeout, with `details.closed` for a further wait; the signal's reason
+ */
+export async function waitAtBarrier(context: RecipeContext, name: string, options: BarrierWait = {}): Promise<void> {
+  const { wait, signal } = options;
+  const key = keyOf(name);
+  let seen = await barrierState(context, name, { signal });
+  const closed = options.closed ?? seen.closed;
+  const untilOpen = async (over: AbortSignal): Promise<void> => {
+    while (seen.closed !== null && seen.closed === closed) {
+      await untilOneGone(context.store, [key], seen.revision, over);
+      seen = await barrierState(context, name, { signal: over, until: Infinity });
+    }
+  };
+  return within(context.host, [signal], wait, untilOpen, () => {
+    throw errStillClosed(name, closed!);
+  });
+}
+
+/** @param closed the closing whose end was waited for */
+export function errStillClosed(name: string, closed: number): QuorateError {
+  return new QuorateError("aborted", "held", `the barrier ${JSON.stringify(name)} is still closed`, { closed });
+}
+
+function keyOf(name: string): Bytes {
+  return ascii(`/quorate/barriers/${segmentOf(name)}`);
+}

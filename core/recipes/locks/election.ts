@@ -1,0 +1,266 @@
+/**
+ * Leader election: one leader at a time, in the order in which candidates apply. The keys are those of etcd's `concurrency` package, so
+ * that `etcdctl elect /quorate/elections/<name>` and a Go `concurrency.Election` can take part.
+ *
+ * The leader is the candidate whose key was created first. That revision is its term, and the fencing token for what it does. The candidate
+ * chooses the value of its key, for example an address.
+ */
+import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
+import { errConflict, errHeld, errSessionLost, isReason } from "../../errors.ts";
+import type { KeyValue, LeaseId, TxnRequest } from "../../store/command.ts";
+import type { ReadOptions, RecipeContext } from "../client-port.ts";
+import { Hold } from "../session/hold.ts";
+import { firstOp, followFirst, leaseLine } from "./wait-queue.ts";
+import { prefixOf } from "../names.ts";
+import { commit, isPassing, readKeys } from "../repeat.ts";
+import { createdAt, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
+import {
+  type LeaveOptions,
+  type Line,
+  type Queued,
+  type Ticket,
+  type TurnOptions,
+  type WaitOptions,
+  leaveLine,
+  queueTurn,
+  resumeTurn,
+  takeTurn,
+} from "./acquisition.ts";
+import { withJson } from "../with-json.ts";
+
+const KIND = "elections";
+
+export interface Candidate {
+  readonly lease: LeaseId;
+  readonly key: string;
+  /** Revision at which it applied. For the leader, this is its term. */
+  readonly term: bigint;
+  readonly value: Bytes;
+  /** Revision at which the value was set. */
+  readonly changed: number;
+}
+
+/** A candidate that is waiting. */
+export type Candidature = Ticket;
+
+export interface ElectionState {
+  readonly leader: Candidate | null;
+  /** Waiting candidates, in order. */
+  readonly line: readonly Candidate[];
+  readonly revision: number;
+}
+
+/** The leader as of a revision. `leader` is null if there is none. */
+export interface Observation {
+  readonly leader: Candidate | null;
+  readonly revision: number;
+}
+
+/** Leadership of an election. */
+export class Leadership extends Hold {
+  /** Revision of the value, as far as this leader knows. */
+  #changed = Number(this.fence);
+
+  get term(): bigint {
+    return this.fence;
+  }
+
+  /** Changes the value that observers see. @throws QuorateError `sessionLost` if this is no longer the leader */
+  async proclaim(value: Bytes): Promise<void> {
+    const { key, lease, session } = this;
+    for (;;) {
+      // With this condition, a duplicate of the write can neither notify observers again nor replace a later value.
+      const request = this.guard(txnOf([modifiedAt(key, this.#changed)], [putOp(key, value, lease)], [rangeOp(oneKey(key))]));
+      const result = await commit(this.context, request, { signal: session.signal });
+      if (result.succeeded) return void (this.#changed = result.revision);
+      const [own] = foundAt(result, 0);
+      if (own?.createRevision !== Number(this.fence)) throw errSessionLost("it is no longer the leader", { lease });
+      this.#changed = own.modRevision;
+      if (own.value === value) return;
+    }
+  }
+
+  /** Gives up leadership. The next candidate leads at once. */
+  async resign(): Promise<void> {
+    await this[Symbol.asyncDispose]();
+  }
+}
+
+/**
+ * Waits until this client is the leader. Another call with the same `id` or session continues the same candidature, with the value it
+ * already has.
+ * @throws QuorateError `held` on timeout, `sessionLost`, `badField`; the signal's reason
+ */
+export async function campaign(context: RecipeContext, name: string, value: Bytes, options: TurnOptions = {}): Promise<Leadership> {
+  return campaignUnder(context, prefixOf(KIND, name), value, options, name);
+}
+
+/** Like `campaign`, for keys elsewhere, as of `etcdctl elect`. @param prefix ends with a slash @param name name for errors */
+export async function campaignUnder(
+  context: RecipeContext,
+  prefix: Bytes,
+  value: Bytes,
+  options: TurnOptions,
+  name: string,
+): Promise<Leadership> {
+  const place = await takeTurn(
+    context,
+    leaseLine(context, prefix, () => value),
+    options,
+  );
+  if (place === null) throw errHeld(`the leadership of ${JSON.stringify(name)}`);
+  return new Leadership(context, place);
+}
+
+/** Like `campaign`, but returns a ticket on timeout. The place is kept as long as the session is renewed. */
+export async function queueForElection(
+  context: RecipeContext,
+  name: string,
+  value: Bytes,
+  options: TurnOptions = {},
+): Promise<Leadership | Candidature> {
+  return leadershipOr(context, await queueTurn(context, lineOf(context, name, value), options));
+}
+
+/** Continues a candidature by its lease, and renews it. @throws QuorateError `sessionLost` if it no longer exists */
+export async function resumeCampaign(
+  context: RecipeContext,
+  name: string,
+  lease: LeaseId,
+  options: WaitOptions = {},
+): Promise<Leadership | Candidature> {
+  return leadershipOr(context, await resumeTurn(context, lineOf(context, name), lease, options));
+}
+
+function lineOf(context: RecipeContext, name: string, value = EMPTY): Line {
+  return leaseLine(context, prefixOf(KIND, name), () => value);
+}
+
+function leadershipOr(context: RecipeContext, found: Queued): Leadership | Candidature {
+  return "place" in found ? new Leadership(context, found.place) : found;
+}
+
+/** Resigns or stops waiting, identified by the lease alone, and revokes the lease. Has no effect if it is already gone. */
+export function releaseCandidature(context: RecipeContext, name: string, lease: LeaseId, options?: LeaveOptions): Promise<void> {
+  return leaveLine(context, lineOf(context, name), lease, options);
+}
+
+/** Reads the leader and the waiting candidates. */
+export async function electionState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<ElectionState> {
+  const line = readOf(keysUnder(prefixOf(KIND, name)), { sortTarget: "create", sortOrder: "ascend" });
+  const { kvs, revision } = await readKeys(context, line, options);
+  const [leader = null, ...rest] = kvs.map(candidateIn);
+  return { leader, line: rest, revision };
+}
+
+/** Reads only the leader, without the values of those who wait. */
+export async function electionLeader(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<Observation> {
+  const first = readOf(keysUnder(prefixOf(KIND, name)), { sortTarget: "create", sortOrder: "ascend", limit: 1 });
+  const { kvs, revision } = await readKeys(context, first, options);
+  return { leader: kvs.map(candidateIn)[0] ?? null, revision };
+}
+
+/**
+ * Yields the leader, now and after each change. A new value is a change too, and so is that nobody leads. Terms only increase. Ends without
+ * an error when the signal fires.
+ */
+export async function* observeElection(
+  context: RecipeContext,
+  name: string,
+  signal?: AbortSignal,
+): AsyncGenerator<Observation, void, void> {
+  yield* observeUnder(context, prefixOf(KIND, name), signal);
+}
+
+/** Like `observeElection`, for keys elsewhere. @param prefix ends with a slash */
+export async function* observeUnder(context: RecipeContext, prefix: Bytes, signal?: AbortSignal): AsyncGenerator<Observation, void, void> {
+  const read = (look: TxnRequest) => commit(context, look, { signal, until: Infinity });
+  for await (const { first, revision } of followFirst(context.store, read, prefix, signal)) {
+    yield { leader: first === undefined ? null : candidateIn(first), revision };
+  }
+}
+
+/**
+ * Hands leadership to a waiting candidate: the leader and all candidates ahead of `to` leave the line in one transaction. Those that are
+ * still campaigning apply again, at the end.
+ * @throws QuorateError `conflict` if `to` is no candidate, or the line has changed
+ */
+export async function transferElection(context: RecipeContext, name: string, to: LeaseId): Promise<void> {
+  const prefix = prefixOf(KIND, name);
+  const { leader, line } = await electionState(context, name);
+  const all = leader === null ? [] : [leader, ...line];
+  const at = all.findIndex(({ lease }) => lease === to);
+  if (at < 0) throw errConflict(`${to} is not a candidate for ${JSON.stringify(name)}`, { lease: to });
+  const ahead = all.slice(0, at);
+  const asSeen = all.slice(0, at + 1).map(({ key, term }) => createdAt(key as Bytes, Number(term)));
+  const leaving = ahead.map(({ key }) => deleteOp(oneKey(key as Bytes)));
+  const { succeeded, responses } = await commit(context, txnOf(asSeen, leaving, [firstOp(prefix)]));
+  if (succeeded) return;
+  const response = responses[0];
+  // A retry finds the result of an earlier attempt.
+  if (response?.op === "range" && response.kvs[0]?.lease === to) return;
+  throw errConflict("the line has changed in the meantime", { lease: to });
+}
+
+/**
+ * Runs `work` while this client is the leader. If leadership is lost or handed over, it campaigns again, until `work` finishes as the
+ * leader or the signal fires. The signal of the leadership tells `work` to stop.
+ * @throws what `work` throws while this client is the leader, and errors of a campaign that are not temporary
+ */
+export function runAsLeader(
+  context: RecipeContext,
+  name: string,
+  value: Bytes,
+  work: (leadership: Leadership) => Promise<void>,
+  options: Pick<TurnOptions, "ttl" | "signal"> = {},
+): Promise<void> {
+  return leadAgain(() => campaign(context, name, value, options), context, work, options);
+}
+
+/** Like `runAsLeader`, with the function that campaigns. */
+export async function leadAgain(
+  apply: () => Promise<Leadership>,
+  context: RecipeContext,
+  work: (leadership: Leadership) => Promise<void>,
+  options: Pick<TurnOptions, "signal">,
+): Promise<void> {
+  const { host } = context;
+  const { signal } = options;
+  while (!signal?.aborted) {
+    const leadership = await ended(apply().catch(unlessItPasses), signal);
+    if (leadership === undefined) return;
+    if (leadership === null) {
+      await ended(host.sleep(1_000 + 4 * host.randomBytes(1)[0]!, signal), signal);
+      continue;
+    }
+    leadership.session.beforeRenewal = undefined; // it is released after the work, however long that takes
+    try {
+      leadership.session.check();
+      await work(leadership);
+      if (!leadership.signal.aborted) return;
+    } catch (error) {
+      if (!leadership.signal.aborted) throw error;
+    } finally {
+      await leadership.resign();
+    }
+  }
+}
+
+function unlessItPasses(error: unknown): null {
+  if (isPassing(error) || isReason(error, "sessionLost")) return null;
+  throw error;
+}
+
+/** Returns the result, or undefined if the signal fired first. */
+async function ended<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T | undefined> {
+  try {
+    return await work;
+  } catch (error) {
+    if (signal?.aborted) return undefined;
+    throw error;
+  }
+}
+
+function candidateIn({ key, value, createRevision, modRevision, lease }: KeyValue): Candidate {
+  return withJson({ lease, key, term: BigInt(createRevision), value, changed: modRevision });
+}

@@ -1,0 +1,39 @@
+/**
+ * A register of the highest fencing token seen, for systems outside the store that cannot compare tokens themselves. Checked just before an
+ * action, it rejects a former holder if a later one has already been there. This shortens the time between the check and the action, but a
+ * gap remains.
+ *
+ * Key: `/quorate/fences/<name>`, with the number in decimal.
+ */
+import { ascii } from "../../bytes/bytes.ts";
+import { errBadField } from "../../errors.ts";
+import type { CallOptions, RecipeContext } from "../client-port.ts";
+import { segmentOf } from "../names.ts";
+import { commit } from "../repeat.ts";
+import { foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../requests.ts";
+import { withJson } from "../with-json.ts";
+
+export interface FenceCheck {
+  /** Whether no higher token has been seen. */
+  readonly accepted: boolean;
+  /** The highest token seen, including this one. */
+  readonly highest: bigint;
+}
+
+const FENCE_MAX = 0x7fff_ffff_ffff_ffffn;
+
+/** Checks a fencing token against the highest one, and records it. Safe to repeat. @throws QuorateError `badField` */
+export async function checkFence(context: RecipeContext, name: string, fence: bigint, options: CallOptions = {}): Promise<FenceCheck> {
+  if (fence < 0n || fence > FENCE_MAX) throw errBadField("fence", `fence must be a whole number from 0 to 2^63 - 1; it is ${fence}`);
+  const key = ascii(`/quorate/fences/${segmentOf(name)}`);
+  const look = rangeOp(oneKey(key));
+  let seen = await commit(context, txnOf([], [look]), options);
+  for (;;) {
+    const [kv] = foundAt(seen, 0);
+    const highest = kv === undefined || !/^\d+$/.test(kv.value) ? -1n : BigInt(kv.value);
+    if (fence <= highest) return withJson({ accepted: fence === highest, highest });
+    const request = txnOf([modifiedAt(key, kv?.modRevision ?? 0)], [putOp(key, ascii(fence.toString()))], [look]);
+    seen = await commit(context, request, options);
+    if (seen.succeeded) return withJson({ accepted: true, highest: fence });
+  }
+}

@@ -1,0 +1,159 @@
+/**
+ * Holders and waiters of locks, elections, read-write locks, semaphores and barriers, read from the keys of their recipes, and deadlocks among
+ * them: for those who look at all of them, such as the console.
+ */
+import type { Bytes } from "../../bytes/bytes.ts";
+import { utf8Decode } from "../../bytes/utf8.ts";
+import { nameOfSegment } from "../names.ts";
+import { jsonOf } from "../stored.ts";
+
+/** Names of the kinds, by the segment after `/quorate/`. */
+export const KINDS = { locks: "lock", elections: "election", rw: "read-write lock", sem: "semaphore", barriers: "barrier" } as const;
+export type Kind = keyof typeof KINDS;
+
+/** What is needed of a key. */
+export interface PlaceKey {
+  readonly key: Bytes;
+  readonly value: Bytes;
+  /** Revision at which it was created. */
+  readonly created: number;
+  /** Decimal ID; undefined: none. */
+  readonly lease: string | undefined;
+}
+
+export interface Place<K extends PlaceKey = PlaceKey> {
+  readonly stored: K;
+  /** Hexadecimal lease ID of the session. Empty: the key has no lease. */
+  readonly session: string;
+  /** Name given by the client. Empty: none. */
+  readonly owner: string;
+  /** What it holds or waits for, if there is a choice: `read`, `write`, `2 permits`. */
+  readonly wants: string;
+  readonly holds: boolean;
+  /** Fence or term. */
+  readonly number: number;
+  /** When it joined the line, in milliseconds since 1970, as the client has said. */
+  readonly since: number | undefined;
+}
+
+export interface Line<K extends PlaceKey = PlaceKey> {
+  readonly kind: Kind;
+  readonly name: string;
+  /** Holders first, then waiters in their order. */
+  readonly places: readonly Place<K>[];
+  /** Number of permits of a semaphore. */
+  readonly limit?: number;
+}
+
+/** @param keys all keys under `/quorate/KIND/` */
+export function linesOf<K extends PlaceKey>(kind: Kind, keys: readonly K[]): Line<K>[] {
+  const byName = new Map<Bytes, K[]>();
+  for (const stored of keys) {
+    const segment = (stored.key.split("/")[3] ?? "") as Bytes;
+    const own = byName.get(segment);
+    if (own === undefined) byName.set(segment, [stored]);
+    else own.push(stored);
+  }
+  const lines = [...byName].map(([segment, own]) => lineOf(kind, nameOfSegment(segment), own));
+  return lines.filter(({ places }) => places.length > 0);
+}
+
+function lineOf<K extends PlaceKey>(kind: Kind, name: string, keys: readonly K[]): Line<K> {
+  if (kind === "barriers") return { kind, name, places: keys.map((stored) => placeOf(stored, () => true)) };
+  if (kind === "rw") return { kind, name, places: readersAndWriters(keys.filter(({ key }) => key.includes("/q/"))) };
+  if (kind === "sem") {
+    const limit = Number(keys.find(({ key }) => key.endsWith("/limit"))?.value ?? 0);
+    // Those who were granted permits before the limit was lowered keep them.
+    const admitted = Number.parseInt(keys.find(({ key }) => key.endsWith("/admitted"))?.value ?? "0");
+    let taken = 0;
+    const fits = (own: Details): boolean => (taken += permitsOf(own)) <= limit;
+    const places = keys
+      .filter(({ key }) => key.includes("/h/"))
+      .map((stored) => placeOf(stored, (own) => fits(own) || stored.created <= admitted));
+    return { kind, name, places, limit };
+  }
+  // The key created first is the holder's.
+  const inOrder = keys.filter(({ key }) => key.split("/").length >= 5).toSorted((a, b) => a.created - b.created);
+  return { kind, name, places: inOrder.map((stored, at) => placeOf(stored, () => at === 0)) };
+}
+
+/** All readers before the first writer hold the lock. A writer holds it if it is first. */
+function readersAndWriters<K extends PlaceKey>(keys: readonly K[]): Place<K>[] {
+  const isWriter = ({ key }: PlaceKey): boolean => key.endsWith("w");
+  const first = keys.findIndex(isWriter);
+  const holding = first < 0 ? keys.length : Math.max(first, 1);
+  return keys.map((stored, at) => ({ ...placeOf(stored, () => at < holding), wants: isWriter(stored) ? "write" : "read" }));
+}
+
+interface Details {
+  readonly owner?: unknown;
+  readonly permits?: unknown;
+  readonly since?: unknown;
+}
+
+const permitsOf = ({ permits }: Details): number => (typeof permits === "number" && permits >= 1 ? permits : 1);
+
+function placeOf<K extends PlaceKey>(stored: K, holds: (details: Details) => boolean): Place<K> {
+  const details = detailsIn(stored.value);
+  return {
+    stored,
+    session: stored.lease === undefined ? "" : BigInt(stored.lease).toString(16),
+    owner: typeof details.owner === "string" ? details.owner : "",
+    wants: details.permits === undefined ? "" : `${permitsOf(details)} permits`,
+    holds: holds(details),
+    number: stored.created,
+    since: typeof details.since === "number" ? details.since : undefined,
+  };
+}
+
+/** The recipes write JSON. Other programs may write anything, for example as the value of an election candidate. */
+function detailsIn(value: Bytes): Details {
+  const details = jsonOf(value)?.json;
+  return typeof details === "object" && details !== null ? details : { owner: utf8Decode(value) };
+}
+
+/** Name of a holder or waiter for display. */
+export const whoIs = ({ owner, session }: Pick<Place, "owner" | "session">): string => owner || session || "unknown";
+
+/** A session that waits for another one. */
+export interface Wait {
+  readonly who: Place;
+  readonly whom: Place;
+  readonly line: Line;
+}
+
+/** Deadlocks, each reported once as a ring of sessions, and other sessions that hold a lock while they wait. */
+export interface Waits {
+  readonly rings: readonly (readonly Wait[])[];
+  readonly chains: readonly Wait[];
+}
+
+/**
+ * Finds deadlocks. A waiter for a lock waits for all of its holders. Semaphores and elections are ignored: any holder can release the
+ * permits that a waiter needs, and candidates are not blocked while they wait.
+ */
+export function waitsIn(lines: readonly Line[]): Waits {
+  const taking = lines.filter(({ kind, places }) => (kind === "locks" || kind === "rw") && places.some(({ holds }) => !holds));
+  /** Sessions that others wait for. Only their own waits matter here, and most clients that wait hold nothing. */
+  const blocking = new Set(taking.flatMap(({ places }) => places.filter(({ holds }) => holds).map(({ session }) => session)));
+  blocking.delete(""); // without a lease, the session is unknown
+  const waits = taking.flatMap((line) => {
+    const holders = line.places.filter(({ holds, session }) => holds && session !== "");
+    const waiting = line.places.filter(({ holds, session }) => !holds && blocking.has(session));
+    return waiting.flatMap((who) => holders.map((whom): Wait => ({ who, whom, line })));
+  });
+  const from = new Map<string, Wait[]>();
+  for (const wait of waits) from.set(wait.who.session, [...(from.get(wait.who.session) ?? []), wait]);
+  const rings: Wait[][] = [];
+  const done = new Set<string>();
+  const walk = (session: string, path: readonly Wait[]): void => {
+    const at = path.findIndex(({ who }) => who.session === session);
+    if (at >= 0) return void rings.push(path.slice(at));
+    if (done.has(session)) return;
+    for (const wait of from.get(session) ?? []) walk(wait.whom.session, [...path, wait]);
+    done.add(session);
+  };
+  for (const session of from.keys()) walk(session, []);
+  const inRing = new Set(rings.flat());
+  return { rings, chains: waits.filter((wait) => !inRing.has(wait)) };
+}

@@ -1,0 +1,270 @@
+/**
+ * Double barriers: a fixed number of parties meet, continue together, and leave together, round after round.
+ *
+ * Keys under `/quorate/rendezvous/<name>/`: `gen` = the round that is gathering and the number of parties; `<round>/m/<lease>` for each
+ * party; `<round>/ready` once all parties were present at one revision, which a later crash does not undo. Every party that enters writes
+ * `gen`, so that entries are ordered and a round never has too many. The last one marks the round as ready and begins the next one in the
+ * same transaction, so that a crash cannot happen in between.
+ */
+import { type Bytes, ascii } from "../../bytes/bytes.ts";
+import { QuorateError, errBadField, errConflict } from "../../errors.ts";
+import type { KeyValue, LeaseId, Operation, RangeResult } from "../../store/command.ts";
+import type { WatchEvent } from "../../store/watch/watcher.ts";
+import type { AsOf, RecipeContext } from "../client-port.ts";
+import { inLine } from "../in-line.ts";
+import { prefixOf } from "../names.ts";
+import { type RepeatOptions, commit, readKeys } from "../repeat.ts";
+import { createdAt, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
+import { within } from "../scope.ts";
+import { type Session, checkLease } from "../session/session.ts";
+import { storedIn } from "../stored.ts";
+import { type TurnOptions, type WaitOptions, giveUpSession, placeGone, putForSession, withSession } from "./acquisition.ts";
+import { untilEvent } from "../until-event.ts";
+
+const KIND = "rendezvous";
+/** The last party compares the key of every other one. */
+const PARTIES_MAX = 100;
+
+/** A place in a round. It is kept as long as its session is renewed. */
+export interface RendezvousTicket {
+  readonly generation: number;
+  readonly lease: LeaseId;
+}
+
+/** The place of a party in a complete round. */
+export interface Met extends RendezvousTicket {
+  readonly session: Session;
+  /** Whether the session was opened only for this round, and ends with it. */
+  readonly ownSession: boolean;
+}
+
+/** Whether the round is complete. Otherwise the party still waits in it. */
+export function isMet(found: Met | RendezvousTicket): found is Met {
+  return "session" in found;
+}
+
+/**
+ * Enters a round, and waits until it is complete. Another call with the same `id` continues the same entry.
+ * @throws QuorateError `held` on timeout; `conflict` if the first party gave another number; `sessionLost`, `badField`
+ */
+export async function enterRendezvous(context: RecipeContext, name: string, parties: number, options: TurnOptions = {}): Promise<Met> {
+  const round = checkParties(name, parties);
+  const met = await withSession(context, options, async (session, ownSession) => {
+    const { generation, isReady } = await join(context, round, session);
+    const ready = isReady || (await untilReady(context, round, session, ownSession, generation, options));
+    // At the timeout, the round may just have become complete. Then this party is in it.
+    if (ready || !(await stepOut(context, round, generation, session.id))) {
+      return { generation, lease: session.id, session, ownSession };
+    }
+    await giveUpSession(session, options);
+    return null;
+  });
+  if (met === null) throw errIncomplete(name);
+  return met;
+}
+
+/** Like `enterRendezvous`, but on timeout the place is kept. To continue, enter again with the ticket's lease as `id`. */
+export async function queueForRendezvous(
+  context: RecipeContext,
+  name: string,
+  parties: number,
+  options: TurnOptions = {},
+): Promise<Met | RendezvousTicket> {
+  const round = checkParties(name, parties);
+  return withSession(context, options, async (session, ownSession) => {
+    const { generation, isReady } = await join(context, round, session);
+    if (isReady || (await untilReady(context, round, session, ownSession, generation, options))) {
+      return { generation, lease: session.id, session, ownSession };
+    }
+    if (ownSession) session.detach();
+    return { generation, lease: session.id };
+  });
+}
+
+/**
+ * Leaves a round, by the ticket alone. If the round was complete, waits until all parties have left.
+ * @throws QuorateError `held` on timeout; the signal's reason
+ */
+export async function leaveRendezvous(
+  context: RecipeContext,
+  name: string,
+  { generation, lease }: RendezvousTicket,
+  { wait, signal }: WaitOptions = {},
+): Promise<void> {
+  const round = { name, prefix: prefixOf(KIND, name) };
+  if (await stepOut(context, round, generation, checkLease(lease))) return;
+  await commit(context, txnOf([], [deleteOp(oneKey(memberKey(round, generation, lease)))]), { signal });
+  let inside = await stillInside(context, round, generation, { signal });
+  const untilEmpty = async (over: AbortSignal): Promise<void> => {
+    while (inside.kvs.length > 0) {
+      await untilGone(context, round, generation, inside, over);
+      inside = await stillInside(context, round, generation, { signal: over, until: Infinity });
+    }
+  };
+  await within(context.host, [signal], wait, untilEmpty, () => {
+    throw errOthersInside(name, generation);
+  });
+  // The parties that see the empty round clean up.
+  await commit(context, txnOf([], [deleteOp(oneKey(readyKey(round, generation)))]));
+}
+
+/** Returns the leases of the parties in a round. */
+export async function rendezvousMembers(context: RecipeContext, name: string, generation: number): Promise<readonly LeaseId[]> {
+  const round = { name, prefix: prefixOf(KIND, name) };
+  const { kvs } = await readKeys(context, readOf(keysUnder(memberKey(round, generation, ""))));
+  return kvs.map(({ lease }) => lease);
+}
+
+interface Round {
+  readonly name: string;
+  readonly prefix: Bytes;
+}
+
+interface Gathering extends Round {
+  readonly parties: number;
+}
+
+interface Joined {
+  readonly generation: number;
+  readonly isReady: boolean;
+}
+
+/** Adds the session to the round that is gathering, unless it is already in a round. */
+function join(context: RecipeContext, round: Gathering, session: Session): Promise<Joined> {
+  return inLine(context.host, round.prefix, () => joinInTurn(context, round, session));
+}
+
+async function joinInTurn(context: RecipeContext, round: Gathering, session: Session): Promise<Joined> {
+  const { prefix, parties, name } = round;
+  const gen = genKey(round);
+  for (;;) {
+    const { signal } = session;
+    const { kvs } = await readKeys(context, readOf(keysUnder(prefix)), { signal });
+    const kv = kvs.find(({ key }) => key === gen);
+    const { generation, parties: said } = kv === undefined ? { generation: 1, parties } : gatheringIn(kv);
+    const own = kvs.find(({ key }) => key.endsWith(`/m/${session.id}`));
+    if (own !== undefined) {
+      const entered = Number.parseInt(own.key.slice(prefix.length), 10);
+      return { generation: entered, isReady: kvs.some(({ key }) => key === readyKey(round, entered)) };
+    }
+    if (said !== parties) throw errConflict(`the rendezvous ${JSON.stringify(name)} is for ${said} parties`, { parties: said });
+    const others = kvs.filter(({ key }) => key.startsWith(memberKey(round, generation, "")));
+    const isLast = others.length === parties - 1;
+    const compare = [modifiedAt(gen, kv?.modRevision ?? 0)];
+    const puts: Operation[] = [putOp(memberKey(round, generation, session.id), ascii(""), session.id)];
+    if (isLast) {
+      // Every other party is still there, so all of them are present at this revision.
+      compare.push(...others.map(({ key, createRevision }) => createdAt(key, createRevision)));
+      puts.push(putOp(readyKey(round, generation), ascii("")), ...forgotten(round, kvs, generation));
+    }
+    puts.push(putOp(gen, ascii(JSON.stringify({ generation: generation + (isLast ? 1 : 0), parties }))));
+    const { succeeded } = await putForSession(context, session, txnOf(compare, puts));
+    if (succeeded) return { generation, isReady: isLast };
+    session.check();
+  }
+
+  /** Empty rounds that were left behind by parties that crashed. */
+  function forgotten(of: Round, kvs: readonly KeyValue[], generation: number): Operation[] {
+    const isOf = (at: number) => kvs.some(({ key }) => key.startsWith(memberKey(of, at, "")));
+    const left = kvs.map(({ key }) => Number(/^(\d+)\/ready$/.exec(key.slice(of.prefix.length))?.[1] ?? generation));
+    return left.filter((at) => at < generation && !isOf(at)).map((at) => deleteOp(oneKey(readyKey(of, at))));
+  }
+}
+
+/** @returns false on timeout @throws QuorateError `sessionLost` if it no longer exists; the signal's reason */
+function untilReady(
+  context: RecipeContext,
+  round: Round,
+  session: Session,
+  ownSession: boolean,
+  generation: number,
+  { wait, signal: given }: WaitOptions,
+): Promise<boolean> {
+  const own = memberKey(round, generation, session.id);
+  const ready = readyKey(round, generation);
+  const request = txnOf([], [rangeOp(oneKey(ready)), rangeOp(oneKey(own))]);
+  const untilMarked = async (signal: AbortSignal): Promise<boolean> => {
+    for (;;) {
+      const seen = await commit(context, request, { signal, until: Infinity });
+      if (foundAt(seen, 1).length === 0) throw placeGone(session, ownSession);
+      if (foundAt(seen, 0).length > 0) return true;
+      await untilEvent(
+        context.store,
+        [
+          { ...oneKey(ready), noDelete: true },
+          { ...oneKey(own), noPut: true },
+        ],
+        seen.revision,
+        signal,
+      );
+    }
+  };
+  return within(context.host, [session.signal, given], wait, untilMarked, () => false);
+}
+
+/** Leaves a round that is not complete. @returns false if it is complete, and nothing was changed */
+async function stepOut(context: RecipeContext, round: Round, generation: number, lease: LeaseId): Promise<boolean> {
+  const own = memberKey(round, generation, lease);
+  const gen = genKey(round);
+  const seen = rangeOp(oneKey(gen));
+  const request = txnOf([createdAt(readyKey(round, generation), 0)], [deleteOp(oneKey(own)), seen], [seen]);
+  const result = await commit(context, request);
+  const [kv] = foundAt(result, result.succeeded ? 1 : 0);
+  // An earlier round was complete, and its mark was deleted after all parties had left.
+  return result.succeeded && (kv === undefined || gatheringIn(kv).generation <= generation);
+}
+
+function stillInside(context: RecipeContext, round: Round, generation: number, options: RepeatOptions): Promise<RangeResult & AsOf> {
+  const members = readOf(keysUnder(memberKey(round, generation, "")), { keysOnly: true });
+  return readKeys(context, members, options);
+}
+
+/** Counts the parties that leave, without further reads. */
+function untilGone(
+  context: RecipeContext,
+  round: Round,
+  generation: number,
+  { kvs, revision }: RangeResult & AsOf,
+  signal: AbortSignal,
+): Promise<void> {
+  const inside = new Set(kvs.map(({ key }) => key));
+  const isEnd = (events: readonly WatchEvent[]): boolean => {
+    for (const { kv } of events) inside.delete(kv.key);
+    return inside.size === 0;
+  };
+  return untilEvent(context.store, [{ ...keysUnder(memberKey(round, generation, "")), noPut: true, isEnd }], revision, signal);
+}
+
+/** The time is over, and some parties have not entered yet. */
+export function errIncomplete(name: string): QuorateError {
+  return new QuorateError("aborted", "held", `the rendezvous ${JSON.stringify(name)} is not complete yet`);
+}
+
+/** The time is over, and some parties have not left yet. */
+export function errOthersInside(name: string, generation: number): QuorateError {
+  const message = `other parties are still in round ${generation} of the rendezvous ${JSON.stringify(name)}`;
+  return new QuorateError("aborted", "held", message);
+}
+
+function checkParties(name: string, parties: number): Gathering {
+  if (!Number.isInteger(parties) || parties < 1 || parties > PARTIES_MAX) {
+    throw errBadField("parties", `parties must be a whole number from 1 to ${PARTIES_MAX}; it is ${parties}`);
+  }
+  return { name, prefix: prefixOf(KIND, name), parties };
+}
+
+function gatheringIn(kv: KeyValue): { readonly generation: number; readonly parties: number } {
+  return storedIn(kv, "the state of a rendezvous", ["generation", "parties"]);
+}
+
+function genKey({ prefix }: Round): Bytes {
+  return ascii(`${prefix}gen`);
+}
+
+function memberKey({ prefix }: Round, generation: number, lease: LeaseId): Bytes {
+  return ascii(`${prefix}${generation}/m/${lease}`);
+}
+
+function readyKey({ prefix }: Round, generation: number): Bytes {
+  return ascii(`${prefix}${generation}/ready`);
+}

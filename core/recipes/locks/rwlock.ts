@@ -1,0 +1,243 @@
+/**
+ * Read-write locks: many readers or one writer, in the order of arrival. A reader waits for the writers ahead of it, and a writer for
+ * everyone ahead of it. Readers behind a waiting writer wait too, so that nobody starves.
+ *
+ * Keys: `/quorate/rw/<name>/q/<number>r` and `…w`. The number is the fencing token. A reader cannot become a writer while it reads: two
+ * readers that tried would wait for each other.
+ */
+import { type Bytes, ascii } from "../../bytes/bytes.ts";
+import { errConflict, errHeld, isReason } from "../../errors.ts";
+import type { KeyRange, KeyValue, LeaseId } from "../../store/command.ts";
+import type { ReadOptions, RecipeContext } from "../client-port.ts";
+import { Hold, type Place, ownKey } from "../session/hold.ts";
+import { prefixOf, revisionAt } from "../names.ts";
+import { type Numbered, type NumberedKeys, findNumbered, joinNumbered, numberedLine } from "./numbered-wait-queue.ts";
+import { commit, readKeys } from "../repeat.ts";
+import { createdAt, deleteOp, foundAt, keysUnder, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
+import { converted, inSlices } from "../slices.ts";
+import { placeValue, saidIn } from "../stored.ts";
+import {
+  type Entered,
+  type LeaveOptions,
+  type Line,
+  type OwnedPlace,
+  type OwnedTurnOptions,
+  type Queued,
+  type Ticket,
+  type WaitOptions,
+  leaveLine,
+  placeGone,
+  queueTurn,
+  resumeTurn,
+  takeTurn,
+  untilNothingAhead,
+} from "./acquisition.ts";
+import { withJson } from "../with-json.ts";
+
+const KIND = "rw";
+const READ = "r" as Bytes;
+const WRITE = "w" as Bytes;
+
+export type RwMode = "read" | "write";
+
+export type RwOptions = OwnedTurnOptions;
+
+export interface RwEntry extends OwnedPlace {
+  readonly mode: RwMode;
+}
+
+export interface RwState {
+  /** One writer, or any number of readers. */
+  readonly holders: readonly RwEntry[];
+  /** Waiting clients, in order. */
+  readonly line: readonly RwEntry[];
+  readonly revision: number;
+}
+
+export interface RwTicket extends Ticket {
+  readonly mode: RwMode;
+}
+
+/** A lock that is held for reading. */
+export class ReadHold extends Hold {
+  readonly mode: RwMode = "read";
+}
+
+/** A lock that is held for writing. */
+export class WriteHold extends Hold {
+  readonly mode: RwMode = "write";
+  readonly #place: Place;
+  readonly #toReader: typeof toReader;
+
+  /** @internal @param change makes its place one of a reader */
+  constructor(context: RecipeContext, place: Place, fence: number, change: typeof toReader) {
+    super(context, place, fence);
+    this.#place = place;
+    this.#toReader = change;
+  }
+
+  /**
+   * Continues as a reader, with the same fencing token. No other client can write in between. This hold then ends.
+   * @throws QuorateError `sessionLost`
+   */
+  async downgrade(): Promise<ReadHold> {
+    this.unwatch(); // its key is about to be replaced
+    const place = await this.#toReader(this.context, this.#place);
+    this.handOver();
+    return new ReadHold(this.context, place, Number(this.fence));
+  }
+}
+
+/**
+ * Waits for a lock and acquires it for reading. Another call with the same `id` or session returns the same hold.
+ * @throws QuorateError `held` on timeout; `conflict` if the session holds the lock for writing; `sessionLost`, `badField`
+ */
+export async function acquireRead(context: RecipeContext, name: string, options: RwOptions = {}): Promise<ReadHold> {
+  const place = await acquire(context, name, "read", options);
+  return new ReadHold(context, place, numberIn(keysOf(name), place));
+}
+
+/** Waits for a lock and acquires it for writing. Otherwise the same as `acquireRead`. */
+export async function acquireWrite(context: RecipeContext, name: string, options: RwOptions = {}): Promise<WriteHold> {
+  const place = await acquire(context, name, "write", options);
+  return new WriteHold(context, place, numberIn(keysOf(name), place), toReader);
+}
+
+async function acquire(context: RecipeContext, name: string, mode: RwMode, options: RwOptions): Promise<Place> {
+  const place = await takeTurn(context, lineOf(context, name, mode, options), options);
+  if (place === null) throw errHeld(`the lock ${JSON.stringify(name)}`);
+  return place;
+}
+
+/** Like `acquireRead` and `acquireWrite`, but returns a ticket on timeout. The place in line is kept as long as the session is renewed. */
+export async function queueForRw(
+  context: RecipeContext,
+  name: string,
+  mode: RwMode,
+  options: RwOptions = {},
+): Promise<ReadHold | WriteHold | RwTicket> {
+  return holdOr(context, name, await queueTurn(context, lineOf(context, name, mode, options), options));
+}
+
+/**
+ * Continues a hold or a ticket by its lease, and renews it. With a ticket, it goes on waiting.
+ * @throws QuorateError `sessionLost` if it no longer exists
+ */
+export async function resumeRw(
+  context: RecipeContext,
+  name: string,
+  lease: LeaseId,
+  options: WaitOptions = {},
+): Promise<ReadHold | WriteHold | RwTicket> {
+  return holdOr(context, name, await resumeTurn(context, lineOf(context, name), lease, options));
+}
+
+/**
+ * Turns the writer with this lease into a reader. @throws QuorateError `conflict` if it does not hold the lock for writing; `sessionLost`
+ */
+export async function downgradeRw(context: RecipeContext, name: string, lease: LeaseId): Promise<ReadHold> {
+  const held = await resumeRw(context, name, lease, { wait: 0 });
+  if (held instanceof ReadHold) return held;
+  if (!(held instanceof WriteHold)) throw errConflict(`${lease} does not hold ${JSON.stringify(name)} for writing`, { lease });
+  try {
+    return await held.downgrade();
+  } catch (error) {
+    held.session.detach(); // nobody could release it
+    if (!isReason(error, "staleHolder")) throw error;
+    // A concurrent delivery of the same request may have replaced the key that guards this one.
+    const now = await resumeRw(context, name, lease, { wait: 0 });
+    if (now instanceof ReadHold) return now;
+    if (now instanceof WriteHold) now.session.detach();
+    throw error;
+  }
+}
+
+/** Releases a lock or leaves its line, identified by the lease alone, and revokes the lease. Has no effect if it is already gone. */
+export function releaseRw(context: RecipeContext, name: string, lease: LeaseId, options?: LeaveOptions): Promise<void> {
+  return leaveLine(context, lineOf(context, name), lease, options);
+}
+
+/** Reads who holds a lock, and who waits for it. */
+export async function rwState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<RwState> {
+  const line = keysOf(name);
+  const { kvs, revision } = await readKeys(context, readOf(keysUnder(line.line)), options);
+  const entries = await inSlices(
+    context.host,
+    kvs.length,
+    converted(kvs, (kv) => entryIn(line, kv)),
+  );
+  const firstWriter = entries.findIndex(({ mode }) => mode === "write");
+  const holding = firstWriter < 0 ? entries.length : Math.max(firstWriter, 1);
+  return { holders: entries.slice(0, holding), line: entries.slice(holding), revision };
+}
+
+/** @param mode for a session that is not in the line yet */
+function lineOf(context: RecipeContext, name: string, mode: RwMode = "read", { owner }: RwOptions = {}): Line<Pick<RwTicket, "mode">> {
+  const line = keysOf(name);
+  const suffix = mode === "read" ? READ : WRITE;
+  return {
+    ...numberedLine(context, line),
+    join: async (session, ownSession) => {
+      const entry = { ...line, session, ownSession, suffix, value: placeValue(context, { owner }), want: suffix };
+      const joined = await joinNumbered(context, entry);
+      if (joined === null) throw placeGone(session, ownSession);
+      return enteredAt(context, line, joined);
+    },
+    blockedWhile: async ({ key }) => {
+      const reads = key.endsWith(READ);
+      const { kvs } = await readKeys(context, readOf({ key: line.line, end: key }, { keysOnly: true, limit: reads ? 0 : 1 }));
+      const first = kvs.find((kv) => !reads || kv.key.endsWith(WRITE));
+      return first === undefined ? [] : [createdAt(first.key, first.createRevision)];
+    },
+    find: async (session, signal) => enteredAt(context, line, await findNumbered(context, line, session, signal)),
+  };
+}
+
+function enteredAt(context: RecipeContext, { line }: NumberedKeys, { place, kvs }: Numbered): Entered<Pick<RwTicket, "mode">> {
+  const { key } = place;
+  const reads = key.endsWith(READ);
+  const before: KeyRange = { key: line, end: key };
+  const obstacle = (seen: readonly KeyValue[]) => seen.findLast((kv) => !reads || kv.key.endsWith(WRITE));
+  const granted = obstacle(kvs.filter((kv) => kv.key < key)) === undefined;
+  const ahead = rangeOp(before, reads ? { keysOnly: true } : { keysOnly: true, sortOrder: "descend", limit: 1 });
+  const untilGranted = (signal: AbortSignal): Promise<void> => untilNothingAhead(context, place, ahead, obstacle, signal);
+  return { place, granted, untilGranted, more: { mode: reads ? "read" : "write" } };
+}
+
+/** Makes the place of a writer one of a reader. @throws QuorateError `sessionLost` */
+export async function toReader(context: RecipeContext, place: Place): Promise<Place> {
+  const { session, key, created, beside } = place;
+  session.check();
+  const reader = (key.slice(0, -1) + READ) as Bytes;
+  const value = (await ownKey(context, key, session.signal))?.value ?? placeValue(context, {});
+  const puts = [deleteOp(oneKey(key)), putOp(reader, value, session.id), ...beside.map((one) => putOp(one, READ, session.id))];
+  const look = rangeOp(oneKey(reader));
+  const request = txnOf([createdAt(key, created)], [...puts, look], [look]);
+  const { signal } = session;
+  const result = await commit(context, request, { signal });
+  const [own] = foundAt(result, result.succeeded ? puts.length : 0);
+  if (own?.lease !== session.id) throw placeGone(session, place.ownSession);
+  return { ...place, key: reader, created: own.createRevision };
+}
+
+function holdOr(context: RecipeContext, name: string, found: Queued<Pick<RwTicket, "mode">>): ReadHold | WriteHold | RwTicket {
+  if (!("place" in found)) return found;
+  const { place } = found;
+  const number = numberIn(keysOf(name), place);
+  return place.key.endsWith(READ) ? new ReadHold(context, place, number) : new WriteHold(context, place, number, toReader);
+}
+
+function entryIn(line: NumberedKeys, kv: KeyValue): RwEntry {
+  const { key, lease } = kv;
+  const mode = key.endsWith(READ) ? "read" : "write";
+  return withJson({ mode, lease, key, fence: BigInt(numberIn(line, kv)), owner: saidIn(kv).owner });
+}
+
+function numberIn({ line }: NumberedKeys, { key }: { readonly key: Bytes }): number {
+  return revisionAt(key, line.length);
+}
+
+function keysOf(name: string): NumberedKeys {
+  const prefix = prefixOf(KIND, name);
+  return { prefix, line: ascii(`${prefix}q/`) };
+}

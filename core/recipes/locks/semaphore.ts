@@ -1,0 +1,451 @@
+/**
+ * Semaphores: a limited number of permits, granted in the order of arrival. A client gets its permits when those of all places up to and
+ * including its own fit into the limit. Places ahead of it can only disappear, so a grant is final. A large request at the head of the line
+ * is not overtaken by small ones behind it.
+ *
+ * Keys: `/quorate/sem/<name>/limit`, `/quorate/sem/<name>/h/<number>`. A guard proves that the client still holds its own permits. Several
+ * clients hold permits at the same time, so an external resource cannot use their numbers as fencing tokens.
+ *
+ * After the limit is lowered, holders may no longer fit into it. `/quorate/sem/<name>/admitted` then has the number of the last place that
+ * was granted before. No transaction can compute that, so it first has `<earlier number> <former limit>`, which readers resolve from the
+ * places at its revision, and a second write stores the result.
+ */
+import { type Bytes, EMPTY, ascii, successor } from "../../bytes/bytes.ts";
+import { errBadField, errConflict, errHeld } from "../../errors.ts";
+import type { Compare, KeyValue, LeaseId, Operation } from "../../store/command.ts";
+import type { WatchEvent } from "../../store/watch/watcher.ts";
+import type { ReadOptions, RecipeContext } from "../client-port.ts";
+import { Hold, type Place } from "../session/hold.ts";
+import { prefixOf, revisionAt } from "../names.ts";
+import { type Numbered, type NumberedKeys, besideKey, findNumbered, joinNumbered, numberedLine } from "./numbered-wait-queue.ts";
+import { commit, isCompacted, readKeys } from "../repeat.ts";
+import { createdAt, foundAt, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
+import type { Session } from "../session/session.ts";
+import { converted, inSlices } from "../slices.ts";
+import { errForeignValue, placeValue, saidIn } from "../stored.ts";
+import {
+  type Entered,
+  type LeaveOptions,
+  type Line,
+  type OwnedPlace,
+  type OwnedTurnOptions,
+  type Queued,
+  type Ticket,
+  type WaitOptions,
+  giveUpSession,
+  leaveLine,
+  placeGone,
+  queueTurn,
+  resumeTurn,
+  takeTurn,
+  withSession,
+} from "./acquisition.ts";
+import { untilEvent } from "../until-event.ts";
+import { withJson } from "../with-json.ts";
+
+const KIND = "sem";
+const LIMIT_MAX = 1_000_000;
+/** See `Store.opsMax`. */
+const OPS_MAX = 128;
+/** Comparisons that leaving the queue needs besides those of the holders: the limit, its own two keys and a guard. */
+const OTHER_COMPARES = 4;
+
+export interface SemaphoreOptions extends OwnedTurnOptions {
+  /** Number of permits. Default 1. */
+  readonly permits?: number | undefined;
+  /**
+   * Total number of permits of the semaphore. The first client that gives it sets it; a different number is a conflict. Optional once it is
+   * set.
+   */
+  readonly limit?: number | undefined;
+}
+
+export interface SemaphoreEntry extends OwnedPlace {
+  readonly permits: number;
+}
+
+export interface SemaphoreState {
+  /** null: not set yet. */
+  readonly limit: number | null;
+  /** Number of permits that a new client would get at once. */
+  readonly available: number;
+  readonly holders: readonly SemaphoreEntry[];
+  /** Waiting clients, in order. */
+  readonly line: readonly SemaphoreEntry[];
+  readonly revision: number;
+}
+
+export interface SemaphoreTicket extends Ticket {
+  readonly permits: number;
+}
+
+/**
+ * Waits for permits and acquires them. Another call with the same `id` or session returns the same hold.
+ * @throws QuorateError `held` on timeout; `conflict` if the limit is another one, too low, or not set; `sessionLost`, `badField`
+ */
+export async function acquirePermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold> {
+  const wanted = wantedOf(name, options);
+  const place = await takeTurn(context, lineOf(context, wanted, options.id !== undefined), options);
+  if (place === null) throw errHeld(`the semaphore ${JSON.stringify(name)}`);
+  return holdOf(context, wanted, place);
+}
+
+/** Acquires permits if they are free; otherwise returns null. Permits that others wait for are not free. */
+export async function tryPermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold | null> {
+  const wanted = wantedOf(name, options);
+  return withSession(context, options, async (session, ownSession) => {
+    for (;;) {
+      const seen = await look(context, wanted, session.signal);
+      const mine = seen.kvs.find(({ lease }) => lease === session.id);
+      const free = seen.limit === null ? (wanted.limit ?? 0) : seen.limit - sum(seen.kvs);
+      if (mine === undefined && free < wanted.permits && seen.limit !== null) {
+        checkLimit(wanted, seen.limit);
+        await giveUpSession(session, options);
+        return null;
+      }
+      const joined = await join(context, wanted, session, ownSession, [nobodyJoined(wanted, seen.revision)]);
+      if (joined === null) continue;
+      if (fits(joined.capacity, joined.numbered.place, joined.numbered.kvs)) return holdOf(context, wanted, joined.numbered.place);
+      await giveUpSession(session, options);
+      return null;
+    }
+  });
+}
+
+/** Like `acquirePermits`, but returns a ticket on timeout. The place in line is kept as long as the session is renewed. */
+export async function queueForPermits(
+  context: RecipeContext,
+  name: string,
+  options: SemaphoreOptions = {},
+): Promise<Hold | SemaphoreTicket> {
+  const wanted = wantedOf(name, options);
+  return holdOr(context, wanted, await queueTurn(context, lineOf(context, wanted), options));
+}
+
+/**
+ * Continues a hold or a ticket by its lease, and renews it. With a ticket, it goes on waiting.
+ * @throws QuorateError `sessionLost` if it no longer exists
+ */
+export async function resumePermits(
+  context: RecipeContext,
+  name: string,
+  lease: LeaseId,
+  options: WaitOptions = {},
+): Promise<Hold | SemaphoreTicket> {
+  const wanted = wantedOf(name, {});
+  return holdOr(context, wanted, await resumeTurn(context, lineOf(context, wanted), lease, options));
+}
+
+/** Releases permits or leaves the line, identified by the lease alone, and revokes the lease. Has no effect if it is already gone. */
+export function releasePermits(context: RecipeContext, name: string, lease: LeaseId, options?: LeaveOptions): Promise<void> {
+  return leaveLine(context, lineOf(context, wantedOf(name, {})), lease, options);
+}
+
+/**
+ * Changes the limit of a semaphore. A higher limit lets waiting clients continue; with a lower one, current holders keep their permits.
+ * @throws QuorateError `badField`; `noSpace` if the store is too full to record the holders that exceed a lower limit
+ */
+export async function setSemaphoreLimit(context: RecipeContext, name: string, limit: number): Promise<void> {
+  const line = keysOf(name);
+  const value = numberText(limit, "limit");
+  const put = putOp(limitKey(line), value);
+  for (let isFirst = true; ; isFirst = false) {
+    const [former] = (await readKeys(context, readOf(oneKey(limitKey(line))))).kvs;
+    if (former?.value === value) {
+      // Never writes, but needs the same rights and guard as a change.
+      await commit(context, txnOf([isAt("version", oneKey(limitKey(line)), -1)], [put]));
+      break;
+    }
+    const unchanged = modifiedAt(limitKey(line), former?.modRevision ?? 0);
+    let request = txnOf([unchanged], [put]);
+    const formerLimit = Number(former?.value);
+    if (Number.isInteger(formerLimit) && formerLimit > limit) {
+      const { kvs, admitted, revision } = await look(context, line, undefined);
+      // Only once, because clients that keep joining could make that condition fail for ever.
+      if (isFirst && sum(kvs) <= limit) request = txnOf([unchanged, nobodyJoined(line, revision)], [put]);
+      else request = txnOf([unchanged], [put, putOp(admittedKey(line), ascii(`${admitted} ${formerLimit}`))]);
+    }
+    if ((await commit(context, request)).succeeded) break;
+  }
+  const { admitted, admittedKv: kv } = await look(context, line, undefined, []);
+  if (kv?.value.includes(" ")) await commit(context, txnOf([modifiedAt(kv.key, kv.modRevision)], [putOp(kv.key, ascii(`${admitted}`))]));
+}
+
+function nobodyJoined({ line }: NumberedKeys, since: number): Compare {
+  return { ...keysUnder(line), target: "create", operator: "less", value: since + 1 };
+}
+
+/** Reads who holds permits, and who waits for them. */
+export async function semaphoreState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<SemaphoreState> {
+  const line = keysOf(name);
+  const { kvs, limit, admitted, revision } = await look(context, line, options.signal);
+  const holding = holdersIn(kvs, { limit, admitted }).length;
+  const entries = await inSlices(
+    context.host,
+    kvs.length,
+    converted(kvs, (kv) => entryIn(line, kv)),
+  );
+  const available = Math.max(0, (limit ?? 0) - sum(kvs));
+  return { limit, available, holders: entries.slice(0, holding), line: entries.slice(holding), revision };
+}
+
+interface Wanted extends NumberedKeys {
+  readonly name: string;
+  readonly permits: number;
+  readonly limit: number | undefined;
+  readonly owner: string | undefined;
+}
+
+interface JoinedSemaphore {
+  readonly numbered: Numbered;
+  readonly capacity: Capacity;
+}
+
+/** What decides who holds permits. */
+interface Capacity {
+  readonly limit: number | null;
+  /** Places that were created up to this revision hold their permits whatever the limit. */
+  readonly admitted: number;
+}
+
+/** @param mayBeDuplicate whether another delivery of the request may wait for the same place, and remove it on timeout */
+function lineOf(context: RecipeContext, wanted: Wanted, mayBeDuplicate = false): Line<Pick<SemaphoreTicket, "permits">> {
+  const comparedMax = (context.store.opsMax ?? OPS_MAX) - OTHER_COMPARES;
+  const enteredAt = ({ place, kvs }: Numbered, capacity: Capacity): Entered<Pick<SemaphoreTicket, "permits">> => ({
+    place,
+    granted: fits(capacity, place, kvs),
+    untilGranted: async (signal) => {
+      const limit = await untilFits(context, wanted, place, capacity.limit ?? 0, signal);
+      if (mayBeDuplicate && limit > comparedMax) await recordGrant(context, wanted, place);
+    },
+    more: { permits: permitsIn(kvs.find(({ key }) => key === place.key)!) },
+  });
+  return {
+    ...numberedLine(context, wanted),
+    join: async (session, ownSession) => {
+      for (;;) {
+        const joined = await join(context, wanted, session, ownSession, []);
+        if (joined === null) continue;
+        const { numbered, capacity } = joined;
+        const entered = enteredAt(numbered, capacity);
+        const hasWaited = entered.granted && !numbered.isNew;
+        if (mayBeDuplicate && hasWaited && (capacity.limit ?? 0) > comparedMax) await recordGrant(context, wanted, numbered.place);
+        return entered;
+      }
+    },
+    find: async (session, signal) => {
+      const found = await findNumbered(context, wanted, session, signal);
+      return enteredAt(found, await look(context, wanted, signal, []));
+    },
+    blockedWhile: async (place) => {
+      const beside = besideKey(wanted, place.session.id);
+      const { limit, limitKv, kvs } = await look(context, wanted, undefined, [rangeOp(oneKey(beside))]);
+      const head = rangeOp({ key: wanted.line, end: successor(place.key) }, { limit: (limit ?? 0) + 1 });
+      const seen = await look(context, wanted, undefined, [head]);
+      if (seen.limit === limit && fits(seen, place, seen.kvs)) return [];
+      const ahead = seen.kvs.filter(({ key }) => key < place.key).slice(0, comparedMax);
+      const sameLimit = modifiedAt(limitKey(wanted), limitKv?.modRevision ?? 0);
+      const noGrantRecorded = modifiedAt(beside, kvs[0]?.modRevision ?? 0);
+      return [sameLimit, noGrantRecorded, ...ahead.map(({ key, createRevision }) => createdAt(key, createRevision))];
+    },
+  };
+}
+
+/** @returns null if something has changed in the meantime: try again @throws QuorateError `conflict` */
+async function join(
+  context: RecipeContext,
+  wanted: Wanted,
+  session: Session,
+  ownSession: boolean,
+  compare: readonly Compare[],
+): Promise<JoinedSemaphore | null> {
+  const seen = await look(context, wanted, session.signal, [rangeOp(oneKey(besideKey(wanted, session.id)))]);
+  const { limit, limitKv } = seen;
+  if (limit === null) {
+    await setFirstLimit(context, wanted, session.signal);
+    return null;
+  }
+  if (seen.kvs.length === 0) checkLimit(wanted, limit); // a repeated request finds its place even if the limit has changed since
+  const joined = await joinNumbered(context, {
+    ...wanted,
+    session,
+    ownSession,
+    suffix: ascii(""),
+    value: placeValue(context, { permits: wanted.permits, owner: wanted.owner }),
+    want: ascii(wanted.permits.toString()),
+    last: placesFor(limit),
+    compare: [isAt("value", oneKey(limitKey(wanted)), limitKv!.value), ...compare],
+  });
+  return joined && { numbered: joined, capacity: joined.isNew ? seen : await look(context, wanted, session.signal, []) };
+}
+
+/**
+ * Makes a grant visible to `blockedWhile` where that cannot compare every holder, by writing the session's own key again.
+ * @throws QuorateError `sessionLost` if the place has been removed
+ */
+async function recordGrant(context: RecipeContext, line: NumberedKeys, { key, created, session, ownSession }: Place): Promise<void> {
+  const touch = { ...putOp(besideKey(line, session.id), EMPTY, session.id), ignoreValue: true };
+  const { succeeded } = await commit(context, txnOf([createdAt(key, created)], [touch]), { signal: session.signal });
+  if (!succeeded) throw placeGone(session, ownSession);
+}
+
+async function setFirstLimit(context: RecipeContext, wanted: Wanted, signal: AbortSignal): Promise<void> {
+  const { limit, name } = wanted;
+  if (limit === undefined) throw errConflict(`the semaphore ${JSON.stringify(name)} has no limit yet: set one`);
+  if (wanted.permits > limit) throw errConflict(`${wanted.permits} permits are more than the limit of ${limit}`, { limit });
+  const key = limitKey(wanted);
+  await commit(context, txnOf([createdAt(key, 0)], [putOp(key, ascii(limit.toString()))]), { signal });
+}
+
+function checkLimit({ name, permits, limit: said }: Wanted, limit: number): void {
+  if (said !== undefined && said !== limit) throw errConflict(`the semaphore ${JSON.stringify(name)} has a limit of ${limit}`, { limit });
+  if (permits > limit) throw errConflict(`${permits} permits are more than the limit of ${limit}`, { limit });
+}
+
+/**
+ * How many places, from its own backwards, a client looks at. If there are so many, they alone exceed the limit until half of them are gone.
+ * So the work for each client does not grow with the line.
+ */
+const placesFor = (limit: number): number => 2 * (limit + 1);
+
+/**
+ * Waits until enough permits are free. Counts events, and reads only when the permits may fit.
+ * @param known the limit, as last seen
+ * @returns the limit at the time of the grant
+ */
+async function untilFits(context: RecipeContext, line: NumberedKeys, place: Place, known: number, signal: AbortSignal): Promise<number> {
+  const upToOwn = { key: line.line, end: successor(place.key) };
+  for (let before = known; ;) {
+    const seen = await look(context, line, signal, [rangeOp(upToOwn, { sortOrder: "descend", limit: placesFor(before) })]);
+    const [own] = seen.kvs;
+    if (own?.key !== place.key || own.createRevision !== place.created) throw placeGone(place.session, place.ownSession);
+    if (place.created <= seen.admitted) return seen.limit ?? 0;
+    if (!fits(seen, place, seen.kvs)) await untilChanged(context, line, place, seen, signal);
+    else if (seen.kvs.length < placesFor(before)) return seen.limit ?? 0;
+    before = seen.limit ?? 0;
+  }
+}
+
+/** Waits until the places that were seen leave enough room, the limit changes, or the own place is deleted. */
+function untilChanged(context: RecipeContext, line: NumberedKeys, { key }: Place, seen: Seen, signal: AbortSignal): Promise<void> {
+  const ahead = new Map(seen.kvs.map((kv) => [kv.key, permitsIn(kv)]));
+  let permits = [...ahead.values()].reduce((a, b) => a + b, 0);
+  const isEnd = (events: readonly WatchEvent[]): boolean => {
+    for (const { kv } of events) {
+      permits -= ahead.get(kv.key) ?? 0;
+      ahead.delete(kv.key);
+    }
+    return !ahead.has(key) || permits <= (seen.limit ?? 0);
+  };
+  const places = { key: seen.kvs.at(-1)!.key, end: successor(key), noPut: true, isEnd };
+  return untilEvent(context.store, [places, oneKey(limitKey(line))], seen.revision, signal);
+}
+
+interface Seen extends Capacity {
+  readonly kvs: readonly KeyValue[];
+  readonly admittedKv: KeyValue | undefined;
+  readonly limitKv: KeyValue | undefined;
+  readonly revision: number;
+}
+
+/** @param places reads them, if any are wanted */
+async function look(
+  context: RecipeContext,
+  line: NumberedKeys,
+  signal: AbortSignal | undefined,
+  places: readonly [Operation] | readonly [] = [rangeOp(keysUnder(line.line))],
+): Promise<Seen> {
+  const result = await commit(context, txnOf([], [rangeOp(oneKey(limitKey(line))), rangeOp(oneKey(admittedKey(line))), ...places]), {
+    signal,
+  });
+  const [limitKv] = foundAt(result, 0);
+  const [admittedKv] = foundAt(result, 1);
+  return {
+    kvs: places.length === 0 ? [] : foundAt(result, 2),
+    admitted: admittedKv === undefined ? 0 : await admittedIn(context, line, admittedKv, signal),
+    admittedKv,
+    limit: limitKv === undefined ? null : limitIn(limitKv),
+    limitKv,
+    revision: result.revision,
+  };
+}
+
+async function admittedIn(context: RecipeContext, { line }: NumberedKeys, kv: KeyValue, signal: AbortSignal | undefined): Promise<number> {
+  const [number, limit] = kv.value.split(" ").map(Number);
+  // A key that was imported from another store can name a revision that this one has yet to reach.
+  const admitted = Math.min(number || 0, kv.modRevision);
+  if (limit === undefined) return admitted;
+  const read = (revision: number) =>
+    readKeys(context, readOf(keysUnder(line), { revision, maxCreateRevision: kv.modRevision }), { signal });
+  // Without the history, the former limit applies to all places that had joined under it.
+  const { kvs } = await read(kv.modRevision).catch((error: unknown) => {
+    if (!isCompacted(error)) throw error;
+    return read(0);
+  });
+  return holdersIn(kvs, { limit, admitted }).at(-1)?.createRevision ?? admitted;
+}
+
+/** @param kvs all places, in order */
+function holdersIn(kvs: readonly KeyValue[], { limit, admitted }: Capacity): readonly KeyValue[] {
+  let taken = 0;
+  return kvs.filter((kv) => (taken += permitsIn(kv)) <= (limit ?? 0) || kv.createRevision <= admitted);
+}
+
+/** @throws QuorateError `conflict` if the key holds something else */
+function limitIn(kv: KeyValue): number {
+  const limit = Number(kv.value);
+  if (kv.value.trim() === "" || !Number.isInteger(limit) || limit < 0) throw errForeignValue(kv, "the limit of a semaphore");
+  return limit;
+}
+
+function fits({ limit, admitted }: Capacity, { key, created }: Place, kvs: readonly KeyValue[]): boolean {
+  let left = limit ?? 0;
+  return created <= admitted || kvs.every((kv) => kv.key > key || (left -= permitsIn(kv)) >= 0);
+}
+
+function sum(kvs: readonly KeyValue[]): number {
+  return kvs.reduce((total, kv) => total + permitsIn(kv), 0);
+}
+
+/** A place without a number of permits counts as one. */
+function permitsIn(kv: KeyValue): number {
+  const { permits } = saidIn(kv);
+  return typeof permits === "number" && permits >= 1 ? permits : 1;
+}
+
+function holdOf(context: RecipeContext, { line }: NumberedKeys, place: Place): Hold {
+  return new Hold(context, place, revisionAt(place.key, line.length));
+}
+
+function holdOr(context: RecipeContext, line: NumberedKeys, found: Queued<Pick<SemaphoreTicket, "permits">>): Hold | SemaphoreTicket {
+  return "place" in found ? holdOf(context, line, found.place) : found;
+}
+
+function entryIn({ line }: NumberedKeys, kv: KeyValue): SemaphoreEntry {
+  const { key, lease } = kv;
+  return withJson({ permits: permitsIn(kv), lease, key, fence: BigInt(revisionAt(key, line.length)), owner: saidIn(kv).owner });
+}
+
+function wantedOf(name: string, { permits = 1, limit, owner }: SemaphoreOptions): Wanted {
+  numberText(permits, "permits");
+  if (limit !== undefined) numberText(limit, "limit");
+  return { ...keysOf(name), name, permits, limit, owner };
+}
+
+function numberText(value: number, field: string): Bytes {
+  if (Number.isInteger(value) && value >= 1 && value <= LIMIT_MAX) return ascii(value.toString());
+  throw errBadField(field, `${field} must be a whole number from 1 to ${LIMIT_MAX}; it is ${value}`);
+}
+
+function limitKey({ prefix }: NumberedKeys): Bytes {
+  return ascii(`${prefix}limit`);
+}
+
+function admittedKey({ prefix }: NumberedKeys): Bytes {
+  return ascii(`${prefix}admitted`);
+}
+
+function keysOf(name: string): NumberedKeys {
+  const prefix = prefixOf(KIND, name);
+  return { prefix, line: ascii(`${prefix}h/`) };
+}

@@ -1,0 +1,76 @@
+/**
+ * The maximum length of a queue (`maxLength`). Whoever adds messages, directly or by a schedule, counts those in the queue first. The
+ * transaction then requires that nobody else has added any, and that the maximum has not changed. A queue without a maximum needs neither.
+ */
+import { EMPTY } from "../../bytes/bytes.ts";
+import type { Compare, Operation } from "../../store/command.ts";
+import type { CallOptions, RecipeContext } from "../client-port.ts";
+import { type LineOptions, inLine } from "../in-line.ts";
+import { type LastSeen, remember } from "../last-seen.ts";
+import { queueKey } from "./queue-keys.ts";
+import { settingsIn, settingsOp } from "./queue-settings.ts";
+import { commit } from "../repeat.ts";
+import { foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../requests.ts";
+
+/** The last known maximum. It may be outdated; the transaction checks it. */
+interface Bound {
+  readonly maxLength: number | null;
+  /** Revision of the queue's settings. */
+  readonly modRevision: number;
+}
+
+export interface Room {
+  /** Number of messages that can still be added; `Infinity` without a maximum. */
+  readonly free: number;
+  readonly maxLength: number | null;
+  /** Conditions for this to be still true. */
+  readonly compare: readonly Compare[];
+  /** Writes to make together with the messages. */
+  readonly count: readonly Operation[];
+}
+
+const lastSeen: LastSeen<Bound> = new WeakMap();
+
+/** Returns how many messages can be added. The maximum is read once and remembered until `forgetBound` is called. */
+export async function roomIn(context: RecipeContext, name: string, options: CallOptions = {}): Promise<Room> {
+  const { maxLength, modRevision } = await boundOf(context, name, options);
+  const same = modifiedAt(queueKey(name, "cfg"), modRevision);
+  if (maxLength === null) return { free: Infinity, maxLength, compare: [same], count: [] };
+  const counter = queueKey(name, "len");
+  const counts = ["i/", "d/", "f/"].map((place) => rangeOp(keysUnder(queueKey(name, place)), { countOnly: true }));
+  const result = await commit(context, txnOf([same], [rangeOp(oneKey(counter)), ...counts]), options);
+  // A full queue is refused without a write, so nothing else would notice that the maximum was raised.
+  if (!result.succeeded) {
+    forgetBound(context, name);
+    return roomIn(context, name, options);
+  }
+  const length = result.responses.slice(1).reduce((sum, one) => sum + (one.op === "range" ? one.count : 0), 0);
+  const nobodyElse = modifiedAt(counter, foundAt(result, 0)[0]?.modRevision ?? 0);
+  return { free: maxLength - length, maxLength, compare: [same, nobodyElse], count: [putOp(counter, EMPTY)] };
+}
+
+/** Does work that adds messages. If the queue has a maximum, only one can succeed at a time, so they take turns. */
+export async function whenAdding<T>(
+  context: RecipeContext,
+  name: string,
+  work: () => Promise<T>,
+  options: CallOptions & LineOptions,
+): Promise<T> {
+  const { maxLength } = await boundOf(context, name, options);
+  return maxLength === null ? work() : inLine(context.host, queueKey(name, "len"), work, options);
+}
+
+/** To be called if the conditions were not met. */
+export function forgetBound({ host }: RecipeContext, name: string): void {
+  lastSeen.get(host)?.delete(queueKey(name, "cfg"));
+}
+
+async function boundOf(context: RecipeContext, name: string, { signal }: CallOptions): Promise<Bound> {
+  const known = lastSeen.get(context.host)?.get(queueKey(name, "cfg"));
+  if (known !== undefined) return known;
+  const result = await commit(context, txnOf([], [settingsOp(name)]), { signal });
+  const [kv] = foundAt(result, 0);
+  const found = { maxLength: settingsIn(kv).maxLength, modRevision: kv?.modRevision ?? 0 };
+  remember(lastSeen, context.host, queueKey(name, "cfg"), found);
+  return found;
+}

@@ -1,0 +1,141 @@
+/**
+ * Conditions of queues: while a queue has a condition that is not met, no messages are delivered. Every client that adds, takes or waits
+ * for messages checks the condition, and opens it by a compare-and-swap, so that no single crash leaves it closed. (etcd users know this as
+ * a queue with a condition node.)
+ */
+import type { Bytes } from "../../bytes/bytes.ts";
+import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
+import { errBadField, isReason } from "../../errors.ts";
+import type { KeyValue, TxnResult } from "../../store/command.ts";
+import type { CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
+import { prefixOf, segmentOf } from "../names.ts";
+import { queueKey } from "./queue-keys.ts";
+import { commit, readKeys } from "../repeat.ts";
+import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
+
+/** Condition for delivering the messages of a queue. `manual`: it is opened by setting `open`. */
+export type Gate = {
+  readonly open: boolean;
+  /** `latch`: it stays open once it has opened. `cycle`: it closes when the queue is empty. */
+  readonly mode: "latch" | "cycle";
+} & (
+  | { readonly kind: "manual" }
+  /** Opens when this many messages are visible. */
+  | { readonly kind: "size"; readonly size: number }
+  /** Opens when a message with this name has been added. */
+  | { readonly kind: "has"; readonly item: string }
+  /** Opens when a group has this many members. */
+  | { readonly kind: "members"; readonly group: string; readonly size: number }
+);
+
+/** `open` changes as messages come and go. `startsOpen` records that the condition was declared as open. */
+type StoredGate = Gate & { readonly startsOpen?: true };
+
+/**
+ * Sets the condition of a queue. Names of earlier messages no longer count. If the queue has this condition already, nothing changes: remove
+ * it first to start over.
+ * @throws QuorateError `badField`
+ */
+export async function setGate(context: RecipeContext, name: string, gate: Gate): Promise<Gate> {
+  if (!["manual", "size", "has", "members"].includes(gate.kind)) throw errBadField("kind", `kind: ${gate.kind as string} is no condition`);
+  if ((gate.kind === "size" || gate.kind === "members") && !(Number.isSafeInteger(gate.size) && gate.size >= 1))
+    throw errBadField("size", "size: must be above 0");
+  if (gate.kind === "has") segmentOf(gate.item, "item");
+  const key = queueKey(name, "condition");
+  const wanted: StoredGate = gate.open && gate.kind !== "manual" ? { ...gate, startsOpen: true } : gate;
+  const writes = [putOp(key, utf8Encode(JSON.stringify(wanted))), deleteOp(keysUnder(queueKey(name, "n/")))];
+  for (let revision = 0; ;) {
+    const result = await commit(context, txnOf([modifiedAt(key, revision)], writes, [rangeOp(oneKey(key))]));
+    const [kv] = foundAt(result, 0);
+    if (result.succeeded || (kv !== undefined && declarationOf(gateIn(kv.value)) === declarationOf(wanted))) break;
+    revision = kv?.modRevision ?? 0;
+  }
+  return (await readGate(context, name)) ?? gate;
+}
+
+/** The settings of a condition without its state, in a form that can be compared. */
+function declarationOf(gate: StoredGate): string {
+  const open = gate.kind === "manual" ? gate.open : gate.startsOpen;
+  return JSON.stringify({ ...gate, open }, ["kind", "mode", "size", "item", "group", "open"]);
+}
+
+/** Reads the condition of a queue; null if there is none. One that is met is opened first. */
+export async function readGate(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<Gate | null> {
+  const read = async (): Promise<KeyValue | undefined> =>
+    (await readKeys(context, readOf(oneKey(queueKey(name, "condition"))), options)).kvs[0];
+  const kv = await read();
+  if (kv === undefined) return null;
+  await isOpenNow(context, name, kv, options);
+  const { startsOpen: _, ...gate }: StoredGate = gateIn((await read())?.value ?? kv.value);
+  return gate;
+}
+
+/** Removes the condition of a queue. */
+export async function removeGate(context: RecipeContext, name: string): Promise<void> {
+  const all = [deleteOp(oneKey(queueKey(name, "condition"))), deleteOp(keysUnder(queueKey(name, "n/")))];
+  await commit(context, txnOf([], all));
+}
+
+/** A value written by hand that is none of these stays closed until it is removed. */
+export function gateIn(value: Bytes): Gate {
+  try {
+    const gate = JSON.parse(utf8Decode(value)) as Gate | null;
+    if (gate !== null && typeof gate === "object" && typeof gate.kind === "string")
+      return { ...gate, open: gate.open, mode: gate.mode ?? "latch" };
+  } catch {
+    // not JSON
+  }
+  return { kind: "manual", open: false, mode: "latch" };
+}
+
+/** Whether messages may be taken. Opens or closes the condition if necessary. @param kv of the condition, as it was read */
+export async function isOpenNow(context: RecipeContext, name: string, kv: KeyValue, options: CallOptions = {}): Promise<boolean> {
+  const gate = gateIn(kv.value);
+  const isDue = await holds(context, name, gate, options);
+  if (isDue === gate.open) return gate.open;
+  const value = utf8Encode(JSON.stringify({ ...gate, open: isDue }));
+  const request = txnOf([modifiedAt(kv.key, kv.modRevision)], [putOp(kv.key, value)], [rangeOp(oneKey(kv.key))]);
+  let result: TxnResult;
+  try {
+    result = await commit(context, request, options);
+  } catch (error) {
+    // Whoever may only read leaves it to those who add or take messages.
+    if (isReason(error, "permissionDenied")) return isDue;
+    throw error;
+  }
+  if (result.succeeded) return isDue;
+  const [now] = foundAt(result, 0);
+  return now === undefined || gateIn(now.value).open;
+}
+
+/** Whether the condition should be open. */
+async function holds(context: RecipeContext, name: string, gate: Gate, options: CallOptions): Promise<boolean> {
+  const count = async (prefix: Bytes): Promise<number> => {
+    const request = readOf(keysUnder(prefix), { countOnly: true });
+    return (await readKeys(context, request, options)).count;
+  };
+  if (gate.open && gate.mode === "latch") return true;
+  if (gate.open) return (await count(queueKey(name, "i/"))) > 0;
+  switch (gate.kind) {
+    case "manual":
+      return false;
+    case "size":
+      return (await count(queueKey(name, "i/"))) >= gate.size;
+    case "has": {
+      const named = readOf(oneKey(queueKey(name, `n/${segmentOf(gate.item, "item")}`)), { countOnly: true });
+      return (await readKeys(context, named, options)).count > 0;
+    }
+    case "members":
+      return (await membersOf(context, gate.group, options)) >= gate.size;
+  }
+}
+
+/** The key `.left`, beside those of the members, records who left last (registry.ts) and is not counted. */
+async function membersOf(context: RecipeContext, group: string, options: CallOptions): Promise<number> {
+  const prefix = prefixOf("groups", group);
+  const note = (prefix + ".left") as Bytes;
+  const request = txnOf([], [rangeOp(keysUnder(prefix), { countOnly: true }), rangeOp(oneKey(note), { keysOnly: true })]);
+  const result = await commit(context, request, options);
+  const [all] = result.responses;
+  return (all?.op === "range" ? all.count : 0) - foundAt(result, 1).length;
+}

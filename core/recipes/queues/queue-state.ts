@@ -1,0 +1,191 @@
+/** Inspects a queue, and delivers or deletes its dead messages. */
+import { type Bytes, successor } from "../../bytes/bytes.ts";
+import type { KeyRange, KeyValue, RangeRequest } from "../../store/command.ts";
+import type { AsOf, CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
+import { destinationOf, dueIn, moveEach, promoteAll } from "./queue-due.ts";
+import { backoffEnd, heldIn, isItem, itemIn, itemText, queueKey, segmentBefore } from "./queue-keys.ts";
+import { segmentOf } from "../names.ts";
+import { type QueueSettings, settingsIn, settingsOp } from "./queue-settings.ts";
+import { commit, isCompacted, readKeys, repeat } from "../repeat.ts";
+import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
+
+const REDRIVE_PAGE = 16;
+
+export interface QueueState extends AsOf {
+  readonly visible: number;
+  readonly delayed: number;
+  readonly inFlight: number;
+  readonly dead: number;
+  /** When the oldest visible message was added, in ms since 1970; null if unknown. */
+  readonly oldestAtMs: number | null;
+  readonly settings: QueueSettings;
+}
+
+/** Counts the messages in each state. */
+export async function queueState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<QueueState> {
+  const all = ["i/", "d/", "f/", "x/"].map((place) => keysUnder(queueKey(name, place)));
+  const [late, due] = [dueIn(name, "f/", context.host), dueIn(name, "d/", context.host)];
+  const counts = [...all, due].map((range) => rangeOp(range, { countOnly: true }));
+  const oldest = [all[0]!, due].map((range) => rangeOp(range, { limit: 1, sortTarget: "create", sortOrder: "ascend", keysOnly: true }));
+  const groups = rangeOp(keysUnder(queueKey(name, "g/")));
+  const request = txnOf([], [...counts, settingsOp(name), rangeOp(late, { keysOnly: true }), ...oldest, groups]);
+  const result = await commit(context, request, options);
+  const [visible = 0, delayed = 0, inFlight = 0, dead = 0, dueNow = 0] = result.responses.map((one) =>
+    one.op === "range" ? one.count : 0,
+  );
+  const settings = settingsIn(foundAt(result, 5)[0]);
+  const returning = foundAt(result, 6).flatMap(({ key }) => itemIn(key) ?? []);
+  const again = returning.filter(({ deliveries }) => deliveries < settings.maxDeliveries);
+  const first = [7, 8].flatMap((at) => foundAt(result, at)).flatMap(({ key }) => itemIn(key) ?? []);
+  const addedAt = [...first, ...again].flatMap(({ putAt }) => putAt ?? []);
+  const backoffs = foundAt(result, 9).flatMap((group) => backoffEnd(group) ?? []);
+  const retrying = backoffs.filter((end) => queueKey(name, `f/${end}`) >= late.end).length;
+  return {
+    visible: visible + dueNow + again.length,
+    delayed: delayed - dueNow + retrying,
+    inFlight: inFlight - returning.length - retrying,
+    dead: dead + returning.length - again.length,
+    oldestAtMs: addedAt.length === 0 ? null : addedAt.reduce((a, b) => Math.min(a, b)),
+    settings,
+    revision: result.revision,
+  };
+}
+
+export interface Peeked {
+  readonly id: string;
+  readonly body: Bytes;
+  readonly deliveries: number;
+  readonly priority: number;
+  readonly reason?: string | undefined;
+}
+
+/** Reads the next messages, or the dead ones, without taking them. */
+export async function peekMessages(
+  context: RecipeContext,
+  name: string,
+  { dead = false, limit = 10, ...options }: ReadOptions & { readonly dead?: boolean; readonly limit?: number } = {},
+): Promise<Peeked[]> {
+  const place = queueKey(name, dead ? "x/" : "i/");
+  const ranges = [keysUnder(place), dueIn(name, "f/", context.host), dueIn(name, "d/", context.host)];
+  const request = txnOf([], [settingsOp(name), ...ranges.map((range) => rangeOp(range, { limit }))]);
+  const result = await commit(context, request, options);
+  const settings = settingsIn(foundAt(result, 0)[0]);
+  const due = [2, 3].flatMap((at) =>
+    foundAt(result, at)
+      .filter(isItem)
+      .map((kv) => destinationOf(name, kv, settings)),
+  );
+  const there = result.responses[1];
+  // A member ends a list of large values early. What is due must not pass the rest.
+  const last = there?.op === "range" && there.more && there.kvs.length < limit ? there.kvs.at(-1)?.key : undefined;
+  const all = [...foundAt(result, 1).filter(isItem), ...due.filter(({ key }) => key.startsWith(place) && key <= (last ?? key))];
+  const next = all.toSorted((a, b) => (a.key < b.key ? -1 : 1)).slice(0, limit);
+  return next.map(({ key, value }) => {
+    const { id, deliveries } = itemIn(key)!;
+    if (!dead) return { id, deliveries, body: value, priority: Number(segmentBefore(key)) };
+    const { held, body } = heldIn(value);
+    return { id, deliveries, body, priority: held.priority, reason: held.reason };
+  });
+}
+
+/** A message that a consumer has taken and not acknowledged yet. */
+export interface Flying extends Omit<Peeked, "reason"> {
+  /** Name that the consumer has given itself. */
+  readonly consumer?: string | undefined;
+  /** When it is delivered again, in ms since 1970. */
+  readonly untilMs: number;
+}
+
+/** Reads the messages in flight. Those whose time ends first come first. */
+export async function messagesInFlight(
+  context: RecipeContext,
+  name: string,
+  { limit = 10, ...options }: ReadOptions & { readonly limit?: number } = {},
+): Promise<Flying[]> {
+  const { end: now } = dueIn(name, "f/", context.host);
+  const taken: KeyValue[] = [];
+  for (let key = now; ;) {
+    const page = readOf({ key, end: keysUnder(queueKey(name, "f/")).end }, { limit });
+    const { kvs, more } = await readKeys(context, page, options);
+    taken.push(...kvs.filter((kv) => isItem(kv) && !heldIn(kv.value).held.backoff));
+    // A short page has reached the member's limit of bytes.
+    if (!more || taken.length >= limit || (kvs.length < limit && taken.length > 0)) break;
+    key = successor(kvs.at(-1)!.key);
+  }
+  return taken.slice(0, limit || undefined).map(({ key, value }) => {
+    const { id, deliveries } = itemIn(key)!;
+    const { held, body } = heldIn(value);
+    return { id, deliveries, body, priority: held.priority, consumer: held.consumer, untilMs: Number(segmentBefore(key)) };
+  });
+}
+
+export interface RedriveOptions extends CallOptions {
+  /** Only the message with this ID. */
+  readonly id?: string | undefined;
+  /** The revision whose dead messages are meant. Default: the current one. */
+  readonly asOf?: (() => Promise<number>) | undefined;
+}
+
+/** Makes dead messages visible again. They get their original places, and no deliveries are counted. @returns their number */
+export async function redriveDead(context: RecipeContext, name: string, { id, asOf, ...options }: RedriveOptions = {}): Promise<number> {
+  await promoteAll(context, name, options);
+  let revision = (await asOf?.()) ?? 0;
+  const all = keysUnder(queueKey(name, `x/${id === undefined ? "" : segmentOf(id, "id")}`));
+  /** @param serializable after a read that was not, of the same revision or for keys that it has found */
+  const read = async (range: KeyRange, more: Partial<RangeRequest>, serializable: boolean): Promise<readonly KeyValue[]> =>
+    (await repeat(context, () => context.store.range(readOf(range, more), { ...options, serializable }), options)).kvs;
+  let count = 0;
+  for (let rest = all; ;) {
+    let page: readonly KeyValue[];
+    try {
+      page = await read(rest, { revision, limit: REDRIVE_PAGE }, revision > 0 && rest !== all);
+    } catch (error) {
+      if (revision === 0 || !isCompacted(error)) throw error;
+      revision = 0; // nobody knows any more which were dead then, so all that are now
+      continue;
+    }
+    const last = page.at(-1)?.key;
+    if (last === undefined) return count;
+    const end = successor(last);
+    // An earlier attempt may have moved thousands. To find that out by a transaction for each would take as long as the first time.
+    const left = revision === 0 ? page : await read({ key: rest.key, end }, { keysOnly: true }, true);
+    const dead = new Map(left.map(({ key, modRevision }) => [key, modRevision]));
+    const moved = await moveEach(page, async (kv): Promise<boolean> => {
+      const item = itemIn(kv.key);
+      if (item === undefined || (id !== undefined && item.id !== id)) return false; // written by another program, or another one
+      if (dead.get(kv.key) !== kv.modRevision) return true;
+      const { held, body } = heldIn(kv.value);
+      const to = queueKey(name, `i/${held.priority}/${itemText({ ...item, deliveries: 0 })}`);
+      const move = txnOf([modifiedAt(kv.key, kv.modRevision)], [deleteOp(oneKey(kv.key)), putOp(to, body)]);
+      return repeat(context, async (isAgain) => (await context.store.txn(move, options)).succeeded || isAgain || revision > 0, options);
+    });
+    count += moved.filter(Boolean).length;
+    rest = { ...all, key: end };
+  }
+}
+
+/** Deletes the dead messages. @param options of the transaction that deletes them @returns their number */
+export async function purgeDead(context: RecipeContext, name: string, options: CallOptions = {}): Promise<number> {
+  const { signal } = options;
+  const before = await promoteAll(context, name, { signal });
+  const all = keysUnder(queueKey(name, "x/"));
+  return repeat(
+    context,
+    async (isAgain) => {
+      const [first] = (await context.store.txn(txnOf([], [deleteOp(all)]), options)).responses;
+      const deleted = first?.op === "delete" ? first.deleted : 0;
+      return isAgain ? Math.max(deleted, await countAt(context, all, before)) : deleted;
+    },
+    options,
+  );
+}
+
+/** Counts keys as of an earlier revision; 0 if that history is gone. */
+async function countAt(context: RecipeContext, keys: KeyRange, revision: number): Promise<number> {
+  try {
+    return (await context.store.range(readOf(keys, { revision, countOnly: true }))).count;
+  } catch (error) {
+    if (isCompacted(error)) return 0;
+    throw error;
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * Queues: first in, first out within a priority. A message is delivered to one consumer at a time, and is deleted when that consumer
+ * acknowledges it. If the consumer does not do so in time, its receipt expires, and the message is delivered again, in its original place.
+ *
+ * Transactions move a message from place to place (queue-keys.ts) and compare the state that was read, so that only the first of several
+ * clients moves it. Any client may therefore make due messages visible, and it cannot happen twice. Messages need no leases, only three
+ * small writes each.
+ *
+ * This file adds messages. queue-take.ts delivers them, queue-flight.ts acknowledges or returns them, and queue-state.ts inspects them.
+ */
+import { type Bytes, EMPTY, ascii } from "../../bytes/bytes.ts";
+import { errBadField, errQueueFull } from "../../errors.ts";
+import type { Operation } from "../../store/command.ts";
+import type { CallOptions, OnceOptions, RecipeContext } from "../client-port.ts";
+import { type Once, once } from "../dedup.ts";
+import { segmentOf } from "../names.ts";
+import { forgetBound, roomIn, whenAdding } from "./queue-bound.ts";
+import { isOpenNow } from "./queue-gate.ts";
+import { PRIORITY_DEFAULT, queueKey, suffixOf, timeDigits } from "./queue-keys.ts";
+import { DELAY_MS_MAX, checkSpan } from "./queue-settings.ts";
+import { commit, isPassing, readKeys, repeat } from "../repeat.ts";
+import { appendOp, foundAt, oneKey, putOp, readOf, txnOf } from "../requests.ts";
+
+const BATCH_MAX = 50;
+
+export interface EnqueueOptions extends OnceOptions {
+  /** Time before the delivery, in ms. Default: none. */
+  readonly delayMs?: number | undefined;
+  /** From 0, which is delivered first, to 9. Default 5. */
+  readonly priority?: number | undefined;
+  /** Group of the message. Messages of a group are delivered in order, one at a time. */
+  readonly group?: string | undefined;
+  /** Name of the message, for a queue condition of kind `has`. */
+  readonly itemName?: string | undefined;
+}
+
+/**
+ * Adds messages, all or none.
+ * @returns their IDs, in the order of the bodies
+ * @throws QuorateError `badField`; `queueFull`
+ */
+export async function enqueue(
+  context: RecipeContext,
+  name: string,
+  bodies: readonly Bytes[],
+  options: EnqueueOptions = {},
+): Promise<string[]> {
+  const { idempotencyKey, signal, itemName } = options;
+  if (bodies.length < 1 || bodies.length > BATCH_MAX) throw errBadField("body", `body: must have 1 to ${BATCH_MAX} messages`);
+  const priority = checkPriority(options.priority);
+  const delay = checkSpan(options.delayMs ?? 0, DELAY_MS_MAX, "delay");
+  const now = context.host.clockMs();
+  const suffix = ascii(suffixOf({ putAt: Math.floor(now), deliveries: 0, group: options.group ?? null }));
+  const place = delay === 0 ? `i/${priority}/` : `d/${timeDigits(now + delay)}/${priority}/`;
+  const puts = bodies.map((body) => appendOp(queueKey(name, place), suffix, body));
+  const named = itemName === undefined ? [] : [putOp(queueKey(name, `n/${segmentOf(itemName, "name")}`), EMPTY)];
+  const request = [bodies, delay, priority, options.group, itemName];
+  return once(context, { kind: "queues", name, key: idempotencyKey, request, signal }, async (parts) =>
+    idsAt(await putWithin(context, name, { puts, beside: named, parts, signal, isOnce: idempotencyKey !== undefined }), bodies.length),
+  );
+}
+
+export interface Putting extends CallOptions {
+  /** One for each message. */
+  readonly puts: readonly Operation[];
+  readonly beside?: readonly Operation[];
+  readonly parts: Once;
+  /** Whether it is safe to retry when the outcome is unknown. */
+  readonly isOnce: boolean;
+}
+
+/**
+ * Adds messages if the maximum length of the queue allows it. @returns the revision, which becomes part of their keys @throws QuorateError
+ * `queueFull`
+ */
+export function putWithin(context: RecipeContext, name: string, putting: Putting): Promise<number> {
+  return whenAdding(context, name, () => putInTurn(context, name, putting), putting);
+}
+
+async function putInTurn(context: RecipeContext, name: string, { puts, beside = [], parts, isOnce, signal }: Putting): Promise<number> {
+  for (;;) {
+    const room = await roomIn(context, name, { signal });
+    if (room.free < puts.length) {
+      // On a retry, the queue may be full because of the first attempt.
+      const looked = parts.look.length === 0 ? undefined : await commit(context, txnOf([], parts.look), { signal });
+      const noted = looked && parts.noted(foundAt(looked, 0));
+      if (noted !== undefined) return noted.revision;
+      throw errQueueFull({ free: room.free, maxLength: room.maxLength, retryAfterMs: 1_000 });
+    }
+    const request = txnOf([...room.compare, ...parts.compare], [...puts, ...beside, ...room.count, ...parts.note()], parts.look);
+    const act = () => context.store.txn(request, { signal });
+    const result = await (isOnce ? repeat(context, act, { signal }) : act());
+    if (result.succeeded) {
+      await openGate(context, name);
+      return result.revision;
+    }
+    const noted = parts.noted(foundAt(result, 0));
+    if (noted !== undefined) return noted.revision;
+    forgetBound(context, name);
+  }
+}
+
+/** The IDs that `append` has given to the messages of one transaction. */
+function idsAt(revision: number, count: number): string[] {
+  const first = revision.toString().padStart(20, "0");
+  return Array.from({ length: count }, (_, n) => (n === 0 ? first : `${first}.${n.toString().padStart(4, "0")}`));
+}
+
+/**
+ * Each client whose change may meet the condition also checks it, so that no single crash leaves it closed. If the store does not answer,
+ * the message has been added all the same, and the next client opens the condition.
+ */
+async function openGate(context: RecipeContext, name: string): Promise<void> {
+  try {
+    const { kvs } = await readKeys(context, readOf(oneKey(queueKey(name, "condition"))));
+    if (kvs[0] !== undefined) await isOpenNow(context, name, kvs[0]);
+  } catch (error) {
+    if (!isPassing(error)) throw error;
+  }
+}
+
+function checkPriority(priority = PRIORITY_DEFAULT): number {
+  if (!Number.isInteger(priority) || priority < 0 || priority > 9) throw errBadField("priority", "priority: must be from 0 to 9");
+  return priority;
+}

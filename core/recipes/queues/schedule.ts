@@ -1,0 +1,316 @@
+/**
+ * Schedules: messages that are added to a queue at given times. Any member that finds a schedule due may send its messages. One transaction
+ * adds the messages, sets the next time, and compares the schedule with what was read, so that each message is added only once, whichever
+ * member leads.
+ *
+ *     /quorate/schedules/<name>
+ */
+import { type Bytes, successor } from "../../bytes/bytes.ts";
+import { utf8Encode } from "../../bytes/utf8.ts";
+import { type ErrorCode, type QuorateError, errBadField, errKeyAbsent, isQuorateError, isReason } from "../../errors.ts";
+import type { KeyValue, Operation } from "../../store/command.ts";
+import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
+import { once } from "../dedup.ts";
+import { nameOfKey, prefixOf, segmentOf } from "../names.ts";
+import { forgetBound, roomIn, whenAdding } from "./queue-bound.ts";
+import { PRIORITY_DEFAULT, queueKey, suffixOf } from "./queue-keys.ts";
+import { putWithin } from "./queue.ts";
+import { commit, readKeys } from "../repeat.ts";
+import { appendOp, deleteOp, isAt, keysUnder, modifiedAt, oneKey, putOp, readOf, txnOf } from "../requests.ts";
+import { converted, inSlices } from "../slices.ts";
+import { objectIn } from "../stored.ts";
+
+const KIND = "schedules";
+const ROOT = "/quorate/schedules/" as Bytes;
+/** Maximum number of messages that one transaction adds. */
+const TICKS_MAX = 50;
+/** If the queue is full, it is checked again after this time. */
+const FULL_MS = 1_000;
+/** Default of `FireOptions.toleranceMs`: enough for an election. */
+const TOLERANCE_MS = 5_000;
+/** Schedules that are read at once to find those that are due. */
+const PAGE = { keys: 1_000, bytes: 1024 * 1024 };
+const EVERY_MS_MIN = 1_000;
+/** Likely mistakes in JavaScript. Other unknown fields are ignored, so that a `ScheduleState` can be written back. */
+const MISNAMED = [
+  ["every", "everyMs"],
+  ["timezone", "tz"],
+  ["timeZone", "tz"],
+] as const;
+/** Errors that do not go away by themselves. */
+const STOPPING: ReadonlySet<string> = new Set<ErrorCode>(["permissionDenied", "unauthenticated", "invalidArgument"]);
+
+export interface Schedule {
+  /** Cron expression of 5 fields, of 6 that begin with seconds, or of AWS EventBridge. Give either this or `everyMs`. */
+  readonly cron?: string | undefined;
+  /** Interval in ms, at least 1000. */
+  readonly everyMs?: number | undefined;
+  /** Time zone, such as `Europe/Berlin`. Default: UTC. */
+  readonly tz?: string | undefined;
+  /** Name of the queue. */
+  readonly queue: string;
+  /** Body of each message. */
+  readonly body: string;
+  /** How many messages to send for times without a server: none, one, or all that were missed. */
+  readonly catchUp: "none" | "one" | "all";
+}
+
+export interface ScheduleState extends Schedule {
+  readonly name: string;
+  /** When the next message is due; null if not yet known. It is a time of the store's clock. */
+  readonly nextAtMs: number | null;
+  /** Why the schedule cannot run; null if it can. */
+  readonly problem: string | null;
+  /** User with whose rights it runs. Missing if it was written while authentication was off. */
+  readonly by?: string | undefined;
+  readonly modRevision: number;
+}
+
+interface Kept extends Schedule {
+  readonly nextAtMs: number | null;
+  readonly problem: string | null;
+  readonly by?: string | undefined;
+}
+
+/** When a schedule is due next after a time. @throws Error that says what is wrong */
+export type NextTick = (schedule: Schedule, afterMs: number) => number | null;
+
+interface PutScheduleOptions extends CallOptions {
+  /** The user who writes, if known. A schedule of another author is written even if it is the same, since it runs with their rights. */
+  readonly author?: string | undefined;
+}
+
+/**
+ * Creates or replaces a schedule. Its next time is calculated by the server, and stays as long as `cron`, `everyMs` and `tz` do.
+ * @returns the revision of its last change @throws QuorateError `badField`
+ */
+export async function putSchedule(
+  context: RecipeContext,
+  name: string,
+  schedule: Schedule,
+  { author, signal }: PutScheduleOptions = {},
+): Promise<AsOf> {
+  checkSchedule(schedule);
+  const key = scheduleKey(name);
+  const put = (nextAtMs: number | null): Operation => putOp(key, encode({ ...schedule, nextAtMs, problem: null }));
+  // Changes nothing, but needs the same rights and guard as a write, and passes in a full store.
+  const noChange: Operation = { op: "txn", ...txnOf([isAt("version", oneKey(key), -1)], [deleteOp(oneKey(key))]) };
+  for (;;) {
+    let old: ScheduleState | undefined;
+    try {
+      old = await readSchedule(context, name, { signal });
+    } catch (error) {
+      if (!isReason(error, "permissionDenied")) throw error;
+      return commit(context, txnOf([], [put(null)]), { signal }); // a role that may only write cannot compare
+    }
+    const running = old?.problem === null && hasSameTimes(old, schedule) ? old : undefined;
+    const wanted = { by: author, ...schedule };
+    const isSame =
+      running !== undefined && (["queue", "body", "catchUp", "by"] as const).every((field) => running[field] === wanted[field]);
+    const request = txnOf([modifiedAt(key, old?.modRevision ?? 0)], [isSame ? noChange : put(running?.nextAtMs ?? null)]);
+    const { succeeded, revision } = await commit(context, request, { signal });
+    if (succeeded) return { revision: isSame ? running.modRevision : revision };
+  }
+}
+
+function hasSameTimes(a: Schedule, b: Schedule): boolean {
+  return a.cron === b.cron && a.everyMs === b.everyMs && (a.tz ?? "UTC") === (b.tz ?? "UTC");
+}
+
+/** Checks all but the times of a cron expression. @throws QuorateError `badField` */
+export function checkSchedule(schedule: Schedule): void {
+  const { cron, everyMs, queue } = schedule;
+  for (const [wrong, right] of MISNAMED) {
+    if (Reflect.get(schedule, wrong) !== undefined && schedule[right] === undefined) throw errBadField(wrong, `${wrong}: use ${right}`);
+  }
+  if (Number.isNaN(Number(everyMs ?? 0))) throw errBadField("everyMs", "everyMs: must be a number of milliseconds");
+  if ((cron === undefined) === (everyMs === undefined)) throw errBadField("cron", "cron: set either cron or every, but not both");
+  if (everyMs !== undefined && !(everyMs >= EVERY_MS_MIN)) throw errBadField("every", "every: must be at least 1s");
+  segmentOf(queue, "queue");
+}
+
+/** Reads a schedule. @returns undefined if it does not exist */
+export async function readSchedule(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<ScheduleState | undefined> {
+  const { kvs } = await readKeys(context, readOf(oneKey(scheduleKey(name))), options);
+  return kvs[0] === undefined ? undefined : stateIn(kvs[0]);
+}
+
+/** Reads all schedules. */
+export async function listSchedules(context: RecipeContext, options: ReadOptions = {}): Promise<ScheduleState[]> {
+  const { kvs } = await readKeys(context, readOf(keysUnder(ROOT)), options);
+  return inSlices(context.host, kvs.length, converted(kvs, stateIn));
+}
+
+/** Deletes a schedule. Messages that it has already sent stay in the queue. */
+export async function deleteSchedule(context: RecipeContext, name: string): Promise<void> {
+  await commit(context, txnOf([], [deleteOp(oneKey(scheduleKey(name)))]));
+}
+
+export type RunScheduleOptions = OnceOptions;
+
+/**
+ * Sends the message of a schedule now, too. Without `idempotencyKey`, the client does not retry.
+ * @throws QuorateError `keyAbsent`, `queueFull`
+ */
+export async function runSchedule(
+  context: RecipeContext,
+  name: string,
+  { idempotencyKey, signal }: RunScheduleOptions = {},
+): Promise<AsOf> {
+  const schedule = await readSchedule(context, name, { signal });
+  if (schedule === undefined) throw errKeyAbsent({ name });
+  const message = messageOf(context, schedule);
+  return once(context, { kind: KIND, name, key: idempotencyKey, request: [], signal }, async (parts) => ({
+    revision: await putWithin(context, schedule.queue, { puts: [message], parts, signal, isOnce: idempotencyKey !== undefined }),
+  }));
+}
+
+export interface FireOptions extends CallOptions {
+  /**
+   * The context for running a schedule, with the rights of its author. Default: the same for all. @throws QuorateError if it may not run
+   */
+  readonly contextOf?: ((schedule: ScheduleState) => RecipeContext) | undefined;
+  /** Called for a schedule that may not run. It is stopped until it is written again. */
+  readonly onRefused?: ((schedule: ScheduleState, error: QuorateError) => void) | undefined;
+  /** How long before this call a time may have been due without counting as missed, in ms. Default 5 s. */
+  readonly toleranceMs?: number | undefined;
+  /** For how long the caller was busy with the previous call, in ms. It is added to the tolerance. */
+  readonly busyMs?: number | undefined;
+  /** When a new schedule was written, if known. Its first time is the one after that. Default: now. */
+  readonly writtenAtMs?: ((schedule: ScheduleState) => number | undefined) | undefined;
+}
+
+interface FirePass extends FireOptions {
+  /** Earlier times were missed. It is the same for all schedules, so that none misses a time by waiting for the others. */
+  readonly missedBeforeMs: number;
+}
+
+/**
+ * Sends the due messages of all schedules. Each is sent only once, even if several members do this at the same time.
+ * @returns when the next message is due; null if there is none
+ */
+export async function fireSchedules(context: RecipeContext, nextTick: NextTick, options: FireOptions = {}): Promise<number | null> {
+  const { toleranceMs = TOLERANCE_MS, busyMs = 0 } = options;
+  const pass = { ...options, missedBeforeMs: context.host.clockMs() - toleranceMs - busyMs };
+  let next: number | null = null;
+  for await (const schedule of eachSchedule(context, options)) {
+    const at = await fireOrStop(context, schedule, nextTick, pass);
+    if (at !== null && (next === null || at < next)) next = at;
+  }
+  return next;
+}
+
+/** Reads them in pages, since all together may be more than the heap of a member holds. */
+async function* eachSchedule(context: RecipeContext, options: CallOptions): AsyncGenerator<ScheduleState, void, void> {
+  const paged = { signal: options.signal, bytesMax: PAGE.bytes };
+  for (let rest = keysUnder(ROOT); ;) {
+    const { kvs, more } = await readKeys(context, readOf(rest, { limit: PAGE.keys }), paged);
+    yield* await inSlices(context.host, kvs.length, converted(kvs, stateIn));
+    if (!more) return;
+    rest = { ...rest, key: successor(kvs.at(-1)!.key) };
+  }
+}
+
+/** Runs a schedule. One that cannot run stops with the reason, so that it does not hold up the others. */
+async function fireOrStop(context: RecipeContext, schedule: ScheduleState, nextTick: NextTick, options: FirePass): Promise<number | null> {
+  if (schedule.problem !== null) return null;
+  try {
+    const own = options.contextOf?.(schedule) ?? context;
+    if (schedule.nextAtMs !== null && schedule.nextAtMs > own.host.clockMs()) return schedule.nextAtMs;
+    return await whenAdding(own, schedule.queue, () => fire(own, schedule, nextTick, options), { ...options, isUrgent: true });
+  } catch (error) {
+    if (!isQuorateError(error) || !STOPPING.has(error.code)) throw error;
+    const { name, modRevision, ...kept } = schedule;
+    const isRight = error.code === "permissionDenied" && schedule.by !== undefined;
+    const problem = isRight
+      ? `${schedule.by} no longer has the rights to run it, or never had: it needs the queue ${schedule.queue}`
+      : error.message;
+    const stopped = putOp(scheduleKey(name), encode({ ...kept, problem }));
+    const request = txnOf([modifiedAt(scheduleKey(name), modRevision)], [stopped]);
+    const { succeeded } = await commit(context, request, options);
+    if (!succeeded) return context.host.clockMs(); // it was changed meanwhile, perhaps to one that can run
+    options.onRefused?.(schedule, error);
+    return null;
+  }
+}
+
+async function fire(context: RecipeContext, schedule: ScheduleState, nextTick: NextTick, options: FirePass): Promise<number | null> {
+  const { name, modRevision, ...rest } = schedule;
+  const now = context.host.clockMs();
+  const room = await roomIn(context, rest.queue, options);
+  if (rest.nextAtMs !== null && room.free < 1 && rest.catchUp !== "none") return now + FULL_MS;
+  let kept: Kept;
+  let count = 0;
+  try {
+    let { nextAtMs } = rest;
+    if (nextAtMs === null) {
+      nextAtMs = nextTick(rest, options.writtenAtMs?.(schedule) ?? now);
+      if (nextAtMs === null) return null; // its last time has passed
+    } else {
+      const most = Math.min(room.free, TICKS_MAX);
+      ({ count, nextAtMs } = due(rest, nextAtMs, nextTick, { now, most, missedBeforeMs: options.missedBeforeMs }));
+    }
+    kept = { ...rest, nextAtMs };
+  } catch (error) {
+    kept = { ...rest, problem: (error as Error).message };
+  }
+  const messages = Array.from({ length: count }, () => messageOf(context, schedule));
+  const compare = [modifiedAt(scheduleKey(name), modRevision), ...(count === 0 ? [] : room.compare)];
+  const request = txnOf(compare, [putOp(scheduleKey(name), encode(kept)), ...messages, ...(count === 0 ? [] : room.count)]);
+  const { succeeded } = await commit(context, request, options);
+  if (succeeded) return kept.problem === null ? kept.nextAtMs : null;
+  // Another member was faster, the response of this attempt was lost, or the maximum length of the queue has changed. The next check will
+  // tell.
+  forgetBound(context, rest.queue);
+  return now;
+}
+
+/**
+ * Returns the number of messages to send, at most `most`, and the next time. Only `all` sends more than one. Intervals are counted from `dueMs`,
+ * so that a delay does not shift later times.
+ */
+function due(
+  schedule: Schedule,
+  dueMs: number,
+  nextTick: NextTick,
+  { now, most, missedBeforeMs }: { readonly now: number; readonly most: number; readonly missedBeforeMs: number },
+): { readonly count: number; readonly nextAtMs: number | null } {
+  const { catchUp, everyMs } = schedule;
+  if (catchUp === "all") {
+    let count = 0;
+    let nextAtMs: number | null = dueMs;
+    for (; nextAtMs !== null && nextAtMs <= now && count < most; count++) nextAtMs = nextTick(schedule, nextAtMs);
+    return { count, nextAtMs };
+  }
+  const firstAfter = (ms: number): number | null => {
+    if (dueMs > ms) return dueMs;
+    return everyMs === undefined ? nextTick(schedule, ms) : dueMs + (Math.floor((ms - dueMs) / everyMs) + 1) * everyMs;
+  };
+  const atMs = catchUp === "one" ? dueMs : firstAfter(missedBeforeMs);
+  return { count: atMs !== null && atMs <= now && most > 0 ? 1 : 0, nextAtMs: firstAfter(now) };
+}
+
+function messageOf(context: RecipeContext, { queue, body }: Schedule) {
+  const suffix = suffixOf({ putAt: Math.floor(context.host.clockMs()), deliveries: 0, group: null }) as Bytes;
+  return appendOp(queueKey(queue, `i/${PRIORITY_DEFAULT}/`), suffix, utf8Encode(body));
+}
+
+/** The schedule in a key. */
+export function stateIn({ key, value, modRevision }: KeyValue): ScheduleState {
+  const name = nameOfKey(KIND, key) ?? "";
+  const kept = objectIn(value) as Kept | undefined;
+  const isSchedule = typeof kept?.queue === "string" && typeof kept.body === "string" && scheduleKey(name) === key;
+  if (isSchedule) return { ...kept, name, modRevision };
+  const nothing = { queue: "", body: "", catchUp: "none", nextAtMs: null } as const;
+  return { ...nothing, problem: "written by another program", name, modRevision };
+}
+
+function encode(kept: Kept & { readonly name?: string; readonly modRevision?: number }): Bytes {
+  const { name: _, modRevision: __, ...rest } = kept;
+  return utf8Encode(JSON.stringify(rest));
+}
+
+/** @throws QuorateError `badField` */
+export function scheduleKey(name: string): Bytes {
+  return prefixOf(KIND, name).slice(0, -1) as Bytes;
+}

@@ -1,0 +1,158 @@
+/**
+ * Tasks: an operator specifies what to do, and workers report their progress. A report expires with the worker's lease. If that happens
+ * before the worker has finished, a second key still shows that it existed, and the worker counts as lost.
+ *
+ *     /quorate/tasks/<name>/spec             what to do
+ *     /quorate/tasks/<name>/p/<worker>       progress of a worker, on its lease; without a lease once it has finished
+ *     /quorate/tasks/<name>/w/<worker>       shows that the worker has reported
+ */
+import type { Bytes } from "../../bytes/bytes.ts";
+import { utf8Encode } from "../../bytes/utf8.ts";
+import { errBadField, errConflict } from "../../errors.ts";
+import type { LeaseId } from "../../store/command.ts";
+import type { AsOf, CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
+import { type LastSeen, remember } from "../last-seen.ts";
+import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
+import { putAt } from "../put-at.ts";
+import { commit } from "../repeat.ts";
+import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../requests.ts";
+import { type Sliced, converted, inSlices } from "../slices.ts";
+import { storedIn } from "../stored.ts";
+
+const KIND = "tasks";
+const NOTE_CHARS_MAX = 1_000;
+
+/** Revisions of the reports of this client, so that the next one takes one request. */
+const lastReport: LastSeen<number> = new WeakMap();
+
+export interface Progress {
+  readonly state: "running" | "done" | "failed";
+  /** From 0 to 100. */
+  readonly percent?: number | undefined;
+  /** Any text, up to 1000 characters. */
+  readonly note?: string | undefined;
+}
+
+export interface WorkerState extends Omit<Progress, "state"> {
+  readonly worker: string;
+  /** `lost`: its lease ended before it reported `done` or `failed`. */
+  readonly state: Progress["state"] | "lost";
+}
+
+export interface TaskState extends AsOf {
+  /** What to do, as it was set; null if it is not set. */
+  readonly spec: Bytes | null;
+  /** Revision of the last change of `spec`; 0: it is not set. */
+  readonly modRevision: number;
+  readonly workers: readonly WorkerState[];
+}
+
+/**
+ * Sets what to do.
+ * @param ifRevision only if it was last changed at this revision; 0: only if it is not set
+ * @throws QuorateError `conflict` if it has been changed
+ */
+export function directTask(context: RecipeContext, name: string, spec: Bytes, ifRevision?: number): Promise<AsOf> {
+  return directTaskBy(putAt, context, name, spec, ifRevision);
+}
+
+/** Like `directTask`, with the function that writes a value once. */
+export async function directTaskBy(
+  put: typeof putAt,
+  context: RecipeContext,
+  name: string,
+  spec: Bytes,
+  ifRevision?: number,
+): Promise<AsOf> {
+  const key = keyOf(name, "spec");
+  const done = await put(context, { kind: KIND, name }, key, spec, { ifRevision });
+  if (!done.done) throw errConflict("the task has been changed");
+  return { revision: done.revision };
+}
+
+/**
+ * Reports the progress of a worker. Once the worker has finished, its report no longer depends on the lease.
+ * @param lease of the worker, which must still be alive
+ * @throws QuorateError `leaseNotFound`; `badField`
+ */
+export async function reportProgress(
+  context: RecipeContext,
+  name: string,
+  worker: string,
+  progress: Progress,
+  lease: LeaseId,
+  { signal }: CallOptions = {},
+): Promise<AsOf> {
+  const { state, percent, note } = progress;
+  if (percent !== undefined && !(percent >= 0 && percent <= 100)) throw errBadField("percent", "percent: must be from 0 to 100");
+  if (note !== undefined && note.length > NOTE_CHARS_MAX) throw errBadField("note", `note: must have at most ${NOTE_CHARS_MAX} characters`);
+  const value = utf8Encode(JSON.stringify({ state, percent, note }));
+  const segment = segmentOf(worker, "worker");
+  const key = keyOf(name, `p/${segment}`);
+  const on: LeaseId = state === "running" ? lease : "0";
+  const writes = [putOp(key, value, on), putOp(keyOf(name, `w/${segment}`), "" as Bytes)];
+  const look = rangeOp(oneKey(key));
+  for (let before = lastReport.get(context.host)?.get(key) ?? 0; ;) {
+    // With a compare, because an abandoned attempt may arrive after a newer report and must not undo it.
+    const request = txnOf([modifiedAt(key, before)], writes, [look]);
+    const result = await commit(context, request, { signal });
+    const [found] = foundAt(result, 0);
+    // If an earlier attempt succeeded, but its response was lost, the report is there.
+    const isThere = result.succeeded || (found?.value === value && found.lease === on);
+    before = result.succeeded ? result.revision : (found?.modRevision ?? 0);
+    if (!isThere) continue;
+    remember(lastReport, context.host, key, before);
+    return { revision: before };
+  }
+}
+
+/** Reads only what to do. */
+export async function taskSpec(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<Omit<TaskState, "workers">> {
+  const result = await commit(context, txnOf([], [rangeOp(oneKey(keyOf(name, "spec")))]), options);
+  const [spec] = foundAt(result, 0);
+  return { spec: spec?.value ?? null, modRevision: spec?.modRevision ?? 0, revision: result.revision };
+}
+
+/** Reads what to do, and the progress of each worker. */
+export async function taskState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<TaskState> {
+  const request = txnOf(
+    [],
+    [rangeOp(oneKey(keyOf(name, "spec"))), rangeOp(keysUnder(keyOf(name, "p/"))), rangeOp(keysUnder(keyOf(name, "w/")))],
+  );
+  const result = await commit(context, request, options);
+  const [spec] = foundAt(result, 0);
+  const [start, marked] = [keyOf(name, "p/").length, keyOf(name, "w/").length];
+  const reports = new Map<string, Progress>();
+  const read = function* (): Sliced<WorkerState[]> {
+    for (const kv of foundAt(result, 1)) yield void reports.set(kv.key.slice(start), storedIn<Progress>(kv, "the report of a worker", []));
+    return yield* converted(foundAt(result, 2), ({ key }): WorkerState => {
+      const segment = key.slice(marked);
+      return { worker: nameOfSegment(segment as Bytes), ...(reports.get(segment) ?? { state: "lost" }) };
+    });
+  };
+  const workers = await inSlices(context.host, foundAt(result, 2).length, read());
+  return { spec: spec?.value ?? null, modRevision: spec?.modRevision ?? 0, workers, revision: result.revision };
+}
+
+/** Waits for the next change after a revision. @throws the signal's reason */
+export async function taskChange(context: RecipeContext, name: string, after: number, { signal }: CallOptions = {}): Promise<void> {
+  const watching = { ...keysUnder(prefixOf(KIND, name)), startRevision: after + 1, signal };
+  for await (const _ of context.store.watch(watching)) return;
+  signal?.throwIfAborted();
+}
+
+/** Deletes a task and all its reports. */
+export async function deleteTask(context: RecipeContext, name: string): Promise<void> {
+  await commit(context, txnOf([], [deleteOp(keysUnder(prefixOf(KIND, name)))]));
+}
+
+/** Deletes the report of a worker. */
+export async function forgetWorker(context: RecipeContext, name: string, worker: string): Promise<void> {
+  const segment = segmentOf(worker, "worker");
+  const all = ["p/", "w/"].map((part) => deleteOp(oneKey(keyOf(name, part + segment))));
+  await commit(context, txnOf([], all));
+}
+
+function keyOf(name: string, rest: string): Bytes {
+  return (prefixOf(KIND, name) + rest) as Bytes;
+}

@@ -1,0 +1,349 @@
+/**
+ * Topics: every subscriber gets all events, in the order in which they were committed. The number of an event is the revision at which it
+ * was published. A cursor is such a number: everything up to it has been processed. Delivery is at least once; it is exactly once if the
+ * cursor is saved in the same transaction as the effect.
+ *
+ *     /quorate/topics/<name>/e/<rev20>        events
+ *     /quorate/topics/<name>/c/<consumer>     cursors: in decimal, followed by a space and a random ID of the move
+ *     /quorate/topics/<name>/retention        how long and how many events are kept
+ */
+import { type Bytes, ascii } from "../../bytes/bytes.ts";
+import { utf8Encode } from "../../bytes/utf8.ts";
+import { errBadField, errConflict, isReason } from "../../errors.ts";
+import type { KeyValue, Operation, RangeResult, TxnResult } from "../../store/command.ts";
+import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
+import { once } from "../dedup.ts";
+import { type LastSeen, remember } from "../last-seen.ts";
+import { nameOfSegment, prefixOf, rev20, revisionAt, segmentOf } from "../names.ts";
+import { putOwnAt } from "../put-at.ts";
+import { commit, readKeys, repeat } from "../repeat.ts";
+import { appendOp, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
+import { type SharedLease, withSharedLease } from "../session/shared-lease.ts";
+import { converted, inSlices } from "../slices.ts";
+import { errForeignValue, storedIn } from "../stored.ts";
+
+const KIND = "topics";
+const MINUTE_MS = 60_000;
+const AGE_DEFAULT_MS = 24 * 60 * MINUTE_MS;
+const AGE_MS_MAX = 366 * 24 * 60 * MINUTE_MS;
+/** Shared leases for events: one family for each power of two of minutes. */
+const FAMILY = 0x100;
+/** Maximum number of events that one publication deletes, so that its transaction stays small. */
+const TRIM_MAX = 100;
+/** Number of events in a page. */
+export const EVENTS_DEFAULT = 1_000;
+
+export interface Retention {
+  /** Events are kept for at least this time. They are gone after a little more than twice as long. */
+  readonly maxAgeMs: number;
+  /** Maximum number of events. When new ones are published, the oldest are deleted. null: no maximum. */
+  readonly maxCount: number | null;
+}
+
+export interface TopicEvent {
+  /** Number of the event. */
+  readonly revision: number;
+  readonly value: Bytes;
+}
+
+/** What a subscription delivers. */
+export type TopicStep =
+  | ({ readonly kind: "event" } & TopicEvent)
+  /** Events after the cursor may have been deleted before they were delivered; the remaining ones follow. */
+  | { readonly kind: "reset"; readonly revision: number };
+
+export type PublishOptions = OnceOptions;
+
+/**
+ * What this client saw of a topic when it last published. It may be outdated, but the events that it deletes are always older than those
+ * that are kept.
+ */
+interface Seen {
+  readonly retention: Retention;
+  /** Revision of the retention key, which the transaction compares. */
+  readonly modRevision: number;
+  /** Oldest first. Empty if there is no maximum number. */
+  readonly oldest: readonly Bytes[];
+  readonly count: number;
+}
+
+const lastSeen: LastSeen<Seen> = new WeakMap();
+
+/**
+ * Publishes an event. Without `idempotencyKey`, the outcome can be unknown, and the client does not retry.
+ * @returns its number @throws QuorateError `badField`, and the errors of transactions
+ */
+export async function publish(context: RecipeContext, name: string, value: Bytes, options: PublishOptions = {}): Promise<number> {
+  const { idempotencyKey, signal } = options;
+  return once(context, { kind: KIND, name, key: idempotencyKey, request: [value], signal }, async (parts) => {
+    for (;;) {
+      const seen: Seen = lastSeen.get(context.host)?.get(eventsOf(name)) ?? {
+        ...(await readRetention(context, name, options)),
+        oldest: [],
+        count: 0,
+      };
+      const { modRevision, retention } = seen;
+      const compare = [modifiedAt(keyOf(name, "retention"), modRevision), ...parts.compare];
+      const after = [rangeOp(keysUnder(eventsOf(name)), { keysOnly: true, limit: TRIM_MAX, countOnly: retention.maxCount === null })];
+      const write = async (lease: string) => {
+        const writes = [...trimming(seen), appendOp(eventsOf(name), ascii(""), value, lease), ...parts.note(), ...after];
+        const act = () => context.store.txn(txnOf(compare, writes, parts.look), { signal });
+        // Without a note, it is not safe to retry when the outcome is unknown.
+        return idempotencyKey === undefined ? act() : repeat(context, act, { signal });
+      };
+      const result = await withSharedLease(context, leasesFor(retention), write, { signal });
+      if (result.succeeded) {
+        const { kvs, count } = result.responses.at(-1) as RangeResult;
+        remember(lastSeen, context.host, eventsOf(name), { retention, modRevision, oldest: kvs.map(({ key }) => key), count });
+        return result.revision;
+      }
+      const noted = parts.noted(foundAt(result, 0));
+      if (noted !== undefined) return noted.revision;
+      lastSeen.get(context.host)?.delete(eventsOf(name)); // the retention has been changed
+    }
+  });
+}
+
+function trimming({ retention, oldest, count }: Seen): Operation[] {
+  const surplus = retention.maxCount === null ? 0 : Math.min(count + 1 - retention.maxCount, oldest.length);
+  if (surplus <= 0) return [];
+  return [deleteOp({ key: oldest[0]!, end: `${oldest[surplus - 1]!}\0` as Bytes })];
+}
+
+/** Rounded up to a power of two of minutes, so that topics share leases. */
+function leasesFor({ maxAgeMs }: Retention): SharedLease {
+  const exponent = Math.max(0, Math.ceil(Math.log2(maxAgeMs / MINUTE_MS)));
+  const keepMs = MINUTE_MS * 2 ** exponent;
+  return { family: FAMILY + exponent, sliceMs: keepMs / 8, keepMs };
+}
+
+/** Reads how long and how many events are kept. Default: one day, and any number. */
+export async function readRetention(
+  context: RecipeContext,
+  name: string,
+  options: ReadOptions = {},
+): Promise<AsOf & { readonly retention: Retention; readonly modRevision: number }> {
+  const request = readOf(oneKey(keyOf(name, "retention")));
+  const { kvs, revision } = await readKeys(context, request, options);
+  const retention = kvs[0] === undefined ? { maxAgeMs: AGE_DEFAULT_MS, maxCount: null } : retentionIn(kvs[0]);
+  return { retention, modRevision: kvs[0]?.modRevision ?? 0, revision };
+}
+
+/** @throws QuorateError `conflict` if the key holds something else */
+function retentionIn(kv: KeyValue): Retention {
+  const what = "the retention of a topic";
+  const said = storedIn<Retention>(kv, what, ["maxAgeMs"]);
+  if (said.maxCount !== null && !Number.isSafeInteger(said.maxCount)) throw errForeignValue(kv, what);
+  return said;
+}
+
+/** Sets how long and how many events are kept. It applies to events published from now on. @throws QuorateError `badField` */
+export async function setRetention(context: RecipeContext, name: string, { maxAgeMs, maxCount }: Retention): Promise<AsOf> {
+  if (!(maxAgeMs >= MINUTE_MS && maxAgeMs <= AGE_MS_MAX)) throw errBadField("maxAge", "maxAge: must be from 1m to 366d");
+  if (maxCount !== null && !(Number.isSafeInteger(maxCount) && maxCount >= 1)) {
+    throw errBadField("maxCount", "maxCount: must be a whole number above 0");
+  }
+  const value = utf8Encode(JSON.stringify({ maxAgeMs: Math.round(maxAgeMs), maxCount }));
+  const key = keyOf(name, "retention");
+  // Declaring it again must not look like a change to readers: see `mayHaveGap`.
+  return commit(context, txnOf([{ ...oneKey(key), target: "value", operator: "equal", value }], [], [putOp(key, value)]));
+}
+
+export interface Page extends AsOf {
+  readonly events: readonly TopicEvent[];
+  /** Whether there are more events after these. */
+  readonly more: boolean;
+  /** True if events after the cursor may have been deleted before this read. Otherwise left out. */
+  readonly reset?: boolean;
+}
+
+/** Which events to read. */
+export interface EventsOptions extends ReadOptions {
+  /** The cursor. Default 0: all events that are kept. */
+  readonly after?: number;
+  readonly limit?: number;
+}
+
+/** Reads the events after a cursor, in order. Says `reset` unless the keys show that none is missing. */
+export async function readEvents(context: RecipeContext, name: string, options: EventsOptions = {}): Promise<Page> {
+  const { after = 0, limit = EVENTS_DEFAULT, ...rest } = options;
+  if (after === 0) return readKeptEvents(context, name, options);
+  const result = await commit(context, txnOf([], [...gapReads(name, after), rangeOp(eventsAfter(name, after), { limit })]), rest);
+  const { kvs, more } = result.responses.at(-1) as RangeResult;
+  const events = kvs.map((kv) => eventIn(kv, name));
+  return { events, more, revision: result.revision, ...(mayHaveGap(result, after) && { reset: true }) };
+}
+
+/** Like `readEvents`, for callers that detect missing events themselves. */
+export async function readKeptEvents(
+  context: RecipeContext,
+  name: string,
+  { after = 0, limit = EVENTS_DEFAULT, ...options }: EventsOptions = {},
+): Promise<Page> {
+  const { kvs, more, revision } = await readKeys(context, readOf(eventsAfter(name, after), { limit }), options);
+  return { events: kvs.map((kv) => eventIn(kv, name)), more, revision };
+}
+
+/** The reads that `mayHaveGap` needs: the event at the cursor, and the retention. */
+export function gapReads(name: string, after: number): Operation[] {
+  return [keyOf(name, `e/${rev20(after)}`), keyOf(name, "retention")].map((key) => rangeOp(oneKey(key), { keysOnly: true }));
+}
+
+/**
+ * Whether events after a cursor may be deleted. The oldest go first, so none is while the event at the cursor exists, unless later events
+ * were published with another retention.
+ * @param result of a transaction that begins with `gapReads`
+ */
+export function mayHaveGap(result: TxnResult & AsOf, after: number): boolean {
+  return after < result.revision && (foundAt(result, 0).length === 0 || (foundAt(result, 1)[0]?.modRevision ?? 0) > after);
+}
+
+interface FromOptions extends CallOptions {
+  readonly after?: number;
+  /** @internal Reads a page in another way. */
+  readonly read?: (
+    context: RecipeContext,
+    name: string,
+    options: CallOptions & { readonly after: number },
+  ) => Promise<Omit<Page, "events"> & { readonly events: Iterable<TopicEvent> }>;
+}
+
+/**
+ * Yields every event after a cursor, including new ones. Without a cursor, yields only new events. Ends without an error when the signal
+ * fires.
+ * @throws QuorateError `badField`
+ */
+export async function* subscribe(
+  context: RecipeContext,
+  name: string,
+  { after, signal, read = readKeptEvents }: FromOptions = {},
+): AsyncGenerator<TopicStep, void, void> {
+  try {
+    let cursor = after ?? (await readEvents(context, name, { limit: 1, signal })).revision;
+    // From the beginning, events that were already deleted do not count as missing.
+    for (let isSure = after !== 0; !signal?.aborted; isSure = true) {
+      if (isSure) {
+        try {
+          const watching = { ...keysUnder(eventsOf(name)), startRevision: cursor + 1, noDelete: true, signal };
+          for await (const { events, revision } of context.store.watch(watching)) {
+            for (const { kv } of events) yield { kind: "event", ...eventIn(kv, name) };
+            cursor = revision;
+          }
+          return;
+        } catch (error) {
+          if (!isReason(error, "compacted")) throw error;
+        }
+        yield { kind: "reset", revision: cursor };
+      }
+      // Each further page begins with the last event again. The oldest are deleted first, so if that is still there, none is missing.
+      for (let again = 0; ; again = 1) {
+        const { events, more, revision } = await read(context, name, { after: cursor - again, signal });
+        const seen = cursor;
+        const [first] = events;
+        if (again && first?.revision !== cursor) yield { kind: "reset", revision: cursor };
+        for (const event of events) if ((cursor = event.revision) > seen) yield { kind: "event", ...event };
+        if (more) continue;
+        cursor = revision;
+        break;
+      }
+    }
+  } catch (error) {
+    if (!signal?.aborted) throw error;
+  }
+}
+
+export interface Cursor {
+  /** Everything up to this event has been processed; 0: nothing. */
+  readonly after: number;
+  /** Revision of the cursor, for `moveCursor`. */
+  readonly modRevision: number;
+}
+
+/** Reads the cursor of a consumer. */
+export async function readCursor(context: RecipeContext, name: string, consumer: string, options: ReadOptions = {}): Promise<Cursor> {
+  const { kvs } = await readKeys(context, readOf(oneKey(cursorKey(name, consumer))), options);
+  return { after: placeIn(kvs[0]), modRevision: kvs[0]?.modRevision ?? 0 };
+}
+
+/** @param kv of a cursor; undefined: there is none */
+function placeIn(kv: KeyValue | undefined): number {
+  return Number.parseInt(kv?.value ?? "0", 10);
+}
+
+/**
+ * Moves the cursor of a consumer. Two processes of one consumer therefore cannot both advance it.
+ * @param from the cursor as it was last read or moved
+ * @throws QuorateError `conflict` if another process has moved it; `badField`
+ */
+export async function moveCursor(
+  context: RecipeContext,
+  name: string,
+  consumer: string,
+  after: number,
+  from: Pick<Cursor, "modRevision">,
+  options: CallOptions = {},
+): Promise<Cursor> {
+  if (!Number.isSafeInteger(after) || after < 0) throw errBadField("after", "after: must be the number of an event");
+  // The random ID shows a retry whether it was this call or another one that moved the cursor to the same place.
+  const value = `${after} ${context.host.randomBytes(8).join()}` as Bytes;
+  const put = await putOwnAt(context, cursorKey(name, consumer), value, from.modRevision, options);
+  if (!put.done) throw errConflict("another process has moved the cursor", { after: placeIn(put.now) });
+  return { after, modRevision: put.revision };
+}
+
+/** How far a consumer is. */
+export interface Progress extends Cursor {
+  readonly consumer: string;
+  /** Number of events after the cursor that are still kept, and the first of them. */
+  readonly behind: number;
+  readonly next: number | undefined;
+}
+
+const CURSORS_AT_ONCE = 200;
+
+/** Reads how far each consumer of a topic is that has a cursor. */
+export async function topicProgress(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<readonly Progress[]> {
+  const cursors = keyOf(name, "c/");
+  const { kvs } = await readKeys(context, readOf(keysUnder(cursors)), options);
+  const progressOf = async (kv: KeyValue): Promise<Progress> => {
+    const after = placeIn(kv) || 0; // written by hand, it may be no number
+    const left = readOf(eventsAfter(name, after), { limit: 1, keysOnly: true });
+    const { kvs: events, count } = await readKeys(context, left, options);
+    const next = events[0] && revisionAt(events[0].key, eventsOf(name).length);
+    return { consumer: nameOfSegment(kv.key.slice(cursors.length) as Bytes), after, modRevision: kv.modRevision, behind: count, next };
+  };
+  const all: Progress[] = [];
+  for (let from = 0; from < kvs.length; from += CURSORS_AT_ONCE) {
+    // On a member, these reads wait for nothing, so others get their turn when they begin.
+    const some = converted(kvs.slice(from, from + CURSORS_AT_ONCE), progressOf);
+    all.push(...(await Promise.all(await inSlices(context.host, kvs.length, some))));
+  }
+  return all;
+}
+
+/** Deletes a cursor; the consumer then starts from the beginning. */
+export async function deleteCursor(context: RecipeContext, name: string, consumer: string): Promise<void> {
+  await commit(context, txnOf([], [deleteOp(oneKey(cursorKey(name, consumer)))]));
+}
+
+function eventsOf(name: string): Bytes {
+  return keyOf(name, "e/");
+}
+
+/** The keys of the events after a cursor. */
+export function eventsAfter(name: string, after: number): { readonly key: Bytes; readonly end: Bytes } {
+  return { ...keysUnder(eventsOf(name)), key: (eventsOf(name) + rev20(after + 1)) as Bytes };
+}
+
+function cursorKey(name: string, consumer: string): Bytes {
+  return (keyOf(name, "c/") + segmentOf(consumer, "consumer")) as Bytes;
+}
+
+function keyOf(name: string, rest: string): Bytes {
+  return (prefixOf(KIND, name) + rest) as Bytes;
+}
+
+/** The event in a key of a topic. */
+export function eventIn({ key, value }: KeyValue, name: string): TopicEvent {
+  return { revision: revisionAt(key, eventsOf(name).length), value };
+}

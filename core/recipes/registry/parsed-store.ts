@@ -1,0 +1,129 @@
+/**
+ * The store for the recipes of rosters, whose entries carry JSON of users. Recipes parse an entry without a break, and clients have no room for
+ * code that does it otherwise. So long entries are parsed here, in steps, before a recipe gets them. Those of lists and events
+ * are shared among their readers (shared-entries.ts).
+ */
+import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
+import { utf8Decode } from "../../bytes/utf8.ts";
+import { NESTING_MAX } from "../../json-text.ts";
+import { overlay } from "../../overlay.ts";
+import type { Host, Store, WatchBatch } from "../client-port.ts";
+import type { EntryKey, Value } from "./registry.ts";
+import { type SharedKey, SharedKeys } from "./shared-entries.ts";
+import { type Sliced, converted, inSlices } from "../slices.ts";
+import type { KeyValue, OperationResult } from "../../store/command.ts";
+import { faultOf, parseInRuns, shapeOf } from "../../json/dense-json.ts";
+
+/** A shorter value is parsed within a few milliseconds, whatever it has. */
+const LONG_BYTES = 32 * 1024;
+
+/** Whether a key should go through `parsedKeys`. */
+export const isLongEntry = ({ value }: KeyValue): boolean => value.length > LONG_BYTES;
+
+/** The parsing of a value, which everybody who needs it helps to do. */
+interface Parsing {
+  readonly value: Bytes;
+  readonly steps: Sliced<Value | undefined>;
+  done?: { readonly said: Value | undefined };
+}
+
+/** All followers of a roster get the same value at about the same time. Only one is kept, since it takes twenty times its size. */
+let last: Parsing | undefined;
+
+/** The same keys, of which the long ones have their objects, or no value if it is not one. */
+export function* parsedKeys(kvs: readonly KeyValue[]): Sliced<EntryKey[]> {
+  const all: EntryKey[] = [...kvs];
+  for (const [at, kv] of kvs.entries()) if (isLongEntry(kv)) all[at] = yield* parsedKey(kv);
+  return all;
+}
+
+/** One long key, as `parsedKeys` returns it. */
+export function* parsedKey(kv: KeyValue): Sliced<EntryKey> {
+  const { key, value, lease, version, createRevision, modRevision } = kv;
+  const parsing = last?.value === value ? last : (last = { value, steps: objectInSteps(value) });
+  while (parsing.done === undefined) {
+    const step = parsing.steps.next();
+    if (step.done === true) parsing.done = { said: step.value };
+    yield;
+  }
+  const { said } = parsing.done;
+  return { key, lease, version, createRevision, modRevision, ...(said === undefined ? { value: EMPTY } : { value, said }) };
+}
+
+/** The same as `objectIn`. */
+function* objectInSteps(value: Bytes): Sliced<Value | undefined> {
+  const text = utf8Decode(value);
+  if (!/^\s*\{/.test(text)) return undefined;
+  const { depth, long } = yield* shapeOf(text, NESTING_MAX);
+  if (depth > NESTING_MAX || (yield* faultOf(text)) !== undefined) return undefined;
+  return (yield* parseInRuns(text, long)) as Value;
+}
+
+/** Each store has a host of its own. */
+const sharedByHost = new WeakMap<Host, SharedKeys>();
+/** Finding so many takes about a millisecond. A reader that had to wait for that would keep its own copies meanwhile. */
+const SHARED_AT_ONCE = 2_000;
+/** Longer lists are not shared, because the weak references to their keys would lengthen the pauses for garbage. */
+const SHARED_MAX = 10_000;
+
+const isUnparsed = (kv: SharedKey): boolean => isLongEntry(kv) && !kv.isParsed;
+
+function* parseLong(kvs: readonly SharedKey[]): Sliced<void> {
+  for (const kv of kvs) {
+    if (!isUnparsed(kv)) continue;
+    const parsed = yield* parsedKey(kv);
+    if (!kv.isParsed) kv.parsed(parsed);
+  }
+}
+
+/** The same keys as objects that are shared. @param parses whether the long ones are parsed */
+async function sharedKeys(host: Host, kvs: readonly KeyValue[], parses: boolean): Promise<readonly EntryKey[]> {
+  if (kvs.length > SHARED_MAX) return parses && kvs.some(isLongEntry) ? inSlices(host, Infinity, parsedKeys(kvs)) : kvs;
+  const shared = sharedByHost.get(host) ?? new SharedKeys();
+  sharedByHost.set(host, shared);
+  const of = (kv: KeyValue): SharedKey => shared.of(kv);
+  const all = kvs.length <= SHARED_AT_ONCE ? kvs.map(of) : await inSlices(host, kvs.length, converted(kvs, of));
+  if (parses && all.some(isUnparsed)) await inSlices(host, Infinity, parseLong(all));
+  return all;
+}
+
+/** Wraps a store, so that the keys of its ranges and events are shared, and the long ones are as `parsedKeys` returns them. */
+export const parsedStore = (store: Store, host: Host): Store => sharingStore(store, host, true);
+
+/** The same for values that need not be JSON, such as those of a configuration. They stay as they are. */
+export const sharedStore = (store: Store, host: Host): Store => sharingStore(store, host, false);
+
+function sharingStore(store: Store, host: Host, parses: boolean): Store {
+  // A single short key is mostly read for a heartbeat, which keeps nothing.
+  const withKeys = async <R extends { readonly kvs: readonly KeyValue[] }>(found: R): Promise<R> =>
+    found.kvs.length > 1 || found.kvs.some(isLongEntry) ? { ...found, kvs: await sharedKeys(host, found.kvs, parses) } : found;
+  const withEvents = async (batch: WatchBatch): Promise<WatchBatch> => {
+    const kvs = await sharedKeys(
+      host,
+      batch.events.map(({ kv }) => kv),
+      parses,
+    );
+    return { ...batch, events: batch.events.map((event, at) => ({ ...event, kv: kvs[at]! })) };
+  };
+  return overlay(store, {
+    range: async (request, options) => withKeys(await store.range(request, options)),
+    txn: async (request, options) => {
+      const result = await store.txn(request, options);
+      const responses: OperationResult[] = [];
+      for (const one of result.responses) responses.push(one.op === "range" ? await withKeys(one) : one);
+      return { ...result, responses };
+    },
+    watch: (request) => ({
+      // Not a generator, which could not be ended while it waits for an event.
+      [Symbol.asyncIterator]: () => {
+        const batches = store.watch(request)[Symbol.asyncIterator]();
+        return overlay(batches, {
+          next: async () => {
+            const step = await batches.next();
+            return step.done === true ? step : { value: await withEvents(step.value) };
+          },
+        });
+      },
+    }),
+  });
+}

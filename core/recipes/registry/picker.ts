@@ -1,0 +1,165 @@
+/**
+ * Chooses a node of a pool, based on what the nodes report, on this client's own calls in progress, and on how its earlier calls went. All
+ * of this stays in memory and is not shared with other clients.
+ */
+import type { Host } from "../client-port.ts";
+import { highest } from "./rendezvous-hash.ts";
+
+/**
+ * `p2c`: the less busy of two random nodes. `weighted`: at random, in proportion to the weights. `zone`: nodes of the same zone, as long as
+ * enough of them are healthy. `hash`: by a key.
+ */
+export const STRATEGIES = ["p2c", "weighted", "zone", "hash"] as const;
+export type Strategy = (typeof STRATEGIES)[number];
+
+/** A node that can be chosen. */
+export interface Candidate {
+  readonly id: string;
+  /** Number of calls that it can handle at once. */
+  readonly capacity: number;
+  /** Number of calls in progress, as last reported. */
+  readonly inflight: number;
+  readonly weight: number;
+  readonly zone?: string | undefined;
+}
+
+export interface PickOptions {
+  /** Default `p2c`. */
+  readonly strategy?: Strategy | undefined;
+  /** Zone of the caller, for the strategy `zone`. */
+  readonly zone?: string | undefined;
+}
+
+/** What this client knows about a node. */
+interface Known {
+  inflight: number;
+  failures: number;
+  ejections: number;
+  /** The node is avoided until this time, on the monotonic clock; 0: it is not avoided. */
+  backMs: number;
+}
+
+const FAILURES = 3;
+const EJECTED_MS = 10_000;
+const EJECTED_MS_MAX = 320_000;
+/** Time in which the usual capacity moves halfway towards the current one. */
+const USUAL_HALF_LIFE_MS = 600_000;
+
+/** Chooses nodes for the calls of one client. */
+export class Picker {
+  readonly #host: Host;
+  readonly #strategy: Strategy;
+  readonly #zone: string | undefined;
+  readonly #known = new Map<string, Known>();
+  /** Usual capacity of the caller's zone. */
+  #usual = 0;
+  #usualAtMs = 0;
+
+  constructor(host: Host, { strategy = "p2c", zone }: PickOptions = {}) {
+    this.#host = host;
+    this.#strategy = strategy;
+    this.#zone = zone;
+  }
+
+  /** Chooses a node. @param key for `hash`; without one, it works like `p2c` @returns undefined if there is no node to choose */
+  pick<T extends Candidate>(nodes: readonly T[], key?: string): T | undefined {
+    const able = nodes.filter(({ capacity, weight }) => capacity > 0 && weight > 0);
+    const aside = this.#aside(able);
+    const healthy = able.filter(({ id }) => !aside.has(id));
+    if (this.#strategy === "hash" && key !== undefined) return highest(key, healthy, ({ weight }) => weight);
+    if (this.#strategy === "weighted") return this.#weighted(healthy, ({ weight }) => weight);
+    if (this.#strategy === "zone") return this.#near(able, healthy);
+    return this.#lessBusy(healthy);
+  }
+
+  /** Records the beginning of a call to a node. */
+  began(id: string): void {
+    this.#of(id).inflight++;
+  }
+
+  /** Records the end of a call. A failed call counts against the node. */
+  ended(id: string, ok: boolean): void {
+    const known = this.#of(id);
+    known.inflight = Math.max(0, known.inflight - 1);
+    if (ok) {
+      known.failures = 0;
+      known.ejections = 0;
+      return;
+    }
+    if (++known.failures < FAILURES) return;
+    known.failures = 0;
+    known.backMs = this.#host.monotonicMs() + Math.min(EJECTED_MS * 2 ** known.ejections++, EJECTED_MS_MAX);
+  }
+
+  /** Forgets nodes that no longer exist. */
+  keep(ids: ReadonlySet<string>): void {
+    for (const [id, { inflight }] of this.#known) if (!ids.has(id) && inflight === 0) this.#known.delete(id);
+  }
+
+  #of(id: string): Known {
+    let known = this.#known.get(id);
+    if (known === undefined) this.#known.set(id, (known = { inflight: 0, failures: 0, ejections: 0, backMs: 0 }));
+    return known;
+  }
+
+  /** Nodes to avoid: at most half of all, beginning with those that are to be avoided longest. */
+  #aside(nodes: readonly Candidate[]): ReadonlySet<string> {
+    const now = this.#host.monotonicMs();
+    const ejected = nodes.flatMap(({ id }) => {
+      const backMs = this.#known.get(id)?.backMs ?? 0;
+      return backMs > now ? [{ id, backMs }] : [];
+    });
+    ejected.sort((a, b) => b.backMs - a.backMs);
+    return new Set(ejected.slice(0, Math.floor(nodes.length / 2)).map(({ id }) => id));
+  }
+
+  #lessBusy<T extends Candidate>(nodes: readonly T[]): T | undefined {
+    if (nodes.length < 2) return nodes[0];
+    const at = Math.floor(this.#random() * nodes.length);
+    const step = 1 + Math.floor(this.#random() * (nodes.length - 1));
+    const [one, two] = [nodes[at]!, nodes[(at + step) % nodes.length]!];
+    return this.#load(two) < this.#load(one) ? two : one;
+  }
+
+  /** Counts one more call than there is, so that of two idle nodes the larger one is chosen. */
+  #load({ id, inflight, capacity, weight }: Candidate): number {
+    return (inflight + (this.#known.get(id)?.inflight ?? 0) + 1) / (capacity * weight);
+  }
+
+  #weighted<T extends Candidate>(nodes: readonly T[], weight: (node: T) => number): T | undefined {
+    let rest = this.#random() * nodes.reduce((sum, node) => sum + weight(node), 0);
+    return nodes.find((node) => (rest -= weight(node)) < 0) ?? nodes.at(-1);
+  }
+
+  /**
+   * Chooses a node of the caller's zone, as long as at least half of its usual capacity is healthy. Below that, a growing part of the calls
+   * goes to other zones.
+   */
+  #near<T extends Candidate>(all: readonly T[], healthy: readonly T[]): T | undefined {
+    const isNear = ({ zone }: Candidate): boolean => zone === this.#zone;
+    const near = healthy.filter(isNear);
+    const far = healthy.filter((node) => !isNear(node));
+    const usual = this.#usualNow(capacityOf(all.filter(isNear)));
+    const share = usual === 0 ? 0 : Math.min(1, capacityOf(near) / (usual / 2));
+    const stays = far.length === 0 || (near.length > 0 && this.#random() < share);
+    return this.#lessBusy(stays ? near : far);
+  }
+
+  #usualNow(present: number): number {
+    const now = this.#host.monotonicMs();
+    const faded = (this.#usual - present) * 0.5 ** ((now - this.#usualAtMs) / USUAL_HALF_LIFE_MS);
+    [this.#usual, this.#usualAtMs] = [present + Math.max(0, faded), now];
+    return this.#usual;
+  }
+
+  /** At least 0 and less than 1. */
+  #random(): number {
+    let value = 0;
+    for (const byte of this.#host.randomBytes(4)) value = value * 256 + byte;
+    return value / 2 ** 32;
+  }
+}
+
+function capacityOf(nodes: readonly Candidate[]): number {
+  return nodes.reduce((sum, { capacity, weight }) => sum + capacity * weight, 0);
+}

@@ -1,0 +1,187 @@
+/**
+ * Pools: nodes that share a load. Each node reports its capacity and its load. Callers choose a node based on a local copy of these
+ * reports.
+ *
+ *     /quorate/lb/<pool>/<node>   {address?, capacity, inflight, cpu?, zone?, weight, updatedAt, owner}; see registry.ts
+ */
+import type { Bytes } from "../../bytes/bytes.ts";
+import { errBadField } from "../../errors.ts";
+import type { ReadOptions, RecipeContext } from "../client-port.ts";
+import { Lasting } from "../lasting.ts";
+import { type FollowOptions, type KeysAsOf, readUnder, tagOf } from "../follow.ts";
+import { prefixOf } from "../names.ts";
+import { type PickOptions, Picker } from "./picker.ts";
+import { type Entry, type Roster, type Value, readRoster, rosterIn, saidBy, watchRoster } from "./registry.ts";
+import { type Sliced, converted, inSlices, unsliced } from "../slices.ts";
+
+const KIND = "lb";
+
+/** What a node reports about itself. */
+export interface NodeStatus {
+  readonly address?: string | undefined;
+  /** Number of calls that it can handle at once. Default 1. */
+  readonly capacity?: number | undefined;
+  /** Number of calls in progress. Default 0. */
+  readonly inflight?: number | undefined;
+  /** CPU load, from 0 to 1. */
+  readonly cpu?: number | undefined;
+  readonly zone?: string | undefined;
+  /** Share of the calls, relative to other nodes. Default 1; 0: none. */
+  readonly weight?: number | undefined;
+}
+
+export interface PoolNode extends NodeStatus {
+  readonly id: string;
+  readonly capacity: number;
+  readonly inflight: number;
+  readonly weight: number;
+  /** Revision of the last change. */
+  readonly revision: number;
+}
+
+export interface PoolState {
+  readonly nodes: readonly PoolNode[];
+  readonly revision: number;
+  /** Changes whenever a node or its report changes. */
+  readonly etag: string;
+}
+
+/** The prefix of the keys of a pool's nodes. @throws QuorateError `badField` */
+export function poolPrefix(pool: string): Bytes {
+  return prefixOf(KIND, pool);
+}
+
+/** Adds the default values to a status. @throws QuorateError `badField` */
+export function checkNode(status: NodeStatus): Value {
+  const { capacity = 1, inflight = 0, weight = 1, cpu } = status;
+  for (const [field, value] of Object.entries({ capacity, inflight, weight, cpu: cpu ?? 0 })) {
+    if (!(value >= 0 && value <= 1e9)) throw errBadField(field, `${field} must be a number from 0 to 1000000000; it is ${value}`);
+  }
+  return { ...status, capacity, inflight, weight };
+}
+
+/** Reads the nodes of a pool. */
+export async function readPool(context: RecipeContext, pool: string, options: ReadOptions = {}): Promise<PoolState> {
+  const roster = await readRoster(context, poolPrefix(pool), options);
+  return inSlices(context.host, roster.entries.size, stateOf(roster));
+}
+
+/**
+ * Yields the nodes, now and after each change. While the store does not answer, it yields nothing. Ends without an error when the signal
+ * fires.
+ */
+export async function* watchPool(context: RecipeContext, pool: string, options: FollowOptions = {}): AsyncGenerator<PoolState, void, void> {
+  for await (const roster of watchRoster(context, poolPrefix(pool), options))
+    yield await inSlices(context.host, roster.entries.size, stateOf(roster));
+}
+
+export interface PickNodeOptions extends PickOptions, ReadOptions {
+  /** For the strategy `hash`. */
+  readonly key?: string | undefined;
+}
+
+/**
+ * Reads a pool and chooses a node for one call, for callers that do not live long enough to keep a `Pool`.
+ * @returns undefined if there is none
+ */
+export async function pickNode(context: RecipeContext, pool: string, options: PickNodeOptions = {}): Promise<PoolNode | undefined> {
+  const { nodes } = await readPool(context, pool, options);
+  return new Picker(context.host, options).pick(nodes, options.key);
+}
+
+/** A node that was chosen for one call. */
+export interface Picked {
+  readonly node: PoolNode;
+  /** Call it at the end of the call, even if that failed. A failed call counts against the node. */
+  done(result: { readonly ok: boolean }): void;
+}
+
+/** A pool, as the callers of its nodes see it. */
+export class Pool {
+  readonly #picker: Picker;
+  readonly #following: Lasting;
+  #nodes: readonly PoolNode[] = [];
+
+  private constructor(context: RecipeContext, pool: string, options: PickOptions, read: KeysAsOf) {
+    const prefix = poolPrefix(pool);
+    let first: KeysAsOf | undefined = read;
+    this.#picker = new Picker(context.host, options);
+    this.#nodes = unsliced(stateOf(unsliced(rosterIn(prefix, read)))).nodes;
+    this.#following = new Lasting(context.host, (attempt) => {
+      const rosters = watchRoster(context, prefix, attempt, first);
+      first = undefined; // if it begins again, it reads again
+      return this.#follow(rosters, attempt.signal);
+    });
+    this.#following.arrived();
+  }
+
+  /** Reads a pool and follows its changes. */
+  static async open(context: RecipeContext, pool: string, options: PickOptions & ReadOptions = {}): Promise<Pool> {
+    return new Pool(context, pool, options, await readUnder(context, poolPrefix(pool), options));
+  }
+
+  /**
+   * Resolves when the nodes are current. That is at once, unless the host has ended the watch, as a Worker does at the end of a request. It
+   * then waits for the current state, but at most a second. Rejects while the store refuses the watch.
+   */
+  get ready(): Promise<void> {
+    return this.#following.untilShown(() => {
+      if (this.#following.failure) throw this.#following.failure.error;
+      return true;
+    });
+  }
+
+  /** Whether the nodes may be outdated. The pool does not follow the store then, and tries to by itself unless it is closed. */
+  get stale(): boolean {
+    return !this.#following.isCurrent;
+  }
+
+  /** The nodes known to this client. */
+  get nodes(): readonly PoolNode[] {
+    this.#following.revive();
+    return this.#nodes;
+  }
+
+  /** Chooses a node for one call; undefined if there is none. @param key for the strategy `hash` */
+  pick(key?: string): Picked | undefined {
+    const node = this.#picker.pick(this.nodes, key);
+    if (node === undefined) return undefined;
+    this.#picker.began(node.id);
+    let isOver = false;
+    const done = ({ ok }: { readonly ok: boolean }): void => {
+      if (!isOver) this.#picker.ended(node.id, ok);
+      isOver = true;
+    };
+    return { node, done };
+  }
+
+  /** Stops following the pool. */
+  close(): void {
+    this.#following.end();
+  }
+
+  async #follow(rosters: AsyncIterable<Roster>, signal: AbortSignal): Promise<void> {
+    for await (const roster of rosters) {
+      if (signal.aborted) return;
+      this.#nodes = unsliced(stateOf(roster)).nodes;
+      this.#picker.keep(new Set(this.#nodes.map((node) => node.id)));
+      this.#following.arrived();
+    }
+  }
+}
+
+function* stateOf({ entries, revision }: Roster): Sliced<PoolState> {
+  // Noted in the entry, as in services.ts.
+  const nodes = yield* converted(entries.values(), (entry: Entry & { node?: PoolNode }) => {
+    try {
+      return (entry.node ??= {
+        ...(checkNode(saidBy(entry.value) as NodeStatus) as unknown as PoolNode),
+        id: entry.id,
+        revision: entry.revision,
+      });
+    } catch {
+      return undefined; // written by another program
+    }
+  });
+  return { nodes, revision, etag: tagOf(nodes) };
+}

@@ -1,0 +1,82 @@
+/**
+ * Registers a program on a roster (registry.ts) as a whole: opens or continues its session, and puts its entry. client/operations/registration.ts keeps
+ * a registration alive with this act. The program chooses the ID of its lease, so repeating the act has no further effect.
+ */
+import type { LeaseId } from "../../store/command.ts";
+import type { CallOptions, RecipeContext } from "../client-port.ts";
+import { isReason } from "../../errors.ts";
+import { groupPrefix } from "./groups.ts";
+import { poolPrefix } from "./pools.ts";
+import { repeat } from "../repeat.ts";
+import { type Enrolled, type RosterPlace, type Value, enroll, withdraw } from "./registry.ts";
+import { keepVerdict } from "./service-check.ts";
+import { servicePrefix } from "./services.ts";
+import { Session, type SessionOptions } from "../session/session.ts";
+
+export type RosterKind = "services" | "groups" | "pools";
+
+const PLACES: Readonly<Record<RosterKind, (name: string) => Omit<RosterPlace, "id" | "secret">>> = {
+  services: (name: string) => ({ prefix: servicePrefix(name), merge: keepVerdict }),
+  groups: (name: string) => ({ prefix: groupPrefix(name), anew: true }),
+  pools: (name: string) => ({ prefix: poolPrefix(name) }),
+};
+
+export const ROSTER_KINDS = Object.keys(PLACES) as [RosterKind, ...RosterKind[]];
+
+/** An ID on the roster of a service, a group or a pool. */
+export interface Seat {
+  readonly kind: RosterKind;
+  readonly name: string;
+  readonly id: string;
+}
+
+export interface RegisterOptions extends SessionOptions {
+  /** An open session to continue with; `ttl` and `id` are then ignored. Default: a new one. */
+  readonly session?: Session | undefined;
+  /**
+   * Lease of the registration before this one. An entry that is neither on this nor on the new lease belongs to a program that has registered
+   * later. Default: there was none.
+   */
+  readonly former?: LeaseId | undefined;
+  /** Whether to replace an entry whose owner has given no secret. */
+  readonly replaces?: boolean | undefined;
+}
+
+export interface Registered {
+  readonly session: Session;
+  readonly entry: Pick<Enrolled, "incarnation" | "revision" | "asOf">;
+}
+
+/** Creates or updates an entry. @throws QuorateError `conflict` if the ID belongs to another client; `sessionLost`, `badField` */
+export async function register(
+  context: RecipeContext,
+  { kind, name, id, secret }: Seat & { readonly secret: string },
+  value: Value,
+  options: RegisterOptions,
+): Promise<Registered> {
+  const { former, replaces = false } = options;
+  const place = { ...PLACES[kind](name), id, secret };
+  const session = options.session ?? (await Session.open(context, options));
+  try {
+    const onlyOn = former === undefined ? {} : { onlyOn: [session.id, former] };
+    return { session, entry: await enroll(context, place, value, session, { replaces, ...onlyOn }) };
+  } catch (error) {
+    if (options.session === undefined) {
+      session.detach();
+      // A refusal should not cost a lease. After other errors, the act may be repeated with the same one.
+      if (isReason(error, "conflict")) await session.end();
+    }
+    throw error;
+  }
+}
+
+/** Removes an entry if it is on this lease, records that it left by itself, and ends the lease. */
+export async function unregister(
+  context: RecipeContext,
+  { kind, name, id }: Seat,
+  lease: LeaseId,
+  options: CallOptions = {},
+): Promise<void> {
+  await withdraw(context, { ...PLACES[kind](name), id }, lease, options);
+  await repeat(context, () => context.store.revoke(lease, options), options);
+}

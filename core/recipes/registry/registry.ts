@@ -1,0 +1,310 @@
+/**
+ * Rosters: lists of what is alive, such as the instances of a service or the members of a group. Each entry has its own key under a common
+ * prefix, on a lease that its owner renews, so that it disappears after the TTL if the owner dies. The owner has a secret, whose hash is part
+ * of the value, so that nobody else changes the entry.
+ *
+ * An owner that was killed and starts again should get its place back at once. It has the same secret as before, or it gave none: such an
+ * entry is replaced by the next client that registers the ID without a secret. If the former owner is in fact still alive, because two
+ * clients have the same ID by mistake, it notices this and gives up.
+ *
+ *     <prefix><id>     a JSON object, with `owner`: the hash of the secret, and `replaceable`: true if the owner gave none
+ *     <prefix>.left    the last entry that left by itself; written by the transaction that deletes the key, so that leaving differs from failing
+ */
+import { type Bytes, ascii } from "../../bytes/bytes.ts";
+import { hexOf, sha256 } from "../../bytes/digest.ts";
+import { utf8Encode } from "../../bytes/utf8.ts";
+import { stringify } from "../../json/dense-values.ts";
+import { errConflict, errSessionLost, isReason } from "../../errors.ts";
+import type { KeyValue, LeaseId } from "../../store/command.ts";
+import type { WatchEvent } from "../../store/watch/watcher.ts";
+import type { CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
+import { type FollowOptions, type KeysAsOf, follow, readUnder } from "../follow.ts";
+import { nameOfSegment, segmentOf } from "../names.ts";
+import { commit, readKeys } from "../repeat.ts";
+import { createdAt, deleteOp, foundAt, isAt, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
+import type { Session } from "../session/session.ts";
+import { type Sliced, inSlices } from "../slices.ts";
+import { objectIn } from "../stored.ts";
+import { putForSession } from "../locks/acquisition.ts";
+
+export type Value = Readonly<Record<string, unknown>>;
+
+/** An entry of a roster. */
+export interface Entry {
+  readonly id: string;
+  readonly value: Value;
+  readonly lease: LeaseId;
+  /** Revision at which it was created. It changes if the entry disappears and comes back. */
+  readonly incarnation: number;
+  /** Revision of the last change. */
+  readonly revision: number;
+}
+
+/** `leave`: it left by itself. `fail`: its lease expired, or another client deleted its key. */
+export type Happened = "join" | "update" | "leave" | "fail";
+
+export interface RosterChange {
+  readonly type: Happened;
+  /** For an entry that is gone: its last state. */
+  readonly entry: Entry;
+}
+
+/** A whole roster as of one revision. */
+export interface Roster {
+  readonly entries: ReadonlyMap<string, Entry>;
+  readonly revision: number;
+  /**
+   * Changes of this revision; null: the roster was read again, because earlier revisions are unknown or compacted. Empty: the caller
+   * already knew this state.
+   */
+  readonly changes: readonly RosterChange[] | null;
+}
+
+/** A place on a roster. */
+export interface RosterPlace {
+  readonly prefix: Bytes;
+  readonly id: string;
+  /** Whoever has the secret owns the place. */
+  readonly secret: string;
+  /** Combines the owner's new value with the current one. Default: the new value. */
+  readonly merge?: ((value: Value, there: Value) => Value) | undefined;
+  /** Whether an entry that replaces another one has a new incarnation, so that others see that the former owner has failed. */
+  readonly anew?: boolean | undefined;
+}
+
+/** Which existing entries a client may continue. */
+export interface EnrollOptions {
+  /** Also one that is replaceable. For the first registration of a client without a secret. */
+  readonly replaces?: boolean;
+  /** Only one on these leases. On another lease, a client with the same secret has registered later. */
+  readonly onlyOn?: readonly LeaseId[];
+}
+
+/** An entry, and the revision as of which it was read. */
+export interface Enrolled extends Entry {
+  readonly asOf: number;
+}
+
+/** Name of the key that says which entry has left by itself. */
+export const LEFT = ".left";
+
+/** A key of a roster. */
+export interface EntryKey extends KeyValue {
+  /** Its value, if the store has parsed it already. A member does so in steps for long ones. */
+  readonly said?: Value | undefined;
+  /** Its entry, if the store has one that its readers share. */
+  readonly entry?: Entry | undefined;
+}
+
+/** undefined if the key or its value is not an entry. */
+export function entryIn(
+  prefix: Bytes,
+  { key, value, lease, createRevision, modRevision, entry, said = objectIn(value) }: EntryKey,
+): Entry | undefined {
+  const segment = key.slice(prefix.length) as Bytes;
+  if (segment === LEFT || segment === "" || segment.includes("/")) return undefined;
+  return entry ?? (said && { id: nameOfSegment(segment), value: said, lease, incarnation: createRevision, revision: modRevision });
+}
+
+/** @throws QuorateError `badField` */
+export function rosterKey(prefix: Bytes, id: string): Bytes {
+  // An ID must not collide with the other keys under the prefix.
+  return ascii(prefix + segmentOf(id, "id").replace(/^\./, "%2E"));
+}
+
+/** Returns what an entry says about its owner: the hash of his secret. */
+export function ownerOf(secret: string): Promise<string> {
+  return sha256(secret);
+}
+
+/** How the secret of an owner begins that has given none. */
+const REPLACEABLE = "replaceable-";
+
+/** A secret for an owner that has given none: 128 random bits. Whoever writes the entry with it keeps it replaceable. */
+export function randomSecret({ host }: RecipeContext): string {
+  return REPLACEABLE + hexOf(host.randomBytes(16));
+}
+
+/**
+ * Like `randomSecret`, but the same for the same declaration, so that repeating it is a renewal. It need not be hard to guess: anybody who may
+ * register can replace such an entry.
+ */
+export async function derivedSecret({ prefix, id }: Pick<RosterPlace, "prefix" | "id">, declaration: string): Promise<string> {
+  return REPLACEABLE + (await sha256(`${rosterKey(prefix, id)} ${declaration}`)).slice(0, 32);
+}
+
+/** What an entry says about itself, without what the roster adds. */
+export function saidBy({ owner: _, replaceable: __, ...said }: Value): Value {
+  return said;
+}
+
+/**
+ * Creates or updates an entry, on the session's lease. Safe to repeat. An entry with the same secret is taken over from any other lease.
+ * @returns the entry as it is stored @throws QuorateError `conflict` if the ID belongs to another client; `sessionLost`
+ */
+export async function enroll(
+  context: RecipeContext,
+  place: RosterPlace,
+  value: Value,
+  session: Session,
+  { replaces = false, onlyOn }: EnrollOptions = {},
+): Promise<Enrolled> {
+  const { prefix, id, secret, merge = (said: Value) => said, anew = false } = place;
+  const key = rosterKey(prefix, id);
+  const owner = await ownerOf(secret);
+  const mark = secret.startsWith(REPLACEABLE) ? { owner, replaceable: true } : { owner };
+  const textOf = (said: Value): Bytes => utf8Encode(stringify({ ...said, ...mark }));
+  const look = rangeOp(oneKey(key));
+  let there: KeyValue | undefined;
+  let bytes = textOf(value);
+  let former: number | undefined; // incarnation of the owner that is replaced
+  for (;;) {
+    const compare = there === undefined ? createdAt(key, 0) : modifiedAt(key, there.modRevision);
+    const result = await putForSession(context, session, txnOf([compare], [putOp(key, bytes, session.id), look], [look]));
+    const [kv] = foundAt(result, result.succeeded ? 1 : 0);
+    const entry = kv && entryIn(prefix, kv);
+    const present = entry?.value;
+    const isOwn = present?.["owner"] === owner;
+    there = kv;
+    if (kv === undefined) {
+      bytes = textOf(value); // deleted in the meantime
+    } else if (isOwn && anew && kv.createRevision === former) {
+      await commit(context, txnOf([createdAt(key, kv.createRevision)], [deleteOp(oneKey(key))]));
+      there = undefined;
+      bytes = textOf(value);
+    } else if (isOwn && (onlyOn === undefined || onlyOn.includes(kv.lease))) {
+      if (!result.succeeded) bytes = textOf(merge(value, present));
+      // The result of a health check is appended to the value, so the same fields can be in another order.
+      const isSame = (): boolean => kv.value === bytes || textOf(saidBy(present)) === bytes;
+      if (result.succeeded || (kv.lease === session.id && isSame())) return { ...entry!, asOf: result.revision };
+    } else if (replaces && present?.["replaceable"] === true) {
+      former = kv.createRevision;
+      // If the incarnation is to end, its value stays as it was until then.
+      bytes = textOf(anew ? present : merge(value, present));
+    } else {
+      throw errConflict(`${JSON.stringify(id)} belongs to another client`, { id });
+    }
+  }
+}
+
+/** Removes an entry, if it is still on this lease. Has no effect if it is already gone. */
+export async function withdraw(
+  context: RecipeContext,
+  { prefix, id }: Pick<RosterPlace, "prefix" | "id">,
+  lease: LeaseId,
+  options: CallOptions = {},
+): Promise<void> {
+  const key = rosterKey(prefix, id);
+  // On the same lease, so that it is deleted with it: only watchers of this event need it.
+  const note = putOp(ascii(prefix + LEFT), key.slice(prefix.length) as Bytes, lease);
+  const request = txnOf([isAt("lease", oneKey(key), lease as Bytes)], [note, deleteOp(oneKey(key))]);
+  try {
+    await commit(context, request, options);
+  } catch (error) {
+    if (!isReason(error, "leaseNotFound")) throw error;
+  }
+}
+
+/**
+ * Reads the entry of an ID, if it belongs to this owner.
+ * @param owner as `ownerOf` returns it @throws QuorateError `sessionLost` if it does not exist; `conflict`
+ */
+export async function ownEntry(
+  context: RecipeContext,
+  { prefix, id }: Pick<RosterPlace, "prefix" | "id">,
+  owner: string,
+  options: ReadOptions = {},
+): Promise<Entry> {
+  const key = rosterKey(prefix, id);
+  const { kvs } = await readKeys(context, readOf(oneKey(key)), options);
+  const entry = kvs[0] && entryIn(prefix, kvs[0]);
+  if (entry === undefined) throw errSessionLost(`${JSON.stringify(id)} is no longer registered`);
+  if (entry.value["owner"] !== owner) throw errConflict(`${JSON.stringify(id)} belongs to another client`, { id });
+  return entry;
+}
+
+/**
+ * Changes the value of an entry, whatever lease it is on.
+ * @throws QuorateError `sessionLost` if it does not exist; `conflict` if it belongs to another client
+ */
+export async function revise(
+  context: RecipeContext,
+  place: RosterPlace,
+  change: (value: Value, entry: Entry) => Value,
+  options: CallOptions = {},
+): Promise<Entry> {
+  const key = rosterKey(place.prefix, place.id);
+  const owner = await ownerOf(place.secret);
+  for (;;) {
+    const entry = await ownEntry(context, place, owner, options);
+    const value = { ...change(entry.value, entry), owner };
+    const request = txnOf([modifiedAt(key, entry.revision)], [putOp(key, utf8Encode(stringify(value)), entry.lease)]);
+    const { succeeded, revision } = await commit(context, request, options);
+    if (succeeded) return { ...entry, value, revision };
+  }
+}
+
+/** Reads a roster. */
+export async function readRoster(context: RecipeContext, prefix: Bytes, options: ReadOptions = {}): Promise<Roster> {
+  const read = await readUnder(context, prefix, options);
+  return inSlices(context.host, read.kvs.length, rosterIn(prefix, read));
+}
+
+/** The roster whose keys were read. */
+export function* rosterIn(prefix: Bytes, { kvs, revision }: KeysAsOf): Sliced<Roster> {
+  const entries = new Map<string, Entry>();
+  for (const kv of kvs) {
+    const entry = entryIn(prefix, kv);
+    if (entry !== undefined) entries.set(entry.id, entry);
+    yield;
+  }
+  return { entries, revision, changes: null };
+}
+
+/**
+ * Yields a roster, now and after each revision that changes it, in order. Temporary errors are retried: an unreachable store never looks
+ * like an empty roster. Ends without an error when the signal fires.
+ * @param first the current keys, if the caller has just read them
+ */
+export async function* watchRoster(
+  context: RecipeContext,
+  prefix: Bytes,
+  options: FollowOptions = {},
+  first?: KeysAsOf,
+): AsyncGenerator<Roster, void, void> {
+  let entries: ReadonlyMap<string, Entry> = new Map();
+  for await (const { revision, kvs, isKnown, events } of follow(context, prefix, options, first)) {
+    if (kvs !== null) {
+      ({ entries } = await inSlices(context.host, kvs.length, rosterIn(prefix, { kvs, revision })));
+      yield { entries, revision, changes: isKnown ? [] : null };
+      continue;
+    }
+    const next = await inSlices(context.host, entries.size + events.length, afterEvents(prefix, entries, events));
+    ({ entries } = next);
+    if (next.changes.length > 0) yield { ...next, revision };
+  }
+}
+
+function* afterEvents(
+  prefix: Bytes,
+  earlier: Roster["entries"],
+  events: readonly WatchEvent[],
+): Sliced<Pick<Roster, "entries"> & { readonly changes: readonly RosterChange[] }> {
+  const entries = new Map(earlier);
+  const left = events.find(({ type, kv }) => type === "put" && kv.key === prefix + LEFT)?.kv.value;
+  const changes: RosterChange[] = [];
+  for (const { type, kv } of events) {
+    yield;
+    const id = kv.key.slice(prefix.length);
+    const before = id === LEFT ? undefined : entries.get(nameOfSegment(id as Bytes));
+    const entry = type === "put" ? entryIn(prefix, kv) : undefined;
+    if (entry !== undefined) {
+      entries.set(entry.id, entry);
+      changes.push({ type: before?.incarnation === entry.incarnation ? "update" : "join", entry });
+    } else if (before !== undefined) {
+      entries.delete(before.id);
+      changes.push({ type: left === id ? "leave" : "fail", entry: before });
+    }
+  }
+  return { entries, changes };
+}

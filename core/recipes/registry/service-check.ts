@@ -1,0 +1,253 @@
+/**
+ * Health checks of services. An instance can register an address for them. The leading member calls it, and records the result in
+ * `checked`, beside what the instance reports about itself, whenever it changes. A failed check makes an instance critical but never
+ * deletes it: only the end of its lease does.
+ *
+ * An instance that cannot send heartbeats, such as a deployment of an edge function, can let its checks renew its lease (`renews`). It is
+ * then removed when no check has passed for its TTL.
+ *
+ * As long as nothing changes, nothing is written. Only the leader knows the number of consecutive failures. A new leader starts counting
+ * again, which delays a result by some intervals but loses none.
+ */
+import type { Bytes } from "../../bytes/bytes.ts";
+import { utf8Encode } from "../../bytes/utf8.ts";
+import { stringify } from "../../json/dense-values.ts";
+import { errBadField } from "../../errors.ts";
+import type { LeaseId } from "../../store/command.ts";
+import type { RecipeContext } from "../client-port.ts";
+import { type Duration, milliseconds } from "../durations.ts";
+import { isAt, modifiedAt, oneKey, putOp, readOf, txnOf } from "../requests.ts";
+import type { EntryKey, Value } from "./registry.ts";
+import { objectIn } from "../stored.ts";
+
+/** How to check the health of an instance. */
+export interface ServiceCheck {
+  /** `http://…` and `https://…` must answer with 2xx; `tcp://host:port` must accept a connection. */
+  readonly url: string;
+  /** Time between two checks, from 1 s to 1 h. Default 10 s. */
+  readonly interval?: Duration | undefined;
+  /** Timeout of a check, at most the interval. Default 2 s. */
+  readonly timeout?: Duration | undefined;
+  /** Failures in a row until it is critical, 1 to 100. Default 3. */
+  readonly failAfter?: number | undefined;
+  /** Whether checks that pass renew the registration. Default: only heartbeats do. */
+  readonly renews?: boolean | undefined;
+}
+
+/** Result of a check. `refused`: the server is not allowed to check this address. */
+export interface Verdict {
+  readonly status: "passing" | "critical" | "refused";
+  /** Reason for the status. */
+  readonly output: string;
+}
+
+/** Port: sends the checks. */
+export interface Prober {
+  /** Whether checks of this address are allowed. Clients choose the address, and the server may be able to reach more than they can. */
+  allows(url: URL): boolean;
+  /** Sends one check. Never throws. @returns null if the instance is healthy; otherwise what is wrong */
+  probe(url: URL, timeoutMs: number): Promise<string | null>;
+}
+
+export interface Terms {
+  readonly url: URL;
+  readonly intervalMs: number;
+  readonly timeoutMs: number;
+  readonly failAfter: number;
+}
+
+const PROTOCOLS = ["http:", "https:", "tcp:"];
+const INTERVAL_MS_MIN = 1_000;
+const INTERVAL_MS_MAX = 3_600_000;
+const TIMEOUT_MS = 2_000;
+
+/** @throws QuorateError `badField` */
+export function termsOf({ url: text, interval = "10s", timeout, failAfter = 3 }: ServiceCheck): Terms {
+  const url = URL.canParse(text) ? new URL(text) : undefined;
+  if (url === undefined || !PROTOCOLS.includes(url.protocol) || url.hostname === "")
+    throw errBadField("check.url", "check.url must be http://…, https://… or tcp://HOST:PORT");
+  if (url.protocol === "tcp:" && url.port === "") throw errBadField("check.url", "check.url must have a port: tcp://HOST:PORT");
+  if (url.username !== "" || url.password !== "") throw errBadField("check.url", "check.url must not contain a user name or password");
+  const intervalMs = milliseconds(interval, "check.interval");
+  if (intervalMs < INTERVAL_MS_MIN || intervalMs > INTERVAL_MS_MAX)
+    throw errBadField("check.interval", "check.interval must be from 1s to 1h");
+  const timeoutMs = timeout === undefined ? Math.min(TIMEOUT_MS, intervalMs) : milliseconds(timeout, "check.timeout");
+  if (timeoutMs < 1 || timeoutMs > intervalMs) throw errBadField("check.timeout", "check.timeout must be from 1ms to check.interval");
+  if (!(Number.isInteger(failAfter) && failAfter >= 1 && failAfter <= 100))
+    throw errBadField("check.failAfter", "check.failAfter must be a whole number from 1 to 100");
+  return { url, intervalMs, timeoutMs, failAfter };
+}
+
+/** Keeps the result of the check when an instance is changed or registered again, as long as the same URL is checked. */
+export function keepVerdict(value: Value, there: Value): Value {
+  const { checked: _, ...said } = value;
+  const [url, former] = [said, there].map(({ check }) => (check as Partial<ServiceCheck> | null | undefined)?.url);
+  const isSame = url !== undefined && url === former;
+  return isSame && there["checked"] !== undefined ? { ...said, checked: there["checked"] } : said;
+}
+
+/** Combines the status that an instance reports with the result of its check, which can only make it worse. */
+export function statusWith<S extends string>(said: S, checked: unknown): S | "critical" {
+  const isCritical = typeof checked === "object" && checked !== null && (checked as Partial<Verdict>).status === "critical";
+  return isCritical && said !== "draining" ? "critical" : said;
+}
+
+/** An instance that is checked. */
+interface Watched {
+  readonly terms: Terms;
+  readonly renews: boolean;
+  /** The check as JSON, to notice when it changes. */
+  readonly text: string;
+  /** Revision at which the instance was registered. */
+  readonly createRevision: number | undefined;
+  /** What the instance says about the last result. */
+  verdict: Partial<Verdict> | undefined;
+  failures: number;
+  nextAtMs: number;
+  /** Whether its check is due and waits for its turn, or has begun. */
+  isAsking: boolean;
+  /** The lease that a check has renewed last, and when one renews it again. */
+  renewed: { readonly lease: LeaseId; readonly againAtMs: number } | undefined;
+}
+
+/** Maximum number of checks at the same time. Others have to wait. */
+const ASKING_MAX = 64;
+/** The same for instances that have failed last time, whose checks often last until their timeout, and for the others. */
+const ASKING_MAX_OF = { usual: 56, failing: 48 };
+/** Between two ticks. Checks that need no network would otherwise follow each other without a break. */
+const STARTS_MAX = 1_000;
+/** Attempts to write a result while the instance keeps changing. After that, the next check does it. */
+const WRITE_ATTEMPTS = 3;
+/** A lease is renewed after this part of its TTL, because each renewal of a long one is an entry of the log. */
+const RENEW_PART = 0.1;
+
+export interface ServiceChecksOptions {
+  /** undefined: there are no checks, and all are refused. */
+  readonly prober: Prober | undefined;
+  /** The lease of an instance in the state of this member; undefined if the instance is gone. */
+  readonly leaseOf: (key: Bytes) => LeaseId | undefined;
+  /**
+   * Whether nothing else is on this lease. Whoever registers an instance chooses its lease, and a check must not keep alive what others hold,
+   * such as their locks.
+   */
+  readonly isOwnLease: (lease: LeaseId) => boolean;
+}
+
+/** All health checks, carried out by the leading member. */
+export class ServiceChecks {
+  readonly #context: RecipeContext;
+  readonly #options: ServiceChecksOptions;
+  readonly #watched = new Map<Bytes, Watched>();
+  /** The checks that are due, in the order in which they became so. */
+  readonly #due = { usual: new Map<Bytes, Watched>(), failing: new Map<Bytes, Watched>() };
+  readonly #asking = { usual: 0, failing: 0 };
+  #startsLeft = 0;
+
+  constructor(context: RecipeContext, options: ServiceChecksOptions) {
+    this.#context = context;
+    this.#options = options;
+  }
+
+  /** Forgets everything, because another member is now responsible for the checks. */
+  clear(): void {
+    for (const all of [this.#watched, this.#due.usual, this.#due.failing]) all.clear();
+  }
+
+  /** To be called with each instance that is new or has changed. */
+  see({ key, value, createRevision, said = objectIn(value) }: Pick<EntryKey, "key" | "value"> & Partial<EntryKey>): void {
+    const check = said?.["check"];
+    if (check === undefined) return void this.#watched.delete(key);
+    const text = stringify(check);
+    const before = this.#watched.get(key);
+    const verdict = said?.["checked"] as Partial<Verdict> | undefined;
+    if (before?.text === text && before.createRevision === createRevision) {
+      before.verdict = verdict;
+      return;
+    }
+    try {
+      const terms = termsOf(check as ServiceCheck);
+      // New and changed checks run at once. Those that a new leader takes over are spread over the interval.
+      const isNew = verdict === undefined || before !== undefined;
+      const spread = isNew ? 0 : (this.#context.host.randomBytes(1)[0]! / 256) * Math.min(terms.intervalMs, 10_000);
+      const nextAtMs = this.#context.host.monotonicMs() + spread;
+      const renews = (check as ServiceCheck).renews === true;
+      this.#watched.set(key, { terms, renews, text, createRevision, verdict, failures: 0, nextAtMs, isAsking: false, renewed: undefined });
+    } catch {
+      this.#watched.delete(key); // written by another program
+    }
+  }
+
+  /** Starts the checks that are due. To be called several times a second. @param onError called with errors of the store */
+  tick(onError: (error: unknown) => void): void {
+    const now = this.#context.host.monotonicMs();
+    for (const [key, one] of this.#watched) {
+      if (one.isAsking || one.nextAtMs > now) continue;
+      one.isAsking = true;
+      this.#due[one.failures === 0 ? "usual" : "failing"].set(key, one);
+    }
+    this.#startsLeft = STARTS_MAX;
+    this.#startDue(onError);
+  }
+
+  #startDue(onError: (error: unknown) => void): void {
+    const asking = this.#asking;
+    for (const kind of ["usual", "failing"] as const) {
+      for (const [key, one] of this.#due[kind]) {
+        if (asking.usual + asking.failing >= ASKING_MAX || asking[kind] >= ASKING_MAX_OF[kind]) break;
+        if (this.#startsLeft-- <= 0) return;
+        this.#due[kind].delete(key);
+        if (this.#options.leaseOf(key) === undefined) this.#watched.delete(key);
+        if (this.#watched.get(key) !== one) continue;
+        one.nextAtMs = this.#context.host.monotonicMs() + one.terms.intervalMs;
+        asking[kind]++;
+        this.#ask(key, one)
+          .catch(onError)
+          .finally(() => {
+            one.isAsking = false;
+            asking[kind]--;
+            this.#startDue(onError);
+          });
+      }
+    }
+  }
+
+  async #ask(key: Bytes, one: Watched): Promise<void> {
+    const { url, timeoutMs, failAfter } = one.terms;
+    const { prober } = this.#options;
+    if (prober?.allows(url) !== true) {
+      return this.#tell(key, one, { status: "refused", output: `checks of ${url.host} are not allowed by --service-check-hosts` });
+    }
+    const fault = await prober.probe(url, timeoutMs);
+    one.failures = fault === null ? 0 : one.failures + 1;
+    if (fault === null) {
+      if (one.renews) await this.#renew(key, one);
+      return this.#tell(key, one, { status: "passing", output: "" });
+    }
+    if (one.failures >= failAfter) await this.#tell(key, one, { status: "critical", output: fault });
+  }
+
+  async #renew(key: Bytes, one: Watched): Promise<void> {
+    const { store, host } = this.#context;
+    const now = host.monotonicMs();
+    const lease = this.#options.leaseOf(key);
+    if (lease === undefined || (one.renewed?.lease === lease && one.renewed.againAtMs > now)) return;
+    if (!this.#options.isOwnLease(lease)) return;
+    const ttlSeconds = await store.keepAlive(lease);
+    one.renewed = { lease, againAtMs: now + ttlSeconds * 1_000 * RENEW_PART };
+  }
+
+  async #tell(key: Bytes, one: Watched, verdict: Verdict, attempts = WRITE_ATTEMPTS): Promise<void> {
+    const isKnown = one.verdict?.status === verdict.status && one.verdict.output === verdict.output;
+    if (isKnown || this.#watched.get(key) !== one) return;
+    const { store } = this.#context;
+    const [kv]: readonly EntryKey[] = (await store.range(readOf(oneKey(key)))).kvs;
+    const said = kv && (kv.said ?? objectIn(kv.value));
+    if (kv === undefined || said === undefined) return void this.#watched.delete(key); // deleted
+    if (stringify(said["check"]) !== one.text) return this.see(kv);
+    const value = utf8Encode(stringify({ ...said, checked: verdict }));
+    const same = [modifiedAt(key, kv.modRevision), isAt("lease", oneKey(key), kv.lease as Bytes)];
+    const { succeeded } = await store.txn(txnOf(same, [putOp(key, value, kv.lease)], []));
+    if (succeeded) one.verdict = verdict;
+    else if (attempts > 1) await this.#tell(key, one, verdict, attempts - 1);
+  }
+}

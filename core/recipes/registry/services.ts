@@ -1,0 +1,284 @@
+/**
+ * Services: their instances, and the status of each. An instance that no longer renews its lease disappears after its TTL. One that is
+ * draining should not be given new work.
+ *
+ *     /quorate/services/<name>/<instance>   {address, port?, scheme?, url?, zone?, weight, tags, version?, status, meta, check?,
+ *                                           checked?, owner}; see registry.ts, and service-check.ts for the two checks
+ */
+import type { Bytes } from "../../bytes/bytes.ts";
+import { errBadField } from "../../errors.ts";
+import type { Host, ReadOptions, RecipeContext } from "../client-port.ts";
+import type { KeyValue } from "../../store/command.ts";
+import { type FollowOptions, readUnder, tagOf } from "../follow.ts";
+import { kindPrefix, nameOfSegment, prefixOf } from "../names.ts";
+import { Picker } from "./picker.ts";
+import {
+  type Entry,
+  type Happened,
+  type Roster,
+  type RosterChange,
+  type Value,
+  entryIn,
+  readRoster,
+  saidBy,
+  watchRoster,
+} from "./registry.ts";
+import { type ServiceCheck, type Verdict, statusWith, termsOf } from "./service-check.ts";
+import { type Sliced, converted, inSlices } from "../slices.ts";
+
+const KIND = "services";
+
+export const STATUSES = ["passing", "warning", "critical", "draining"] as const;
+/** `draining`: it works, but should get no new work. */
+export type ServiceStatus = (typeof STATUSES)[number];
+
+export const WEIGHT_MAX = 1_000_000;
+
+/** What an instance reports about itself. */
+export interface ServiceInfo {
+  /** Host name or IP address. */
+  readonly address: string;
+  readonly port?: number | undefined;
+  /** Scheme of the URL, such as `https`. */
+  readonly scheme?: string | undefined;
+  readonly zone?: string | undefined;
+  /** Share of the requests, relative to other instances. Default 1. */
+  readonly weight?: number | undefined;
+  readonly tags?: readonly string[] | undefined;
+  readonly version?: string | undefined;
+  /** Default `passing`. */
+  readonly status?: ServiceStatus | undefined;
+  readonly meta?: Readonly<Record<string, unknown>> | undefined;
+  /** How the server checks the instance. Default: it does not. Only the reported status and the lease count then. */
+  readonly check?: ServiceCheck | undefined;
+}
+
+export interface Instance extends ServiceInfo {
+  readonly id: string;
+  /** Only if it was registered by its URL. */
+  readonly url?: string | undefined;
+  readonly weight: number;
+  readonly tags: readonly string[];
+  /** Also `critical` if the server's check fails. */
+  readonly status: ServiceStatus;
+  readonly meta: Readonly<Record<string, unknown>>;
+  /** Latest result of the server's check, if there is one. */
+  readonly checked?: Verdict | undefined;
+  /** Revision of the last change. */
+  readonly revision: number;
+  /** Revision at which it was registered. It changes if the instance disappears and comes back. */
+  readonly incarnation: number;
+}
+
+/** Selects instances that have all the given properties. */
+export interface ServiceFilter {
+  readonly status?: ServiceStatus | undefined;
+  readonly tag?: string | undefined;
+  readonly zone?: string | undefined;
+}
+
+export interface PickInstanceOptions extends ServiceFilter {
+  /** Choose the same instance for the same key, as long as it exists. Default: at random, in proportion to the weights. */
+  readonly key?: string | undefined;
+}
+
+export interface ServiceList {
+  readonly instances: readonly Instance[];
+  readonly revision: number;
+  /** Changes whenever the list does. */
+  readonly etag: string;
+}
+
+/**
+ * A change in the list. `down` has a cause: `delete`, it left by itself; `expire`, its lease expired; `changed`, it no longer matches the
+ * filter.
+ */
+export type ServiceChange =
+  | { readonly type: "up" | "changed"; readonly instance: Instance }
+  | { readonly type: "down"; readonly instance: Instance; readonly cause: "delete" | "expire" | "changed" };
+
+export interface ServiceStep extends ServiceList {
+  /** null: the whole list was read again. */
+  readonly changes: readonly ServiceChange[] | null;
+}
+
+/** The instances of all services that have any. */
+export interface ServiceCatalogue {
+  /** By the name of the service, in the order of the names as they are in keys. */
+  readonly services: ReadonlyMap<string, readonly Instance[]>;
+  readonly revision: number;
+  /** Changes whenever an instance does. */
+  readonly etag: string;
+}
+
+/** The prefix of the keys of a service's instances. @throws QuorateError `badField` */
+export function servicePrefix(name: string): Bytes {
+  return prefixOf(KIND, name);
+}
+
+/** Adds the default values to an instance. @throws QuorateError `badField` */
+export function checkService(info: ServiceInfo): Value {
+  const { address, port, weight = 1, tags = [], status = "passing", meta = {}, check } = info;
+  if (typeof address !== "string" || address === "") throw errBadField("address", "address must be a non-empty string");
+  if (port !== undefined && !(Number.isInteger(port) && port >= 0 && port < 65_536))
+    throw errBadField("port", "port must be from 0 to 65535");
+  if (!(weight >= 0 && weight <= WEIGHT_MAX)) throw errBadField("weight", `weight must be a number from 0 to ${WEIGHT_MAX}`);
+  if (!STATUSES.includes(status)) throw errBadField("status", `status must be one of ${STATUSES.join(", ")}`);
+  if (check !== undefined) termsOf(check);
+  return { ...info, weight, tags, status, meta };
+}
+
+/** Reads the instances of a service. A failure is always an error, and never an empty list. */
+export async function listServices(
+  context: RecipeContext,
+  name: string,
+  filter: ServiceFilter = {},
+  options: ReadOptions = {},
+): Promise<ServiceList> {
+  const roster = await readRoster(context, servicePrefix(name), options);
+  return inSlices(context.host, roster.entries.size, listOf(roster, filter));
+}
+
+/** The last catalogue of each store. Programs ask for all instances every few seconds, and reading their JSON is most of the work. */
+const catalogues = new WeakMap<Host, { readonly state: string; readonly services: ReadonlyMap<string, readonly Instance[]> }>();
+
+/** Reads the instances of all services. A failure is always an error, and never an empty list. */
+export async function listAllServices(
+  context: RecipeContext,
+  filter: ServiceFilter = {},
+  options: ReadOptions = {},
+): Promise<ServiceCatalogue> {
+  const { kvs, revision } = await readUnder(context, kindPrefix(KIND), options);
+  const state = tagOf(kvs.map((kv) => ({ revision: kv.modRevision })));
+  let last = catalogues.get(context.host);
+  if (last?.state !== state)
+    catalogues.set(context.host, (last = { state, services: await inSlices(context.host, kvs.length, servicesIn(kvs)) }));
+  const services = chosenFrom(last.services, filter);
+  return { services, revision, etag: tagOf([...services.values()].flat()) };
+}
+
+function chosenFrom(services: ReadonlyMap<string, readonly Instance[]>, filter: ServiceFilter): ReadonlyMap<string, readonly Instance[]> {
+  const all = [...services].map(([name, instances]) => [name, instances.filter((one) => takes(filter, one))] as const);
+  return new Map(all.filter(([, instances]) => instances.length > 0));
+}
+
+/** @param kvs keys of instances, in the order of the keys */
+export function* servicesIn(kvs: readonly KeyValue[]): Sliced<ReadonlyMap<string, readonly Instance[]>> {
+  const start = kindPrefix(KIND).length;
+  const services = new Map<string, Instance[]>();
+  for (const kv of kvs) {
+    yield;
+    const end = kv.key.indexOf("/", start);
+    const entry = end < 0 ? undefined : entryIn(kv.key.slice(0, end + 1) as Bytes, kv);
+    const instance = entry && instanceOf(entry);
+    if (instance === undefined) continue;
+    const name = nameOfSegment(kv.key.slice(start, end) as Bytes);
+    const known = services.get(name);
+    if (known === undefined) services.set(name, [instance]);
+    else known.push(instance);
+  }
+  return services;
+}
+
+/**
+ * Reads the instances of a service and chooses one for one call. Unless you ask for another status, it is a passing one, or one with a warning
+ * if no other is left.
+ * @returns undefined if there is none
+ */
+export async function pickInstance(
+  context: RecipeContext,
+  name: string,
+  wanted: PickInstanceOptions = {},
+  options: ReadOptions = {},
+): Promise<Instance | undefined> {
+  const { key: _, ...filter } = wanted;
+  return pickFrom(context.host, await listServices(context, name, filter, options), wanted);
+}
+
+/** Chooses an instance of a list, as `pickInstance` does. */
+export function pickFrom(host: Host, { instances }: ServiceList, { key, status }: PickInstanceOptions): Instance | undefined {
+  const picker = new Picker(host, { strategy: key === undefined ? "weighted" : "hash" });
+  for (const wanted of status === undefined ? (["passing", "warning"] as const) : [status]) {
+    const candidates = instances.filter((one) => one.status === wanted).map(candidateOf);
+    const picked = picker.pick(candidates, key);
+    if (picked !== undefined) return picked.instance;
+  }
+  return undefined;
+}
+
+/** Instances do not report their load. */
+const candidateOf = (instance: Instance) => ({ id: instance.id, weight: instance.weight, capacity: 1, inflight: 0, instance });
+
+/**
+ * Yields the instances of a service, now and after each change. While the store does not answer, it yields nothing: keep using the last
+ * list. Ends without an error when the signal fires.
+ */
+export async function* watchServices(
+  context: RecipeContext,
+  name: string,
+  filter: ServiceFilter = {},
+  options: FollowOptions = {},
+): AsyncGenerator<ServiceStep, void, void> {
+  const shown = (entry: Entry | undefined): Instance | undefined => chosen(filter, entry && instanceIn(entry));
+  let before: Roster["entries"] = new Map();
+  for await (const roster of watchRoster(context, servicePrefix(name), options)) {
+    const list = await inSlices(context.host, roster.entries.size, listOf(roster, filter));
+    const changeOf = ({ type, entry: { id } }: RosterChange) => changeBetween(shown(before.get(id)), shown(roster.entries.get(id)), type);
+    const changes = roster.changes && (await inSlices(context.host, roster.changes.length, converted(roster.changes, changeOf)));
+    before = roster.entries;
+    if (changes === null || changes.length > 0) yield { ...list, changes };
+  }
+}
+
+function changeBetween(was: Instance | undefined, now: Instance | undefined, type: Happened): ServiceChange | undefined {
+  if (now !== undefined) return { type: was === undefined ? "up" : "changed", instance: now };
+  return was && { type: "down", instance: was, cause: type === "leave" ? "delete" : type === "fail" ? "expire" : "changed" };
+}
+
+/**
+ * Notes the instance in its entry: of thousands, one changes at a time, and on a member all readers have the same ones. A `WeakMap` of that size
+ * would lengthen the pauses for garbage.
+ */
+function instanceIn(entry: Entry & { instance?: Instance | undefined }): Instance | undefined {
+  return (entry.instance ??= instanceOf(entry));
+}
+
+function* listOf({ entries, revision }: Roster, filter: ServiceFilter): Sliced<ServiceList> {
+  const instances = yield* converted(entries.values(), (entry) => chosen(filter, instanceIn(entry)));
+  return { instances, revision, etag: tagOf(instances) };
+}
+
+const chosen = (filter: ServiceFilter, one: Instance | undefined): Instance | undefined => (one && takes(filter, one) ? one : undefined);
+
+/** Whether a filter selects an instance. */
+export function takes({ status, tag, zone }: ServiceFilter, one: Instance): boolean {
+  return (
+    (status === undefined || one.status === status) &&
+    (tag === undefined || one.tags.includes(tag)) &&
+    (zone === undefined || one.zone === zone)
+  );
+}
+
+const isText = (value: unknown): boolean => typeof value === "string";
+
+/** Other programs can write instances too, with any types. */
+const RIGHT_TYPES: Readonly<Record<string, (value: unknown) => boolean>> = {
+  scheme: isText,
+  url: isText,
+  zone: isText,
+  version: isText,
+  weight: (value) => typeof value === "number",
+  tags: (value) => Array.isArray(value) && value.every(isText),
+  meta: (value) => typeof value === "object" && value !== null && !Array.isArray(value),
+};
+
+/** undefined if the value is no instance. Fields that only describe it are left out if they have a wrong type, so that it can still be used. */
+export function instanceOf({ id, value, revision, incarnation }: Entry): Instance | undefined {
+  try {
+    const said = Object.entries(saidBy(value)).filter(([name, field]) => RIGHT_TYPES[name]?.(field) ?? true);
+    const instance = checkService(Object.fromEntries(said) as unknown as ServiceInfo) as unknown as Instance;
+    return { ...instance, status: statusWith(instance.status, instance.checked), id, revision, incarnation };
+  } catch {
+    return undefined;
+  }
+}

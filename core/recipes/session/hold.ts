@@ -1,0 +1,297 @@
+/**
+ * Something that a session holds: a key of its own, attached to the session's lease. Holders and waiting clients both have such a key; each
+ * recipe decides whose turn it is.
+ *
+ * `fence` increases from holder to holder of a name. Inside the store, `guard` makes writes of former holders fail. A resource outside can
+ * do the same by rejecting every fence lower than the highest it has seen.
+ */
+import type { Bytes } from "../../bytes/bytes.ts";
+import { errSessionLost } from "../../errors.ts";
+import type { KeyValue, LeaseId, TxnRequest } from "../../store/command.ts";
+import type { RecipeContext, Store } from "../client-port.ts";
+import { REFUSED_MS, isCompacted, isPassing, readKeys, repeat } from "../repeat.ts";
+import { createdAt, deleteOp, foundAt, oneKey, rangeOp, readOf, txnOf } from "../requests.ts";
+import { openScope } from "../scope.ts";
+import { Session, finished } from "./session.ts";
+import { whenAborted } from "../when-aborted.ts";
+
+/** After this time without use, nobody knows of a hold any more: it was forgotten, or an error prevented its release. */
+const FORGOTTEN_MS = 86_400_000;
+
+/** A session's key, which is granted or still waiting. */
+export interface Place {
+  readonly session: Session;
+  /** Whether the session was opened only for this, and ends with it. */
+  readonly ownSession: boolean;
+  readonly key: Bytes;
+  /** Revision at which the key was created, which is its place in a line. */
+  readonly created: number;
+  /** Further keys that are deleted together with it. */
+  readonly beside: readonly Bytes[];
+  /** How to end it together with its session. Default: that of the store, if it has one. */
+  readonly revokeWith?: NonNullable<Store["revokeWith"]>;
+}
+
+/** Value for the `Quorate-Guard` header. */
+export function guardOf(key: Bytes, created: number): string {
+  return `${key.replaceAll("%", "%25")}@${created}`;
+}
+
+/** Everything that another process needs to take over a hold. */
+export interface HoldJson {
+  readonly key: string;
+  readonly created: number;
+  /** In decimal. */
+  readonly fence: string;
+  readonly lease: LeaseId;
+  readonly ttlSeconds: number;
+  readonly beside: readonly string[];
+}
+
+/** What one client holds for a time, such as a lock. */
+export class Hold {
+  /** @internal */
+  protected readonly context: RecipeContext;
+  readonly session: Session;
+  readonly key: Bytes;
+  /** Fencing token, which increases from holder to holder. */
+  readonly fence: bigint;
+  readonly #place: Place;
+  readonly #lost = new AbortController();
+  /** Fires when its key is no longer watched. Undefined: nobody has asked for the signal yet. */
+  #watching: AbortController | undefined;
+  #entered = 1;
+  readonly #used: () => void;
+
+  /** @internal @param fence default: the revision at which the key was created */
+  constructor(context: RecipeContext, place: Place, fence = place.created) {
+    this.context = context;
+    this.#place = place;
+    this.session = place.session;
+    this.key = place.key;
+    this.fence = BigInt(fence);
+    this.session.heldKeys.add(this.key);
+    this.#used = place.ownSession ? endIfForgotten(context, place.session) : () => {};
+  }
+
+  get lease(): LeaseId {
+    return this.session.id;
+  }
+
+  /**
+   * Fires when the hold is lost. Its reason is a `sessionLost` error: the session is lost, or the key was deleted, for example because the
+   * lock was taken away. From the first use on, the client watches the key, so that it notices this at once.
+   */
+  get signal(): AbortSignal {
+    if (this.#entered > 0 && this.#watching === undefined) this.#watch();
+    if (this.#entered > 0 && this.session.signal.aborted) this.#lost.abort(this.session.signal.reason);
+    return this.#lost.signal;
+  }
+
+  /** Until then no other client can hold it. In milliseconds on the host's monotonic clock. */
+  get validUntil(): number {
+    return this.session.validUntil;
+  }
+
+  /** Value for the `Quorate-Guard` header. It is the key, percent-encoded, and the revision at which it was created. */
+  get guardHeader(): string {
+    return guardOf(this.key, this.#place.created);
+  }
+
+  /** Makes a transaction depend on this hold. @throws QuorateError `sessionLost` */
+  guard(txn: TxnRequest): TxnRequest {
+    this.#check();
+    return { ...txn, compare: [...txn.compare, createdAt(this.key, this.#place.created)] };
+  }
+
+  /** Renews the session now. It is also renewed automatically. @throws QuorateError `sessionLost` */
+  async renew(): Promise<void> {
+    this.#check();
+    await this.session.renew();
+  }
+
+  /** Enters once more as the same holder. The hold then ends only after as many releases. @throws QuorateError `sessionLost` */
+  reenter(): this {
+    this.#check();
+    this.#entered++;
+    return this;
+  }
+
+  /**
+   * Releases the hold. Has no effect if it was already released or lost. If the store does not answer, the hold ends with its TTL; one that
+   * shares a session is released as soon as the store answers again.
+   */
+  async release(): Promise<void> {
+    if (this.#entered === 0 || --this.#entered > 0) return;
+    this.session.heldKeys.delete(this.key);
+    this.unwatch();
+    const wasOver = this.session.over.aborted;
+    const wasThere = await leave(this.context, this.#place);
+    if (!wasThere && !wasOver) this.#lose();
+  }
+
+  /** Releases the hold, however often it was entered. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#entered = Math.min(this.#entered, 1);
+    await finished(this.context, this.release());
+  }
+
+  /** What another process needs for `resumeHold`. */
+  toJSON(): HoldJson {
+    const { created, beside } = this.#place;
+    return { key: this.key, created, fence: this.fence.toString(), beside, ...this.session.toJSON() };
+  }
+
+  /** @internal Marks this hold as replaced by another one. */
+  protected handOver(): void {
+    this.#entered = 0;
+    this.session.heldKeys.delete(this.key);
+  }
+
+  /** @internal No longer watches the key, before it is deleted on purpose. The next use of `signal` begins again. */
+  protected unwatch(): void {
+    this.#watching?.abort();
+    this.#watching = undefined;
+  }
+
+  #watch(): void {
+    const end = (this.#watching = new AbortController());
+    this.session.beforeRenewal = undefined; // whoever has the signal learns of the end, and so has not forgotten the hold
+    const { signal } = this.session;
+    const unlink = whenAborted(signal, () => this.#lost.abort(signal.reason));
+    if (signal.aborted) return;
+    whenAborted(end.signal, unlink);
+    this.context.host.background(this.#untilDeleted(end.signal));
+  }
+
+  async #untilDeleted(end: AbortSignal): Promise<void> {
+    const { host } = this.context;
+    const { signal, close } = openScope(host, [end, this.session.over]);
+    for (let revision = this.#place.created; !signal.aborted;) {
+      try {
+        const request = { ...oneKey(this.key), noPut: true, startRevision: revision + 1, signal };
+        // Not known: the key is read first.
+        if (revision > 0) for await (const _ of this.context.store.watch(request)) break;
+        const seen = await readKeys(this.context, readOf(oneKey(this.key)), { signal });
+        revision = seen.revision;
+        if (seen.kvs[0]?.createRevision !== this.#place.created && !signal.aborted) this.#lose();
+      } catch (error) {
+        revision = 0;
+        // The store does not answer, or the client may no longer read the key. The session tells in time if the hold is lost.
+        if (!isCompacted(error)) await host.sleep(REFUSED_MS, signal).catch(() => {});
+      }
+    }
+    close();
+  }
+
+  /** The key was deleted. Other holds of a shared session continue. */
+  #lose(): void {
+    this.session.heldKeys.delete(this.key);
+    this.unwatch();
+    const why = "its key was deleted";
+    if (this.#place.ownSession) this.session.lose(why);
+    this.#lost.abort(errSessionLost(why, { lease: this.lease }));
+  }
+
+  #check(): void {
+    this.#used();
+    this.session.check();
+    if (this.#entered === 0) throw errSessionLost("the hold was released", { lease: this.lease });
+    this.#lost.signal.throwIfAborted();
+  }
+}
+
+/** Loses a session that was opened for a hold if nobody uses that for a day. @returns a function to call with each use */
+export function endIfForgotten({ host }: RecipeContext, session: Session): () => void {
+  let usedMs = host.monotonicMs();
+  session.beforeRenewal = () => {
+    if (host.monotonicMs() - usedMs > FORGOTTEN_MS) session.lose("nobody has used it for a day");
+  };
+  return () => void (usedMs = host.monotonicMs());
+}
+
+/**
+ * Runs `work` with a hold, and releases the hold afterwards.
+ * @throws QuorateError `sessionLost` if the hold was lost in the meantime, whatever `work` did; otherwise what `work` throws
+ */
+export async function whileHeld<T>(hold: Hold, work: (hold: Hold) => Promise<T>): Promise<T> {
+  hold.session.beforeRenewal = undefined; // it is released after the work, however long that takes
+  try {
+    hold.session.check();
+    const result = await work(hold);
+    hold.session.check();
+    return result;
+  } catch (error) {
+    hold.session.signal.throwIfAborted();
+    throw error;
+  } finally {
+    await hold.release();
+    hold.signal.throwIfAborted(); // the release has found that the lock was taken away
+  }
+}
+
+/** Takes over the place of a hold from another process, and renews it. @throws QuorateError `sessionLost` */
+export async function resumePlace(context: RecipeContext, { key, created, lease, beside }: HoldJson, signal?: AbortSignal): Promise<Place> {
+  const session = await Session.resume(context, lease, signal);
+  const place = { session, ownSession: true, key: key as Bytes, created, beside: beside as readonly Bytes[] };
+  try {
+    const own = await ownKey(context, place.key, signal);
+    if (own?.createRevision !== created) throw errSessionLost("its key has been deleted", { lease });
+  } catch (error) {
+    session.detach();
+    throw error;
+  }
+  return place;
+}
+
+/** Reads a key; undefined if it does not exist. */
+export async function ownKey(context: RecipeContext, key: Bytes, signal?: AbortSignal): Promise<KeyValue | undefined> {
+  const { kvs } = await readKeys(context, readOf(oneKey(key)), { signal });
+  return kvs[0];
+}
+
+/**
+ * Gives up a place. If the store does not answer, the place ends with the session.
+ * @returns false if the place had been taken away before
+ */
+async function leave(context: RecipeContext, place: Place): Promise<boolean> {
+  const { session, ownSession } = place;
+  if (ownSession) session.detach();
+  try {
+    if (ownSession && (await revokeWith(context, place))) return true;
+    // After a forced release, the same lease may hold a newer place, and must not be revoked.
+    const { wasThere, isNewer } = await removePlace(context, place);
+    if (!isNewer && ownSession) await session.end();
+    return wasThere;
+  } catch (error) {
+    if (!isPassing(error)) throw error;
+    const untilGone = { signal: session.over, until: Infinity };
+    if (!ownSession) context.host.background(repeat(context, () => removePlace(context, place), untilGone).catch(() => {}));
+    return true;
+  }
+}
+
+/** Ends a hold and its session at once, if the store can do that. */
+async function revokeWith(context: RecipeContext, place: Place): Promise<boolean> {
+  const { session, key, created } = place;
+  const revoke = place.revokeWith ?? context.store.revokeWith?.bind(context.store);
+  if (revoke === undefined) return false;
+  return repeat(context, async (isAgain) => (await revoke(session.id, key, created)) || isAgain);
+}
+
+interface Removed {
+  /** Whether the key existed until now, or an earlier attempt may have deleted it. */
+  readonly wasThere: boolean;
+  /** Whether the key has been created again since, and was kept. */
+  readonly isNewer: boolean;
+}
+
+/** Deletes a key and those that belong to it, unless the key has been created again since. */
+export async function removePlace(context: RecipeContext, { key, created, beside }: Place): Promise<Removed> {
+  const all = [key, ...beside].map((one) => deleteOp(oneKey(one)));
+  const request = txnOf([createdAt(key, created)], all, [rangeOp(oneKey(key))]);
+  return repeat(context, async (isAgain) => {
+    const result = await context.store.txn(request);
+    return { wasThere: result.succeeded || isAgain, isNewer: !result.succeeded && foundAt(result, 0).length > 0 };
+  });
+}

@@ -1,0 +1,273 @@
+/**
+ * A session: a lease that is kept alive, and the time until which its owner can rely on it. The client chooses the ID of the lease, so that
+ * granting it is safe to repeat.
+ *
+ * `validUntil` is counted from before the last renewal was sent, and ends somewhat before the TTL. The server starts counting later than
+ * that, so the client gives up first, as long as the speeds of the two clocks differ by less than a tenth. No network is needed to notice
+ * that the session is over. A lost session never comes back.
+ *
+ * If the process is suspended, `validUntil` can pass unnoticed. A lease therefore does not make actions outside the store safe; fencing
+ * tokens do.
+ */
+import { errBadField, errSessionLost, isReason } from "../../errors.ts";
+import type { LeaseId } from "../../store/command.ts";
+import type { CallOptions, RecipeContext } from "../client-port.ts";
+import { type Duration, type LongestTtl, holdTtlSeconds } from "../durations.ts";
+import { isPassing, jittered, repeat } from "../repeat.ts";
+
+const MARGIN_PART = 0.1;
+const MARGIN_MS_MIN = 500;
+/** What should be left of the TTL at a renewal, so that some attempts can fail. */
+const LEFT_MS = 15_000;
+/** The part of the time between renewals that varies: by up to half of itself, in both directions. */
+const VARIES = 0.2;
+/** Time between attempts of a failed renewal, as a part of the TTL, and its maximum. */
+const RETRY_PART = 0.05;
+const RETRY_MS_MAX = 1_000;
+
+export interface SessionOptions extends CallOptions {
+  /** Time without a renewal until it expires, 2 s to 1 h. Default 15 s. */
+  readonly ttl?: Duration | undefined;
+  /**
+   * Lease ID, a decimal number. It is from 1 to 2^63 − 1. Opening a session with the same ID again continues it. Default: a random one.
+   */
+  readonly id?: LeaseId | undefined;
+}
+
+/** Everything that another process needs to continue a session. */
+export interface SessionJson {
+  readonly lease: LeaseId;
+  readonly ttlSeconds: number;
+}
+
+/** A lease that the client keeps alive. Locks and other holds can share a session, and are lost together with it. */
+export class Session {
+  readonly id: LeaseId;
+  readonly ttlSeconds: number;
+  /** @internal Called before each renewal, so that the owner of the session can lose it instead. */
+  beforeRenewal: (() => void) | undefined;
+  /** @internal Keys of the holds of this session that have not been released or lost. */
+  readonly heldKeys = new Set<string>();
+  readonly #context: RecipeContext;
+  readonly #lost = new AbortController();
+  /** Fires when the session is no longer kept alive. */
+  readonly #over = new AbortController();
+  #validUntil = 0;
+
+  private constructor(context: RecipeContext, id: LeaseId, ttlSeconds: number, sentMs: number) {
+    this.#context = context;
+    this.id = id;
+    this.ttlSeconds = ttlSeconds;
+    this.#renewed(sentMs);
+    const { host } = context;
+    host.background(this.#untilInvalid());
+    host.background(this.#keepAlive());
+  }
+
+  /**
+   * Grants a lease and keeps it alive.
+   * @param longest allows a longer TTL than a hold should have @throws QuorateError `badField`; `leaseExists` if it has another TTL
+   */
+  static async open(context: RecipeContext, { ttl, id, signal }: SessionOptions = {}, longest?: LongestTtl): Promise<Session> {
+    const { lease, ttlSeconds } = leaseFor(context, { ttl, id }, longest);
+    let sentMs = 0;
+    const grant = (): Promise<void> => {
+      sentMs = context.host.monotonicMs();
+      return context.store.grant(lease, ttlSeconds, { signal });
+    };
+    await repeat(context, grant, { signal });
+    return new Session(context, lease, ttlSeconds, sentMs);
+  }
+
+  /** @internal Continues a session that the store is known to have opened or renewed at `renewedAt` or later, on the host's monotonic clock. */
+  static renewedAt(context: RecipeContext, { lease, ttlSeconds }: SessionJson, renewedAt: number): Session {
+    return new Session(context, lease, ttlSeconds, renewedAt);
+  }
+
+  /** Continues a session of another process, and renews it. @throws QuorateError `sessionLost`, `badField` */
+  static async resume(context: RecipeContext, lease: LeaseId, signal?: AbortSignal): Promise<Session> {
+    let sentMs = 0;
+    const ttlSeconds = await renewOnce(context, lease, signal, () => (sentMs = context.host.monotonicMs()));
+    return new Session(context, lease, ttlSeconds, sentMs);
+  }
+
+  /** Fires when the session is lost. Its reason is that error. */
+  get signal(): AbortSignal {
+    // After a freeze, the owner's code may run before the overdue timer does.
+    if (this.#context.host.monotonicMs() >= this.#validUntil) this.lose("it was not renewed in time");
+    return this.#lost.signal;
+  }
+
+  /** Fires when it is no longer kept alive, for any reason. */
+  get over(): AbortSignal {
+    return this.#over.signal;
+  }
+
+  /** Until then it is valid, on the host's monotonic clock in ms. */
+  get validUntil(): number {
+    return this.#validUntil;
+  }
+
+  /** @internal When the last renewal was sent, on the host's monotonic clock. The lease lasts for its TTL from then on, or longer. */
+  get renewedAt(): number {
+    return this.#validUntil - this.#usableMs;
+  }
+
+  /** Throws unless the session is valid. @throws QuorateError `sessionLost`, also if it was ended */
+  check(): void {
+    this.signal.throwIfAborted();
+    if (this.#over.signal.aborted) throw errSessionLost("it has ended", { lease: this.id });
+  }
+
+  /** Renews the session now. It is also renewed automatically. @throws QuorateError `sessionLost` */
+  async renew(): Promise<void> {
+    this.check();
+    await repeat(this.#context, () => this.#renew(), { signal: this.signal, until: this.#validUntil });
+  }
+
+  /** Marks the session as lost, because what it holds no longer exists. */
+  lose(why: string): void {
+    if (this.#over.signal.aborted) return;
+    this.#lost.abort(errSessionLost(why, { lease: this.id }));
+    this.#over.abort();
+  }
+
+  /** Stops renewing the session. It continues until its TTL is over or another process takes it over. */
+  detach(): void {
+    this.#over.abort();
+  }
+
+  /** Ends the session and deletes its keys. If the store does not answer, they end with its TTL. */
+  async end(): Promise<void> {
+    this.detach();
+    try {
+      await repeat(this.#context, () => this.#context.store.revoke(this.id), { until: this.#validUntil });
+    } catch (error) {
+      if (!isPassing(error)) throw error;
+    }
+  }
+
+  /** Like `end`, unless it is over or was handed on. Does not wait if the host finishes background work. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    if (!this.#over.signal.aborted) await finished(this.#context, this.end());
+  }
+
+  /** What another process needs for `resume`. */
+  toJSON(): SessionJson {
+    return { lease: this.id, ttlSeconds: this.ttlSeconds };
+  }
+
+  /** Time after a renewal in which its owner relies on it. */
+  get #usableMs(): number {
+    const ttlMs = this.ttlSeconds * 1_000;
+    return ttlMs - Math.max(ttlMs * MARGIN_PART, MARGIN_MS_MIN);
+  }
+
+  #renewed(sentMs: number): void {
+    this.#validUntil = Math.max(this.#validUntil, sentMs + this.#usableMs);
+  }
+
+  async #renew(): Promise<void> {
+    const { store, host } = this.#context;
+    const sentMs = host.monotonicMs();
+    try {
+      await store.keepAlive(this.id, { signal: this.#over.signal });
+      this.#renewed(sentMs);
+    } catch (error) {
+      if (isGone(error)) this.lose("its lease expired or was revoked");
+      this.#lost.signal.throwIfAborted();
+      throw error;
+    }
+  }
+
+  async #untilInvalid(): Promise<void> {
+    const { host } = this.#context;
+    for (;;) {
+      const left = this.#validUntil - host.monotonicMs();
+      if (left <= 0) return this.lose("it was not renewed in time");
+      if (!(await this.#sleep(left))) return;
+    }
+  }
+
+  async #keepAlive(): Promise<void> {
+    const ttlMs = this.ttlSeconds * 1_000;
+    const usual = renewalMs(ttlMs);
+    const retry = Math.min(ttlMs * RETRY_PART, RETRY_MS_MAX);
+    // Counted from the last renewal and not from its response, so that a slow response leaves as much time for a failover.
+    const due = (): number => Math.max(retry, this.renewedAt + usual - this.#context.host.monotonicMs());
+    for (let pause = due(); await this.#sleep(jittered(this.#context.host, pause * VARIES) + pause * (1 - VARIES));) {
+      this.beforeRenewal?.();
+      try {
+        await this.#renew();
+        pause = due();
+      } catch {
+        // Retried after any error, as long as the session is valid. If it is lost, the signal fires.
+        pause = retry;
+      }
+    }
+  }
+
+  /** @returns false if the session is no longer kept alive */
+  #sleep(ms: number): Promise<boolean> {
+    const { signal } = this.#over;
+    const slept = this.#context.host.sleep(ms, signal).catch(() => {}); // it is over
+    return slept.then(() => !signal.aborted);
+  }
+}
+
+/** Time between renewals: a third of the TTL, or up to half of a long one. Each costs the store as much as any other request. */
+function renewalMs(ttlMs: number): number {
+  return Math.max(ttlMs / 3, Math.min(ttlMs / 2, ttlMs - LEFT_MS));
+}
+
+/**
+ * Renews the lease of a session that another process keeps alive.
+ * @param sending is called before each attempt @returns its TTL in seconds @throws QuorateError `sessionLost`, `badField`
+ */
+export async function renewOnce(context: RecipeContext, lease: LeaseId, signal?: AbortSignal, sending?: () => void): Promise<number> {
+  checkLease(lease);
+  const renew = (): Promise<number> => {
+    sending?.();
+    return context.store.keepAlive(lease, { signal });
+  };
+  try {
+    return await repeat(context, renew, { signal });
+  } catch (error) {
+    throw isGone(error) ? errSessionLost("its lease expired or was revoked", { lease }) : error;
+  }
+}
+
+function isGone(error: unknown): boolean {
+  return isReason(error, "leaseNotFound");
+}
+
+/** Waits for the end of something that ends with its TTL otherwise, unless the host finishes background work. */
+export async function finished({ host }: RecipeContext, end: Promise<void>): Promise<void> {
+  if (!host.carriesOn) return end;
+  host.background(end.catch(() => {}));
+}
+
+/** Returns a random lease ID: a decimal number of 62 bits, and so below those of shared leases, which everybody may renew. */
+export function randomLease({ host }: RecipeContext): LeaseId {
+  let id = 0n;
+  for (const byte of host.randomBytes(8)) id = (id << 8n) | BigInt(byte);
+  return ((id >> 2n) | 1n).toString();
+}
+
+/** Returns the lease and the TTL of a session that is open, or of one that is to be opened. @throws QuorateError `badField` */
+export function leaseFor(
+  context: RecipeContext,
+  { session, id, ttl }: SessionOptions & { readonly session?: Session | undefined },
+  longest?: LongestTtl,
+): SessionJson {
+  if (session !== undefined) return session.toJSON();
+  return { lease: id === undefined ? randomLease(context) : checkLease(id), ttlSeconds: holdTtlSeconds(ttl, longest) };
+}
+
+/** @throws QuorateError `badField` unless it is a decimal number from 1 to 2^63 − 1 */
+export function checkLease(id: string): LeaseId {
+  if (!/^[1-9]\d{0,18}$/.test(id) || BigInt(id) >> 63n) {
+    throw errBadField("id", `id must be a decimal number from 1 to 2^63 - 1; it is ${JSON.stringify(id)}`);
+  }
+  return id;
+}

@@ -1,0 +1,71 @@
+/**
+ * One lease for everything that is written in the same slice of time and should be deleted after a while, so that millions of small keys
+ * need only a few leases. The ID of the lease is calculated from the slice. All clients therefore use the same one, and the first of them
+ * grants it.
+ */
+import { isReason } from "../../errors.ts";
+import type { LeaseId } from "../../store/command.ts";
+import { SHARED_LEASES_FROM } from "../../store/lease/shared-lease-ids.ts";
+import type { CallOptions, Host, RecipeContext } from "../client-port.ts";
+import { repeat } from "../repeat.ts";
+
+export interface SharedLease {
+  /** Family of leases; less than 2^15. */
+  readonly family: number;
+  /** Everything written within one slice of this length shares a lease. */
+  readonly sliceMs: number;
+  /** Minimum lifetime of the keys. They are deleted about one slice later at most. */
+  readonly keepMs: number;
+}
+
+/** Lifetimes that are not a recipe's own use the families from this number on: one for each, in powers of two. */
+const FAMILIES = 256;
+const SLICE_SECONDS_MIN = 16;
+
+/** Returns the lease of keys that are needed for this long. They are deleted later, after four times as long at most, but not within 16 s. */
+export function sharedLeaseFor(neededMs: number): SharedLease {
+  const power = Math.ceil(Math.log2(Math.max(neededMs / 1_000, SLICE_SECONDS_MIN)));
+  const ms = 2 ** power * 1_000;
+  return { family: FAMILIES + power, sliceMs: ms, keepMs: ms };
+}
+
+/** A slice can last longer than it should, because the time of the store is slowed by a tenth while it is ahead of the clocks. */
+const SLOWEST = 1.2;
+/** Added to a family: the first release grants leases without this allowance, and a lease has one lifetime for all. */
+const WITH_ALLOWANCE = 0x8000n;
+
+/** The slices whose leases are known to exist, by host and family. */
+const granted = new WeakMap<Host, Map<number, number>>();
+
+/**
+ * Calls `act` with the lease of the current slice. If the lease has ended early, because a client revoked it, it is granted again and `act`
+ * is called again.
+ * @throws what `act` throws; the signal's reason
+ */
+export async function withSharedLease<T>(
+  context: RecipeContext,
+  shared: SharedLease,
+  act: (lease: LeaseId) => Promise<T>,
+  options: CallOptions = {},
+): Promise<T> {
+  const lease = await leaseOf(context, shared, options);
+  try {
+    return await act(lease);
+  } catch (error) {
+    if (!isReason(error, "leaseNotFound")) throw error;
+    granted.get(context.host)?.delete(shared.family);
+    return act(await leaseOf(context, shared, options));
+  }
+}
+
+async function leaseOf(context: RecipeContext, { family, sliceMs, keepMs }: SharedLease, { signal }: CallOptions): Promise<LeaseId> {
+  const { store, host } = context;
+  const slice = Math.floor(host.clockMs() / sliceMs);
+  const id = (SHARED_LEASES_FROM | ((BigInt(family) | WITH_ALLOWANCE) << 32n) | BigInt.asUintN(32, BigInt(slice))).toString();
+  let known = granted.get(host);
+  if (known === undefined) granted.set(host, (known = new Map()));
+  if (known.get(family) === slice) return id;
+  await repeat(context, () => store.grant(id, Math.ceil((keepMs + SLOWEST * sliceMs) / 1_000), { signal }), { signal });
+  known.set(family, slice);
+  return id;
+}

@@ -1,0 +1,62 @@
+import { describe, expect, test } from "vitest";
+import type { Bytes } from "../../bytes/bytes.ts";
+import { appendOp, createdAt, deleteOp, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../../recipes/requests.ts";
+import { MemoryVersionStore } from "./memory-version-store.ts";
+import { isRelief } from "./space-freeing.ts";
+
+const b = (text: string) => text as Bytes;
+const LARGE = b("x".repeat(100_000));
+const SMALL = b("x");
+
+/** A store with the given keys, at revision 2. */
+function storeWith(values: Readonly<Record<string, Bytes>>): MemoryVersionStore {
+  const store = new MemoryVersionStore();
+  for (const [key, value] of Object.entries(values)) store.put(b(key), value, "0");
+  store.commit(null, 0);
+  return store;
+}
+
+const remove = (key: string) => deleteOp(oneKey(b(key)));
+
+describe("isRelief()", () => {
+  test("a move of a large value frees space, also with a note beside it", () => {
+    const store = storeWith({ waiting: LARGE });
+    const moved = b(`{"consumer":"${"c".repeat(256)}"}\n${LARGE}`);
+    expect(isRelief(txnOf([], [remove("waiting"), putOp(b("taken"), moved), putOp(b("group"), SMALL)]), store)).toBe(true);
+    expect(isRelief(txnOf([], [remove("waiting"), appendOp(b("q/"), b(""), LARGE)]), store)).toBe(true);
+    expect(isRelief(txnOf([], [remove("waiting"), putOp(b("taken"), b(LARGE + LARGE))]), store)).toBe(false);
+  });
+
+  test("a write does not free space, neither alone nor beside a deletion of nothing or of less", () => {
+    const store = storeWith({ small: SMALL });
+    expect(isRelief(txnOf([], [putOp(b("new"), SMALL)]), store)).toBe(false);
+    expect(isRelief(txnOf([], [putOp(b("small"), SMALL)]), store)).toBe(false);
+    expect(isRelief(txnOf([], [putOp(b("new"), SMALL), remove("missing")]), store)).toBe(false);
+    expect(isRelief(txnOf([], [putOp(b("new"), LARGE), remove("small")]), store)).toBe(false);
+    expect(isRelief(txnOf([], [remove("small")], [putOp(b("new"), SMALL)]), store)).toBe(false);
+    expect(isRelief(txnOf([], [remove("small"), { op: "txn", ...txnOf([], [putOp(b("new"), SMALL)]) }]), store)).toBe(false);
+  });
+
+  test("a move that another client has already made is let through, so that its conditions can answer", () => {
+    const store = storeWith({ taken: LARGE });
+    const take = txnOf([modifiedAt(b("waiting"), 2)], [remove("waiting"), putOp(b("taken"), LARGE)], [rangeOp(oneKey(b("waiting")))]);
+    expect(isRelief(take, store)).toBe(true);
+  });
+
+  test("recipes may change a small value of theirs, but not create one", () => {
+    const store = storeWith({ "/quorate/queues/q/condition": SMALL, mine: SMALL });
+    const marker = b("/quorate/queues/q/condition");
+    expect(isRelief(txnOf([modifiedAt(marker, 2)], [putOp(marker, b("xyz"))]), store)).toBe(true);
+    expect(isRelief(txnOf([modifiedAt(marker, 2)], [putOp(marker, LARGE)]), store)).toBe(false);
+    expect(isRelief(txnOf([modifiedAt(b("mine"), 2)], [putOp(b("mine"), b("xyz"))]), store)).toBe(false);
+    const other = b("/quorate/queues/q/other");
+    expect(isRelief(txnOf([createdAt(other, 0)], [putOp(other, SMALL)]), store)).toBe(false);
+  });
+
+  test("a deleted range counts with all its keys", () => {
+    const store = storeWith({ "a/1": LARGE, "a/2": LARGE });
+    const all = deleteOp({ key: b("a/"), end: b("a0") });
+    expect(isRelief(txnOf([], [all, putOp(b("b"), b(LARGE + LARGE))]), store)).toBe(true);
+    expect(isRelief(txnOf([], [all, putOp(b("b"), b(LARGE + LARGE + LARGE))]), store)).toBe(false);
+  });
+});

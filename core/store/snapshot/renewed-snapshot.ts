@@ -1,0 +1,65 @@
+/**
+ * Makes the snapshot with which a new cluster begins from the saved state of an old one, without having all of it in memory: the state is read
+ * twice, first for its totals, and then piece by piece while the new snapshot is written.
+ */
+import type { AuthState } from "../auth/auth-state.ts";
+import type { FrozenRecord, OrderedRecord } from "../mvcc/frozen-versions.ts";
+import { VersionStream } from "../mvcc/version-stream.ts";
+import type { VersionTotals } from "../mvcc/version-totals.ts";
+import { type PackedVersion, newestOf } from "../packed-version.ts";
+import { snapshotHash } from "./snapshot-reader.ts";
+import type { SnapshotContent, SnapshotPlace, SnapshotState } from "./snapshot.ts";
+
+/** A whole state of whose versions only the totals are in memory. */
+export type SavedTotals = SnapshotState<VersionTotals>;
+
+/** The other part of a saved state, in the order in which a snapshot has it. Each list can be read once, and none after a later one. */
+export interface SavedRows {
+  /** All versions, in order of key and revision. Each is only valid until the next one. */
+  versions(): Iterable<PackedVersion>;
+  /** One record for each revision of the history. */
+  records(): Iterable<FrozenRecord | OrderedRecord>;
+  /** The same for a namespace. Call it for each, in the order of their names, before any of them is read. */
+  within(name: string): SavedRows;
+}
+
+/**
+ * Returns the content of the new snapshot. Alarms are left out, because they concern members and disks of the old cluster.
+ * @param place the first entry of the new log
+ * @param bump how much higher the revisions are, after which the history is compacted; 0 keeps revisions and history
+ */
+export function renewedSnapshot(
+  saved: SavedTotals,
+  rows: SavedRows,
+  place: SnapshotPlace,
+  bump: number,
+): SnapshotContent & { readonly hash: number } {
+  const { versions: totals, leases, sessions, auth, namespaces } = saved;
+  const revision = saved.header.revision + bump;
+  const isWhole = bump === 0;
+  const header = { ...saved.header, revision, compactedRevision: isWhole ? saved.header.compactedRevision : revision };
+  const { compactedRevision, clockMs, rules } = header;
+  const within = [...namespaces].map(
+    ([name, state]) => [name, renewedSnapshot(state, rows.within(name), { ...place, index: state.header.index }, bump)] as const,
+  );
+  const hashes = within.map(([name, { hash }]) => [name, hash] as const);
+  return {
+    place,
+    versions: new VersionStream({
+      revision,
+      compactedRevision,
+      firstRecord: isWhole ? totals.firstRecord : revision + 1,
+      packed: isWhole ? rows.versions() : newestOf(rows.versions()),
+      deletions: isWhole ? totals.deletions : undefined,
+      records: isWhole ? rows.records() : [],
+    }),
+    leases: leases.all(),
+    alarms: [],
+    sessions: [...sessions.rows()],
+    auth: auth === null ? null : (JSON.parse(auth) as AuthState),
+    clockMs,
+    rules,
+    hash: snapshotHash({ header, versions: totals, leases, alarms: [], sessions, auth, namespaces: hashes }),
+    namespaces: within,
+  };
+}

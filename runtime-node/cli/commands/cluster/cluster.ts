@@ -1,0 +1,239 @@
+/**
+ * The cluster as client commands use it: etcd's v3 messages over the JSON gateway, sent to any endpoint or to a given one, and the client
+ * with its recipes. Both use the stores of `client/`, which handle endpoints, retries and tokens.
+ *
+ * Messages are those of the gateway: bytes are base64, 64-bit numbers are strings, and zero or empty fields are omitted.
+ */
+import type { AgentOptions } from "node:https";
+import { Client, type OpenOptions, openStore } from "../../../../client/connect.ts";
+import { etcdWire } from "../../../../client/etcd.ts";
+import type { Fetch, HttpStore, Token } from "../../../../client/http-store.ts";
+import { isUnknown } from "../../../../client/outcome.ts";
+import { onceHeader } from "../../../../client/operations/operation.ts";
+import { v1Wire } from "../../../../client/v1.ts";
+import type { Call } from "../../../../client/wire.ts";
+import { QuorateError, errNoLeader, errTimeout, isQuorateError } from "../../../../core/errors.ts";
+import { tell } from "../../../visible-text.ts";
+import { fetchWhoAnswers } from "../../connection/answering-members.ts";
+import { type ClientSettings, isSecure, urlOf, withPassword } from "../../connection/client-settings.ts";
+import { type NodeFetch, nodeFetch } from "../../connection/node-fetch.ts";
+
+export interface Header {
+  readonly cluster_id?: string;
+  readonly member_id?: string;
+  readonly revision?: string;
+  readonly raft_term?: string;
+}
+
+export interface CallOptions {
+  /** The request is idempotent, so it is retried when its outcome is unknown. */
+  readonly repeatable?: boolean;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The answer to a login when authentication is off; requests then need no token. */
+const NOT_ASKED = "etcdserver: authentication is not enabled";
+
+export class Cluster {
+  readonly settings: ClientSettings;
+  readonly #net: NodeFetch;
+  /** For requests that any member may answer. */
+  readonly #fetch: Fetch;
+  readonly #stores = new Map<string, HttpStore>();
+  /** See `#withoutLeader`. */
+  #alone: Promise<string | undefined> | undefined;
+
+  /** @throws ConfigError for unusable TLS files, CommandError without a password */
+  static async open(settings: ClientSettings): Promise<Cluster> {
+    return new Cluster(await withPassword(settings), nodeFetch(await tlsOf(settings)));
+  }
+
+  private constructor(settings: ClientSettings, net: NodeFetch) {
+    this.settings = settings;
+    this.#net = net;
+    const urls = settings.endpoints.map((one) => this.#urlOf(one));
+    this.#fetch = urls.length === 1 ? net.fetch : fetchWhoAnswers(net.fetch, urls, settings.dialTimeoutMs);
+  }
+
+  /** etcd's protocol at any endpoint, for watches and for recipes with etcd's own keys. */
+  get store(): HttpStore {
+    return this.#store(this.settings.endpoints.join(","), this.settings.endpoints);
+  }
+
+  /** A client for the recipes, which uses the v1 API. */
+  client(): Client {
+    const { store, host } = openBoundedStore(this.#options(this.settings.endpoints, v1Wire()));
+    return new Client(store, host);
+  }
+
+  /** A client for the recipes, which uses etcd's API. */
+  etcdClient(): Client {
+    const { store, host } = openBoundedStore(this.#options(this.settings.endpoints, etcdWire()));
+    return new Client(store, host);
+  }
+
+  /** Whether any endpoint serves the v1 API. An etcd does not. */
+  async servesV1(): Promise<boolean> {
+    const asked = this.settings.endpoints.map((endpoint) => this.headAt(endpoint, "/v1/openapi.json"));
+    return Promise.any(asked).then(
+      ({ ok }) => ok,
+      () => false,
+    );
+  }
+
+  /** Calls one of etcd's methods at any endpoint. @param path below /v3/ @throws QuorateError */
+  call<T>(path: string, message: object, options: CallOptions = {}): Promise<T> {
+    return this.#call(this.store, path, message, options);
+  }
+
+  /** Calls a method at one endpoint, without retries. @param endpoint as in the settings */
+  callAt<T>(endpoint: string, path: string, message: object, options: CallOptions = {}): Promise<T> {
+    return this.#call(this.#store(`only ${endpoint}`, [endpoint], 1), path, message, options);
+  }
+
+  /** Sends a HEAD request to one endpoint. @returns the response, whatever its status is */
+  headAt(endpoint: string, path: string): Promise<Response> {
+    return this.#net.fetch(`${this.#urlOf(endpoint)}${path}`, {
+      method: "HEAD",
+      signal: AbortSignal.timeout(this.settings.commandTimeoutMs),
+    });
+  }
+
+  /**
+   * Sends a request of the v1 API that no recipe covers.
+   * @param path with its query @param idempotencyKey makes a write safe to repeat, so that it is retried when its outcome is unknown
+   * @throws QuorateError
+   */
+  v1<T>(method: string, path: string, message?: object, idempotencyKey?: string): Promise<T> {
+    return this.#v1(this.#options(this.settings.endpoints, v1Wire()), method, path, message, idempotencyKey);
+  }
+
+  /**
+   * Sends a GET request of the v1 API to one endpoint, without retries. It has the name and the password, because a member can check them
+   * alone, while it needs a leader to issue a token.
+   */
+  v1At<T>(endpoint: string, path: string): Promise<T> {
+    const { login } = this.settings;
+    const { token: _, ...options } = this.#options([endpoint], v1Wire(), 1);
+    if (login === undefined) return this.#v1(this.#options([endpoint], v1Wire(), 1), "GET", path);
+    const basic = `Basic ${Buffer.from(`${login.name}:${login.password}`).toString("base64")}`;
+    return this.#v1({ ...options, token: basic, wire: { ...v1Wire(), authorization: (sent) => sent } }, "GET", path);
+  }
+
+  /**
+   * Reads from the v1 API. While no endpoint knows a leader, one of them says what it still knows, and the user is told.
+   * @param path with a query @throws QuorateError
+   */
+  async readV1<T>(path: string): Promise<T> {
+    const alone = await (this.#alone ??= this.#withoutLeader());
+    return alone === undefined ? this.v1("GET", path) : this.v1At(alone, `${path}&serializable`);
+  }
+
+  /** @returns an endpoint that answers, if none knows a leader */
+  async #withoutLeader(): Promise<string | undefined> {
+    const { endpoints, dialTimeoutMs } = this.settings;
+    let alone: string | undefined;
+    const asked = endpoints.map(async (endpoint) => {
+      const reply = await this.#net.fetch(`${this.#urlOf(endpoint)}/health`, { signal: AbortSignal.timeout(dialTimeoutMs) });
+      if (!(await reply.text()).includes("NO LEADER")) return;
+      alone ??= endpoint;
+      throw errNoLeader();
+    });
+    await Promise.any(asked).then(
+      () => (alone = undefined),
+      () => {},
+    );
+    if (alone !== undefined) tell(`Note: there is no leader. This is what ${alone} still knows.`);
+    return alone;
+  }
+
+  #v1<T>(options: Parameters<typeof openBoundedStore>[0], method: string, path: string, message?: object, key?: string): Promise<T> {
+    const { store } = openBoundedStore(options);
+    const body = message === undefined ? {} : { body: JSON.stringify(message) };
+    return store.call({
+      method,
+      path,
+      ...body,
+      ...(method === "GET" ? { repeatable: true } : onceHeader(key)),
+      decode: (text) => (text === "" ? undefined : JSON.parse(text)) as T,
+    });
+  }
+
+  close(): void {
+    this.#net.close();
+  }
+
+  async #call<T>(store: HttpStore, path: string, message: object, { repeatable = false, signal }: CallOptions): Promise<T> {
+    const decode = (body: string): T => JSON.parse(body) as T;
+    try {
+      return await store.call({ method: "POST", path: `/v3/${path}`, body: JSON.stringify(message), repeatable, decode }, signal);
+    } catch (error) {
+      if (repeatable || !isUnknown(error)) throw error;
+      // The request was not retried, so it may or may not have been applied.
+      throw new QuorateError(error.code, error.reason, error.message, { ...error.details, outcome: "unknown" }, { cause: error });
+    }
+  }
+
+  /** The URL of an endpoint, which may have been given without a scheme or port. */
+  #urlOf(endpoint: string): string {
+    return urlOf(endpoint, isSecure(this.settings));
+  }
+
+  #store(key: string, endpoints: readonly string[], attempts?: number): HttpStore {
+    let store = this.#stores.get(key);
+    if (store === undefined) this.#stores.set(key, (store = openBoundedStore(this.#options(endpoints, etcdWire(), attempts)).store));
+    return store;
+  }
+
+  /** @param attempts by default fewer than programs make: whoever has typed a wrong address wants to know it soon */
+  #options(endpoints: readonly string[], wire: OpenOptions["wire"], attempts = Math.max(3, 2 * endpoints.length)) {
+    const { token, login, commandTimeoutMs } = this.settings;
+    const whose: Token | undefined = login === undefined ? token : () => this.#logIn(endpoints);
+    return {
+      endpoints: endpoints.map((one) => this.#urlOf(one)),
+      wire,
+      fetch: endpoints === this.settings.endpoints ? this.#fetch : this.#net.fetch,
+      retry: { attemptMs: commandTimeoutMs, attempts },
+      ...(whose === undefined ? {} : { token: whose }),
+    };
+  }
+
+  /** @returns a token; empty if authentication is off */
+  async #logIn(endpoints: readonly string[]): Promise<string> {
+    const { token: _, ...options } = this.#options(endpoints, etcdWire());
+    try {
+      const { store } = openBoundedStore(options);
+      return (await this.#call<{ token: string }>(store, "auth/authenticate", this.settings.login!, { repeatable: true })).token;
+    } catch (error) {
+      if (isQuorateError(error) && error.message === NOT_ASKED) return "";
+      throw error;
+    }
+  }
+}
+
+/** Opens a store whose calls, including retries, take no longer than one attempt may, so that the user is not left waiting. */
+function openBoundedStore(options: OpenOptions & { readonly retry: { readonly attemptMs: number } }): ReturnType<typeof openStore> {
+  const { store, host } = openStore(options);
+  const call = store.call.bind(store);
+  // Everything that a store does goes through call().
+  store.call = async <T>(one: Call<T>, signal?: AbortSignal): Promise<T> => {
+    const late = new AbortController();
+    const timer = setTimeout(() => late.abort(errTimeout()), options.retry.attemptMs);
+    try {
+      return await call(one, signal === undefined ? late.signal : AbortSignal.any([signal, late.signal]));
+    } finally {
+      clearTimeout(timer);
+    }
+  };
+  return { store, host };
+}
+
+/** Reads the TLS files of the settings. @throws ConfigError for unusable files */
+export async function tlsOf({ cacert, cert, key, insecureSkipTlsVerify }: ClientSettings): Promise<AgentOptions> {
+  const trust = insecureSkipTlsVerify ? { rejectUnauthorized: false } : {};
+  if (cacert === undefined && cert === undefined) return trust;
+  const { readTlsFiles } = await import("../../../tls/tls-files.ts");
+  const file = (flag: string, path: string | undefined) => (path === undefined ? undefined : { flag, path });
+  const { options } = readTlsFiles({ ca: file("cacert", cacert), cert: file("cert", cert), key: file("key", key) }, {}, Date.now());
+  return { ...options, ...trust };
+}

@@ -1,0 +1,20 @@
+/** `quorate defrag`: frees the disk space of compacted history. */
+import type { Command } from "commander";
+import { tell } from "../../../visible-text.ts";
+import { newCommand, onCluster } from "../../client-command.ts";
+import { CLUSTER, askEach, endpointsOf } from "../../connection/each-endpoint.ts";
+
+export function command(): Command {
+  const command = newCommand("defrag", "free the disk space of compacted history", ["defrag --cluster"]);
+  command.option("--cluster", CLUSTER);
+  return onCluster<{ cluster?: boolean }>(command, async ({ cluster, print }, _, flags) => {
+    // One member at a time, since defragmenting can slow it down.
+    for (const endpoint of await endpointsOf(cluster, flags.cluster === true)) {
+      const [asked] = await askEach(cluster, [endpoint], "maintenance/defragment", {});
+      if (asked !== undefined && "error" in asked) {
+        tell(`Failed to defragment etcd member[${endpoint}] (${asked.error})`);
+        process.exitCode = 1;
+      } else print.write(`Finished defragmenting etcd member[${endpoint}]\n`);
+    }
+  });
+}

@@ -1,0 +1,158 @@
+/**
+ * `quorate import`: writes keys and values from a file of another store or program. The whole file is read once before anything is written,
+ * so damage is found early. Importing again after an interruption is safe, since it writes the same values.
+ */
+import { type Command, Option } from "commander";
+import { utf8Encode } from "../../../../core/bytes/utf8.ts";
+import { isEtcdDirectory, openEtcdDatabase, readEtcdDirectory } from "../../../import/etcd-state.ts";
+import { InputFile } from "../../../import/input-file.ts";
+import { adviceOnNumbers, numberIn } from "../../../import/numbered-keys.ts";
+import { putEntries } from "../../../import/put-entries.ts";
+import { type Users, putUsers } from "../../../import/put-users.ts";
+import { FORMAT_NAMES, type Format, SEPARATOR, readSource } from "../../../import/read-source.ts";
+import { LEASE_STAYS, type LeftOut, type Pair, type Source } from "../../../import/source.ts";
+import { sourceOf } from "../../../import/state-source.ts";
+import { newCommand, onCluster } from "../../client-command.ts";
+import { goQuote } from "../../output/go-quote.ts";
+import { bytesOf } from "../../output/printer.ts";
+import { Progress } from "../../output/progress.ts";
+import { readStandardInput } from "../../standard-input.ts";
+
+interface ImportFlags {
+  readonly only: string;
+  readonly prefix: string;
+  readonly format?: Format;
+  readonly leases: boolean;
+  readonly dryRun?: boolean;
+  readonly separator: string;
+}
+
+export function command(): Command {
+  const command = newCommand("import", "write keys and values from a file or standard input", [
+    "import keys.jsonl                          # from quorate export",
+    "import keys.json                           # from etcdctl get --prefix '' -w json",
+    "import --prefix consul/ keys.json          # from consul kv export, or curl consul:8500/v1/kv/?recurse",
+    "import etcd.db                             # from etcdctl snapshot save",
+    "import tree.json                           # from curl etcd:2379/v2/keys/?recursive=true",
+    "import --prefix zk version-2/snapshot.1a0  # from ZooKeeper",
+    "import --only config/ backup.snap          # from quorate snapshot save",
+    "import --prefix app/ --dry-run config.yaml # or plain JSON, or .env: prints the keys that it would write",
+  ]);
+  command.argument("[file]", "file to import; or the data directory of a stopped etcd member (default: standard input)");
+  command.addOption(new Option("--only <TEXT>", "only keys that start with this text").default("", "all keys"));
+  command.addOption(new Option("--prefix <TEXT>", "text to put before each imported key").default("", "none"));
+  command.addOption(
+    new Option("--format <NAME>", `${FORMAT_NAMES.join(", ")} (default: detected; yaml is also for plain JSON)`).choices(FORMAT_NAMES),
+  );
+  command.addOption(new Option("--separator <TEXT>", "text between nested names of YAML or plain JSON").default(SEPARATOR, SEPARATOR));
+  command.option("--no-leases", "import keys with a lease as permanent keys");
+  command.option("--dry-run", "print what would be written and skipped");
+  command.withNotes("The file may be compressed with gzip. See docs/moving.md.");
+  return onCluster<ImportFlags>(command, async ({ cluster, print }, [path], flags) => {
+    const directory = path !== undefined && isEtcdDirectory(path) ? path : undefined;
+    const file = directory !== undefined ? openEtcdDatabase(directory) : path !== undefined ? InputFile.open(path) : undefined;
+    try {
+      const source = directory === undefined ? await sourceIn(file, flags) : await readEtcdMember(directory, file!);
+      const { count, highestNumber } = tell(source, flags);
+      if (flags.dryRun === true) {
+        if (source.isNamed === true) for (const pair of pairsOf(source, flags)) print.write(utf8Encode(lineOf(pair)));
+        return print.write(`${count} keys would be written\n`);
+      }
+      const progress = new Progress(`of ${count} keys written`);
+      let revision = 0;
+      try {
+        await putEntries(cluster, pairsOf(source, flags), (put, at) => {
+          progress.add(put);
+          revision = Math.max(revision, at);
+        });
+      } catch (error) {
+        console.error(`${progress.end()} of ${count} keys were written before the error. Run the same command again to retry.`);
+        throw error;
+      }
+      print.write(`${progress.end()} keys written\n`);
+      if (highestNumber > revision) console.error(adviceOnNumbers(highestNumber, revision));
+      const { users } = source;
+      if (users !== undefined && isWhole(flags) && countOf(users) > 0) {
+        const isDone = await putUsers(cluster, users);
+        console.error(
+          isDone ? `added with their passwords: ${namesOf(users)}` : `skipped: ${namesOf(users)}, which this store does not take from you`,
+        );
+      }
+    } finally {
+      file?.close();
+    }
+  });
+}
+
+/** @param file undefined: standard input */
+async function sourceIn(file: InputFile | undefined, { format, separator }: ImportFlags): Promise<Source> {
+  const input = file ?? InputFile.of("standard input", await readStandardInput("a file"));
+  if (input.size === 0) console.error(`${input.name} is empty: there is nothing to import`);
+  return readSource(input, format, separator);
+}
+
+/** Reads the data directory of a stopped etcd member. */
+async function readEtcdMember(directory: string, database: InputFile): Promise<Source> {
+  return sourceOf(await readEtcdDirectory(directory, database), "data directory of an etcd member");
+}
+
+/**
+ * Reads the whole source and reports on standard error what will differ from it.
+ * @returns the number of keys, and the highest `numberIn` them
+ * @throws CommandError for a damaged file
+ */
+function tell(source: Source, flags: ImportFlags): { readonly count: number; readonly highestNumber: number } {
+  let [keys, onLeases, highestNumber] = [0, 0, 0];
+  const leftOut = new Map<string, number>();
+  for (const entry of wanted(source, flags)) {
+    if ("leftOut" in entry) leftOut.set(entry.leftOut, (leftOut.get(entry.leftOut) ?? 0) + 1);
+    else {
+      keys++;
+      highestNumber = Math.max(highestNumber, numberIn(entry.key));
+      if (entry.lease !== undefined) onLeases++;
+    }
+  }
+  if (source.about !== undefined) console.error(source.about);
+  if (onLeases > 0)
+    console.error(`keys with a lease, which will be deleted unless a client renews it (--no-leases keeps them): ${onLeases}`);
+  const { users } = source;
+  if (users !== undefined && !isWhole(flags)) {
+    for (const [what, names] of Object.entries({ users: users.userNames(), roles: users.roleNames() }))
+      if (names.length > 0) leftOut.set(what, names.length);
+  }
+  if (leftOut.size > 0) console.error(`skipped: ${[...leftOut].map(([what, many]) => `${what} (${many})`).join(", ")}`);
+  return { count: keys, highestNumber };
+}
+
+/** Whether everything is imported as it is. Users and roles belong to that. */
+const isWhole = ({ only, prefix }: ImportFlags): boolean => only === "" && prefix === "";
+
+const countOf = (users: Users): number => users.userNames().length + users.roleNames().length;
+const namesOf = (users: Users): string => `users (${users.userNames().length}), roles (${users.roleNames().length})`;
+
+/** Quoted, so that spaces and line ends in a value can be seen. */
+const lineOf = ({ key, value }: Pair): string => `${goQuote(bytesOf(key))} = ${goQuote(bytesOf(value))}\n`;
+
+function* pairsOf(source: Source, flags: ImportFlags): Generator<Pair, void, void> {
+  const prefix = Buffer.from(flags.prefix);
+  for (const entry of wanted(source, flags)) {
+    if ("leftOut" in entry) continue;
+    const key = prefix.length === 0 ? entry.key : Buffer.concat([prefix, Buffer.from(entry.key, "base64")]).toString("base64");
+    yield { ...entry, key };
+  }
+}
+
+/** The entries of a source that the flags select. */
+function* wanted({ entries }: Source, { only, leases }: ImportFlags): Generator<Pair | LeftOut, void, void> {
+  const begin = Buffer.from(only);
+  for (const entry of entries()) {
+    const about = "leftOut" in entry ? entry.of : entry.key;
+    if (only !== "" && about !== undefined && !Buffer.from(about, "base64").subarray(0, begin.length).equals(begin)) continue;
+    if ("leftOut" in entry || entry.lease === undefined || leases) yield entry;
+    else {
+      const { key, value } = entry;
+      yield { key, value };
+      yield { leftOut: LEASE_STAYS, of: key };
+    }
+  }
+}

@@ -1,0 +1,79 @@
+/** `quorate serve`: parses the settings of a member from flags, and runs it. */
+import { Command, Option } from "commander";
+import { ConfigError } from "../../../config/config-error.ts";
+import { readSettings } from "../../../config/config.ts";
+import { withoutMet } from "../../../config/etcd-flags.ts";
+import { withoutQuotes } from "../../../config/quotes.ts";
+import { SETTING_NAMES, type SettingName, type Settings, defaultOf, isBoolean, metaOf, variableOf } from "../../../config/settings.ts";
+
+export const SERVE_EXAMPLES = `
+Examples:
+  quorate serve
+      run one member on 127.0.0.1:2379, with its data in ./quorate.data
+  quorate serve --listen-client-urls http://0.0.0.0:2379 --data-dir /var/lib/quorate
+  QUORATE_LOG_LEVEL=debug quorate serve --auto-compaction-retention=1h
+  quorate serve --config-file /etc/quorate.yaml
+`;
+
+/** Creates the command. Each start and each SIGHUP reads the settings file again. */
+export function command(): Command {
+  const command = new Command("serve").description("run a member (the server)").exitOverride().allowExcessArguments(false);
+  command.configureHelp({ optionDescription: (option) => option.description });
+  command.option(
+    "--config-file <FILE>",
+    "Settings file in YAML or JSON. Flags and variables take precedence over it. (QUORATE_CONFIG_FILE)",
+  );
+  command.option("--print-config", "Print all settings in the format of the settings file, and exit.");
+  for (const name of SETTING_NAMES) command.addOption(optionOf(name));
+  command.addHelpText("after", SERVE_EXAMPLES);
+  command.action(async () => {
+    const flags = SETTING_NAMES.map((name) => [name, command.getOptionValue(attributeOf(name)) as unknown]);
+    const path = (command.getOptionValue("configFile") as string | undefined) ?? withoutQuotes(process.env["QUORATE_CONFIG_FILE"] ?? "");
+    const file = path === "" ? undefined : (await import("../../../config/config-file.ts")).readConfigFile;
+    let warnings: readonly string[] = [];
+    const read = (): Settings => {
+      const found = file?.(path);
+      warnings = found?.warnings ?? [];
+      return readSettings(Object.fromEntries(flags), process.env, found);
+    };
+    const settings = read();
+    if (command.getOptionValue("printConfig") === true) {
+      for (const warning of warnings) console.error(`quorate: ${warning}`);
+      return printConfig(settings);
+    }
+    const { serve } = await import("../../../serve.ts");
+    await serve(settings, read, warnings);
+  });
+  return command;
+}
+
+/** Prints the effective settings as a settings file. */
+async function printConfig(settings: Settings): Promise<void> {
+  const { stringify } = await import("yaml");
+  process.stdout.write(stringify(settings));
+}
+
+/** Accepts flags with a single dash, as Go does. @throws ConfigError for a flag of etcd that is not supported */
+export function serveArguments(given: readonly string[]): string[] {
+  const names = new Set<string>([...SETTING_NAMES, "config-file"]);
+  const args = withoutMet(given, (name, reason) => {
+    throw new ConfigError(`--${name} is not supported: ${reason}`);
+  });
+  return args.map((arg) => (/^-[a-z]/.test(arg) && names.has(arg.slice(1).split("=")[0]!) ? "-" + arg : arg));
+}
+
+/** The name under which commander stores the value of a flag. */
+const attributeOf = (name: SettingName): string => new Option(`--${name}`).attributeName();
+
+function optionOf(name: SettingName): Option {
+  const { placeholder, description, group } = metaOf(name);
+  const option = new Option(isBoolean(name) ? `--${name} [${placeholder}]` : `--${name} <${placeholder}>`, helpOf(name, description));
+  option.helpGroup(`${group}:`);
+  if (isBoolean(name)) option.preset("true");
+  return option;
+}
+
+function helpOf(name: SettingName, description: string): string {
+  const value = defaultOf(name);
+  return `${description}${value === undefined ? "" : ` Default: ${value}.`} (${variableOf(name)})`;
+}

@@ -1,0 +1,18 @@
+/** `quorate compact`: deletes the history before a revision. */
+import type { Command } from "commander";
+import { newCommand, onCluster } from "../../client-command.ts";
+import type { StatusReply } from "../cluster/endpoint.ts";
+import { CommandError } from "../../exit-codes.ts";
+
+export function command(): Command {
+  const command = newCommand("compact", "delete the history before a revision", ["compact 1000", "compact --physical"]);
+  command
+    .argument("[revision]", "oldest revision to keep (default: the latest, which deletes all history)")
+    .option("--physical", "wait until the space has been freed");
+  return onCluster<{ readonly physical?: boolean }>(command, async ({ cluster, print }, [given], { physical = false }) => {
+    const revision = given ?? (await cluster.call<StatusReply>("maintenance/status", {}, { repeatable: true })).header?.revision ?? "0";
+    if (!/^[0-9]+$/.test(revision)) throw new CommandError(`the revision ${JSON.stringify(revision)} is not a whole number`);
+    await cluster.call("kv/compaction", { revision, physical });
+    print.write(`compacted revision ${BigInt(revision)}\n`);
+  });
+}

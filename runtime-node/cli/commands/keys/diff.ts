@@ -1,0 +1,87 @@
+/** `quorate diff`: says which keys are not as they were. */
+import type { Command } from "commander";
+import { structuredPatch } from "diff";
+import { utf8Encode } from "../../../../core/bytes/utf8.ts";
+import { isQuorateError } from "../../../../core/errors.ts";
+import { visible } from "../../../visible-text.ts";
+import type { Cluster } from "../cluster/cluster.ts";
+import { newCommand, onCluster } from "../../client-command.ts";
+import { type By, timeIn, whoIn } from "./history.ts";
+import { type PastFlags, type Since, type Text, askedFor, lineOf, stateOf, warnIfOldest, withPast } from "./past.ts";
+
+/** As in `GET /v1/diff`. */
+interface Diff {
+  readonly since: Since;
+  readonly changes: readonly Changed[];
+}
+
+interface Changed {
+  readonly key: Text;
+  readonly change: "created" | "changed" | "deleted";
+  readonly before?: Text;
+  readonly after?: Text;
+  readonly revision: number;
+  readonly time: number;
+  readonly by?: By;
+}
+
+interface DiffFlags extends PastFlags {
+  readonly until?: string;
+  readonly keysOnly?: boolean;
+}
+
+export function command(): Command {
+  const command = newCommand("diff", "show which keys are not as they were, and who has changed them", [
+    "diff --since 10m",
+    "diff app/ --prefix --since 'yesterday 22:00' --until 8:30",
+    "diff app/color --since 41         # since revision 41",
+  ]).withNotes("quorate undo brings the former values back.");
+  withPast(command).option("--until <STATE>", "the later state, in the same form (default: now)").option("--keys-only", "print no values");
+  return onCluster<DiffFlags>(command, async ({ cluster, print }, [key], flags) => {
+    const { until, keysOnly } = flags;
+    const query = new URLSearchParams({
+      ...askedFor(key, flags),
+      ...(until === undefined ? {} : { until: stateOf("--until", until) }),
+      ...(keysOnly === true ? { keysOnly: "" } : {}),
+    });
+    const path = `/v1/diff?${query.toString().replaceAll("+", "%20")}`;
+    const found = await readDiff(cluster, path, key !== undefined);
+    warnIfOldest(found.since);
+    const head = (one: Changed): readonly string[] => [one.change, lineOf(one.key), String(one.revision), timeIn(one), whoIn(one)];
+    print.show({
+      simple: () => utf8Encode(found.changes.map((one) => [head(one).join(" "), ...valuesOf(one), ""].join("\n")).join("")),
+      json: () => found,
+      table: () => ({ heads: ["CHANGE", "KEY", "REVISION", "TIME", "BY"], rows: found.changes.map(head) }),
+    });
+  });
+}
+
+/** Reads the differences. If there are too many, those that nobody has made by hand are left out: on a busy day, they are nearly all. */
+async function readDiff(cluster: Pick<Cluster, "readV1">, path: string, hasKey: boolean): Promise<Diff> {
+  try {
+    return await cluster.readV1<Diff>(path);
+  } catch (error) {
+    if (hasKey || !isQuorateError(error) || error.details["field"] !== "prefix") throw error;
+    const found = await cluster.readV1<Diff>(`${path}&plain`);
+    console.error("Very many keys have changed: those of locks, queues, services and the like are left out.");
+    return found;
+  }
+}
+
+/** Lines that may differ. To compare two texts with thousands would take minutes. */
+const LINES_MAX = 1_000;
+
+/** Lines that went and came, with some of those around them. If most of them did, all. */
+function valuesOf({ before, after }: Changed): readonly string[] {
+  if (before === undefined && after === undefined) return [];
+  const [old, fresh] = [contentOf(before), contentOf(after)];
+  const patch = structuredPatch("", "", old, fresh, undefined, undefined, { context: 2, maxEditLength: LINES_MAX });
+  if (patch === undefined)
+    return [...linesOf(old).map((line) => `-${visible(line)}`), ...linesOf(fresh).map((line) => `+${visible(line)}`)];
+  return patch.hunks.flatMap(({ lines }, at) => [...(at > 0 ? ["…"] : []), ...lines.filter((line) => !line.startsWith("\\")).map(visible)]);
+}
+
+/** A value that is not text is one line. */
+const contentOf = (value: Text | undefined): string => (value === undefined ? "" : typeof value === "string" ? value : lineOf(value));
+
+const linesOf = (text: string): readonly string[] => (text === "" ? [] : text.replace(/\n$/, "").split("\n"));

@@ -1,0 +1,60 @@
+/** What `quorate diff` and `quorate undo` have in common: the keys and the earlier state that they name. */
+import type { Command } from "commander";
+import { MOMENTS, momentIn } from "../../../../client/moments.ts";
+import { decodeBase64 } from "../../../../core/bytes/base64.ts";
+import { type Bytes, EMPTY } from "../../../../core/bytes/bytes.ts";
+import { utf8Encode } from "../../../../core/bytes/utf8.ts";
+import { isQuorateError } from "../../../../core/errors.ts";
+import { CommandError, EXIT } from "../../exit-codes.ts";
+import { inOneLine } from "../../../visible-text.ts";
+import { goQuote } from "../../output/go-quote.ts";
+
+export interface PastFlags {
+  readonly prefix?: boolean;
+  readonly since?: string;
+}
+
+/** Bytes in a reply of v1. */
+export type Text = string | { readonly base64: string };
+
+/** The state that was found. */
+export interface Since {
+  readonly revision: number;
+  readonly oldest: boolean;
+}
+
+export function withPast(command: Command): Command {
+  return command
+    .argument("[key]", "a key (default: all keys)")
+    .option("--prefix", "all keys that start with the key")
+    .requiredOption("--since <STATE>", `the earlier state: ${MOMENTS}`);
+}
+
+/** The fields of the request. @throws CommandError */
+export function askedFor(key: string | undefined, { prefix, since }: PastFlags): Readonly<Record<string, string>> {
+  const keys: Record<string, string> = key === undefined ? { prefix: "" } : prefix === true ? { prefix: key } : { key };
+  return { ...keys, since: stateOf("--since", since!) };
+}
+
+/** A state that somebody has typed, as the API names it. @param flag for errors @throws CommandError */
+export function stateOf(flag: string, text: string): string {
+  try {
+    return momentIn(text, new Date(), flag);
+  } catch (error) {
+    if (isQuorateError(error)) throw new CommandError(error.message, EXIT.usage);
+    throw error;
+  }
+}
+
+export function warnIfOldest({ revision, oldest }: Since): void {
+  if (oldest)
+    console.error(`Note: revision ${revision} is the oldest state that the store still has. It may be later than the time you gave.`);
+}
+
+/** Text for a line of its own, quoted if it would not be one. */
+export function lineOf(text: Text): string {
+  const bytes = bytesIn(text);
+  return typeof text === "string" && inOneLine(text) === text ? text : goQuote(bytes);
+}
+
+export const bytesIn = (text: Text): Bytes => (typeof text === "string" ? utf8Encode(text) : (decodeBase64(text.base64) ?? EMPTY));

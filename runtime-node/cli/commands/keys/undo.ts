@@ -1,0 +1,58 @@
+/** `quorate undo`: brings keys back as they were. */
+import { randomUUID } from "node:crypto";
+import type { Command } from "commander";
+import { utf8Encode } from "../../../../core/bytes/utf8.ts";
+import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
+import { type PastFlags, type Since, type Text, askedFor, bytesIn, lineOf, warnIfOldest, withPast } from "./past.ts";
+
+interface UndoFlags extends PastFlags {
+  readonly yes?: boolean;
+  readonly seen?: string;
+}
+
+/** As in `POST /v1/undo`. */
+interface Undone {
+  readonly since: Since;
+  readonly keys: readonly { readonly key: Text; readonly action: keyof typeof ACTIONS }[];
+  readonly revision: number;
+}
+
+const ACTIONS = {
+  write: "write",
+  delete: "delete",
+  keepLeased: "keep (belongs to a lease)",
+  keepRecipe: "keep (belongs to a lock, a queue or the like)",
+} as const;
+const CONFIG = "/quorate/config/";
+
+export function command(): Command {
+  const command = newCommand("undo", "bring keys back as they were", [
+    "undo app/ --prefix --since 10m           # only says what it would do",
+    "undo app/ --prefix --since 41 --seen 57 --yes",
+    "undo app/color --since '2026-01-31 08:00' --yes",
+  ]).withNotes(
+    "Writes the former values and deletes what did not exist, all at one revision, so it can itself be undone. Keys with a lease stay as they are, and so do those of locks, queues and the like, unless the key begins with /quorate/.",
+  );
+  withPast(command)
+    .option("--yes", "do it (default: only say what would be done)")
+    .option("--seen <N>", "fail if a key has changed after revision N");
+  return onCluster<UndoFlags>(command, async ({ cluster, print }, [key], flags) => {
+    const { yes = false, seen } = flags;
+    const revision = seen === undefined ? {} : { revision: wholeOf(seen, "--seen") };
+    const done = await cluster.v1<Undone>("POST", "/v1/undo", { ...askedFor(key, flags), ...revision, dryRun: !yes }, randomUUID());
+    warnIfOldest(done.since);
+    const isConfig = (one: Undone["keys"][number]): boolean => one.action === "keepRecipe" && bytesIn(one.key).startsWith(CONFIG);
+    const rows = done.keys.map((one) => [isConfig(one) ? "keep (configuration)" : ACTIONS[one.action], lineOf(one.key)]);
+    print.show({
+      simple: () => utf8Encode(rows.map((row) => `${row.join(" ")}\n`).join("")),
+      json: () => done,
+      table: () => ({ heads: ["ACTION", "KEY"], rows }),
+    });
+    if (done.keys.some(isConfig))
+      console.error(`To bring configuration back: quorate undo ${CONFIG} --prefix --since ${done.since.revision}`);
+    const changes = done.keys.filter(({ action }) => action === "write" || action === "delete").length;
+    if (changes === 0) console.error("Nothing to bring back.");
+    else if (yes) console.error(`${changes} ${changes === 1 ? "change" : "changes"} at revision ${done.revision}.`);
+    else console.error(`Nothing is changed yet. To do this, repeat it with --since ${done.since.revision} --seen ${done.revision} --yes`);
+  });
+}

@@ -1,0 +1,128 @@
+/**
+ * Runs a command while a lock or leadership is held, and ends it when that is lost: all of its processes get SIGTERM, and SIGKILL shortly
+ * afterwards, before another client can acquire the lock.
+ */
+import { constants } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
+import { isQuorateError } from "../../../../core/errors.ts";
+import { type Duration, milliseconds } from "../../../../core/recipes/durations.ts";
+import type { Hold } from "../../../../core/recipes/session/hold.ts";
+import { isPassing } from "../../../../core/recipes/repeat.ts";
+import { CommandError, RUNNER_EXIT } from "../../exit-codes.ts";
+import { startJob } from "./job.ts";
+
+/** A session counts as lost at least half a second before its lease expires. */
+const KILL_AFTER_MS = 400;
+/** Signals that tell a process to end. */
+const TOLD = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const;
+/** All signals that would end this process while the command continues without the lock, as far as Node lets a program handle them. */
+const PASSED_ON = (
+  [
+    ...TOLD,
+    ...["SIGUSR1", "SIGUSR2", "SIGALRM", "SIGVTALRM", "SIGPROF", "SIGABRT", "SIGTRAP", "SIGSYS"],
+    ...["SIGXCPU", "SIGXFSZ", "SIGIO", "SIGPWR", "SIGSTKFLT"],
+  ] as readonly NodeJS.Signals[]
+).filter((signal) => signal in constants.signals);
+
+/** Passes all signals on that would end this process while the command continues. @returns a function that stops this */
+export function passSignalsOn(send: (signal: NodeJS.Signals) => void): () => void {
+  for (const signal of PASSED_ON) process.on(signal, send);
+  return () => {
+    for (const signal of PASSED_ON) process.off(signal, send);
+  };
+}
+
+/** Time between attempts to join a line again. */
+const AGAIN_MS = 1_000;
+
+/** Ignores ctrl-Z while the command runs without the terminal: it would keep running while nothing renews the lease. */
+const notStopped = (): void => {};
+
+/**
+ * Waits for a hold. If the store is away for longer than the TTL, the place in line is lost, but nothing else: the client joins again, for as
+ * long as it may wait.
+ * @param acquire joins the line, and waits for at most the given time
+ */
+export async function waitPatiently<T>(
+  { wait, signal }: { readonly wait: Duration | undefined; readonly signal: AbortSignal },
+  acquire: (wait: Duration | undefined) => Promise<T>,
+): Promise<T> {
+  const until = wait === undefined ? Infinity : performance.now() + milliseconds(wait, "wait");
+  for (
+    let [left, wasInLine] = [wait, false];
+    ;
+    left = wait === undefined ? undefined : Math.max(0, Math.round(until - performance.now()))
+  ) {
+    try {
+      return await acquire(left);
+    } catch (error) {
+      wasInLine ||= isQuorateError(error) && error.reason === "sessionLost";
+      const isAway = wasInLine && isQuorateError(error) && (error.reason === "sessionLost" || isPassing(error));
+      if (!isAway || performance.now() >= until) throw error;
+      await sleep(AGAIN_MS, undefined, { signal }).catch(() => signal.throwIfAborted());
+    }
+  }
+}
+
+/**
+ * Runs a command until it ends or the hold is lost. Signals are passed on to it.
+ * @returns its exit code, or 128 plus the number of the signal that ended it
+ * @throws CommandError if it cannot be started, or the hold was lost
+ */
+export async function runWhileHeld(hold: Hold, command: readonly string[], env: Readonly<Record<string, string>>): Promise<number> {
+  if (hold.signal.aborted) throw lostError(hold, `${command[0]} was about to start`);
+  const send = (signal: NodeJS.Signals): void => job.send(signal);
+  // Installed before the command starts, since a signal can arrive at any time.
+  const stopPassing = passSignalsOn(send);
+  process.on("SIGTSTP", notStopped);
+  // After ctrl-Z and fg, the hold is renewed first. If it was lost, the command is ended before it continues.
+  const job = startJob(command, { ...process.env, ...env }, () => hold.renew().catch(() => {}));
+  if (job.hasTerminal) process.off("SIGTSTP", notStopped);
+  let timer: NodeJS.Timeout | undefined;
+  const lost = (): void => {
+    send("SIGTERM");
+    timer = setTimeout(() => send("SIGKILL"), KILL_AFTER_MS);
+  };
+  hold.signal.addEventListener("abort", lost);
+  try {
+    const code = await job.ended;
+    if (hold.signal.aborted) {
+      send("SIGKILL"); // background processes that the command left
+      throw lostError(hold, `${command[0]} was running, and the command was ended`);
+    }
+    return code;
+  } finally {
+    clearTimeout(timer);
+    hold.signal.removeEventListener("abort", lost);
+    stopPassing();
+    process.off("SIGTSTP", notStopped);
+  }
+}
+
+function lostError({ signal }: Hold, what: string): CommandError {
+  return new CommandError(`the lock or leadership was lost while ${what}: ${(signal.reason as Error).message}`, RUNNER_EXIT.lost);
+}
+
+/** An AbortSignal that fires on SIGINT, SIGTERM, SIGHUP or SIGQUIT, which then no longer end the process by themselves. */
+export function untilTold(signals: readonly NodeJS.Signals[] = TOLD): AbortSignal {
+  const told = new AbortController();
+  for (const signal of signals) process.once(signal, () => told.abort(new CommandError("", 128 + constants.signals[signal])));
+  return told.signal;
+}
+
+/** Waits until the process gets a signal to end. @throws QuorateError sessionLost if the hold is lost */
+export async function whileHeld(hold: Hold, told: AbortSignal): Promise<void> {
+  // A pending promise does not keep the process alive; a timer does.
+  const alive = setInterval(() => {}, 60_000);
+  try {
+    await new Promise<void>((resolve, reject) => {
+      const lost = (): void => reject(hold.signal.reason as Error);
+      if (hold.signal.aborted) return lost();
+      if (told.aborted) return resolve();
+      hold.signal.addEventListener("abort", lost);
+      told.addEventListener("abort", () => resolve());
+    });
+  } finally {
+    clearInterval(alive);
+  }
+}

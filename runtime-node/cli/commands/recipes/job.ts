@@ -1,0 +1,139 @@
+/**
+ * Runs a command so that it can be ended with all of its processes, and ends together with this process, however that ends. On a terminal,
+ * the command runs as the foreground job: editors, password prompts, ctrl-C and ctrl-Z work as without Quorate.
+ */
+import { execFileSync, spawn } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { constants } from "node:os";
+import { createInterface } from "node:readline";
+import type { Duplex } from "node:stream";
+import { startGuard } from "../../end-with-this.ts";
+import { CommandError, RUNNER_EXIT } from "../../exit-codes.ts";
+
+export interface Job {
+  /** Whether the command is the foreground job of the terminal and gets ctrl-C and ctrl-Z directly. */
+  readonly hasTerminal: boolean;
+  /** The exit code, or 128 plus the number of the signal that ended it. Rejects with CommandError if it cannot be started. */
+  readonly ended: Promise<number>;
+  /** Sends a signal to all processes of the command, if there are any left. */
+  send(signal: NodeJS.Signals): void;
+}
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+/** Starts a command. @param beforeGoingOn is awaited before the command continues after ctrl-Z, which stops this process too */
+export function startJob(command: readonly string[], env: Environment, beforeGoingOn: () => Promise<void>): Job {
+  return process.stdin.isTTY && hasTerminal() ? atTerminal(command, env, beforeGoingOn) : inBackground(command, env);
+}
+
+/** Whether this process belongs to the foreground job of the terminal. */
+function hasTerminal(): boolean {
+  let [group, foreground]: (string | undefined)[] = [];
+  try {
+    // pid (name) state parent group session terminal foreground
+    [, , group, , , foreground] = readFileSync("/proc/self/stat", "latin1")
+      .replace(/^.*\) /s, "")
+      .split(" ");
+  } catch {
+    [group, foreground] = execFileSync("ps", ["-o", "pgid=,tpgid=", "-p", String(process.pid)], { encoding: "utf8" })
+      .trim()
+      .split(/\s+/);
+  }
+  return group === foreground;
+}
+
+/** Starts a command that does not use the terminal. @param input what it reads from standard input. Default: that of this process */
+export function inBackground(command: readonly string[], env: Environment, input?: Uint8Array): Job {
+  const guard = startGuard();
+  const stdin = input === undefined ? "inherit" : "pipe";
+  const child = started(command[0]!, () =>
+    spawn(command[0]!, command.slice(1), { stdio: [stdin, "inherit", "inherit"], detached: true, env }),
+  );
+  if (child.pid !== undefined) guard.watch(child.pid);
+  child.stdin?.on("error", () => {}); // the command may end without reading everything
+  child.stdin?.end(input);
+  const ended = new Promise<number>((resolve, reject) => {
+    child.once("error", (error) => reject(notStarted(command[0]!, error)));
+    child.once("exit", (status, signal) => resolve(codeOf(status, signal)));
+  }).finally(() => guard.close());
+  return { hasTerminal: false, ended, send: (signal) => sendTo(child.pid, signal) };
+}
+
+/**
+ * Only a shell can make a process group the foreground job, and notice that ctrl-Z has stopped it. Over descriptor 3, this one writes the
+ * number of the group, and a line each time the group is stopped. A line read from there continues it. The shell's own messages (`Killed`)
+ * are hidden.
+ */
+const SHELL = `
+exec 4>&2 2>/dev/null
+set -m
+sh -c 'echo $$ >&3; exec "$@" 2>&4 3>&- 4>&-' sh "$@"
+code=$?
+while kill -0 %%; do
+  echo stopped >&3
+  read -r line <&3
+  fg >/dev/null
+  code=$?
+done
+exit $code`;
+
+function atTerminal(command: readonly string[], env: Environment, beforeGoingOn: () => Promise<void>): Job {
+  const guard = startGuard();
+  const shell = spawn("sh", ["-c", SHELL, "sh", ...command], { stdio: ["inherit", "inherit", "inherit", "pipe"], env });
+  const line = shell.stdio[3] as Duplex;
+  line.on("error", () => {}); // the shell has ended; its exit code is handled below
+  const group = new Promise<number>((resolve) => {
+    createInterface({ input: line }).on("line", (said) => {
+      if (said !== "stopped") return resolve(Number(said));
+      process.kill(0, "SIGTSTP"); // stops this process too, until the job is in the foreground again
+      void beforeGoingOn().finally(() => line.write("\n"));
+    });
+  });
+  const ended = new Promise<number>((resolve, reject) => {
+    shell.once("error", (error) => reject(new CommandError(`cannot start a shell to run it: ${error.message}`)));
+    shell.once("exit", (status, signal) => resolve(codeOf(status, signal)));
+  }).finally(() => guard.close());
+  void group.then((pid) => guard.watch(pid));
+  void ended.then((code) => code === codeOf(null, "SIGINT") && process.once("exit", interrupted)).catch(() => {});
+  return { hasTerminal: true, ended, send: (signal) => void group.then((pid) => sendTo(pid, signal)) };
+}
+
+/** Ctrl-C reached only the command. This passes it on, so that a loop or script around this process ends as well. */
+function interrupted(): void {
+  process.removeAllListeners("SIGINT");
+  process.kill(0, "SIGINT");
+}
+
+function sendTo(group: number | undefined, signal: NodeJS.Signals): void {
+  try {
+    if (group !== undefined) process.kill(-group, signal);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error; // the processes have ended
+  }
+}
+
+/** The exit code that a shell would report. */
+const codeOf = (status: number | null, signal: NodeJS.Signals | null): number =>
+  signal === null ? status! : 128 + constants.signals[signal];
+
+/**
+ * Calls `spawn()`, which reports only some errors as an event, and throws the others. @param start calls it
+ * @throws CommandError
+ */
+function started<Child>(program: string, start: () => Child): Child {
+  // Such as `quorate lock NAME -- "$JOB"` without a value of the variable.
+  if (program === "") throw new CommandError("the name of the program to run is empty", RUNNER_EXIT.notFound);
+  try {
+    return start();
+  } catch (error) {
+    throw notStarted(program, error as NodeJS.ErrnoException);
+  }
+}
+
+/** The error for a program that cannot be started, with the exit code that a shell would report. */
+function notStarted(program: string, { code, message }: NodeJS.ErrnoException): CommandError {
+  const isAbsent = code === "ENOENT";
+  const denied = code === "EACCES" ? "permission denied; chmod +x makes a file executable" : message;
+  const why = isAbsent ? "program not found" : denied;
+  return new CommandError(`${program} cannot be started: ${why}`, isAbsent ? RUNNER_EXIT.notFound : RUNNER_EXIT.notExecutable);
+}

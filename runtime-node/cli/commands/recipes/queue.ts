@@ -1,0 +1,138 @@
+/** `quorate queue`: sends, receives and counts messages of a queue. */
+import type { Command } from "commander";
+import { type Bytes, fromUint8Array, toUint8Array } from "../../../../core/bytes/bytes.ts";
+import { utf8Encode } from "../../../../core/bytes/utf8.ts";
+import { enqueue } from "../../../../core/recipes/queues/queue.ts";
+import { acknowledge, rejectMessage } from "../../../../core/recipes/queues/queue-flight.ts";
+import { queueState } from "../../../../core/recipes/queues/queue-state.ts";
+import { type Message, takeMessages, untilWorthIt } from "../../../../core/recipes/queues/queue-take.ts";
+import { durationOf, newCommand, onCluster, type Run, wholeOf } from "../../client-command.ts";
+import { CommandError } from "../../exit-codes.ts";
+import { passSignalsOn, untilTold } from "./hold-command.ts";
+import { inBackground } from "./job.ts";
+import { readStandardInput } from "../../standard-input.ts";
+
+export function command(): Command {
+  const group = newCommand("queue", "send, receive and count messages of a queue", [
+    'queue put mails \'{"to": "ann"}\' --priority 2',
+    "queue take mails -- ./send.sh           # the script reads the message from standard input",
+    "queue take mails --follow -- ./send.sh  # until ctrl-C",
+    "queue state mails",
+  ]);
+  for (const part of [put(), take(), state()]) group.addCommand(part);
+  return group;
+}
+
+interface PutFlags {
+  readonly delay?: string;
+  readonly priority?: string;
+  readonly group?: string;
+  readonly idempotencyKey?: string;
+}
+
+function put(): Command {
+  const command = newCommand("put", "add a message to a queue and print its ID")
+    .argument("<queue>", "name of the queue")
+    .argument("[body]", "content of the message (default: read from standard input)");
+  command.option("--delay <DURATION>", "time until the message is delivered (default: 0s)");
+  command.option("--priority <N>", "0 to 9; 0 is delivered first (default: 5)");
+  command.option("--group <NAME>", "messages of a group are delivered in order, one at a time");
+  command.option("--idempotency-key <TEXT>", "a second put with the same key within a day adds no message");
+  return onCluster<PutFlags>(command, async ({ cluster, print }, [queue, body], { delay, priority, group, idempotencyKey }) => {
+    const bytes = body === undefined ? fromUint8Array(await readStandardInput("a message")) : utf8Encode(body);
+    const options = {
+      delayMs: delay === undefined ? undefined : durationOf(delay, "--delay"),
+      priority: priority === undefined ? undefined : wholeOf(priority, "--priority"),
+    };
+    const [id = ""] = await enqueue(cluster.client(), queue!, [bytes], { ...options, group, idempotencyKey });
+    print.show({ simple: () => `${id}\n`, json: () => ({ message: id }) });
+  });
+}
+
+interface TakeFlags {
+  readonly follow?: boolean;
+  readonly visibility: string;
+}
+
+function take(): Command {
+  const command = newCommand("take", "take a message from a queue, and remove it when the command succeeds");
+  command
+    .argument("<queue>", "name of the queue")
+    .argument("[command...]", "after --: program that reads the message from standard input (default: print and remove the message)");
+  command
+    .option("--follow", "process message after message")
+    .option("--visibility <DURATION>", "time until the message is delivered again", "30s");
+  command.withNotes(
+    "The exit code is 1 if there is no message. If the program fails, its exit code is returned and the message is delivered again. Signals are passed on to the program, and it is ended if this process is killed.",
+  );
+  return onCluster<TakeFlags>(command, async (run, [queue, ...words], { follow = false, visibility }) => {
+    const told = untilTold();
+    const options = { visibilityMs: durationOf(visibility, "--visibility") };
+    const context = run.cluster.client();
+    while (!told.aborted) {
+      const taken = await takeMessages(context, queue!, options);
+      const [message] = taken.messages;
+      if (message !== undefined && told.aborted) {
+        // The signal came first, so no program starts any more. The next consumer gets the message at once.
+        await rejectMessage(context, queue!, message.receipt!, { delayMs: 0 });
+        break;
+      }
+      if (message !== undefined) await handle(run, context, queue!, message, words);
+      if (!follow && message === undefined) throw new CommandError(`no message is available in ${queue}`);
+      if (!follow) return;
+      if (message === undefined) await untilWorthIt(context, queue!, taken, told);
+    }
+    if (!follow) told.throwIfAborted();
+  });
+}
+
+async function handle(
+  { print }: Run,
+  context: ReturnType<Run["cluster"]["client"]>,
+  queue: string,
+  message: Message,
+  words: readonly string[],
+) {
+  const reject = (reason: string): Promise<unknown> => rejectMessage(context, queue, message.receipt!, { reason });
+  const code = words.length === 0 ? 0 : await runWith(words, message).catch((error) => notRun(error as Error, reject));
+  if (code === 0) await acknowledge(context, queue, message.receipt!);
+  else await reject(`exit code ${code}`);
+  if (words.length === 0) print.write(`${message.body}\n` as Bytes);
+  process.exitCode = code;
+}
+
+/** Gives back a message whose program cannot be started. @throws the reason */
+async function notRun(error: Error, reject: (reason: string) => Promise<unknown>): Promise<never> {
+  await reject(error.message);
+  throw error;
+}
+
+/** Runs the program. It must not outlive this process, since its message is delivered to somebody else then. */
+async function runWith(words: readonly string[], { id, deliveries, body }: Message): Promise<number> {
+  const env = { ...process.env, QUORATE_MESSAGE_ID: id, QUORATE_DELIVERIES: String(deliveries) };
+  const stopPassing = passSignalsOn((signal) => job.send(signal));
+  const job = inBackground(words, env, toUint8Array(body));
+  try {
+    return await job.ended;
+  } finally {
+    stopPassing();
+  }
+}
+
+function state(): Command {
+  return onCluster(
+    newCommand("state", "print how many messages are visible, delayed, in flight and dead").argument("<queue>", "name of the queue"),
+    async ({ cluster, print }, [queue]) => {
+      const { visible, delayed, inFlight, dead, oldestAtMs, revision } = await queueState(cluster.client(), queue!);
+      const counts = { visible, delayed, inFlight, dead };
+      print.show({
+        simple: () =>
+          `${Object.entries(counts)
+            .map(([name, count]) => `${name}: ${count}\n`)
+            .join("")}`,
+        json: () => ({ ...counts, oldestAt: oldestAtMs, revision }),
+        table: () => ({ heads: ["VISIBLE", "DELAYED", "IN FLIGHT", "DEAD"], rows: [Object.values(counts).map(String)] }),
+      });
+    },
+  );
+}

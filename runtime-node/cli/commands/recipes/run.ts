@@ -1,0 +1,95 @@
+/** `quorate run`: runs a program with configuration as its environment, and gives it the new one after changes. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { constants, tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Command } from "commander";
+import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
+import type { Hold } from "../../../../core/recipes/session/hold.ts";
+import { acquirePermits, setSemaphoreLimit } from "../../../../core/recipes/locks/semaphore.ts";
+import { keepRunning } from "../../run/keep-running.ts";
+import { LatestSettings } from "../../run/latest-settings.ts";
+import { tell } from "../../../visible-text.ts";
+import { durationOf, newCommand, onCluster, wholeOf } from "../../client-command.ts";
+import { CommandError, EXIT } from "../../exit-codes.ts";
+import { untilTold, waitPatiently } from "./hold-command.ts";
+import { partedArguments } from "../../separator.ts";
+
+interface RunFlags {
+  readonly config?: readonly string[];
+  readonly file?: readonly string[];
+  readonly signal?: string;
+  readonly atOnce?: string;
+  readonly steady: string;
+  readonly grace: string;
+}
+
+const NOTES = `
+A key such as db.max-size is the variable DB_MAX_SIZE. With --file, the variable ends with _FILE and has the path of a file that only this user
+can read.
+
+After a change the program is ended with SIGTERM and started again. If it ends within --steady, it runs with the former configuration again until
+the next change. With --at-once, it keeps its turn meanwhile, so that the instances that have not changed yet stay as they are.
+
+If the program ends by itself, this command ends with its exit code. Signals are passed on to it.`;
+
+/** SIGHUP is not among them: many programs take it to read their files again. */
+const ENDING = ["SIGINT", "SIGTERM", "SIGQUIT"] as const;
+
+const collect = (one: string, before: readonly string[] | undefined): readonly string[] => [...(before ?? []), one];
+
+export function command(): Command {
+  const syntax = newCommand("run", "run a program with configuration as environment variables, and restart it after changes", [
+    "run --config app -- ./server",
+    "run --config app --file tls_key --signal SIGHUP -- ./server     # TLS_KEY_FILE has the path of the key",
+    "run --config app --at-once 1 -- ./server                        # instances restart one after the other",
+  ]);
+  syntax.argument("[command...]", "after --: program to run");
+  syntax.option("--config <NAMESPACE>", "namespace of the configuration; can be repeated, and later ones take precedence", collect);
+  syntax.option("--file <KEY>", "pass this value as a file; can be repeated", collect);
+  syntax.option("--signal <NAME>", "signal instead of a restart, if only values of --file have changed");
+  syntax.option("--at-once <N>", "instances that may restart at the same time (default: no limit)");
+  syntax.option("--steady <DURATION>", "time after which a program has started well", "10s");
+  syntax.option("--grace <DURATION>", "time to end after SIGTERM, before SIGKILL", "10s");
+  syntax.withNotes(NOTES);
+  return onCluster<RunFlags>(
+    syntax,
+    async ({ cluster }, _, flags) => {
+      const { behind: program = [] } = partedArguments(process.argv, syntax.args);
+      const { config: namespaces = [], file: fileKeys = [] } = flags;
+      if (namespaces.length === 0 || program.length === 0)
+        throw new CommandError("a namespace and a program are needed: quorate run --config NAMESPACE -- COMMAND", EXIT.usage);
+      const [steadyMs, graceMs] = [durationOf(flags.steady, "--steady"), durationOf(flags.grace, "--grace")];
+      const reload = signalOf(flags.signal);
+      const signal = untilTold(ENDING);
+      const context = cluster.client();
+      const turn = await turnsOf(context, namespaces, flags.atOnce);
+      const latest = new LatestSettings(context, { namespaces, fileKeys, environment: process.env }, signal, tell);
+      const directory = mkdtempSync(join(process.env["XDG_RUNTIME_DIR"] ?? tmpdir(), "quorate-run-"));
+      try {
+        process.exitCode = await keepRunning(latest, { command: program, directory, steadyMs, graceMs, reload, signal, turn, say: tell });
+      } finally {
+        latest.close();
+        rmSync(directory, { recursive: true, force: true });
+      }
+    },
+    () => true,
+  );
+}
+
+function signalOf(name: string | undefined): NodeJS.Signals | undefined {
+  if (name === undefined) return undefined;
+  const signal = `SIG${name.toUpperCase().replace(/^SIG/, "")}`;
+  if (Object.hasOwn(constants.signals, signal)) return signal as NodeJS.Signals;
+  throw new CommandError(`--signal is ${JSON.stringify(name)}; expected a signal such as SIGHUP`, EXIT.usage);
+}
+
+/** Waits for the turn of this instance to restart. */
+type Turns = (signal: AbortSignal) => Promise<Hold | undefined>;
+
+async function turnsOf(context: RecipeContext, namespaces: readonly string[], atOnce: string | undefined): Promise<Turns> {
+  if (atOnce === undefined) return () => Promise.resolve(undefined);
+  const limit = wholeOf(atOnce, "--at-once");
+  const name = `run ${namespaces.join(" ")}`;
+  await setSemaphoreLimit(context, name, limit);
+  return (signal) => waitPatiently({ wait: undefined, signal }, (wait) => acquirePermits(context, name, { wait, signal }));
+}

@@ -1,0 +1,164 @@
+/** `quorate service`: registers, lists and watches instances of services. */
+import type { Command } from "commander";
+import type { Bytes } from "../../../../core/bytes/bytes.ts";
+import { utf8Encode } from "../../../../core/bytes/utf8.ts";
+import { type Catalogue, authorityOf } from "../../../../core/discovery/instances.ts";
+import { isQuorateError } from "../../../../core/errors.ts";
+import { registerService } from "../../../../client/operations/services.ts";
+import {
+  type Instance,
+  STATUSES,
+  type ServiceStatus,
+  WEIGHT_MAX,
+  listAllServices,
+  listServices,
+  watchServices,
+} from "../../../../core/recipes/registry/services.ts";
+import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
+import { CommandError, EXIT } from "../../exit-codes.ts";
+import { untilTold } from "./hold-command.ts";
+import { holdSeconds } from "./hold-flags.ts";
+import { lineOf } from "../keys/past.ts";
+import type { Shown } from "../../output/printer.ts";
+
+export function command(): Command {
+  const group = newCommand("service", "register, list and watch instances of services", [
+    "service register web web-1 10.0.0.1 --port 8080 --tag blue   # until ctrl-C",
+    "service list web --status passing",
+    "service watch web",
+  ]);
+  for (const part of [register(), list(), watch()]) group.addCommand(part);
+  return group;
+}
+
+interface RegisterFlags {
+  readonly port?: string;
+  readonly zone?: string;
+  readonly weight?: string;
+  readonly tag?: readonly string[];
+  readonly ttl: string;
+}
+
+const collect = (one: string, before: readonly string[] | undefined): readonly string[] => [...(before ?? []), one];
+
+const NOTES = `
+If this process is killed and started again, it replaces its former registration at once. A process that finds that another one has registered
+the same ID ends with exit code 1.`;
+
+function register(): Command {
+  const command = newCommand("register", "register an instance as long as this command runs")
+    .argument("<name>", "name of the service")
+    .argument("<id>", "ID of the instance, unique within the service")
+    .argument("<address>", "host name or IP address of the instance");
+  command.option("--port <N>", "port of the instance").option("--zone <TEXT>", "zone or region of the instance");
+  command.option("--weight <N>", "share of the load, relative to the others (default: 1)");
+  command
+    .option("--tag <TEXT>", "tag of the instance; can be repeated", collect)
+    .option("--ttl <SECONDS>", "seconds after which the instance is removed if this process dies", "15");
+  command.withNotes(NOTES);
+  return onCluster<RegisterFlags>(command, async ({ cluster, print }, [name, id, address], { port, zone, weight, tag, ttl }) => {
+    const told = untilTold();
+    const info = {
+      address: address!,
+      ...(port === undefined ? {} : { port: wholeOf(port, "--port") }),
+      ...(weight === undefined ? {} : { weight: weightOf(weight) }),
+      zone,
+      tags: tag,
+    };
+    const registration = await registerService(cluster.client(), name!, id!, info, { ttl: holdSeconds(ttl) });
+    print.write(`${name}/${id} is registered\n`);
+    const alive = setInterval(() => {}, 60_000);
+    const { signal } = registration;
+    await new Promise<void>((resolve) => {
+      for (const end of [told, signal]) {
+        if (end.aborted) resolve();
+        end.addEventListener("abort", () => resolve());
+      }
+    });
+    clearInterval(alive);
+    await registration.leave();
+    if (signal.aborted) throw new CommandError(whyLost(`${name}/${id}`, signal.reason));
+  });
+}
+
+function whyLost(instance: string, reason: unknown): string {
+  if (!isQuorateError(reason) || reason.reason !== "conflict") return `${instance} is no longer registered: ${(reason as Error).message}`;
+  return `${instance} has been registered again by another process, which replaces this one. If both should run, give each its own ID`;
+}
+
+/** @throws CommandError */
+function weightOf(text: string): number {
+  const weight = Number(text);
+  if (text.trim() !== "" && weight >= 0 && weight <= WEIGHT_MAX) return weight;
+  throw new CommandError(`--weight is ${JSON.stringify(text)}; expected a number from 0 to ${WEIGHT_MAX}`, EXIT.usage);
+}
+
+interface FilterFlags {
+  readonly status?: string;
+  readonly tag?: string;
+  readonly zone?: string;
+}
+
+function filterOf({ status, tag, zone }: FilterFlags) {
+  if (status !== undefined && !STATUSES.includes(status as ServiceStatus)) {
+    throw new CommandError(`--status is ${JSON.stringify(status)}; expected one of ${STATUSES.join(", ")}`, EXIT.usage);
+  }
+  return { status: status as ServiceStatus | undefined, tag, zone };
+}
+
+const withFilter = (command: Command): Command =>
+  command
+    .option("--status <STATUS>", `only instances with this status: ${STATUSES.join(", ")}`)
+    .option("--tag <TEXT>", "only instances with this tag")
+    .option("--zone <TEXT>", "only instances in this zone");
+
+const HEADS = ["ID", "ADDRESS", "STATUS", "TAGS", "WEIGHT"];
+
+const rowOf = (one: Instance): readonly string[] => [
+  lineOf(one.id),
+  lineOf(one.port === undefined ? one.address : authorityOf(one)),
+  one.status,
+  one.tags.join(","),
+  String(one.weight),
+];
+
+/** @param columns how many of them the format `simple` has */
+const linesOf = (rows: readonly (readonly string[])[], columns: number): Bytes =>
+  utf8Encode(rows.map((row) => `${row.slice(0, columns).join(" ")}\n`).join(""));
+
+function shown(instances: readonly Instance[]): Shown {
+  const rows = instances.map(rowOf);
+  return { simple: () => linesOf(rows, 3), json: () => instances, table: () => ({ heads: HEADS, rows }) };
+}
+
+function shownByService(services: Catalogue): Shown {
+  const rows = [...services].flatMap(([name, instances]) => instances.map((one) => [lineOf(name), ...rowOf(one)]));
+  return {
+    simple: () => linesOf(rows, 4),
+    json: () => Object.fromEntries(services),
+    table: () => ({ heads: ["SERVICE", ...HEADS], rows }),
+  };
+}
+
+function list(): Command {
+  const command = withFilter(
+    newCommand("list", "list the instances of a service, or of all").argument("[name]", "name of the service (default: all services)"),
+  );
+  return onCluster<FilterFlags>(command, async ({ cluster, print }, [name], flags) => {
+    if (name === undefined) print.show(shownByService((await listAllServices(cluster.client(), filterOf(flags))).services));
+    else print.show(shown((await listServices(cluster.client(), name, filterOf(flags))).instances));
+  });
+}
+
+function watch(): Command {
+  const command = withFilter(
+    newCommand("watch", "print the instances of a service now and after each change").argument("<name>", "name of the service"),
+  );
+  return onCluster<FilterFlags>(command, async ({ cluster, print }, [name], flags) => {
+    const signal = untilTold();
+    for await (const { instances } of watchServices(cluster.client(), name!, filterOf(flags), { signal })) {
+      print.show(shown(instances));
+      if (print.format === "simple") print.write("\n");
+    }
+  });
+}

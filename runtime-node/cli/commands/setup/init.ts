@@ -1,0 +1,134 @@
+/** `quorate init`: writes the first files of a project. */
+import { existsSync, writeFileSync } from "node:fs";
+import { basename, dirname, join, resolve } from "node:path";
+import type { Command } from "commander";
+import { makeFolder } from "../../../make-folder.ts";
+import { packageVersion } from "../../../package-version.ts";
+import { newCommand, told } from "../../client-command.ts";
+import { CommandError, EXIT } from "../../exit-codes.ts";
+
+export function command(): Command {
+  const group = newCommand("init", "write the first files of a project", ["init worker", "init worker shop"]);
+  group.addCommand(
+    newCommand("worker", "a Cloudflare Worker with a store of its own")
+      .argument("[directory]", "where to write the files", ".")
+      .action((directory: string) => told(async () => initWorker(directory))),
+  );
+  return group;
+}
+
+/** If one of these is there, Wrangler does not read wrangler.toml. */
+const READ_FIRST = ["wrangler.json", "wrangler.jsonc"];
+
+function initWorker(directory: string): void {
+  const files = workerFiles(nameOf(directory));
+  const hasPackage = existsSync(join(directory, "package.json"));
+  if (hasPackage) files.delete("package.json");
+  if (existsSync(join(directory, "tsconfig.json"))) files.delete("tsconfig.json");
+  const present = [...READ_FIRST, ...files.keys()].filter((path) => existsSync(join(directory, path)));
+  if (present.length > 0)
+    throw new CommandError(
+      `nothing was written, because ${present.join(" and ")} ${present.length > 1 ? "exist" : "exists"} already`,
+      EXIT.usage,
+    );
+  for (const [path, text] of files) {
+    makeFolder(dirname(join(directory, path)));
+    writeFileSync(join(directory, path), text);
+    console.log(`wrote ${join(directory, path)}`);
+  }
+  const enter = resolve(directory) === process.cwd() ? "" : `cd ${quoted(directory)} && `;
+  const install = hasPackage ? "npm install quorate hono && npm install --save-dev wrangler" : "npm install";
+  console.log(`\nNext, run it on this machine:\n\n  ${enter}${install} && npx wrangler dev`);
+}
+
+/** For a shell. */
+const quoted = (text: string): string => (/^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
+
+/** A name that the platform takes: lower-case letters, digits and dashes. */
+function nameOf(directory: string): string {
+  const name = basename(resolve(directory))
+    .toLowerCase()
+    .replace(/[^a-z0-9]+/g, "-")
+    .replace(/^-+|-+$/g, "")
+    .slice(0, 54);
+  return name === "" ? "store" : name;
+}
+
+/** The texts of the files by their paths. */
+export function workerFiles(name: string): Map<string, string> {
+  const project = {
+    name,
+    private: true,
+    type: "module",
+    scripts: { dev: "wrangler dev", deploy: "wrangler deploy", types: "tsc" },
+    dependencies: { hono: "^4", quorate: `^${packageVersion()}` },
+    devDependencies: { typescript: "^7", wrangler: "^4" },
+  };
+  return new Map([
+    ["package.json", `${JSON.stringify(project, null, 2)}\n`],
+    ["tsconfig.json", `${JSON.stringify(TSCONFIG, null, 2)}\n`],
+    ["wrangler.toml", wranglerToml(name)],
+    ["src/index.ts", INDEX],
+  ]);
+}
+
+/** Only for type checks: Wrangler compiles the Worker. */
+const TSCONFIG = {
+  compilerOptions: {
+    target: "es2022",
+    lib: ["es2023", "webworker"],
+    module: "esnext",
+    moduleResolution: "bundler",
+    strict: true,
+    skipLibCheck: true,
+    noEmit: true,
+  },
+  include: ["src"],
+};
+
+/** The classes and flags are those of the Worker in this repository. */
+const wranglerToml = (name: string): string => `name = "${name}"
+main = "src/index.ts"
+compatibility_date = "2026-07-01"
+compatibility_flags = ["nodejs_compat", "enable_request_signal", "request_signal_passthrough"]
+
+# The store. Each of its namespaces is one Durable Object.
+[[durable_objects.bindings]]
+name = "NAMESPACES"
+class_name = "QuorateNamespace"
+
+[[durable_objects.bindings]]
+name = "DIRECTORY"
+class_name = "QuorateDirectory"
+
+[[migrations]]
+tag = "v1"
+new_sqlite_classes = ["QuorateNamespace", "QuorateDirectory"]
+
+# The files of its web console, which is at /store/console. All other paths are those of your app.
+[assets]
+binding = "CONSOLE"
+directory = "node_modules/quorate/dist/console"
+run_worker_first = true
+`;
+
+const INDEX = `import { Hono } from "hono";
+import { addToCounter, connect } from "quorate/client";
+import { type StoreBindings, store } from "quorate/worker";
+
+export { QuorateDirectory, QuorateNamespace } from "quorate/worker";
+
+const app = new Hono<{ Bindings: StoreBindings }>();
+
+// This Worker reaches its store directly, with the rights of the owner.
+app.get("/", async (context) => {
+  const q = connect({ binding: context.env.NAMESPACES });
+  const { value } = await addToCounter(q, "visits", 1n);
+  return context.text(\`visit \${value}\\n\`);
+});
+
+// Others reach it here. It answers nobody until there is a secret ADMIN_TOKEN, or users: npx wrangler secret put ADMIN_TOKEN
+app.route("/store", store);
+
+export default app;
+`;

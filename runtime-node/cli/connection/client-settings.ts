@@ -1,0 +1,209 @@
+/**
+ * Settings that all client commands share: the addresses of the cluster, authentication, TLS and output. Flags take precedence over
+ * variables, variables over the context, and the context over the defaults.
+ */
+import { Option } from "commander";
+import { parseDuration } from "../../../core/recipes/durations.ts";
+import type { ClientVariable } from "./client-variables.ts";
+import { withoutQuotes } from "../../config/quotes.ts";
+import type { ContextValues } from "./contexts.ts";
+import { CommandError, EXIT } from "../exit-codes.ts";
+import { isSocketEndpoint, urlOfSocket } from "./socket-endpoint.ts";
+
+export const FORMATS = ["simple", "json", "table", "fields"] as const;
+export type Format = (typeof FORMATS)[number];
+
+interface SettingRow {
+  /** In commander's syntax. */
+  readonly flags: string;
+  readonly variable?: ClientVariable;
+  readonly description: string;
+}
+
+/** By commander's attribute name. */
+const ROWS = {
+  context: {
+    flags: "--context <NAME>",
+    variable: "QUORATE_CONTEXT",
+    description: "saved connection settings (see quorate context)",
+  },
+  endpoints: {
+    flags: "--endpoints <URLS>",
+    variable: "QUORATE_ENDPOINTS",
+    description: "addresses of the members, separated by commas: HOST, HOST:PORT, URLs or unix://PATH (default: 127.0.0.1:2379)",
+  },
+  user: {
+    flags: "--user <NAME[:PASSWORD]>",
+    variable: "QUORATE_USER",
+    description: "user for authentication; without a password, the terminal prompts for it",
+  },
+  password: { flags: "--password <TEXT>", variable: "QUORATE_PASSWORD", description: "password, if it is not in --user" },
+  token: { flags: "--token <TEXT>", variable: "QUORATE_TOKEN", description: "token, instead of a user and password" },
+  cacert: { flags: "--cacert <FILE>", variable: "QUORATE_CACERT", description: "certificate authorities (PEM) to trust for https" },
+  cert: { flags: "--cert <FILE>", variable: "QUORATE_CERT", description: "client certificate (PEM)" },
+  key: { flags: "--key <FILE>", variable: "QUORATE_KEY", description: "private key (PEM) of --cert" },
+  insecureSkipTlsVerify: { flags: "--insecure-skip-tls-verify", description: "accept any certificate; only for tests" },
+  commandTimeout: {
+    flags: "--command-timeout <DURATION>",
+    variable: "QUORATE_COMMAND_TIMEOUT",
+    description: "timeout of each request, including retries (default: 5s)",
+  },
+  dialTimeout: {
+    flags: "--dial-timeout <DURATION>",
+    description: "with several endpoints, time to wait for the first healthy one (default: 2s)",
+  },
+  writeOut: {
+    flags: "-w, --write-out <FORMAT>",
+    variable: "QUORATE_WRITE_OUT",
+    description: `output format: ${FORMATS.join(", ")} (default: simple)`,
+  },
+  hex: { flags: "--hex", description: "print keys and values as hexadecimal bytes such as \\x61" },
+} as const satisfies Readonly<Record<string, SettingRow>>;
+
+type Name = keyof typeof ROWS;
+
+/** Values as given: strings, and booleans for flags without a value. */
+export type GivenSettings = { readonly [name in Name]?: string | boolean | undefined };
+
+export interface Login {
+  readonly name: string;
+  /** Undefined: prompt for it on the terminal. */
+  readonly password: string | undefined;
+}
+
+export interface ClientSettings {
+  /** As given by the user. */
+  readonly endpoints: readonly string[];
+  readonly login?: Login;
+  readonly token?: string;
+  readonly cacert?: string;
+  readonly cert?: string;
+  readonly key?: string;
+  readonly insecureSkipTlsVerify: boolean;
+  readonly commandTimeoutMs: number;
+  readonly dialTimeoutMs: number;
+  readonly writeOut: Format;
+  readonly hex: boolean;
+}
+
+const DEFAULT_PORT = 2379;
+export const DEFAULT_ENDPOINT = `127.0.0.1:${DEFAULT_PORT}`;
+
+/** Flags for etcdctl's gRPC connections. They are accepted without effect, so that existing scripts keep working. */
+const WITHOUT_EFFECT = ["--keepalive-time <DURATION>", "--keepalive-timeout <DURATION>", "--insecure-transport", "--debug"] as const;
+
+/** The options of every client command. */
+export function globalOptions(): Option[] {
+  const options = Object.values(ROWS).map((row: SettingRow) => {
+    const variable = row.variable === undefined ? "" : ` (${row.variable})`;
+    return new Option(row.flags, `${row.description}${variable}`);
+  });
+  return [...options, ...WITHOUT_EFFECT.map((flags) => new Option(flags).hideHelp())];
+}
+
+/** Reads the settings. @throws CommandError for an invalid value, with the name of its flag or variable */
+export function readClientSettings(
+  flags: GivenSettings,
+  environment: Readonly<Record<string, string | undefined>>,
+  context: ContextValues = {},
+): ClientSettings {
+  const from = new Map<Name, string>();
+  const text = (name: Name): string | undefined => {
+    const { variable, flags: flag } = ROWS[name] as SettingRow;
+    const given = flags[name];
+    // A file of variables that was saved on Windows leaves a carriage return at the end of each value.
+    const written = variable === undefined ? undefined : environment[variable]?.replace(/[\r\n]+$/, "");
+    const set = written === undefined || name === "password" ? written : withoutQuotes(written); // a password may have quotes
+    const value = given ?? (set === "" ? undefined : set) ?? context[name];
+    from.set(name, given === undefined && variable !== undefined ? variable : flag.replace(/ .*/, ""));
+    return typeof value === "string" && value !== "" ? value : undefined;
+  };
+  const refuse = (name: Name, wants: string): never => {
+    throw new CommandError(`${from.get(name)} is ${JSON.stringify(text(name))}; expected ${wants}`, EXIT.usage);
+  };
+  const optional = <N extends Name>(name: N): { readonly [key in N]?: string } => {
+    const value = text(name);
+    return (value === undefined ? {} : { [name]: value }) as { readonly [key in N]?: string };
+  };
+  const writeOut = text("writeOut") ?? "simple";
+  if (!FORMATS.includes(writeOut as Format))
+    throw new CommandError(
+      `unsupported output format ${JSON.stringify(writeOut)}; expected one of ${FORMATS.join(", ")}`,
+      EXIT.unsupported,
+    );
+  const timeout = (name: Name, usual: string): number => {
+    const ms = parseDuration(text(name) ?? usual);
+    return ms === undefined || ms <= 0 ? refuse(name, "a duration such as 300ms, 5s or 1h30m") : ms;
+  };
+  const [commandTimeoutMs, dialTimeoutMs] = [timeout("commandTimeout", "5s"), timeout("dialTimeout", "2s")];
+  const [cacert, cert] = [text("cacert"), text("cert")];
+  const insecureSkipTlsVerify = (flags.insecureSkipTlsVerify ?? context["insecureSkipTlsVerify"]) === true;
+  const secure = isSecure({ cacert, cert, insecureSkipTlsVerify });
+  const endpoints = (text("endpoints") ?? DEFAULT_ENDPOINT)
+    .split(",")
+    .map((one) => one.trim())
+    .filter((one) => one !== "");
+  if (endpoints.length === 0 || endpoints.some((one) => !isAddress(one, secure)))
+    refuse("endpoints", "http://HOST:PORT, HOST:PORT or unix://PATH, separated by commas");
+  const login = loginOf(text("user"), text("password"));
+  if ((text("cert") === undefined) !== (text("key") === undefined))
+    throw new CommandError("--cert and --key must be used together", EXIT.usage);
+  return {
+    endpoints,
+    ...(login === undefined ? {} : { login }),
+    ...(text("token") === undefined ? {} : { token: text("token")!.trim() }),
+    ...optional("cacert"),
+    ...optional("cert"),
+    ...optional("key"),
+    insecureSkipTlsVerify,
+    commandTimeoutMs,
+    dialTimeoutMs: Math.min(dialTimeoutMs, commandTimeoutMs / 2),
+    writeOut: writeOut as Format,
+    hex: flags.hex === true,
+  };
+}
+
+/** Rejects other schemes, which urlOf() would treat as a host name. */
+const isAddress = (endpoint: string, secure: boolean): boolean =>
+  isSocketEndpoint(endpoint) || (URL.canParse(urlOf(endpoint, secure)) && !/^(?!https?:)[a-z]+:\/\//i.test(endpoint));
+
+/** Whether endpoints without a scheme use https: if there are any TLS settings. */
+export function isSecure(said: {
+  readonly cacert?: string | undefined;
+  readonly cert?: string | undefined;
+  readonly insecureSkipTlsVerify: boolean;
+}): boolean {
+  return said.cacert !== undefined || said.cert !== undefined || said.insecureSkipTlsVerify;
+}
+
+/**
+ * The URL of an endpoint that may lack a scheme and a port. The default port is 2379, except for an endpoint with a path: that is not a
+ * member but a gateway, and has the port of its scheme.
+ */
+export function urlOf(endpoint: string, secure: boolean): string {
+  const ofSocket = urlOfSocket(endpoint);
+  if (ofSocket !== undefined) return ofSocket;
+  const [, scheme = secure ? "https://" : "http://", host = "", path = ""] = /^(https?:\/\/)?([^/]*)(.*?)\/*$/i.exec(endpoint) ?? [];
+  const port = path === "" && !/:[0-9]+$/.test(host) ? `:${DEFAULT_PORT}` : "";
+  return `${scheme.toLowerCase()}${host}${port}${path}`;
+}
+
+function loginOf(user: string | undefined, password: string | undefined): Login | undefined {
+  if (user === undefined) {
+    if (password !== undefined) throw new CommandError("--password requires --user", EXIT.usage);
+    return undefined;
+  }
+  const colon = user.indexOf(":");
+  if (password !== undefined || colon < 0) return { name: user, password };
+  return { name: user.slice(0, colon), password: user.slice(colon + 1) };
+}
+
+/** Prompts for the password if only the user is given. @throws CommandError without a terminal */
+export async function withPassword(settings: ClientSettings): Promise<ClientSettings> {
+  const { login } = settings;
+  if (login === undefined || login.password !== undefined) return settings;
+  const { askPasswords } = await import("../commands/auth/password.ts");
+  const otherwise = "--user requires a password: use --user NAME:PASSWORD or --password";
+  const [password] = await askPasswords([`Password of ${login.name}`], otherwise);
+  return { ...settings, login: { ...login, password: password! } };
+}

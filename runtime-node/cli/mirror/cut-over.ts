@@ -1,0 +1,132 @@
+/**
+ * Replaces the source by the destination. The source is frozen, so that no write is missed. Then the remaining changes are copied, all keys
+ * are compared, and keys get their leases, whose time to live starts again. Every part can be repeated: to complete an interrupted
+ * cut-over, run it again. Until then, the source stays frozen.
+ */
+import { createHash } from "node:crypto";
+import { toUint8Array } from "../../../core/bytes/bytes.ts";
+import { type KeyRange, type KeyValue, type LeaseId, NO_LEASE, type Operation } from "../../../core/store/command.ts";
+import { BYTES_MAX, type Mirror, refused, sizeOf } from "./mirror.ts";
+import { type LeaseToMove, RECORDS, type Side } from "./side.ts";
+
+export interface CutOver {
+  /** Final revision of the source. */
+  readonly sourceRevision: number;
+  readonly destRevision: number;
+  readonly keys: number;
+  readonly leases: number;
+  /** SHA-256 of all keys and values, equal on both sides. */
+  readonly hash: string;
+}
+
+export interface CutOverOptions {
+  /** Allow a destination with a lower revision than the source. Fencing tokens and message numbers can then repeat. */
+  readonly allowLowerRevision: boolean;
+  /** Move all leases, including those without keys. */
+  readonly allLeases: boolean;
+}
+
+/** Number of keys that are attached to their leases in one transaction. */
+const ATTACH_MAX = 100;
+
+/** Performs the cut-over. @throws CommandError or QuorateError; the source may be frozen then */
+export async function cutOver(mirror: Mirror, { allowLowerRevision, allLeases }: CutOverOptions, signal: AbortSignal): Promise<CutOver> {
+  const { source, dest } = mirror;
+  // Most of the work is done while the source still accepts writes.
+  await mirror.reconcile(await source.revision(signal), signal);
+  const [before, there] = [await source.revision(signal), await dest.revision(signal)];
+  if (there <= before && !allowLowerRevision) {
+    throw refused(
+      `the revision of the destination (${there}) is not higher than that of the source (${before}), so fencing tokens and message numbers would repeat. ` +
+        "Create the destination from a snapshot of the source, which raises its revision, or allow this with --allow-lower-revision",
+    );
+  }
+  await source.freeze();
+  const sourceRevision = await source.revision(signal);
+  await mirror.reconcile(sourceRevision, signal);
+  const [ours, theirs] = await Promise.all([
+    summaryOf(source, mirror.sourceRange, sourceRevision, (kv) => mirror.destKey(kv.key), signal),
+    summaryOf(dest, mirror.destRange, await dest.revision(signal), (kv) => kv.key, signal),
+  ]);
+  if (ours.hash !== theirs.hash) {
+    throw refused(
+      `the ${ours.keys} keys of the source and the ${theirs.keys} of the destination differ: another client writes to the destination`,
+    );
+  }
+  const leases = await moveLeases(mirror, sourceRevision, allLeases, signal);
+  const last = mirror.progress.last!;
+  const destRevision = await mirror.progress.write([], { ...last, phase: "cut", revision: sourceRevision }, signal);
+  return { sourceRevision, destRevision, keys: ours.keys, leases, hash: ours.hash };
+}
+
+interface Summary {
+  readonly keys: number;
+  readonly hash: string;
+}
+
+async function summaryOf(
+  side: Side,
+  range: KeyRange,
+  revision: number,
+  keyOf: (kv: KeyValue) => string,
+  signal: AbortSignal,
+): Promise<Summary> {
+  const hash = createHash("sha256");
+  let keys = 0;
+  for await (const { kvs } of side.pages(range, revision, signal)) {
+    for (const kv of kvs) {
+      if (kv.key.startsWith(RECORDS)) continue;
+      const key = keyOf(kv);
+      // The lengths make the encoding unambiguous.
+      hash.update(`${key.length} ${kv.value.length} `);
+      hash.update(key, "latin1");
+      hash.update(toUint8Array(kv.value));
+      keys++;
+    }
+  }
+  return { keys, hash: hash.digest("hex") };
+}
+
+/** Grants the leases at the destination and attaches their keys. @returns the number of leases */
+async function moveLeases(mirror: Mirror, revision: number, allLeases: boolean, signal: AbortSignal): Promise<number> {
+  const { source, dest, progress } = mirror;
+  const terms = new Map<LeaseId, LeaseToMove | null>();
+  const granted = async (id: LeaseId): Promise<boolean> => {
+    let lease = terms.get(id);
+    if (lease === undefined) {
+      terms.set(id, (lease = await source.untilAnswered(() => source.lease(id), signal)));
+      if (lease !== null) await dest.untilAnswered(() => dest.context.store.grant(lease!.id, lease!.ttlSeconds), signal);
+    }
+    return lease !== null;
+  };
+  if (allLeases) for (const id of await source.leases()) await granted(id);
+  let attaching: Operation[] = [];
+  let bytes = 0;
+  const attach = async (): Promise<void> => {
+    if (attaching.length > 0) await progress.write(attaching, { ...progress.last!, revision }, signal);
+    [attaching, bytes] = [[], 0];
+  };
+  for await (const { kvs } of source.pages(mirror.sourceRange, revision, signal)) {
+    for (const kv of kvs) {
+      if (kv.lease === NO_LEASE || kv.key.startsWith(RECORDS) || !(await granted(kv.lease))) continue;
+      if (bytes + sizeOf(kv) > BYTES_MAX) await attach();
+      bytes += sizeOf(kv);
+      const { value, contentType } = kv;
+      const put = {
+        op: "put",
+        key: mirror.destKey(kv.key),
+        value,
+        lease: kv.lease,
+        prevKv: false,
+        ignoreValue: false,
+        ignoreLease: false,
+      } as const;
+      attaching.push(contentType === undefined ? put : { ...put, contentType });
+      if (attaching.length === ATTACH_MAX) await attach();
+    }
+  }
+  await attach();
+  // Renewed at the end, so that each starts with its full time to live.
+  for (const lease of terms.values()) if (lease !== null) await dest.untilAnswered(() => dest.context.store.keepAlive(lease.id), signal);
+  return [...terms.values()].filter((lease) => lease !== null).length;
+}

@@ -1,0 +1,260 @@
+/**
+ * Keeps a copy of the keys of one store in another. All keys are compared once, at one revision; after that, every change is copied. The
+ * changes of one revision arrive in one transaction, unless it exceeds the limit of operations; several revisions can share a transaction.
+ * You can stop a mirror at any time and in any way: when it starts again, no change is lost or applied twice.
+ *
+ * Leases are not copied. Keys are written without them, so that nothing expires at the destination while the mirror is stopped. When a
+ * lease expires at the source, the deletion of its keys is copied. `cut-over.ts` moves the leases at the end.
+ */
+import { type Bytes, ZERO, ascii } from "../../../core/bytes/bytes.ts";
+import { utf8Encode } from "../../../core/bytes/utf8.ts";
+import { isCompacted } from "../../../core/recipes/repeat.ts";
+import { deleteOp, keysUnder, oneKey, putOp } from "../../../core/recipes/requests.ts";
+import { type KeyRange, type KeyValue, NO_LEASE, type Operation } from "../../../core/store/command.ts";
+import type { WatchEvent } from "../../../core/store/watch/watcher.ts";
+import { CommandError, EXIT } from "../exit-codes.ts";
+import { type MirrorRecord, ProgressRecord, recordsAt } from "./progress-record.ts";
+import { RECORDS, type Side } from "./side.ts";
+
+export interface MirrorOptions {
+  readonly prefix: string;
+  /** Replaces `prefix` at the destination. */
+  readonly destPrefix: string;
+  /** Allow changing and deleting existing keys below `destPrefix`. */
+  readonly overwrite: boolean;
+  /** Called after each transaction. */
+  readonly onProgress: (record: MirrorRecord, changes: number) => void;
+}
+
+/** Operations of a transaction, in addition to the progress record. etcd's limit is 128. */
+const OPERATIONS_MAX = 127;
+/** Size of a transaction with several revisions. Below etcd's limit of 1.5 MiB even after base64, which adds a third. */
+export const BYTES_MAX = 512 * 1024;
+/** Maximum number of received changes that are not written yet. */
+const WAITING_MAX = 10_000;
+
+/** Changes of one revision, or several combined. */
+interface Step {
+  readonly operations: Operation[];
+  readonly bytes: number;
+  /** Revision of the source. */
+  readonly revision: number;
+}
+
+export class Mirror {
+  readonly source: Side;
+  readonly dest: Side;
+  readonly progress: ProgressRecord;
+  readonly #options: MirrorOptions;
+
+  constructor(source: Side, dest: Side, options: MirrorOptions) {
+    this.source = source;
+    this.dest = dest;
+    this.#options = options;
+    this.progress = new ProgressRecord(dest, options.destPrefix);
+  }
+
+  get sourceRange(): KeyRange {
+    return rangeUnder(this.#options.prefix);
+  }
+
+  get destRange(): KeyRange {
+    return rangeUnder(this.#options.destPrefix);
+  }
+
+  /** Checks whether the mirror can start. @throws CommandError with the reason if it cannot */
+  async open(signal: AbortSignal): Promise<void> {
+    const { prefix, destPrefix, overwrite } = this.#options;
+    const last = await this.progress.load(signal);
+    if (last !== null && (last.source !== this.source.id || last.prefix !== prefix)) {
+      throw refused(`the destination prefix belongs to another mirror: from store ${last.source}, prefix ${JSON.stringify(last.prefix)}`);
+    }
+    if (last?.phase === "cut") throw refused("the cut-over to this destination is complete, so the mirror no longer runs");
+    if (this.source.id !== null && this.source.id === this.dest.id && overlap(prefix, destPrefix)) {
+      throw refused("source and destination are the same store, and the prefixes overlap, so the mirror would copy its own writes");
+    }
+    const back = (await recordsAt(this.source)).find(
+      (one) =>
+        one.source === this.dest.id &&
+        one.source !== null &&
+        one.phase !== "cut" &&
+        overlap(one.prefix, destPrefix) &&
+        overlap(one.destPrefix, prefix),
+    );
+    if (back !== undefined) throw refused("the source is a mirror of the destination, so changes would circulate forever");
+    if (last !== null || overwrite) return;
+    const there = (await this.dest.all(this.destRange, signal)).filter(({ key }) => !key.startsWith(RECORDS));
+    if (there.length > 0) {
+      const first = JSON.stringify(there[0]!.key);
+      throw refused(
+        `the destination already has ${there.length} keys, the first is ${first}. Use --overwrite to replace them, and to delete those that the source does not have`,
+      );
+    }
+  }
+
+  /** Runs until the signal fires. @throws CommandError or QuorateError if it cannot continue */
+  async run(signal: AbortSignal): Promise<void> {
+    let record = this.progress.last;
+    for (;;) {
+      try {
+        if (record?.phase !== "following") await this.reconcile(await this.source.revision(signal), signal);
+        await this.#follow(this.progress.last!.revision, signal);
+        return;
+      } catch (error) {
+        if (signal.aborted) return;
+        if (!isCompacted(error)) throw error; // compacted: the source no longer has the missed changes, so all keys are compared again
+        record = null;
+      }
+    }
+  }
+
+  /** Makes the destination equal to the source at a revision. @throws QuorateError compacted */
+  async reconcile(revision: number, signal: AbortSignal): Promise<void> {
+    await this.#write([], "copying", revision, signal);
+    for await (const { kvs, range } of this.source.pages(this.sourceRange, revision, signal)) {
+      const wanted = new Map(kvs.filter(({ key }) => !key.startsWith(RECORDS)).map((kv) => [this.destKey(kv.key), kv]));
+      const there = new Map((await this.dest.all(this.#mapped(range), signal)).map((kv) => [kv.key, kv]));
+      const steps: Step[] = [];
+      for (const [key, kv] of wanted)
+        if (!isSame(kv, there.get(key))) steps.push({ operations: [putting(key, kv)], bytes: sizeOf(kv), revision });
+      for (const key of there.keys()) {
+        if (!wanted.has(key) && !key.startsWith(RECORDS)) steps.push({ operations: [deleteOp(oneKey(key))], bytes: key.length, revision });
+      }
+      for (const part of together(steps)) await this.#write(part.operations, "copying", revision, signal);
+    }
+    await this.#write([], "following", revision, signal);
+  }
+
+  async #follow(revision: number, signal: AbortSignal): Promise<void> {
+    const over = new AbortController();
+    const stop = (): void => over.abort();
+    signal.addEventListener("abort", stop);
+    if (signal.aborted) stop();
+    const heard: WatchEvent[] = [];
+    let wake = (): void => {};
+    let isOver = false;
+    const hear = async (): Promise<void> => {
+      const watching = { ...this.sourceRange, startRevision: revision + 1, signal: over.signal };
+      for await (const { events } of this.source.context.store.watch(watching)) {
+        heard.push(...events);
+        wake();
+        while (heard.length > WAITING_MAX && !over.signal.aborted) await this.source.context.host.sleep(10, over.signal);
+      }
+    };
+    const hearing = hear().finally(() => ((isOver = true), wake()));
+    hearing.catch(() => {}); // awaited below
+    try {
+      for (;;) {
+        for (const part of together(stepsOf(heard.splice(0), (kv) => this.destKey(kv.key)))) {
+          await this.#write(part.operations, "following", part.revision, signal);
+        }
+        if (heard.length > 0) continue;
+        if (isOver) return await hearing;
+        await new Promise<void>((resolve) => (wake = resolve));
+      }
+    } finally {
+      signal.removeEventListener("abort", stop);
+      over.abort();
+    }
+  }
+
+  destKey(key: Bytes): Bytes {
+    return (utf8Encode(this.#options.destPrefix) + key.slice(utf8Encode(this.#options.prefix).length)) as Bytes;
+  }
+
+  #mapped({ key, end }: KeyRange): KeyRange {
+    const { sourceRange, destRange } = this;
+    return {
+      key: key === sourceRange.key ? destRange.key : this.destKey(key),
+      end: end === sourceRange.end ? destRange.end : this.destKey(end),
+    };
+  }
+
+  async #write(operations: readonly Operation[], phase: "copying" | "following", revision: number, signal: AbortSignal): Promise<void> {
+    const { prefix, destPrefix, onProgress } = this.#options;
+    await this.progress.write(operations, { source: this.source.id, prefix, destPrefix, phase, revision }, signal);
+    onProgress(this.progress.last!, operations.length);
+  }
+}
+
+export function refused(message: string): CommandError {
+  return new CommandError(message, EXIT.failed);
+}
+
+/** Whether one prefix contains the other. */
+function overlap(one: string, other: string): boolean {
+  return one.startsWith(other) || other.startsWith(one);
+}
+
+function rangeUnder(prefix: string): KeyRange {
+  return prefix === "" ? { key: ZERO, end: ZERO } : keysUnder(utf8Encode(prefix));
+}
+
+/** Only the v1 API returns content types. */
+export function isSame(wanted: KeyValue, there: KeyValue | undefined): boolean {
+  return there !== undefined && there.value === wanted.value && there.contentType === wanted.contentType && there.lease === NO_LEASE;
+}
+
+function putting(key: Bytes, { value, contentType }: KeyValue): Operation {
+  const put = putOp(key, value);
+  return contentType === undefined ? put : ({ ...put, contentType } as Operation);
+}
+
+/** What a key adds to a transaction. */
+export const sizeOf = ({ key, value }: KeyValue): number => key.length + value.length;
+
+/** Groups events by revision. */
+function stepsOf(events: readonly WatchEvent[], keyOf: (kv: KeyValue) => Bytes): Step[] {
+  const steps: Step[] = [];
+  for (const { type, kv } of events) {
+    if (kv.key.startsWith(RECORDS)) continue;
+    const key = keyOf(kv);
+    const operation = type === "put" ? putting(key, kv) : deleteOp(oneKey(key));
+    const last = steps.at(-1);
+    if (last?.revision !== kv.modRevision) steps.push({ operations: [operation], bytes: sizeOf(kv), revision: kv.modRevision });
+    else steps[steps.length - 1] = { ...last, operations: [...last.operations, operation], bytes: last.bytes + sizeOf(kv) };
+  }
+  return steps;
+}
+
+/**
+ * Combines steps into as few transactions as possible, without splitting a step that fits into one. The parts of a larger step, except for
+ * the last, record the previous revision: if the mirror stops in between, it repeats them, which changes nothing.
+ */
+function together(steps: readonly Step[]): Step[] {
+  const parts: Step[] = [];
+  let keys = new Set<string>();
+  for (const step of steps.flatMap(cut)) {
+    const mine = step.operations.map((operation) => ("key" in operation ? operation.key : ascii("")));
+    const last = parts.at(-1);
+    const fits =
+      last !== undefined &&
+      last.operations.length + step.operations.length <= OPERATIONS_MAX &&
+      last.bytes + step.bytes <= BYTES_MAX &&
+      mine.every((key) => !keys.has(key)); // a transaction may change a key only once
+    if (fits)
+      parts[parts.length - 1] = {
+        operations: [...last.operations, ...step.operations],
+        bytes: last.bytes + step.bytes,
+        revision: step.revision,
+      };
+    else {
+      parts.push(step);
+      keys = new Set();
+    }
+    for (const key of mine) keys.add(key);
+  }
+  return parts;
+}
+
+function cut(step: Step): Step[] {
+  const { operations, bytes, revision } = step;
+  if (operations.length <= OPERATIONS_MAX) return [step];
+  const parts: Step[] = [];
+  for (let at = 0; at < operations.length; at += OPERATIONS_MAX) {
+    const isLast = at + OPERATIONS_MAX >= operations.length;
+    const share = operations.slice(at, at + OPERATIONS_MAX);
+    parts.push({ operations: share, bytes: (bytes * share.length) / operations.length, revision: isLast ? revision : revision - 1 });
+  }
+  return parts;
+}

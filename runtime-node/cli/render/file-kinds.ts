@@ -1,0 +1,43 @@
+/** Which kind of file it is, and with that how values are written in it. */
+import { resolve } from "node:path";
+import { CommandError, EXIT } from "../exit-codes.ts";
+import { type Insert, intoText } from "./inserted.ts";
+import { intoHaproxy, intoNginx, intoShell, intoToml, intoVariables } from "./quoted-files.ts";
+import { intoJson, intoMarkup, intoYaml } from "./structured-files.ts";
+
+interface FileKind {
+  readonly insert: Insert;
+  /** Absolute paths of such files. The first kind that matches is taken. */
+  readonly path: RegExp;
+}
+
+const KINDS: Readonly<Record<string, FileKind>> = {
+  json: { insert: intoJson, path: /\.json$/ },
+  yaml: { insert: intoYaml, path: /\.ya?ml$/ },
+  toml: { insert: intoToml, path: /\.toml$/ },
+  xml: { insert: intoMarkup, path: /\.(xml|svg)$/ },
+  html: { insert: intoMarkup, path: /\.html?$/ },
+  env: { insert: intoVariables, path: /(\/|\.)env(\.[\w-]+)?$/ },
+  shell: { insert: intoShell, path: /\.(sh|bash)$/ },
+  text: { insert: intoText, path: /\.(txt|md)$/ },
+  haproxy: { insert: intoHaproxy, path: /haproxy.*\.cfg$/ },
+  nginx: { insert: intoNginx, path: /nginx(\/.*|[^/]*\.conf)$/ },
+};
+
+export const KIND_NAMES = Object.keys(KINDS);
+
+/**
+ * Finds the kind of a file.
+ * @param said the kind that the user has named. Default: the name of the file tells it
+ * @throws CommandError
+ */
+export function insertFor(file: string, said: string | undefined): Insert {
+  if (said !== undefined && !Object.hasOwn(KINDS, said))
+    throw new CommandError(`--as is ${JSON.stringify(said)}; expected one of ${KIND_NAMES.join(", ")}`, EXIT.usage);
+  const found = said === undefined ? Object.values(KINDS).find(({ path }) => path.test(resolve(file))) : KINDS[said];
+  if (found !== undefined) return found.insert;
+  throw new CommandError(
+    `${file}: the name does not tell how to write values in it. Add --as with one of ${KIND_NAMES.join(", ")}`,
+    EXIT.usage,
+  );
+}

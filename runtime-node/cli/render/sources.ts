@@ -1,0 +1,217 @@
+/**
+ * What templates and programs get from the store: instances of services, configuration, and keys. Everything is read as of one revision, so
+ * that values which were published together are used together.
+ */
+import { type Bytes, ascii } from "../../../core/bytes/bytes.ts";
+import { utf8Decode, utf8Encode } from "../../../core/bytes/utf8.ts";
+import { authorityOf, inService } from "../../../core/discovery/instances.ts";
+import { parseExactly } from "../../../core/exact-json.ts";
+import type { RecipeContext } from "../../../core/recipes/client-port.ts";
+import { configPrefix } from "../../../core/recipes/config/config.ts";
+import { nameOfKey, nameOfSegment } from "../../../core/recipes/names.ts";
+import { isCompacted, repeat } from "../../../core/recipes/repeat.ts";
+import { keysUnder, oneKey, readOf } from "../../../core/recipes/requests.ts";
+import { entryIn } from "../../../core/recipes/registry/registry.ts";
+import { type Instance, instanceOf, servicePrefix } from "../../../core/recipes/registry/services.ts";
+import { unsliced } from "../../../core/recipes/slices.ts";
+import type { KeyRange, KeyValue } from "../../../core/store/command.ts";
+import { Refusal } from "./inserted.ts";
+
+/** `under` is all keys with a prefix. */
+export const SOURCE_KINDS = ["services", "config", "keys", "under"] as const;
+
+export interface Source {
+  readonly kind: (typeof SOURCE_KINDS)[number];
+  /** Name of the service or namespace, the key, or the prefix. Undefined: all services, or all namespaces. */
+  readonly name: string | undefined;
+}
+
+/** By kind and name. A service without an instance in service is missing, and so is a prefix without keys. */
+export type Data = Readonly<Record<Source["kind"], Record<string, unknown>>>;
+
+export interface Snapshot {
+  readonly data: Data;
+  readonly revision: number;
+}
+
+export interface FollowSourcesOptions {
+  /** Changes are yielded when nothing has changed for this long, or after ten times as long. */
+  readonly quietMs: number;
+  readonly signal: AbortSignal;
+}
+
+interface ReadSourcesOptions {
+  readonly signal?: AbortSignal;
+  /** As for `repeat`. */
+  readonly until?: number;
+}
+
+/** Reads all sources as of one revision. */
+export async function readSources(context: RecipeContext, sources: readonly Source[], options: ReadSourcesOptions = {}): Promise<Snapshot> {
+  for (;;) {
+    try {
+      return await readOnce(context, sources, options);
+    } catch (error) {
+      if (!isCompacted(error)) throw error; // after the first of them was read
+    }
+  }
+}
+
+async function readOnce(context: RecipeContext, sources: readonly Source[], options: ReadSourcesOptions): Promise<Snapshot> {
+  const data: Data = { services: named(), config: named(), keys: named(), under: named() };
+  let revision = 0;
+  for (const source of sources) {
+    const read = await repeat(context, () => context.store.range(readOf(rangeOf(source), { revision }), options), options);
+    revision ||= read.revision;
+    add(data, source, read.kvs);
+  }
+  return { data, revision };
+}
+
+/**
+ * Yields all sources, now and after changes. If the store stops answering, it yields nothing until it is back. Ends without an error when the
+ * signal fires.
+ */
+export async function* followSources(
+  context: RecipeContext,
+  sources: readonly Source[],
+  { quietMs, signal }: FollowSourcesOptions,
+): AsyncGenerator<Snapshot, void, void> {
+  const end = new AbortController();
+  const over = AbortSignal.any([signal, end.signal]);
+  let newest = 0;
+  let failure: Error | undefined;
+  let wake = (): void => {};
+  const changed = (revision: number): void => {
+    newest = Math.max(newest, revision);
+    wake();
+  };
+  const failed = (error: Error): void => {
+    failure = error;
+    wake();
+  };
+  over.addEventListener("abort", () => wake());
+  try {
+    let seen = await readSources(context, sources, { signal: over });
+    for (const source of sources) void watchSource(context, source, seen.revision, { signal: over, changed }).catch(failed);
+    while (!over.aborted) {
+      yield seen;
+      while (newest <= seen.revision && failure === undefined && !over.aborted) await new Promise<void>((resolve) => (wake = resolve));
+      if (failure !== undefined) throw failure;
+      for (let [last, pauses] = [0, 0]; last < newest && pauses < 10; pauses++) {
+        last = newest;
+        await context.host.sleep(quietMs, over);
+      }
+      seen = await readSources(context, sources, { signal: over, until: Infinity });
+    }
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  } finally {
+    end.abort();
+  }
+}
+
+interface Watching {
+  readonly signal: AbortSignal;
+  /** Called with the revision of each change. */
+  readonly changed: (revision: number) => void;
+}
+
+async function watchSource({ store }: RecipeContext, source: Source, after: number, { signal, changed }: Watching): Promise<void> {
+  for (let seen = after; !signal.aborted;) {
+    try {
+      for await (const { events, revision } of store.watch({ ...rangeOf(source), startRevision: seen + 1, signal })) {
+        seen = revision;
+        if (events.length > 0) changed(revision);
+      }
+    } catch (error) {
+      if (!isCompacted(error)) throw error;
+      seen = Number((error as { details: Record<string, unknown> }).details["compactRevision"]);
+      changed(seen); // there may have been changes
+    }
+  }
+}
+
+/** Without a prototype, so that nothing is called `constructor` unless somebody has named it so. */
+const named = (): Record<string, unknown> => Object.create(null) as Record<string, unknown>;
+
+function rangeOf({ kind, name }: Source): KeyRange {
+  switch (kind) {
+    case "services":
+      return keysUnder(name === undefined ? ascii("/quorate/services/") : servicePrefix(name));
+    case "config":
+      return keysUnder(name === undefined ? ascii("/quorate/config/") : configPrefix(name));
+    case "keys":
+      return oneKey(utf8Encode(name!));
+    case "under":
+      return keysUnder(utf8Encode(name!));
+  }
+}
+
+function add(data: Data, { kind, name }: Source, kvs: readonly KeyValue[]): void {
+  switch (kind) {
+    case "services":
+      return addServices(data.services, kvs);
+    case "config":
+      if (name !== undefined) data.config[name] = named(); // then a template that misses a value names it
+      return addConfig(data.config, kvs);
+    case "keys":
+      if (kvs[0] !== undefined) data.keys[name!] = textIn(kvs[0].value);
+      return;
+    case "under":
+      if (kvs.length > 0) data.under[name!] = kvs.map((kv) => keyUnder(name!, kv));
+  }
+}
+
+/** The value of a key that is no text. It harms only templates that write it. */
+class NoText {
+  toJSON(): never {
+    throw new Refusal(this, "is not text in UTF-8");
+  }
+
+  toString(): never {
+    return this.toJSON();
+  }
+}
+
+function textIn(value: Bytes): string | NoText {
+  const text = utf8Decode(value);
+  return utf8Encode(text) === value ? text : new NoText();
+}
+
+function keyUnder(prefix: string, { key, value }: KeyValue): object {
+  const whole = utf8Decode(key);
+  return { key: whole, name: whole.slice(prefix.length), value: textIn(value) };
+}
+
+function addServices(services: Record<string, unknown>, kvs: readonly KeyValue[]): void {
+  const all = new Map<string, Instance[]>();
+  for (const kv of kvs) {
+    const entry = entryIn(ascii(kv.key.slice(0, kv.key.lastIndexOf("/") + 1)), kv);
+    const instance = entry && instanceOf(entry);
+    const name = nameOfKey("services", kv.key);
+    if (instance !== undefined && name !== undefined) all.set(name, [...(all.get(name) ?? []), instance]);
+  }
+  for (const [name, instances] of all) {
+    const shown = unsliced(inService(instances)).toSorted((a, b) => (a.id < b.id ? -1 : 1));
+    if (shown.length > 0) services[name] = shown.map((one) => ({ ...one, authority: authorityOf(one) }));
+  }
+}
+
+function addConfig(config: Record<string, unknown>, kvs: readonly KeyValue[]): void {
+  for (const { key, value } of kvs) {
+    const segment = key.slice(key.lastIndexOf("/") + 1);
+    if (segment === "" || segment === ".schema") continue;
+    const namespace = (config[nameOfKey("config", key)!] ??= named()) as Record<string, unknown>;
+    namespace[nameOfSegment(ascii(segment))] = valueOf(utf8Decode(value));
+  }
+}
+
+/** Values are usually JSON. Anything else is text. */
+function valueOf(text: string): unknown {
+  try {
+    return parseExactly(text);
+  } catch {
+    return text;
+  }
+}

@@ -1,0 +1,209 @@
+/** What templates write: whatever a value contains, the reader of the file gets that value back, or nothing is written. */
+import { execFileSync } from "node:child_process";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { parseEnv } from "node:util";
+import { parse as parseToml } from "smol-toml";
+import { describe, expect, test } from "vitest";
+import { parse as parseYaml } from "yaml";
+import { tempDir } from "../../../test/helpers/temp-dir.ts";
+import { insertFor } from "./file-kinds.ts";
+import type { Data } from "./sources.ts";
+import { NotRendered, Template } from "./template.ts";
+
+const directory = tempDir("template");
+
+/** Values that mean something in one kind of file or another. */
+const HOSTILE = [
+  "two words",
+  "it's",
+  '"quoted"',
+  `both ' and "`,
+  "a; b { c } # d",
+  "first\nsecond: 2\n- third",
+  "${HOME} $(id) `id` $HOME",
+  "\\",
+  "a\\nb\\",
+  "</a><script>&amp;",
+  "]]> --> {{ x }} {% x %}",
+  "%[env(HOME)] %d",
+  "null",
+  "1.10",
+  " around ",
+  "tab\tand \u2028 \u0085 é 😀",
+  "x".repeat(1_000),
+  "",
+];
+
+function dataWith(value: unknown): Data {
+  return { services: {}, config: { app: { value, port: 80 } }, keys: { "/a b": "key" }, under: {} };
+}
+
+function render(file: string, text: string, data: Data = dataWith("plain")): string {
+  const path = join(directory, "page.liquid");
+  writeFileSync(path, text);
+  return new Template(path, insertFor(join(directory, file), undefined)).render(data);
+}
+
+const VALUE = "{{ config.app.value }}";
+
+/** Entities are all that a reader of XML replaces. */
+const textInXml = (xml: string): string =>
+  xml
+    .replaceAll(/&#(\d+);/g, (_, code: string) => String.fromCharCode(Number(code)))
+    .replaceAll("&lt;", "<")
+    .replaceAll("&gt;", ">")
+    .replaceAll("&quot;", '"')
+    .replaceAll("&amp;", "&");
+
+/** The template has the value once; `read` returns what a reader finds there. */
+const PLACES: readonly (readonly [file: string, template: string, read: (text: string) => unknown])[] = [
+  ["a.json", `{"a": ${VALUE}, "b": 1}`, (text) => (JSON.parse(text) as { a: string }).a],
+  ["a.json", `{\n\t"a": "<${VALUE}>", "b": 1}`, (text) => (JSON.parse(text) as { a: string }).a.slice(1, -1)],
+  ["a.yaml", `a: ${VALUE} # comment\nb: 1\n`, (text) => (parseYaml(text) as { a: string }).a],
+  ["a.yaml", `a: [1, ${VALUE}]\nb: 1\n`, (text) => (parseYaml(text) as { a: string[] }).a[1]],
+  ["a.yaml", `a: '<${VALUE}>'\nb: 1\n`, (text) => (parseYaml(text) as { a: string }).a.slice(1, -1)],
+  ["a.yaml", `a: x ${VALUE} y\nb: 1\n`, (text) => (parseYaml(text) as { a: string }).a.slice(2, -2)],
+  ["a.yaml", `a:\n  b: |-\n    <${VALUE}>\nb: 1\n`, (text) => (parseYaml(text) as { a: { b: string } }).a.b.slice(1, -1)],
+  ["a.toml", `a = ${VALUE}\nb = 1\n`, (text) => parseToml(text)["a"]],
+  ["a.toml", `a = "<${VALUE}>"\nb = 1\n`, (text) => (parseToml(text)["a"] as string).slice(1, -1)],
+  ["a.xml", `<a b="${VALUE}"/>`, (text) => textInXml(/^<a b="([^"<]*)"\/>$/.exec(text)![1]!)],
+  ["a.html", `<p>${VALUE}</p>`, (text) => textInXml(/^<p>([^<]*)<\/p>$/.exec(text)![1]!)],
+  ["a.sh", `a=${VALUE}; printf '%s.' "$a"`, shell],
+  ["a.sh", `cd "$(pwd)"; printf '%s.' "\${HOME}"'${VALUE}'`, (text) => shell(text).slice(process.env["HOME"]!.length)],
+  ["a.sh", `printf '%s.' "${VALUE}" # "`, shell],
+];
+
+function shell(script: string): string {
+  return execFileSync("sh", ["-c", script], { encoding: "utf8" }).slice(0, -1);
+}
+
+describe.each(PLACES)("%s with %s", (file, template, read) => {
+  test.each(HOSTILE)("keeps %j", (value) => {
+    expect(read(render(file, template, dataWith(value)))).toBe(value);
+  });
+});
+
+/** Not every value can be written here. One that is written has to be read as it is by all readers. */
+test.each([`A=${VALUE}\nB=1\n`, `A="${VALUE}"\nB=1\n`, `A='${VALUE}'\nB=1\n`])(
+  "an .env file with %j is read alike by shells and Node",
+  (template) => {
+    let written = 0;
+    for (const value of HOSTILE) {
+      let text;
+      try {
+        text = render(".env", template, dataWith(value));
+      } catch (error) {
+        expect(error).toBeInstanceOf(NotRendered);
+        continue;
+      }
+      written++;
+      expect(parseEnv(text)).toEqual({ A: value, B: "1" });
+      expect(shell(`${text}printf '%s.' "$A"`)).toBe(value);
+    }
+    expect(written).toBeGreaterThan(8);
+  },
+);
+
+test.each([
+  ["nginx.conf", `set $a "${VALUE}";`, "a $b", "has a dollar sign"],
+  ["nginx.conf", `set $a ${VALUE};`, "a; b", "has characters that nginx needs quotes for"],
+  ["nginx.conf", `server_name ${VALUE};`, "~.*", "begins with ~"],
+  ["nginx.conf", `add_header a "${VALUE}";`, "a\r\nb: c", "has a line break, which could begin another header"],
+  ["haproxy.cfg", `http-response set-header a "${VALUE}"`, "a\nb: c", "has a line break, which could begin another header"],
+  ["haproxy.cfg", `server a "${VALUE}"`, "%[env(HOME)]", "has a percent sign"],
+  ["haproxy.cfg", `acl a path ${VALUE}`, "-f", "begins with -"],
+  ["haproxy.cfg", `acl a "str(${VALUE})"`, "a,b", "has a comma"],
+  ["haproxy.cfg", `# ${VALUE}`, "a\nb", "has a line break"],
+  ["a.yaml", `a: 1 # ${VALUE}`, "a\nb", "has characters that are not safe in comments"],
+  ["a.html", `<a onclick="${VALUE}">`, "f()", "has characters that are only safe in text"],
+  ["a.html", `<script>${VALUE}</script>`, "f()", "has characters that are only safe in text"],
+  ["a.html", `<a href="${VALUE}">`, "javascript:f()", "is a program"],
+  ["a.sh", `cat <<X\n${VALUE}\nX`, "$(id)", "has characters that are not safe after a here-document"],
+  ["a.sh", `a="$(echo "${VALUE}")"`, "$(id)", "has characters that are not safe after a here-document"],
+  ["a.sh", `a=\\${VALUE}`, "n", "comes after a backslash"],
+  ["a.txt", VALUE, "a\nb", "has a line break"],
+  ["a.txt", VALUE, { a: 1 }, "is a list or an object"],
+])("%s with %s refuses %j and names it", (file, template, value, why) => {
+  expect(() => render(file, template, dataWith(value))).toThrow(`page.liquid: config.app.value ${why}`);
+});
+
+test.each([
+  ["{{ config.app.nothing }}", "config.app.nothing is missing (line 1)"],
+  ["\n{% for one in services.web %}{% endfor %}", "services.web is missing (line 2)"],
+  ['{{ "" | split: "," | first }}', "a value is missing"],
+])("%s is not written while it is missing", (template, why) => {
+  expect(() => render("a.txt", template)).toThrow(why);
+});
+
+test("a template can say what to write instead of a missing value", () => {
+  expect(render("a.txt", '{{ config.app.nothing | default: "none" }}{% if services.web %}some{% else %}, empty{% endif %}')).toBe(
+    "none, empty",
+  );
+});
+
+test("captured text can be changed, and is a value where it is written; raw writes text as it is", () => {
+  const template = `{% capture all %}<${VALUE}>{% endcapture %}{{ all | upcase }} {{ all | raw }}`;
+  expect(render("a.html", template)).toBe("&lt;PLAIN&gt; <plain>");
+});
+
+test.each([
+  ["{{ service.web }}", "there is no variable service, only services, config, keys, under, env"],
+  ["{{ keys[config.app.value] }}", "keys needs a name"],
+  ["{% for one in under[/app/] %}{% endfor %}", "under needs a name in the template itself, in plain quotes"],
+  ["{{ keys[“/app”] }}", "keys needs a name in the template itself, in plain quotes"],
+  ["{{ env.HOME | shout }}", "undefined filter: shout (line 1)"],
+  ["{% if env.HOME %}", "not closed (line 1)"],
+  ['{% cycle config.app.value, "b" %}', 'tag "cycle" not found'],
+])("%s is a mistake that is reported at the start", (template, why) => {
+  expect(() => render("a.txt", template)).toThrow(why);
+});
+
+test("a template tells what it uses, also in the templates that it includes", () => {
+  mkdirSync(join(directory, "parts"), { recursive: true });
+  writeFileSync(join(directory, "parts", "one.liquid"), '{{ keys["/a b"] }}{{ env.HOME }}');
+  const path = join(directory, "whole.liquid");
+  writeFileSync(
+    path,
+    '{% render "parts/one.liquid" %}{% assign app = config.app %}{{ app.port }}{% for one in services %}{{ one[0] }}{% endfor %}',
+  );
+  const { sources } = new Template(path, insertFor("a.txt", undefined));
+  expect(sources).toEqual(
+    expect.arrayContaining([
+      { kind: "keys", name: "/a b" },
+      { kind: "config", name: "app" },
+      { kind: "services", name: undefined },
+    ]),
+  );
+  expect(sources).toHaveLength(3);
+});
+
+test("JSON in a key can be parsed", () => {
+  const data = { ...dataWith(""), keys: { a: '{"port":80}', b: "{" } };
+  expect(render("a.txt", "{% assign one = keys.a | parse_json %}{{ one.port }}", data)).toBe("80");
+  expect(() => render("a.txt", "{% assign one = keys.b | parse_json %}", data)).toThrow(NotRendered);
+});
+
+test("a file whose kind is not known needs --as", () => {
+  expect(() => insertFor("/etc/app.conf", undefined)).toThrow("Add --as with one of json, yaml");
+  expect(insertFor("/etc/app.conf", "nginx")).toBe(insertFor("/etc/nginx/sites/app", undefined));
+  expect(() => insertFor("/etc/app.conf", "apache")).toThrow('--as is "apache"');
+});
+
+test("templates can be saved by any editor, also those that are included", () => {
+  const text = 'é={{ config.app.value }}\r\n{% render "part.liquid" %}';
+  const part = "ü\r\n";
+  const path = join(directory, "saved.liquid");
+  const rendered = (): string => new Template(path, insertFor("a.env", undefined)).render(dataWith("1"));
+  for (const encoding of ["utf8", "utf16le"] as const) {
+    for (const mark of ["", "\ufeff"]) {
+      writeFileSync(path, `${mark}${text}`, encoding);
+      writeFileSync(join(directory, "part.liquid"), `${mark}${part}`, encoding);
+      expect(rendered()).toBe("é=1\nü\n");
+    }
+  }
+  writeFileSync(join(directory, "part.liquid"), part, "latin1");
+  expect(rendered).toThrow(/part\.liquid is not UTF-8 text: line 1 has the byte 0xFC/);
+  writeFileSync(path, text, "latin1");
+  expect(rendered).toThrow(/saved\.liquid is not UTF-8 text: line 1 has the byte 0xE9/);
+});

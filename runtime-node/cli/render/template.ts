@@ -1,0 +1,136 @@
+/** Templates in the language Liquid. They can compute text from the data that they get, and nothing else: no code runs in them. */
+import { readFileSync } from "node:fs";
+import { basename, dirname, resolve } from "node:path";
+import { CaptureTag, type Context, Liquid, LiquidError, type Template as Parsed, defaultOptions } from "liquidjs";
+import { CommandError } from "../exit-codes.ts";
+import { decodeText } from "../../config/saved-text.ts";
+import { BEGIN, END, type Insert, MARK, Refusal, textOf } from "./inserted.ts";
+import { type Data, SOURCE_KINDS, type Source } from "./sources.ts";
+
+/** A file cannot be written with the data that there is: a value is missing, or would change the meaning of the file. */
+export class NotRendered extends Error {}
+
+const VARIABLES = [...SOURCE_KINDS, "env"];
+
+const NO_CHARACTERS = new RegExp(`[${BEGIN}${END}]`, "g");
+
+/** Length of a value in messages. */
+const SHOWN = 60;
+
+/** Reads a template or a part of one, in the encoding in which it was saved. @throws CommandError, or the system's error */
+const textIn = (path: string): string => decodeText(readFileSync(path), (why) => new CommandError(`${path} ${why}`));
+
+export class Template {
+  /** What it uses. */
+  readonly sources: readonly Source[];
+  readonly #name: string;
+  readonly #insert: Insert;
+  readonly #engine: Liquid;
+  readonly #parsed: Parsed[];
+  /** Values that have been written since the rendering began. */
+  #values: unknown[] = [];
+
+  /** @throws CommandError if it cannot be read, or is wrong */
+  constructor(path: string, insert: Insert) {
+    this.#name = basename(path);
+    this.#insert = insert;
+    this.#engine = new Liquid({
+      root: dirname(resolve(path)),
+      fs: { ...defaultOptions.fs, readFileSync: textIn },
+      strictFilters: true,
+      strictVariables: true,
+      lenientIf: true,
+      outputEscape: (value: unknown) => this.#mark(value),
+    });
+    // It writes values without `outputEscape`.
+    delete this.#engine.tags["cycle"];
+    this.#engine.registerFilter("raw", {
+      raw: true,
+      handler: (value: unknown) => textOf(there(value)).replaceAll(NO_CHARACTERS, "\uFFFD"),
+    });
+    this.#engine.registerFilter("parse_json", (text: unknown) => JSON.parse(textOf(text)) as unknown);
+    const withValues = (text: string): string => text.replaceAll(MARK, (_, number: string) => textOf(this.#values[Number(number)]));
+    this.#engine.registerTag(
+      "capture",
+      /** Captured text is a value like any other: filters can change it, and it is written as one. */
+      class extends CaptureTag {
+        override *render(context: Context): Generator<unknown, void, string> {
+          yield* super.render(context);
+          const variables = context.bottom() as Record<string, string>;
+          variables[this.variable] = withValues(variables[this.variable]!);
+        }
+      },
+    );
+    const text = textIn(path);
+    if (text.search(NO_CHARACTERS) >= 0)
+      throw new CommandError(`${path} has a character that Unicode does not allow in texts: U+FDD0 or U+FDD1`);
+    try {
+      this.#parsed = this.#engine.parse(text, resolve(path));
+      this.sources = this.#engine.globalVariableSegmentsSync(this.#parsed).flatMap((segments) => sourceOf(segments));
+    } catch (error) {
+      throw new CommandError(`${path}: ${firstLine(error)}`);
+    }
+  }
+
+  /** @throws NotRendered */
+  render(data: Data): string {
+    this.#values = [];
+    const all = { ...data, env: process.env };
+    try {
+      const text = this.#engine.renderSync(this.#parsed, all) as string;
+      return this.#insert(text, this.#values);
+    } catch (error) {
+      throw new NotRendered(`${this.#name}: ${problem(error, all)}`);
+    }
+  }
+
+  #mark(value: unknown): string {
+    this.#values.push(there(value));
+    return `${BEGIN}${this.#values.length - 1}${END}`;
+  }
+}
+
+/** What a filter returns can be nothing, such as the first element of an empty list. @throws Error */
+function there(value: unknown): unknown {
+  if (value === undefined || value === null) throw new Error("a value is missing; the filter default can replace it");
+  return value;
+}
+
+/** @throws Error for a variable that does not exist */
+function sourceOf([root, name]: readonly unknown[]): Source[] {
+  if (root === "env") return [];
+  const kind = SOURCE_KINDS.find((one) => one === root);
+  if (kind === undefined) throw new Error(`there is no variable ${String(root)}, only ${VARIABLES.join(", ")}`);
+  // The engine reads whatever it does not understand in brackets, such as a name without quotes, as an empty name: `under` would be all keys.
+  if (typeof name === "string" && name !== "") return [{ kind, name }];
+  if (name !== "" && (kind === "services" || kind === "config")) return [{ kind, name: undefined }];
+  throw new Error(`${kind} needs a name in the template itself, in plain quotes, such as ${kind}["/app/"]`);
+}
+
+function problem(error: unknown, data: object): string {
+  if (error instanceof Refusal) return `${nameIn(data, error.value) ?? shown(error.value)} ${error.message}`;
+  if (!(error instanceof LiquidError)) return (error as Error).message;
+  const [, missing, line] = /^undefined variable: (.*?),.* line:(\d+)/.exec(error.message) ?? [];
+  return missing === undefined ? firstLine(error) : `${missing} is missing (line ${line})`;
+}
+
+function firstLine(error: unknown): string {
+  return (error as Error).message.split("\n", 1)[0]!.replace(/,( file:.*,)? line:(\d+), col:\d+$/, " (line $2)");
+}
+
+const shown = (value: unknown): string => {
+  const text = JSON.stringify(value);
+  return text.length > SHOWN ? `${text.slice(0, SHOWN)}…` : text;
+};
+
+/** Where a value comes from, such as `config.app.motd`. Undefined if a filter has changed it. */
+function nameIn(data: unknown, value: unknown): string | undefined {
+  if (typeof data !== "object" || data === null) return undefined;
+  for (const [name, one] of Object.entries(data)) {
+    const within = one === value ? "" : nameIn(one, value);
+    if (within === undefined) continue;
+    const step = /^[A-Za-z_][\w-]*$/.test(name) ? name : Array.isArray(data) ? `[${name}]` : `[${JSON.stringify(name)}]`;
+    return `${step}${within === "" || within.startsWith("[") ? "" : "."}${within}`;
+  }
+  return undefined;
+}

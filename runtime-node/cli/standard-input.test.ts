@@ -1,0 +1,96 @@
+/** Passwords and transactions on standard input, as editors and other programs save and send them. */
+import { describe, expect, test } from "vitest";
+import { readPassword } from "./commands/auth/password.ts";
+import type { Input } from "./standard-input.ts";
+import { transactionOf } from "./commands/keys/txn.ts";
+
+/** The pieces that arrive, and then, if the pipe stays open, nothing more. */
+async function* pipe(pieces: readonly (string | Buffer)[], isOpen = false): Input & AsyncGenerator {
+  for (const piece of pieces) yield Buffer.from(piece as string);
+  if (isOpen) throw new Error("it was read further than needed");
+}
+
+/** The same text as Notepad, PowerShell and old programs save it. */
+const formsOf = (text: string): Buffer[] => [
+  Buffer.from(`\ufeff${text.replaceAll("\n", "\r\n")}`),
+  Buffer.from(`\ufeff${text.replaceAll("\n", "\r\n")}`, "utf16le"),
+  Buffer.from(text.replaceAll("\n", "\r")),
+];
+
+/** Cuts characters and line ends in two. */
+const inBytes = (bytes: Buffer): Buffer[] => [bytes.subarray(0, 4), ...Array.from(bytes.subarray(4), (byte) => Buffer.of(byte))];
+
+describe("readPassword()", () => {
+  test("returns the only line, in each encoding that is marked", async () => {
+    for (const form of [...formsOf("\npäss word\n"), "päss word", "päss word\n\n"]) {
+      expect(await readPassword(pipe([form]))).toBe("päss word");
+      expect(await readPassword(pipe(inBytes(Buffer.from(form as string))))).toBe("päss word");
+    }
+    expect(await readPassword(pipe(["secret\nsecret\n"]))).toBe("secret");
+  });
+
+  test("does not wait for the end of the pipe", async () => {
+    expect(await readPassword(pipe(["sec", "ret\n"], true))).toBe("secret");
+  });
+
+  test.each([
+    ["Password\nsecret\n", "there are several different lines"],
+    ["secret \n", "it begins or ends with white space"],
+    ["\x1b[32msecret\x1b[0m\n", "it has a control character"],
+    [Buffer.from("\np\xe4ss\n", "latin1"), "standard input is not UTF-8 text: line 2 has the byte 0xE4"],
+    ["\n \n", "standard input is empty"],
+    ["", "standard input is empty"],
+  ])("refuses %j, since it is not clear what is meant", async (input, message) => {
+    await expect(readPassword(pipe([input]))).rejects.toThrow(message);
+  });
+});
+
+describe("transactionOf()", () => {
+  const TEXT = '# once\nversion("a") = "1"\n\nput a ü\nget a\n\nget a\n\n';
+  const read = (pieces: readonly (string | Buffer)[], isOpen?: boolean): Promise<object[][]> =>
+    transactionOf(() => {}, pipe(pieces, isOpen));
+  const sizes = async (text: string): Promise<number[]> => (await read([text])).map((part) => part.length);
+
+  test("returns the same for each form of a file", async () => {
+    const expected = await read([TEXT]);
+    expect(expected).toMatchObject([
+      [{ key: "YQ==", target: "VERSION", version: "1" }],
+      [{ request_put: { key: "YQ==", value: "w7w=" } }, { request_range: { key: "YQ==" } }],
+      [{ request_range: { key: "YQ==" } }],
+    ]);
+    const typed = TEXT.replace("version", "VERSION").replace("put", "Put");
+    for (const form of [...formsOf(TEXT), TEXT.trimEnd(), `${TEXT}\n\n`, TEXT.replaceAll("\n", " \n"), typed]) {
+      expect(await read([form])).toEqual(expected);
+      expect(await read(inBytes(Buffer.from(form as string)))).toEqual(expected);
+    }
+  });
+
+  test("asks for each part, and needs no end of the pipe behind the third one", async () => {
+    const asked: string[] = [];
+    await transactionOf((question) => asked.push(question), pipe(["\n", "put a 1\n\n", "\n"], true));
+    expect(asked).toEqual(["compares:\n", "success requests (get, put, del):\n", "failure requests (get, put, del):\n"]);
+  });
+
+  test("accepts a file without the empty lines at its end", async () => {
+    expect(await sizes("\nput a 1")).toEqual([0, 1, 0]);
+    expect(await sizes('mod("a") = "0"\n\n\nput a 1')).toEqual([1, 0, 1]);
+    expect(await sizes("\n\n\n")).toEqual([0, 0, 0]);
+  });
+
+  test.each([
+    ["\n\nput a 2\n\n", "the operations are in the third part, which never runs without conditions. Each empty line ends a part"],
+    [TEXT.replaceAll("\n\n", "\n\n\n"), "line 9 is behind the third part: get a. Each empty line ends a part"],
+    [`\n${TEXT}`, 'line 3 is a condition, but behind the first part: version("a") = "1". Each empty line ends a part'],
+    [`Set a\n${TEXT}`, "malformed comparison: Set a (begin it with # if it is a title or a comment)"],
+    ['mod("a") > 0\n\nput a 2\n\n\n', 'malformed comparison: mod("a") > 0 (expected such as mod("key") > "0")'],
+    ['\nput a "2\n\n\n', 'put a "2: a quote has no end'],
+    ["mod(“a”) > “0”\n\nput a 2\n\n\n", 'it has a typographic quote (U+201C): type " instead'],
+    ["\nput a “2”\n\n\n", "“2” has typographic quotes"],
+    [Buffer.from("\nput a \xfc\n\n\n", "latin1"), "line 2 has the byte 0xFC"],
+    ['version("a") = "1"\n', "EOF: each of the three parts ends with an empty line"],
+    ['version("a") = "1"\n\n', "EOF: each of the three parts ends with an empty line"],
+    ["", "EOF: each of the three parts ends with an empty line"],
+  ])("refuses %j", async (input, message) => {
+    await expect(read([input])).rejects.toThrow(message);
+  });
+});

@@ -1,0 +1,217 @@
+/**
+ * Reads the settings from flags, environment variables and a file. Flags take precedence over variables, variables over the file, and the
+ * file over defaults. An invalid value is refused with a message that names it and what is expected; nothing is ignored.
+ */
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
+import { closest, distance } from "fastest-levenshtein";
+import { toDotPath } from "zod/v4/core"; // by `z.core`, the bundle would get all of it, and texts in 50 languages
+import type { KeepAliveTimes } from "../../adapters/grpc/grpc-connection.ts";
+import type { AutoCompactionPolicy } from "../../core/replica/auto-compaction.ts";
+import { CLIENT_VARIABLES } from "../cli/connection/client-variables.ts";
+import { type NamedMember, parseInitialCluster, sameUrls } from "../cluster/initial-cluster.ts";
+import { ConfigError } from "./config-error.ts";
+import { parseDuration } from "../../core/recipes/durations.ts";
+import { formerName, isMet, whyNotTaken } from "./etcd-flags.ts";
+import { hasTypographicQuotes, lookAlikeIn } from "./look-alikes.ts";
+import { withoutQuotes } from "./quotes.ts";
+import { type SettingName, SETTING_NAMES, type Settings, defaultOf, isNested, metaOf, settingsSchema, variableOf } from "./settings.ts";
+import { sizeAdvice } from "./size.ts";
+
+/** Variables with our prefix that are not settings: those of benchmarks and tests, and the path of the settings file. */
+const OTHER_VARIABLES = /^QUORATE_((BENCH|TEST)_|CONFIG_FILE$)/;
+
+/** The content of a settings file, with values as on a command line. See config-file.ts. */
+export interface FileSettings {
+  readonly values: Readonly<Partial<Record<SettingName, string>>>;
+  /** File and line of each value, for messages. */
+  readonly places: ReadonlyMap<SettingName, string>;
+  /** Problems that are not errors, such as a file in which all lines are comments. */
+  readonly warnings?: readonly string[];
+}
+
+const NO_FILE: FileSettings = { values: {}, places: new Map() };
+
+/**
+ * Reads and checks all settings.
+ * @param flags values as given, by name without dashes
+ * @throws ConfigError for the first invalid value
+ */
+export function readSettings(
+  flags: Readonly<Record<string, unknown>>,
+  environment: Readonly<Record<string, string | undefined>>,
+  file = NO_FILE,
+): Settings {
+  const given: Record<string, unknown> = {};
+  const source = new Map<SettingName, string>();
+  for (const name of SETTING_NAMES) {
+    const variable = variableIn(environment, name);
+    const set = withoutQuotes(environment[variable] ?? "");
+    if (flags[name] !== undefined) {
+      given[name] = flags[name];
+      source.set(name, `--${name}`);
+    } else if (set.trim() !== "") {
+      if (name === "data-dir") checkMoved(variable, environment[variable]!, set);
+      given[name] = set;
+      source.set(name, variable);
+    } else if (file.values[name] !== undefined) {
+      given[name] = file.values[name];
+      source.set(name, file.places.get(name) ?? name);
+    }
+  }
+  for (const [name, place] of source) {
+    const value = given[name];
+    if (standsForDefault(name, value)) delete given[name];
+    if (typeof value === "string" && hasTypographicQuotes(value.trim()))
+      throw new ConfigError(`${place} is ${value}, with typographic quotes, which would be a part of it: type " instead`);
+    if (typeof value === "string" && /(?![\t\n\r])\p{Cc}/u.test(value))
+      throw new ConfigError(`${place} is ${JSON.stringify(value)}, which has a control character: remove it`);
+  }
+  const parsed = settingsSchema.safeParse(given);
+  if (!parsed.success) {
+    const { path, code, message } = parsed.error.issues[0]!;
+    const name = path[0] as SettingName;
+    const place = source.get(name) ?? `--${name}`;
+    const isPart = isNested(name) && (path.length > 1 || code !== "invalid_type");
+    throw new ConfigError(isPart ? `${place}${toDotPath(path.slice(1))}: ${message}` : refusal(place, given[name], metaOf(name).wants));
+  }
+  // These depend on several settings, so the schema cannot check them.
+  compactionPolicy(parsed.data, source.get("auto-compaction-retention"));
+  initialCluster(parsed.data, source.get("initial-cluster"));
+  checkTiming(parsed.data, source.get("election-timeout"));
+  return parsed.data;
+}
+
+/** Settings that etcd leaves out if they are empty, as `--cert-file=$CERT` is in a unit without TLS. */
+const MAY_BE_EMPTY = /-file$|-allowed-(?:cn|hostname)$|^(?:listen-metrics-urls|listen-client-http-urls|cipher-suites|tls-max-version)$/;
+const MAY_BE_ZERO = /^(?:snapshot-count|auth-token-ttl)$/;
+
+/** Whether etcd takes this value for no value at all. */
+function standsForDefault(name: SettingName, value: unknown): boolean {
+  if (metaOf(name).ours === true) return false;
+  return (value === "" && MAY_BE_EMPTY.test(name)) || (value === "0" && MAY_BE_ZERO.test(name));
+}
+
+/** The variable that has a setting: ours, or else etcd's. */
+function variableIn(environment: Readonly<Record<string, string | undefined>>, name: SettingName): string {
+  const names = [variableOf(name), ...etcdVariablesOf(name)];
+  return names.find((variable) => (environment[variable] ?? "").trim() !== "") ?? names[0]!;
+}
+
+/** `--data-dir` is `ETCD_DATA_DIR`. Settings that were experimental have two. Empty for settings that etcd lacks. */
+function etcdVariablesOf(name: SettingName): string[] {
+  if (metaOf(name).ours === true) return [];
+  return [name, formerName(name)].flatMap((one) => (one === undefined ? [] : `ETCD_${one.toUpperCase().replaceAll("-", "_")}`));
+}
+
+/** What the server does with the variables of etcd that are set, for the log. */
+export function etcdVariables(environment: Readonly<Record<string, string | undefined>>): { taken: string[]; ignored: string[] } {
+  const taken = SETTING_NAMES.map((name) => variableIn(environment, name)).filter((name) => name.startsWith("ETCD_"));
+  const ignored = Object.entries(environment).flatMap(([variable, value = ""]) => {
+    const name = variable.startsWith("ETCD_") ? variable.slice("ETCD_".length).toLowerCase().replaceAll("_", "-") : "";
+    const reason = whyNotTaken(name);
+    return reason === undefined || isMet(name, value) ? [] : [`${variable}: ${reason}`];
+  });
+  return { taken, ignored };
+}
+
+/** @throws ConfigError if an earlier release has used another directory with the same variables */
+function checkMoved(variable: string, written: string, path: string): void {
+  const usual = defaultOf("data-dir")!;
+  // Earlier releases did not read this variable, and used the usual directory.
+  if (variable.startsWith("ETCD_") && existsSync(usual) && resolve(path) !== resolve(usual))
+    throw new ConfigError(`${variable} is ${path}, but there is data in ${resolve(usual)}: say with --data-dir which of them to use`);
+  // Earlier releases took quotes around a variable for a part of the path.
+  if (written === path || !existsSync(written)) return;
+  throw new ConfigError(`there is a directory ${written}, with quotes in its name, for which ${variable} stood: move it to ${path}`);
+}
+
+function refusal(source: string, value: unknown, wants: string): string {
+  const advice = typeof value === "string" ? (sizeAdvice(value) ?? lookAlikeIn(value)) : undefined;
+  return `${source} is ${JSON.stringify(value)}; expected ${wants}${advice === undefined ? "" : ` (${advice})`}`;
+}
+
+/** The members of the new cluster, or of the cluster to join. @throws ConfigError if this member is not one of them */
+export function initialCluster(settings: Settings, source = "--initial-cluster"): NamedMember[] {
+  const own = { name: settings.name, peerUrls: settings["initial-advertise-peer-urls"].map(withoutSlash) };
+  const given = settings["initial-cluster"];
+  if (given === undefined) return [own];
+  const named = parseInitialCluster(given);
+  const self = named?.find(({ name }) => name === own.name);
+  if (named === undefined || self === undefined || !sameUrls(self.peerUrls, own.peerUrls)) {
+    const wanted = own.peerUrls.map((url) => `${own.name}=${url}`).join(",");
+    throw new ConfigError(refusal(source, given, `${metaOf("initial-cluster").wants}: ${wanted}`));
+  }
+  return named;
+}
+
+const withoutSlash = (url: string): string => url.replace(/\/$/, "");
+
+/** Same limit as in etcd. With a shorter timeout, one lost heartbeat would cause an election. */
+function checkTiming(settings: Settings, source = "--election-timeout"): void {
+  const { "heartbeat-interval": heartbeat, "election-timeout": election } = settings;
+  if (election >= 5 * heartbeat) return;
+  throw new ConfigError(refusal(source, election, `at least five times --heartbeat-interval, which is ${heartbeat}`));
+}
+
+/** The shortest time to live of a lease, in seconds: 1.5 election timeouts, rounded up, as in etcd. */
+export function minLeaseTtlSeconds(settings: Settings): number {
+  return Math.ceil((1.5 * settings["election-timeout"]) / 1000);
+}
+
+/** Names of variables that have our prefix but are not settings: probably typing errors. */
+export function strangeVariables(environment: Readonly<Record<string, string | undefined>>): string[] {
+  const known = new Set([...SETTING_NAMES.map(variableOf), ...CLIENT_VARIABLES]);
+  return Object.keys(environment).filter((name) => name.startsWith("QUORATE_") && !known.has(name) && !OTHER_VARIABLES.test(name));
+}
+
+/** The variable that was probably meant. Undefined if none is similar, as for variables that Kubernetes sets. */
+export function variableMeant(name: string): string | undefined {
+  const nearest = closest(name, SETTING_NAMES.map(variableOf));
+  return distance(name, nearest) <= 2 ? nearest : undefined;
+}
+
+/** Maximum size of keys, values and history, in bytes. @param fitting what the memory can hold, which is the default */
+export function quotaBytes(settings: Settings, fitting: number): number {
+  const given = settings["quota-backend-bytes"];
+  if (given === 0) return fitting;
+  return given < 0 ? Number.MAX_SAFE_INTEGER : given;
+}
+
+/** Keepalive times of gRPC connections. Zero means gRPC's own defaults, as in etcd. */
+export function keepAliveTimes(settings: Settings): KeepAliveTimes {
+  const millis = (name: "grpc-keepalive-min-time" | "grpc-keepalive-interval" | "grpc-keepalive-timeout"): number =>
+    parseDuration(settings[name])!;
+  const [intervalMs, timeoutMs] = [millis("grpc-keepalive-interval"), millis("grpc-keepalive-timeout")];
+  const asked = intervalMs > 0 && timeoutMs > 0;
+  return {
+    minTimeMs: millis("grpc-keepalive-min-time") || 5 * 60_000,
+    intervalMs: asked ? Math.max(intervalMs, PING_INTERVAL_MS_MIN) : 2 * 60 * 60_000,
+    timeoutMs: asked ? timeoutMs : 20_000,
+  };
+}
+
+/** Time between two progress messages of idle watches. Zero means the default, and shorter times are raised, as in etcd. */
+export function watchProgressMs(settings: Settings): number {
+  const millis = parseDuration(settings["watch-progress-notify-interval"])!;
+  return millis === 0 ? 10 * 60_000 : Math.max(millis, 100);
+}
+
+/** gRPC in Go raises shorter intervals to this one. */
+const PING_INTERVAL_MS_MIN = 1_000;
+
+/** Parses the settings of automatic compaction. @throws ConfigError if the retention does not fit the mode */
+export function compactionPolicy(settings: Settings, source = "--auto-compaction-retention"): AutoCompactionPolicy {
+  const amount = settings["auto-compaction-retention"];
+  if (amount === undefined) return { mode: "off", givesWay: true };
+  const fail = (): never => {
+    throw new ConfigError(refusal(source, amount, metaOf("auto-compaction-retention").wants));
+  };
+  if (settings["auto-compaction-mode"] === "revision") {
+    if (!/^[0-9]{1,15}$/.test(amount)) return fail();
+    return Number(amount) === 0 ? { mode: "off" } : { mode: "revision", retentionRevisions: Number(amount) };
+  }
+  const retentionMs = /^[0-9]{1,9}$/.test(amount) ? Number(amount) * 3_600_000 : parseDuration(amount);
+  if (retentionMs === undefined) return fail();
+  return retentionMs === 0 ? { mode: "off" } : { mode: "periodic", retentionMs };
+}

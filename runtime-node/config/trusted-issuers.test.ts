@@ -1,0 +1,81 @@
+import { spawnSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import { QUORATE_SCRIPT } from "../../test/helpers/start-quorate.ts";
+import { tempDir } from "../../test/helpers/temp-dir.ts";
+import { TokenIssuer } from "../../test/helpers/token-issuer.ts";
+import { parseConfig } from "./config-file.ts";
+import { readSettings } from "./config.ts";
+import { createLogger } from "../observability/logger.ts";
+import { identitiesOf } from "./trusted-issuers.ts";
+
+const FILE = `
+trusted-issuers:
+  - issuer: https://issuer.example
+    audience: quorate
+    rules:
+      - claims: { repository_id: 0074, ref: refs/heads/main }
+        user: deploy
+      - claims:
+          sub: job:*
+        user: builds
+        allow: ["locks:build-*:acquire"]
+`;
+const RULE = { claims: { sub: "job" }, user: "ann" };
+const ISSUER = { issuer: "https://issuer.example", audience: "quorate", rules: [RULE] };
+const flag = (value: unknown) => readSettings({ "trusted-issuers": JSON.stringify(value) }, {})["trusted-issuers"];
+
+describe("--trusted-issuers", () => {
+  test("is nested in the settings file, and JSON in a flag; text that looks like a number stays text", () => {
+    const settings = readSettings({}, {}, parseConfig(FILE, "q.yaml"))["trusted-issuers"];
+    expect(settings?.[0]?.rules).toEqual([
+      { claims: { repository_id: "0074", ref: "refs/heads/main" }, user: "deploy" },
+      { claims: { sub: "job:*" }, user: "builds", allow: ["locks:build-*:acquire"] },
+    ]);
+    expect(flag(settings)).toEqual(settings);
+  });
+
+  test("is printed as it can be read", () => {
+    const path = join(tempDir("issuers"), "q.yaml");
+    writeFileSync(path, FILE);
+    const { stdout } = spawnSync(process.execPath, [QUORATE_SCRIPT, "serve", "--config-file", path, "--print-config"], {
+      encoding: "utf8",
+    });
+    expect(readSettings({}, {}, parseConfig(stdout, "printed"))).toEqual(readSettings({}, {}, parseConfig(FILE, "q.yaml")));
+  });
+
+  test.each([
+    [{ ...ISSUER, issuer: "http://issuer.example" }, "[0].issuer: must be an https URL"],
+    [{ ...ISSUER, issuer: "http://127.0.0.1.example" }, "[0].issuer: must be an https URL"],
+    [{ ...ISSUER, keys: "http://issuer.example/keys" }, "[0].keys: must be a path or an https URL"],
+    [{ ...ISSUER, audience: "" }, "[0].audience: must not be empty"],
+    [{ ...ISSUER, rules: [] }, "[0].rules: must not be empty"],
+    [{ ...ISSUER, rules: [{ ...RULE, claims: {} }] }, "[0].rules[0].claims: must name at least one claim"],
+    [{ ...ISSUER, rules: [RULE, { ...RULE, claims: { sub: "*" } }] }, "[0].rules[1].claims.sub: must not be * alone"],
+    [{ ...ISSUER, rules: [{ ...RULE, allow: ["locks:a"] }] }, '[0].rules[0].allow: "locks:a" is invalid: it must have the form'],
+    [{ ...ISSUER, rules: [{ ...RULE, role: "root" }] }, '[0].rules[0]: Unrecognized key: "role"'],
+  ])("refuses a wrong part, and names it: %j", (issuer, told) => {
+    expect(() => flag([issuer])).toThrow(`--trusted-issuers${told}`);
+  });
+
+  test("refuses what is no list, and an issuer that is there twice", () => {
+    expect(() => readSettings({ "trusted-issuers": "github" }, {})).toThrow('--trusted-issuers is "github"; expected a list of issuers');
+    expect(() => flag([ISSUER, ISSUER])).toThrow("--trusted-issuers: must name each issuer once");
+  });
+});
+
+test("keys in a file can be saved by any program", async () => {
+  const issuer = await TokenIssuer.start();
+  const keys = join(tempDir("issuers"), "keys.json");
+  const clocks = { logger: createLogger("fatal", false), wallMs: () => Date.now(), monotonicMs: () => performance.now() };
+  try {
+    for (const saved of [Buffer.from(`\ufeff${issuer.keys}\r\n`), Buffer.from(`\ufeff${issuer.keys}`, "utf16le")]) {
+      writeFileSync(keys, saved);
+      const identities = await identitiesOf(flag([{ ...ISSUER, issuer: issuer.url, keys }]), clocks);
+      expect(await identities!.verify(await issuer.token({ sub: "job" }))).toMatchObject({ user: "ann" });
+    }
+  } finally {
+    await issuer.stop();
+  }
+});

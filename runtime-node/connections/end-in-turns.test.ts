@@ -1,0 +1,75 @@
+import { once } from "node:events";
+import { type AddressInfo, type Socket, connect, createServer } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { TURN_REQUESTS } from "../../adapters/node-turns/request-turns.ts";
+import { TurnCounter } from "../../test/helpers/turn-counter.ts";
+import { untilTrue } from "../../test/helpers/until-ready.ts";
+import { endInTurns } from "./end-in-turns.ts";
+
+/** Both ends of each count for the usual limit of 1,024 open files. */
+const CROWD = 3 * TURN_REQUESTS;
+
+async function crowd(): Promise<{ readonly clients: Socket[]; readonly served: Socket[] }> {
+  const served: Socket[] = [];
+  const server = createServer({ allowHalfOpen: true }, (socket) => served.push(endInTurns(socket).on("error", () => {})));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const clients = Array.from({ length: CROWD }, () => connect((server.address() as AddressInfo).port, "127.0.0.1"));
+  await Promise.all(clients.map((client) => once(client, "connect")));
+  await untilTrue(() => served.length === CROWD, { what: () => "all connections" });
+  onTestFinished(async () => {
+    for (const socket of [...clients, ...served]) socket.destroy();
+    await once(server.close(), "close");
+  });
+  return { clients, served };
+}
+
+/** @returns the largest number of sockets that had the event in one turn */
+async function mostAtOnce(sockets: readonly Socket[], event: string): Promise<number> {
+  const turns = new TurnCounter();
+  await Promise.all(sockets.map((socket) => new Promise((resolve) => socket.once(event, () => resolve(turns.count())))));
+  return turns.most;
+}
+
+test.each([
+  ["destroy", "end"],
+  ["resetAndDestroy", "close"],
+] as const)("after %s of all clients, `%s` comes in turns, even if nobody reads", async (leave, event) => {
+  const { clients, served } = await crowd();
+  for (const client of clients) client[leave]();
+  expect(await mostAtOnce(served, event)).toBeLessThanOrEqual(2 * TURN_REQUESTS);
+});
+
+test("the errors of a crowd that is reset have no stack, and later errors have theirs", async () => {
+  const { clients, served } = await crowd();
+  const { stackTraceLimit } = Error;
+  const errors = served.map((socket) => new Promise<Error>((resolve) => socket.resume().once("error", resolve)));
+  for (const client of clients) client.resetAndDestroy();
+  const hasStack = (await Promise.all(errors)).map(({ stack }) => stack?.includes("\n    at "));
+  expect(new Set(hasStack)).toEqual(new Set([true, false]));
+  await new Promise((resolve) => setImmediate(resolve));
+  expect(Error.stackTraceLimit).toBe(stackTraceLimit);
+});
+
+test("sockets are closed at once while their clients may still send, since Node would throw when that arrives", async () => {
+  const { clients, served } = await crowd();
+  for (const client of clients) client.on("error", () => {}).write("late");
+  expect(served.filter((socket) => !socket.destroy().closed)).toEqual([]);
+});
+
+test("after their end, they are closed in turns, and count as destroyed meanwhile", async () => {
+  const { clients, served } = await crowd();
+  for (const client of clients) client.end();
+  await mostAtOnce(served, "end");
+  expect(served.filter((socket) => !socket.destroy().destroyed)).toEqual([]);
+  expect(await mostAtOnce(served, "close")).toBeLessThanOrEqual(2 * TURN_REQUESTS);
+});
+
+test("what a client has sent comes before its end, and it still gets a reply", async () => {
+  const { clients, served } = await crowd();
+  for (const socket of served) {
+    let text = "";
+    socket.on("data", (chunk: Buffer) => (text += chunk.toString())).on("end", () => socket.end(text));
+  }
+  const replies = clients.map((client, n) => once(client.end(String(n)).setEncoding("utf8"), "data"));
+  expect((await Promise.all(replies)).flat()).toEqual(clients.map((_, n) => String(n)));
+});

@@ -1,0 +1,33 @@
+import { Socket } from "node:net";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { Fixture, HEAD, UNUSUAL } from "../../test/helpers/listener-fixture.ts";
+import { untilTrue } from "../../test/helpers/until-ready.ts";
+import { ConnectionBuffers } from "./connection-buffers.ts";
+import { SLICE_BYTES } from "./tls-writes.ts";
+
+let fixture: Fixture;
+afterEach(() => fixture.close());
+
+/** No two places look the same, and not all of it is ASCII. */
+const BODY = Array.from({ length: 150_000 }, (_, n) => `${n}\xfc`).join("");
+
+test.each(["", UNUSUAL])("connections that have had a large reply keep no more than the limit, and all get theirs (%j)", async (more) => {
+  const buffers = new ConnectionBuffers({ bytesMax: 6 * BODY.length });
+  fixture = new Fixture();
+  await fixture.startTls({ buffers });
+  const single = vi.spyOn(Socket.prototype, "_write");
+  const several = vi.spyOn(Socket.prototype as Required<Socket>, "_writev");
+  onTestFinished(() => void vi.restoreAllMocks());
+  const clients = Array.from({ length: 6 }, () => fixture.openTls());
+  for (const [at, client] of clients.entries()) {
+    await client.send(`GET /watch HTTP/1.1\r\n${HEAD}${more}\r\n`).receive("\r\n\r\n");
+    fixture.sinks[at]!.write(BODY as never);
+    await client.until(() => client.received.endsWith(`${BODY.slice(-20)}\r\n`), "the whole reply");
+    expect(client.received.includes(BODY)).toBe(true);
+  }
+  const written = [...single.mock.calls.map(([chunk]) => chunk), ...several.mock.calls.flatMap(([all]) => all.map(({ chunk }) => chunk))];
+  expect(written.filter(({ length }: { length: number }) => length > SLICE_BYTES)).toHaveLength(2);
+  expect(Math.floor(buffers.tlsWrites.bytes / BODY.length)).toBe(2);
+  for (const { socket } of clients) socket.destroy();
+  await untilTrue(() => buffers.tlsWrites.bytes === 0, { what: () => "the end of the connections" });
+});

@@ -1,0 +1,23 @@
+import { once } from "node:events";
+import { Socket } from "node:net";
+import { expect, test } from "vitest";
+import { endInTurns } from "../connections/end-in-turns.ts";
+import { hasLeft } from "./half-closed.ts";
+
+test("a client that has closed its side has left a second after that was noticed", () => {
+  const socket = { readableEnded: false, destroyed: false, bytesWritten: 0 };
+  const at = (ms: number): boolean => hasLeft(socket as Socket, ms);
+  expect(at(0)).toBe(false);
+  socket.readableEnded = true;
+  expect([at(5_000), at(6_000), at(6_001)]).toEqual([false, false, true]);
+  socket.bytesWritten++; // each reply that it takes gives it another
+  expect([at(9_000), at(10_001)]).toEqual([false, true]);
+  expect(hasLeft({ readableEnded: false, destroyed: true } as Socket)).toBe(true);
+});
+
+test("the second counts from the arrival of the end, however late somebody asks", async () => {
+  const socket = endInTurns(new Socket({ allowHalfOpen: true }));
+  socket.push(null);
+  await once(socket.resume(), "end");
+  expect([socket.destroyed, hasLeft(socket, performance.now() + 1_001)]).toEqual([false, true]);
+});

@@ -1,0 +1,61 @@
+import { once } from "node:events";
+import { Duplex } from "node:stream";
+import { text as textOf } from "node:stream/consumers";
+import { setImmediate as turnOfLoop } from "node:timers/promises";
+import { connect as connectTls } from "node:tls";
+import { afterEach, expect, test } from "vitest";
+import { TURN_REQUESTS } from "../../adapters/node-turns/request-turns.ts";
+import { type Client, Fixture, HEAD, UNUSUAL } from "../../test/helpers/listener-fixture.ts";
+
+let fixture = new Fixture();
+const open = (): Client => fixture.open();
+
+afterEach(async () => {
+  await fixture.close();
+  fixture = new Fixture();
+});
+
+const HALF_A_HELLO = "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03";
+
+test("missing and incomplete handshakes are disconnected and logged", async () => {
+  const refusals = await fixture.startTls({ times: { handshake: 60 } });
+  const clients = [open(), open().send(HALF_A_HELLO)];
+  await Promise.all(clients.map((client) => client.untilEnded()));
+  const refusal = { remote: "127.0.0.1", reason: expect.stringContaining("TLS: ") };
+  await expect.poll(() => refusals).toEqual([refusal, refusal]);
+  expect(clients.map(({ received }) => received).join("")).not.toContain("HTTP");
+});
+
+test.each(["", UNUSUAL])("a client that half-closes the connection after a request gets the reply (%j)", async (more) => {
+  await fixture.startTls();
+  const socket = connectTls({ port: fixture.port, host: "127.0.0.1", rejectUnauthorized: false });
+  socket.end(`GET /later?half HTTP/1.1\r\n${HEAD}${more}\r\n`);
+  const received = textOf(socket);
+  await Promise.all([once(socket, "finish"), expect.poll(() => fixture.release.length).toBe(1)]);
+  await turnOfLoop();
+  fixture.release[0]!();
+  expect(await received).toContain("later half");
+});
+
+test("greetings that arrive together are answered in turns", async () => {
+  const count = 3 * TURN_REQUESTS;
+  await fixture.startTls({ connectionsMax: count });
+  const hello = await new Promise<Buffer>((resolve) => connectTls({ socket: new Duplex({ read: () => {}, write: resolve }) }));
+  const crowd = Array.from({ length: count }, open);
+  await expect.poll(() => fixture.listener.connections()).toBe(count);
+  const answers = crowd.map(({ socket }) => once(socket, "data").then(() => fixture.turns.count()));
+  for (const { socket } of crowd) socket.write(hello);
+  await Promise.all(answers);
+  expect(fixture.turns.most).toBeLessThanOrEqual(2 * TURN_REQUESTS);
+});
+
+test("handshakes count as connections, and close() does not wait for them", async () => {
+  await fixture.startTls({ connectionsMax: 2, times: { grace: 20, handshake: 600_000 } });
+  const [silent, begun] = [open(), open().send(HALF_A_HELLO)];
+  await expect.poll(() => fixture.listener.connections()).toBe(2);
+  await open().untilEnded();
+  expect(fixture.listener.counts.connectionsDropped).toBe(1);
+  expect([silent.ended, begun.ended]).toEqual([false, false]);
+  await fixture.listener.close();
+  await Promise.all([silent.untilEnded(), begun.untilEnded()]);
+});

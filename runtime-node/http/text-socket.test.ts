@@ -1,0 +1,54 @@
+import { once } from "node:events";
+import type { AddressInfo } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { WebSocket, WebSocketServer } from "ws";
+import { FairShare } from "../../core/api/fair-share.ts";
+import { settle } from "../../test/helpers/stream-call.ts";
+import { TurnCounter } from "../../test/helpers/turn-counter.ts";
+import { NodeTextSocket } from "./text-socket.ts";
+
+const SHARE = 10;
+
+async function connected(): Promise<{ client: WebSocket; socket: NodeTextSocket }> {
+  const server = new WebSocketServer({ host: "127.0.0.1", port: 0 });
+  await once(server, "listening");
+  const client = new WebSocket(`ws://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  const [[accepted]] = await Promise.all([once(server, "connection"), once(client, "open")]);
+  onTestFinished(() => {
+    client.terminate();
+    server.close();
+  });
+  return { client, socket: new NodeTextSocket(accepted as WebSocket, new FairShare(settle, SHARE)) };
+}
+
+test("a message that is sent between the parts of another one comes after it", async () => {
+  const { client, socket } = await connected();
+  const received: string[] = [];
+  client.on("message", (data: Buffer) => received.push(data.toString()));
+  await socket.sendPart("be", false);
+  const between = socket.send("pong");
+  await socket.sendPart("gi", false);
+  await Promise.all([socket.sendPart("n", true), between, socket.send("last")]);
+  socket.close(1000, "");
+  await once(client, "close");
+  expect(received).toEqual(["begin", "pong", "last"]);
+});
+
+test("nobody waits for the last part when the client has left", async () => {
+  const { client, socket } = await connected();
+  await socket.sendPart("be", false);
+  const between = socket.send("pong");
+  client.terminate();
+  await expect(between).resolves.toBeUndefined();
+});
+
+test("messages that come at once take turns, in their order and before the end", async () => {
+  const { client, socket } = await connected();
+  const [turns, received] = [new TurnCounter(), [] as string[]];
+  socket.onMessage((text) => (turns.count(), received.push(text)));
+  const sent = Array.from({ length: 30 * SHARE }, (_, n) => String(n));
+  for (const text of sent) client.send(text);
+  client.terminate();
+  expect(await new Promise((resolve) => socket.onClose(() => resolve([...received])))).toEqual(sent);
+  expect(turns.most).toBeLessThanOrEqual(2 * SHARE);
+});

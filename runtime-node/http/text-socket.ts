@@ -1,0 +1,96 @@
+/** An open WebSocket of the library `ws`: sends only as fast as its client reads, and lets messages that come in crowds take turns. */
+import type { RawData, WebSocket } from "ws";
+import type { FairShare } from "../../core/api/fair-share.ts";
+import type { TextSocket } from "../../core/api/v1/operations/watch-socket.ts";
+
+/** With more unsent bytes than this, nothing is written until the client has read. */
+const BUFFERED_BYTES_MAX = 256 * 1024;
+
+export class NodeTextSocket implements TextSocket {
+  readonly #socket: WebSocket;
+  readonly #share: FairShare;
+  /** The messages that wait for the last part of another one; null if there is no such. */
+  #behind: (() => void)[] | null = null;
+  /** Tells the listeners what has arrived and waits for its turn; null if nothing does. */
+  #arrived: (() => void)[] | null = null;
+  #isHeld = false;
+
+  /** @param share of all sockets */
+  constructor(socket: WebSocket, share: FairShare) {
+    this.#socket = socket;
+    this.#share = share;
+    socket.once("close", () => this.#sendBehind());
+  }
+
+  send(text: string): Promise<void> {
+    const behind = this.#behind;
+    return behind === null ? this.#write(text, true) : new Promise((resolve) => behind.push(() => resolve(this.#write(text, true))));
+  }
+
+  sendPart(text: string, isLast: boolean): Promise<void> {
+    const written = this.#write(text, isLast);
+    if (isLast) this.#sendBehind();
+    else if (this.#socket.readyState !== this.#socket.CLOSED) this.#behind ??= [];
+    return written;
+  }
+
+  #sendBehind(): void {
+    const all = this.#behind ?? [];
+    this.#behind = null;
+    for (const send of all) send();
+  }
+
+  #write(text: string, fin: boolean): Promise<void> {
+    const socket = this.#socket;
+    return new Promise((resolve) => {
+      if (socket.readyState !== socket.OPEN) return resolve();
+      // The callback runs when the data was passed to the kernel, or with an error. Then the socket is closing, which is reported separately.
+      socket.send(text, { fin }, () => resolve());
+      if (socket.bufferedAmount < BUFFERED_BYTES_MAX) resolve();
+    });
+  }
+
+  close(code: number, reason: string): void {
+    this.#socket.close(code, reason);
+  }
+
+  onMessage(listener: (text: string) => void): void {
+    this.#socket.on("message", (data, isBinary) => this.#inTurn(() => listener(isBinary ? "" : textOf(data))));
+  }
+
+  onClose(listener: () => void): void {
+    if (this.#socket.readyState === this.#socket.CLOSED) listener();
+    else this.#socket.once("close", () => this.#inTurn(listener));
+  }
+
+  hold(isHeld: boolean): void {
+    this.#isHeld = isHeld;
+    this.#readOrNot();
+  }
+
+  #readOrNot(): void {
+    if (this.#isHeld || this.#arrived !== null) this.#socket.pause();
+    else this.#socket.resume();
+  }
+
+  #inTurn(tell: () => void): void {
+    if (this.#arrived !== null) this.#arrived.push(tell);
+    else if (this.#share.take()) tell();
+    else void this.#tellLater((this.#arrived = [tell]));
+  }
+
+  /** @param arrived grows meanwhile, by what the library has read already */
+  async #tellLater(arrived: readonly (() => void)[]): Promise<void> {
+    this.#readOrNot();
+    for (const tell of arrived) {
+      if (!this.#share.take()) await this.#share.wait();
+      tell();
+    }
+    this.#arrived = null;
+    this.#readOrNot();
+  }
+}
+
+function textOf(data: RawData): string {
+  return (Array.isArray(data) ? Buffer.concat(data) : Buffer.from(data as Buffer)).toString("utf8");
+}

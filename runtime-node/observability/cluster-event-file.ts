@@ -1,0 +1,78 @@
+/**
+ * Keeps what a member has noted about its cluster, one JSON object a line, so that it still knows it after a restart. The file is in the data
+ * directory, and can be deleted at any time. If it cannot be written, only the notes are lost.
+ */
+import { readFileSync, writeFileSync } from "node:fs";
+import { appendFile } from "node:fs/promises";
+import { join } from "node:path";
+import { NOTES_MAX, type Note } from "../../core/api/v1/history/cluster-event-log.ts";
+
+const NAME = "notes.jsonl";
+
+export class NotesFile {
+  readonly #path: string;
+  /** Resolves when all earlier notes are written. */
+  #written: Promise<unknown> = Promise.resolve();
+  /** Number of lines in the file. */
+  #lines: number;
+  /** What the member knew when it ended, the oldest first. */
+  readonly earlier: readonly Note[];
+
+  /** @param directory the data directory */
+  constructor(directory: string) {
+    this.#path = join(directory, NAME);
+    this.earlier = notesIn(this.#path).slice(-NOTES_MAX);
+    this.#lines = this.earlier.length;
+    rewrite(this.#path, this.earlier);
+  }
+
+  /** @param all the notes to keep when the file has become too long */
+  keep(note: Note, all: readonly Note[]): void {
+    this.#written = this.#written.then(async () => {
+      if (++this.#lines > 2 * NOTES_MAX) {
+        rewrite(this.#path, all);
+        this.#lines = all.length;
+      } else await appendFile(this.#path, lineOf(note)).catch(() => {});
+    });
+  }
+
+  /** Resolves when all notes are in the file. */
+  async close(): Promise<void> {
+    await this.#written;
+  }
+}
+
+const lineOf = (note: Note): string => `${JSON.stringify(note)}\n`;
+
+function rewrite(path: string, notes: readonly Note[]): void {
+  try {
+    writeFileSync(path, notes.map(lineOf).join(""));
+  } catch {
+    // The disk is full or cannot be written, which the log of the member reports.
+  }
+}
+
+/** A crash or an editor may have left anything. */
+function notesIn(path: string): Note[] {
+  let text: string;
+  try {
+    text = readFileSync(path, "utf8");
+  } catch {
+    return [];
+  }
+  return text.split("\n").flatMap((line) => {
+    try {
+      const note = JSON.parse(line) as Partial<Note> | null;
+      return isNote(note) ? [note] : [];
+    } catch {
+      return [];
+    }
+  });
+}
+
+const isNote = (note: Partial<Note> | null): note is Note =>
+  Number.isSafeInteger(note?.time) &&
+  ["leader", "member", "alarm"].includes(note?.kind ?? "") &&
+  typeof note?.name === "string" &&
+  typeof note.text === "string" &&
+  ["good", "warn", "bad", undefined].includes(note.tone);

@@ -1,0 +1,35 @@
+/** All stores of a member as one, for the guard of its memory: the default store and those of namespaces. */
+import type { Replica } from "../../core/replica/replica.ts";
+import type { MemoryGuardOptions } from "./memory-guard.ts";
+
+/**
+ * @param quotaBytes quota of the default store
+ * @param namespaceQuotaBytes quota of each namespace
+ * @returns options for which only the memory is a limit. While it is short, each store may still grow by what is left
+ */
+export function allStores(
+  replica: Replica,
+  quotaBytes: number,
+  namespaceQuotaBytes: number,
+): Pick<MemoryGuardOptions, "replica" | "quotaBytes"> {
+  const stores = () => [
+    { store: replica.store, own: quotaBytes, limit: (bytes: number) => void (replica.quotaBytes = bytes) },
+    ...replica
+      .namespaces()
+      .map(({ store }) => ({ store, own: namespaceQuotaBytes, limit: (bytes: number) => void (store.quotaBytes = bytes) })),
+  ];
+  const sizeInUseBytes = (): number => stores().reduce((sum, { store }) => sum + store.sizeInUseBytes(), 0);
+  return {
+    quotaBytes: Number.MAX_SAFE_INTEGER,
+    replica: {
+      store: { sizeInUseBytes, keyCount: () => stores().reduce((sum, { store }) => sum + store.keyCount(), 0) },
+      set quotaBytes(bytes: number) {
+        const used = sizeInUseBytes();
+        for (const { store, own, limit } of stores()) {
+          const size = store.sizeInUseBytes();
+          limit(Math.min(own, bytes >= used ? size + bytes - used : Math.floor((size * bytes) / used)));
+        }
+      },
+    },
+  };
+}

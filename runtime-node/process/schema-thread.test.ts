@@ -1,0 +1,39 @@
+import { expect, test } from "vitest";
+import { type SchemaHost, TooSlow, withSchemaCheck } from "../../core/api/v1/operations/config/schema-checks.ts";
+import { validateAside } from "./schema-thread.ts";
+
+/** Nothing is quick enough for it. A busy machine must not make the thread too slow. */
+const impatient = (msMax: number): SchemaHost => ({
+  timeBudget: () => () => {
+    throw new TooSlow();
+  },
+  validateAside: (validation) => validateAside(validation, msMax),
+});
+const PORTS = { additionalProperties: { type: "integer" }, required: ["other"] };
+
+test("slow checks have the same results in a thread, and the work begins again after each", async () => {
+  let runs = 0;
+  const both = (host?: SchemaHost) => withSchemaCheck(host, (check) => (runs++, [check(PORTS, "a", 80), check({ ...PORTS }, "b", "80")]));
+  const expected = await both();
+  expect(expected).toEqual([null, expect.stringContaining("integer")]);
+  expect([await both(impatient(60_000)), runs]).toEqual([expected, 1 + 3]);
+});
+
+test("a number that JSON cannot write arrives in the thread as it is", async () => {
+  const nulls = { additionalProperties: { type: "null" } };
+  expect(await withSchemaCheck(impatient(60_000), (check) => check(nulls, "a", JSON.parse("1e999")))).toContain('"number" is invalid');
+});
+
+test("a result does not count for a schema that was changed in the meantime", async () => {
+  const schemas = [PORTS];
+  const verdict = await withSchemaCheck(impatient(60_000), (check) => check(schemas.pop() ?? { additionalProperties: false }, "a", 80));
+  expect(verdict).not.toBeNull();
+});
+
+test.each([
+  [{ additionalProperties: { pattern: "^(a+)+$" } }, 10, "it takes too long"],
+  [{ $ref: "#/nowhere" }, 60_000, "Unresolved $ref"],
+])("a schema that cannot be applied in the thread either is refused: %j", async (schema, msMax, why) => {
+  const checking = withSchemaCheck(impatient(msMax), (check) => check(schema, "a", `${"a".repeat(50)}!`));
+  await expect(checking).rejects.toThrow(`the schema cannot be applied: ${why}`);
+});

@@ -1,0 +1,37 @@
+/** Checks a value against a JSON Schema in a thread of its own. There is one at a time, since each needs a core and 10 MB. */
+import { createRequire } from "node:module";
+import { loadThreads } from "../../adapters/node-tls/late-modules.ts";
+import { NamedLines } from "../../core/api/named-lines.ts";
+import { type SchemaHost, TooSlow, type Validation, type Verdict } from "../../core/api/v1/operations/config/schema-checks.ts";
+
+/** As `validate` in schema-checks.ts. The first message says that the time begins. */
+const VALIDATE = `
+const { parentPort, workerData: { library, schema, draft, instance } } = require("node:worker_threads");
+const { Validator } = require(library);
+parentPort.postMessage({});
+const { valid, errors } = new Validator(schema, draft).validate(instance);
+parentPort.postMessage({ verdict: valid ? null : (errors.at(-1)?.error ?? "the value does not match the schema") });
+`;
+
+const threads = new NamedLines();
+
+/** See `SchemaHost`. */
+export const validateAside: SchemaHost["validateAside"] = (validation, msMax) => threads.run("", () => inThread(validation, msMax));
+
+function inThread(validation: Validation, msMax: number): ReturnType<SchemaHost["validateAside"]> {
+  const library = createRequire(import.meta.url).resolve("@cfworker/json-schema");
+  const thread = new (loadThreads().Worker)(VALIDATE, { eval: true, workerData: { library, ...validation } });
+  let beganMs = 0;
+  let overdue: NodeJS.Timeout | undefined;
+  return new Promise<{ readonly verdict: Verdict; readonly tookMs: number }>((resolve, reject) => {
+    thread.on("error", reject).on("message", ({ verdict }: { readonly verdict?: Verdict }) => {
+      if (verdict !== undefined) return resolve({ verdict, tookMs: performance.now() - beganMs });
+      beganMs = performance.now();
+      // If this thread was busy itself, the answer may have arrived in time.
+      overdue = setTimeout(() => setImmediate(reject, new TooSlow()), Math.max(1, msMax));
+    });
+  }).finally(() => {
+    clearTimeout(overdue);
+    void thread.terminate();
+  });
+}

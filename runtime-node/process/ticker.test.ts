@@ -1,0 +1,23 @@
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { BEAT_MS, onBeat } from "./ticker.ts";
+
+beforeEach(() => vi.useFakeTimers());
+afterEach(() => vi.useRealTimers());
+
+test("regular work is done together, each at its interval, until it is stopped", () => {
+  const done: string[] = [];
+  const ends = [
+    onBeat(BEAT_MS, () => done.push("often")),
+    onBeat(2 * BEAT_MS, () => done.push("half")),
+    onBeat(1, () => done.push("always")),
+  ];
+  expect(vi.getTimerCount()).toBe(1);
+  vi.advanceTimersByTime(2 * BEAT_MS);
+  expect(done.toSorted()).toEqual(["always", "always", "half", "often", "often"]);
+  ends[0]!();
+  ends[2]!();
+  vi.advanceTimersByTime(2 * BEAT_MS);
+  expect(done.slice(5)).toEqual(["half"]);
+  ends[1]!();
+  expect(vi.getTimerCount()).toBe(0);
+});

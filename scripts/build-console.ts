@@ -1,0 +1,51 @@
+/**
+ * Builds the console's static files, with hashes in their names, and the page that loads them: a style sheet, a script, chunks that the script
+ * loads on demand, and the worker that all tabs share.
+ */
+import { basename, join } from "node:path";
+import { type BuildOptions, build } from "esbuild";
+
+/** @returns the files by name, served as `/console/NAME`. The page names the others relative to `/console/` */
+export async function buildConsole(): Promise<ReadonlyMap<string, Uint8Array>> {
+  const worker = await built(["shared-worker.ts"], { format: "iife" });
+  const [script] = worker.keys();
+  const page = await built(["main.tsx", "console.css", "icon.svg"], {
+    loader: { ".svg": "copy" },
+    format: "esm",
+    jsx: "automatic",
+    jsxImportSource: "preact",
+    splitting: true,
+    chunkNames: "assets/part-[hash]",
+    define: { WORKER_SCRIPT: JSON.stringify(basename(script!)) },
+  });
+  const files = new Map([...worker, ...page]);
+  const nameOf = (pattern: RegExp): string => [...files.keys()].find((name) => pattern.test(name))!;
+  const html = `<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<meta name="color-scheme" content="light dark">
+<title>Quorate</title>
+<link rel="icon" href="${nameOf(/icon-\w+\.svg$/)}">
+<link rel="stylesheet" href="${nameOf(/console-\w+\.css$/)}">
+<script type="module" src="${nameOf(/main-\w+\.js$/)}"></script>
+<body><div id="app"></div><noscript>The console needs JavaScript.</noscript>
+`;
+  return files.set("index.html", new TextEncoder().encode(html));
+}
+
+async function built(names: readonly string[], options: BuildOptions): Promise<ReadonlyMap<string, Uint8Array>> {
+  const { outputFiles } = await build({
+    ...options,
+    entryPoints: names.map((name) => join(import.meta.dirname, "..", "console", name)),
+    bundle: true,
+    minify: true,
+    target: "es2022",
+    platform: "browser",
+    legalComments: "none",
+    entryNames: "assets/[name]-[hash]",
+    outdir: "/",
+    write: false,
+  });
+  return new Map(outputFiles.map(({ path, contents }) => [path.slice(1), contents]));
+}

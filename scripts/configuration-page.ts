@@ -1,0 +1,59 @@
+/** Generates docs/reference/configuration.md from the schema of the settings: `node scripts/configuration-page.ts`. */
+import { writeFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { SETTING_NAMES, type SettingName, defaultOf, metaOf } from "../runtime-node/config/settings.ts";
+
+export const CONFIGURATION_PAGE = fileURLToPath(new URL("../docs/reference/configuration.md", import.meta.url));
+
+const HEAD = `# Configuration
+
+<!-- Made from runtime-node/config/settings.ts by \`npm run docs:configuration\`; a test compares them. -->
+
+All settings of \`quorate serve\`, with defaults in brackets. Each can be a flag (\`--data-dir DIR\`), a variable (\`QUORATE_DATA_DIR\`) or a line of a file (\`data-dir: DIR\`); the first of these counts. Names and meanings are those of [etcd](https://etcd.io/docs/v3.4/op-guide/configuration/). An asterisk marks settings that etcd does not have, a dagger those that need the same value on each member.
+
+Variables of etcd, such as \`ETCD_NAME\`, are read where ours are not set. Flags of etcd that ask for what the server does anyway are accepted. Anything else that is invalid or unknown ends the server with a message and exit code 2.
+
+- URLs are \`http://HOST:PORT\` or \`https://HOST:PORT\`. Several values are separated by commas.
+- Sizes and times can have units: \`8GiB\`, \`300ms\`, \`1h30m\`. Letter case does not matter; \`yes\`, \`no\`, \`on\` and \`off\` are booleans.
+
+## Configuration file
+
+\`--config-file FILE\` reads YAML or JSON, in UTF-8 or UTF-16, also with etcd's sections \`client-transport-security\` and \`peer-transport-security\`:
+
+\`\`\`yaml
+name: a
+data-dir: /var/lib/quorate
+listen-client-urls: [https://0.0.0.0:2379]
+client-transport-security: { cert-file: /etc/quorate/server.pem, key-file: /etc/quorate/server.key }
+\`\`\`
+
+- \`quorate serve --print-config\` prints the settings as such a file.
+- SIGHUP reloads the file and the certificates. A new \`log-level\` applies at once, other settings after a restart. An invalid file changes nothing, and an empty one is invalid.
+`;
+
+/** Values whose form the description of a setting, its default or the head of the page already tells. */
+const PLAIN = /^(a (path|name|text|whole number|duration|domain)|the zone|true or false|one or more of http|.*separated by commas$)/;
+
+/** What a dagger says in a description. */
+const SAME = " Use the same value on each member.";
+
+/** The text of docs/reference/configuration.md. */
+export function configurationPage(): string {
+  const parts = [HEAD];
+  for (const group of new Set(SETTING_NAMES.map((name) => metaOf(name).group))) {
+    parts.push(`## ${group}\n`, ...SETTING_NAMES.filter((name) => metaOf(name).group === group).map(line), "");
+  }
+  return parts.join("\n");
+}
+
+function line(name: SettingName): string {
+  const { description, wants, ours } = metaOf(name);
+  const value = defaultOf(name);
+  const marks = `${ours === true ? "\\*" : ""}${description.includes(SAME) ? "†" : ""}`;
+  return [
+    `- \`--${name}\`${marks}${value === undefined ? "" : ` (${value})`}: ${description.replace(SAME, "")}`,
+    ...(PLAIN.test(wants) ? [] : [`Value: ${wants}.`]),
+  ].join(" ");
+}
+
+if (import.meta.main) writeFileSync(CONFIGURATION_PAGE, configurationPage());

@@ -1,0 +1,70 @@
+/**
+ * Builds the package `quorate-client`: the client and what it needs of the core, without dependencies. Run by `npm pack`.
+ *
+ * Each source module stays a file of its own and is not minified, so that stack traces are readable and every bundler can drop the modules
+ * that a program does not use.
+ */
+import { execFileSync } from "node:child_process";
+import { copyFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { type InputOptions, type OutputOptions, type Plugin, rolldown } from "rolldown";
+import { dts } from "rolldown-plugin-dts";
+import { withMutableProperties, withStructuralClasses } from "./declarations.ts";
+
+const FOLDER = join(import.meta.dirname, "..", "quorate-client");
+const ROOT = join(FOLDER, "..");
+
+/** The source of each entry. */
+const ENTRIES: Readonly<Record<string, string>> = {
+  client: "client/client",
+  all: "client/all",
+  etcd: "client/etcd",
+  edge: "client/edge",
+  idb: "client/idb-cache",
+  hono: "quorate-client/hono/hono",
+  "hono-rate-limiter": "quorate-client/stores/rate-limiter",
+  keyv: "quorate-client/stores/keyv",
+  unstorage: "quorate-client/stores/unstorage",
+};
+
+/** For `await using`. The bundler drops this line of core/recipes/client-port.ts, which says more. */
+const DISPOSABLE = '/// <reference lib="esnext.disposable" preserve="true" />\n';
+
+/** Where the entries are in a folder. */
+function inputs(folder: string, ending: string): Record<string, string> {
+  return Object.fromEntries(Object.entries(ENTRIES).map(([name, source]) => [name, join(folder, source + ending)]));
+}
+
+/** Some bundlers and Miniflare refuse the computed import in client/operations/recipes-file.ts, and this package has no file for it to load. */
+const withoutRecipesFile: Plugin = {
+  name: "without-recipes-file",
+  load: { filter: { id: /recipes-file\.ts$/ }, handler: () => "export async function recipesFromFile() {}" },
+};
+
+const compatibleTypes: Plugin = {
+  name: "compatible-types",
+  renderChunk: (code) => DISPOSABLE + withMutableProperties(withStructuralClasses(code)),
+};
+
+async function build(input: InputOptions, output: OutputOptions): Promise<void> {
+  const result = await rolldown({ ...input, cwd: ROOT, external: [/^hono($|\/)/] });
+  await result.write({ dir: join(FOLDER, "dist"), format: "es", preserveModules: true, ...output });
+  await result.close();
+}
+
+rmSync(join(FOLDER, "dist"), { recursive: true, force: true });
+copyFileSync(join(ROOT, "LICENSE"), join(FOLDER, "LICENSE"));
+
+await build(
+  { input: inputs(ROOT, ".ts"), platform: "neutral", treeshake: { moduleSideEffects: false }, plugins: [withoutRecipesFile] },
+  // Tools give a folder named node_modules a meaning of its own.
+  { preserveModulesRoot: ROOT, entryFileNames: ({ name }) => `${name.replace(/^.*node_modules\//, "vendor/")}.js` },
+);
+
+// The declarations are those of the compiler.
+const DECLARATIONS = join(ROOT, ".tsbuild");
+execFileSync(process.execPath, [join(ROOT, "node_modules", "typescript", "bin", "tsc"), "-b", FOLDER], { stdio: "inherit" });
+await build(
+  { input: inputs(DECLARATIONS, ".d.ts"), plugins: [dts({ dtsOnly: true, generator: "oxc", tsconfig: false }), compatibleTypes] },
+  { preserveModulesRoot: DECLARATIONS },
+);
