@@ -1,15 +1,66 @@
-/** Opens the addresses of a member, each with the listeners that its protocols need. */
-import type { MetricsSources } from "../adapters/prometheus/prometheus-metrics.ts";
-import type { App, createApp } from "../core/api/app/create-app.ts";
-import { type ClientUrl, addressesOf } from "./config/client-url.ts";
-import { fetchFallback } from "./http/fetch-fallback.ts";
+/** Opens the client, peer and metrics addresses of a member. */
+import { GrpcServer } from "../adapters/grpc/grpc-server.ts";
+import { type App, createMetricsApp, type AppDeps } from "../core/api/app/create-app.ts";
+import type { Apis } from "./apis.ts";
+import type { CleanupStack } from "./cleanup-stack.ts";
+import { advertised, type ClientUrl, addressesOf } from "./config/client-url.ts";
+import { keepAliveTimes } from "./config/config.ts";
+import { hostOf, servesGrpc } from "./host.ts";
+import { factsOf, fetchFallback } from "./http/fetch-fallback.ts";
 import { HttpListener, type HttpListenerOptions } from "./http/http-listener.ts";
-import type { MemoryShares } from "./process/memory.ts";
+import { answerHttp2 } from "./http/http2-requests.ts";
+import { WebSockets } from "./http/web-sockets.ts";
+import { BODY_TIMEOUT_MS } from "./limits.ts";
 import type { ServedNamespaces } from "./namespaces.ts";
-import type { Refusal } from "./observability/refusal-notices.ts";
-import type { Settings } from "./config/settings.ts";
+import { minuteNotices } from "./observability/minute-notices.ts";
+import { refusalNotices, type Refusal } from "./observability/refusal-notices.ts";
+import type { LocalMember } from "./open-member.ts";
+import { clock, every } from "./timing.ts";
 import type { ListenerTls } from "./tls/listener-tls.ts";
-import type { WebSockets } from "./http/web-sockets.ts";
+
+export interface Listeners {
+  readonly http: readonly HttpListener[];
+  readonly grpc: GrpcServer;
+  /** `--listen-client-urls`, with the ports that the system chose. */
+  readonly clientUrls: readonly ClientUrl[];
+  /** The same for `--listen-client-http-urls`. */
+  readonly httpUrls: readonly ClientUrl[];
+}
+
+/** Starts to accept connections, and advertises the client URLs to the cluster. */
+export async function openListeners(local: LocalMember, apis: Apis, cleanup: CleanupStack): Promise<Listeners> {
+  const { settings, limits, onNotice, room, buffers, tls } = local;
+  const {
+    main: { served, sockets },
+    namespaces,
+    http: shared,
+  } = apis;
+  const listeners: HttpListener[] = [];
+  const grpc = grpcServer(local, apis);
+  local.shedders.push(grpc, { shed: () => listeners.reduce((ended, listener) => ended + listener.shed(), 0) });
+  cleanup.defer(() => Promise.all([grpc.close(), ...listeners.map((listener) => listener.close())]));
+  const webSockets = new WebSockets({ sockets, access: served.access, buffers, every, onError: shared.onError, namespaces });
+  cleanup.defer(() => webSockets.close());
+  const onRefused = refusalNotices(
+    (refusal) => onNotice("warn", "refused a client connection", { ...refusal }),
+    () => clock.monotonicMs(),
+  );
+  const onDropped = minuteNotices(
+    (reason, connections) => onNotice("warn", "closed new client connections at once", { connections, reason }),
+    () => clock.monotonicMs(),
+  );
+  const common = { connectionsMax: limits.max.connections, room, buffers, shared, listeners, onRefused, onDropped, tls };
+  const forClients = { ...common, served, webSockets, namespaces };
+  const onHttp2 = servesGrpc(hostOf(process.versions)) ? grpc.accept : undefined;
+  const clientUrls = await listenOn({ ...forClients, urls: settings["listen-client-urls"], onHttp2 });
+  const httpUrls = await listenOn({ ...forClients, urls: settings["listen-client-http-urls"] ?? [] });
+  if (settings["listen-peer-urls"] !== undefined) await local.transport.listen();
+  local.advertise(settings["advertise-client-urls"] ?? clientUrls.map(advertised));
+  if (settings["listen-metrics-urls"] !== undefined) {
+    await listenOn({ ...common, urls: settings["listen-metrics-urls"], served: createMetricsApp(shared) });
+  }
+  return { http: listeners, grpc, clientUrls, httpUrls };
+}
 
 interface ListenOptions {
   readonly urls: readonly string[];
@@ -19,10 +70,10 @@ interface ListenOptions {
   /** For all together. */
   readonly room: HttpListenerOptions["room"];
   readonly buffers: HttpListenerOptions["buffers"];
-  readonly shared: Pick<Parameters<typeof createApp>[0], "bodyBytesMax" | "onError">;
+  readonly shared: Pick<AppDeps, "bodyBytesMax" | "onError">;
   /** New listeners are added to it. */
   readonly listeners: HttpListener[];
-  readonly tls?: ListenerTls;
+  readonly tls: ListenerTls | undefined;
   readonly onHttp2?: HttpListenerOptions["onHttp2"];
   readonly webSockets?: WebSockets;
   readonly namespaces?: ServedNamespaces | undefined;
@@ -30,19 +81,8 @@ interface ListenOptions {
   readonly onDropped: (reason: string) => void;
 }
 
-/**
- * What `--max-connections` and the file descriptors for clients allow each address.
- * @param fitting what the memory can hold, which is the default
- */
-export function connectionsMaxOf(settings: Settings, descriptors: number, fitting: MemoryShares["connections"]): number {
-  const { "listen-client-http-urls": others = [], "listen-metrics-urls": metrics = [] } = settings;
-  const addresses = addressesOf([...settings["listen-client-urls"], ...others, ...metrics]);
-  const wanted = settings["max-connections"] || (addresses.some(({ secure }) => secure) ? fitting.secure : fitting.plain);
-  return Math.min(wanted, Math.max(1, Math.floor(descriptors / addresses.length)));
-}
-
 /** Opens addresses. @returns them with the ports that the system has chosen */
-export async function listenOn(options: ListenOptions) {
+async function listenOn(options: ListenOptions) {
   const { urls, served, connectionsMax, shared, listeners, tls, onHttp2, webSockets, namespaces, onRefused, onDropped } = options;
   const fallback = fetchFallback(served, shared.onError, tls);
   const listenerOf = (more: Pick<HttpListenerOptions, "tls" | "onTls">): HttpListener =>
@@ -81,13 +121,27 @@ export async function listenOn(options: ListenOptions) {
   return bound;
 }
 
-/** What all listeners have counted. */
-export function sumOf(listeners: readonly HttpListener[]): ReturnType<MetricsSources["listeners"]> {
-  const sum = (of: (listener: HttpListener) => number): number => listeners.reduce((total, listener) => total + of(listener), 0);
-  return {
-    connectionsDropped: sum(({ counts }) => counts.connectionsDropped),
-    clientErrors: sum(({ counts }) => counts.clientErrors),
-    openStreams: sum(({ counts }) => counts.openStreams),
-    connections: Promise.all(listeners.map((listener) => listener.connections())).then((counts) => counts.reduce((a, b) => a + b, 0)),
-  };
+function grpcServer({ settings, limits, logger, tls, buffers }: LocalMember, { member, main, namespaces, http: shared }: Apis): GrpcServer {
+  const { served } = main;
+  return new GrpcServer({
+    member,
+    ...main.grpc,
+    maxRequestBytes: settings["max-request-bytes"],
+    streamsMax: settings["max-concurrent-streams"],
+    callsMax: limits.max.calls,
+    bufferedBytesMax: limits.max.buffered_bytes,
+    electionTimeoutMs: settings["election-timeout"],
+    keepAlive: keepAliveTimes(settings),
+    certificateNameOf: (socket) => tls?.certificateNameOf(socket),
+    refusePage: (request) => served.access.refusePage(request),
+    storeOf: (head) => namespaces?.ofCall(head),
+    onOther: answerHttp2({ ...shared, served, namespaces, buffers, factsOf: (socket) => factsOf(socket, tls) }),
+    isEndless: ({ method, path }) => {
+      // Namespaces have the same routes.
+      const within = namespaces === undefined ? path : path.replace(/^\/ns\/[^/?]*/, "");
+      return served.table.find(method, within.split("?", 1)[0]!)?.kind === "stream";
+    },
+    bodyMs: BODY_TIMEOUT_MS,
+    onInternalError: (error, source) => logger.error({ ...source, error }, "a gRPC call failed"),
+  });
 }

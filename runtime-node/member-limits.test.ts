@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { readSettings } from "./config/config.ts";
-import { connectionsMaxOf } from "./listening.ts";
+import { connectionsMaxOf } from "./member-limits.ts";
 
 const TLS = { "listen-client-urls": "http://127.0.0.1:1,https://127.0.0.1:2", "auto-tls": "true" };
 

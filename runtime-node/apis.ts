@@ -1,0 +1,226 @@
+/** Builds the APIs and background jobs of a member. The default store and every namespace go through the same functions. */
+import { createHash } from "node:crypto";
+import { nextTick } from "../adapters/cron/next-tick.ts";
+import { matchesBcrypt } from "../adapters/node-crypto/bcrypt-thread.ts";
+import { passwords, randomToken } from "../adapters/node-crypto/passwords.ts";
+import { consoleRoutes } from "../core/api/app/console.ts";
+import { type App, type AppDeps, createApp } from "../core/api/app/create-app.ts";
+import { storeApis } from "../core/api/app/store-apis.ts";
+import { Authenticator, type AuthenticatorOptions } from "../core/api/auth/authenticator.ts";
+import { withBcrypt } from "../core/api/auth/bcrypt-hashes.ts";
+import { NamespaceAuthenticator } from "../core/api/auth/namespace-authenticator.ts";
+import { grpcServices } from "../core/api/grpc/services.ts";
+import type { ApiRequest } from "../core/api/http/exchange.ts";
+import type { Metrics } from "../core/api/metrics-port.ts";
+import { DenseBodies } from "../core/api/v1/framework/dense-bodies.ts";
+import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
+import { CHRONICLE_LOOK_MS, Chronicle } from "../core/api/v1/history/cluster-event-log.ts";
+import { CheckDuty } from "../core/api/v1/jobs/health-check-job.ts";
+import { ScheduleDuty } from "../core/api/v1/jobs/schedule-job.ts";
+import type { V1Sockets } from "../core/api/v1/routes.ts";
+import { StreamSockets } from "../core/api/v3/gateway/stream-sockets.ts";
+import { withDnsRecords } from "../core/discovery/dns.ts";
+import { overlay } from "../core/overlay.ts";
+import type { Member } from "../core/replica/member.ts";
+import type { TransportStats } from "../core/replica/transport-port.ts";
+import type { CleanupStack } from "./cleanup-stack.ts";
+import { askFacts } from "./cluster/member-facts.ts";
+import { minLeaseTtlSeconds, watchProgressMs } from "./config/config.ts";
+import type { Settings } from "./config/settings.ts";
+import { consoleFiles } from "./console-files.ts";
+import { fetchFallback } from "./http/fetch-fallback.ts";
+import { bodyBytesMaxFor, namespacesMaxFor } from "./limits.ts";
+import { type OpenNamespace, ServedNamespaces } from "./namespaces.ts";
+import { NotesFile } from "./observability/cluster-event-file.ts";
+import { debugVarsRoute } from "./observability/debug-vars-route.ts";
+import { logLevelRoute } from "./observability/log-level-route.ts";
+import type { LocalMember } from "./open-member.ts";
+import { validateAside } from "./process/schema-thread.ts";
+import { onBeat } from "./process/ticker.ts";
+import { timeBudget } from "./process/time-budget.ts";
+import { serviceProber } from "./service-prober.ts";
+import { after, clock, every, pause, randomBytes } from "./timing.ts";
+
+export type Apis = Readonly<ReturnType<typeof buildApis>>;
+
+/** Builds the APIs of the default store now, and those of a namespace on its first request. */
+export function buildApis(local: LocalMember, metrics: Metrics, cleanup: CleanupStack) {
+  const { settings, limits, logger, replica, tracing, auditLog, onNotice } = local;
+  const shared = sharedV1Deps(local, cleanup);
+  const authentication: Omit<AuthenticatorOptions, "member" | "signedTokens"> = {
+    passwords: withBcrypt(passwords, matchesBcrypt),
+    randomToken,
+    monotonicMs: () => clock.monotonicMs(),
+    wallMs: () => clock.wallMs(),
+    identities: local.identities,
+    tokenIdleMs: settings["auth-token-ttl"] * 1000,
+    audit: auditLog?.write,
+  };
+  const member = withDnsOf(settings, tracing.member(replica));
+  const authenticator = new Authenticator({ ...authentication, member, signedTokens: local.signedTokens });
+  const store = openStore(local, shared, { member, authenticator, quotaBytes: limits.quota, onNotice });
+  const main = store.serve({
+    metrics,
+    routes: [
+      ...consoleRoutes(member, consoleFiles()),
+      logLevelRoute({ member, authenticator, logger }),
+      debugVarsRoute({ raft: () => local.consensus.raftStatus(), descriptorsMax: limits.filesMax }),
+    ],
+  });
+  cleanup.defer(main.stop);
+
+  const namespaces = serveNamespaces(local, (name) => {
+    const keyspace = tracing.member(replica.namespace(name));
+    // No signed tokens here: they would be valid in every namespace that has a user of the same name.
+    const own = new NamespaceAuthenticator({
+      ...authentication,
+      audit: auditLog && ((record) => auditLog.write({ namespace: name, ...record })),
+      member: keyspace,
+      main: { member, authenticator },
+    });
+    const { tick, serve } = openStore(local, shared, {
+      member: keyspace,
+      authenticator: own,
+      quotaBytes: limits.namespaceQuota,
+      onNotice: (level, message, details) => onNotice(level, message, { namespace: name, ...details }),
+    });
+    return {
+      tick,
+      serve: () => serve({ routes: [], counting: main.served.table }),
+      isUnused: () => own.isUnused,
+      retire: () => own.retire(),
+    };
+  });
+  cleanup.defer(() => namespaces?.stop());
+
+  const runJobs = (): void => {
+    store.tick();
+    namespaces?.tick();
+  };
+  return { member, main, namespaces, runJobs, http: { ...httpDeps(local), member, metrics } };
+}
+
+function serveNamespaces({ settings, replica, limits }: LocalMember, open: (name: string) => OpenNamespace): ServedNamespaces | undefined {
+  const { namespaces, "namespace-host-suffix": suffix } = settings;
+  if (namespaces === undefined) return undefined;
+  return new ServedNamespaces({
+    replica,
+    names: namespaces.includes("*") ? null : new Set(["default", ...namespaces]),
+    hostSuffix: suffix === undefined ? null : `.${suffix.toLowerCase().replace(/^\./, "")}`,
+    open,
+    max: namespacesMaxFor(limits.shares.dataBytes),
+  });
+}
+
+/** What differs between the stores of a member. */
+interface StoreOptions extends Pick<V1Deps, "member" | "authenticator"> {
+  readonly quotaBytes: number;
+  readonly onNotice: LocalMember["onNotice"];
+}
+
+/** Creates the background jobs of a store. Its APIs take far more memory, so they are only built by `serve`. */
+function openStore(local: LocalMember, shared: SharedV1Deps, { member, authenticator, quotaBytes, onNotice }: StoreOptions) {
+  const { settings, measures, tracing } = local;
+  const v1: V1Deps = {
+    ...shared,
+    member,
+    authenticator,
+    onInternalError: (error, source) => onNotice("error", "a request of the v1 API failed", { ...source, error }),
+    onDutyRefused: ({ duty, subject, user, error }) => {
+      measures.dutiesRefused[duty]++;
+      const what = duty === "schedule" ? "schedule" : "health check";
+      onNotice("warn", `a ${what} lacks rights`, { name: subject, user, error: error.message });
+    },
+  };
+  const jobs = [new ScheduleDuty(v1Services(v1)), new CheckDuty(v1Services(v1))];
+  const serve = (extra: Pick<AppDeps, "routes" | "metrics" | "counting">) => {
+    const { routes, services, sockets, watch, v2Counters } = tracing.views(
+      storeApis({
+        v1,
+        every,
+        sha256: () => createHash("sha256"),
+        quotaBytes,
+        watchProgressMs: watchProgressMs(settings),
+        hasV2: settings["enable-v2"],
+        release: settings["gateway-release"],
+        onNotice: (message, details) => onNotice("info", message, details),
+        onInternalError: (error, source) => onNotice("error", "a request of the v3 API failed", { ...source, error }),
+      }),
+    );
+    const http = httpDeps(local);
+    const served = createApp({ ...http, ...extra, member, routes: [...routes, ...extra.routes] });
+    return {
+      served,
+      sockets: socketsOf(served, sockets, http.onError),
+      fallback: fetchFallback(served, http.onError, local.tls),
+      grpc: { services: grpcServices(services, { member, every }), watch, authenticator },
+      v2Counters,
+      stop: () => watch.stop(),
+    };
+  };
+  return { tick: () => jobs.forEach((job) => void job.tick()), serve };
+}
+
+type SharedV1Deps = Omit<V1Deps, "member" | "authenticator" | "onInternalError" | "onDutyRefused">;
+
+/** Creates the dependencies of the v1 API that all stores share, including the cluster event log. */
+function sharedV1Deps(local: LocalMember, cleanup: CleanupStack): SharedV1Deps {
+  const { settings, replica, transport, version, directory } = local;
+  const links = (): readonly TransportStats[] => transport.stats();
+  const notes = new NotesFile(directory);
+  const chronicle: Chronicle = new Chronicle({
+    member: replica,
+    links,
+    wallMs: () => clock.wallMs(),
+    version,
+    earlier: notes.earlier,
+    keep: (note) => notes.keep(note, chronicle.notes),
+  });
+  cleanup.defer(() => notes.close());
+  cleanup.defer(onBeat(CHRONICLE_LOOK_MS, () => chronicle.look()));
+  return {
+    maxTxnOps: settings["max-txn-ops"],
+    maxRequestBytes: settings["max-request-bytes"],
+    minLeaseTtlSeconds: minLeaseTtlSeconds(settings),
+    pause,
+    after,
+    randomBytes,
+    wallMs: () => clock.wallMs(),
+    monotonicMs: () => clock.monotonicMs(),
+    version,
+    nextTick,
+    prober: settings["service-check-hosts"] && serviceProber(settings["service-check-hosts"]),
+    schemas: { timeBudget, validateAside },
+    links,
+    chronicle: () => chronicle.notes,
+    factsOf: (id) => askFacts(id, { own: local.facts, ownId: replica.memberId, clock, transport }),
+    replyMemory: local.replyMemory,
+    denseBodies: new DenseBodies(after),
+  };
+}
+
+function httpDeps({ settings, logger }: LocalMember) {
+  return {
+    access: { corsOrigins: settings.cors, hosts: settings["host-whitelist"] },
+    bodyBytesMax: bodyBytesMaxFor(settings["max-request-bytes"]),
+    monotonicMs: () => clock.monotonicMs(),
+    release: settings["gateway-release"],
+    onError: (error: unknown, { method, path, source }: Pick<ApiRequest, "method" | "path" | "source">) =>
+      logger.error({ request: `${method} ${path}`, ...source, error }, "a request handler failed"),
+  };
+}
+
+/** All WebSockets of a store: those of v1, and those on the streaming routes of v3. */
+function socketsOf(app: App, v1: V1Sockets, onError: AppDeps["onError"]): Pick<V1Sockets, "isAt" | "open"> {
+  const streams = new StreamSockets(app.table, onError);
+  return {
+    isAt: (path) => v1.isAt(path) || streams.isAt(path),
+    open: (request) => (streams.isAt(request.path) ? streams : v1).open(request),
+  };
+}
+
+/** Adds DNS records for registered services if `--dns-domain` is set. */
+function withDnsOf(settings: Settings, member: Member): Member {
+  const { "dns-domain": domain, "dns-preferred-zone": preferredZone } = settings;
+  return domain === undefined ? member : overlay(member, { store: withDnsRecords(member.store, { domain, preferredZone }) });
+}

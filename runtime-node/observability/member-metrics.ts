@@ -1,0 +1,91 @@
+/** Connects the parts of a member to its Prometheus metrics. */
+import type { Usage } from "../../adapters/prometheus/limit-metrics.ts";
+import type { MetricsSources } from "../../adapters/prometheus/prometheus-metrics.ts";
+import { ETCD_VERSION } from "../../core/api/app/create-app.ts";
+import type { Metrics } from "../../core/api/metrics-port.ts";
+import type { Apis } from "../apis.ts";
+import type { HttpListener } from "../http/http-listener.ts";
+import type { Listeners } from "../listening.ts";
+import type { LocalMember } from "../open-member.ts";
+import { pause, restAfterLoading } from "../timing.ts";
+
+/** Content type of Prometheus' text format, as in etcd. */
+const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
+
+/** Loads the metrics library on the first scrape, which shortens startup. */
+export function lazyMetrics(sources: () => Promise<MetricsSources>): Metrics {
+  let loading: Promise<Metrics> | undefined;
+  // Loading, setting up and the first page take tens of milliseconds each.
+  const load = async (): Promise<Metrics> => {
+    const { prometheusMetrics } = await import("../../adapters/prometheus/prometheus-metrics.ts");
+    await restAfterLoading();
+    const metrics = prometheusMetrics(await sources());
+    await restAfterLoading();
+    return metrics;
+  };
+  return {
+    contentType: METRICS_CONTENT_TYPE,
+    render: async () => {
+      const metrics = await (loading ??= load());
+      await pause("metrics"); // a page takes milliseconds, and hundreds may be asked for at once
+      return metrics.render();
+    },
+  };
+}
+
+/** Collects everything that the metrics read. */
+export function metricsSources(local: LocalMember, { main }: Apis, listeners: Listeners): MetricsSources {
+  const { replica, measures, limits, version, transport, consensus, pauses } = local;
+  const { grpc } = listeners;
+  return {
+    replica,
+    measures,
+    table: main.served.table,
+    health: main.served.healthCounts,
+    limits: limits.max,
+    usage: () => usageOf(local, listeners),
+    version,
+    etcdVersion: ETCD_VERSION,
+    listeners: () => sumOf(listeners.http),
+    peers: () => transport.stats(),
+    peersRefused: () => transport.refused(),
+    raft: () => consensus.raftStatus(),
+    readRounds: () => consensus.readRounds,
+    roundTrips: () => transport.roundTrips(),
+    descriptorsMax: limits.filesMax,
+    longestPauseMs: () => pauses.longestMs,
+    watchStreams: () => main.grpc.watch.streamCount,
+    grpc: () => grpc.counts(),
+    grpcTraffic: () => grpc.traffic,
+    clientCalls: () => grpc.clientCalls(),
+    v2: main.v2Counters,
+  };
+}
+
+/** Returns the usage of each limit. The connection limit applies per address, so the busiest address is reported. */
+async function usageOf(
+  { replica, replyMemory, room, buffers }: LocalMember,
+  { grpc, http: listeners }: Listeners,
+): Promise<Record<string, Usage>> {
+  const connections = await Promise.all(listeners.map((listener) => listener.connections()));
+  const { calls, callsRefused, unsentBytes } = grpc.usage;
+  return {
+    ...replica.usage,
+    connections: { used: Math.max(0, ...connections), refused: listeners.reduce((sum, { counts }) => sum + counts.connectionsDropped, 0) },
+    calls: { used: calls, refused: callsRefused },
+    buffered_bytes: { used: unsentBytes },
+    incomplete_bytes: { used: room.bytes, refused: room.refused },
+    connection_bytes: { used: buffers.bytes, refused: buffers.closed },
+    kept_reply_bytes: { used: replyMemory.bytes },
+  };
+}
+
+function sumOf(listeners: readonly HttpListener[]): ReturnType<MetricsSources["listeners"]> {
+  const sum = (of: (listener: HttpListener) => number): number => listeners.reduce((total, listener) => total + of(listener), 0);
+  return {
+    connectionsDropped: sum(({ counts }) => counts.connectionsDropped),
+    clientErrors: sum(({ counts }) => counts.clientErrors),
+    openStreams: sum(({ counts }) => counts.openStreams),
+    connections: Promise.all(listeners.map((listener) => listener.connections())).then((counts) => counts.reduce((a, b) => a + b, 0)),
+  };
+}

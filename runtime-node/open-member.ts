@@ -1,0 +1,211 @@
+/** Starts the parts of a member below its APIs: credentials, storage, consensus, replica and timers. */
+import { resolve } from "node:path";
+import { FileLogStorage } from "../adapters/file-storage/file-log-storage.ts";
+import type { FileSystem } from "../adapters/file-storage/file-system.ts";
+import { NodeFileSystem } from "../adapters/file-storage/node-file-system.ts";
+import { HeldBytes } from "../adapters/http2/held-bytes.ts";
+import { MeasuredConsensus, MeasuredFileSystem, Measures } from "../adapters/prometheus/measures.ts";
+import { ReplyMemory } from "../core/api/reply-memory.ts";
+import { parseDuration } from "../core/recipes/durations.ts";
+import type { MemberFacts } from "../core/replica/member-facts.ts";
+import { Replica } from "../core/replica/replica.ts";
+import { RULES } from "../core/store/state-machine-version.ts";
+import { WATCH_LIMITS } from "../core/store/watch/watch-group.ts";
+import type { CleanupStack } from "./cleanup-stack.ts";
+import { refuseEtcdDirectory } from "./cluster/etcd-directory.ts";
+import { ownFacts } from "./cluster/member-facts.ts";
+import { consensusOf } from "./cluster/own-consensus.ts";
+import { refuseOtherDirectory } from "./cluster/own-directory.ts";
+import { compactionPolicy } from "./config/config.ts";
+import type { Settings } from "./config/settings.ts";
+import { signedTokensOf } from "./config/signed-tokens.ts";
+import { identitiesOf } from "./config/trusted-issuers.ts";
+import { ConnectionBuffers } from "./connections/connection-buffers.ts";
+import { PacedBacklog } from "./connections/paced-backlog.ts";
+import type { MemberLimits } from "./member-limits.ts";
+import { AuditLog } from "./observability/audit-log.ts";
+import { type Logger, noticesTo } from "./observability/logger.ts";
+import { minuteNotices } from "./observability/minute-notices.ts";
+import { PauseMeter, measurePauses } from "./observability/pause-meter.ts";
+import { openTracing } from "./observability/tracing.ts";
+import { packageVersion } from "./package-version.ts";
+import { allStores } from "./process/all-stores.ts";
+import { MemoryGuard } from "./process/memory-guard.ts";
+import { pressureOn } from "./process/memory.ts";
+import { BEAT_MS, onBeat } from "./process/ticker.ts";
+import { refuseInterrupted } from "./snapshot/directory-swap.ts";
+import { finishNewCluster, forceNewCluster } from "./snapshot/force-new-cluster.ts";
+import { clock, every, pause, randomBytes } from "./timing.ts";
+import { clientTls, memberTls } from "./tls/tls-settings.ts";
+
+const DAY_MS = 86_400_000;
+
+/** The member that runs in this process. */
+export type LocalMember = Readonly<Awaited<ReturnType<typeof openMember>>>;
+
+/** Opens the data directory and starts the replica. Nothing listens yet. */
+export async function openMember(settings: Settings, limits: MemberLimits, logger: Logger, cleanup: CleanupStack) {
+  const directory = resolve(settings["data-dir"]);
+  refuseEtcdDirectory(settings);
+  const measures = new Measures();
+  const fileSystem = new MeasuredFileSystem(new NodeFileSystem(), measures);
+  await recoverQuorumLoss(settings, directory, fileSystem, logger);
+  refuseInterrupted(directory);
+  const onNotice = noticesTo(logger);
+  const security = await openSecurity(settings, directory, logger, cleanup);
+  const tracing = await openTracing(settings, onNotice);
+  cleanup.defer(() => tracing.close());
+
+  const storage = new FileLogStorage({ directory, fileSystem, trustsCopies: settings["trust-copied-data"] });
+  /** Set when the ports are known. */
+  let clientUrls: readonly string[] | null = null;
+  let onFailed: (error: Error) => void = () => {};
+  const failed = new Promise<Error>((settle) => (onFailed = settle));
+  let onRemoved: () => void = () => {};
+  const removed = new Promise<void>((settle) => (onRemoved = settle));
+  const { consensus, transport } = consensusOf(settings, tracing.storage(storage), logger, {
+    tls: security.peerTls,
+    connectionsMax: limits.descriptors.peers,
+    logBytes: limits.shares.logBytes,
+  });
+  const version = packageVersion();
+  const facts = (): Promise<MemberFacts> =>
+    ownFacts({ clock, version, directory, slowestWriteMs: () => measures.slowestWrite.value * 1_000, status: () => replica.status() });
+  const replica: Replica = new Replica({
+    consensus: new MeasuredConsensus(tracing.consensus(consensus), measures),
+    clock,
+    randomBytes,
+    pause: () => pause("member"), // expiry, notification and compaction do not wait behind readers
+    ...replicaSettings(settings, limits),
+    attributes: () =>
+      clientUrls === null ? null : { name: settings.name, clientUrls, peerUrls: settings["initial-advertise-peer-urls"], rules: RULES },
+    onFailed: (error) => onFailed(error),
+    onRemoved: () => onRemoved(),
+    onNotice,
+    diskBytes: () => storage.sizeBytes(),
+    facts,
+    logReserve: () => storage.reserve(),
+  });
+  await replica.start();
+  cleanup.defer(() => replica.stop());
+  refuseOtherDirectory(directory, consensus.members(), consensus.identity.memberId, {
+    name: settings.name,
+    peerUrls: settings["initial-advertise-peer-urls"],
+  });
+
+  const pauses = new PauseMeter(() => clock.monotonicMs());
+  cleanup.defer(measurePauses(pauses));
+  const tickMs = Math.min(BEAT_MS, settings["heartbeat-interval"]);
+  cleanup.defer((tickMs < BEAT_MS ? every : onBeat)(tickMs, () => replica.tick()));
+  const keepAlive = setInterval(() => {}, DAY_MS); // the other timers do not keep the process running
+  cleanup.defer(() => clearInterval(keepAlive));
+
+  return {
+    ...security,
+    ...guardMemory(settings, limits, replica, logger, cleanup),
+    settings,
+    limits,
+    logger,
+    onNotice,
+    directory,
+    version,
+    measures,
+    pauses,
+    tracing,
+    consensus,
+    transport,
+    replica,
+    facts,
+    failed,
+    removed,
+    /** Publishes the client URLs to the cluster. */
+    advertise: (urls: readonly string[]): void => void (clientUrls = urls),
+  };
+}
+
+function replicaSettings(settings: Settings, { shares, quota, namespaceQuota, max }: MemberLimits) {
+  return {
+    tickMs: settings["heartbeat-interval"],
+    snapshotEntries: settings["snapshot-count"],
+    snapshotLogBytes: shares.logBytes,
+    quotaBytes: quota,
+    watchLimits: {
+      ...WATCH_LIMITS,
+      watchersMax: max.watches,
+      queuedEventsMax: Math.min(WATCH_LIMITS.queuedEventsMax, shares.items),
+    },
+    leasesMax: max.leases,
+    authBytesMax: max.auth_bytes,
+    sessionResultChars: shares.resultBytes,
+    leaderlessBytesMax: shares.bufferedBytes,
+    autoCompaction: compactionPolicy(settings),
+    strictReconfigCheck: settings["strict-reconfig-check"],
+    maxLearners: settings["max-learners"],
+    upgradeHoldMs: parseDuration(settings["upgrade-hold"])!,
+    ...(settings.namespaces === undefined ? {} : { namespaces: { quotaBytes: namespaceQuota } }),
+  };
+}
+
+/** Loads certificates and token keys, and opens the audit log. */
+async function openSecurity(settings: Settings, directory: string, logger: Logger, cleanup: CleanupStack) {
+  const tlsHost = { directory, notice: noticesTo(logger), nowMs: () => clock.wallMs() };
+  const tls = await clientTls(settings, tlsHost);
+  const peerTls = await memberTls(settings, tlsHost);
+  const signedTokens = await signedTokensOf(settings["auth-token"], () => clock.wallMs());
+  const identities = await identitiesOf(settings["trusted-issuers"], {
+    logger,
+    wallMs: () => clock.wallMs(),
+    monotonicMs: () => clock.monotonicMs(),
+  });
+  const auditLog =
+    settings["audit-log"] === undefined
+      ? undefined
+      : new AuditLog(settings["audit-log"], (error) => logger.error({ error }, "cannot write to the audit log"));
+  cleanup.defer(() => auditLog?.close());
+  return { tls, peerTls, signedTokens, identities, auditLog };
+}
+
+/** Creates the memory budgets that all stores and listeners share, and the guard that sheds load when memory runs out. */
+function guardMemory(settings: Settings, limits: MemberLimits, replica: Replica, logger: Logger, cleanup: CleanupStack) {
+  const { memory, shares, quota, namespaceQuota, max } = limits;
+  const onNotice = noticesTo(logger);
+  const room = new HeldBytes(max.incomplete_bytes);
+  const onFull = minuteNotices(
+    (reason, connections) => onNotice("warn", "closed client connections", { connections, reason }),
+    () => clock.monotonicMs(),
+  );
+  const buffers = new ConnectionBuffers({
+    bytesMax: max.connection_bytes,
+    pressure: () => pressureOn(memory),
+    onClosed: () => onFull("unread replies and waiting requests have filled the buffers of connections"),
+  });
+  const replyMemory = new ReplyMemory(shares.keptBytes, new PacedBacklog(() => buffers.hasBacklog));
+  /** Whatever can drop requests to free memory. Listeners are added when they open. */
+  const shedders: { shed(): number }[] = [replyMemory];
+  const guard = new MemoryGuard({
+    memory,
+    shed: () => shedders.reduce((ended, one) => ended + one.shed(), replica.store.shedWatchers?.() ?? 0),
+    watches: () => replica.usage.watches.used,
+    setHeapLeft: (left) => replica.store.watchCount?.setMemoryLeft(left),
+    ...(settings.namespaces === undefined ? { quotaBytes: quota, replica } : allStores(replica, quota, namespaceQuota)),
+    onNotice,
+  });
+  cleanup.defer(() => guard.close());
+  return { room, buffers, replyMemory, shedders };
+}
+
+/**
+ * Runs before the data directory is opened: finishes an interrupted `--force-new-cluster`, and creates the new cluster if the flag is set.
+ */
+async function recoverQuorumLoss(settings: Settings, directory: string, fileSystem: FileSystem, logger: Logger): Promise<void> {
+  if (await finishNewCluster(directory, fileSystem)) logger.warn("finished creating a new cluster, which a crash had interrupted");
+  if (!settings["force-new-cluster"]) return;
+  const { kind, ...made } = await forceNewCluster({
+    directory,
+    name: settings.name,
+    peerUrls: settings["initial-advertise-peer-urls"],
+    fileSystem,
+  });
+  if (kind === "alone") logger.warn(made, "--force-new-cluster has no effect: this member is already the only one");
+  else logger.warn(made, "this member is now a new cluster with one member; add the others as new members, with empty data directories");
+}
