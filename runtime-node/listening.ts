@@ -12,8 +12,7 @@ import { answerHttp2 } from "./http/http2-requests.ts";
 import { WebSockets } from "./http/web-sockets.ts";
 import { BODY_TIMEOUT_MS } from "./limits.ts";
 import type { ServedNamespaces } from "./namespaces.ts";
-import { minuteNotices } from "./observability/minute-notices.ts";
-import { refusalNotices, type Refusal } from "./observability/refusal-notices.ts";
+import { throttleLog, throttleRefusals, type Refusal } from "./observability/log-throttle.ts";
 import type { LocalMember } from "./open-member.ts";
 import { clock, every } from "./timing.ts";
 import type { ListenerTls } from "./tls/listener-tls.ts";
@@ -41,11 +40,11 @@ export async function openListeners(local: LocalMember, apis: Apis, cleanup: Cle
   cleanup.defer(() => Promise.all([grpc.close(), ...listeners.map((listener) => listener.close())]));
   const webSockets = new WebSockets({ sockets, access: served.access, buffers, every, onError: shared.onError, namespaces });
   cleanup.defer(() => webSockets.close());
-  const onRefused = refusalNotices(
+  const onRefused = throttleRefusals(
     (refusal) => onNotice("warn", "refused a client connection", { ...refusal }),
     () => clock.monotonicMs(),
   );
-  const onDropped = minuteNotices(
+  const onDropped = throttleLog(
     (reason, connections) => onNotice("warn", "closed new client connections at once", { connections, reason }),
     () => clock.monotonicMs(),
   );

@@ -25,7 +25,7 @@ import { PacedBacklog } from "./connections/paced-backlog.ts";
 import type { MemberLimits } from "./member-limits.ts";
 import { AuditLog } from "./observability/audit-log.ts";
 import { type Logger, noticesTo } from "./observability/logger.ts";
-import { minuteNotices } from "./observability/minute-notices.ts";
+import { throttleLog } from "./observability/log-throttle.ts";
 import { PauseMeter, measurePauses } from "./observability/pause-meter.ts";
 import { openTracing } from "./observability/tracing.ts";
 import { packageVersion } from "./package-version.ts";
@@ -170,7 +170,7 @@ function guardMemory(settings: Settings, limits: MemberLimits, replica: Replica,
   const { memory, shares, quota, namespaceQuota, max } = limits;
   const onNotice = noticesTo(logger);
   const room = new HeldBytes(max.incomplete_bytes);
-  const onFull = minuteNotices(
+  const onFull = throttleLog(
     (reason, connections) => onNotice("warn", "closed client connections", { connections, reason }),
     () => clock.monotonicMs(),
   );

@@ -2,7 +2,7 @@
 import type { RefusedConnection } from "../../adapters/tcp-transport/listener.ts";
 import { hexId } from "../../core/bytes/hex-id.ts";
 import type { PeerAddress } from "../../core/replica/transport-port.ts";
-import { refusalNotices } from "../observability/refusal-notices.ts";
+import { throttleRefusals } from "../observability/log-throttle.ts";
 
 const WHOM_IT_TRUSTS = "its certificate is not from an authority in --peer-trusted-ca-file of this member";
 
@@ -24,6 +24,6 @@ export function peerNotices(notice: Notice, monotonicMs: () => number): PeerNoti
       if (problem === null) notice("info", `connected to member ${hexId(id)}`, { urls });
       else notice("warn", `no connection to member ${hexId(id)}: ${problem.replace(NOT_TRUSTED, WHOM_IT_TRUSTS)}`, { urls });
     },
-    onRefused: refusalNotices((refusal) => notice("warn", "refused a connection from another member", { ...refusal }), monotonicMs),
+    onRefused: throttleRefusals((refusal) => notice("warn", "refused a connection from another member", { ...refusal }), monotonicMs),
   };
 }

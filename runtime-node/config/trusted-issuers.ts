@@ -6,7 +6,7 @@ import type { PlatformIdentities } from "../../core/api/auth/platform-identities
 import { checkEntries } from "../../core/tokens/scope.ts";
 import { ConfigError } from "./config-error.ts";
 import type { Logger } from "../observability/logger.ts";
-import { minuteNotices } from "../observability/minute-notices.ts";
+import { throttleLog } from "../observability/log-throttle.ts";
 import { decodeText } from "./saved-text.ts";
 
 const filled = z.string().trim().min(1, "must not be empty");
@@ -49,8 +49,8 @@ export async function identitiesOf(
 ): Promise<PlatformIdentities | undefined> {
   if (issuers === undefined) return undefined;
   const { PlatformTokens } = await import("../../adapters/jwt/platform-tokens.ts");
-  const refused = minuteNotices((reason, tokens) => logger.warn({ tokens, reason }, "refused tokens of a trusted issuer"), monotonicMs);
-  const away = minuteNotices(
+  const refused = throttleLog((reason, tokens) => logger.warn({ tokens, reason }, "refused tokens of a trusted issuer"), monotonicMs);
+  const away = throttleLog(
     (reason, attempts) => logger.warn({ attempts, reason }, "cannot load the keys of a trusted issuer"),
     monotonicMs,
   );

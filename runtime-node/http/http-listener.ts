@@ -40,7 +40,7 @@ import { createServer } from "./node-http.ts";
 import { PipelineOrder } from "./pipeline-order.ts";
 import { splitProtocols } from "./protocol-split.ts";
 import type { ServedNamespaces } from "../namespaces.ts";
-import type { Refusal } from "../observability/refusal-notices.ts";
+import type { Refusal } from "../observability/log-throttle.ts";
 import { RegularServer } from "./fast-path-server.ts";
 import { baseOf } from "./request-base.ts";
 import { ServerBuffers, headBytesOf } from "../connections/server-buffers.ts";

@@ -10,7 +10,7 @@ import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
 import { readSettings } from "../../runtime-node/config/config.ts";
 import { ConnectionBuffers } from "../../runtime-node/connections/connection-buffers.ts";
 import { HttpListener, type HttpListenerOptions } from "../../runtime-node/http/http-listener.ts";
-import type { Refusal } from "../../runtime-node/observability/refusal-notices.ts";
+import type { Refusal } from "../../runtime-node/observability/log-throttle.ts";
 import { ListenerTls } from "../../runtime-node/tls/listener-tls.ts";
 import { selfSigned } from "../../runtime-node/tls/self-signed.ts";
 import { TlsSource } from "../../runtime-node/tls/tls-source.ts";
