@@ -12,9 +12,8 @@ import { KeptKeys, LOOKS_AT_ONCE, LongRange } from "../store/mvcc/long-range.ts"
 import { ReadBudget } from "../store/mvcc/read-budget.ts";
 import { checkRange, checkTxn, isReadOnly } from "../store/mvcc/transaction.ts";
 import type { Pause } from "./lines.ts";
-import type { ListRead } from "./list-reads.ts";
-import { FREE_TURNS } from "./piece-line.ts";
-import type { ReplyMemory } from "./reply-memory.ts";
+import { UNTHROTTLED } from "./chunk-throttle.ts";
+import type { ListRead, ReplyMemory } from "./reply-memory.ts";
 import { type Asker, type ReadTurns, TURN_BYTES, inTurn, replyBytes } from "./read-turns.ts";
 import { isKnownToBeLong, isUnread, listsOf, prepareAll } from "../store/long-result.ts";
 import { checkPrevious } from "./auth/previous-values.ts";
@@ -130,10 +129,10 @@ export class MemberStore implements Store {
     return list === undefined || this.#member.store.isLight?.(request) !== false ? read.read() : this.readList({ ...read, key: list.key });
   }
 
-  /** See `ListReads`. For callers that put a long list together from short ones. */
+  /** See `ReplyMemory.readList`. For callers that put a long list together from short ones. */
   readList<T>(read: ListRead<T>): T | Promise<T> {
     const { replyMemory, pause, turns } = this.#options;
-    return replyMemory === undefined ? read.read() : replyMemory.listReads.run(read, () => pause(turns));
+    return replyMemory === undefined ? read.read() : replyMemory.readList(read, () => pause(turns));
   }
 
   /** A page takes long only at an earlier revision, at which many of the keys may not have existed. */
@@ -152,7 +151,7 @@ export class MemberStore implements Store {
         range.slices(),
         bytesMax,
         signal,
-        this.#options.replyMemory?.lists.open(),
+        this.#options.replyMemory?.throttleList(),
       );
       return { kvs, more: range.more || isCut, count: range.count };
     } finally {
@@ -177,7 +176,7 @@ export class MemberStore implements Store {
     slices: Iterable<readonly KeyValue[]>,
     bytesMax: number,
     signal: AbortSignal | undefined,
-    turns = FREE_TURNS,
+    throttle = UNTHROTTLED,
   ): Promise<{ kvs: KeyValue[]; isCut: boolean }> {
     const pause = async (): Promise<void> => {
       await this.#options.pause();
@@ -187,12 +186,12 @@ export class MemberStore implements Store {
     const budget = new ReadBudget(bytesMax);
     const kvs: KeyValue[] = [];
     let bytes = 0;
-    await turns.next(() => signal?.throwIfAborted());
+    await throttle.next(() => signal?.throwIfAborted());
     for (const slice of slices) {
       for (const kv of slice) if (budget.take(kv.key.length + kv.value.length)) kvs.push(kv);
       if (budget.isSpent) break;
-      turns.made((bytes += replyBytes([slice])));
-      await turns.next(pause);
+      throttle.made((bytes += replyBytes([slice])));
+      await throttle.next(pause);
     }
     return { kvs, isCut: budget.isSpent };
   }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { gate } from "../../test/helpers/gate.ts";
 import { settle } from "../../test/helpers/stream-call.ts";
-import type { Backlog } from "./piece-line.ts";
+import type { Backlog } from "./chunk-throttle.ts";
 import { GONE_AT_ONCE, type Read, ReadTurns, TURN_BYTES } from "./read-turns.ts";
 
 type ReadOptions = Pick<Read<number>, "asker" | "heedsBacklog" | "isOfWrite"> & { ms?: number; bytes?: number; isLight?: boolean };

@@ -8,7 +8,7 @@ import type { KeyList } from "../store/command.ts";
 import { FEW_BYTES } from "../store/mvcc/read-budget.ts";
 import type { RequestSource } from "./http/exchange.ts";
 import { Lines, type Pause, WRITES, lineOf } from "./lines.ts";
-import type { Backlog } from "./piece-line.ts";
+import type { Backlog } from "./chunk-throttle.ts";
 
 /** For so long reads go on without a break. */
 const BUSY_MS = 8;

@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { settle } from "../../test/helpers/stream-call.ts";
-import { ascii } from "../bytes/bytes.ts";
-import { ReplyMemory } from "./reply-memory.ts";
+import { type Bytes, ascii } from "../bytes/bytes.ts";
+import { gate } from "../../test/helpers/gate.ts";
+import { ENTRIES_PER_SLICE, LIST_READS_MAX, ReplyMemory } from "./reply-memory.ts";
 import { SlicedReply } from "./sliced-reply.ts";
 
 const MIB = 2 ** 20;
@@ -12,7 +13,7 @@ function replies() {
   const timers = new Set<() => void>();
   const every = (_ms: number, call: () => void) => (timers.add(call), () => void timers.delete(call));
   let most = 0;
-  const pause = async (): Promise<void> => void (most = Math.max(most, replyMemory.bytes));
+  const pause = async (): Promise<void> => void (most = Math.max(most, replyMemory.budget.used));
   const open = (slices: number, bytes = MIB): SlicedReply => {
     const prepare = function* (): Generator<number, void, void> {
       for (let at = 0; at < slices; at++) yield bytes;
@@ -30,7 +31,7 @@ test("replies that need more than there is are made one after the other", async 
   };
   await Promise.all(Array.from({ length: 10 }, () => send(open(20))));
   expect(most()).toBeLessThanOrEqual((20 + 5 + 9) * MIB); // one reply, the limit, and the slice after which each of the others waits
-  expect(replyMemory.bytes).toBe(0);
+  expect(replyMemory.budget.used).toBe(0);
 });
 
 test("a client that does not read loses its reply, but only if a large one needs the memory", async () => {
@@ -53,7 +54,7 @@ test("a client that does not read loses its reply, but only if a large one needs
   await fire();
   expect(isReady).toBe(false);
   await fire();
-  expect([isReady, replyMemory.bytes]).toEqual([true, 2 * MIB + 1_000]);
+  expect([isReady, replyMemory.budget.used]).toEqual([true, 2 * MIB + 1_000]);
   await expect(pieces.next()).rejects.toMatchObject({ reason: "timeout" });
 });
 
@@ -62,5 +63,75 @@ test("nothing is kept for a client that leaves before the first piece", async ()
   const reply = open(6);
   await reply.prepare(() => true);
   await reply.pieces([]).return();
-  expect([replyMemory.bytes, timers.size]).toEqual([0, 0]);
+  expect([replyMemory.budget.used, timers.size]).toEqual([0, 0]);
+});
+
+const [A, B] = [ascii("a/"), ascii("b/")];
+
+const short = <T>(reads: ReplyMemory, key: Bytes, signal: AbortSignal | undefined, read: () => T | Promise<T>): Promise<T> =>
+  reads.readList({ key, signal, read, entriesOf: () => 0 }, settle);
+
+test("few read the same list at a time, in order, and none whose client is gone; another list does not wait for them", async () => {
+  const reads = new ReplyMemory();
+  const end = gate();
+  const begun: number[] = [];
+  const read = (n: number, signal?: AbortSignal): Promise<unknown> =>
+    short(reads, A, signal, () => (begun.push(n), end.promise.then(() => (n === 0 ? Promise.reject("failed") : n)))).catch(String);
+  const first = Array.from({ length: LIST_READS_MAX }, (_, n) => read(n));
+  const later = [read(10), read(11, AbortSignal.abort("gone")), read(12)];
+  expect(await short(reads, B, undefined, () => "other")).toBe("other");
+  expect(begun).toHaveLength(LIST_READS_MAX);
+  end.resolve();
+  expect([await first[0], ...(await Promise.all(later))]).toEqual(["failed", 10, "gone", 12]);
+  expect([await read(13), begun.slice(LIST_READS_MAX)]).toEqual([13, [10, 12, 13]]);
+});
+
+test("a list is not read while replies wait to be made", async () => {
+  const memory = new ReplyMemory(1);
+  const made = gate();
+  void memory.throttleChunks().next(() => made.promise);
+  let isRead = false;
+  const read = short(memory, A, undefined, () => (isRead = true));
+  await settle();
+  expect(isRead).toBe(false);
+  made.resolve();
+  expect(await read).toBe(true);
+});
+
+test("a reader has its list at once, and keeps its place for the turns that it needs to work with it", async () => {
+  const reads = new ReplyMemory();
+  let turns = 0;
+  const turn = (): Promise<void> => settle().then(() => void turns++);
+  const read = (): Promise<number> =>
+    reads.readList({ key: A, signal: undefined, read: () => turns, entriesOf: () => 11 * ENTRIES_PER_SLICE }, turn);
+  const first = Array.from({ length: LIST_READS_MAX }, read);
+  const next = read();
+  expect([await Promise.all(first), turns]).toEqual([first.map(() => 0), 0]);
+  expect(await next).toBeGreaterThan(9 * LIST_READS_MAX);
+});
+
+test("a body is read when the one before was refused, or used, or has waited for long", async () => {
+  const timers = new Set<() => void>();
+  const memory = new ReplyMemory();
+  const read: string[] = [];
+  const answers: ((reply: string) => void)[] = [];
+  const run = (body: string) =>
+    memory.handleDense(
+      async () => (read.push(body), body === "invalid" ? Promise.reject(new Error(body)) : body),
+      () => new Promise<string>((answer) => answers.push(answer)),
+      (_, call) => (timers.add(call), () => void timers.delete(call)),
+    );
+  const [invalid, quick, slow] = ["invalid", "quick", "slow", "last"].map(run);
+  await expect(invalid).rejects.toThrow("invalid");
+  await settle();
+  expect(read).toEqual(["invalid", "quick"]);
+  answers[0]!("done");
+  expect(await quick).toBe("done");
+  await settle();
+  expect([read.at(-1), timers.size]).toEqual(["slow", 1]);
+  for (const call of [...timers]) call();
+  await settle();
+  expect(read.at(-1)).toBe("last");
+  answers[1]!("late");
+  expect(await slow).toBe("late");
 });

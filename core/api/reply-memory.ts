@@ -1,137 +1,108 @@
-/**
- * Limits the memory of replies that have to keep something of each key: sorted ranges, listings of v2 directories, and lists of leases or their
- * keys. A few dozen of them at once would fill the heap. They ask for memory slice by slice, and wait when it is used up. None is refused while
- * the heap has room, since it may be the answer to a write. But nobody waits for a client that does not read: its reply is broken off.
- */
-import { ListReads } from "./list-reads.ts";
-import { type Backlog, PieceLine } from "./piece-line.ts";
+/** The budget and the semaphores that bound the heap usage of the APIs. All namespaces of a member share them. */
+import type { Bytes } from "../bytes/bytes.ts";
+import type { Flow } from "../flow/fair-queue.ts";
+import { MemoryBudget } from "../flow/memory-budget.ts";
+import type { QueueMeters } from "../flow/queue-meter.ts";
+import { KeyedSemaphore, Semaphore } from "../flow/semaphore.ts";
+import { type Backlog, type ChunkThrottle, throttleChunks } from "./chunk-throttle.ts";
 
-/** Default of the limit. Enough for two listings of 200,000 keys. */
+/** The default budget: enough for two listings of 200,000 keys. */
 export const REPLY_MEMORY_BYTES = 64 * 1024 * 1024;
-/** A reply may always keep so much, as a connection may. */
-const FREE_BYTES = 256 * 1024;
+/** Concurrent reads of one list. */
+export const LIST_READS_MAX = 4;
+/** Approximate number of list entries that are converted and encoded in one time slice. */
+export const ENTRIES_PER_SLICE = 150;
+/** A dense request that takes longer is waiting for something else, such as space in a queue, and loses its permit. */
+const DENSE_PERMIT_MS = 2_000;
 
-/** The memory of one reply. */
-export interface Claim {
-  /** @param bytes negative to give some back @returns a promise if they are not there yet */
-  add(bytes: number): Promise<void> | undefined;
-  /** The reply needs no more, and only waits for its client. */
-  complete(): void;
-  /** Says whether the client of a complete reply takes so long that others should not wait for it. */
-  setLate(isLate: boolean): void;
-  /** Gives all back. */
-  end(): void;
-}
-
-interface Holder {
-  bytes: number;
-  wake: (() => void) | null;
-  readonly breakOff: () => void;
+/** One request's read of a long list. */
+export interface ListRead<T> {
+  /** The first key, which identifies the list. */
+  readonly key: Bytes;
+  readonly signal: AbortSignal | undefined;
+  readonly read: () => T | Promise<T>;
+  readonly entriesOf: (result: T) => number;
 }
 
 export class ReplyMemory {
-  readonly bytesMax: number;
+  /** For responses that hold data for every key: sorted ranges, v2 directory listings, and lists of leases or their keys. */
+  readonly budget: MemoryBudget;
   readonly backlog: Backlog | undefined;
-  /** For the pieces of all long replies and events, which may take as much again. */
-  readonly pieces: PieceLine;
-  /** The same for the long lists that recipes read, whose piece is all that was read so far. */
-  readonly lists: PieceLine;
-  /** Limits how many recipes read the same list at a time. */
-  readonly listReads: ListReads;
-  /** Those that may need more, the oldest first. */
-  readonly #growing = new Set<Holder>();
-  readonly #late = new Set<Holder>();
-  /** Breaks off each reply that is made in slices, whether or not it has a claim. */
+  readonly #chunkBytes: Semaphore;
+  readonly #listBytes: Semaphore;
+  readonly #listReads: KeyedSemaphore;
+  readonly #denseBodies: Semaphore;
+  /** Abort functions of all sliced responses, with or without a reservation. */
   readonly #open = new Set<() => void>();
-  #bytes = 0;
-  /** The part of those that are complete. */
-  #completeBytes = 0;
 
-  constructor(bytesMax = REPLY_MEMORY_BYTES, backlog?: Backlog) {
-    this.bytesMax = bytesMax;
+  /** @param bytesMax applies separately to the budget, to chunks and to lists */
+  constructor(bytesMax = REPLY_MEMORY_BYTES, backlog?: Backlog, meters?: QueueMeters) {
+    this.budget = new MemoryBudget(bytesMax, undefined, meters?.response_memory);
     this.backlog = backlog;
-    this.pieces = new PieceLine(bytesMax, backlog);
-    this.lists = new PieceLine(bytesMax);
-    this.listReads = new ListReads(this.pieces);
+    this.#chunkBytes = new Semaphore(bytesMax, meters?.response_chunks);
+    this.#listBytes = new Semaphore(bytesMax, meters?.list_reads);
+    this.#listReads = new KeyedSemaphore(meters?.list_reads);
+    this.#denseBodies = new Semaphore(1, meters?.dense_bodies);
   }
 
-  /** What all replies keep now. It can exceed the limit by about two of them. */
-  get bytes(): number {
-    return this.#bytes;
+  /** Creates the throttle of a long response or event. */
+  throttleChunks(flow?: Flow): ChunkThrottle {
+    return throttleChunks(this.#chunkBytes, this.backlog, flow);
   }
 
-  /** Makes a reply known to `shed`. @returns a function to call at its end */
-  opened(breakOff: () => void): () => void {
-    this.#open.add(breakOff);
-    return () => void this.#open.delete(breakOff);
+  /** Creates the throttle of a list that a recipe reads in slices. Its chunk is everything read so far. */
+  throttleList(): ChunkThrottle {
+    return throttleChunks(this.#listBytes);
   }
 
-  /** Breaks off all replies that are made in slices, because the heap is nearly used up. @returns their number */
+  /**
+   * Limits concurrent reads of one list, as when a fleet starts and fetches its configuration. Reading is quick, but each request holds its
+   * copy until it is encoded. So the result is returned at once, and the permit is held for the time slices that encoding will take.
+   * @throws the signal's reason, or the error of the read
+   */
+  readList<T>({ key, signal, read, entriesOf }: ListRead<T>, nextSlice: () => Promise<void>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const task = async (): Promise<void> => {
+        signal?.throwIfAborted();
+        await this.throttleChunks(this).next(() => {});
+        const result = await read();
+        resolve(result);
+        for (let left = entriesOf(result); left > ENTRIES_PER_SLICE; left -= ENTRIES_PER_SLICE) await nextSlice();
+      };
+      this.#listReads.run(key, task, { permits: LIST_READS_MAX }).catch(reject);
+    });
+  }
+
+  /**
+   * Handles requests whose JSON has very many entries one at a time. Parsed, such a body takes up to twenty times its size.
+   * @param after starts a timer, and returns a function that cancels it
+   */
+  async handleDense<Body, Reply>(
+    parse: () => Promise<Body>,
+    handle: (body: Body) => Promise<Reply>,
+    after: (ms: number, call: () => void) => () => void,
+  ): Promise<Reply> {
+    const { reply } = await this.#denseBodies.run(async () => {
+      const pending = handle(await parse());
+      await new Promise<void>((release) => {
+        const cancelTimer = after(DENSE_PERMIT_MS, release);
+        void pending.then(cancelTimer, cancelTimer).then(release);
+      });
+      return { reply: pending };
+    });
+    return reply;
+  }
+
+  /** Registers a sliced response for `shed`. @returns a function that unregisters it */
+  opened(abort: () => void): () => void {
+    this.#open.add(abort);
+    return () => void this.#open.delete(abort);
+  }
+
+  /** Aborts all sliced responses, because the heap is nearly full. @returns their number */
   shed(): number {
     const all = [...this.#open];
-    for (const breakOff of all) breakOff();
+    for (const abort of all) abort();
     return all.length;
-  }
-
-  /** Begins the account of a reply. @param breakOff must let go of all that the reply keeps */
-  claim(breakOff: () => void): Claim {
-    const holder: Holder = { bytes: 0, wake: null, breakOff };
-    this.#growing.add(holder);
-    return {
-      add: (bytes) => {
-        holder.bytes += bytes;
-        this.#bytes += bytes;
-        const room = bytes > 0 && !this.#mayGoOn(holder) ? new Promise<void>((resolve) => (holder.wake = resolve)) : undefined;
-        if (bytes < 0 || room !== undefined) this.#wake();
-        return room;
-      },
-      complete: () => {
-        this.#complete(holder);
-        this.#wake();
-      },
-      setLate: (isLate) => {
-        if (!isLate) return void this.#late.delete(holder);
-        this.#late.add(holder);
-        this.#wake();
-      },
-      end: () => {
-        holder.wake?.();
-        this.#remove(holder);
-        this.#wake();
-      },
-    };
-  }
-
-  #complete(holder: Holder): void {
-    if (this.#growing.delete(holder)) this.#completeBytes += holder.bytes;
-  }
-
-  #remove(holder: Holder): void {
-    this.#complete(holder);
-    this.#late.delete(holder);
-    this.#completeBytes -= holder.bytes;
-    this.#bytes -= holder.bytes;
-    holder.bytes = 0;
-  }
-
-  /** The oldest one goes beyond the limit, since all would otherwise wait for each other. Unless complete replies have all the memory. */
-  #mayGoOn(holder: Holder): boolean {
-    if (holder.bytes <= FREE_BYTES || this.#bytes <= this.bytesMax) return true;
-    const [oldest] = this.#growing;
-    return holder === oldest && this.#completeBytes <= this.bytesMax;
-  }
-
-  #wake(): void {
-    const [oldest] = this.#growing;
-    for (const late of this.#late) {
-      if (oldest === undefined || oldest.wake === null || this.#mayGoOn(oldest)) break;
-      this.#remove(late);
-      late.breakOff();
-    }
-    for (const holder of this.#growing) {
-      if (holder.wake === null || !this.#mayGoOn(holder)) continue;
-      holder.wake();
-      holder.wake = null;
-    }
   }
 }

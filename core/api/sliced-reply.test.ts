@@ -25,14 +25,14 @@ test("when the heap is nearly used up, replies are refused or broken off, howeve
   await pieces.next();
   const prepared = waiting.prepare(() => true);
   await settle();
-  expect([replyMemory.shed(), replyMemory.bytes, released]).toEqual([3, 0, 4]);
+  expect([replyMemory.shed(), replyMemory.budget.used, released]).toEqual([3, 0, 4]);
   const outcomes = await Promise.allSettled([pieces.next(), prepared, queued.prepare(() => true)]);
   expect(outcomes).toMatchObject(Array(3).fill({ reason: { reason: "timeout" } }));
 });
 
 test("a reply waits in the line of its client, both to begin and for each slice", async () => {
   const replyMemory = new ReplyMemory();
-  const [pause, open] = [vi.fn<Pause>(settle), vi.spyOn(replyMemory.pieces, "open")];
+  const [pause, open] = [vi.fn<Pause>(settle), vi.spyOn(replyMemory, "throttleChunks")];
   const prepare = function* () {
     yield;
   };

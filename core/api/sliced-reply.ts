@@ -2,11 +2,12 @@
 import { type Bytes, EMPTY } from "../bytes/bytes.ts";
 import { QuorateError, errWaitCanceled } from "../errors.ts";
 import type { Steps } from "../store/command.ts";
+import type { ResponseReservation } from "../flow/memory-budget.ts";
 import type { RequestSource } from "./http/exchange.ts";
 import { type Line, type Pause, lineOf } from "./lines.ts";
-import { FREE_TURNS } from "./piece-line.ts";
+import { UNTHROTTLED } from "./chunk-throttle.ts";
 import type { ReadTurns } from "./read-turns.ts";
-import type { Claim, ReplyMemory } from "./reply-memory.ts";
+import type { ReplyMemory } from "./reply-memory.ts";
 
 /** How long history is kept for one reply. A client that reads more slowly gets the rest only if no compaction removes it. */
 export const HOLD_MS_MAX = 60_000;
@@ -52,7 +53,7 @@ export class SlicedReply {
   readonly #host: SlicingHost;
   readonly #letGo: () => void;
   readonly #closed: (() => void) | undefined;
-  #claim: Claim | undefined;
+  #reservation: ResponseReservation | undefined;
   #line: Line | undefined;
   #endWatching = (): void => {};
   /** Whether the client is being waited for, and whether it has taken a piece since the last look. */
@@ -76,7 +77,7 @@ export class SlicedReply {
     this.#line = lineOf(source, this.#content?.isOfWrite);
     try {
       for (const bytes of this.#content?.prepare() ?? []) {
-        if (typeof bytes === "number") await (this.#claim ??= replyMemory?.claim(() => this.#breakOff()))?.add(bytes);
+        if (typeof bytes === "number") await (this.#reservation ??= replyMemory?.budget.reserve(() => this.#breakOff()))?.grow(bytes);
         await pause(this.#line);
         if (!isWanted()) throw errWaitCanceled();
         if (this.#content === null) break;
@@ -86,18 +87,18 @@ export class SlicedReply {
       this.end();
       throw error;
     }
-    this.#claim?.complete();
-    if (this.#claim !== undefined) this.#watchClient(this.#claim, 0);
+    this.#reservation?.complete();
+    if (this.#reservation !== undefined) this.#watchClient(this.#reservation, 0);
   }
 
   /** @param waitedMs the time for which the client was found to be behind so far */
-  #watchClient(claim: Claim, waitedMs: number): void {
+  #watchClient(reservation: waitedMs: number): void {
     this.#endWatching = this.#host.every(STALL_MS, () => {
       this.#endWatching();
       const [isStalled, allMs] = [this.#isWaiting && !this.#hasMoved, waitedMs + (this.#isWaiting ? STALL_MS : 0)];
       this.#hasMoved = false;
-      this.#watchClient(claim, allMs);
-      claim.setLate(isStalled || allMs >= HOLD_MS_MAX);
+      this.#watchClient(reservation, allMs);
+      reservation.setStalled(isStalled || allMs >= HOLD_MS_MAX);
     });
   }
 
@@ -118,14 +119,14 @@ export class SlicedReply {
 
   async *#pieces(): AsyncGenerator<Bytes, void, void> {
     const { pause, replyMemory } = this.#host;
-    const turns = replyMemory === undefined || this.#content?.isOfWrite === true ? FREE_TURNS : replyMemory.pieces.open(this.#line);
+    const throttle = replyMemory === undefined || this.#content?.isOfWrite === true ? UNTHROTTLED : replyMemory.throttleChunks(this.#line);
     try {
       for (;;) {
-        await turns.next(() => pause(this.#line));
+        await throttle.next(() => pause(this.#line));
         const next = this.#encoded?.next();
         if (next === undefined) throw errBrokenOff();
         if (next.done === true) return;
-        turns.made(next.value.length);
+        throttle.made(next.value.length);
         this.#isWaiting = true;
         if (next.value !== EMPTY) yield next.value;
         [this.#isWaiting, this.#hasMoved] = [false, true];
@@ -142,7 +143,7 @@ export class SlicedReply {
     this.#letGo();
     this.#closed?.();
     this.#endWatching();
-    this.#claim?.end();
+    this.#reservation?.release();
     content?.release();
   }
 }

@@ -1,7 +1,7 @@
 /** Slows down large replies and events while the connections have a backlog. It never stops them, since others may be what fills the buffers. */
 import { performance } from "node:perf_hooks";
 import { setTimeout } from "node:timers"; // not the global one, which tests of programs stop
-import type { Backlog } from "../../core/api/piece-line.ts";
+import type { Backlog } from "../../core/api/chunk-throttle.ts";
 
 /** The pace during a backlog: 10 MB a second. */
 export const BYTES_PER_MS = 10_000;

@@ -76,7 +76,7 @@ async function usageOf(
     buffered_bytes: { used: unsentBytes },
     incomplete_bytes: { used: room.bytes, refused: room.refused },
     connection_bytes: { used: buffers.bytes, refused: buffers.closed },
-    kept_reply_bytes: { used: replyMemory.bytes },
+    kept_reply_bytes: { used: replyMemory.budget.used },
   };
 }
 

@@ -49,7 +49,7 @@ export function v2Routes(deps: V2Deps): Route[] {
     replyMemory,
   };
   const { counters = new StoreCounters() } = deps;
-  const unsent = new UnsentEvents(replyMemory?.bytesMax);
+  const unsent = new UnsentEvents(replyMemory?.budget.limit);
   const shared = new KeysHandler({ member: deps.member, isRestricted: false, now, counters, maxRequestBytes, host, unsent });
 
   const handle = (request: ApiRequest): ApiReply | Promise<ApiReply> => {

@@ -3,6 +3,7 @@ import type { Bytes } from "../../bytes/bytes.ts";
 import type { V2Note } from "../../store/v2-tree/v2-command.ts";
 import { type V2Event, bytesOfNote } from "../../store/v2-tree/v2-history.ts";
 import { REPLY_MEMORY_BYTES } from "../reply-memory.ts";
+import { MemoryBudget } from "../../flow/memory-budget.ts";
 import { encodeEvent } from "./json.ts";
 
 export class UnsentEvent {
@@ -30,27 +31,26 @@ export class UnsentEvent {
 
 export class UnsentEvents {
   readonly #known = new WeakMap<V2Note, UnsentEvent>();
-  readonly #bytesMax: number;
-  #bytes = 0;
+  readonly #budget: MemoryBudget;
 
   /** @param bytesMax maximum size of the paths and values of all waiting events */
   constructor(bytesMax = REPLY_MEMORY_BYTES) {
-    this.#bytesMax = bytesMax;
+    this.#budget = new MemoryBudget(bytesMax);
   }
 
   get isFull(): boolean {
-    return this.#bytes > this.#bytesMax;
+    return !this.#budget.fits(0);
   }
 
   /** Counts an event until `release` is called as often. */
   hold(told: V2Event): UnsentEvent {
     let event = this.#known.get(told.note);
     if (event === undefined) this.#known.set(told.note, (event = new UnsentEvent(told)));
-    if (event.holders++ === 0) this.#bytes += event.bytes;
+    if (event.holders++ === 0) this.#budget.charge(event.bytes);
     return event;
   }
 
   release(event: UnsentEvent): void {
-    if (--event.holders === 0) this.#bytes -= event.bytes;
+    if (--event.holders === 0) this.#budget.release(event.bytes);
   }
 }

@@ -2,7 +2,8 @@ import { expect, test } from "vitest";
 import { gate } from "../../../../test/helpers/gate.ts";
 import { settle } from "../../../../test/helpers/stream-call.ts";
 import type { ReplySink } from "../../http/exchange.ts";
-import { PieceLine, UNKNOWN_BYTES } from "../../piece-line.ts";
+import { UNKNOWN_BYTES } from "../../chunk-throttle.ts";
+import { ReplyMemory } from "../../reply-memory.ts";
 import { EventShare, SHARE_CHARS } from "./event-share.ts";
 import { Listing } from "./long-json.ts";
 import type { V1Services } from "./services.ts";
@@ -56,7 +57,7 @@ test("streams encode a large event one after another, and each gets all of it", 
 });
 
 test("while a long text keeps a large piece and waits, only short ones begin", async () => {
-  const share = new EventShare(() => Promise.resolve(), new PieceLine(UNKNOWN_BYTES));
+  const share = new EventShare(() => Promise.resolve(), new ReplyMemory(UNKNOWN_BYTES));
   const begun: string[] = [];
   const text = function* (name: string): Generator<string, string, void> {
     begun.push(name);

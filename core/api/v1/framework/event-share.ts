@@ -2,7 +2,8 @@
  * Lets others work between the events of watchers. One write can be due for thousands of them at once, each encodes it for itself, and only
  * then is its size known.
  */
-import { PieceLine } from "../../piece-line.ts";
+import { UNTHROTTLED } from "../../chunk-throttle.ts";
+import type { ReplyMemory } from "../../reply-memory.ts";
 
 type Piece = IteratorResult<string, string>;
 
@@ -13,15 +14,15 @@ const PIECE_CHARS = 2 * 1024;
 
 export class EventShare {
   readonly #pause: () => Promise<void>;
-  readonly #line: PieceLine;
+  readonly #memory: ReplyMemory | undefined;
   #left = SHARE_CHARS;
   /** The longest first. */
   readonly #waiting: (() => void)[] = [];
 
   /** @param pause resolves when others have had their turn */
-  constructor(pause: () => Promise<void>, line = new PieceLine()) {
+  constructor(pause: () => Promise<void>, memory?: ReplyMemory) {
     this.#pause = pause;
-    this.#line = line;
+    this.#memory = memory;
   }
 
   /** Encodes something now, or in its turn. @throws what `encode` throws */
@@ -51,7 +52,7 @@ export class EventShare {
         ({ value }) => value.length,
       );
     if (!isLarge) return next;
-    const turns = this.#line.open();
+    const turns = this.#memory?.throttleChunks() ?? UNTHROTTLED;
     return async (wait) => {
       const piece = await turns.next(() => wait?.().then(next) ?? next());
       turns.made(piece.value.length);

@@ -77,7 +77,7 @@ export function v1Services(deps: V1Deps): V1Services {
       const end = after(1, resolve);
       void pause().then(() => (end(), resolve()));
     });
-  const shares = { waits: new FairShare(nextTurn, WAITS_AT_ONCE), events: new EventShare(nextTurn, deps.replyMemory?.pieces) };
+  const shares = { waits: new FairShare(nextTurn, WAITS_AT_ONCE), events: new EventShare(nextTurn, deps.replyMemory) };
   const host: HostWithLines = {
     monotonicMs,
     clockMs: () => member.time().dueMs,

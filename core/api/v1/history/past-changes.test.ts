@@ -89,5 +89,5 @@ test("readers of a long history begin in their turn, and only as many as there i
   const replyMemory = new ReplyMemory(1024 * 1024);
   Object.assign(call.services, { replyMemory });
   const found = await Promise.all(Array.from({ length: 10 }, () => pastChanges(call, range, { max: 1 })));
-  expect([found.flatMap(revisions), most <= 3, replyMemory.bytes]).toEqual([Array(10).fill(201), true, 0]);
+  expect([found.flatMap(revisions), most <= 3, replyMemory.budget.used]).toEqual([Array(10).fill(201), true, 0]);
 });

@@ -93,11 +93,11 @@ export async function eachStep(
 ): Promise<boolean> {
   if (after >= revision) return true;
   await member.store.untilEventsQueued?.(); // otherwise the last changes might seem not to exist
-  const claim = revision - after > FEW_REVISIONS ? services.replyMemory?.claim(() => {}) : undefined;
+  const reservation = revision - after > FEW_REVISIONS ? services.replyMemory?.budget.reserve(() => {}) : undefined;
   let watcher: Watcher | undefined;
   try {
-    if (claim !== undefined) {
-      await claim.add(READER_BYTES);
+    if (reservation !== undefined) {
+      await reservation.grow(READER_BYTES);
       await services.pause();
       signal.throwIfAborted();
     }
@@ -116,7 +116,7 @@ export async function eachStep(
     }
   } finally {
     watcher?.close();
-    claim?.end();
+    reservation?.release();
   }
   return true;
 }
