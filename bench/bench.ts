@@ -28,7 +28,7 @@ import { snapshotPause } from "./workloads/snapshot-pause.ts";
 import { restore } from "./workloads/restore.ts";
 import { oneConnection, throughput } from "./workloads/throughput.ts";
 import { grpcThroughput } from "./workloads/grpc.ts";
-import { goClient } from "./workloads/go-client.ts";
+import { coldStart, goClient } from "./workloads/go-client.ts";
 import { waiters } from "./workloads/waiters.ts";
 import { watchScale } from "./workloads/watch-scale.ts";
 import { workerdBinary } from "../runtime-worker/local/workerd.ts";
@@ -60,6 +60,7 @@ const WORKLOADS: Readonly<Record<string, () => Promise<readonly Row[]>>> = {
   watch: () => watchFanOut(JSON_FAN_OUTS, effort),
   grpc: ifPresent(hasH2load, "h2load is not installed (Debian: nghttp2-client), so gRPC calls are skipped", () => grpcThroughput(effort)),
   "go-client": () => goClient(effort),
+  cold: () => coldStart(effort),
   "grpc-watch": () => watchFanOut(GRPC_FAN_OUTS, effort),
   "watch-scale": () => watchScale(effort),
   memory: () => memoryAndRestart(effort),

@@ -1,6 +1,6 @@
 /** Starts and stops the servers that are compared. */
 import { execFileSync } from "node:child_process";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { Cluster } from "../test/helpers/start-cluster.ts";
 import { etcdVersion, startEtcd } from "../test/helpers/start-etcd.ts";
 import { PROJECT_ROOT, startQuorate } from "../test/helpers/start-quorate.ts";
@@ -29,10 +29,11 @@ const quorate: Contender = {
 
 let built: string | undefined;
 
-/** Path of the `quorate` command as the package has it. */
+/** Builds the packaged `quorate` command and returns its path. `QUORATE_BENCH_CLONE=DIRECTORY` builds and measures another clone. */
 export function builtCommand(): string {
-  if (built === undefined) execFileSync("npm", ["run", "build"], { cwd: PROJECT_ROOT, stdio: ["ignore", "ignore", "inherit"] });
-  return (built ??= join(PROJECT_ROOT, "bench", "built.js"));
+  const root = resolve(process.env["QUORATE_BENCH_CLONE"] ?? PROJECT_ROOT);
+  if (built === undefined) execFileSync("npm", ["run", "build"], { cwd: root, stdio: ["ignore", "ignore", "inherit"] });
+  return (built ??= join(root, "bench", "built.js"));
 }
 
 /** @param program for single servers. Default: the installed one */

@@ -37,11 +37,6 @@ export async function main(given: readonly string[]): Promise<void> {
     console.error(`Error: the output cannot be written: ${error.message}`);
     process.exit(EXIT.failed);
   });
-  // Before anything else, since loading the server alone would use the memory.
-  if (name === "serve") {
-    const { beThrifty } = await import("./process/thrift.ts");
-    beThrifty();
-  }
   try {
     await run(args);
   } catch (error) {

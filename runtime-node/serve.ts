@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import module from "node:module";
 import { join } from "node:path";
 import { IDENTITY_NAME } from "../adapters/file-storage/identity-file.ts";
-import { isQuorateError } from "../core/errors.ts";
+import { disableErrorStacks, isQuorateError } from "../core/errors.ts";
 import { ConfigError } from "./config/config-error.ts";
 import { etcdVariables, strangeVariables, variableMeant } from "./config/config.ts";
 import { isOfConnection } from "./connections/connection-errors.ts";
@@ -15,7 +15,7 @@ import { type Logger, changeLogLevel, createLogger } from "./observability/logge
 import { type RunningServer, startServer } from "./server.ts";
 import { SETTING_NAMES, type Settings } from "./config/settings.ts";
 import { notifyReady } from "./process/systemd.ts";
-import { expectDataIn, expectLoad } from "./process/thrift.ts";
+import { tuneForRequests, tuneForStartup } from "./process/v8-tuning.ts";
 
 /** Time for a graceful shutdown. After it, the process exits regardless. */
 const END_MS = 15_000;
@@ -36,7 +36,8 @@ const REFRESH_MS = 10_000;
  * @throws ConfigError for invalid settings, before anything is started
  */
 export async function serve(settings: Settings, reread: () => Settings, warnings: readonly string[] = []): Promise<void> {
-  expectDataIn(settings["data-dir"]);
+  tuneForStartup();
+  disableErrorStacks();
   const format = settings["log-format"];
   const outputs = new LogOutputs(settings["log-outputs"]);
   const isPlain = format === "plain" || format === "console" || (format === "auto" && outputs.isTerminal);
@@ -88,7 +89,7 @@ export async function serve(settings: Settings, reread: () => Settings, warnings
   void serving.then(() => {
     logger.info("ready to serve");
     notifyReady(process.env, (reason) => logger.warn(`systemd does not know that the server is ready: ${reason}`));
-    expectLoad();
+    tuneForRequests();
   });
   // Otherwise it is written at a normal exit only, and a member that is always killed starts slowly each time.
   module.flushCompileCache?.();

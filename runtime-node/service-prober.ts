@@ -2,10 +2,10 @@
  * Sends health checks to services. Clients choose the address, and this process may reach hosts that they cannot, such as a metadata
  * service. So only hosts that the operator has allowed are checked, and the responses are not shown to anyone.
  */
+import { request as httpRequest } from "node:http";
+import { request as httpsRequest } from "node:https";
 import { BlockList, connect, isIP } from "node:net";
 import type { Prober } from "../core/recipes/registry/service-check.ts";
-import { request as httpRequest } from "./http/node-http.ts";
-import { loadHttps } from "../adapters/node-tls/late-modules.ts";
 
 /** Accepts `*`, a host name, `*.` followed by a domain, an IP address, or a block of addresses such as 10.0.0.0/8. */
 export function isHostPattern(text: string): boolean {
@@ -42,7 +42,7 @@ export function serviceProber(hosts: readonly string[]): Prober {
  */
 function probeHttp(url: URL, timeoutMs: number): Promise<string | null> {
   return new Promise((resolve) => {
-    const request = url.protocol === "https:" ? loadHttps().request : httpRequest;
+    const request = url.protocol === "https:" ? httpsRequest : httpRequest;
     const headers = { "user-agent": "quorate-check", accept: "*/*" };
     const asked = request(url, { agent: false, headers }, ({ statusCode = 0 }) => {
       end(statusCode >= 200 && statusCode < 300 ? null : `HTTP ${statusCode}`);

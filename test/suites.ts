@@ -35,7 +35,7 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
       "core/api/v1/long-recipes.test.ts",
       "core/api/v3/services/long-reply.test.ts",
       "core/store/mvcc/{large-versions,many-keys}.test.ts",
-      "runtime-node/{config/config-file,one-arena,process,process/thrift}.test.ts",
+      "runtime-node/{config/config-file,one-arena,process,process/v8-tuning}.test.ts",
       "runtime-node/snapshot/{backup-file,force-new-cluster}.test.ts",
     ],
   ],

@@ -3,7 +3,7 @@
  * bcrypt. Users from etcd have such hashes.
  */
 import { createRequire } from "node:module";
-import { loadThreads } from "../node-tls/late-modules.ts";
+import { Worker } from "node:worker_threads";
 
 const CHECK = `
 const { parentPort, workerData: { library, password, hash } } = require("node:worker_threads");
@@ -14,7 +14,7 @@ parentPort.postMessage(require(library).compareSync(password, hash));
 export function matchesBcrypt(password: string, hash: string): Promise<boolean> {
   const library = createRequire(import.meta.url).resolve("bcryptjs");
   return new Promise((resolve, reject) => {
-    const thread = new (loadThreads().Worker)(CHECK, { eval: true, workerData: { library, password, hash } });
+    const thread = new Worker(CHECK, { eval: true, workerData: { library, password, hash } });
     thread.once("message", resolve);
     thread.once("error", reject);
   });

@@ -9,9 +9,15 @@
  * would be accepted otherwise, never the reverse.
  */
 import { X509Certificate } from "node:crypto";
-import type { DetailedPeerCertificate, SecureContext, SecureContextOptions, Server, TLSSocket } from "node:tls";
+import {
+  type DetailedPeerCertificate,
+  type SecureContext,
+  type SecureContextOptions,
+  type Server,
+  type TLSSocket,
+  createSecureContext,
+} from "node:tls";
 import { isClientOf } from "./certificate-path.ts";
-import { loadTls } from "./late-modules.ts";
 
 export interface GuardedTls {
   /** Settings for the next connection. Returns the same object until the certificates change. */
@@ -51,7 +57,7 @@ export function guardCertificates(server: Server, tls: GuardedTls, onRefused: (s
 function trustPartialPaths(server: Server, options: SecureContextOptions): void {
   const inner = server as Server & { _sharedCreds?: SecureContext; readonly sessionIdContext?: string };
   if (inner._sharedCreds === undefined || options.allowPartialTrustChain !== true) return;
-  inner._sharedCreds = loadTls().createSecureContext({ ...options, sessionIdContext: inner.sessionIdContext });
+  inner._sharedCreds = createSecureContext({ ...options, sessionIdContext: inner.sessionIdContext });
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Connects to other members: socket, TLS and handshake. */
 import { type Socket, connect } from "node:net";
+import { connect as connectTls } from "node:tls";
 import type { NodeId } from "../../core/raft/types.ts";
 import type { Start } from "../../core/replica/log-storage-port.ts";
 import { NO_ANSWER, type PeerAddress, type PeerRefusal, type TransportHost } from "../../core/replica/transport-port.ts";
@@ -9,7 +10,6 @@ import { Link, type LinkEvents } from "./link.ts";
 import type { RefusedConnection } from "./listener.ts";
 import { RULES } from "../../core/store/state-machine-version.ts";
 import type { PeerTls } from "./peer-tls.ts";
-import { loadTls } from "../node-tls/late-modules.ts";
 
 /** How a member identifies itself in a handshake. */
 export interface Self {
@@ -88,7 +88,7 @@ export class Dialler {
       const secure = url.protocol === "https:";
       // URL omits the port if it is the default of the scheme.
       const at = { host: url.hostname.replace(/^\[|\]$/g, ""), port: Number(url.port || (secure ? 443 : 80)) };
-      const secured = secure ? loadTls().connect({ ...tls?.asClient(), rejectUnauthorized: tls?.verifiesServer !== false, ...at }) : null;
+      const secured = secure ? connectTls({ ...tls?.asClient(), rejectUnauthorized: tls?.verifiesServer !== false, ...at }) : null;
       const socket = secured ?? connect(at);
       socket.setTimeout(HANDSHAKE_MS_MAX, () =>
         socket.destroy(new Error(`could not connect to ${url.host} within ${HANDSHAKE_MS_MAX} ms`)),

@@ -3,13 +3,13 @@
  * oldest ones that have not identified themselves are closed.
  */
 import { type Server, type Socket, createServer } from "node:net";
+import { createServer as createTlsServer } from "node:tls";
 import { QuorateError } from "../../core/errors.ts";
 import type { NodeId } from "../../core/raft/types.ts";
 import { must } from "../../core/invariant.ts";
 import { guardCertificates } from "../node-tls/certificate-guard.ts";
 import { HANDSHAKE_MS_MAX } from "./handshake.ts";
 import type { PeerTls } from "./peer-tls.ts";
-import { loadTls } from "../node-tls/late-modules.ts";
 
 /** Maximum number of connections. Clusters are small, and each member needs two connections and one for a snapshot. */
 const CONNECTIONS_MAX = 256;
@@ -94,7 +94,7 @@ export class Listener {
     const { onSocket, onRefused } = this.#options;
     if (!secure) return createServer({ pauseOnConnect: false }, onSocket);
     const tls = must(this.#options.tls, () => "https addresses require certificates");
-    const server = loadTls().createServer(
+    const server = createTlsServer(
       {
         ...tls.current(),
         requestCert: tls.requiresCertificate,

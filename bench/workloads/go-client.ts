@@ -24,6 +24,7 @@ const KINDS = [
   { kind: "range", cpu: 0.33 },
   { kind: "txn", cpu: 0.5 },
 ] as const;
+type Kind = (typeof KINDS)[number]["kind"];
 
 interface Measured {
   readonly rate: number;
@@ -34,15 +35,44 @@ interface Measured {
   readonly light: number | undefined;
 }
 
-export async function goClient({ rounds, seconds, progress }: ThroughputOptions): Promise<Row[]> {
-  let list: ReturnType<typeof contenders>;
+/** Builds the client and the matching etcd. Returns undefined if that fails. */
+async function goContenders(progress: ThroughputOptions["progress"]): Promise<ReturnType<typeof contenders> | undefined> {
   try {
     await buildGo("./load");
-    list = contenders(await etcdProgram("etcd"));
+    return contenders(await etcdProgram("etcd"));
   } catch (error) {
     progress(`the client for Go is skipped: ${(error as Error).message}`);
-    return [];
+    return undefined;
   }
+}
+
+/** CPU time per put in the first seconds of a new server, while V8 still compiles, and after a warm-up. */
+export async function coldStart({ rounds, seconds, progress }: ThroughputOptions): Promise<Row[]> {
+  const list = await goContenders(progress);
+  if (list === undefined) return [];
+  const results = list.map(() => ({ cold: [] as number[], warm: [] as number[] }));
+  for (let round = 0; round < rounds; round++) {
+    for (const [n, contender] of list.entries()) {
+      await withServers([contender], [], async ([server]) => {
+        const puts = async (): Promise<number> => (await runClient(server!, "put", seconds)).micros;
+        await cpuSeconds(server!); // the first scrape loads the metrics library
+        const [cold, , warm] = [await puts(), await puts(), await puts()];
+        results[n]!.cold.push(cold);
+        results[n]!.warm.push(warm);
+        progress(`cold round ${round} ${contender.name}: ${cold.toFixed(1)} µs per put, warm ${warm.toFixed(1)}`);
+      });
+    }
+  }
+  return (["cold", "warm"] as const).map((phase) => {
+    const [ours, etcd] = results.map((result) => median(result[phase]));
+    const workload = phase === "cold" ? `gRPC put, first ${seconds} s` : `gRPC put, after ${2 * seconds} s`;
+    return { workload, measure: "server µs/request", ours: ours!, etcd };
+  });
+}
+
+export async function goClient({ rounds, seconds, progress }: ThroughputOptions): Promise<Row[]> {
+  const list = await goContenders(progress);
+  if (list === undefined) return [];
   return withServers(list, [], async (servers) => {
     const requests = requestsOf("put");
     for (const { port } of servers) await runLoad({ port, connections: 16, requests, once: true }, "node");
@@ -73,14 +103,19 @@ export async function goClient({ rounds, seconds, progress }: ThroughputOptions)
   });
 }
 
-async function measure(server: ServerProcess, kind: (typeof KINDS)[number]["kind"], seconds: number): Promise<Measured> {
+async function runClient(server: ServerProcess, kind: Kind, seconds: number): Promise<Omit<Measured, "light">> {
   const before = await cpuSeconds(server);
   const args = [server.url, kind, CONCURRENCY, CONNECTIONS, seconds].map(String);
   const { code, stdout, stderr } = await runCommand(await buildGo("./load"), args);
   if (code !== 0) throw new Error(`the client for Go failed at ${server.name}: ${stderr}`);
   const cpu = (await cpuSeconds(server)) - before;
   const { replies, seconds: took, p99 } = JSON.parse(stdout) as Readonly<Record<"replies" | "seconds" | "p99", number>>;
+  return { rate: replies / took, micros: (cpu * 1e6) / replies, p99 };
+}
+
+async function measure(server: ServerProcess, kind: Kind, seconds: number): Promise<Measured> {
+  const measured = await runClient(server, kind, seconds);
   const workload = GRPC_WORKLOADS.find(({ title }) => title === `gRPC ${kind}`)!;
   const light = hasH2load() ? await load(server, workload, CONCURRENCY, seconds) : undefined;
-  return { rate: replies / took, micros: (cpu * 1e6) / replies, p99, light: light && light.replies / light.seconds };
+  return { ...measured, light: light && light.replies / light.seconds };
 }

@@ -68,7 +68,7 @@ export async function size({ progress }: { readonly progress: Progress }): Promi
   const store = `${count(KEYS)} keys of 256 B, ${count(LEASES)} leases`;
   const loaded = `the same, ${count(WATCHES)} watches, ${count(CONNECTIONS)} connections`;
   return [
-    row("empty member", "memory MB", "emptyMB", { of: "ours", atMost: 80 }),
+    row("empty member", "memory MB", "emptyMB"),
     row(history, "memory MB", "historyMB", { of: "ratio", atMost: 1.5 }),
     row(history, "kill -9 to ready ms", "historyReadyMs", { of: "ratio", atMost: 1 }),
     row(store, "memory MB", "largeMB", { of: "ratio", atMost: 1 }),

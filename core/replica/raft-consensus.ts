@@ -29,7 +29,7 @@ import {
   parseMemberMeta,
 } from "./consensus-port.ts";
 import { type Beginning, beginLog } from "./log-beginning.ts";
-import type { Identity, LogStorage, Recovered, Start } from "./log-storage-port.ts";
+import type { Identity, LogStorage, Start } from "./log-storage-port.ts";
 import { LogWriter } from "./log-writer.ts";
 import { OwnStarts } from "./own-starts.ts";
 import { ReadRounds } from "./read-rounds.ts";
@@ -49,10 +49,6 @@ export interface RaftConsensusOptions {
   readonly defer?: (task: () => void) => void;
   /** A random integer below 2^53, drawn at each start. It identifies the start, and is the seed for random election timeouts. */
   readonly seed: number;
-  /** Called before the state is read from a snapshot while the storage is being opened. */
-  readonly onSnapshot?: (meta: SnapshotMeta) => void;
-  /** Called with what the storage contains, before the entries are applied. */
-  readonly onRecovered?: (recovered: Recovered) => void;
   /** Called with the repairs made by recovery, one sentence each. */
   readonly onRepairs?: (repairs: readonly string[]) => void;
   readonly onNotice: (level: "info" | "warn", message: string, details?: Record<string, unknown>) => void;
@@ -189,14 +185,12 @@ export class RaftConsensus implements Consensus {
     let restored: string | null = null;
     const recovered = await this.#storage.open(this.startId, async (known, meta, chunks) => {
       this.#identity = known;
-      this.#options.onSnapshot?.(meta);
       await host.restore(meta, chunks, true);
       restored = meta.id;
     });
     this.#boot = recovered.boot;
     this.#starts = new OwnStarts(recovered, this.startId);
     if (recovered.repairs.length > 0) this.#options.onRepairs?.(recovered.repairs);
-    this.#options.onRecovered?.(recovered);
     const { identity, hard, entries, beginning } = await beginLog(this.#storage, recovered, this.#options.begin, (index) =>
       this.#options.onNotice("info", "converted the log of a single member to that of a cluster with one member", { index }),
     );

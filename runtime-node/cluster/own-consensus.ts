@@ -9,7 +9,6 @@ import { initialCluster } from "../config/config.ts";
 import { type Logger, noticesTo } from "../observability/logger.ts";
 import type { Settings } from "../config/settings.ts";
 import type { MemberTls } from "../tls/member-tls.ts";
-import { expectData } from "../process/thrift.ts";
 import { clock, pauseMs, randomId, randomSeed } from "../timing.ts";
 
 /** @param bytes memory for the log since the last snapshot */
@@ -65,8 +64,6 @@ export function consensusOf(
         },
         known,
       ),
-    onSnapshot: ({ size }) => expectData(size),
-    onRecovered: ({ snapshot, entries }) => expectData(entries.reduce((sum, { data }) => sum + data.length, snapshot?.size ?? 0)),
     onRepairs: (repairs) => repairs.forEach((repair) => logger.warn(repair)),
     onNotice,
   });

@@ -1,5 +1,5 @@
 /** Computes the SHA-256 of a large file in a thread of its own, while the main thread reads the same file. */
-import { loadThreads } from "../../adapters/node-tls/late-modules.ts";
+import { Worker } from "node:worker_threads";
 
 const HASH = `
 const { parentPort, workerData: { descriptor, end } } = require("node:worker_threads");
@@ -19,7 +19,7 @@ parentPort.postMessage(hash.digest("hex"));
  */
 export function hashInThread(descriptor: number, end: number): Promise<Buffer | undefined> {
   return new Promise<Buffer | undefined>((resolve) => {
-    const thread = new (loadThreads().Worker)(HASH, { eval: true, workerData: { descriptor, end } });
+    const thread = new Worker(HASH, { eval: true, workerData: { descriptor, end } });
     thread.once("message", (hex: string) => resolve(Buffer.from(hex, "hex")));
     thread.once("error", () => resolve(undefined));
     thread.once("exit", () => resolve(undefined));

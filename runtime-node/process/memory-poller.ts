@@ -34,8 +34,21 @@ const bun = (globalThis as { Bun?: { gc(isSynchronous: boolean): void } }).Bun;
 /** Collects all garbage now. */
 export function collectGarbage(): void {
   if (bun !== undefined) return bun.gc(true);
+  (gc ??= obtainGc())();
+}
+
+let gc: (() => void) | undefined;
+
+/** V8 offers `gc` only to contexts created under a flag. The flag is cleared again before any code of the host program can run. */
+function obtainGc(): () => void {
+  const exposed = runInNewContext("globalThis.gc") as typeof gc;
+  if (exposed !== undefined) return exposed;
   setFlagsFromString("--expose-gc");
-  (runInNewContext("gc") as () => void)();
+  try {
+    return runInNewContext("gc") as () => void;
+  } finally {
+    setFlagsFromString("--no-expose-gc");
+  }
 }
 
 /** Not by `getHeapStatistics`, for which Bun goes through all objects. */

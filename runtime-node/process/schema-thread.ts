@@ -1,6 +1,6 @@
 /** Checks a value against a JSON Schema in a thread of its own. There is one at a time, since each needs a core and 10 MB. */
 import { createRequire } from "node:module";
-import { loadThreads } from "../../adapters/node-tls/late-modules.ts";
+import { Worker } from "node:worker_threads";
 import { NamedLines } from "../../core/api/named-lines.ts";
 import { type SchemaHost, TooSlow, type Validation, type Verdict } from "../../core/api/v1/operations/config/schema-checks.ts";
 
@@ -20,7 +20,7 @@ export const validateAside: SchemaHost["validateAside"] = (validation, msMax) =>
 
 function inThread(validation: Validation, msMax: number): ReturnType<SchemaHost["validateAside"]> {
   const library = createRequire(import.meta.url).resolve("@cfworker/json-schema");
-  const thread = new (loadThreads().Worker)(VALIDATE, { eval: true, workerData: { library, ...validation } });
+  const thread = new Worker(VALIDATE, { eval: true, workerData: { library, ...validation } });
   let beganMs = 0;
   let overdue: NodeJS.Timeout | undefined;
   return new Promise<{ readonly verdict: Verdict; readonly tookMs: number }>((resolve, reject) => {

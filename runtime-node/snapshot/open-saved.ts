@@ -9,7 +9,7 @@ import { isBolt } from "../import/bolt-file.ts";
 import type { HashCheck } from "../import/etcd-file.ts";
 import { isEtcdDirectory, openEtcdDatabase, readEtcdDirectory, readEtcdSnapshot } from "../import/etcd-state.ts";
 import { InputFile } from "../import/input-file.ts";
-import { passThriftily } from "../process/thrift.ts";
+import { allowYoungGrowth } from "../process/v8-tuning.ts";
 import { readBackup } from "./backup-file.ts";
 import type { SavedState } from "./saved-state.ts";
 
@@ -31,7 +31,7 @@ export async function withSavedState<T>(
   use: (saved: SavedState) => Promise<T> | T,
 ): Promise<T> {
   useFastBytes();
-  passThriftily();
+  allowYoungGrowth(false);
   const isMember = isEtcdDirectory(path);
   const file = isMember ? openEtcdDatabase(path, scratch) : openFile(path, scratch);
   try {

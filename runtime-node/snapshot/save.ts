@@ -10,7 +10,7 @@ import type { FileSystem, OpenFile } from "../../adapters/file-storage/file-syst
 import { errorCode } from "../../adapters/file-storage/file-system.ts";
 import { isFull, writeWhole } from "../../adapters/file-storage/segment.ts";
 import { QuorateError, errDiskFull, isQuorateError } from "../../core/errors.ts";
-import { passThriftily } from "../process/thrift.ts";
+import { allowYoungGrowth } from "../process/v8-tuning.ts";
 import { withSavedState } from "./open-saved.ts";
 import type { SavedState } from "./saved-state.ts";
 import { type Access, downloadSnapshot } from "./snapshot-download.ts";
@@ -31,7 +31,7 @@ export type Saved = Pick<SavedState, "header" | "bytes" | "auth" | "isOfEtcd">;
  * @throws QuorateError `exists`, `notFound`, `snapshotFailed`, `damaged`, or the system's error. Nothing is left behind then.
  */
 export async function saveSnapshot({ file, fileSystem, onBytes = () => {}, ...access }: SaveOptions): Promise<Saved> {
-  passThriftily();
+  allowYoungGrowth(false);
   const path = resolve(file);
   const part = `${path}.part`;
   refuseExisting(path, "already exists and is not overwritten");

@@ -4,10 +4,9 @@
  */
 import { type KeyObject, X509Certificate, createPrivateKey } from "node:crypto";
 import { readFileSync } from "node:fs";
-import type { SecureContextOptions } from "node:tls";
+import { type SecureContextOptions, createSecureContext } from "node:tls";
 import { ConfigError } from "../config/config-error.ts";
 import { type PemBlock, derAsPem, isDer, pemBlocks } from "./pem.ts";
-import { loadTls } from "../../adapters/node-tls/late-modules.ts";
 
 /** A file, and the name of its flag without dashes. */
 export interface TlsFile {
@@ -61,7 +60,7 @@ export function readTlsFiles(files: TlsFiles, base: SecureContextOptions, nowMs:
   }
   if (files.crl !== undefined) options.crl = revocationLists(files.crl);
   try {
-    loadTls().createSecureContext(options);
+    createSecureContext(options);
   } catch (error) {
     const blamed = files.cert ?? files.ca;
     const why = `TLS does not accept: ${(error as Error).message}`;
@@ -147,7 +146,7 @@ function revocationLists(file: TlsFile): string[] {
   const lists = pemBlocks(content).flatMap(({ label, text }) => (label === "X509 CRL" ? text : []));
   if (lists.length === 0) lists.push(derAsPem("X509 CRL", content));
   try {
-    loadTls().createSecureContext({ crl: lists });
+    createSecureContext({ crl: lists });
   } catch {
     throw refusal(file, "which contains no revocation list in PEM or DER");
   }

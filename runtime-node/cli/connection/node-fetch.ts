@@ -7,8 +7,10 @@ import type { Agent as HttpAgent, ClientRequest, IncomingMessage, RequestOptions
 import type { Agent as HttpsAgent, AgentOptions } from "node:https";
 import type { Fetch } from "../../../client/http-store.ts";
 import { connectionProblem } from "./connection-problem.ts";
-import { Agent, request as requestHttp } from "../../http/node-http.ts";
 import { placeOf } from "./socket-endpoint.ts";
+
+// An import evaluates the export `WebSocket`, which loads Node's `fetch`. Older versions of Deno and Bun lack this function, and that cost.
+const { Agent, request: requestHttp } = process.getBuiltinModule?.("node:http") ?? (await import("node:http"));
 
 export interface NodeFetch {
   readonly fetch: Fetch;

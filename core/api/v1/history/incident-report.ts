@@ -257,7 +257,6 @@ function saidOf({ version, appliedIndex, diskBytes, freeBytes, slowestWriteMs, a
 
 const nameOf = (members: readonly SeenMember[], id: string): string => members.find((one) => one.id === id)?.name ?? hexId(id);
 
-/** The list format is made here and not before, because it loads data about languages: 5 MB, which a member without an incident does not need. */
 function namesOf(members: readonly SeenMember[]): string {
   return new Intl.ListFormat("en").format(members.map(({ name }) => name));
 }

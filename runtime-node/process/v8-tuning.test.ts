@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { PATIENCE_MS } from "../../test/helpers/patience.ts";
 
 const run = async (script: string, ...args: readonly string[]): Promise<string> => {
-  const module = new URL("thrift.ts", import.meta.url).href;
+  const module = new URL("v8-tuning.ts", import.meta.url).href;
   const flags = ["--allow-natives-syntax", "--input-type=module", "-e", script, module, ...args];
   return (await promisify(execFile)(process.execPath, flags)).stdout.trim();
 };
@@ -12,56 +12,29 @@ const run = async (script: string, ...args: readonly string[]): Promise<string> 
 /** Creates objects that survive a few collections, and prints the size of the young generation in MiB. */
 const GROW = `
 import { getHeapSpaceStatistics } from "node:v8";
-const { beThrifty } = await import(process.argv[1]);
-if (process.argv[2] !== "free") beThrifty(Number(process.argv[2]));
+const { tuneForStartup } = await import(process.argv[1]);
+if (process.argv[2] !== "free") tuneForStartup();
 const size = () => getHeapSpaceStatistics().find((space) => space.space_name === "new_space").space_size / 2 ** 20;
 const kept = [];
-for (let turn = 0; turn < 150; turn++) {
-  for (let n = 0; n < 1000; n++) kept[(turn * 1000 + n) % 20_000] = Array.from({ length: 20 }, () => ({ n }));
+for (let round = 0; round < 150; round++) {
+  for (let n = 0; n < 1000; n++) kept[(round * 1000 + n) % 20_000] = Array.from({ length: 20 }, () => ({ n }));
   await new Promise((resolve) => setTimeout(resolve, 10));
 }
 console.log(size());
 `;
 
-test("the young generation grows only under load, and not to its maximum", async () => {
-  const [idle, limited, free] = (await Promise.all(["1000000", "0", "free"].map((how) => run(GROW, how)))).map(Number);
-  expect(idle).toBeLessThanOrEqual(2);
+test("the young generation grows under load, but not to its maximum", async () => {
+  const [limited, free] = (await Promise.all(["limited", "free"].map((how) => run(GROW, how)))).map(Number);
   expect(limited).toBeGreaterThanOrEqual(16);
   expect(limited).toBeLessThan(free!);
-});
-
-/** Prints whether V8 optimizes a busy function at once, and then waits until it does. */
-const OPTIMIZE = `
-const { beThrifty, expectData } = await import(process.argv[1]);
-beThrifty(Number(process.argv[2]));
-expectData(Number(process.argv[3]));
-const busy = (n) => { let sum = 0; for (let i = 0; i < n; i++) sum += i % 7; return sum; };
-const work = () => { for (let turn = 0; turn < 5_000; turn++) busy(1_000); };
-%NeverOptimizeFunction(work); // it could take in a copy of the other, which would then never be called again
-const BY_TURBOFAN = 1 << 6; // in V8's OptimizationStatus
-const isOptimized = () => (%GetOptimizationStatus(busy) & BY_TURBOFAN) !== 0;
-work();
-console.log(isOptimized());
-while (!isOptimized()) {
-  work();
-  await new Promise((resolve) => setTimeout(resolve, 10));
-}
-`;
-
-test("V8 optimizes functions only under load", async () => {
-  expect(await run(OPTIMIZE, "300", "1000")).toBe("false");
-});
-
-test("V8 optimizes functions without any load if a start has much data to apply", async () => {
-  expect(await run(OPTIMIZE, "1000000000", "10000000")).toMatch(/true|false/); // it ends only when the function is optimized
 });
 
 /** Replaces old objects by new ones, and prints how large the old generation gets in MiB, of which about 40 are in use. */
 const REPLACE = `
 import { getHeapSpaceStatistics } from "node:v8";
-const { beThrifty, expectLoad } = await import(process.argv[1]);
-beThrifty(0);
-expectLoad();
+const { tuneForStartup, tuneForRequests } = await import(process.argv[1]);
+tuneForStartup();
+tuneForRequests();
 const size = () => getHeapSpaceStatistics().find((space) => space.space_name === "old_space").space_used_size / 2 ** 20;
 const kept = Array.from({ length: 400_000 }, (_, n) => [n, n, n, n]);
 let most = 0;
@@ -81,9 +54,9 @@ test("the old generation has about as much garbage as data, and not three times 
 
 /** Makes garbage for two seconds, and then only waits until most of its memory was given back. */
 const REST = `
-const { beThrifty, expectLoad } = await import(process.argv[1]);
-beThrifty(0);
-expectLoad();
+const { tuneForStartup, tuneForRequests } = await import(process.argv[1]);
+tuneForStartup();
+tuneForRequests();
 const kept = [];
 for (const end = performance.now() + 2_000; performance.now() < end;) {
   for (let n = 0; n < 100_000; n++) kept[n] = [n, n, n, n];
@@ -102,10 +75,9 @@ test("memory is given back soon after a load, although timers go on", async () =
 /** Makes hundreds of functions busy at once, as a first load does, and prints the most memory that V8 had outside its heap, in MiB. */
 const COMPILE = `
 import { getHeapStatistics } from "node:v8";
-const { beThrifty, expectData, expectLoad } = await import(process.argv[1]);
-beThrifty();
-expectLoad();
-expectData(Infinity);
+const { tuneForStartup, tuneForRequests } = await import(process.argv[1]);
+tuneForStartup();
+tuneForRequests();
 const step = (n) => "sum += Math.max(one.a, " + n + ") + one.text.charCodeAt(sum & 3);";
 const all = Array.from({ length: 600 }, (_, n) => new Function("one", "let sum = 0;" + step(n).repeat(30) + "return sum;"));
 const OPTIMIZED = 1 << 4; // in V8's OptimizationStatus
