@@ -206,7 +206,7 @@ export class Authenticator {
    */
   callerOf(request: Credentials): Caller {
     const token = request.header("authorization");
-    if (token === undefined) return { user: request.certificateName ?? "" };
+    if (token === undefined || this.#isForHostApp(request, token)) return { user: request.certificateName ?? "" };
     if (scopedTokenIn(request) !== undefined) return this.#scoped.callerOf(request);
     const identity = this.#identities?.of(request) ?? undefined;
     if (identity !== undefined) return { user: identity.user, identity, ...(identity.scope && { scope: identity.scope }) };
@@ -219,6 +219,17 @@ export class Authenticator {
     known.usedAt = now;
     this.#tokens.set(known.token, known); // not the text of the request, which would be kept with it
     return { user: known.user, isLoggedIn: () => this.#tokens.has(token) };
+  }
+
+  /**
+   * While authentication is off, a bearer token that cannot be one of this store's is meant for middleware or a proxy, and is ignored.
+   * etcd's clients send their tokens without `Bearer`, so they still learn that a token is stale.
+   */
+  #isForHostApp(request: Credentials, header: string): boolean {
+    if (this.#options.member.store.auth.enabled || !(request.isBearer ?? /^bearer /i.test(header))) return false;
+    const token = bareTokenIn(request)!;
+    const isLoginToken = this.#signed === null ? SIMPLE_TOKEN.test(token) : token.split(".").length === 3;
+    return !isLoginToken && !this.#hasOwnToken(request);
   }
 
   /** @throws QuorateError userEmpty, invalidAuthToken, permissionDenied */

@@ -30,6 +30,10 @@ export class RequestCredentials implements Credentials {
     return name === "authorization" ? this.#authorization : this.#request.header(name);
   }
 
+  get isBearer(): boolean {
+    return true;
+  }
+
   get certificateName(): string | undefined {
     return this.#request.certificateName;
   }
