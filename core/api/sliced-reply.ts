@@ -92,7 +92,7 @@ export class SlicedReply {
   }
 
   /** @param waitedMs the time for which the client was found to be behind so far */
-  #watchClient(reservation: waitedMs: number): void {
+  #watchClient(reservation: ResponseReservation, waitedMs: number): void {
     this.#endWatching = this.#host.every(STALL_MS, () => {
       this.#endWatching();
       const [isStalled, allMs] = [this.#isWaiting && !this.#hasMoved, waitedMs + (this.#isWaiting ? STALL_MS : 0)];
