@@ -8,13 +8,12 @@
  *
  * Types of the platform are described here, since not every Worker has the same ones.
  */
-import type { Hono } from "hono";
 import type { ObjectBinding } from "../client/binding.ts";
-import { mountable } from "../core/api/app/mountable.ts";
+import { type QuorateApp, mountable } from "../core/api/app/mountable.ts";
 import type { Env } from "./settings.ts";
 import worker, { QuorateDirectory as Directory, QuorateNamespace as Namespace } from "./worker.ts";
 
-export type { ObjectBinding };
+export type { ObjectBinding, QuorateApp };
 
 /** What the store needs in the environment of the Worker. The text variables are optional. */
 export interface StoreBindings {
@@ -40,6 +39,6 @@ export function fetchStore(request: Request, bindings: StoreBindings): Promise<R
 }
 
 /** All APIs of the store as a Hono app, to be mounted at any path. */
-export const store: Hono<{ Bindings: StoreBindings }> = mountable<{ Bindings: StoreBindings }>(fetchStore);
+export const store: QuorateApp<{ Bindings: StoreBindings }> = mountable<{ Bindings: StoreBindings }>(fetchStore);
 
 export default { fetch: fetchStore };

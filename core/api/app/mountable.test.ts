@@ -1,8 +1,9 @@
 import { Hono } from "hono";
 import { expect, test } from "vitest";
-import { mountOf, mountable } from "./mountable.ts";
+import { hasUserHandlers, mountOf, mountable } from "./mountable.ts";
 
-const echo = mountable(async (request) => Response.json([mountOf(request), new URL(request.url).pathname, await request.text()]));
+const newApp = () => mountable(async (request) => Response.json([mountOf(request), new URL(request.url).pathname, await request.text()]));
+const echo = newApp();
 
 test.each([
   ["/", ""],
@@ -12,12 +13,60 @@ test.each([
   ["/:year{[0-9]{4}}/store", "/2026/store"],
   ["/:tenant{[^/]+}/store", "/a%2Fb/store"],
   ["/:team{[a-z]+/[a-z]+}/store", "/a/b/store"],
+  ["/:name{[a-z]+}/:key{[0-9]+}", "/a/1"],
 ])("an app mounted at %s gets the path below %j", async (route, mount) => {
-  const response = await new Hono().route(route, echo).request(`${mount}/v1/kv/a%2Fb`);
-  expect(await response.json()).toEqual([mount, "/v1/kv/a%2Fb", ""]);
+  const app = new Hono().route(route, echo);
+  for (const path of ["/v1/kv/a%2Fb", "/v1/kv/", "/v1/kv/%FF%0A//b", "/v1/locks/a%2Fb", "/ns/orders/v1/kv/a/b", "/v2/keys/a"])
+    expect(await (await app.request(mount + path)).json()).toEqual([mount, path, ""]);
 });
 
 test("a mounted app gets a body that middleware has read", async () => {
   const app = new Hono().use((context, next) => context.req.text().then(next)).route("/store", echo);
   expect(await (await app.request("/store/a", { method: "PUT", body: "Grüße" })).json()).toEqual(["/store", "/a", "Grüße"]);
+});
+
+test("v1 operations are routes, and middleware sees which one handled a request", async () => {
+  const app = newApp();
+  const matched: string[] = [];
+  app.use(async (context, next) => {
+    await next();
+    matched.push(context.req.routePath);
+  });
+  for (const path of ["/v1/kv/a/b", "/ns/orders/v1/locks/a", "/v1/config/a/rollout", "/v1/config/a/b", "/health"]) await app.request(path);
+  expect(matched).toEqual([
+    "/v1/kv/:key{.*}",
+    "/ns/:ns/v1/locks/:name",
+    "/v1/config/:namespace/rollout",
+    "/v1/config/:namespace/:key",
+    "/*",
+  ]);
+  expect(app.routes).toContainEqual(expect.objectContaining({ method: "POST", path: "/v1/txn" }));
+});
+
+test.each(["", "/store"])("handlers added after the first request run in order before the store at %j", async (mount) => {
+  const app = newApp();
+  await app.request("/v1/kv/a");
+  expect(hasUserHandlers(app)).toBe(false);
+  app.use((context, next) => (context.header("x-order", "first"), next()));
+  expect(hasUserHandlers(app)).toBe(true);
+  app.use((context, next) => (context.header("x-order", "second", { append: true }), next()));
+  app.basePath("/v1").use("/locks/:name", async (context) => context.text(context.req.param("name"), 403));
+  app.route(
+    "/own",
+    new Hono().get("/page", (context) => context.text("page")),
+  );
+  const served = mount === "" ? app : new Hono().route(mount, app);
+  const get = async (path: string) => {
+    const response = await served.request(mount + path);
+    return [response.status, response.headers.get("x-order"), await response.text()];
+  };
+  expect(await get("/v1/kv/a")).toEqual([200, "first, second", JSON.stringify([mount, "/v1/kv/a", ""])]);
+  expect(await get("/v1/locks/a")).toEqual([403, "first, second", "a"]);
+  expect(await get("/own/page")).toEqual([200, "first, second", "page"]);
+});
+
+test("middleware can change a response whose headers are immutable", async () => {
+  const app = mountable(() => Response.redirect("http://localhost/a"));
+  app.use((context, next) => next().then(() => context.res.headers.set("x-added", "1")));
+  expect((await app.request("/v1/kv/a")).headers.get("x-added")).toBe("1");
 });

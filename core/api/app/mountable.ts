@@ -1,27 +1,86 @@
-/** Makes whatever answers requests a part of somebody's Hono app: `app.route("/store", mountable(answer))`. */
-import { type Env, Hono, type HonoRequest } from "hono";
+/**
+ * The public Hono app of a store. It has a route for each v1 operation, also below `/ns/:ns`, and a catch-all route for the other APIs.
+ * Every handler passes its request to the HTTP pipeline, so a request gets the same response with and without Hono.
+ *
+ * Hono runs handlers in the order in which they were added, but users get this app with the store's routes already in it. The app
+ * therefore keeps those routes last, and middleware and routes that are added later run before them.
+ */
+import { type Context, type Env, Hono, type HonoRequest } from "hono";
+import { TrieRouter } from "hono/router/trie-router";
 import { atPath, pathAndQuery, withBase } from "../http/exchange-fetch.ts";
+import { description } from "../v1/framework/description.ts";
+import { type HonoSchema, honoPath } from "../v1/framework/hono-schema.ts";
+import { OPERATIONS, type V1Operation } from "../v1/operations.ts";
 
-/** The paths at which requests have found their store. */
+/** The Hono app of a store. `hc<QuorateApp>(url)` is a typed client for the v1 API. */
+export type QuorateApp<E extends Env = {}> = Hono<E, HonoSchema<V1Operation | typeof description>>;
+
+/** Handles a request whose path is relative to the mount point. */
+type StoreHandler<E extends Env> = (request: Request, env: E["Bindings"]) => Response | Promise<Response>;
+
+/** Hono takes the first match, so literal segments must precede parameters. `{` sorts after all their characters. */
+const ORDERED = [...OPERATIONS, description].sort((a, b) => Number(a.path > b.path) - Number(a.path < b.path));
+
+const STORE_ROUTES = [
+  ...["", "/ns/:ns"].flatMap((prefix) => ORDERED.map(({ method, path }) => ({ method, path: prefix + honoPath(path) }))),
+  { method: "ALL", path: "/*" },
+];
+
 const mounts = new WeakMap<Request, string>();
 
-/** Returns the path at which the store is mounted that got this request, such as `/store`; empty if it is not mounted. */
+/** Returns the mount point through which a request reached the store, such as `/store`; empty if the app is not mounted. */
 export const mountOf = (request: Request): string => mounts.get(request) ?? "";
 
-/** @param answer gets requests whose path begins below the one at which the app is mounted */
-export function mountable<E extends Env>(answer: (request: Request, env: E["Bindings"]) => Response | Promise<Response>): Hono<E> {
-  const app = new Hono<E>();
-  app.all("*", async (context) => {
-    const request = await withUnreadBody(context.req);
-    const segments = pathAndQuery(request.url).path.split("/");
-    const depth = mountDepth(context.req, segments);
-    if (depth === 0) return answer(request, context.env);
-    const inner = atPath(request, `/${segments.slice(depth + 1).join("/")}`);
-    const mount = segments.slice(0, depth + 1).join("/");
-    mounts.set(inner, mount);
-    return withBase(await answer(inner, context.env), mount);
+/** Whether middleware or routes were added to an app from `mountable`. Cheap enough to call for every request. */
+export const hasUserHandlers = (app: Pick<Hono, "routes">): boolean => app.routes.length > STORE_ROUTES.length;
+
+/** Creates the app. It serves requests by itself, or as part of another app: `outer.route("/store", mountable(handle))`. */
+export function mountable<E extends Env = {}>(handle: StoreHandler<E>): QuorateApp<E> {
+  const app: Hono<E> = new Hono<E>({ router: lazyRouter(() => app.routes) });
+  for (const { method, path } of STORE_ROUTES) app.on(method, path, (context) => forward(context, path, handle));
+  // `outer.route()` copies this array in order, and apps from `basePath()` share it, so the array itself has to keep the order.
+  const { routes } = app;
+  Object.defineProperty(routes, "push", {
+    value: (...added: Hono["routes"]): number => {
+      routes.splice(-STORE_ROUTES.length, 0, ...added);
+      return routes.length;
+    },
   });
   return app;
+}
+
+/**
+ * Builds Hono's router from the route list at the first request after a change. Hono's default router rejects additions after its first
+ * request, and a server may already be handling requests when its owner adds middleware.
+ */
+function lazyRouter(routes: () => Hono["routes"]): Hono["router"] {
+  let router: Hono["router"] | undefined;
+  return {
+    name: "TrieRouter",
+    add: () => void (router = undefined),
+    match(method, path) {
+      if (router === undefined) {
+        router = new TrieRouter();
+        for (const route of routes()) router.add(route.method, route.path, [route.handler, route]);
+      }
+      return router.match(method, path);
+    },
+  };
+}
+
+/** Removes the mount point from the path and passes the request to the store. */
+async function forward<E extends Env>(context: Context<E>, ownPath: string, handle: StoreHandler<E>): Promise<Response> {
+  // Once `res` has been read, Hono copies our response and adds the headers that middleware has set. The copy's headers are mutable,
+  // unlike those of a response from a Durable Object.
+  if (context.req.routeIndex > 0) void context.res;
+  const request = await withUnreadBody(context.req);
+  const segments = pathAndQuery(request.url).path.split("/");
+  const depth = mountDepth(context.req, ownPath, segments);
+  if (depth === 0) return handle(request, context.env);
+  const inner = atPath(request, `/${segments.slice(depth + 1).join("/")}`);
+  const mount = segments.slice(0, depth + 1).join("/");
+  mounts.set(inner, mount);
+  return withBase(await handle(inner, context.env), mount);
 }
 
 /** If middleware has read the body, Hono has a copy of it. */
@@ -36,11 +95,12 @@ const ROUTE_PART = /:([^/{]+)\{.*?\}(?=\/|$)|[^/]+/g;
 /**
  * Counts the path segments that the mount point has matched. It uses only public members of the request: the helpers of `hono/route` read
  * private state, and fail if the outer app is from another copy of Hono.
+ * @param ownPath path of the matched route before mounting
  * @param segments of the path as it was sent; the first is empty
  */
-function mountDepth(request: HonoRequest, segments: readonly string[]): number {
+function mountDepth(request: HonoRequest, ownPath: string, segments: readonly string[]): number {
   let depth = 0;
-  for (const [, name] of request.routePath.replace(/\*$/, "").matchAll(ROUTE_PART)) {
+  for (const [, name] of request.routePath.slice(0, -ownPath.length).matchAll(ROUTE_PART)) {
     // A pattern can match several segments. Its value is decoded, so it also has the slashes that were sent as %2F.
     let remaining = name === undefined ? 1 : (request.param(name) ?? "").split("/").length;
     while (remaining > 0) remaining -= (segments[++depth] ?? "").split(/%2f/i).length;

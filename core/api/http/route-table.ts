@@ -3,11 +3,11 @@
  * it, so that a path means the same on every runtime. Each route counts its replies for the metrics.
  */
 import { CODES } from "../../errors.ts";
-import { assert } from "../../invariant.ts";
 import type { ApiReply, Handler, Route } from "./exchange.ts";
 import { Histogram, REQUEST_SECONDS } from "../histogram.ts";
 import { noRoomReply } from "./pages.ts";
 import { FREE_BYTES, withRoom } from "../room.ts";
+import { Router } from "./router.ts";
 import { decodePath } from "./url-path.ts";
 
 /** Known methods. All others are counted as `other`, so that the number of labels is bounded. */
@@ -72,19 +72,13 @@ const withinRoom =
       ? handle(request)
       : (withRoom(request.room, request.body.length, () => handle(request)) ?? noRoomReply(request.path));
 
-/** Routes by method; `*` matches all methods that have no route of their own. */
-type Methods = Map<string, TableRoute>;
-
 export class RouteTable {
-  readonly #exact = new Map<string, Methods>();
-  /** Longest first. Each prefix ends with a slash. */
-  readonly #prefixes: { readonly prefix: string; readonly methods: Methods }[] = [];
+  readonly #router = new Router<TableRoute>();
   readonly #all: TableRoute[] = [];
 
   /** @param counting a table that also counts the replies of this one, for routes that both have. Default: there is none */
   constructor(routes: readonly Route[], counting?: RouteTable) {
     for (const route of routes) this.#add(route, counting);
-    this.#prefixes.sort((a, b) => b.prefix.length - a.prefix.length);
   }
 
   #add(route: Route, counting: RouteTable | undefined): void {
@@ -92,50 +86,26 @@ export class RouteTable {
     const known = counting === undefined ? undefined : counting.#declared(route);
     const { replies, codes, seconds, failedSeconds } = known ?? newCounts();
     const made: TableRoute = { path, kind, handle: withinRoom(handle), replies, codes, seconds, failedSeconds };
-    const methods = this.#methodsAt(route.path);
-    assert(!methods.has(route.method), () => `two routes for ${route.method} ${route.path}`);
-    methods.set(route.method, made);
+    this.#router.add(route.method, path, made);
     this.#all.push(made);
   }
 
   /** Finds a route by the path that it was declared with. */
   #declared({ method, path }: Route): TableRoute | undefined {
-    const under = this.#prefixes.find(({ prefix }) => `${prefix}*` === path);
-    return (under?.methods ?? this.#exact.get(path))?.get(method);
-  }
-
-  #methodsAt(path: string): Methods {
-    if (!path.endsWith("/*")) {
-      let methods = this.#exact.get(path);
-      if (methods === undefined) this.#exact.set(path, (methods = new Map()));
-      return methods;
-    }
-    const prefix = path.slice(0, -1);
-    let found = this.#prefixes.find((entry) => entry.prefix === prefix);
-    if (found === undefined) this.#prefixes.push((found = { prefix, methods: new Map() }));
-    return found.methods;
+    const found = this.#router.find(method, path);
+    return found?.path === path ? found : undefined;
   }
 
   /** @param path as sent, without the query */
   find(method: string, path: string): TableRoute | undefined {
-    const exact = this.#exact.get(path);
-    const found = exact?.get(method) ?? exact?.get("*");
-    if (found !== undefined) return found;
     const decoded = path.includes("%") ? decodePath(path) : undefined;
     // etcd decodes paths before it looks them up: `/%763/kv/put` is `/v3/kv/put`. It decodes only once.
-    if (decoded !== undefined && /^\/v[23][^%]*$/.test(decoded)) return this.find(method, decoded);
-    for (const { prefix, methods } of this.#prefixes) {
-      if (path.startsWith(prefix)) {
-        const under = methods.get(method) ?? methods.get("*");
-        if (under !== undefined) return under;
-      }
-    }
-    return undefined;
+    return this.#router.find(method, decoded !== undefined && /^\/v[23][^%]*$/.test(decoded) ? decoded : path);
   }
 
   /** Whether the path exists for another method. */
   knows(path: string): boolean {
-    return this.#exact.has(path);
+    return this.#router.hasExact(path);
   }
 
   all(): readonly TableRoute[] {

@@ -1,10 +1,10 @@
-/** The routes and WebSockets of the v1 API. One route leads to all operations. */
+/** The routes and WebSockets of the v1 API. */
 import { errInternal, isQuorateError } from "../../errors.ts";
 import type { ApiReply, ApiRequest, Handler, Route } from "../http/exchange.ts";
 import { notFoundPage } from "../http/pages.ts";
 import { nameOf } from "../auth/caller.ts";
 import { checkUser } from "../auth/before-proposing.ts";
-import { Dispatcher, callerOf, checkedQuery, entryOf, memberFor } from "./framework/dispatch.ts";
+import { Dispatcher, callerOf, checkedQuery, entryOf, memberFor, routerOf } from "./framework/dispatch.ts";
 import { MemberStore } from "../member-store.ts";
 import { description } from "./framework/description.ts";
 import { OPERATIONS } from "./operations.ts";
@@ -13,8 +13,11 @@ import { type WatchAsked, type Watching, checkWatch, watchOperation } from "./op
 import { type KeptWatch, type TextSocket, WatchSocket } from "./operations/watch-socket.ts";
 import { type V1Deps, v1Services } from "./framework/services.ts";
 
+const router = routerOf([...OPERATIONS, description]);
+
+/** The entries of v1 in the route table. Their paths are the labels of its request metrics. */
 export function v1Routes(deps: V1Deps): Route[] {
-  const dispatcher = new Dispatcher(v1Services(deps), [...OPERATIONS, description]);
+  const dispatcher = new Dispatcher(v1Services(deps), router);
   const handle: Handler = (request) => dispatcher.handle(request);
   const pathOf: Route["pathOf"] = (request) => dispatcher.pathOf(request);
   return [

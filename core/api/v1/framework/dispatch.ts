@@ -12,7 +12,6 @@ import {
   errUserEmpty,
   isQuorateError,
 } from "../../../errors.ts";
-import { assert } from "../../../invariant.ts";
 import { NOTES } from "../../../recipes/dedup.ts";
 import { keysUnder } from "../../../recipes/requests.ts";
 import type { Member } from "../../../replica/member.ts";
@@ -20,6 +19,7 @@ import type { CommandSession } from "../../../store/sessions.ts";
 import { type Caller, nameOf } from "../../auth/caller.ts";
 import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
 import { NAMESPACE_HEADER } from "../../http/choose-namespace.ts";
+import { Router } from "../../http/router.ts";
 import { SERIALIZABLE, readAsAsked } from "../../local-reads.ts";
 import { CheckedCall } from "./checked-call.ts";
 import type { Sliced } from "../../../recipes/slices.ts";
@@ -46,7 +46,6 @@ import {
   replySession,
 } from "../idempotency/idempotency-key.ts";
 import { RepeatAwareMember } from "../idempotency/repeat-aware-member.ts";
-import { type RepeatPolicy, alwaysWritesNote, repeatPolicyOf, repliesFromHistory } from "../idempotency/repeat-policy.ts";
 import { RepeatedRequests } from "../idempotency/repeated-requests.ts";
 import { wantsEvents } from "./waiting.ts";
 import { RequestCredentials } from "./request-credentials.ts";
@@ -56,19 +55,16 @@ import type { V1Services } from "./services.ts";
 /** An operation, with everything that can be prepared before a request arrives. */
 export interface Entry {
   readonly operation: Operation;
-  /** The path, split at slashes. */
-  readonly segments: readonly Segment[];
+  /** Path parameters, each with its range of segments. One that matches the rest of the path has no end. */
+  readonly params: readonly { readonly name: string; readonly start: number; readonly end: number | undefined }[];
   /** Fields of the path and the query that contain arbitrary bytes: see `bytesParam`. */
   readonly bytes: ReadonlySet<string>;
   readonly hasEvents: boolean;
-  readonly repeats: RepeatPolicy;
   /** Whether `?serializable` is handled here, for reads that do not have this parameter themselves. */
   readonly readsLocally: boolean;
 }
 
-type Segment = { readonly is: "text"; readonly text: string } | { readonly is: "param" | "rest"; readonly name: string };
-
-/** All of a request that is checked before its body. */
+/** The parts of a request that are validated before its body. */
 interface Head {
   readonly params: object;
   readonly query: object;
@@ -84,10 +80,10 @@ export class Dispatcher {
   readonly #denseBodies: DenseBodies;
   readonly #repeatedRequests: RepeatedRequests;
   readonly #recipeOptions: MemberStoreOptions;
-  /** By the first segment after `/v1`, which is never a parameter. */
-  readonly #entries = new Map<string, Entry[]>();
+  readonly #router: Router<Entry>;
 
-  constructor(services: V1Services, operations: readonly Operation[]) {
+  constructor(services: V1Services, router: Router<Entry>) {
+    this.#router = router;
     this.#services = services;
     this.#repeatedRequests = new RepeatedRequests(services);
     const { maxTxnOps, minLeaseTtlSeconds, pause, turns } = services;
@@ -100,14 +96,6 @@ export class Dispatcher {
       turns,
       replyMemory: services.replyMemory,
     };
-    // Literal segments take precedence over parameters.
-    for (const entry of operations.map(entryOf).sort(bySpeciality)) {
-      const [, first] = entry.segments;
-      assert(first?.is === "text", () => `an operation at ${entry.operation.path}`);
-      const known = this.#entries.get(first.text);
-      if (known === undefined) this.#entries.set(first.text, [entry]);
-      else known.push(entry);
-    }
   }
 
   /** Handles a request. Never throws: errors become replies. */
@@ -138,28 +126,29 @@ export class Dispatcher {
 
   /** See `Route`. */
   pathOf(request: Pick<ApiRequest, "method" | "path">): string | undefined {
-    return this.#find(request).entry?.operation.path;
+    return this.#find(request)?.operation.path;
   }
 
-  /** @returns `found`: the operations at this path, of any method */
-  #find({ method, path }: Pick<ApiRequest, "method" | "path">) {
-    const segments = path.split("/").slice(1);
-    const found = (this.#entries.get(segments[1] ?? "") ?? []).filter((entry) => matches(entry.segments, segments));
-    const meant = method === "HEAD" ? "GET" : method;
-    return { segments, found, entry: found.find(({ operation }) => operation.method === meant) };
+  #find({ method, path }: Pick<ApiRequest, "method" | "path">): Entry | undefined {
+    return this.#router.find(method === "HEAD" ? "GET" : method, path);
+  }
+
+  /** Responds with 405 if the path exists for other methods, and with 404 otherwise. */
+  #unmatched({ method, path }: ApiRequest): ApiReply {
+    const allow = METHODS.filter((other) => this.#find({ method: other, path }) !== undefined).join(", ");
+    return allow === "" ? problemReply(errNothingThere(path)) : problemReply(errMethodNotAllowed(method, allow), { allow });
   }
 
   async #answer(request: ApiRequest): Promise<ApiReply> {
-    const { segments, found, entry } = this.#find(request);
-    if (found.length === 0) throw errNothingThere(request.path);
-    if (entry === undefined) return methodNotAllowed(request, found);
+    const entry = this.#find(request);
+    if (entry === undefined) return this.#unmatched(request);
     const { operation } = entry;
     if (request.body.length > this.#services.maxRequestBytes && operation.inSteps === undefined) throw errRequestTooLarge();
     const isLong = request.body.length > shortBytesOf(operation, this.#services.maxRequestBytes);
     if (isLong) request.keepOrder?.();
     const allowed = await memberFor(this.#services, request);
     const member = entry.readsLocally ? readAsAsked(allowed, request) : allowed;
-    const params = check(operation.params, paramsOf(entry, segments), "path");
+    const params = check(operation.params, paramsOf(entry, request.path), "path");
     const query = checkedQuery(entry, request);
     const headers = check(operation.headers, headersOf(operation, request), "header");
     const head = { params, query, headers, request, member };
@@ -178,9 +167,10 @@ export class Dispatcher {
     return entry.hasEvents ? { ...reply, headers: { ...reply.headers, vary: "accept" } } : reply;
   }
 
-  /** Handles a request with an idempotency key, as repeat-policy.ts says. */
+  /** Handles a request with an idempotency key, according to the operation's `RepeatPolicy`. */
   async #callOnce(entry: Entry, head: Head, body: unknown, key: string): Promise<ApiReply> {
-    const { operation, repeats: policy, hasEvents } = entry;
+    const { operation, hasEvents } = entry;
+    const { repeat: policy, recordsReply } = operation;
     const { request } = head;
     const { id, wait: waitMs = 0, hold } = head.query as { readonly id?: string; readonly wait?: number; readonly hold?: string };
     // What a stream acquires belongs to its connection, so each delivery needs its own.
@@ -191,11 +181,11 @@ export class Dispatcher {
     if (policy !== "command" && auth.enabled && nameOf(caller) === "") throw errUserEmpty(); // a claim is a write
     // Until an upgrade is complete, request IDs need notes too.
     const usesNote = (): boolean => !isRequestId(key) || (!recordsRequests && auth.permits(nameOf(caller), "write", keysUnder(NOTES)));
-    const usesBoth = policy === "note" && isRequestId(key) && alwaysWritesNote(operation);
+    const usesBoth = policy === "note" && isRequestId(key) && recordsReply !== undefined;
     if (policy === "command" || usesBoth || (policy === "note" && usesNote())) {
       // The session of a request ID holds the reply, so the commands need another one.
       const call = this.#callOf(entry, head, body, await commandSession(request, caller, usesBoth ? `commands of ${key}` : key));
-      if (!usesBoth && !repliesFromHistory(operation)) return operation.handle(call);
+      if (!usesBoth && recordsReply !== "always") return operation.handle(call);
       return this.#repeatedRequests.handle({
         session: await replySession(request, caller, key),
         policy: "reply",
@@ -214,13 +204,14 @@ export class Dispatcher {
     return this.#repeatedRequests.handle({ session, policy, waitMs, call, run });
   }
 
-  #callOf({ operation, repeats }: Entry, head: Head, body: unknown, once?: CommandSession): CheckedCall {
+  #callOf({ operation }: Entry, head: Head, body: unknown, once?: CommandSession): CheckedCall {
     const { params, query, headers, request } = head;
     const services = this.#services;
-    const writer = operation.method === "GET" ? head.member : new RepeatAwareMember(head.member, services.member, repeats !== "command");
+    const writer =
+      operation.method === "GET" ? head.member : new RepeatAwareMember(head.member, services.member, operation.repeat !== "command");
     const store = this.#storeFor(operation, request, writer);
     // Requests for recipes share work if they have the same member.
-    const member = repeats === "command" ? writer : head.member;
+    const member = operation.repeat === "command" ? writer : head.member;
     const context = { store: WRAPPERS[operation.tag]?.(store, services.host) ?? store, host: services.host };
     return new CheckedCall({ params, query, headers, body, request, member, store, once, context, services });
   }
@@ -266,11 +257,12 @@ export class Dispatcher {
   }
 }
 
+const METHODS = ["GET", "PUT", "POST", "PATCH", "DELETE", "HEAD"];
 /** Header of a write that may only happen while a lock or another hold is held. */
 const GUARD = "quorate-guard";
 /** Tags of operations that do not consist of transactions. */
 const UNGUARDED: ReadonlySet<string> = new Set(["leases", "tokens"]);
-/** By the tags of operations whose readers share the entries of lists. */
+/** Store wrappers that let concurrent readers share list entries, by operation tag. */
 const WRAPPERS: Readonly<Record<string, typeof parsedStore>> = {
   services: parsedStore,
   groups: parsedStore,
@@ -284,7 +276,7 @@ const WRAPPERS: Readonly<Record<string, typeof parsedStore>> = {
  */
 const RECIPE_OPS_MAX = 512;
 
-/** Like `Call.once`, for a key that the request has elsewhere. */
+/** Like `Call.once`, for an idempotency key that does not come from the header. */
 export async function sessionOf(request: ApiRequest, services: V1Services, key: string): Promise<CommandSession> {
   return commandSession(request, await callerOf(request, services), key);
 }
@@ -322,62 +314,36 @@ export function checkedQuery(entry: Entry, request: ApiRequest): object {
   return check(entry.operation.query, queryOf(entry, request.query), "query");
 }
 
-/** Entries by operation. Each store that a process serves has the same operations. */
-const entries = new WeakMap<Operation, Entry>();
-
-export function entryOf(operation: Operation): Entry {
-  let entry = entries.get(operation);
-  if (entry === undefined) entries.set(operation, (entry = makeEntry(operation)));
-  return entry;
+/** Builds a router for operations. It holds no state of a store, so all stores can share it. */
+export function routerOf(operations: readonly Operation[]): Router<Entry> {
+  const router = new Router<Entry>();
+  for (const operation of operations) router.add(operation.method, operation.path, entryOf(operation));
+  return router;
 }
 
-function makeEntry(operation: Operation): Entry {
+/** Precomputes what the dispatcher needs for each request to an operation. */
+export function entryOf(operation: Operation): Entry {
   const fields = Object.entries({ ...operation.params?.shape, ...operation.query?.shape });
   return {
     operation,
-    segments: segmentsOf(operation.path),
+    params: operation.path.split("/").flatMap((segment, start) => {
+      const [, name, star] = /^\{(\w+)(\*?)\}$/.exec(segment) ?? [];
+      return name === undefined ? [] : [{ name, start, end: star === "*" ? undefined : start + 1 }];
+    }),
     bytes: new Set(fields.filter(([, field]) => (field as z.ZodType).meta()?.["bytes"] === true).map(([name]) => name)),
-    repeats: repeatPolicyOf(operation),
     readsLocally: hasSerializable(operation),
     hasEvents: Object.values(operation.replies).some(({ events }) => events !== undefined),
   };
 }
 
-function segmentsOf(path: string): Segment[] {
-  return path
-    .split("/")
-    .slice(1)
-    .map((text) => {
-      const [, name, star] = /^\{(\w+)(\*?)\}$/.exec(text) ?? [];
-      return name === undefined ? { is: "text", text } : { is: star === "*" ? "rest" : "param", name };
-    });
-}
-
-const RANK = { text: 0, param: 1, rest: 2 } as const;
-
-function bySpeciality(a: Entry, b: Entry): number {
-  for (let at = 0; at < Math.min(a.segments.length, b.segments.length); at++) {
-    const difference = RANK[a.segments[at]!.is] - RANK[b.segments[at]!.is];
-    if (difference !== 0) return difference;
+function paramsOf({ bytes, params }: Entry, path: string): Record<string, string> {
+  const segments = path.split("/");
+  const found: Record<string, string> = {};
+  for (const { name, start, end } of params) {
+    const read = bytes.has(name) ? decodeBytes : decodeSegment;
+    found[name] = read(segments.slice(start, end).join("/"), name);
   }
-  return b.segments.length - a.segments.length;
-}
-
-function matches(segments: readonly Segment[], sent: readonly string[]): boolean {
-  const isOpen = segments.at(-1)?.is === "rest";
-  if (isOpen ? sent.length < segments.length : sent.length !== segments.length) return false;
-  return segments.every((segment, at) => (segment.is === "text" ? segment.text === sent[at] : sent[at] !== "" || segment.is === "rest"));
-}
-
-function paramsOf({ bytes, segments }: Entry, sent: readonly string[]): Record<string, string> {
-  const params: Record<string, string> = {};
-  for (const [at, segment] of segments.entries()) {
-    if (segment.is === "text") continue;
-    const raw = segment.is === "rest" ? sent.slice(at).join("/") : sent[at]!;
-    const read = bytes.has(segment.name) ? decodeBytes : decodeSegment;
-    params[segment.name] = read(raw, segment.name);
-  }
-  return params;
+  return found;
 }
 
 /** No text begins with the byte 0xFF. It marks the names `.` and `..`, which URLs drop from a path otherwise. */
@@ -414,11 +380,11 @@ function headersOf({ headers }: Operation, request: ApiRequest): Record<string, 
   return found;
 }
 
-/** A body up to this size is checked within a few milliseconds, whatever it has: one with transactions, and any other. */
+/** Bodies up to these sizes are validated within a few milliseconds, whatever they contain. */
 const SHORT_TXN_BYTES = 1_024;
 const SHORT_BODY_BYTES = 64 * 1_024;
 
-/** The size of the largest body that is read without a break. */
+/** The size of the largest body that is validated without yielding. */
 function shortBytesOf({ body, inSteps }: Operation, maxRequestBytes: number): number {
   if (inSteps !== undefined) return Math.min(SHORT_TXN_BYTES, maxRequestBytes);
   return body === undefined || body === BYTES ? Infinity : SHORT_BODY_BYTES;
@@ -457,11 +423,4 @@ function check(schema: z.ZodObject | undefined, fields: Readonly<Record<string, 
   const name = String(issue?.path[0]);
   if (place === "query" && Array.isArray(fields[name])) throw errBadField(name, `${name}: must be given once`);
   throw badField(result.error, place);
-}
-
-function methodNotAllowed(request: ApiRequest, found: readonly Entry[]): ApiReply {
-  const methods = new Set<string>(found.map(({ operation }) => operation.method));
-  if (methods.has("GET")) methods.add("HEAD");
-  const allow = [...methods].join(", ");
-  return problemReply(errMethodNotAllowed(request.method, allow), { allow });
 }

@@ -6,11 +6,10 @@ import { flagParam } from "./fields.ts";
 import { BYTES, type Operation, type ReplyDoc } from "./operation.ts";
 import { PROBLEM_TYPE, problemSchema } from "./problem.ts";
 import { IDEMPOTENCY_KEY } from "../idempotency/idempotency-key.ts";
-import { repeatPolicyOf } from "../idempotency/repeat-policy.ts";
 
 type Json = Record<string, unknown>;
 
-/** Makes the document, one operation in each step. */
+/** Builds the document, yielding after each operation. */
 export function* openApiOf(operations: readonly Operation[], version: string): Sliced<Json> {
   const paths: Record<string, Json> = {};
   const shared: Json = {};
@@ -31,7 +30,7 @@ export function* openApiOf(operations: readonly Operation[], version: string): S
     servers: [{ url: ".." }],
     paths,
     components: {
-      schemas: { Problem: schemaOf(problemSchema, "output", "Problem", shared), ...shared },
+      schemas: { Problem: schemaOf(problemSchema, "output", shared), ...shared },
       securitySchemes: { bearer: { type: "http", scheme: "bearer" }, basic: { type: "http", scheme: "basic" } },
     },
     security: [{}, { bearer: [] }, { basic: [] }],
@@ -53,23 +52,26 @@ const RECORDED = z.object({
 
 function operationOf(operation: Operation, shared: Json): Json {
   const { method, path, tag, summary, description, params, query, headers, body, replies } = operation;
-  const id = operationIdOf(method, path);
+  const headerFields = fieldsOf(headers, "header", shared);
+  // OpenAPI does not allow this header as a parameter. Generators that accept it send it twice.
+  const contentType = headerFields.find(({ name }) => name === "content-type");
+  const bodyNote = contentType && { description: `\`content-type\`: ${String(contentType["description"])}` };
   const parameters = [
-    ...fieldsOf(params, "path", id, shared),
-    ...fieldsOf(query, "query", id, shared),
-    ...(hasSerializable(operation) ? fieldsOf(COMMON, "query", id, shared) : []),
-    ...fieldsOf(headers, "header", id, shared),
-    ...(["reply", "acquire"].includes(repeatPolicyOf(operation)) ? fieldsOf(RECORDED, "header", id, shared) : []),
+    ...fieldsOf(params, "path", shared),
+    ...fieldsOf(query, "query", shared),
+    ...(hasSerializable(operation) ? fieldsOf(COMMON, "query", shared) : []),
+    ...headerFields.filter((field) => field !== contentType),
+    ...(["reply", "acquire"].includes(operation.repeat) ? fieldsOf(RECORDED, "header", shared) : []),
   ];
   return {
-    operationId: id,
+    operationId: operationIdOf(method, path),
     tags: [tag],
     summary,
     ...(description === undefined ? {} : { description }),
     ...(parameters.length === 0 ? {} : { parameters }),
-    ...(body === undefined ? {} : { requestBody: requestBodyOf(body, id, shared) }),
+    ...(body === undefined ? {} : { requestBody: { ...bodyNote, ...requestBodyOf(body, shared) } }),
     responses: {
-      ...Object.fromEntries(Object.entries(replies).map(([status, reply]) => [status, responseOf(reply, `${id}${status}`, shared)])),
+      ...Object.fromEntries(Object.entries(replies).map(([status, reply]) => [status, responseOf(reply, shared)])),
       default: {
         description: "An error.",
         content: { [PROBLEM_TYPE]: { schema: { $ref: "#/components/schemas/Problem" } } },
@@ -84,27 +86,30 @@ export function operationIdOf(method: string, path: string): string {
   return [method.toLowerCase(), ...words.map((word) => word[0]!.toUpperCase() + word.slice(1))].join("");
 }
 
-function fieldsOf(schema: z.ZodObject | undefined, place: "path" | "query" | "header", id: string, shared: Json): Json[] {
+function fieldsOf(schema: z.ZodObject | undefined, place: "path" | "query" | "header", shared: Json): Json[] {
   return Object.entries(schema?.shape ?? {}).map(([name, field]) => {
-    const { description, ...rest } = schemaOf(field as z.ZodType, "input", `${id}_${name}`, shared);
+    const { description, const: only, ...rest } = schemaOf(field as z.ZodType, "input", shared);
+    if (only !== undefined) rest["enum"] = [only]; // openapi-python-client rejects `const` in headers
     const required = place === "path" || !(field as z.ZodType).safeParse(undefined).success;
     return { name, in: place, required, schema: rest, ...(description === undefined ? {} : { description }) };
   });
 }
 
-function requestBodyOf(body: z.ZodType | typeof BYTES, id: string, shared: Json): Json {
-  if (body === BYTES) return { required: false, content: { "*/*": { schema: { type: "string", format: "binary" } } } };
+/** Values can have any media type, but generators skip operations that declare a wildcard. */
+const BINARY = { "application/octet-stream": { schema: { type: "string", format: "binary" } } };
+
+function requestBodyOf(body: z.ZodType | typeof BYTES, shared: Json): Json {
+  if (body === BYTES) return { required: false, content: BINARY };
   const required = !body.safeParse(undefined).success;
-  return { required, content: { "application/json": { schema: schemaOf(body, "input", `${id}_body`, shared) } } };
+  return { required, content: { "application/json": { schema: schemaOf(body, "input", shared) } } };
 }
 
-function responseOf({ description, schema, bytes, events, headers }: ReplyDoc, id: string, shared: Json): Json {
-  const content: Json = {};
-  if (schema !== undefined) content["application/json"] = { schema: schemaOf(schema, "output", id, shared) };
-  if (bytes === true) content["*/*"] = { schema: { type: "string", format: "binary" } };
+function responseOf({ description, schema, bytes, events, headers }: ReplyDoc, shared: Json): Json {
+  // Bytes come first: some generators parse every response as the first media type, and a stored value need not be JSON.
+  const content: Json = bytes === true ? { ...BINARY } : {};
+  if (schema !== undefined) content["application/json"] = { schema: schemaOf(schema, "output", shared) };
   if (events !== undefined) {
-    const data = ([name, of]: [string, z.ZodType]): string =>
-      `\`${name}\`: ${JSON.stringify(schemaOf(of, "output", `${id}_${name}`, shared))}`;
+    const data = ([name, of]: [string, z.ZodType]): string => `\`${name}\`: ${JSON.stringify(schemaOf(of, "output", shared))}`;
     const named = Object.entries(events).map(data);
     content["text/event-stream"] = {
       schema: { type: "string", description: `Events with the schemas of their data. ${named.join("; ")}` },
@@ -122,24 +127,25 @@ function responseOf({ description, schema, bytes, events, headers }: ReplyDoc, i
   };
 }
 
-const INNER = "#/$defs/";
-
 /**
- * Converts a schema to JSON Schema. References within a recursive schema become components, because references start at the root of the
- * document.
- * @param name prefix for the names of these components
- * @param shared receives these components
+ * Converts a schema to JSON Schema. Subschemas with `.meta({ id })` become components of that name. A recursive schema must have an ID.
+ * @param shared receives the components
  */
-function schemaOf(schema: z.ZodType, io: "input" | "output", name: string, shared: Json): Json {
-  const made = z.toJSONSchema(schema, { io, unrepresentable: "any" });
-  const nameOf = (inner: string): string => `${name}${inner.replace(/^__schema/, "_")}`;
-  const text = JSON.stringify(made, (key, value: unknown) => {
-    if (key === "$ref" && typeof value === "string" && value.startsWith(INNER)) {
-      return `#/components/schemas/${nameOf(value.slice(INNER.length))}`;
-    }
-    return key === "$schema" || key === "bytes" ? undefined : value;
-  });
-  const { $defs = {}, ...json } = JSON.parse(text) as Json & { $defs?: Json };
-  for (const [inner, definition] of Object.entries($defs)) shared[nameOf(inner)] = definition;
+function schemaOf(schema: z.ZodType, io: "input" | "output", shared: Json): Json {
+  const converted = z.toJSONSchema(schema, { io, unrepresentable: "any", override: ({ jsonSchema }) => adapt(jsonSchema) });
+  const text = JSON.stringify(converted, (key, value: unknown) => (key === "$schema" ? undefined : value)).replaceAll(
+    '"#/$defs/',
+    '"#/components/schemas/',
+  );
+  const { $defs, ...json } = JSON.parse(text) as Json;
+  Object.assign(shared, $defs);
   return json;
+}
+
+/** Removes internal metadata, and moves a default into the description: openapi-typescript makes fields with `default` required. */
+function adapt(schema: z.core.JSONSchema.BaseSchema): void {
+  delete schema["bytes"];
+  if (schema.default !== undefined && schema.description?.includes("Default") !== true)
+    schema.description = `${schema.description ?? ""} Default: ${JSON.stringify(schema.default)}.`.trim();
+  delete schema.default;
 }

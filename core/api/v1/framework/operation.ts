@@ -1,11 +1,12 @@
 /**
- * Declares an operation of the v1 API: its parameters, its replies, and its handler. Routing, validation and the OpenAPI document are all
- * derived from the declaration, so they cannot contradict each other.
+ * Declares an operation of the v1 API: its parameters, its replies, and its handler. Routes, validation, the types for `hc` and the
+ * OpenAPI document are all derived from the declaration, so they cannot contradict each other.
  *
  *     export const counterAdd = operation({
  *       method: "POST",
  *       path: "/v1/counters/{name}",
  *       tag: "counters",
+ *       repeat: "reply",
  *       summary: "Adds to a counter.",
  *       params: z.object({ name: nameParam }),
  *       body: z.strictObject({ add: z.int().default(1) }),
@@ -29,6 +30,7 @@ import type { CommandSession } from "../../../store/sessions.ts";
 import type { MemberStore } from "../../member-store.ts";
 import type { Sliced } from "../../../recipes/slices.ts";
 import { wantsEvents } from "./waiting.ts";
+import type { ClientInput, ClientOutput, RouteTypes } from "./hono-schema.ts";
 import { requireLeader } from "./require-leader.ts";
 import type { V1Services } from "./services.ts";
 
@@ -50,6 +52,17 @@ export interface ReplyDoc {
 /** Marks a body that is passed on as bytes. */
 export const BYTES = "bytes";
 
+/**
+ * How an operation handles a second delivery of a request with an `Idempotency-Key`:
+ * - `none`: it runs again. For operations without a lasting effect, and for renewals, which must never succeed without renewing.
+ * - `command`: the handler passes `Call.once` with its commands, and the state machine deduplicates them.
+ * - `note`: for operations whose effect would double. With the caller's own key, the handler reads the header and its recipe writes a
+ *   deduplication note (core/recipes/dedup.ts). With a request ID, the reply is recorded, and the handler never runs again.
+ * - `reply`: the reply is recorded. The handler runs again only if the first delivery did not finish, for example because its member stopped.
+ * - `acquire`: it runs again with the same lease (`?id`), which renews it, but only while the first acquisition lasts.
+ */
+export type RepeatPolicy = "none" | "command" | "note" | "reply" | "acquire";
+
 type NoFields = z.ZodObject<Record<never, never>>;
 
 export interface OperationSpec<P extends z.ZodObject, Q extends z.ZodObject, H extends z.ZodObject, B extends z.ZodType | typeof BYTES> {
@@ -57,6 +70,14 @@ export interface OperationSpec<P extends z.ZodObject, Q extends z.ZodObject, H e
   /** Path with parameters, as in OpenAPI: `/v1/locks/{name}/{lease}`. The last parameter can be written `{key*}` to match slashes too. */
   readonly path: string;
   readonly tag: string;
+  /** Default: `none` for GET, otherwise `reply`. */
+  readonly repeat?: RepeatPolicy;
+  /**
+   * Makes a `note` operation both write its note and record its reply, which rare operations can afford. The note gives the true outcome
+   * if the member stops, and the record makes a rejection final. `always` extends this to the caller's own keys: use it if the recipe
+   * derives a repeated reply from history, which may be compacted.
+   */
+  readonly recordsReply?: "forRequestIds" | "always";
   /** One sentence. */
   readonly summary: string;
   readonly description?: string;
@@ -69,8 +90,8 @@ export interface OperationSpec<P extends z.ZodObject, Q extends z.ZodObject, H e
   /** Schema of the JSON body, or `BYTES`. Without it, the body must be empty. */
   readonly body?: B;
   /**
-   * Does for a long body what its schema does. Its text may then be longer than a write, as far as that is due to base64 and escapes. Default:
-   * it is checked at once, and its lists may be as long as long-lists.ts says.
+   * Validates a large body incrementally, with the same result as `body`. The JSON text may then exceed the request size limit by the
+   * overhead of base64 and escapes. Default: the body is validated in one step, within the limits of long-lists.ts.
    */
   readonly inSteps?: (json: unknown) => Sliced<BodyOf<B>>;
   readonly replies: Readonly<Record<number, ReplyDoc>>;
@@ -100,23 +121,34 @@ export interface Call<P = unknown, Q = unknown, H = unknown, B = unknown> {
 
 /** An operation without its type parameters, for the router and the OpenAPI document. */
 export type Operation = Omit<OperationSpec<z.ZodObject, z.ZodObject, z.ZodObject, z.ZodType | typeof BYTES>, "handle"> & {
+  readonly repeat: RepeatPolicy;
   readonly handle: (call: Call) => Promise<ApiReply> | ApiReply;
 };
 
+/** An operation with the types of its request and responses. */
+export type TypedOperation<M extends Method, Path extends string, Input, Output> = Operation & RouteTypes<M, Path, Input, Output>;
+
+/** Declares an operation. Do not annotate the result or its list as `Operation`: that would erase the types for `hc`. */
 export function operation<
+  M extends Method,
+  Path extends string,
+  R extends Readonly<Record<number, ReplyDoc>>,
   P extends z.ZodObject = NoFields,
   Q extends z.ZodObject = NoFields,
   H extends z.ZodObject = NoFields,
-  B extends z.ZodType | typeof BYTES = z.ZodType<undefined>,
->(spec: OperationSpec<P, Q, H, B>): Operation {
-  // The cast is safe: the fields are validated with the schemas that define the types.
+  B extends z.ZodType | typeof BYTES = z.ZodUndefined,
+>(
+  spec: OperationSpec<P, Q, H, B> & { readonly method: M; readonly path: Path; readonly replies: R },
+): TypedOperation<M, Path, ClientInput<P, Q, H, B>, ClientOutput<R>> {
   const query = spec.query?.strict();
-  const hasEvents = Object.values(spec.replies).some(({ events }) => events !== undefined);
+  const hasEvents = Object.values<ReplyDoc>(spec.replies).some(({ events }) => events !== undefined);
   const handlePoll: typeof spec.handle = (call) => {
     const { wait = 0 } = call.query as { readonly wait?: number };
     // A stream reports the missing leader as its last event.
     return wait > 0 && !(hasEvents && wantsEvents(call.request)) ? requireLeader(call, spec.handle) : spec.handle(call);
   };
   const handle = query !== undefined && "wait" in query.shape ? handlePoll : spec.handle;
-  return { ...spec, handle, ...(query === undefined ? {} : { query }) } as unknown as Operation;
+  const repeat = spec.repeat ?? (spec.method === "GET" ? "none" : "reply");
+  // The cast is safe: the fields are validated with the schemas that define the handler's types.
+  return { ...spec, repeat, handle: handle as Operation["handle"], ...(query === undefined ? {} : { query }) };
 }

@@ -24,7 +24,7 @@ import { LazyList } from "./long-json.ts";
 import { contentTypeField, leaseParam } from "./fields.ts";
 
 const base64Text = z.string().refine((text) => decodeBase64(text) !== undefined, "must be standard base64 with padding");
-const base64 = z.strictObject({ base64: base64Text });
+const base64 = z.strictObject({ base64: base64Text }).meta({ id: "Base64" });
 
 /** Bytes in base64. */
 export const base64Field = base64Text.transform((text) => decodeBase64(text)!);
@@ -36,9 +36,11 @@ const fromText = (text: Text): Bytes => (typeof text === "string" ? utf8Encode(t
 export const bytesField = z.union([z.string(), base64]).transform(fromText).meta({ description: 'Text, or {"base64": "…"}.' });
 
 /** `z.json` would take several times as long, and leave out the name `__proto__`. */
-const jsonField = z.strictObject({
-  json: z.unknown().refine(isWritable, { error: "must be JSON, with numbers below 1e308", abort: true }),
-});
+const jsonField = z
+  .strictObject({
+    json: z.unknown().refine(isWritable, { error: "must be JSON, with numbers below 1e308", abort: true }),
+  })
+  .meta({ id: "JsonValue" });
 
 export const valueField = z
   .union([z.string(), base64, jsonField])
@@ -46,7 +48,7 @@ export const valueField = z
   .meta({ description: 'Text, {"base64": "…"}, or {"json": …}.' });
 
 /** Bytes in a reply. */
-export const bytesOut = z.union([z.string(), z.object({ base64: z.string() })]);
+export const bytesOut = z.union([z.string(), base64]);
 
 /** Converts bytes to text if that can be converted back to the same bytes, and to base64 otherwise. */
 export function bytesToJson(value: Bytes): z.infer<typeof bytesOut> {
@@ -54,15 +56,17 @@ export function bytesToJson(value: Bytes): z.infer<typeof bytesOut> {
   return utf8Encode(text) === value ? text : { base64: encodeBase64(value) };
 }
 
-export const keyValueOut = z.object({
-  key: bytesOut,
-  value: bytesOut.optional().describe("Missing if only keys were requested."),
-  createRevision: z.int(),
-  modRevision: z.int(),
-  version: z.int(),
-  lease: z.string().optional(),
-  contentType: z.string().optional().describe("Content type that was sent with the value."),
-});
+export const keyValueOut = z
+  .object({
+    key: bytesOut,
+    value: bytesOut.optional().describe("Missing if only keys were requested."),
+    createRevision: z.int(),
+    modRevision: z.int(),
+    version: z.int(),
+    lease: z.string().optional(),
+    contentType: z.string().optional().describe("Content type that was sent with the value."),
+  })
+  .meta({ id: "KeyValue" });
 
 export function keyValueToJson(
   { key, value, createRevision, modRevision, version, lease, contentType }: KeyValue,
@@ -116,6 +120,7 @@ export const compareIn = z
     than: z.union([z.boolean(), z.int(), z.string(), base64, jsonField]).default(true),
   })
   .refine(isOne, ONE_OF)
+  .meta({ id: "Comparison" })
   .transform((compare, context): Compare => {
     const range = rangeIn(compare);
     const { target, is: operator, than } = compare;
@@ -163,6 +168,7 @@ const getIn = z
     maxCreateRevision: revision.default(0),
   })
   .refine(isOne, ONE_OF)
+  .meta({ id: "GetOperation" })
   .transform(({ op: _, key, prefix, from, to, sort: by, ...rest }): { op: "range" } & RangeRequest => ({
     op: "range",
     ...rangeIn({ key, prefix, from, to }),
@@ -183,6 +189,7 @@ const putIn = z
     prev: z.boolean().default(false).describe("Include the previous value in the result."),
     contentType: contentTypeField.optional(),
   })
+  .meta({ id: "PutOperation" })
   .transform(({ key, value, lease, keepLease, prev, contentType }): StoreOperation => ({
     op: "put",
     key,
@@ -203,6 +210,7 @@ const appendIn = z
     lease: leaseIn,
     contentType: contentTypeField.optional(),
   })
+  .meta({ id: "AppendOperation" })
   .transform(({ contentType, ...append }): StoreOperation =>
     contentType === undefined ? append : { ...append, contentType: contentType as Bytes },
   );
@@ -210,9 +218,11 @@ const appendIn = z
 const deleteIn = z
   .strictObject({ op: z.literal("delete"), ...keysShape, prev: z.boolean().default(false) })
   .refine(isOne, ONE_OF)
+  .meta({ id: "DeleteOperation" })
   .transform(({ prev, ...keys }): StoreOperation => ({ op: "delete", ...rangeIn(keys), prevKv: prev }));
 
-interface TxnIn {
+/** A transaction as clients write it. */
+export interface TxnIn {
   readonly compare?: readonly z.input<typeof compareIn>[] | undefined;
   readonly success?: readonly OperationIn[] | undefined;
   readonly failure?: readonly OperationIn[] | undefined;
@@ -232,10 +242,15 @@ const txnShape = {
   success: z.array(z.lazy((): z.ZodType<StoreOperation, OperationIn> => operationIn)).default([]),
   failure: z.array(z.lazy((): z.ZodType<StoreOperation, OperationIn> => operationIn)).default([]),
 };
-const nestedIn = z.strictObject({ op: z.literal("txn"), ...txnShape }).transform((txn): StoreOperation => txn);
+const nestedIn = z
+  .strictObject({ op: z.literal("txn"), ...txnShape })
+  .meta({ id: "TxnOperation" })
+  .transform((txn): StoreOperation => txn);
 
 /** One operation of a transaction. */
-export const operationIn: z.ZodType<StoreOperation, OperationIn> = z.discriminatedUnion("op", [getIn, putIn, appendIn, deleteIn, nestedIn]);
+export const operationIn: z.ZodType<StoreOperation, OperationIn> = z
+  .discriminatedUnion("op", [getIn, putIn, appendIn, deleteIn, nestedIn])
+  .meta({ id: "Operation" });
 
 /** Maximum nesting of transactions, as through the v3 API. The log has room for a few more levels, which conditions of headers add. */
 const TXN_NESTING_MAX = 100;
@@ -252,18 +267,32 @@ export const txnIn: z.ZodType<TxnRequest, TxnIn> = z.strictObject(txnShape).chec
 /** What `txnIn` checks after the operations. */
 export const TXN_NESTING = z.custom<TxnRequest>().check(nesting);
 
-export const resultOut = z.looseObject({ op: z.enum(["get", "put", "append", "delete", "txn"]) });
+const simpleResults = [
+  z.object({ op: z.literal("get"), kvs: z.array(keyValueOut), count: z.int(), more: z.boolean() }).meta({ id: "GetResult" }),
+  z.object({ op: z.literal("put"), prev: keyValueOut.optional() }).meta({ id: "PutResult" }),
+  z.object({ op: z.literal("append"), key: bytesOut }).meta({ id: "AppendResult" }),
+  z.object({ op: z.literal("delete"), deleted: z.int(), prev: z.array(keyValueOut).optional() }).meta({ id: "DeleteResult" }),
+] as const;
+
+/** The result of one operation of a transaction. */
+export type ResultOut = z.output<(typeof simpleResults)[number]> | { op: "txn"; succeeded: boolean; results: ResultOut[] };
+
+const nestedOut = z
+  .object({ op: z.literal("txn"), succeeded: z.boolean(), results: z.array(z.lazy(() => resultOut)) })
+  .meta({ id: "TxnResult" });
+const resultOut: z.ZodType<ResultOut> = z.union([...simpleResults, nestedOut]).meta({ id: "Result" });
 
 export const txnOut = z.object({ succeeded: z.boolean(), results: z.array(resultOut), revision: z.int() });
 
-function keysToJson(kvs: KeyList, keysOnly = false): unknown {
-  const convert = (kv: KeyValue): unknown => keyValueToJson(kv, keysOnly);
+function keysToJson(kvs: KeyList, keysOnly = false): z.infer<typeof keyValueOut>[] {
+  const convert = (kv: KeyValue) => keyValueToJson(kv, keysOnly);
   if (Array.isArray(kvs) && kvs.length <= FEW_KEYS) return kvs.map(convert);
-  return new LazyList({ [Symbol.iterator]: () => kvs[Symbol.iterator]() }, convert); // long, since a result may have many such lists
+  // A LazyList is encoded as an array. It counts as long, because a result may have many such lists.
+  return new LazyList({ [Symbol.iterator]: () => kvs[Symbol.iterator]() }, convert) as unknown as z.infer<typeof keyValueOut>[];
 }
 
 /** Many keys are only converted when the result is encoded: see `LazyList`. */
-export function resultToJson(result: OperationResult, asked: StoreOperation): z.infer<typeof resultOut> {
+export function resultToJson(result: OperationResult, asked: StoreOperation): ResultOut {
   switch (result.op) {
     case "range": {
       const keysOnly = asked.op === "range" && asked.keysOnly;
@@ -284,7 +313,7 @@ export function resultToJson(result: OperationResult, asked: StoreOperation): z.
   }
 }
 
-export function txnToJson(result: TxnResult, asked: TxnRequest): { succeeded: boolean; results: z.infer<typeof resultOut>[] } {
+export function txnToJson(result: TxnResult, asked: TxnRequest): { succeeded: boolean; results: ResultOut[] } {
   const operations = result.succeeded ? asked.success : asked.failure;
   return { succeeded: result.succeeded, results: result.responses.map((response, at) => resultToJson(response, operations[at]!)) };
 }

@@ -8,7 +8,7 @@ import { oneKey, readOf } from "../../../recipes/requests.ts";
 import { flagParam, optionalBytesParam } from "../framework/fields.ts";
 import { changeOut, changesToJson } from "./history.ts";
 import { lazyJson } from "../framework/long-json.ts";
-import { type Operation, operation } from "../framework/operation.ts";
+import { operation } from "../framework/operation.ts";
 import { pastChanges, plainParam } from "./past-changes.ts";
 import { isOne, rangeIn } from "../framework/wire.ts";
 
@@ -58,4 +58,4 @@ const deletions = operation({
   },
 });
 
-export const deletionOperations: readonly Operation[] = [deletions];
+export const deletionOperations = [deletions] as const;

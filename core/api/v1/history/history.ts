@@ -7,7 +7,7 @@ import type { RevisionOrigin, StoreView } from "../../../store/store-view.ts";
 import type { WatchEvent } from "../../../store/watch/watcher.ts";
 import { optionalBytesParam } from "../framework/fields.ts";
 import { LazyList, lazyJson } from "../framework/long-json.ts";
-import { type Operation, operation } from "../framework/operation.ts";
+import { operation } from "../framework/operation.ts";
 import { pastChanges } from "./past-changes.ts";
 import { bytesOut, bytesToJson, isOne, rangeIn } from "../framework/wire.ts";
 
@@ -96,4 +96,4 @@ export function authorToJson({ user, token, address, request }: Author): z.infer
   };
 }
 
-export const historyOperations: readonly Operation[] = [history];
+export const historyOperations = [history] as const;

@@ -8,11 +8,12 @@ import { callerOf } from "../framework/dispatch.ts";
 import { flagParam } from "../framework/fields.ts";
 import { incidentReport, memberOut } from "./incident-report.ts";
 import { LISTED_MAX, workOf } from "./incident-work.ts";
-import { type Operation, operation } from "../framework/operation.ts";
+import { operation } from "../framework/operation.ts";
 import { json } from "../framework/reply.ts";
 
 const sinceOut = z.int().optional();
-const listOf = (item: z.ZodType) => z.object({ count: z.int(), first: z.array(item).describe(`The worst ones, at most ${LISTED_MAX}.`) });
+const listOf = <Item extends z.ZodType>(item: Item) =>
+  z.object({ count: z.int(), first: z.array(item).describe(`The worst ones, at most ${LISTED_MAX}.`) });
 const ownerOut = z.string().describe("Name that it has given, or else the ID of its lease in hexadecimal.");
 
 const failingOut = z.object({
@@ -99,4 +100,4 @@ const incident = operation({
   },
 });
 
-export const incidentOperations: readonly Operation[] = [incident];
+export const incidentOperations = [incident] as const;

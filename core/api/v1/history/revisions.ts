@@ -5,7 +5,7 @@ import type { StoreView } from "../../../store/store-view.ts";
 import { checkUser } from "../../auth/before-proposing.ts";
 import { nameOf } from "../../auth/caller.ts";
 import { callerOf } from "../framework/dispatch.ts";
-import { type Operation, operation } from "../framework/operation.ts";
+import { operation } from "../framework/operation.ts";
 import { json } from "../framework/reply.ts";
 import { STATE, stateAt } from "./since.ts";
 
@@ -65,4 +65,4 @@ export function writtenAt(store: Pick<StoreView, "origin">, of: number): number 
   }
 }
 
-export const revisionOperations: readonly Operation[] = [revision];
+export const revisionOperations = [revision] as const;

@@ -16,7 +16,7 @@ import type { Note } from "./cluster-event-log.ts";
 import { callerOf } from "../framework/dispatch.ts";
 import { HAPPENING_KINDS, type Happening, readersFor } from "./recipe-events.ts";
 import { authorOut, authorToJson } from "./history.ts";
-import { type Call, type Operation, operation } from "../framework/operation.ts";
+import { type Call, operation } from "../framework/operation.ts";
 import { eachStep } from "./past-changes.ts";
 import { json } from "../framework/reply.ts";
 import { STATE, stateAt, timeOf } from "./since.ts";
@@ -225,4 +225,4 @@ async function happeningsIn(call: TimelineCall, after: number, revision: number)
   return found;
 }
 
-export const timelineOperations: readonly Operation[] = [timeline];
+export const timelineOperations = [timeline] as const;

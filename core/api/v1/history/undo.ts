@@ -19,7 +19,7 @@ import { type Difference, type Differences, KEYS_MAX, differences, lengthOf } fr
 import { flagParam, optionalBytesParam } from "../framework/fields.ts";
 import { mayRead, plainParam } from "./past-changes.ts";
 import { authorOut, authorToJson } from "./history.ts";
-import { type Call, type Operation, operation } from "../framework/operation.ts";
+import { type Call, operation } from "../framework/operation.ts";
 import { LazyList, lazyJson } from "../framework/long-json.ts";
 import { type PastState, STATE, stateAt } from "./since.ts";
 import { type Keys, bytesField, bytesOut, bytesToJson, isOne, rangeIn } from "../framework/wire.ts";
@@ -164,6 +164,7 @@ const undo = operation({
   method: "POST",
   path: "/v1/undo",
   tag: "kv",
+  repeat: "command",
   summary: "Brings keys back as they were, at one revision. Writes former values, and deletes keys that did not exist.",
   headers: conditionHeaders.pick({ "quorate-guard": true, "idempotency-key": true }),
   body: z.strictObject({
@@ -287,4 +288,4 @@ function operationFor({ key, before }: Difference): StoreOperation {
   return { ...putOp(key, value), ...(contentType === undefined ? {} : { contentType }) } as StoreOperation;
 }
 
-export const undoOperations: readonly Operation[] = [diff, undo];
+export const undoOperations = [diff, undo] as const;

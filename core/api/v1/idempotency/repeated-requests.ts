@@ -3,7 +3,7 @@
  * the request, runs the handler, and records the reply. Any other one finds the claim, and waits for that reply.
  *
  * The records are in the session table (core/store/request-records.ts). They need no permission, wake no watcher, and depend neither on
- * history nor on the space quota. The effect and the record are separate log entries: repeat-policy.ts says what happens if a member stops
+ * history nor on the space quota. The effect and the record are separate log entries: `RepeatPolicy` says what happens if a member stops
  * between them.
  */
 import { type Bytes, EMPTY, ascii } from "../../../bytes/bytes.ts";
@@ -15,10 +15,9 @@ import { isStoreFull } from "../../../replica/capacity.ts";
 import type { RequestResult } from "../../../store/command.ts";
 import { type CommandSession, formatOutcome, isRequestSession } from "../../../store/sessions.ts";
 import type { ApiReply } from "../../http/exchange.ts";
-import type { Call } from "../framework/operation.ts";
+import type { Call, RepeatPolicy } from "../framework/operation.ts";
 import { withBodies, withoutBodies } from "./queue-replies.ts";
 import { problemOf, problemReply } from "../framework/problem.ts";
-import type { RepeatPolicy } from "./repeat-policy.ts";
 import { json } from "../framework/reply.ts";
 import type { V1Services } from "../framework/services.ts";
 

@@ -6,7 +6,7 @@ import { idempotencyKey, ifMatching } from "../framework/conditions.ts";
 import { CounterAdds } from "./counter-adds.ts";
 import { bigIn, bigOut, flagParam, nameParam } from "../framework/fields.ts";
 import { GuardedStore } from "../framework/guarded-store.ts";
-import { type Operation, operation } from "../framework/operation.ts";
+import { operation } from "../framework/operation.ts";
 import { empty, etagOf, json } from "../framework/reply.ts";
 import type { V1Services } from "../framework/services.ts";
 
@@ -27,6 +27,7 @@ const add = operation({
   method: "POST",
   path: "/v1/counters/{name}",
   tag: "counters",
+  repeat: "note",
   summary: "Adds to a counter, and returns the total.",
   params,
   headers: z.object({ "idempotency-key": idempotencyKey }),
@@ -93,4 +94,4 @@ const remove = operation({
   },
 });
 
-export const counterOperations: readonly Operation[] = [add, read, set, remove];
+export const counterOperations = [add, read, set, remove] as const;

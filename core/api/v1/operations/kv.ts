@@ -12,7 +12,7 @@ import { mayHaveHappened } from "../../http/error-table.ts";
 import type { ApiReply } from "../../http/exchange.ts";
 import { conditionHeaders, conditionsOf, idempotencyKey, matcherOf } from "../framework/conditions.ts";
 import { contentTypeField, durationField, flagParam, keyParam, leaseParam, revisionParam, waitParam } from "../framework/fields.ts";
-import { BYTES, type Call, type Operation, operation } from "../framework/operation.ts";
+import { BYTES, type Call, operation } from "../framework/operation.ts";
 import { leaseOfSession } from "../idempotency/idempotency-key.ts";
 import { settleRefusal } from "../idempotency/repeat-aware-member.ts";
 import { bytes, empty, etagOf, json } from "../framework/reply.ts";
@@ -204,6 +204,7 @@ const put = operation({
   method: "PUT",
   path: "/v1/kv/{key*}",
   tag: "kv",
+  repeat: "command",
   summary: "Writes a value.",
   params,
   query: z.object({
@@ -296,6 +297,7 @@ const append = operation({
   method: "POST",
   path: "/v1/kv/{key*}",
   tag: "kv",
+  repeat: "command",
   summary: "Writes a value under a new key: the prefix and the revision. The keys therefore sort in the order in which they were created.",
   params,
   query: z.object({ lease: leaseParam.optional().describe("Lease with which the key expires.") }),
@@ -326,6 +328,7 @@ const remove = operation({
   method: "DELETE",
   path: "/v1/kv/{key*}",
   tag: "kv",
+  repeat: "command",
   summary: "Deletes a key, or all keys with a prefix. If no key exists, nothing happens.",
   params,
   query: z.object({ prefix: flagParam.describe("All keys with this prefix.") }),
@@ -348,4 +351,4 @@ function checkKey(key: Bytes): void {
   if (key === EMPTY) throw errBadField("key", "key: must not be empty; to list all keys, add ?prefix");
 }
 
-export const kvOperations: readonly Operation[] = [read, put, append, remove];
+export const kvOperations = [read, put, append, remove] as const;

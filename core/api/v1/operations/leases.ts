@@ -11,7 +11,7 @@ import { beginningOf } from "../idempotency/start-revision.ts";
 import { conditionHeaders, conditionsOf } from "../framework/conditions.ts";
 import { durationField, leaseParam } from "../framework/fields.ts";
 import { LazyList, lazyJson, longJson } from "../framework/long-json.ts";
-import { type Call, type Operation, operation } from "../framework/operation.ts";
+import { type Call, operation } from "../framework/operation.ts";
 import { pastChanges } from "../history/past-changes.ts";
 import { empty, json } from "../framework/reply.ts";
 import { bytesOut, bytesToJson } from "../framework/wire.ts";
@@ -44,6 +44,7 @@ const renew = operation({
   method: "PUT",
   path: "/v1/leases/{lease}",
   tag: "leases",
+  repeat: "none",
   summary: "Renews a lease.",
   params,
   headers: guardHeader,
@@ -147,4 +148,4 @@ async function endOf(
   return { endedMs: Math.max(0, member.time().commandMs - member.store.origin(last.kv.modRevision).time) };
 }
 
-export const leaseOperations: readonly Operation[] = [grant, renew, look, revoke];
+export const leaseOperations = [grant, renew, look, revoke] as const;

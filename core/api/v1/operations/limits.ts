@@ -8,7 +8,7 @@ import { prefixOf } from "../../../recipes/names.ts";
 import { idempotencyKey } from "../framework/conditions.ts";
 import { manages } from "../framework/dispatch.ts";
 import { durationField, nameParam } from "../framework/fields.ts";
-import { type Operation, type ReplyDoc, operation } from "../framework/operation.ts";
+import { type ReplyDoc, operation } from "../framework/operation.ts";
 import { problemReply } from "../framework/problem.ts";
 import { etagOf, json } from "../framework/reply.ts";
 
@@ -38,6 +38,7 @@ const take = operation({
   method: "POST",
   path: "/v1/limits/{name}/{subject}",
   tag: "limits",
+  repeat: "note",
   summary:
     "Takes from the limit of a subject. Returns 429 if the limit is reached; `retryAfterMs` is the time after which the same request is allowed.",
   description:
@@ -140,4 +141,4 @@ function ruleToJson({ limit, perMs, burst }: Rate, revision: number): z.infer<ty
   return { limit, perMs, burst, revision };
 }
 
-export const limitOperations: readonly Operation[] = [take, setRule, getRule];
+export const limitOperations = [take, setRule, getRule] as const;

@@ -11,13 +11,14 @@ import { TokenIssuer } from "../../auth/token-issuer.ts";
 import { callerOf } from "../framework/dispatch.ts";
 import { contextAs } from "../jobs/job-context.ts";
 import { durationField } from "../framework/fields.ts";
-import { type Operation, operation } from "../framework/operation.ts";
+import { operation } from "../framework/operation.ts";
 import { empty, json } from "../framework/reply.ts";
 
 const create = operation({
   method: "POST",
   path: "/v1/tokens",
   tag: "tokens",
+  repeat: "none", // a recorded reply would store the token
   summary: "Creates a scoped token, with some of the rights of its user.",
   description:
     "Entries of `allow` have the form `kind:name:verbs`, such as `locks:deploy-*:acquire` or `kv:/app/*:read,write`. The holder of a token can derive a narrower one from it without a request.",
@@ -89,4 +90,4 @@ const revokeAll = operation({
   },
 });
 
-export const tokenOperations: readonly Operation[] = [create, revoke, revokeAll];
+export const tokenOperations = [create, revoke, revokeAll] as const;

@@ -18,7 +18,7 @@ import { type Conditions, conditionHeaders, conditionsOf, idempotencyKey } from 
 import { flagParam } from "../framework/fields.ts";
 import { InParts, longJson } from "../framework/long-json.ts";
 import { BATCH_MAX, batchInSteps, txnInSteps } from "../framework/long-txns.ts";
-import { type Call, type Operation, operation } from "../framework/operation.ts";
+import { type Call, operation } from "../framework/operation.ts";
 import { problemOf, problemSchema } from "../framework/problem.ts";
 import { json } from "../framework/reply.ts";
 import { txnIn, txnOut, txnToJson } from "../framework/wire.ts";
@@ -32,6 +32,7 @@ const txn = operation({
   method: "POST",
   path: "/v1/txn",
   tag: "txn",
+  repeat: "command",
   summary:
     "Runs all operations of `success` if every comparison is true, and all of `failure` otherwise. All of them take effect at one revision, or none does.",
   description:
@@ -62,6 +63,7 @@ const batch = operation({
   method: "POST",
   path: "/v1/batch",
   tag: "txn",
+  repeat: "command",
   summary: "Runs several transactions in one request. Each succeeds or fails by itself.",
   headers: z.object({ "idempotency-key": idempotencyKey }),
   body: batchIn,
@@ -157,4 +159,4 @@ function asProblem(error: unknown): { problem: z.infer<typeof problemSchema> } {
   return { problem: problemOf(error) };
 }
 
-export const txnOperations: readonly Operation[] = [txn, batch];
+export const txnOperations = [txn, batch] as const;

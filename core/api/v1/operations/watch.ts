@@ -11,7 +11,7 @@ import type { ApiReply } from "../../http/exchange.ts";
 import type { MemberStore } from "../../member-store.ts";
 import { flagParam, optionalBytesParam, waitParam } from "../framework/fields.ts";
 import { LazyList, longJson } from "../framework/long-json.ts";
-import { type Call, type Operation, operation } from "../framework/operation.ts";
+import { type Call, operation } from "../framework/operation.ts";
 import { empty, json } from "../framework/reply.ts";
 import { requireLeader } from "../framework/require-leader.ts";
 import { type ServerEvent, eventStream, heartbeatFor, lastEventId, wantsEvents, within } from "../framework/waiting.ts";
@@ -210,4 +210,4 @@ function changeToJson({ type, kv, prev }: WatchEvent): z.infer<typeof changeOut>
 
 export { watch as watchOperation };
 
-export const watchOperations: readonly Operation[] = [watch];
+export const watchOperations = [watch] as const;

@@ -22,7 +22,7 @@ import { conditionHeaders, idempotencyKey, revisionIn } from "../../framework/co
 import { isJson, textOf, withoutMark } from "../../framework/json-body.ts";
 import { flagParam, nameParam, objectField, objectOf, revisionParam, ttlParam, waitParam } from "../../framework/fields.ts";
 import { Listing, listJson } from "../../framework/long-json.ts";
-import { BYTES, type Call, type Operation, operation } from "../../framework/operation.ts";
+import { BYTES, type Call, operation } from "../../framework/operation.ts";
 import { bytes, empty, etagOf, json } from "../../framework/reply.ts";
 import { listHeaders, listReply } from "../registry/registries.ts";
 import { withSchemaCheck } from "./schema-checks.ts";
@@ -70,6 +70,8 @@ const put = operation({
   method: "PUT",
   path: "/v1/config/{namespace}/{key}",
   tag: "config",
+  repeat: "note",
+  recordsReply: "forRequestIds",
   summary: "Publishes a value. Returns 412 if a condition is not met, and 422 if the value does not match the schema of the namespace.",
   params: keyParams,
   headers: matchHeaders,
@@ -91,6 +93,8 @@ const remove = operation({
   method: "DELETE",
   path: "/v1/config/{namespace}/{key}",
   tag: "config",
+  repeat: "note",
+  recordsReply: "forRequestIds",
   summary: "Deletes a value. Returns 412 if a condition is not met. If the value does not exist, nothing happens.",
   params: keyParams,
   headers: matchHeaders,
@@ -105,6 +109,8 @@ const patch = operation({
   method: "PATCH",
   path: "/v1/config/{namespace}",
   tag: "config",
+  repeat: "note",
+  recordsReply: "forRequestIds",
   summary: "Publishes several values: subscribers see all or none.",
   params,
   headers: z.object({ "idempotency-key": idempotencyKey }),
@@ -267,6 +273,8 @@ const rollBack = operation({
   method: "POST",
   path: "/v1/config/{namespace}/rollback",
   tag: "config",
+  repeat: "note",
+  recordsReply: "always",
   summary: "Publishes the values of an earlier revision again. Returns 410 if that history has been compacted.",
   params,
   headers: z.object({ "idempotency-key": idempotencyKey }),
@@ -345,7 +353,7 @@ const acknowledge = operation({
   },
 });
 
-export const configOperations: readonly Operation[] = [
+export const configOperations = [
   put,
   get,
   remove,
@@ -357,4 +365,4 @@ export const configOperations: readonly Operation[] = [
   rollBack,
   rollout,
   acknowledge,
-];
+] as const;

@@ -15,7 +15,7 @@ import {
 import { bigIn, bigOut, flagParam, leaseParam, nameParam, revisionParam, ttlParam, waitParam } from "../../framework/fields.ts";
 import { jsonNumber } from "../../../../recipes/with-json.ts";
 import { HELD_HEADERS, namedParams, waitedHeader } from "./holding.ts";
-import { type Operation, operation } from "../../framework/operation.ts";
+import { operation } from "../../framework/operation.ts";
 import { empty, json } from "../../framework/reply.ts";
 import { type ServerEvent, eventStream, wantsEvents } from "../../framework/waiting.ts";
 
@@ -102,6 +102,7 @@ const enter = operation({
   method: "POST",
   path: "/v1/rendezvous/{name}",
   tag: "rendezvous",
+  repeat: "acquire",
   summary: "Enters a round, and waits for all parties.",
   description:
     "Repeat the request with `id`, the lease of the reply, to continue waiting and renew the lease. Returns 409 if `parties` differs from the number that the first party gave.",
@@ -158,6 +159,7 @@ const leave = operation({
   method: "DELETE",
   path: "/v1/rendezvous/{name}/{ticket}",
   tag: "rendezvous",
+  repeat: "none",
   summary: "Leaves a round, and waits until all parties have left.",
   params: z.object({
     name: nameParam,
@@ -210,6 +212,6 @@ const fence = operation({
   },
 });
 
-export const barrierOperations: readonly Operation[] = [close, open, wait];
-export const rendezvousOperations: readonly Operation[] = [enter, leave];
-export const fenceOperations: readonly Operation[] = [fence];
+export const barrierOperations = [close, open, wait] as const;
+export const rendezvousOperations = [enter, leave] as const;
+export const fenceOperations = [fence] as const;

@@ -32,7 +32,7 @@ import {
   releaseOperation,
 } from "./holding.ts";
 import { LazyList, lazyJson } from "../../framework/long-json.ts";
-import { BYTES, type Call, type Operation, operation } from "../../framework/operation.ts";
+import { BYTES, type Call, operation } from "../../framework/operation.ts";
 import { empty, etagOf } from "../../framework/reply.ts";
 import { type ServerEvent, eventStream, wantsEvents, within } from "../../framework/waiting.ts";
 import { bytesOut, bytesToJson } from "../../framework/wire.ts";
@@ -54,6 +54,7 @@ const stand = operation({
   method: "POST",
   path: "/v1/elections/{name}",
   tag: "elections",
+  repeat: "acquire",
   summary: "Applies for leadership. The body is what others see of the candidate, such as its address.",
   description:
     "There is one leader at a time, in the order in which candidates applied; `fence` is the term. `etcdctl elect /quorate/elections/{name}` and an election of the Go client take part in the same election. Returns 423 if another candidate still leads when the wait ends.",
@@ -164,6 +165,7 @@ const renew = operation({
   method: "PUT",
   path: "/v1/elections/{name}/{lease}",
   tag: "elections",
+  repeat: "none",
   summary: "Renews leadership or a place in line. For a leader, a body replaces its value. Returns 410 if it is lost.",
   params: leasedParams,
   query: z.object({ proclaim: flagParam.describe("Also take an empty body.") }),
@@ -198,4 +200,4 @@ function candidateToJson({ lease, key, term, value }: Candidate): z.infer<typeof
   return { lease, key, term: Number(term), value: bytesToJson(value) };
 }
 
-export const electionOperations: readonly Operation[] = [stand, look, transfer, renew, pollPlace, resign];
+export const electionOperations = [stand, look, transfer, renew, pollPlace, resign] as const;

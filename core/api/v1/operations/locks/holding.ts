@@ -13,7 +13,7 @@ import type { LeaseId } from "../../../../store/command.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
 import { flagParam, leaseParam, nameParam, ttlParam, waitParam } from "../../framework/fields.ts";
 import { heldStream } from "./held-stream.ts";
-import { type Call, type Operation, type ReplyDoc, operation } from "../../framework/operation.ts";
+import { type Call, type ReplyDoc, operation } from "../../framework/operation.ts";
 import { empty, json } from "../../framework/reply.ts";
 import { type ServerEvent, eventStream, wantsEvents } from "../../framework/waiting.ts";
 
@@ -66,7 +66,7 @@ const WAITED = "quorate-waited";
 export const HELD_HEADERS = { [WAITED]: "Time between the request and the last renewal, in milliseconds. `ttl` counts from then on." };
 
 /** Replies of an operation that acquires. */
-export const acquireReplies: Readonly<Record<number, ReplyDoc>> = {
+export const acquireReplies = {
   200: {
     description:
       "With `Accept: text/event-stream`, a stream that ends with `granted`; without `wait`, it has no time limit. With `hold=connection`, also a stream: you hold it from `granted` until the stream ends, or is silent for 5 s or a third of the TTL, whichever is less.",
@@ -77,13 +77,13 @@ export const acquireReplies: Readonly<Record<number, ReplyDoc>> = {
     description: "With `queue`, if the wait has ended: you do not hold it yet. Your place is kept as long as you renew it.",
     schema: ticketOut,
   },
-};
+} satisfies Record<number, ReplyDoc>;
 
 /** Replies of an operation that renews or continues to wait. */
-export const pollReplies: Readonly<Record<number, ReplyDoc>> = {
+export const pollReplies = {
   200: { description: "You hold it, and it is renewed.", schema: holdOut, headers: HELD_HEADERS },
   202: { description: "You do not hold it yet. Your place is renewed.", schema: ticketOut },
-};
+} satisfies Record<number, ReplyDoc>;
 
 interface Options extends CallOptions {
   readonly ttl: string | undefined;
@@ -189,11 +189,12 @@ function grantedBy(hold: Hold): ServerEvent {
 type Resume = (context: RecipeContext, name: string, lease: LeaseId, options: WaitOptions) => Promise<Hold | Ticket>;
 
 /** Creates the operation that renews a hold or a place in line. */
-export function renewOperation(kind: string, summary: string, resume: Resume): Operation {
+export function renewOperation<Kind extends string>(kind: Kind, summary: string, resume: Resume) {
   return operation({
     method: "PUT",
     path: `/v1/${kind}/{name}/{lease}`,
     tag: kind,
+    repeat: "none",
     summary,
     params: leasedParams,
     replies: pollReplies,
@@ -205,11 +206,12 @@ export function renewOperation(kind: string, summary: string, resume: Resume): O
 }
 
 /** Creates the operation that continues to wait with a ticket. @param rest appended to the path, if another POST uses the short path */
-export function pollOperation(kind: string, resume: Resume, rest = ""): Operation {
+export function pollOperation<Kind extends string, Rest extends string = "">(kind: Kind, resume: Resume, rest = "" as Rest) {
   return operation({
     method: "POST",
     path: `/v1/${kind}/{name}/{lease}${rest}`,
     tag: kind,
+    repeat: "none",
     summary: "Continues to wait in line, and renews the place. Returns 410 if the place is lost.",
     params: leasedParams,
     query: pollQuery,
@@ -222,11 +224,11 @@ export function pollOperation(kind: string, resume: Resume, rest = ""): Operatio
 }
 
 /** Creates the operation that releases a hold or gives up a place in line. */
-export function releaseOperation(
-  kind: string,
+export function releaseOperation<Kind extends string>(
+  kind: Kind,
   summary: string,
   release: (context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions) => Promise<void>,
-): Operation {
+) {
   return operation({
     method: "DELETE",
     path: `/v1/${kind}/{name}/{lease}`,

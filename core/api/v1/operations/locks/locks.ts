@@ -26,7 +26,7 @@ import {
   renewOperation,
 } from "./holding.ts";
 import { LazyList, lazyJson } from "../../framework/long-json.ts";
-import { type Operation, operation } from "../../framework/operation.ts";
+import { operation } from "../../framework/operation.ts";
 import { empty, json } from "../../framework/reply.ts";
 
 const lockEntryOut = entryOut.extend({ since: z.number().nullable().describe("In milliseconds since 1970.") });
@@ -35,6 +35,7 @@ const acquire = operation({
   method: "POST",
   path: "/v1/locks/{name}",
   tag: "locks",
+  repeat: "acquire",
   summary: "Acquires a lock.",
   description:
     "A lock has one holder at a time, in the order of the requests. `etcdctl lock /quorate/locks/{name}` and a mutex of the Go client compete for the same lock. Returns 423 if another client still holds it when the wait ends.",
@@ -119,4 +120,4 @@ function entryToJson({ lease, key, fence, owner, since }: LockEntry): z.infer<ty
   return { lease, key, fence: Number(fence), owner, since };
 }
 
-export const lockOperations: readonly Operation[] = [acquire, look, force, renew, poll, release];
+export const lockOperations = [acquire, look, force, renew, poll, release] as const;

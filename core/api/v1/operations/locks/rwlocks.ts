@@ -25,7 +25,7 @@ import {
   renewOperation,
 } from "./holding.ts";
 import { LazyList, lazyJson } from "../../framework/long-json.ts";
-import { type Operation, operation } from "../../framework/operation.ts";
+import { operation } from "../../framework/operation.ts";
 
 const modeField = z.enum(["read", "write"]);
 const rwEntryOut = entryOut.extend({ mode: modeField });
@@ -34,6 +34,7 @@ const acquire = operation({
   method: "POST",
   path: "/v1/rwlocks/{name}/{mode}",
   tag: "rwlocks",
+  repeat: "acquire",
   summary: "Acquires a lock for reading, with others, or for writing, alone.",
   description:
     "The lock is granted in the order of the requests, so readers behind a waiting writer wait too. Returns 423 if the wait ends first.",
@@ -98,4 +99,4 @@ function entryToJson({ lease, key, fence, owner, mode }: RwEntry): z.infer<typeo
   return { lease, key, fence: Number(fence), owner, mode };
 }
 
-export const rwlockOperations: readonly Operation[] = [acquire, look, renew, poll, downgrade, release];
+export const rwlockOperations = [acquire, look, renew, poll, downgrade, release] as const;

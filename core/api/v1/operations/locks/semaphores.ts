@@ -24,7 +24,7 @@ import {
 } from "./holding.ts";
 import { LazyList, lazyJson } from "../../framework/long-json.ts";
 import { manages } from "../../framework/dispatch.ts";
-import { type Operation, operation } from "../../framework/operation.ts";
+import { operation } from "../../framework/operation.ts";
 import { empty } from "../../framework/reply.ts";
 
 const semaphoreEntryOut = entryOut.extend({ permits: z.int() });
@@ -34,6 +34,7 @@ const acquire = operation({
   method: "POST",
   path: "/v1/semaphores/{name}",
   tag: "semaphores",
+  repeat: "acquire",
   summary: "Acquires permits of a semaphore.",
   description:
     "At most `limit` permits are held at a time, and they are granted in the order of the requests. The first request that contains a limit sets it; a different one returns 409. Returns 423 if the wait ends first.",
@@ -116,4 +117,4 @@ function entryToJson({ lease, key, fence, owner, permits }: SemaphoreEntry): z.i
   return { lease, key, fence: Number(fence), owner, permits };
 }
 
-export const semaphoreOperations: readonly Operation[] = [acquire, look, setLimit, renew, poll, release];
+export const semaphoreOperations = [acquire, look, setLimit, renew, poll, release] as const;

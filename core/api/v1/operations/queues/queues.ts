@@ -15,7 +15,7 @@ import { idempotencyKey } from "../../framework/conditions.ts";
 import { PAGE_BYTES_MAX, durationField, nameParam, waitParam } from "../../framework/fields.ts";
 import { GuardedStore } from "../../framework/guarded-store.ts";
 import { countedJson } from "../../framework/kept-lists.ts";
-import { BYTES, type Call, type Operation, operation } from "../../framework/operation.ts";
+import { BYTES, type Call, operation } from "../../framework/operation.ts";
 import { bodyBytes, messageOut, takeReply } from "../../idempotency/queue-replies.ts";
 import { QueueTakes } from "./queue-takes.ts";
 import { QueueWaiters } from "./queue-waiters.ts";
@@ -41,6 +41,7 @@ const put = operation({
   method: "POST",
   path: PATH,
   tag: "queues",
+  repeat: "note",
   summary: "Adds a message. The body is its content.",
   params,
   query: putQuery,
@@ -58,6 +59,7 @@ const putMany = operation({
   method: "POST",
   path: `${PATH}/batch`,
   tag: "queues",
+  repeat: "note",
   summary: "Adds several messages: all or none.",
   params,
   query: putQuery,
@@ -338,6 +340,8 @@ const again = operation({
   method: "POST",
   path: `${PATH}/dead/redrive`,
   tag: "queues",
+  repeat: "note",
+  recordsReply: "always",
   summary: "Makes the dead messages visible again, as new.",
   params,
   headers: z.object({ "idempotency-key": idempotencyKey }),
@@ -349,6 +353,8 @@ const oneAgain = operation({
   method: "POST",
   path: `${PATH}/dead/{id}/redrive`,
   tag: "queues",
+  repeat: "note",
+  recordsReply: "always",
   summary: "Makes one dead message visible again, as new.",
   params: z.object({ name: nameParam, id: z.string().min(1).describe("ID of the message.") }),
   headers: z.object({ "idempotency-key": idempotencyKey }),
@@ -364,6 +370,8 @@ const purge = operation({
   method: "DELETE",
   path: `${PATH}/dead`,
   tag: "queues",
+  repeat: "note",
+  recordsReply: "forRequestIds",
   summary: "Deletes the dead messages.",
   description: "A repetition with the same `Idempotency-Key` within an hour gets the same number.",
   params,
@@ -433,7 +441,7 @@ const removeCondition = operation({
   },
 });
 
-export const queueOperations: readonly Operation[] = [
+export const queueOperations = [
   put,
   putMany,
   takeSome,
@@ -451,4 +459,4 @@ export const queueOperations: readonly Operation[] = [
   readCondition,
   setCondition,
   removeCondition,
-];
+] as const;

@@ -22,7 +22,7 @@ import { SCHEDULES } from "../../../auth/schedule-author.ts";
 import { inTurn } from "../../../read-turns.ts";
 import { keptKeys } from "../../framework/kept-lists.ts";
 import { LazyList, lazyJson } from "../../framework/long-json.ts";
-import { type Operation, operation } from "../../framework/operation.ts";
+import { operation } from "../../framework/operation.ts";
 import { empty, etagOf, json } from "../../framework/reply.ts";
 import type { V1Services } from "../../framework/services.ts";
 
@@ -147,6 +147,7 @@ const run = operation({
   method: "POST",
   path: `${PATH}/run`,
   tag: "schedules",
+  repeat: "note",
   summary: "Sends the message of a schedule now.",
   params,
   headers: z.object({ "idempotency-key": idempotencyKey }),
@@ -170,4 +171,4 @@ const remove = operation({
   },
 });
 
-export const scheduleOperations: readonly Operation[] = [put, read, list, run, remove];
+export const scheduleOperations = [put, read, list, run, remove] as const;

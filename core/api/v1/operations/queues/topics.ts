@@ -17,7 +17,7 @@ import type { ApiReply } from "../../../http/exchange.ts";
 import { idempotencyKey, ifMatching } from "../../framework/conditions.ts";
 import { PAGE_BYTES_MAX, durationField, leaseParam, nameParam, ttlParam, waitParam } from "../../framework/fields.ts";
 import { LazyList, SLICE_CHARS, lazyJson } from "../../framework/long-json.ts";
-import { BYTES, type Call, type Operation, operation } from "../../framework/operation.ts";
+import { BYTES, type Call, operation } from "../../framework/operation.ts";
 import { bytes, empty, etagOf, json } from "../../framework/reply.ts";
 import { type PageOptions, hasGap, readPage } from "./topic-pages.ts";
 import { type ServerEvent, eventStream, lastEventId, wantsEvents, within } from "../../framework/waiting.ts";
@@ -32,6 +32,7 @@ const publishEvent = operation({
   method: "POST",
   path: "/v1/topics/{name}",
   tag: "topics",
+  repeat: "note",
   summary: "Publishes an event. The body is its content.",
   params,
   headers: z.object({ "idempotency-key": idempotencyKey }),
@@ -354,5 +355,5 @@ const forget = operation({
   },
 });
 
-export const topicOperations: readonly Operation[] = [publishEvent, readStream, readKept, setKept, readAt, moveTo, forgetAt];
-export const taskOperations: readonly Operation[] = [direct, readTask, readSpec, removeTask, report, forget];
+export const topicOperations = [publishEvent, readStream, readKept, setKept, readAt, moveTo, forgetAt] as const;
+export const taskOperations = [direct, readTask, readSpec, removeTask, report, forget] as const;

@@ -5,7 +5,7 @@ import { type View, groupPrefix, readGroup, watchGroup } from "../../../../recip
 import type { Value } from "../../../../recipes/registry/registry.ts";
 import { durationField, nameParam, ttlParam, waitParam } from "../../framework/fields.ts";
 import { Listing } from "../../framework/long-json.ts";
-import { type Operation, operation } from "../../framework/operation.ts";
+import { operation } from "../../framework/operation.ts";
 import {
   enterReply,
   enteredOut,
@@ -114,4 +114,4 @@ function viewToJson({ revision, members }: View): Listing {
   return new Listing({ revision, members }, 2);
 }
 
-export const groupOperations: readonly Operation[] = [join, view, heartbeat, leave];
+export const groupOperations = [join, view, heartbeat, leave] as const;

@@ -5,7 +5,7 @@ import { Picker, STRATEGIES } from "../../../../recipes/registry/picker.ts";
 import { type PoolState, checkNode, poolPrefix, readPool, watchPool } from "../../../../recipes/registry/pools.ts";
 import { nameParam, ttlParam, waitParam } from "../../framework/fields.ts";
 import { Listing } from "../../framework/long-json.ts";
-import { type Operation, operation } from "../../framework/operation.ts";
+import { operation } from "../../framework/operation.ts";
 import { json } from "../../framework/reply.ts";
 import {
   enterReply,
@@ -126,4 +126,4 @@ function poolToJson({ nodes, revision }: PoolState): Listing {
   return new Listing({ nodes, revision }, 2);
 }
 
-export const poolOperations: readonly Operation[] = [report, list, pick, heartbeat, leave];
+export const poolOperations = [report, list, pick, heartbeat, leave] as const;

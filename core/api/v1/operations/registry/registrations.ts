@@ -5,7 +5,7 @@
 import * as z from "zod";
 import { ROSTER_KINDS, register, unregister } from "../../../../recipes/registry/registration.ts";
 import { leaseParam, nameParam, objectField, ttlParam } from "../../framework/fields.ts";
-import { type Operation, operation } from "../../framework/operation.ts";
+import { operation } from "../../framework/operation.ts";
 import { empty, etagOf, json } from "../../framework/reply.ts";
 
 const params = z.object({ lease: leaseParam });
@@ -64,4 +64,4 @@ const leave = operation({
   },
 });
 
-export const registrationOperations: readonly Operation[] = [enter, leave];
+export const registrationOperations = [enter, leave] as const;

@@ -26,7 +26,7 @@ import type { ApiReply } from "../../../http/exchange.ts";
 import { CacheBudget, TextCache } from "../../../text-cache.ts";
 import { nameParam } from "../../framework/fields.ts";
 import { type Listing, listJson } from "../../framework/long-json.ts";
-import { type Call, type Operation, operation } from "../../framework/operation.ts";
+import { type Call, operation } from "../../framework/operation.ts";
 import { empty, etagOf, json } from "../../framework/reply.ts";
 import { within } from "../../framework/waiting.ts";
 
@@ -220,11 +220,12 @@ function mayConcern(events: readonly WatchEvent[], mayShow: (kv: KeyValue) => bo
 }
 
 /** Creates the operation that renews an entry without changing it. @param prefixOf returns the prefix for the entries of a name */
-export function heartbeatOperation(kind: string, summary: string, prefixOf: (name: string) => RosterPlace["prefix"]): Operation {
+export function heartbeatOperation<Kind extends string>(kind: Kind, summary: string, prefixOf: (name: string) => RosterPlace["prefix"]) {
   return operation({
     method: "POST",
     path: `/v1/${kind}/{name}/{id}/heartbeat`,
     tag: kind,
+    repeat: "none",
     summary,
     params: entryParams,
     headers: secretHeader,
@@ -234,7 +235,7 @@ export function heartbeatOperation(kind: string, summary: string, prefixOf: (nam
 }
 
 /** Creates the operation that removes an entry. */
-export function leaveOperation(kind: string, summary: string, prefixOf: (name: string) => RosterPlace["prefix"]): Operation {
+export function leaveOperation<Kind extends string>(kind: Kind, summary: string, prefixOf: (name: string) => RosterPlace["prefix"]) {
   return operation({
     method: "DELETE",
     path: `/v1/${kind}/{name}/{id}`,

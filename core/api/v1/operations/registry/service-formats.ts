@@ -14,7 +14,7 @@ import { checkUser } from "../../../auth/before-proposing.ts";
 import { nameOf } from "../../../auth/caller.ts";
 import { callerOf } from "../../framework/dispatch.ts";
 import { Listing, listJson } from "../../framework/long-json.ts";
-import { type Call, type Operation, operation } from "../../framework/operation.ts";
+import { type Call, operation } from "../../framework/operation.ts";
 import { json } from "../../framework/reply.ts";
 
 const FORMATS = ["prometheus", "traefik"] as const;
@@ -87,6 +87,7 @@ const endpoints = operation({
   method: "POST",
   path: "/v3/discovery:endpoints",
   tag: "services",
+  repeat: "none",
   summary: "Returns the instances of services as endpoints for Envoy.",
   description:
     "This is Envoy's endpoint discovery over REST. Instances without a port, or with a host name instead of an IP address, are not included, because Envoy accepts none.",
@@ -114,4 +115,4 @@ const endpoints = operation({
   },
 });
 
-export const discoveryOperations: readonly Operation[] = [members, endpoints];
+export const discoveryOperations = [members, endpoints] as const;

@@ -24,7 +24,7 @@ import { isLongEntry } from "../../../../recipes/registry/parsed-store.ts";
 import type { KeyValue } from "../../../../store/command.ts";
 import { durationField, nameParam, objectField, ttlParam, waitParam } from "../../framework/fields.ts";
 import { Listing, listJson } from "../../framework/long-json.ts";
-import { type Operation, operation } from "../../framework/operation.ts";
+import { operation } from "../../framework/operation.ts";
 import { FORMATS_OUT, formatParam, writeAs } from "./service-formats.ts";
 import { empty, etagOf, json } from "../../framework/reply.ts";
 import { placed } from "./service-url.ts";
@@ -345,4 +345,4 @@ function listToJson({ instances, revision }: ServiceList): Listing {
   return new Listing({ instances, revision }, 2);
 }
 
-export const serviceOperations: readonly Operation[] = [register, list, pick, listAll, heartbeat, change, leave];
+export const serviceOperations = [register, list, pick, listAll, heartbeat, change, leave] as const;
