@@ -14,7 +14,7 @@ import { OK } from "../grpc/grpc-status.ts";
 import { byOutcome, durationsOf } from "./call-durations.ts";
 import { routesOf } from "./method-calls.ts";
 import type { Page } from "./page.ts";
-import type { MetricsSources } from "./prometheus-metrics.ts";
+import type { MetricsSources } from "./metrics-sources.ts";
 
 /** The features that etcd 3.7 can switch, with their stages there, and whether this server does what each is for. None can be switched here. */
 const FEATURES: readonly (readonly [name: string, stage: "ALPHA" | "BETA", isDone: boolean])[] = [

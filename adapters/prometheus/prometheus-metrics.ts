@@ -5,67 +5,22 @@
  */
 import { Registry, collectDefaultMetrics } from "prom-client";
 import { hexId } from "../../core/bytes/hex-id.ts";
-import type { Traffic } from "../grpc/grpc-call.ts";
 import type { MethodCounts } from "../grpc/served-method.ts";
 import { OK, codeName } from "../grpc/grpc-status.ts";
-import type { HealthCounts } from "../../core/api/app/health.ts";
 import type { Metrics } from "../../core/api/metrics-port.ts";
 import { CODES } from "../../core/errors.ts";
-import type { RouteTable } from "../../core/api/http/route-table.ts";
-import type { StoreCounters } from "../../core/api/v2/store-counters.ts";
-import type { Status } from "../../core/raft/status.ts";
-import type { NodeId } from "../../core/raft/types.ts";
-import type { Namespace } from "../../core/replica/namespace.ts";
-import type { Replica } from "../../core/replica/replica.ts";
 import type { TransportStats } from "../../core/replica/transport-port.ts";
-import type { Histogram } from "../../core/api/histogram.ts";
 import { addDebuggingNames } from "./debugging-names.ts";
 import { addEtcdNames } from "./etcd-names.ts";
 import { PROM_CLIENT_RESOLUTION_MS, addEventLoop } from "./event-loop.ts";
-import { type LimitSources, addLimits } from "./limit-metrics.ts";
+import { addLimits } from "./limit-metrics.ts";
 import type { Measures } from "./measures.ts";
 import { type MethodCalls, callsOf } from "./method-calls.ts";
 import { sharedPage } from "./shared-scrapes.ts";
 import { Page } from "./page.ts";
 import { addProcess } from "./process-usage.ts";
-
-export interface MetricsSources extends LimitSources {
-  readonly replica: Replica;
-  readonly measures: Measures;
-  readonly table: RouteTable;
-  readonly health: HealthCounts;
-  /** Version of Quorate. */
-  readonly version: string;
-  /** Version of the etcd API that it provides. */
-  readonly etcdVersion: { readonly server: string; readonly cluster: string };
-  /** Statistics of the transport between members. Empty if there is none. */
-  readonly peers: () => readonly TransportStats[];
-  readonly peersRefused: () => Readonly<Record<string, number>>;
-  readonly raft: () => Status | null;
-  /** Rounds to confirm linearizable reads that failed, and that had to be repeated. */
-  readonly readRounds: () => { readonly failed: number; readonly repeated: number };
-  /** Round-trip times by peer. */
-  readonly roundTrips: () => Iterable<readonly [peer: NodeId, seconds: Histogram]>;
-  /** Calls of gRPC clients by type and the version of their API. */
-  readonly clientCalls: () => Iterable<readonly [labels: { readonly type: string; readonly client_api_version: string }, calls: number]>;
-  /** Limit for open files of this process; Infinity if there is none. */
-  readonly descriptorsMax: number;
-  /** The longest pause of the event loop in the last minute, in milliseconds. */
-  readonly longestPauseMs: () => number;
-  /** Number of open v3 watch streams. */
-  readonly watchStreams: () => number;
-  /** Requests of the v2 API. */
-  readonly v2: Pick<StoreCounters, "actions">;
-  readonly grpc: () => readonly MethodCounts[];
-  readonly grpcTraffic: () => Traffic;
-  /** Sums over all listeners. */
-  readonly listeners: () => {
-    readonly connectionsDropped: number;
-    readonly clientErrors: number;
-    readonly openStreams: number;
-    readonly connections: Promise<number>;
-  };
-}
+import type { MetricsSources } from "./metrics-sources.ts";
+import { addKeyspaces } from "./keyspace-metrics.ts";
 
 export function prometheusMetrics(sources: MetricsSources): Metrics {
   const registry = new Registry();
@@ -73,8 +28,8 @@ export function prometheusMetrics(sources: MetricsSources): Metrics {
   collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: PROM_CLIENT_RESOLUTION_MS });
   addServer(page, sources);
   addLimits(page, sources);
-  addStore(page, sources);
-  addNamespaces(page, sources.replica);
+  addApis(page, sources);
+  addKeyspaces(page, sources.replica);
   addDisk(page, sources.measures);
   addPeers(page, sources);
   addHttp(page, sources);
@@ -107,7 +62,6 @@ function addServer(page: Page, { replica, health, version, etcdVersion }: Metric
   );
   page.counter("etcd_server_health_success", "Health checks that succeeded.", () => health.success);
   page.counter("etcd_server_health_failures", "Health checks that failed.", () => health.failures);
-  page.gauge("etcd_server_quota_backend_bytes", "Space quota for keys, values and history.", () => replica.quotaBytes);
   page.info("etcd_server_id", "Member ID in hexadecimal.", "server_id", () => BigInt(replica.memberId).toString(16));
   page.info("etcd_server_version", "Version of the etcd API that this member provides.", "server_version", () => etcdVersion.server);
   page.info("etcd_cluster_version", "Version of the etcd API that all members provide.", "cluster_version", () =>
@@ -115,13 +69,9 @@ function addServer(page: Page, { replica, health, version, etcdVersion }: Metric
   );
   page.info("quorate_build_info", "Version of Quorate.", "version", () => version);
   page.gauge("quorate_raft_term", "Current Raft term.", () => replica.status().term);
-  page.labelled("gauge", "quorate_alarm", "1 for each raised alarm.", ["alarm", "member"], () =>
-    replica.store.alarms().map(({ alarm, memberId }) => [{ alarm, member: BigInt(memberId).toString(16) }, 1] as const),
-  );
 }
 
-function addStore(page: Page, { replica, watchStreams, measures }: MetricsSources): void {
-  const { store, stats } = replica;
+function addApis(page: Page, { watchStreams, measures }: MetricsSources): void {
   page.labelled(
     "counter",
     "quorate_duty_refused_total",
@@ -129,54 +79,7 @@ function addStore(page: Page, { replica, watchStreams, measures }: MetricsSource
     ["duty"],
     () => Object.entries(measures.dutiesRefused).map(([duty, count]) => [{ duty }, count] as const),
   );
-  page.gauge("etcd_mvcc_db_total_size_in_bytes", "Bytes used by keys, values and history, including space not yet freed.", () =>
-    store.sizeBytes(),
-  );
-  page.gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "Bytes used by keys, values and history, without space not yet freed.", () =>
-    store.sizeInUseBytes(),
-  );
-  page.gauge("etcd_debugging_mvcc_db_total_size_in_bytes", "Older name of etcd_mvcc_db_total_size_in_bytes.", () => store.sizeBytes());
-  page.gauge("etcd_debugging_mvcc_keys_total", "Number of keys.", () => store.keyCount());
-  page.gauge("etcd_debugging_mvcc_current_revision", "Current revision.", () => store.revision);
-  page.gauge("etcd_debugging_mvcc_compact_revision", "Revision of the last compaction.", () => store.compactedRevision);
-  page.counter(
-    "quorate_compactions_for_space_total",
-    "Number of times this member had the oldest history deleted because writes needed its space.",
-    () => stats.compactionsForSpace,
-  );
-  for (const prefix of ["etcd_mvcc", "etcd_debugging_mvcc"]) {
-    page.counter(`${prefix}_put_total`, "Keys written since the member started.", () => stats.puts);
-    page.counter(`${prefix}_delete_total`, "Keys deleted since the member started.", () => stats.deletes);
-    page.counter(`${prefix}_range_total`, "Range reads since the member started, without those in transactions.", () => replica.ranges);
-    page.counter(`${prefix}_txn_total`, "Revisions that changed more than one key since the member started.", () => stats.txns);
-  }
   page.gauge("etcd_debugging_mvcc_watch_stream_total", "Open v3 watch streams.", watchStreams);
-  page.gauge("etcd_debugging_mvcc_watcher_total", "Open watches.", () => replica.watchStats().watchers);
-  page.gauge(
-    "etcd_debugging_mvcc_slow_watcher_total",
-    "Watches with events that the client has not read yet.",
-    () => replica.watchStats().unread,
-  );
-  page.gauge("etcd_debugging_mvcc_pending_events_total", "Events that clients have not read yet.", () => replica.watchStats().queuedEvents);
-  page.counter(
-    "quorate_watch_history_reads_total",
-    "Number of times a watch had to read from history.",
-    () => replica.watchStats().historyReads,
-  );
-  page.counter("etcd_debugging_server_lease_expired_total", "Leases that expired.", () => stats.leasesExpired);
-  page.gauge("quorate_leases", "Current leases.", () => store.leaseCount());
-}
-
-/** The metrics above are those of the default store. */
-function addNamespaces(page: Page, replica: Replica): void {
-  const each = (name: string, help: string, read: (store: Namespace["store"]) => number): void =>
-    page.labelled("gauge", `quorate_namespace_${name}`, help, ["namespace"], () =>
-      replica.namespaces().map(({ name: namespace, store }) => [{ namespace }, read(store)] as const),
-    );
-  each("keys", "Number of keys of each namespace.", (store) => store.keyCount());
-  each("size_in_use_bytes", "Bytes used by keys, values and history of each namespace.", (store) => store.sizeInUseBytes());
-  each("quota_bytes", "Space quota of each namespace.", (store) => store.quotaBytes);
-  each("leases", "Current leases of each namespace.", (store) => store.leaseCount());
 }
 
 function addDisk(page: Page, measures: Measures): void {

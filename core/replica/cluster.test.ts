@@ -540,7 +540,7 @@ describe("Replica on RaftConsensus", () => {
     for (const id of ["2", "3"]) cluster.quotas.set(id, 50_000);
     for (const id of IDS) await cluster.start(id);
     const first = await cluster.untilLeader();
-    if (first !== "1") await cluster.during(cluster.replica(first).moveLeader("1"));
+    if (first !== "1") await cluster.during(cluster.replica(first).reconfigure({ op: "moveLeader", id: "1" }));
     const value = "x".repeat(10_000);
     for (let n = 0; n < 6; n++) await cluster.put("1", `k${n}`, value);
     await cluster.run(3_000);
@@ -694,12 +694,13 @@ describe("Replica on RaftConsensus", () => {
 
   test("ids are never reused, neither those of members nor those of removed ones, even if the random numbers repeat", async () => {
     const leader = await three();
-    const add = async (port: number) => (await cluster.during(cluster.replica(leader).addMember([`http://x:${port}`], true))).id;
+    const add = async (port: number) =>
+      (await cluster.during(cluster.replica(leader).reconfigure({ op: "add", peerUrls: [`http://x:${port}`], learner: true })))!.id;
     const ofByte = (byte: bigint) => String(byte * 0x0101010101010101n);
     expect(await add(1)).toBe(ofByte(7n));
     cluster.random.push(7, 8);
     expect(await add(2)).toBe(ofByte(8n));
-    await cluster.during(cluster.replica(leader).removeMember(ofByte(7n)));
+    await cluster.during(cluster.replica(leader).reconfigure({ op: "remove", id: ofByte(7n) }));
     cluster.random.push(8, 7, 9);
     expect(await add(3)).toBe(ofByte(9n));
   });
@@ -707,11 +708,11 @@ describe("Replica on RaftConsensus", () => {
   test("a learner that starts long after it was added can be promoted, although nothing is written", async () => {
     const leader = await three();
     const { replica, consensus } = cluster.members.get(leader)!;
-    const { id } = await cluster.during(replica.addMember(["http://4:2380"], true));
+    const { id } = (await cluster.during(replica.reconfigure({ op: "add", peerUrls: ["http://4:2380"], learner: true })))!;
     await cluster.run(20_000);
     await cluster.start(id, [], consensus.raftStatus()!.configIndex);
     await cluster.run(1_000);
-    await cluster.during(replica.promoteMember(id));
+    await cluster.during(replica.reconfigure({ op: "promote", id }));
     expect(replica.members().map(({ learner }) => learner)).toEqual([false, false, false, false]);
   });
 

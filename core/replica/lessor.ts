@@ -22,7 +22,7 @@ import {
   LEASE_REVOKES_PER_SECOND,
   SHARED_LEASES_RESERVE,
 } from "./limits.ts";
-import type { ReplicaStats } from "./replica-options.ts";
+import type { KeyspaceStats } from "./stats.ts";
 
 export interface LeaseKeeperOptions {
   readonly table: LeaseTable;
@@ -43,7 +43,7 @@ export interface LeaseKeeperOptions {
   /** Runs a task in the background. Its errors are logged. */
   readonly background: (what: string, duty: () => Promise<unknown>) => void;
   /** Counts what happens to leases. */
-  readonly stats: Pick<ReplicaStats, "leasesExpired" | "leasesGranted" | "leasesRevoked" | "leasesRenewed" | "leasesRefused">;
+  readonly stats: Pick<KeyspaceStats, "leasesExpired" | "leasesGranted" | "leasesRevoked" | "leasesRenewed" | "leasesRefused">;
   readonly onNotice: (level: "info" | "warn", message: string, details?: Record<string, unknown>) => void;
 }
 

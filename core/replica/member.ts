@@ -1,4 +1,4 @@
-/** The interface of a member for the APIs: propose commands, read, and manage the cluster. Implemented by `Replica`. */
+/** The interface of a member for the APIs: propose commands, read, and manage the cluster. See `Replica` and `Keyspace`. */
 import type { Bytes } from "../bytes/bytes.ts";
 import type { Applied, CommandBody, LeaseId, ResultOf } from "../store/command.ts";
 import type { CommandAuth } from "../store/auth/auth-change.ts";
@@ -46,25 +46,30 @@ export interface ProposalAttributes {
   readonly author?: Bytes;
 }
 
-/** A member of the cluster, or a store with a single member. */
-export interface Member {
+/** A change of the membership. Each can also fail with unsupported, noLeader or timeout. */
+export type MembershipChange =
+  /** Joins as a learner, and is promoted once it has caught up unless `learner` is set. Errors: peerUrlExists, notEnoughStarted, unhealthy. */
+  | { readonly op: "add"; readonly peerUrls: readonly string[]; readonly learner: boolean }
+  /** The id is never used again. Errors: memberNotFound, memberRemoved, notEnoughStarted, unhealthy. */
+  | { readonly op: "remove"; readonly id: string }
+  /** Errors: memberNotFound, memberRemoved, peerUrlExists. */
+  | { readonly op: "update"; readonly id: string; readonly peerUrls: readonly string[] }
+  /** Errors: memberNotFound, memberRemoved, memberNotLearner, learnerNotReady. */
+  | { readonly op: "promote"; readonly id: string };
+
+/** A membership change, or a leadership transfer, which only the leader accepts (badLeaderTransferee, notLeader, leaderTransferTimeout). */
+export type ClusterChange = MembershipChange | { readonly op: "moveLeader"; readonly id: string };
+
+/** The part of a member that all its keyspaces share. */
+export interface Cluster {
   readonly clusterId: string;
   readonly memberId: string;
-  readonly store: StoreView;
   /** Whether this member is a learner, or does not know yet that it is a voter. Cheap enough to check with every request. */
   readonly isLearner: boolean;
   /** Current term of Raft, which each reply contains. */
   readonly term: number;
   status(): MemberStatus;
   members(): readonly PeerInfo[];
-  /**
-   * Proposes a command. Resolves when it is durable on a quorum and applied on this member.
-   * @param attributes `session` identifies a client that may repeat the command if it does not get the response; the command then takes
-   *   effect only once
-   * @throws QuorateError the reason why the command was refused when it was applied (nothing was changed); noLeader, tooManyRequests or
-   *   stopped if it was not proposed; leaderChanged or timeout if the outcome is unknown
-   */
-  propose<B extends CommandBody>(body: B, attributes?: ProposalAttributes): Promise<Applied<ResultOf<B["kind"]>>>;
   /** The time of the store. It never stands still, whatever happens to the wall clock. */
   time(): StoreTime;
   /** Resolves when a read of `store` is linearizable. Returns undefined if it already is. @throws QuorateError noLeader */
@@ -75,32 +80,27 @@ export interface Member {
    * @returns a function that removes the listener
    */
   onLeaderless?(listener: () => void): () => void;
+  /** Changes the membership or the leader. @returns the new member for `add` @throws QuorateError see `ClusterChange` */
+  reconfigure(change: ClusterChange): Promise<PeerInfo | undefined>;
+}
+
+/** One keyspace, as a member of the cluster serves it. */
+export interface Member extends Cluster {
+  readonly store: StoreView;
+  /**
+   * Proposes a command. Resolves when it is durable on a quorum and applied on this member.
+   * @param attributes `session` identifies a client that may repeat the command if it does not get the response; the command then takes
+   *   effect only once
+   * @throws QuorateError the reason why the command was refused when it was applied (nothing was changed); noLeader, tooManyRequests or
+   *   stopped if it was not proposed; leaderChanged or timeout if the outcome is unknown
+   */
+  propose<B extends CommandBody>(body: B, attributes?: ProposalAttributes): Promise<Applied<ResultOf<B["kind"]>>>;
   /** Renews a lease to its full TTL. @returns the TTL in seconds @throws QuorateError leaseNotFound */
   keepAlive(id: LeaseId, signal?: AbortSignal): Promise<number>;
   /** Remaining time of a lease in whole seconds, by the leader's clock. @throws QuorateError leaseNotFound */
   leaseRemainingSeconds(id: LeaseId): Promise<number>;
   /** A random id for a new lease that no other lease has: a positive int64, in decimal. */
   newLeaseId(): LeaseId;
-  /**
-   * Adds a member that has not been started yet. It joins as a learner and becomes a voter automatically once it has caught up, unless
-   * `learner` is true.
-   * @throws QuorateError peerUrlExists, notEnoughStarted, unhealthy, unsupported, noLeader, timeout
-   */
-  addMember(peerUrls: readonly string[], learner: boolean): Promise<PeerInfo>;
-  /**
-   * Removes a member permanently. Its id is never used again. @throws QuorateError memberNotFound, memberRemoved, notEnoughStarted,
-   * unhealthy
-   */
-  removeMember(id: string): Promise<void>;
-  /** Changes the peer URLs of a member. @throws QuorateError memberNotFound, memberRemoved, peerUrlExists */
-  updateMember(id: string, peerUrls: readonly string[]): Promise<void>;
-  /** Promotes a learner to a voter. @throws QuorateError memberNotFound, memberRemoved, memberNotLearner, learnerNotReady */
-  promoteMember(id: string): Promise<void>;
-  /**
-   * Transfers leadership to another voter, and resolves when it leads. Must be called on the leader.
-   * @throws QuorateError badLeaderTransferee, notLeader, leaderTransferTimeout
-   */
-  moveLeader(to: string): Promise<void>;
   /** The current state. @param write default: in the format of docs/formats/snapshot.md, with checksums */
   snapshot(write?: StateWriter): AsyncIterable<Uint8Array>;
   /** Frees the memory of compacted revisions. */

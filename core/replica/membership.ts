@@ -29,7 +29,7 @@ import type { Status } from "../raft/status.ts";
 import type { NodeId } from "../raft/types.ts";
 import { ALWAYS, type Consensus, type ConsensusMember, formatMemberMeta } from "./consensus-port.ts";
 import { CATCH_UP_MS_MAX, FORWARD_MS_MAX } from "./limits.ts";
-import type { PeerInfo } from "./member.ts";
+import type { ClusterChange, MembershipChange, PeerInfo } from "./member.ts";
 
 /** What a member publishes about itself. */
 export interface MemberAttributes {
@@ -54,18 +54,14 @@ export interface MembershipOptions {
   readonly attributes: () => MemberAttributes | null;
   /** Sends a request to the leader, or calls `here` if this member leads. `here` resolves to undefined if it turns out not to lead. */
   readonly askLeader: (request: unknown, here: () => Promise<unknown>) => Promise<unknown>;
+  readonly readBarrier: () => Promise<void> | undefined;
   /** Resolves at the next tick or change of leader. */
   readonly untilTick: () => Promise<void>;
   readonly onNotice: (level: "info" | "warn", message: string, details?: Record<string, unknown>) => void;
 }
 
 /** A request to the leader. `publish` stores a member's own attributes. */
-export type MembershipRequest =
-  | { readonly op: "add"; readonly peerUrls: readonly string[]; readonly learner: boolean }
-  | { readonly op: "remove"; readonly id: NodeId }
-  | { readonly op: "update"; readonly id: NodeId; readonly peerUrls: readonly string[] }
-  | { readonly op: "promote"; readonly id: NodeId }
-  | ({ readonly op: "publish"; readonly id: NodeId } & Published);
+export type MembershipRequest = MembershipChange | ({ readonly op: "publish"; readonly id: NodeId } & Published);
 
 /** What a member publishes about itself when it starts. */
 interface Published {
@@ -96,6 +92,8 @@ const PUBLISH_PAUSE_TICKS = 10;
 /** Manages the members of the cluster. */
 export class Membership {
   readonly #options: MembershipOptions;
+  /** Cached per member list. A configuration change replaces the list. */
+  #role: { readonly members: readonly ConsensusMember[]; readonly learner: boolean } = { members: [], learner: false };
   #publishing = false;
   #publishPause = 0;
 
@@ -103,33 +101,39 @@ export class Membership {
     this.#options = options;
   }
 
-  /**
-   * Adds a member.
-   * @throws QuorateError peerUrlExists, notEnoughStarted, unhealthy, unsupported; listenFailed if this member cannot accept connections
-   *   from peers
-   */
-  async add(peerUrls: readonly string[], learner: boolean): Promise<PeerInfo> {
-    this.#requireRaft();
-    const id = (await this.#ask({ op: "add", peerUrls, learner })) as NodeId;
-    return this.#info(id) ?? { id, name: "", peerUrls, clientUrls: [], learner: true, joining: !learner };
+  /** See `Cluster.isLearner`. */
+  get isLearner(): boolean {
+    const { consensus } = this.#options;
+    const members = consensus.members();
+    if (members !== this.#role.members) {
+      this.#role = { members, learner: !members.some(({ id, learner }) => id === consensus.identity.memberId && !learner) };
+    }
+    return this.#role.learner;
   }
 
-  /** Removes a member. @throws QuorateError memberNotFound, memberRemoved, notEnoughStarted, unhealthy */
-  async remove(id: NodeId): Promise<void> {
-    this.#requireRaft(id);
-    await this.#ask({ op: "remove", id });
+  /** All members, ordered by id. */
+  list(): readonly PeerInfo[] {
+    const { consensus, attributes } = this.#options;
+    const byId = consensus.members().toSorted((a, b) => (BigInt(a.id) < BigInt(b.id) ? -1 : 1));
+    return byId.map(({ id, learner, joining = false, meta }) => {
+      // This member's own attributes are more recent than the configuration, which receives them shortly after the start.
+      const own = id === consensus.identity.memberId ? attributes() : null;
+      const { name, clientUrls } = own ?? meta;
+      return { id, name, peerUrls: meta.peerUrls.length > 0 ? meta.peerUrls : (own?.peerUrls ?? []), clientUrls, learner, joining };
+    });
   }
 
-  /** Changes the peer URLs of a member. @throws QuorateError memberNotFound, memberRemoved, peerUrlExists */
-  async update(id: NodeId, peerUrls: readonly string[]): Promise<void> {
-    this.#requireRaft(id);
-    await this.#ask({ op: "update", id, peerUrls });
-  }
-
-  /** Promotes a learner to a voter. @throws QuorateError memberNotFound, memberRemoved, memberNotLearner, learnerNotReady */
-  async promote(id: NodeId): Promise<void> {
-    this.#requireRaft(id);
-    await this.#ask({ op: "promote", id });
+  /** See `Cluster.reconfigure`. `add` also fails with listenFailed if this member cannot accept peer connections. */
+  async reconfigure(change: ClusterChange): Promise<PeerInfo | undefined> {
+    const { consensus, readBarrier } = this.#options;
+    if (change.op === "moveLeader") return void (await this.#moveLeader(change.id));
+    this.#requireRaft(change.op === "add" ? undefined : change.id);
+    const id = (await this.#ask(change)) as NodeId;
+    // Wait until the local list shows the change. A member that has removed itself gets no more entries.
+    if (change.op !== "remove" || change.id !== consensus.identity.memberId) await readBarrier();
+    if (change.op !== "add") return undefined;
+    const { peerUrls, learner } = change;
+    return this.list().find((member) => member.id === id) ?? { id, name: "", peerUrls, clientUrls: [], learner: true, joining: !learner };
   }
 
   /**
@@ -137,7 +141,7 @@ export class Membership {
    * knows which member gives up leadership.
    * @throws QuorateError badLeaderTransferee, notLeader, leaderTransferTimeout
    */
-  async moveLeader(to: NodeId): Promise<void> {
+  async #moveLeader(to: NodeId): Promise<void> {
     const { consensus, monotonicMs, untilTick } = this.#options;
     const target = this.#member(to);
     if (!consensus.status().leading) throw errNotLeader();
@@ -351,11 +355,6 @@ export class Membership {
 
   #member(id: NodeId): ConsensusMember | undefined {
     return this.#options.consensus.members().find((member) => member.id === id);
-  }
-
-  #info(id: NodeId): PeerInfo | undefined {
-    const member = this.#member(id);
-    return member === undefined ? undefined : { id, learner: member.learner, joining: member.joining === true, ...member.meta };
   }
 
   /** Fails if there are no peers. @param id the member to change @throws QuorateError memberNotFound, unsupported */

@@ -17,37 +17,22 @@ import { LatestValues } from "./latest-values.ts";
 import { FORWARD_MS_MAX } from "./limits.ts";
 import type { ProposalAttributes } from "./member.ts";
 import type { Leadership } from "./leadership.ts";
-import type { SpaceKeeper } from "./quota-manager.ts";
 import type { TimeKeeper } from "./time-keeper.ts";
+import type { Keyspace } from "./keyspace.ts";
 
-/** Decides whether a store has room for a command. */
-export interface Room {
-  readonly space: SpaceKeeper;
-  /** @throws QuorateError tooManyLeases, if the command needs another lease and there is no room for it */
-  readonly admitLease: (command: StoreCommand) => void;
-}
-
-export interface ProposalsOptions extends Room {
+export interface ProposalsOptions {
   readonly consensus: Consensus;
   readonly leadership: Leadership;
   readonly clock: Clock;
   readonly time: Pick<TimeKeeper, "isKnown" | "stamp">;
-  /** The room in a namespace. */
-  readonly roomOf: (namespace: string) => Room;
+  /** The keyspace that a command is for. */
+  readonly keyspaceOf: (command: CommandBody) => Keyspace;
   /** Counters to update. */
   readonly stats: { proposalsFailed: number };
   /** Index of the last entry applied on this member. */
   readonly appliedIndex: () => Index;
-  /** Refuses a command that would keep every member busy for too long. @throws QuorateError */
-  readonly checkEffort: (command: CommandBody) => void;
   /** See `AuthLimit.admit`. */
   readonly admitAuth: (command: CommandBody) => void;
-  /** See `StateMachine.admitForWatchers`. */
-  readonly admitForWatchers: (command: CommandBody) => void;
-  /** About how many keys every member has to look at for a command. */
-  readonly effortOf: (command: CommandBody) => number;
-  /** Steps that make it quicker to apply a command here. */
-  readonly prepare: (command: CommandBody) => Iterable<void>;
   /** Gives the event loop a turn. */
   readonly pause: () => Promise<void>;
   /** @throws QuorateError stopped, if the member is stopping */
@@ -131,19 +116,19 @@ export class Proposals {
 
   /** @returns the index of the entry; null if nothing was proposed, because this member does not lead, or not fully yet */
   #propose(body: Proposal, resolve: Waiter["resolve"], reject: Waiter["reject"]): Index | null {
-    const { consensus, time, goOn, checkEffort } = this.#options;
+    const { consensus, time, goOn, keyspaceOf } = this.#options;
     goOn();
-    checkEffort(body);
-    this.#options.admitForWatchers(body);
+    const { store, lessor, quota } = keyspaceOf(body);
+    const own = within(body);
+    store.cost.check(own, body.session);
+    store.cost.admitForWatchers(own);
     if (!time.isKnown) return null;
     const command = { ...body, time: time.stamp(body) } as Command;
-    const { space, admitLease } = command.kind === "namespace" ? this.#options.roomOf(command.name) : this.#options;
-    const own = within(command);
-    admitLease(own);
+    lessor.admit(own);
     // A follower may not know yet what was deleted.
     if (this.#options.leadership.leading) this.#options.admitAuth(command);
     const data = encodeCommand(command);
-    const disarmed = space.admit(own, data.length); // never for a namespace: see its rules
+    const disarmed = quota.admit(own, data.length); // never for a namespace: see its rules
     for (const alarm of disarmed) this.#setAlarm("deactivate", alarm);
     const proposed = consensus.propose(data);
     for (const alarm of disarmed) this.#setAlarm("activate", alarm);
@@ -152,7 +137,7 @@ export class Proposals {
       if (proposed.why === "stopped") throw errStopped();
       return null;
     }
-    if (own.kind === "alarm") space.alarmProposed(proposed.index, own);
+    if (own.kind === "alarm") quota.alarmProposed(proposed.index, own);
     // Its caller would wait for ever.
     assert(!this.#waiters.has(proposed.index), () => `another command already waits for entry ${proposed.index}`);
     this.#waiters.set(proposed.index, { command, term: proposed.term, resolve, reject });
@@ -161,10 +146,10 @@ export class Proposals {
 
   /** Proposes a change of an alarm for which nobody waits. If it cannot be proposed, the next refused write raises the alarm. */
   #setAlarm(action: "activate" | "deactivate", alarm: Alarm): void {
-    const { consensus, space, time } = this.#options;
+    const { consensus, keyspaceOf, time } = this.#options;
     const command = { kind: "alarm", action, alarm, time: time.stamp({}) } as const;
     const proposed = consensus.propose(encodeCommand(command));
-    if (proposed.ok) space.alarmProposed(proposed.index, command);
+    if (proposed.ok) keyspaceOf(command).quota.alarmProposed(proposed.index, command);
   }
 
   /**
@@ -191,7 +176,7 @@ export class Proposals {
 
   #effortOf(body: Proposal): number {
     const own = within(body);
-    return own.kind === "put" && !own.prevKv && !own.ignoreValue ? 0 : this.#options.effortOf(body);
+    return own.kind === "put" && !own.prevKv && !own.ignoreValue ? 0 : this.#options.keyspaceOf(body).store.cost.estimate(own);
   }
 
   /** Forwarding takes no turn: after a change of leader, two members would wait for each other. */
@@ -207,7 +192,7 @@ export class Proposals {
 
   #inTurn(body: Proposal, effort: number): Promise<Forwarded | undefined> {
     return this.#heavy.run(effort, async () => {
-      if (effort >= TURN_KEYS) for (const _ of this.#options.prepare(body)) await this.#options.pause();
+      if (effort >= TURN_KEYS) for (const _ of this.#options.keyspaceOf(body).store.cost.prepare(within(body))) await this.#options.pause();
       return this.#proposeNow(body);
     });
   }

@@ -27,6 +27,7 @@ import {
   ROOM_QUOTA_PART,
   UNFREED_QUOTA_PART,
 } from "./limits.ts";
+import { mayGrow } from "../store/alarms.ts";
 
 export interface SpaceKeeperOptions {
   readonly store: StateMachine;
@@ -83,7 +84,7 @@ export class SpaceKeeper {
     // These precede or replace writes that are refused, so any number of them could fill a disk.
     const beginsRecord = command.kind === "request" && (command.action === "claim" || command.action === "refuse");
     if (beginsRecord && (isLow || (isLeading() && this.#mayOtherDiskBeFull()))) throw errNoSpace();
-    if (!store.mayGrow(command)) return NONE;
+    if (!mayGrow(command)) return NONE;
     if (!isLeading()) {
       // The leader decides about the quota. The space of this member's own device concerns only this member.
       if (!isLow || store.isRelief(command)) return NONE;

@@ -1,4 +1,4 @@
-/** What a host gives to a `Replica`, and what it counts. */
+/** The ports and settings that a host passes to a `Replica`. */
 import type { StateStorage } from "../store/state-storage-port.ts";
 import type { RevisionRecord } from "../store/version-store-port.ts";
 import type { WatchLimits } from "../store/watch/watch-group.ts";
@@ -72,29 +72,4 @@ export interface ReplicaOptions {
   readonly diskBytes: () => number;
   /** "low" if the device has no space left beyond what the log has reserved. */
   readonly logReserve: () => "ok" | "low";
-}
-
-/** Counters that only increase, for metrics. */
-export interface ReplicaStats {
-  proposalsFailed: number;
-  leasesExpired: number;
-  /** Number of leases granted and ended, by any member, with those of v2 TTLs. */
-  leasesGranted: number;
-  leasesRevoked: number;
-  /** Number of renewals that this member has confirmed as leader. */
-  leasesRenewed: number;
-  /** Number of leases that it has refused as leader, because there were too many. */
-  leasesRefused: number;
-  leaderChanges: number;
-  /** Number of keys written and deleted, by any command. */
-  puts: number;
-  deletes: number;
-  /** Number of revisions that changed more than one key. */
-  txns: number;
-  /** Number of compactions because writes needed the space of the history. */
-  compactionsForSpace: number;
-  /** Number of times that this member, as leader, did its periodic work more than one interval late. */
-  lateHeartbeats: number;
-  /** When the last compaction had freed all its space, in milliseconds since 1970; 0 if there was none since the start. */
-  compactedAtMs: number;
 }

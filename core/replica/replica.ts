@@ -1,8 +1,6 @@
 /**
- * One member of the store. Applies committed entries, and delegates everything else: proposals (`proposals.ts`), the leader (`leadership.ts`),
- * leases (`lessor.ts`), membership (`membership.ts`), snapshots (`snapshot-taker.ts`), alarms (`alarm-manager.ts`), the space quota
- * (`quota-manager.ts`), newer rules (`version-monitor.ts`), automatic compaction (`auto-compaction.ts`) and namespaces (`namespace.ts`). It has
- * no timers: the runtime calls `tick` about ten times a second, and all periodic work happens there.
+ * One member of the cluster. Applies committed entries, and connects the keyspaces (`keyspace.ts`) to what they share: proposals, leadership,
+ * membership, the store clock, snapshots and the state-machine version. It has no timers: the runtime calls `tick` about ten times a second.
  *
  * A failed device or a broken invariant stops the member. `onFailed` is then called once, and nothing is acknowledged afterwards.
  */
@@ -12,69 +10,46 @@ import { type QuorateError, errBadField, errLeaderChanged, errNotLeader, errNotU
 import type { Entry, Index, SnapshotMeta, Term } from "../raft/types.ts";
 import type { Applied, CommandBody, LeaseId, ResultOf } from "../store/command.ts";
 import { AUTHOR_RULES, FIRST_RULES, GENERAL_RULES, NAMESPACE_RULES } from "../store/state-machine-version.ts";
-import type { SessionRow } from "../store/sessions.ts";
+import { type SessionRow, checkSession } from "../store/sessions.ts";
 import type { StateWriter } from "../store/snapshot/snapshot.ts";
 import { type Outcome, StateMachine } from "../store/state-machine.ts";
-import { checkSession } from "../store/sessions.ts";
 import type { StoreView } from "../store/store-view.ts";
-import { FLUSH_SLICES, type WatchStats } from "../store/watch/watch-hub.ts";
-import { AlarmKeeper } from "./alarm-manager.ts";
+import { FLUSH_SLICES } from "../store/watch/watch-hub.ts";
 import { AuthLimit } from "./auth-limit.ts";
-import { AutoCompaction } from "./auto-compaction.ts";
-import type { ConsensusMember, StoredHost } from "./consensus-port.ts";
-import { LeaseClock } from "./lease-clock.ts";
-import { LeaseKeeper } from "./lessor.ts";
+import type { StoredHost } from "./consensus-port.ts";
 import { COMPACTION_SLICE, FORWARD_MS_MAX, LEASES_MAX, SNAPSHOT_LOG_BYTES } from "./limits.ts";
-import type { Member, MemberStatus, PeerInfo, ProposalAttributes } from "./member.ts";
+import type { Member, MemberStatus, PeerInfo, ProposalAttributes, ClusterChange } from "./member.ts";
 import { Membership } from "./membership.ts";
 import { Leadership } from "./leadership.ts";
-import { Namespace } from "./namespace.ts";
 import { Proposals } from "./proposals.ts";
-import type { ReplicaOptions, ReplicaStats } from "./replica-options.ts";
+import type { ReplicaOptions } from "./replica-options.ts";
 import { RulesKeeper } from "./version-monitor.ts";
 import { SliceWork, joined } from "./slice-work.ts";
 import { SnapshotTaker } from "./snapshot-taker.ts";
-import { SpaceKeeper } from "./quota-manager.ts";
 import type { StoreTime } from "./store-clock.ts";
 import { TimeKeeper } from "./time-keeper.ts";
+import { Keyspace, type KeyspaceHost } from "./keyspace.ts";
+import { ReplicaStats } from "./stats.ts";
 
 /** After entries that took so long to apply, other writes are waiting already, and come before the watchers. */
 const LONG_BATCH_MS = 20;
 
-/** A running member. Call `start` first, then `tick` regularly. */
+/** A running member. As a `Member`, it serves the default keyspace. Call `start` first, then `tick` regularly. */
 export class Replica implements Member {
   readonly #options: ReplicaOptions;
   readonly #consensus: ReplicaOptions["consensus"];
   readonly #store: StateMachine;
-  readonly #leases: LeaseKeeper;
   readonly #time: TimeKeeper;
   readonly #snapshots: SnapshotTaker;
-  readonly #autoCompaction: AutoCompaction;
   readonly #membership: Membership;
   readonly #leadership: Leadership;
   readonly #proposals: Proposals;
-  readonly #alarms: AlarmKeeper;
-  readonly #space: SpaceKeeper;
   readonly #rules: RulesKeeper;
   readonly #authLimit: AuthLimit;
-  readonly #namespaces = new Map<string, Namespace>();
-  readonly stats: ReplicaStats = {
-    proposalsFailed: 0,
-    leasesExpired: 0,
-    leasesGranted: 0,
-    leasesRevoked: 0,
-    leasesRenewed: 0,
-    leasesRefused: 0,
-    leaderChanges: 0,
-    puts: 0,
-    deletes: 0,
-    txns: 0,
-    compactionsForSpace: 0,
-    lateHeartbeats: 0,
-    compactedAtMs: 0,
-  };
-  /** Whether this member is a learner according to this list of members. A changed configuration has a new list. */
-  #learnerOf: { readonly members: readonly ConsensusMember[]; readonly learner: boolean } = { members: [], learner: false };
+  /** By namespace. The default store comes first, under null. */
+  readonly #keyspaces = new Map<string | null, Keyspace>();
+  readonly defaultKeyspace: Keyspace;
+  readonly stats = new ReplicaStats();
   #appliedIndex = 0;
   #appliedTerm: Term = 0;
   /** The last entry of earlier leaders when this member became leader. */
@@ -88,27 +63,19 @@ export class Replica implements Member {
   /** Notifies watchers, and frees the memory of compacted history. */
   readonly #telling: SliceWork;
   readonly #freeing: SliceWork;
-  /** The last compaction whose space is free; null until the first look. */
-  #freedTo: number | null = null;
   #tickedAt: number | null = null;
 
   constructor(options: ReplicaOptions) {
     this.#options = options;
     this.#consensus = options.consensus;
-    const { quotaBytes, storage, watchLimits, sessionResultChars } = options;
-    this.#store = new StateMachine({
-      quotaBytes,
-      sessionResultChars,
-      ...(storage === undefined ? {} : { storage }),
-      ...(watchLimits === undefined ? {} : { watchLimits }),
-    });
+    this.#store = new StateMachine(options);
     const store = this.#store;
     this.#appliedIndex = store.appliedIndex;
     const { clock } = options;
     const goOn = (): void => {
       if (this.#isOver) throw errStopped();
     };
-    const background = (what: string, duty: () => Promise<unknown>): void => this.#background(what, duty);
+    const background = this.#background.bind(this);
     const inSlices = (slice: () => boolean, isOver: () => boolean): SliceWork =>
       new SliceWork({ slice, isOver, pause: options.pause, onFailed: (error) => this.#fail(error) });
     this.#telling = inSlices(
@@ -130,31 +97,10 @@ export class Replica implements Member {
     });
     const askLeader = (request: unknown, here: () => Promise<unknown>, signal?: AbortSignal): Promise<unknown> =>
       this.#leadership.ask(request, here, 0, signal);
-    this.#alarms = new AlarmKeeper({
-      store: this.#store,
-      memberId: () => this.memberId,
-      propose: (command) => this.propose(command),
-      background,
-      onNotice: options.onNotice,
-    });
-    this.#autoCompaction = new AutoCompaction(options.autoCompaction);
-    this.#space = new SpaceKeeper({
-      store: this.#store,
-      alarms: this.#alarms,
-      autoCompaction: this.#autoCompaction,
-      isLeading: () => this.#leadership.leading,
-      isLearner: () => this.isLearner,
-      appliedIndex: () => this.#appliedIndex,
-      hasReplayed: () => this.#appliedIndex >= this.#lastAtStart,
-      monotonicMs: () => clock.monotonicMs(),
-      logReserve: options.logReserve,
-      compact: (revision) => this.#compactForSpace(revision),
-    });
-    const deadlines = options.deadlines ?? new LeaseClock();
     const termLed = (): Term | null => (this.#leadership.leading ? this.#leadership.term : null);
     this.#time = new TimeKeeper({
       clock,
-      isClockRight: deadlines.areStored,
+      isClockRight: options.deadlines?.areStored ?? false,
       store: {
         get clockMs() {
           return store.clockMs;
@@ -171,40 +117,15 @@ export class Replica implements Member {
     this.#authLimit = new AuthLimit(store, options.authBytesMax);
     this.#proposals = new Proposals({
       consensus: this.#consensus,
-      space: this.#space,
-      admitLease: (command) => this.#leases.admit(command),
-      roomOf: (name) => {
-        const { space, leases } = this.namespace(name);
-        return { space, admitLease: (command) => leases.admit(command) };
-      },
+      keyspaceOf: (command) => (command.kind === "namespace" ? this.namespace(command.name) : this.defaultKeyspace),
       leadership: this.#leadership,
       clock,
       time: this.#time,
       stats: this.stats,
       appliedIndex: () => this.#appliedIndex,
-      checkEffort: (command) => this.#store.checkEffort(command),
       admitAuth: (command) => this.#authLimit.admit(command),
-      admitForWatchers: (command) => this.#store.admitForWatchers(command),
-      effortOf: (command) => this.#store.effortOf(command),
-      prepare: (command) => this.#store.prepare(command),
       pause: options.pause,
       goOn,
-    });
-    this.#leases = new LeaseKeeper({
-      table: this.#store.leaseTable,
-      isFull: (reserve) => this.#hasAllLeases(reserve),
-      v2: this.#store.v2,
-      deadlines,
-      clock,
-      randomBytes: options.randomBytes,
-      termLed,
-      propose: (command) => this.propose(command),
-      readBarrier: () => this.readBarrier(),
-      askLeader,
-      pause: options.pause,
-      background,
-      stats: this.stats,
-      onNotice: options.onNotice,
     });
     this.#snapshots = new SnapshotTaker({
       consensus: this.#consensus,
@@ -226,6 +147,7 @@ export class Replica implements Member {
       maxLearners: options.maxLearners,
       attributes: options.attributes,
       askLeader,
+      readBarrier: () => this.readBarrier(),
       untilTick: () => this.#leadership.untilTick(),
       onNotice: options.onNotice,
     });
@@ -239,34 +161,24 @@ export class Replica implements Member {
       raise: (rules) => background("raising the rules", () => this.propose({ kind: "rules", rules })),
       onNotice: options.onNotice,
     });
-    this.#store.onNamespace((name, store) => this.#namespaces.set(name, this.#namespaceOf(name, store)));
-    this.#store.onCommit((record) => {
-      const { puts, deletes } = record;
-      this.stats.puts += puts;
-      this.stats.deletes += deletes;
-      if (puts + deletes > 1) this.stats.txns++;
-      options.onCommit?.(record);
-    });
-  }
-
-  #namespaceOf(name: string, store: StateMachine): Namespace {
-    const options = this.#options;
-    store.quotaBytes = options.namespaces?.quotaBytes ?? options.quotaBytes;
-    return new Namespace({
+    const host: KeyspaceHost = {
       ...options,
-      name,
-      store,
-      member: this,
-      isFull: (reserve) => this.#hasAllLeases(reserve),
-      termLed: () => (this.#leadership.leading ? this.#leadership.term : null),
-      askLeader: (request, here, signal) => this.#leadership.ask(request, here, 0, signal),
-      background: (what, duty) => this.#background(what, duty),
-      stats: this.stats,
-      onNotice: (level, message, details) => options.onNotice(level, message, { namespace: name, ...details }),
+      cluster: this,
+      isFull: (reserve) => this.#leaseCount >= (options.leasesMax ?? LEASES_MAX) + reserve,
+      termLed,
+      askLeader,
+      background,
       appliedIndex: () => this.#appliedIndex,
       hasReplayed: () => this.#appliedIndex >= this.#lastAtStart,
+      freeCompacted: () => this.#freeCompacted(),
       export: (one, write) => this.#snapshots.chunks(write, one),
-      untilServed: () => (this.#store.rules < NAMESPACE_RULES ? this.#untilUpgraded() : undefined),
+      untilUpgraded: () => this.#untilUpgraded(),
+    };
+    this.defaultKeyspace = new Keyspace(host, { ...options, store });
+    this.#keyspaces.set(null, this.defaultKeyspace);
+    store.onNamespace((name, store) => {
+      store.quotaBytes = options.namespaces?.quotaBytes ?? options.quotaBytes;
+      this.#keyspaces.set(name, new Keyspace(host, { name, store }));
     });
   }
 
@@ -281,19 +193,24 @@ export class Replica implements Member {
   }
 
   /** A namespace, which is a store of its own. It begins to exist for the other members with its first command. */
-  namespace(name: string): Namespace {
+  namespace(name: string): Keyspace {
     this.#store.namespace(name);
-    return this.#namespaces.get(name)!;
+    return this.#keyspaces.get(name)!;
   }
 
   /** Frees the memory of a namespace that does not exist yet. Whoever still uses it sees it empty for ever. */
   forgetNamespace(name: string): void {
-    if (this.#store.forgetNamespace(name)) this.#namespaces.delete(name);
+    if (this.#store.forgetNamespace(name)) this.#keyspaces.delete(name);
   }
 
   /** The namespaces that exist, in the order of their names. */
-  namespaces(): Namespace[] {
-    return this.#store.namespaces().map(([name]) => this.#namespaces.get(name)!);
+  namespaces(): Keyspace[] {
+    return this.#store.namespaces().map(([name]) => this.#keyspaces.get(name)!);
+  }
+
+  /** The default keyspace and all loaded namespaces, including those that have only been read. */
+  keyspaces(): Keyspace[] {
+    return [...this.#keyspaces.values()];
   }
 
   /** Recovers the state and starts serving. @throws QuorateError if the storage is damaged */
@@ -323,11 +240,7 @@ export class Replica implements Member {
   }
 
   get isLearner(): boolean {
-    const members = this.#consensus.members();
-    if (members !== this.#learnerOf.members) {
-      this.#learnerOf = { members, learner: !members.some(({ id, learner }) => id === this.memberId && !learner) };
-    }
-    return this.#learnerOf.learner;
+    return this.#membership.isLearner;
   }
 
   get store(): StoreView {
@@ -339,29 +252,16 @@ export class Replica implements Member {
     return this.#proposals.pending;
   }
 
-  /** Number of range reads since the start, outside of transactions. */
-  get ranges(): number {
-    return this.#store.ranges;
-  }
-
-  watchStats(): WatchStats {
-    return this.#store.watchStats();
-  }
-
   /** Leases, watches, users and roles of all namespaces and APIs, as their limits count them. */
   get usage(): Record<"leases" | "watches" | "auth_bytes", { readonly used: number; readonly refused: number }> {
-    const leases = { used: this.#leaseCount, refused: this.stats.leasesRefused };
+    const leases = { used: this.#leaseCount, refused: this.keyspaces().reduce((sum, { stats }) => sum + stats.leasesRefused, 0) };
     return { leases, watches: this.#store.watchCount.usage, auth_bytes: this.#authLimit.usage };
   }
 
   get #leaseCount(): number {
-    let leases = this.#store.leaseTable.size;
-    for (const { store } of this.#namespaces.values()) leases += store.leaseTable.size;
+    let leases = 0;
+    for (const { store } of this.#keyspaces.values()) leases += store.leaseTable.size;
     return leases;
-  }
-
-  #hasAllLeases(reserve: number): boolean {
-    return this.#leaseCount >= (this.#options.leasesMax ?? LEASES_MAX) + reserve;
   }
 
   /** Maximum space for keys and values in bytes. Can be changed at any time, which hosts with separate limits for each namespace need. */
@@ -400,7 +300,7 @@ export class Replica implements Member {
     if (time !== undefined) return this.#time.answer();
     if (propose instanceof Uint8Array) return requireLeader(await this.#proposals.answer(propose, withLong !== false));
     if (membership !== undefined) return this.#membership.answer(membership);
-    const ofLease = (typeof namespace === "string" ? this.namespace(namespace).leases : this.#leases).answer(rest);
+    const ofLease = (typeof namespace === "string" ? this.namespace(namespace) : this.defaultKeyspace).lessor.answer(rest);
     if (ofLease !== undefined) return requireLeader(await ofLease);
     throw errBadField("request", "this member does not support this request");
   }
@@ -472,9 +372,7 @@ export class Replica implements Member {
     this.#proposals.release();
     if (!this.#leadership.change(leading, term, leader)) return;
     this.#inheritedIndex = this.#consensus.status().last;
-    this.#space.leadershipChanged();
-    this.#leases.leadershipChanged();
-    for (const namespace of this.#namespaces.values()) namespace.leadershipChanged();
+    for (const keyspace of this.#keyspaces.values()) keyspace.leadershipChanged();
     if (!leading) this.#proposals.abandon(errLeaderChanged()); // the outcome is unknown
   }
 
@@ -510,22 +408,22 @@ export class Replica implements Member {
   // ---- leases
 
   keepAlive(id: LeaseId, signal?: AbortSignal): Promise<number> {
-    return this.#leases.keepAlive(id, signal);
+    return this.defaultKeyspace.keepAlive(id, signal);
   }
 
   leaseRemainingSeconds(id: LeaseId): Promise<number> {
-    return this.#leases.remainingSeconds(id);
+    return this.defaultKeyspace.leaseRemainingSeconds(id);
   }
 
   newLeaseId(): LeaseId {
-    return this.#leases.newId();
+    return this.defaultKeyspace.newLeaseId();
   }
 
   // ---- periodic work
 
   /** When `tick` has to be called next, on the monotonic clock in milliseconds; undefined if nothing is scheduled. */
   get nextDutyMs(): number | undefined {
-    return this.#leadership.leading ? this.#leases.nextDutyMs : undefined;
+    return this.#leadership.leading ? this.defaultKeyspace.lessor.nextDutyMs : undefined;
   }
 
   /** Advances time. Call about ten times a second. Never throws; errors are reported through `onNotice` and `onFailed`. */
@@ -543,8 +441,7 @@ export class Replica implements Member {
     this.#time.tick();
     this.#membership.tick();
     if (this.#leadership.leading) this.#lead(now, elapsed);
-    this.#space.tick(now);
-    for (const namespace of this.#namespaces.values()) namespace.tick(now);
+    for (const { quota } of this.#keyspaces.values()) quota.tick(now);
     this.#rules.tick(now, this.#leadership.leading);
     this.#freeCompacted();
     if (this.#telling.rest === null) this.#telling.run(); // a watch of v2 may have begun with a long past
@@ -555,42 +452,13 @@ export class Replica implements Member {
   #lead(now: number, elapsed: number): void {
     const { term } = this.#leadership;
     if (elapsed > 2 * this.#options.tickMs) this.stats.lateHeartbeats++;
-    this.#leases.lead(term, now, elapsed);
-    for (const namespace of this.#namespaces.values()) namespace.lead(term, now, elapsed);
-    if (this.#consensus.members().length > 1) this.#alarms.compareStates(term, now);
-    const { revision, compactedRevision } = this.#store;
-    const target = this.#autoCompaction.due(now, revision, compactedRevision);
-    if (target !== undefined) {
-      this.#background("automatic compaction", () => this.propose({ kind: "compact", revision: target }));
-    }
-  }
-
-  /** Deletes history because writes need its space. */
-  #compactForSpace(revision: number): void {
-    if (this.stats.compactionsForSpace++ === 0) {
-      const { quotaBytes } = this.#store;
-      this.#options.onNotice(
-        "info",
-        "the space quota is nearly used up: from now on, the oldest history is deleted when writes need space",
-        {
-          quotaBytes,
-        },
-      );
-    }
-    this.#background("compaction for lack of space", async () => {
-      await this.propose({ kind: "compact", revision });
-      this.#freeCompacted();
-    });
+    for (const keyspace of this.#keyspaces.values()) keyspace.lead(term, now, elapsed);
+    // The hash of the default store covers all namespaces.
+    if (this.#consensus.members().length > 1) this.defaultKeyspace.alarms.compareStates(term, now);
   }
 
   #freeCompacted(): void {
-    if (this.#freeing.rest === null && this.#freeing.run()) this.#noteCompaction();
-  }
-
-  #noteCompaction(): void {
-    const { compactedRevision } = this.#store;
-    if (this.#freedTo !== null && compactedRevision > this.#freedTo) this.stats.compactedAtMs = this.#options.clock.wallMs();
-    this.#freedTo = compactedRevision;
+    if (this.#freeing.rest === null && this.#freeing.run()) for (const keyspace of this.#keyspaces.values()) keyspace.compactionFreed();
   }
 
   /** Stores a snapshot of the current state, and drops the log before it. */
@@ -599,19 +467,19 @@ export class Replica implements Member {
   }
 
   snapshot(write?: StateWriter): AsyncIterable<Uint8Array> {
-    return this.#snapshots.chunks(write);
+    return this.defaultKeyspace.snapshot(write);
   }
 
-  async defragment(): Promise<void> {
-    while (!this.#store.compactStep(COMPACTION_SLICE)) await this.#options.pause();
+  defragment(): Promise<void> {
+    return this.defaultKeyspace.defragment();
   }
 
   /** Runs a task in the background and logs its errors. A broken invariant stops the member. Device failures do so separately. */
-  #background(what: string, duty: () => Promise<unknown>): void {
-    duty().catch((error: unknown) => {
+  #background(what: string, job: () => Promise<unknown>, details?: Record<string, unknown>): void {
+    job().catch((error: unknown) => {
       if (this.#isOver) return;
       if (error instanceof InvariantError) this.#fail(error);
-      else this.#options.onNotice("warn", `${what} failed`, { error: String(error) });
+      else this.#options.onNotice("warn", `${what} failed`, { ...details, error: String(error) });
     });
   }
 
@@ -640,39 +508,11 @@ export class Replica implements Member {
   }
 
   members(): readonly PeerInfo[] {
-    const byId = this.#consensus.members().toSorted((a, b) => (BigInt(a.id) < BigInt(b.id) ? -1 : 1));
-    // The member's own attributes are more recent than the configuration, which receives them shortly after the start.
-    const own = this.#options.attributes();
-    return byId.map(({ id, learner, joining = false, meta }) => {
-      const { name, clientUrls } = id === this.memberId && own !== null ? own : meta;
-      const peerUrls = meta.peerUrls.length === 0 && id === this.memberId ? (own?.peerUrls ?? []) : meta.peerUrls;
-      return { id, name, peerUrls, clientUrls, learner, joining };
-    });
+    return this.#membership.list();
   }
 
-  async addMember(peerUrls: readonly string[], learner: boolean): Promise<PeerInfo> {
-    const added = await this.#membership.add(peerUrls, learner);
-    await this.readBarrier(); // so that this member's own list contains the new member
-    return this.members().find(({ id }) => id === added.id) ?? added;
-  }
-
-  async removeMember(id: string): Promise<void> {
-    await this.#membership.remove(id);
-    if (id !== this.memberId) await this.readBarrier();
-  }
-
-  async updateMember(id: string, peerUrls: readonly string[]): Promise<void> {
-    await this.#membership.update(id, peerUrls);
-    await this.readBarrier();
-  }
-
-  async promoteMember(id: string): Promise<void> {
-    await this.#membership.promote(id);
-    await this.readBarrier();
-  }
-
-  moveLeader(to: string): Promise<void> {
-    return this.#membership.moveLeader(to);
+  reconfigure(change: ClusterChange): Promise<PeerInfo | undefined> {
+    return this.#membership.reconfigure(change);
   }
 
   /** Refuses new requests, finishes the writes in progress, and closes the storage. */

@@ -5,10 +5,11 @@
 import { assert } from "../invariant.ts";
 import type { Entry, Index, Term } from "../raft/types.ts";
 import type { StateWriter } from "../store/snapshot/snapshot.ts";
-import { type FrozenState, type StateMachine, writeForMembers } from "../store/state-machine.ts";
+import type { StateMachine } from "../store/state-machine.ts";
 import type { Clock } from "./clock-port.ts";
 import type { Consensus } from "./consensus-port.ts";
 import { SNAPSHOT_REST } from "./limits.ts";
+import { type FrozenState, writeForMembers } from "../store/snapshot/state-snapshots.ts";
 
 export interface SnapshotTakerOptions {
   readonly consensus: Consensus;

@@ -198,7 +198,7 @@ describe("StoredSolo", () => {
     one.replica.tick(); // called twice, like an alarm
     await settle();
     expect([one.keys(), one.replica.store.leaseIds(), one.replica.nextDutyMs]).toEqual([[], [], undefined]);
-    expect(one.replica.stats.leasesExpired).toBe(1);
+    expect(one.replica.defaultKeyspace.stats.leasesExpired).toBe(1);
   });
 
   test("a lease that expired while the member slept is revoked at the next tick", async () => {

@@ -258,7 +258,7 @@ describe("one of three members has a wrong clock", () => {
     const isRight = (): boolean => Math.abs(one.replica(odd).time().dueMs - NOON - one.now) < 3 * SECOND;
     expect(isRight()).toBe(true);
     expect(one.said).toEqual([expect.stringContaining(`${odd} warn: the clock of this machine is 24 hours ahead of that of the cluster`)]);
-    await one.during(one.replica(id).moveLeader(odd));
+    await one.during(one.replica(id).reconfigure({ op: "moveLeader", id: odd }));
     expect((await one.leader()).id).toBe(odd);
     await one.pass(10 * SECOND);
     expect(isRight()).toBe(true);

@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { type Bytes, EMPTY, ZERO, ascii } from "../bytes/bytes.ts";
 import { withoutVerify } from "../invariant.ts";
 import { deleteOp, putOp, txnOf } from "../recipes/requests.ts";
-import type { Command, CommandBody } from "./command.ts";
+import type { Command, StoreCommand } from "./command.ts";
 import { StateMachine } from "./state-machine.ts";
 
 const KEYS = 12_000;
@@ -10,9 +10,9 @@ const name = (n: number): Bytes => ascii(String(n).padStart(5, "0") + "x".repeat
 const ALL = { key: ZERO, end: ZERO };
 
 /** Some keys have a lease, and some a content type. They nearly fill the first block. */
-function filled(): { machine: StateMachine; apply: (body: CommandBody) => void } {
+function filled(): { machine: StateMachine; apply: (body: StoreCommand) => void } {
   const machine = new StateMachine({ quotaBytes: 1e9 });
-  const apply = (body: CommandBody): void => {
+  const apply = (body: StoreCommand): void => {
     const outcome = withoutVerify(() => machine.apply({ ...body, time: 1 } as Command, { index: machine.appliedIndex + 1, term: 1 }));
     expect(outcome.ok).toBe(true);
   };
@@ -31,7 +31,7 @@ function filled(): { machine: StateMachine; apply: (body: CommandBody) => void }
   return { machine, apply };
 }
 
-test.each<[CommandBody, number]>([
+test.each<[StoreCommand, number]>([
   [{ kind: "delete", ...ALL, prevKv: false }, 3 * KEYS],
   [{ kind: "delete", key: name(0), end: name(100), prevKv: false }, 300],
   [{ kind: "delete", key: name(0), end: EMPTY, prevKv: false }, 0],
@@ -40,7 +40,7 @@ test.each<[CommandBody, number]>([
   [{ kind: "leaseRevoke", id: "9", term: 0 }, 4_000],
   [{ kind: "leaseRevoke", id: "8", term: 0 }, 0],
 ])("%j takes as long as looking at %d keys", (command, keys) => {
-  expect(filled().machine.effortOf(command)).toBe(keys);
+  expect(filled().machine.cost.estimate(command)).toBe(keys);
 });
 
 test("the keys in a directory of v2 count when it expires", () => {
@@ -54,7 +54,7 @@ test("the keys in a directory of v2 count when it expires", () => {
       Array.from({ length: 99 }, (_, n) => putOp(ascii(`/d/${n}`), EMPTY)),
     ),
   });
-  expect(machine.effortOf({ kind: "leaseRevoke", id: machine.leaseTable.all().at(-1)!.id, term: 0 })).toBe(4_000);
+  expect(machine.cost.estimate({ kind: "leaseRevoke", id: machine.leaseTable.all().at(-1)!.id, term: 0 })).toBe(4_000);
 });
 
 test.each([[[]], [["/d//faulty", "/d/./faulty"]]])(
@@ -114,7 +114,7 @@ test.each([[[]], [["/d//faulty", "/d/./faulty"]]])(
 test("a deletion counts for more in a store with many leases", () => {
   const { machine, apply } = filled();
   for (let id = 10; id < 1_008; id++) apply({ kind: "leaseGrant", id: String(id), ttlSeconds: 60 });
-  expect([255, 256].map((n) => machine.effortOf({ kind: "delete", key: name(0), end: name(n), prevKv: false }))).toEqual([765, 3_000]);
+  expect([255, 256].map((n) => machine.cost.estimate({ kind: "delete", key: name(0), end: name(n), prevKv: false }))).toEqual([765, 3_000]);
 });
 
 test("the ranges of one transaction take their keys from the leases in one pass, but not those that it writes afterwards", () => {
@@ -139,7 +139,7 @@ test("a range is deleted as its keys would be one by one, also if it was prepare
   const [quick, plain] = [filled(), filled()];
   const late = putOp(name(5_000), ascii("late"));
   let steps = 0;
-  for (const _ of quick.machine.prepare({ kind: "delete", ...ALL, prevKv: false })) {
+  for (const _ of quick.machine.cost.prepare({ kind: "delete", ...ALL, prevKv: false })) {
     for (const { apply } of [quick, plain]) apply({ kind: "txn", ...txnOf([], [putOp(name(steps * 1_001), ascii("other"))]) });
     steps++;
   }

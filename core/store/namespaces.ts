@@ -5,21 +5,21 @@
 import { namespacesHash } from "./hash.ts";
 
 /** The part of a state machine that is used here. */
-interface Store {
+export interface NamespaceStore {
   readonly appliedIndex: number;
   flushSlice(): boolean;
   compactStep(budget: number): boolean;
 }
 
-export class Namespaces<S extends Store> {
-  readonly #make: () => S;
+export class Namespaces<S extends NamespaceStore> {
+  readonly #make: (name: string) => S;
   readonly #stores = new Map<string, S>();
   /** Those whose watchers have to be notified. */
   readonly #changed = new Set<S>();
   #listener: ((name: string, store: S) => void) | null = null;
 
   /** @param make a new, empty store */
-  constructor(make: () => S) {
+  constructor(make: (name: string) => S) {
     this.#make = make;
   }
 
@@ -33,7 +33,7 @@ export class Namespaces<S extends Store> {
   get(name: string): S {
     const known = this.#stores.get(name);
     if (known !== undefined) return known;
-    const made = this.#make();
+    const made = this.#make(name);
     this.#stores.set(name, made);
     this.#listener?.(name, made);
     return made;
@@ -63,11 +63,6 @@ export class Namespaces<S extends Store> {
   /** Hash of the replicated ones; 0 if there are none. */
   hash(hashOf: (store: S) => number): number {
     return this.#stores.size === 0 ? 0 : namespacesHash(this.replicated().map(([name, store]) => [name, hashOf(store)]));
-  }
-
-  /** Has the next `flushSlice` look at a store in which nothing was written. */
-  mustFlush(store: S): void {
-    this.#changed.add(store);
   }
 
   /** Notifies watchers of all that have changed. @returns whether none are left */

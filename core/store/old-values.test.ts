@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { type Bytes, EMPTY, ascii } from "../bytes/bytes.ts";
 import { putOp, txnOf } from "../recipes/requests.ts";
 import { LIGHT_KEYS, TURN_KEYS } from "../replica/heavy-writes.ts";
-import type { Command, CommandBody, Operation, PutRequest } from "./command.ts";
+import type { Command, StoreCommand, Operation, PutRequest } from "./command.ts";
 import { listsOf } from "./long-result.ts";
 import { OLD_BYTES_MAX } from "./old-values.ts";
 import { StateMachine } from "./state-machine.ts";
@@ -11,12 +11,12 @@ const LARGE = "v".repeat(OLD_BYTES_MAX / 16) as Bytes;
 const keys = (count: number): Bytes[] => Array.from({ length: count }, (_, at) => ascii(`/large/${at}`));
 const puts = (count: number, flags: Partial<PutRequest>) => keys(count).map((key) => ({ ...putOp(key, EMPTY), ...flags }) as Operation);
 const deletes = (count: number, prevKv: boolean): Operation[] => keys(count).map((key) => ({ op: "delete", key, end: EMPTY, prevKv }));
-const txn = (success: Operation[], failure: Operation[] = []): CommandBody => ({ kind: "txn", ...txnOf([], success, failure) });
+const txn = (success: Operation[], failure: Operation[] = []): StoreCommand => ({ kind: "txn", ...txnOf([], success, failure) });
 
 function filled() {
   const machine = new StateMachine({ quotaBytes: 1e9 });
   let index = 0;
-  const apply = (body: CommandBody) => machine.apply({ time: 1, ...body } as Command, { index: ++index, term: 1 });
+  const apply = (body: StoreCommand) => machine.apply({ time: 1, ...body } as Command, { index: ++index, term: 1 });
   apply(txn([...keys(17).map((key) => putOp(key, LARGE)), putOp(ascii("/small"), ascii("v"))]));
   machine.flush();
   return { machine, apply };
@@ -24,7 +24,7 @@ function filled() {
 
 test.each(["prevKv", "ignoreValue"])("the values that the puts of a transaction read for %s are limited", (flag) => {
   const { machine } = filled();
-  const check = (command: CommandBody) => (): void => machine.checkEffort(command);
+  const check = (command: StoreCommand) => (): void => machine.cost.check(command);
   expect(check(txn(puts(16, { [flag]: true }), puts(16, { [flag]: true })))).not.toThrow();
   expect(check(txn([], puts(17, { [flag]: true })))).toThrow(`${17 * LARGE.length} bytes of previous values`);
   expect(check(txn([{ op: "txn", ...txnOf([], puts(17, { [flag]: true })) }]))).toThrow("previous values");
@@ -33,18 +33,18 @@ test.each(["prevKv", "ignoreValue"])("the values that the puts of a transaction 
 
 test("commands that read large values take turns, and others do not", () => {
   const { machine } = filled();
-  const kinds = (key: Bytes): CommandBody[] => [
-    { ...putOp(key, EMPTY), kind: "put", prevKv: true } as CommandBody,
-    { ...putOp(key, EMPTY), kind: "put", ignoreValue: true } as CommandBody,
+  const kinds = (key: Bytes): StoreCommand[] => [
+    { ...putOp(key, EMPTY), kind: "put", prevKv: true } as StoreCommand,
+    { ...putOp(key, EMPTY), kind: "put", ignoreValue: true } as StoreCommand,
     { kind: "delete", key, end: EMPTY, prevKv: true },
     { kind: "delete", key, end: ascii(`${key}0`), prevKv: true },
-    { kind: "v2", method: "put", path: key } as CommandBody,
+    { kind: "v2", method: "put", path: key } as StoreCommand,
     txn([{ op: "delete", key, end: EMPTY, prevKv: true }]),
   ];
-  for (const command of kinds(keys(1)[0]!)) expect(machine.effortOf(command)).toBeGreaterThan(LIGHT_KEYS);
-  for (const command of kinds(ascii("/small"))) expect(machine.effortOf(command)).toBeLessThan(LIGHT_KEYS);
-  expect(machine.effortOf(txn(puts(4, { prevKv: true })))).toBeGreaterThan(TURN_KEYS);
-  expect(machine.effortOf(txn([...puts(17, {}), ...deletes(17, false)]))).toBe(0);
+  for (const command of kinds(keys(1)[0]!)) expect(machine.cost.estimate(command)).toBeGreaterThan(LIGHT_KEYS);
+  for (const command of kinds(ascii("/small"))) expect(machine.cost.estimate(command)).toBeLessThan(LIGHT_KEYS);
+  expect(machine.cost.estimate(txn(puts(4, { prevKv: true })))).toBeGreaterThan(TURN_KEYS);
+  expect(machine.cost.estimate(txn([...puts(17, {}), ...deletes(17, false)]))).toBe(0);
 });
 
 test("the deletions of a transaction read few values together, and keep the others for whoever asks", () => {
@@ -57,8 +57,8 @@ test("the deletions of a transaction read few values together, and keep the othe
 test("the repetition of a transaction is not refused, although its values have grown since", () => {
   const { machine, apply } = filled();
   const command = { ...txn(puts(17, { prevKv: true, value: LARGE })), session: { client: "c", sequence: 1 } };
-  expect(() => machine.checkEffort(command)).toThrow("previous values");
+  expect(() => machine.cost.check(command, command.session)).toThrow("previous values");
   apply(command);
-  expect(() => machine.checkEffort(command)).not.toThrow();
-  expect(() => machine.checkEffort({ ...command, session: { client: "c", sequence: 2 } })).toThrow("previous values");
+  expect(() => machine.cost.check(command, command.session)).not.toThrow();
+  expect(() => machine.cost.check(command, { client: "c", sequence: 2 })).toThrow("previous values");
 });

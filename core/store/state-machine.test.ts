@@ -4,6 +4,7 @@ import type { Bytes } from "../bytes/bytes.ts";
 import type { AuthChange } from "./auth/auth-change.ts";
 import type { Command, CommandBody, Operation, PutRequest, RangeRequest, Result, TxnRequest } from "./command.ts";
 import { StateMachine } from "./state-machine.ts";
+import { mayGrow } from "./alarms.ts";
 
 const b = (text: string) => text as Bytes;
 const put = (key: string, value = "", more: Partial<PutRequest> = {}) =>
@@ -410,7 +411,7 @@ describe("space, alarms, clock", () => {
   test("mayGrow() detects commands that may add data, and isRelief() those among them that only move it", () => {
     const m = new Machine();
     m.do({ kind: "put", ...put("a", "x".repeat(10_000)) });
-    const of = (body: CommandBody) => [m.state.mayGrow(body), m.state.isRelief(body)];
+    const of = (body: CommandBody) => [mayGrow(body), m.state.isRelief(body)];
     expect(of({ kind: "put", ...put("a") })).toEqual([true, false]);
     expect(of({ kind: "delete", ...del("a") })).toEqual([false, false]);
     const move: CommandBody = { kind: "txn", compare: [], success: [opDelete("a"), opPut("b", "x".repeat(10_000))], failure: [] };

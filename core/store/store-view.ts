@@ -4,7 +4,7 @@
  */
 import type { AuthView } from "./auth/auth-store.ts";
 import type { Author } from "./author.ts";
-import type { Alarm, CommandBody, KeyValue, LeaseId, RangeRequest, RangeResult, Steps, TxnRequest, TxnResult } from "./command.ts";
+import type { Alarm, KeyValue, LeaseId, RangeRequest, RangeResult, Steps, TxnRequest, TxnResult } from "./command.ts";
 import type { FrozenHash } from "./hash.ts";
 import type { LeaseList } from "./lease/lease-list.ts";
 import type { ReadBudget } from "./mvcc/read-budget.ts";
@@ -15,6 +15,7 @@ import type { CommandSession, KeptOutcome } from "./sessions.ts";
 import type { V2TreeView } from "./v2-tree/v2-tree-view.ts";
 import type { WatchCount } from "./watch/watch-count.ts";
 import type { WatchOptions, Watcher } from "./watch/watcher.ts";
+import type { CommandCost } from "./command-cost.ts";
 
 /** A lease as seen by clients. */
 export interface LeaseView {
@@ -60,8 +61,7 @@ export interface StoreView {
   openTxn(request: TxnRequest): TxnResult | LongTxn;
   /** Whether the reads of a request look at few keys, with small values, so that nobody has to wait for it. */
   isLight?(request: RangeRequest | TxnRequest): boolean;
-  /** About how many keys every member has to look at for a command. One with many may have to wait for its turn. */
-  effortOf?(command: CommandBody): number;
+  readonly cost?: Pick<CommandCost, "estimate">;
   /** All versions in a view that does not change. Compacted data is not freed until it is released. */
   freezeVersions(): FrozenVersions;
   /** The outcome of a command, if it was executed. Checks no permission. @throws QuorateError sequencePassed, keyReused, resultNotKept */
@@ -76,6 +76,8 @@ export interface StoreView {
   /** Number of these leases, whoever may see them. */
   leaseCount(): number;
   alarms(): readonly Alarm[];
+  /** The alarms that block writes here: `alarms`, and in a namespace also CORRUPT of the default store. */
+  effectiveAlarms(): readonly Alarm[];
   /** 32-bit hash of the whole replicated state at the current revision. Equal states have equal hashes on every runtime. */
   hash(): number;
   /** The same for the state as it is now, to be computed in slices while it changes. */

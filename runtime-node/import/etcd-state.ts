@@ -17,7 +17,7 @@ import { MemorySessionTable } from "../../core/store/sessions.ts";
 import { SnapshotCursor } from "../../core/store/snapshot/snapshot-cursor.ts";
 import { type SinkMaker, readSnapshotInto, snapshotHash } from "../../core/store/snapshot/snapshot-reader.ts";
 import type { SnapshotState } from "../../core/store/snapshot/snapshot.ts";
-import { type ForeignState, StateMachine } from "../../core/store/state-machine.ts";
+import { StateMachine } from "../../core/store/state-machine.ts";
 import { CommandError, EXIT } from "../cli/exit-codes.ts";
 import { type SavedFile, type SavedState, savedState } from "../snapshot/saved-state.ts";
 import { savedInMemory } from "../snapshot/state-in-memory.ts";
@@ -25,6 +25,7 @@ import { EtcdFile, type HashCheck, hashOf, readVerified } from "./etcd-file.ts";
 import { readEtcdLog } from "./etcd-log.ts";
 import { EtcdVersions } from "./etcd-versions.ts";
 import { InputFile } from "./input-file.ts";
+import type { ForeignState } from "../../core/store/snapshot/state-snapshots.ts";
 
 /** By number. */
 const PERMISSION_TYPES: readonly PermissionType[] = ["read", "write", "readwrite"];

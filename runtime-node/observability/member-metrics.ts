@@ -1,6 +1,5 @@
 /** Connects the parts of a member to its Prometheus metrics. */
 import type { Usage } from "../../adapters/prometheus/limit-metrics.ts";
-import type { MetricsSources } from "../../adapters/prometheus/prometheus-metrics.ts";
 import { ETCD_VERSION } from "../../core/api/app/create-app.ts";
 import type { Metrics } from "../../core/api/metrics-port.ts";
 import type { Apis } from "../apis.ts";
@@ -8,6 +7,7 @@ import type { HttpListener } from "../http/http-listener.ts";
 import type { Listeners } from "../listening.ts";
 import type { LocalMember } from "../open-member.ts";
 import { pause, restAfterLoading } from "../timing.ts";
+import type { MetricsSources } from "../../adapters/prometheus/metrics-sources.ts";
 
 /** Content type of Prometheus' text format, as in etcd. */
 const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";

@@ -10,7 +10,7 @@ import {
   errNotEnoughStarted,
   errUnsupported,
 } from "../../core/errors.ts";
-import type { Member, MemberStatus, PeerInfo, ProposalAttributes } from "../../core/replica/member.ts";
+import type { Member, MemberStatus, PeerInfo, ProposalAttributes, ClusterChange } from "../../core/replica/member.ts";
 import type { StoreTime } from "../../core/replica/store-clock.ts";
 import type { CommandAuth } from "../../core/store/auth/auth-change.ts";
 import type { Applied, Command, CommandBody, LeaseId, Result, ResultOf } from "../../core/store/command.ts";
@@ -96,30 +96,11 @@ export class LocalMember implements Member {
     return [{ id: this.memberId, name: "default", ...urls, learner: false }];
   }
 
-  addMember(): Promise<PeerInfo> {
-    return Promise.reject(errUnsupported("quorate: membership cannot be changed: this runtime does not support peers"));
-  }
-
-  async removeMember(id: string): Promise<void> {
-    this.#find(id);
-    throw errNotEnoughStarted();
-  }
-
-  async updateMember(id: string): Promise<void> {
-    this.#find(id);
-  }
-
-  async promoteMember(id: string): Promise<void> {
-    this.#find(id);
-    throw errMemberNotLearner();
-  }
-
-  async moveLeader(to: string): Promise<void> {
-    if (to !== this.memberId) throw errBadLeaderTransferee();
-  }
-
-  #find(id: string): void {
-    if (id !== this.memberId) throw errMemberNotFound();
+  async reconfigure(change: ClusterChange): Promise<undefined> {
+    if (change.op === "add") throw errUnsupported("quorate: membership cannot be changed: this runtime does not support peers");
+    if (change.id !== this.memberId) throw change.op === "moveLeader" ? errBadLeaderTransferee() : errMemberNotFound();
+    if (change.op === "remove") throw errNotEnoughStarted();
+    if (change.op === "promote") throw errMemberNotLearner();
   }
 
   keepAlive(id: LeaseId): Promise<number> {

@@ -5,14 +5,14 @@
 import { EMPTY } from "../../bytes/bytes.ts";
 import { utf8Decode } from "../../bytes/utf8.ts";
 import { isQuorateError } from "../../errors.ts";
-import type { Member, PeerInfo, ProposalAttributes } from "../../replica/member.ts";
+import type { Member, PeerInfo, ProposalAttributes, ClusterChange } from "../../replica/member.ts";
 import { touchCommand } from "../../store/auth/touched-keys.ts";
 import type { Applied, CommandBody, KeyRange, ResultOf } from "../../store/command.ts";
 import type { StateWriter } from "../../store/snapshot/snapshot.ts";
 import { someKeysOf } from "../../store/lease/lease-keys.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import type { RequestSource } from "../http/exchange.ts";
-import { RelayedMember } from "./relayed-member.ts";
+import { ForwardingMember } from "../../replica/forwarding.ts";
 
 export interface AuditRecord extends RequestSource {
   /** Empty if authentication is off or the client sent no credentials; null for an invalid token. */
@@ -44,8 +44,9 @@ export type Whose = Pick<AuditRecord, "user" | "scoped" | "identity"> & RequestS
 const KEYS_MAX = 200;
 const KEY_BYTES_MAX = 1024 * 1024;
 
-export class AuditedMember extends RelayedMember {
-  readonly #member: Member;
+const CLUSTER_OPERATIONS = { remove: "memberRemove", update: "memberUpdate", promote: "memberPromote", moveLeader: "moveLeader" };
+
+export class AuditedMember extends ForwardingMember {
   readonly #audit: Audit;
   readonly #whose: Whose;
   readonly #everything: Pick<StoreView, "lease">;
@@ -54,14 +55,13 @@ export class AuditedMember extends RelayedMember {
   constructor(member: Member, audit: Audit, whose: Whose, everything: Pick<StoreView, "lease"> = member.store) {
     super(member);
     this.#everything = everything;
-    this.#member = member;
     this.#audit = audit;
     this.#whose = whose;
   }
 
   override async propose<B extends CommandBody>(body: B, attributes?: ProposalAttributes): Promise<Applied<ResultOf<B["kind"]>>> {
     try {
-      const applied = await this.#member.propose(body, attributes);
+      const applied = await this.inner.propose(body, attributes);
       const done = this.#written(body, applied.result);
       if (done !== undefined) this.#audit({ ...this.#whose, ...done, revision: applied.revision });
       return applied;
@@ -93,35 +93,21 @@ export class AuditedMember extends RelayedMember {
     return { operation, ...subject, ...(keys.length === 0 ? {} : { keys }) };
   }
 
-  override addMember(peerUrls: readonly string[], learner: boolean): Promise<PeerInfo> {
-    return this.#audited(learner ? "memberAddLearner" : "memberAdd", peerUrls.join(), () => this.#member.addMember(peerUrls, learner));
-  }
-
-  override removeMember(id: string): Promise<void> {
-    return this.#audited("memberRemove", id, () => this.#member.removeMember(id));
-  }
-
-  override updateMember(id: string, peerUrls: readonly string[]): Promise<void> {
-    return this.#audited("memberUpdate", id, () => this.#member.updateMember(id, peerUrls));
-  }
-
-  override promoteMember(id: string): Promise<void> {
-    return this.#audited("memberPromote", id, () => this.#member.promoteMember(id));
-  }
-
-  override moveLeader(to: string): Promise<void> {
-    return this.#audited("moveLeader", to, () => this.#member.moveLeader(to));
+  override reconfigure(change: ClusterChange): Promise<PeerInfo | undefined> {
+    const run = (): Promise<PeerInfo | undefined> => this.inner.reconfigure(change);
+    if (change.op === "add") return this.#audited(change.learner ? "memberAddLearner" : "memberAdd", change.peerUrls.join(), run);
+    return this.#audited(CLUSTER_OPERATIONS[change.op], change.id, run);
   }
 
   /** Audited, because it exports all data. */
   override snapshot(write?: StateWriter): AsyncIterable<Uint8Array> {
-    const snapshot = this.#member.snapshot(write);
+    const snapshot = this.inner.snapshot(write);
     this.#audit({ ...this.#whose, operation: "snapshot" });
     return snapshot;
   }
 
   override defragment(): Promise<void> {
-    return this.#audited("defragment", this.memberId, () => this.#member.defragment());
+    return this.#audited("defragment", this.memberId, () => this.inner.defragment());
   }
 
   async #audited<T>(operation: string, subject: string, act: () => Promise<T>): Promise<T> {

@@ -6,12 +6,12 @@ import type { Applied, CommandBody, ResultOf } from "../../store/command.ts";
 import { AUTHOR_RULES } from "../../store/state-machine-version.ts";
 import type { Credentials } from "../http/exchange.ts";
 import type { Caller } from "./caller.ts";
-import { RelayedMember } from "./relayed-member.ts";
+import { ForwardingMember } from "../../replica/forwarding.ts";
 
 /** The same member, with the same rights, for work that is done for several clients together. */
 export const withoutAuthor = (member: Member): Member => (member instanceof AuthoredMember ? member.of : member);
 
-export class AuthoredMember extends RelayedMember {
+export class AuthoredMember extends ForwardingMember {
   readonly of: Member;
   readonly #request: Credentials;
   readonly #caller: Caller;

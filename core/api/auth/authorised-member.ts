@@ -6,8 +6,7 @@ import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { errAuthOldRevision, errInvalidAuthToken, errPermissionDenied, isQuorateError } from "../../errors.ts";
 import { overlay } from "../../overlay.ts";
 import { isSharedLease } from "../../store/lease/shared-lease-ids.ts";
-import type { Member, PeerInfo, ProposalAttributes } from "../../replica/member.ts";
-import type { StoreTime } from "../../replica/store-clock.ts";
+import type { Member, PeerInfo, ProposalAttributes, ClusterChange } from "../../replica/member.ts";
 import type { AuthView } from "../../store/auth/auth-store.ts";
 import type { Applied, CommandBody, KeyRange, LeaseId, RangeRequest, ResultOf, TxnRequest } from "../../store/command.ts";
 import type { StateWriter } from "../../store/snapshot/snapshot.ts";
@@ -24,6 +23,7 @@ import { LastingRight } from "./lasting-right.ts";
 import { changesRevoked } from "./revoked-tokens.ts";
 import { withAuthor } from "./schedule-author.ts";
 import { changesOf } from "./scoped-changes.ts";
+import { ForwardingMember } from "../../replica/forwarding.ts";
 
 /** Commands that scoped tokens can allow. All others are refused. */
 const OF_SCOPES: ReadonlySet<CommandBody["kind"]> = new Set<CommandBody["kind"]>([
@@ -40,50 +40,29 @@ const OF_KEYS: ReadonlySet<CommandBody["kind"]> = new Set<CommandBody["kind"]>([
 
 const ONLY_READ: readonly Need[] = ["read"];
 
-export class AuthorisedMember implements Member {
-  readonly #member: Member;
+export class AuthorisedMember extends ForwardingMember {
   readonly #caller: Caller;
-  readonly store: StoreView;
+  readonly #store: StoreView;
 
   constructor(member: Member, caller: Caller) {
-    this.#member = member;
+    super(member);
     this.#caller = caller;
-    this.store = authorisedStore(member.store, caller);
+    this.#store = authorisedStore(member.store, caller);
   }
 
-  get clusterId(): string {
-    return this.#member.clusterId;
-  }
-
-  get memberId(): string {
-    return this.#member.memberId;
-  }
-
-  get isLearner(): boolean {
-    return this.#member.isLearner;
-  }
-
-  get term(): number {
-    return this.#member.term;
-  }
-
-  status(): ReturnType<Member["status"]> {
-    return this.#member.status();
-  }
-
-  members(): readonly PeerInfo[] {
-    return this.#member.members();
+  override get store(): StoreView {
+    return this.#store;
   }
 
   /**
    * Users and roles may change between the proposal and its place in the log. The command is then proposed again and checked against the
    * new ones.
    */
-  async propose<B extends CommandBody>(body: B, attributes: ProposalAttributes = {}): Promise<Applied<ResultOf<B["kind"]>>> {
+  override async propose<B extends CommandBody>(body: B, attributes: ProposalAttributes = {}): Promise<Applied<ResultOf<B["kind"]>>> {
     const user = nameOf(this.#caller);
     this.#checkScope(body);
-    const { store } = this.#member;
-    if (!store.auth.enabled) return this.#member.propose(body, attributes);
+    const { store } = this.inner;
+    if (!store.auth.enabled) return this.inner.propose(body, attributes);
     const own = withAuthor(body, user, { auth: store.auth, scope: this.#caller.scope });
     const known = OF_KEYS.has(body.kind) ? this.#caller.revision : undefined;
     for (;;) {
@@ -91,10 +70,10 @@ export class AuthorisedMember implements Member {
       if (behind !== undefined) await behind;
       const auth = { user, revision: known ?? store.auth.revision };
       try {
-        return await this.#member.propose(own, { ...attributes, auth });
+        return await this.inner.propose(own, { ...attributes, auth });
       } catch (error) {
         if (known !== undefined || !isQuorateError(error) || error.reason !== "authOldRevision") throw error;
-        await this.#member.readBarrier(); // so that this member knows the change
+        await this.inner.readBarrier(); // so that this member knows the change
         if (this.#caller.isLoggedIn?.() === false) throw errInvalidAuthToken();
       }
     }
@@ -106,7 +85,7 @@ export class AuthorisedMember implements Member {
       check();
       return undefined;
     } catch (error) {
-      const barrier = user === "" ? undefined : this.#member.readBarrier();
+      const barrier = user === "" ? undefined : this.inner.readBarrier();
       if (barrier === undefined) throw error;
       return barrier.then(check);
     }
@@ -117,7 +96,7 @@ export class AuthorisedMember implements Member {
     const { scope } = this.#caller;
     if (scope === undefined) return;
     if (!OF_SCOPES.has(body.kind)) throw errPermissionDenied();
-    const { store } = this.#member;
+    const { store } = this.inner;
     const keysOf: KeysOf = (lease) => keysToCheck(store.lease(lease), changerIn(scope, store));
     touchCommand(body, keysOf, (need, range, by, compare) => {
       if (need === "write" && changesRevoked(store, range)) throw errPermissionDenied();
@@ -126,81 +105,41 @@ export class AuthorisedMember implements Member {
     for (const lease of leasesUsed(body)) this.#checkScopeOfLease(scope, lease);
   }
 
-  time(): StoreTime {
-    return this.#member.time();
-  }
-
-  readBarrier(): Promise<void> | undefined {
-    return this.#member.readBarrier();
-  }
-
   /** Requires access to all keys of the lease, as in etcd 3.7. */
-  async keepAlive(id: LeaseId, signal?: AbortSignal): Promise<number> {
-    const { store } = this.#member;
+  override async keepAlive(id: LeaseId, signal?: AbortSignal): Promise<number> {
+    const { store } = this.inner;
     const user = nameOf(this.#caller);
     const { scope } = this.#caller;
     await this.#unlessBehind(user, () => checkLease(store, user, id));
     if (scope !== undefined) this.#checkScopeOfLease(scope, id);
-    return this.#member.keepAlive(id, signal);
+    return this.inner.keepAlive(id, signal);
   }
 
   #checkScopeOfLease(scope: Scope, id: LeaseId): void {
     if (isSharedLease(id)) return;
-    for (const key of keysToCheck(this.#member.store.lease(id), writerIn(scope))) checkScope(scope, "write", { key, end: EMPTY });
+    for (const key of keysToCheck(this.inner.store.lease(id), writerIn(scope))) checkScope(scope, "write", { key, end: EMPTY });
   }
 
-  async leaseRemainingSeconds(id: LeaseId): Promise<number> {
-    const { auth } = this.#member.store;
+  override async leaseRemainingSeconds(id: LeaseId): Promise<number> {
+    const { auth } = this.inner.store;
     const user = nameOf(this.#caller);
     await this.#unlessBehind(user, () => checkUser(auth, user));
-    return this.#member.leaseRemainingSeconds(id);
+    return this.inner.leaseRemainingSeconds(id);
   }
 
-  onLeaderless(listener: () => void): () => void {
-    return this.#member.onLeaderless?.(listener) ?? (() => {});
+  override async reconfigure(change: ClusterChange): Promise<PeerInfo | undefined> {
+    checkAdmin(this.inner, this.#caller);
+    return this.inner.reconfigure(change);
   }
 
-  newLeaseId(): LeaseId {
-    return this.#member.newLeaseId();
+  override snapshot(write?: StateWriter): AsyncIterable<Uint8Array> {
+    checkAdmin(this.inner, this.#caller);
+    return this.inner.snapshot(write);
   }
 
-  async addMember(peerUrls: readonly string[], learner: boolean): Promise<PeerInfo> {
-    this.#checkAdmin();
-    return this.#member.addMember(peerUrls, learner);
-  }
-
-  async removeMember(id: string): Promise<void> {
-    this.#checkAdmin();
-    await this.#member.removeMember(id);
-  }
-
-  async updateMember(id: string, peerUrls: readonly string[]): Promise<void> {
-    this.#checkAdmin();
-    await this.#member.updateMember(id, peerUrls);
-  }
-
-  async promoteMember(id: string): Promise<void> {
-    this.#checkAdmin();
-    await this.#member.promoteMember(id);
-  }
-
-  async moveLeader(to: string): Promise<void> {
-    this.#checkAdmin();
-    await this.#member.moveLeader(to);
-  }
-
-  snapshot(write?: StateWriter): AsyncIterable<Uint8Array> {
-    this.#checkAdmin();
-    return this.#member.snapshot(write);
-  }
-
-  async defragment(): Promise<void> {
-    this.#checkAdmin();
-    await this.#member.defragment();
-  }
-
-  #checkAdmin(): void {
-    checkAdmin(this.#member, this.#caller);
+  override async defragment(): Promise<void> {
+    checkAdmin(this.inner, this.#caller);
+    await this.inner.defragment();
   }
 }
 

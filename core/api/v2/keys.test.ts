@@ -1,11 +1,10 @@
 import { localAuthenticator } from "../../../test/helpers/local-authenticator.ts";
-import { errMemberNotFound, errMemberRemoved, errPeerUrlExists } from "../../errors.ts";
+import { errMemberNotFound, errMemberRemoved, errPeerUrlExists, errNoLeader } from "../../errors.ts";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
-import { errNoLeader } from "../../errors.ts";
 import { withoutVerify } from "../../invariant.ts";
 import { putOp, txnOf } from "../../recipes/requests.ts";
-import type { Member } from "../../replica/member.ts";
+import type { Member, ClusterChange } from "../../replica/member.ts";
 import type { Command, CommandBody } from "../../store/command.ts";
 import { MemoryVersionStore } from "../../store/mvcc/memory-version-store.ts";
 import { StateMachine } from "../../store/state-machine.ts";
@@ -47,9 +46,9 @@ beforeEach(() => {
     if (id === "17") return Promise.resolve();
     return Promise.reject(id === "18" ? errMemberRemoved(id) : errMemberNotFound());
   };
-  const changes = { addMember, removeMember: known, updateMember: known };
+  const reconfigure = (change: ClusterChange) => (change.op === "add" ? addMember(change.peerUrls) : known(change.id));
   const time = () => ({ commandMs: Math.max(now, machine.clockMs), dueMs: now });
-  const member = { time, clusterId: "255", memberId: "17", store: machine, propose, status, members, readBarrier, ...changes };
+  const member = { time, clusterId: "255", memberId: "17", store: machine, propose, status, members, readBarrier, reconfigure };
   const whole = member as unknown as Member;
   handle = v2Routes({ member: whole, authenticator: localAuthenticator(whole), now: () => now })[0]!.handle;
 });

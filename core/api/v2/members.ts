@@ -64,7 +64,8 @@ async function add(member: Member, request: ApiRequest): Promise<ApiReply> {
   const given = peerUrlsOf(member, request);
   if (!("urls" in given)) return given;
   try {
-    return jsonReply(member, 201, encodeMember(await member.addMember(given.urls, false)) + "\n");
+    const added = await member.reconfigure({ op: "add", peerUrls: given.urls, learner: false });
+    return jsonReply(member, 201, encodeMember(added!) + "\n");
   } catch (error) {
     return changeFailed(member, "", error);
   }
@@ -82,7 +83,7 @@ async function change(member: Member, request: ApiRequest, text: string): Promis
   if (wanted === undefined) return messageReply(member, 404, `No such member: ${utf8Decode(text as Bytes)}`);
   const id = wanted.toString();
   try {
-    await (request.method === "PUT" ? member.updateMember(id, peerUrls) : member.removeMember(id));
+    await member.reconfigure(request.method === "PUT" ? { op: "update", id, peerUrls } : { op: "remove", id });
     return { status: 204, headers: { ...CORS, "x-etcd-cluster-id": hexId(member.clusterId) }, body: EMPTY };
   } catch (error) {
     return changeFailed(member, wanted.toString(16), error);

@@ -221,7 +221,7 @@ test("changes that go through all users, or all permissions of a role, say so be
   for (const name of ["u", "v", "w"]) changes.push({ op: "userAdd", name, hash: null });
   for (const change of changes) state.auth.apply(change);
   const asked: AuthChange[] = [{ op: "roleDelete", name: "r" }, grant("read", "c"), { op: "userDelete", name: "u" }];
-  expect(asked.map((change) => state.effortOf({ kind: "auth", change }))).toEqual([3, 2 + 16, 0]); // 16 for the size of the permission;
+  expect(asked.map((change) => state.cost.estimate({ kind: "auth", change }))).toEqual([3, 2 + 16, 0]); // 16 for the size of the permission;
 });
 
 test("large additions take turns too, so that few are on their way when the limit is reached", () => {

@@ -9,9 +9,10 @@ import type { Command, CommandBody } from "../command.ts";
 import { ROW_RULES } from "../state-machine-version.ts";
 import { readSnapshotInto } from "../snapshot/snapshot-reader.ts";
 import { ROWS, VERSIONS } from "../snapshot/snapshot.ts";
-import { StateMachine, writeForMembers } from "../state-machine.ts";
+import { StateMachine } from "../state-machine.ts";
 import { reverseWords } from "./copied-versions.ts";
 import { VersionTotaller } from "./version-totals.ts";
+import { writeForMembers } from "../snapshot/state-snapshots.ts";
 
 const put = (key: string, value: string, more = {}): CommandBody => {
   return {

@@ -76,7 +76,7 @@ test("a namespace forgets writes that it has admitted and that never came", () =
   const quiet = { startRevision: 0, noPut: false, noDelete: false, prevKv: false, onReady: () => {} };
   for (let n = 1; n < COUNT; n++) machine.namespace("a").watch({ key: name(n), end: ZERO, ...quiet });
   const command = { kind: "txn", ...txnOf([], [putOp(name(COUNT), EMPTY)]) } as const;
-  const admit = (): void => machine.admitForWatchers({ kind: "namespace", name: "a", command });
+  const admit = (): void => machine.namespace("a").cost.admitForWatchers(command);
   for (let n = 0; n < 11; n++) admit();
   expect(admit).toThrow("too many requests");
   machine.flush();

@@ -143,7 +143,7 @@ test("a copy from before the other members were added does not continue alone", 
   first.start();
   await lab.leader();
   for (const member of [lab.simulation.joiner(), lab.simulation.joiner()]) {
-    member.id = (await lab.done(lab.replica(first).addMember([member.url], false))).id;
+    member.id = (await lab.done(lab.replica(first).reconfigure({ op: "add", peerUrls: [member.url], learner: false })))!.id;
     member.start();
     await lab.until("it votes", () => first.running!.raft.config.voters.includes(member.id!));
   }

@@ -200,7 +200,7 @@ export class Faults {
     if (through === undefined) return true;
     const present = membersOf(through.running!.raft.raftStatus()!.config);
     const lost = simulation.members.filter(({ id, lost: isLost }) => isLost && id !== null && present.includes(id));
-    for (const { id } of lost) simulation.operator("remove", through, (replica) => replica.removeMember(id!));
+    for (const { id } of lost) simulation.operator("remove", through, (replica) => replica.reconfigure({ op: "remove", id: id! }));
     return lost.length > 0;
   }
 
@@ -236,18 +236,18 @@ export class Faults {
     const what = this.#chance.pick(grow ? (["add", "add", "remove", "promote"] as const) : (["remove", "promote"] as const));
     if (what === "add") this.#add(through, this.#chance.hit(0.3));
     else if (what === "promote" && learners.length > 0) {
-      simulation.operator("promote", through, (replica) => replica.promoteMember(this.#chance.pick(learners)));
+      simulation.operator("promote", through, (replica) => replica.reconfigure({ op: "promote", id: this.#chance.pick(learners) }));
     } else if (present.length > 2) {
       const leader = through.running!.raft.status().leader;
       const id = leader !== null && isVoter(config, leader) && this.#chance.hit(0.3) ? leader : this.#chance.pick(present);
-      simulation.operator("remove", through, (replica) => replica.removeMember(id));
+      simulation.operator("remove", through, (replica) => replica.reconfigure({ op: "remove", id }));
     }
   }
 
   #add(through: Member, learner: boolean): void {
     const simulation = this.#simulation;
     const member = simulation.joiner();
-    simulation.operator("add", through, (replica) => replica.addMember([member.url], learner));
+    simulation.operator("add", through, (replica) => replica.reconfigure({ op: "add", peerUrls: [member.url], learner }));
     this.#awaitAddition(member);
   }
 
@@ -275,6 +275,6 @@ export class Faults {
     const others = leader.running!.raft.raftStatus()!.config.voters.filter((id) => id !== leader.id);
     if (others.length === 0) return;
     const to = this.#chance.pick(others);
-    this.#simulation.operator("transfer", leader, (replica) => replica.moveLeader(to));
+    this.#simulation.operator("transfer", leader, (replica) => replica.reconfigure({ op: "moveLeader", id: to }));
   }
 }

@@ -41,7 +41,7 @@ async function twoAtOnce(held: Held): Promise<{ late: Member; fetched: string[] 
   // A leader waits for the snapshot that it offered. Another leader offers its own one if its log no longer contains the entries that the
   // member needs.
   const next = lab.others(leader).find((member) => member !== late)!;
-  await lab.done(lab.replica(leader).moveLeader(next.id!));
+  await lab.done(lab.replica(leader).reconfigure({ op: "moveLeader", id: next.id! }));
   await lab.leader([next]);
   // The new leader keeps its log for members that it has heard.
   const { network } = lab.simulation;

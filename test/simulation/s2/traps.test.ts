@@ -209,7 +209,7 @@ test(
     while (lab.has(leader, "leased") !== undefined && lab.now - granted < 4 * ttlSeconds * 1000) {
       await lab.run(400_000); // includes a checkpoint, which is written every five minutes
       const to = lab.others(leader)[changes % 2]!;
-      await lab.settled(lab.replica(leader).moveLeader(to.id!));
+      await lab.settled(lab.replica(leader).reconfigure({ op: "moveLeader", id: to.id! }));
       leader = await lab.leader();
       changes++;
     }

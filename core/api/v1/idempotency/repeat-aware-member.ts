@@ -7,9 +7,9 @@ import { isStoreFull, refusalCommand } from "../../../replica/capacity.ts";
 import type { Member, ProposalAttributes } from "../../../replica/member.ts";
 import type { Applied, CommandBody, Operation, ResultOf, TxnRequest, TxnResult } from "../../../store/command.ts";
 import { type CommandSession, isRequestSession } from "../../../store/sessions.ts";
-import { RelayedMember } from "../../auth/relayed-member.ts";
+import { ForwardingMember } from "../../../replica/forwarding.ts";
 
-export class RepeatAwareMember extends RelayedMember {
+export class RepeatAwareMember extends ForwardingMember {
   readonly #unrestricted: Member;
   readonly #runsRecipes: boolean;
 

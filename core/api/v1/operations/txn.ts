@@ -101,7 +101,7 @@ function mayWait(member: Member, one: TxnRequest): boolean {
   const isLongRead = operationsIn(one) > FEW_KEYS && isReadOnly(one);
   if (!isLongRead && !hasRanges(one) && !deletesRange(one) && !readsOldValues(one)) return false;
   if (!isReadOnly(one) && member.status().leaderId !== member.memberId) return true;
-  return store.isLight?.(one) === false || (store.effortOf?.({ kind: "txn", ...one }) ?? 0) > LIGHT_KEYS;
+  return store.isLight?.(one) === false || (store.cost?.estimate({ kind: "txn", ...one }) ?? 0) > LIGHT_KEYS;
 }
 
 const deletesRange = ({ success, failure }: TxnRequest): boolean =>

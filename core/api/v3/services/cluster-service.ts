@@ -31,28 +31,28 @@ export class ClusterService {
     return { header: headerWithoutRevision(this.#member), members: this.#member.members().map(memberOf) };
   }
 
-  /** @throws QuorateError memberBadUrls, and those of `Member.addMember` */
+  /** @throws QuorateError memberBadUrls, and those of `MembershipChange` */
   async add({ peerUrls, isLearner }: MemberAddRequestMessage): Promise<MemberAddResponseMessage> {
-    const added = await this.#member.addMember(checkedUrls(peerUrls), isLearner);
+    const added = (await this.#member.reconfigure({ op: "add", peerUrls: checkedUrls(peerUrls), learner: isLearner }))!;
     return { ...this.#list(), member: memberOf(added) };
   }
 
-  /** @throws QuorateError those of `Member.removeMember` */
+  /** @throws QuorateError those of `MembershipChange` */
   async remove({ id }: MemberIdRequestMessage): Promise<MembersResponseMessage> {
-    await this.#member.removeMember(id);
+    await this.#member.reconfigure({ op: "remove", id });
     return this.#list();
   }
 
-  /** @throws QuorateError memberNotFound first, memberBadUrls, and those of `Member.updateMember` */
+  /** @throws QuorateError memberNotFound first, memberBadUrls, and those of `MembershipChange` */
   async update({ id, peerUrls }: MemberUpdateRequestMessage): Promise<MembersResponseMessage> {
     if (!this.#member.members().some((member) => member.id === id)) throw errMemberNotFound();
-    await this.#member.updateMember(id, checkedUrls(peerUrls));
+    await this.#member.reconfigure({ op: "update", id, peerUrls: checkedUrls(peerUrls) });
     return this.#list();
   }
 
-  /** @throws QuorateError those of `Member.promoteMember` */
+  /** @throws QuorateError those of `MembershipChange` */
   async promote({ id }: MemberIdRequestMessage): Promise<MembersResponseMessage> {
-    await this.#member.promoteMember(id);
+    await this.#member.reconfigure({ op: "promote", id });
     return this.#list();
   }
 }

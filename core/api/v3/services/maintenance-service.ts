@@ -16,20 +16,21 @@ import { LongRange } from "../../../store/mvcc/long-range.ts";
 import { type Asker, type ReadTurns, TURN_BYTES, hasLeft, inTurn } from "../../read-turns.ts";
 import type { Member } from "../../../replica/member.ts";
 import type { Alarm, AlarmType, RangeRequest } from "../../../store/command.ts";
-import type {
-  AlarmMemberMessage,
-  AlarmRequestMessage,
-  AlarmResponseMessage,
-  DowngradeRequestMessage,
-  DowngradeResponseMessage,
-  HashKvRequestMessage,
-  HashKvResponseMessage,
-  HashResponseMessage,
-  MoveLeaderRequestMessage,
-  SnapshotResponseMessage,
-  StatusResponseMessage,
+import {
+  type AlarmMemberMessage,
+  type AlarmRequestMessage,
+  type AlarmResponseMessage,
+  type DowngradeRequestMessage,
+  type DowngradeResponseMessage,
+  type HashKvRequestMessage,
+  type HashKvResponseMessage,
+  type HashResponseMessage,
+  type MoveLeaderRequestMessage,
+  type SnapshotResponseMessage,
+  type StatusResponseMessage,
+  ALARM_TYPE,
+  DOWNGRADE_ACTION,
 } from "../codec/cluster-messages.ts";
-import { ALARM_TYPE, DOWNGRADE_ACTION } from "../codec/cluster-messages.ts";
 import { type Hasher, hashed, sealed } from "../../../store/snapshot/snapshot-seal.ts";
 import type { StateWriter } from "../../../store/snapshot/snapshot.ts";
 import { passwordsOnlyHere } from "../../auth/bcrypt-hashes.ts";
@@ -189,7 +190,7 @@ export class MaintenanceService {
 
   /** @throws QuorateError badLeaderTransferee, notLeader, leaderTransferTimeout */
   async moveLeader({ targetId }: MoveLeaderRequestMessage): Promise<HeaderOnly> {
-    await this.#member.moveLeader(targetId);
+    await this.#member.reconfigure({ op: "moveLeader", id: targetId });
     return { header: null };
   }
 

@@ -1,0 +1,93 @@
+/** Base classes for wrappers that override a few methods. Unlike `overlay`, which is a Proxy, they are fast enough for every request. */
+import type { Cluster, ClusterChange, MemberStatus, Member, PeerInfo, ProposalAttributes } from "./member.ts";
+import type { StoreTime } from "./store-clock.ts";
+import type { Applied, CommandBody, LeaseId, ResultOf } from "../store/command.ts";
+import type { StateWriter } from "../store/snapshot/snapshot.ts";
+import type { StoreView } from "../store/store-view.ts";
+
+/** Forwards every call to another `Cluster`. */
+export class ForwardingCluster implements Cluster {
+  readonly #cluster: Cluster;
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  get clusterId(): string {
+    return this.#cluster.clusterId;
+  }
+
+  get memberId(): string {
+    return this.#cluster.memberId;
+  }
+
+  get isLearner(): boolean {
+    return this.#cluster.isLearner;
+  }
+
+  get term(): number {
+    return this.#cluster.term;
+  }
+
+  status(): MemberStatus {
+    return this.#cluster.status();
+  }
+
+  members(): readonly PeerInfo[] {
+    return this.#cluster.members();
+  }
+
+  time(): StoreTime {
+    return this.#cluster.time();
+  }
+
+  readBarrier(): Promise<void> | undefined {
+    return this.#cluster.readBarrier();
+  }
+
+  onLeaderless(listener: () => void): () => void {
+    return this.#cluster.onLeaderless?.(listener) ?? (() => {});
+  }
+
+  reconfigure(change: ClusterChange): Promise<PeerInfo | undefined> {
+    return this.#cluster.reconfigure(change);
+  }
+}
+
+/** Forwards every call to another `Member`. */
+export class ForwardingMember extends ForwardingCluster implements Member {
+  protected readonly inner: Member;
+
+  constructor(inner: Member) {
+    super(inner);
+    this.inner = inner;
+  }
+
+  get store(): StoreView {
+    return this.inner.store;
+  }
+
+  propose<B extends CommandBody>(body: B, attributes?: ProposalAttributes): Promise<Applied<ResultOf<B["kind"]>>> {
+    return this.inner.propose(body, attributes);
+  }
+
+  keepAlive(id: LeaseId, signal?: AbortSignal): Promise<number> {
+    return this.inner.keepAlive(id, signal);
+  }
+
+  leaseRemainingSeconds(id: LeaseId): Promise<number> {
+    return this.inner.leaseRemainingSeconds(id);
+  }
+
+  newLeaseId(): LeaseId {
+    return this.inner.newLeaseId();
+  }
+
+  snapshot(write?: StateWriter): AsyncIterable<Uint8Array> {
+    return this.inner.snapshot(write);
+  }
+
+  defragment(): Promise<void> {
+    return this.inner.defragment();
+  }
+}

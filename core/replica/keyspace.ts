@@ -1,0 +1,177 @@
+/**
+ * One keyspace on one member: a store with its own revisions, leases, users, quota, alarms, compaction and counters. The default store and
+ * every namespace are instances of this class. They share the cluster's log, clock, leader and read barrier.
+ */
+import { errUnsupported } from "../errors.ts";
+import type { Term } from "../raft/types.ts";
+import type { Applied, CommandBody, LeaseId, ResultOf, StoreCommand } from "../store/command.ts";
+import type { StateWriter } from "../store/snapshot/snapshot.ts";
+import type { StateMachine } from "../store/state-machine.ts";
+import { AlarmKeeper } from "./alarm-manager.ts";
+import { AutoCompaction, type AutoCompactionPolicy } from "./auto-compaction.ts";
+import { LeaseClock } from "./lease-clock.ts";
+import { LeaseKeeper, type LeaseKeeperOptions } from "./lessor.ts";
+import { COMPACTION_SLICE } from "./limits.ts";
+import type { Member, MemberStatus, PeerInfo, ProposalAttributes, Cluster, ClusterChange } from "./member.ts";
+import { SpaceKeeper, type SpaceKeeperOptions } from "./quota-manager.ts";
+import { ForwardingCluster } from "./forwarding.ts";
+import type { ReplicaOptions } from "./replica-options.ts";
+import { KeyspaceStats } from "./stats.ts";
+import { NAMESPACE_RULES } from "../store/state-machine-version.ts";
+
+/** What the replica provides to all its keyspaces. */
+export interface KeyspaceHost
+  extends
+    Pick<LeaseKeeperOptions, "isFull" | "clock" | "randomBytes" | "pause" | "termLed" | "askLeader" | "onNotice">,
+    Pick<SpaceKeeperOptions, "appliedIndex" | "hasReplayed" | "logReserve"> {
+  /** Its `propose` appends to the shared log. */
+  readonly cluster: Cluster & Pick<Member, "propose">;
+  readonly autoCompaction: AutoCompactionPolicy;
+  /** Runs a background job, and logs its failure with `details`. */
+  readonly background: (what: string, job: () => Promise<unknown>, details: Record<string, unknown>) => void;
+  /** Starts freeing the memory of compacted history. */
+  readonly freeCompacted: () => void;
+  /** Exports a store in chunks, for a backup. */
+  readonly export: (store: StateMachine, write?: StateWriter) => AsyncIterable<Uint8Array>;
+  /** Resolves when all members can apply commands for namespaces. @throws QuorateError notUpgraded, stopped */
+  readonly untilUpgraded: () => Promise<void>;
+}
+
+export interface KeyspaceOptions extends Pick<ReplicaOptions, "deadlines" | "onCommit"> {
+  /** Name of the namespace; omitted for the default store. */
+  readonly name?: string;
+  readonly store: StateMachine;
+}
+
+/** The default store or a namespace. */
+export class Keyspace extends ForwardingCluster implements Member {
+  readonly name: string;
+  readonly isDefault: boolean;
+  readonly store: StateMachine;
+  readonly lessor: LeaseKeeper;
+  readonly quota: SpaceKeeper;
+  readonly alarms: AlarmKeeper;
+  readonly stats = new KeyspaceStats();
+  readonly #host: KeyspaceHost;
+  readonly #autoCompaction: AutoCompaction;
+  readonly #background: LeaseKeeperOptions["background"];
+  readonly #log: KeyspaceHost["onNotice"];
+  /** The last compacted revision whose memory is free; null before the first check. */
+  #freedTo: number | null = null;
+
+  constructor(host: KeyspaceHost, { name, store, deadlines = new LeaseClock(), onCommit }: KeyspaceOptions) {
+    super(host.cluster);
+    const { stats } = this;
+    // Identifies the keyspace in log entries and in requests to the leader.
+    const label = name === undefined ? {} : { namespace: name };
+    this.name = name ?? "default";
+    this.isDefault = name === undefined;
+    this.store = store;
+    this.#host = host;
+    this.#autoCompaction = new AutoCompaction(host.autoCompaction);
+    this.#background = (what, job) => host.background(what, job, label);
+    this.#log = (level, message, details) => host.onNotice(level, message, { ...label, ...details });
+    const propose: Member["propose"] = (command) => this.propose(command);
+    const shared = { ...host, store, propose, background: this.#background, onNotice: this.#log };
+    this.lessor = new LeaseKeeper({
+      ...shared,
+      table: store.leaseTable,
+      v2: store.v2,
+      deadlines,
+      stats,
+      readBarrier: () => this.readBarrier(),
+      askLeader: (request, here, signal) => host.askLeader({ ...(request as object), ...label }, here, signal),
+    });
+    this.alarms = new AlarmKeeper({ ...shared, memberId: () => this.memberId });
+    this.quota = new SpaceKeeper({
+      ...shared,
+      alarms: this.alarms,
+      autoCompaction: this.#autoCompaction,
+      isLeading: () => host.termLed() !== null,
+      isLearner: () => this.isLearner,
+      monotonicMs: () => host.clock.monotonicMs(),
+      compact: (revision) => this.#compactForSpace(revision),
+    });
+    store.onCommit((record) => {
+      const { puts, deletes } = record;
+      stats.puts += puts;
+      stats.deletes += deletes;
+      if (puts + deletes > 1) stats.txns++;
+      onCommit?.(record);
+    });
+  }
+
+  /** The status of the member, which covers the default store, plus the alarms of a namespace. */
+  override status(): MemberStatus {
+    const status = super.status();
+    if (this.isDefault) return status;
+    const problems = this.store.alarms().map(({ alarm }) => `alarm ${alarm.toUpperCase()} of the namespace ${this.name}`);
+    return { ...status, problems: [...status.problems, ...problems] };
+  }
+
+  /** Refused in a namespace, whose administrators have no authority over the cluster. */
+  override async reconfigure(change: ClusterChange): Promise<PeerInfo | undefined> {
+    if (!this.isDefault) throw errUnsupported("members belong to the whole cluster: manage them without a namespace");
+    return super.reconfigure(change);
+  }
+
+  propose<B extends CommandBody>(body: B, attributes?: ProposalAttributes): Promise<Applied<ResultOf<B["kind"]>>> {
+    const { cluster, untilUpgraded } = this.#host;
+    if (this.isDefault) return cluster.propose(body, attributes);
+    const command = { kind: "namespace", name: this.name, command: body as StoreCommand } as const;
+    const send = () => cluster.propose(command, attributes) as Promise<Applied<ResultOf<B["kind"]>>>;
+    return this.store.rules < NAMESPACE_RULES ? untilUpgraded().then(send) : send();
+  }
+
+  keepAlive(id: LeaseId, signal?: AbortSignal): Promise<number> {
+    return this.lessor.keepAlive(id, signal);
+  }
+
+  leaseRemainingSeconds(id: LeaseId): Promise<number> {
+    return this.lessor.remainingSeconds(id);
+  }
+
+  newLeaseId(): LeaseId {
+    return this.lessor.newId();
+  }
+
+  /** A snapshot of the default store includes all namespaces. One of a namespace can be restored as a default store. */
+  snapshot(write?: StateWriter): AsyncIterable<Uint8Array> {
+    return this.#host.export(this.store, write);
+  }
+
+  async defragment(): Promise<void> {
+    while (!this.store.compactStep(COMPACTION_SLICE)) await this.#host.pause();
+  }
+
+  /** Periodic work on the leader: lease expiry and automatic compaction. */
+  lead(term: Term, now: number, elapsed: number): void {
+    this.lessor.lead(term, now, elapsed);
+    const revision = this.#autoCompaction.due(now, this.store.revision, this.store.compactedRevision);
+    if (revision !== undefined) this.#background("automatic compaction", () => this.propose({ kind: "compact", revision }));
+  }
+
+  /** Called when this member gains or loses leadership. */
+  leadershipChanged(): void {
+    this.quota.leadershipChanged();
+    this.lessor.leadershipChanged();
+  }
+
+  /** Called when no compacted history is left to free. */
+  compactionFreed(): void {
+    const { compactedRevision } = this.store;
+    if (this.#freedTo !== null && compactedRevision > this.#freedTo) this.stats.compactedAtMs = this.#host.clock.wallMs();
+    this.#freedTo = compactedRevision;
+  }
+
+  #compactForSpace(revision: number): void {
+    if (this.stats.compactionsForSpace++ === 0) {
+      const message = "the space quota is nearly used up: from now on, the oldest history is deleted when writes need space";
+      this.#log("info", message, { quotaBytes: this.store.quotaBytes });
+    }
+    this.#background("compaction for lack of space", async () => {
+      await this.propose({ kind: "compact", revision });
+      this.#host.freeCompacted();
+    });
+  }
+}

@@ -1,0 +1,104 @@
+/** Freezes the state of a store for a snapshot, and replaces it with the content of one. Both include its namespaces. */
+import { errStateReplaced } from "../../errors.ts";
+import { assert, verify } from "../../invariant.ts";
+import { frozenHash } from "../hash.ts";
+import type { FrozenVersions } from "../mvcc/frozen-versions.ts";
+import { ROW_RULES } from "../state-machine-version.ts";
+import { readable } from "./snapshot-reader.ts";
+import { writeSnapshot } from "./snapshot-writer.ts";
+import type { SnapshotHeader, SnapshotPlace, SnapshotSource, SnapshotState, StateWriter } from "./snapshot.ts";
+import type { StorageTransaction, StoreState } from "../store-state.ts";
+
+/**
+ * A frozen view of the state, for writing a snapshot. The state machine continues to work, but memory that it frees is only reclaimed after
+ * `release`.
+ */
+export interface FrozenState {
+  /**
+   * Chunks of up to 256 KiB, produced lazily, so the caller may yield between them. Some are empty. Call only once.
+   * @param write default: in the format of snapshots
+   */
+  chunks(write?: StateWriter): Iterable<Uint8Array>;
+  release(): void;
+}
+
+/** A state that does not come from a snapshot of Quorate, which has a verified header. */
+export interface ForeignState extends Omit<SnapshotState, "header"> {
+  readonly header: Pick<SnapshotHeader, "index" | "clockMs" | "rules"> & Partial<Pick<SnapshotHeader, "hash">>;
+}
+
+const writeReadable: StateWriter = (source) => readable(writeSnapshot(source));
+
+/** Writes a snapshot for the disk of a member. */
+export const writeForMembers: StateWriter = (source) => readable(writeSnapshot(source, source.rules >= ROW_RULES));
+
+/** See `StateMachine.freeze`. */
+export function freezeState(state: StoreState, place: SnapshotPlace): FrozenState {
+  const frozen: FrozenVersions[] = [];
+  const source = sourceOf(state, place, frozen);
+  return {
+    chunks: (write = writeReadable) => unlessReplaced(state, write(source)),
+    release: () => frozen.forEach((versions) => versions.release()),
+  };
+}
+
+/** Throws if the state is replaced meanwhile, because the chunks would mix two states. */
+function* unlessReplaced(state: StoreState, chunks: Iterable<Uint8Array>): Generator<Uint8Array, void, void> {
+  const before = state.replacements;
+  for (const chunk of chunks) {
+    if (state.replacements !== before) throw errStateReplaced();
+    yield chunk;
+  }
+}
+
+/** @param frozen collects the frozen versions of the store and its namespaces */
+function sourceOf(state: StoreState, place: SnapshotPlace, frozen: FrozenVersions[]): SnapshotSource {
+  const versions = state.versions.freeze();
+  frozen.push(versions);
+  const leases = state.leases.all();
+  const auth = state.auth.freeze();
+  const namespaces = state.namespaces
+    .replicated()
+    .map(([name, store]) => [name, sourceOf(store.state, { ...place, index: store.appliedIndex }, frozen)] as const);
+  const hash = frozenHash({ ...state.hashed(), auth, leases, namespaces: namespaces.map(([name, source]) => [name, source.hash]) });
+  const { clockMs, rules } = state;
+  return {
+    place,
+    versions,
+    leases,
+    alarms: state.alarms.all,
+    sessions: [...state.sessions.rows()],
+    auth,
+    clockMs,
+    rules,
+    hash,
+    namespaces,
+  };
+}
+
+/** Replaces the whole state. Flush watchers first, because their pending events can only be read from the old state. */
+export function replaceState(state: StoreState, read: ForeignState, transaction: StorageTransaction): void {
+  state.replacements++;
+  state.transact(transaction, () => {
+    state.versions.adopt(read.versions);
+    state.leases.adopt(read.leases);
+    state.alarms.load(read.alarms);
+    state.sessions.adopt(read.sessions);
+    state.auth.load(read.auth);
+    state.savedAuth = read.auth;
+    state.clockMs = read.header.clockMs;
+    state.setVersion(read.header.rules);
+    state.appliedIndex = read.header.index;
+    for (const [name, content] of read.namespaces) {
+      const store = state.namespaces.change(name);
+      while (!store.flushSlice());
+      replaceState(store.state, content, (work) => work());
+    }
+    const { hash = state.hash() } = read.header;
+    assert(hash === state.hash(), () => `a snapshot with hash ${hash} gives a state with hash ${state.hash()}`);
+  });
+  state.hashMark.forget();
+  state.hub.restored(state.versions);
+  state.v2.reset();
+  verify(() => state.check());
+}
