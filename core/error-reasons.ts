@@ -1,4 +1,4 @@
-/** All reasons of errors. A server of a later release can have further reasons: a `switch` over them needs a `default`. */
+/** All error reasons. Newer servers can add reasons, so a `switch` over them needs a `default`. */
 export type ErrorReason =
   | "alreadyStarted"
   | "authFailed"

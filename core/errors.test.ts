@@ -7,7 +7,7 @@ import { QuorateError } from "./errors.ts";
 const ROOT = join(import.meta.dirname, "..");
 const FOLDERS = ["adapters", "client", "core", "runtime-browser", "runtime-node", "runtime-worker", "testing"];
 
-/** Reasons, as errors are made: with the class, for a page, or for the refusal of a Worker. */
+/** Matches the reason wherever an error is created: constructor calls, error pages and Worker refusals. */
 const MADE = [/\bnew QuorateError\(\s*[^,()]+,\s*"(\w+)"/g, /reason: "(\w+)", message/g, /\brefusal\(\d+, "(\w+)"/g];
 
 test("every reason of an error is in its type", () => {
@@ -26,7 +26,7 @@ test("every reason of an error is in its type", () => {
   expect(inCamelCase.filter((reason) => !known.has(reason))).toEqual([]);
 });
 
-test("the compiler finds a misspelled reason, and accepts any text for an error of one's own", () => {
+test("the compiler rejects a misspelled reason, and accepts any string for a custom error", () => {
   const error: unknown = new QuorateError("aborted", "conflict", "x");
   expect(isQuorateError(error) && error.reason === "conflict").toBe(true);
   // @ts-expect-error there is no such reason

@@ -66,12 +66,12 @@ export class QuorateError extends Error {
   override readonly name = "QuorateError";
   /** Category of the error, as in gRPC. */
   readonly code: ErrorCode;
-  /** What went wrong, such as `conflict`. It says more than the code. It identifies the error. */
+  /** Identifies the error more precisely than the code, such as `conflict`. */
   readonly reason: ErrorReason;
   /** Further data, which depends on the reason. */
   readonly details: ErrorDetails;
 
-  /** @param reason one of `ErrorReason`, or what a server of a later release says */
+  /** @param reason an `ErrorReason`, or an unknown reason from a newer server */
   constructor(code: ErrorCode, reason: string, message: string, details: ErrorDetails = {}, options?: { cause?: unknown }) {
     const host = Error as { stackTraceLimit?: number };
     const limit = capturesStacks ? undefined : host.stackTraceLimit;
@@ -108,7 +108,7 @@ export function isReason(error: unknown, reason: ErrorReason): error is QuorateE
   (details: ErrorDetails = {}): QuorateError =>
     new QuorateError(code, reason, message, details);
 
-/** What can be thrown need not be an error. */
+/** A thrown value need not be an Error. */
 function textOf(cause: unknown): string {
   return cause instanceof Error ? cause.message : String(cause);
 }
@@ -128,22 +128,22 @@ export const errCorrupt = make("dataLoss", "corrupt", "etcdserver: corrupt clust
 export const errRequestTooLarge = make("invalidArgument", "requestTooLarge", "etcdserver: request is too large");
 export const errTooManyRequests = make("resourceExhausted", "tooManyRequests", "etcdserver: too many requests");
 
-/** The member has as many watches as it may have. */
+/** The member has reached its watch limit. */
 export const errTooManyWatches = make("resourceExhausted", "tooManyWatches", "etcdserver: too many watches");
 
-/** etcd's streams have neither, and its clients then ask for the whole range at once. @param what "custom sort orders" or "revision filters" */
+/** As in etcd, whose clients then fall back to a unary range request. @param what "custom sort orders" or "revision filters" */
 export function errNotStreamed(what: string): QuorateError {
   return new QuorateError("unimplemented", "notStreamed", `RangeStream does not support ${what}`);
 }
 
-/** Users, roles and permissions take as much memory as they may. */
+/** Users, roles and permissions have reached their memory limit. */
 export function errTooManyUsers(bytesMax: number): QuorateError {
   const message = `quorate: users, roles and permissions would exceed their limit of ${bytesMax} bytes: delete or revoke some`;
   return new QuorateError("resourceExhausted", "tooManyUsers", message, { bytesMax });
 }
 
 // ---- leases
-/** The cluster has as many leases as it may have. */
+/** The cluster has reached its lease limit. */
 export const errTooManyLeases = make("resourceExhausted", "tooManyLeases", "etcdserver: too many leases");
 export const errLeaseNotFound = make("notFound", "leaseNotFound", "etcdserver: requested lease not found");
 export const errLeaseExists = make("failedPrecondition", "leaseExists", "etcdserver: lease already exists");
@@ -196,12 +196,12 @@ export function errSessionLost(why: string, details: ErrorDetails = {}): Quorate
   return new QuorateError("aborted", "sessionLost", `the session is lost: ${why}`, details);
 }
 
-/** Another client has what was requested. */
+/** Another client holds the requested resource. */
 export function errHeld(what: string, details: ErrorDetails = {}): QuorateError {
   return new QuorateError("aborted", "held", `${what} is held by another client`, details);
 }
 
-/** The time that a client wanted to wait for its turn is over, and the store has not answered. */
+/** The client's timeout for acquiring a resource expired before the store responded. */
 export function errNoTurn(): QuorateError {
   return new QuorateError("aborted", "held", "the wait is over, and the store has not answered", { answered: false });
 }
@@ -228,7 +228,7 @@ export function errSequencePassed(sequence: number, last: number): QuorateError 
   });
 }
 
-/** A command was repeated, and its result is not there. */
+/** A command was retried, but its result is not stored. */
 export function errResultNotKept(revision: number): QuorateError {
   return new QuorateError(
     "failedPrecondition",
@@ -245,7 +245,7 @@ export const errNoLeader = make("unavailable", "noLeader", "etcdserver: no leade
 export const errNotLeader = make("failedPrecondition", "notLeader", "etcdserver: not leader");
 export const errLeaderChanged = make("unavailable", "leaderChanged", "etcdserver: leader changed");
 export const errTimeout = make("unavailable", "timeout", "etcdserver: request timed out");
-/** Client: its own time limit is over, and the store has not answered. */
+/** Client: the timeout expired before the store responded. */
 export const errNoAnswer = make("unavailable", "timeout", "the store has not answered in time");
 /** Client: the connection broke after the request was sent. */
 export function errConnectionLost(url: string, cause: unknown): QuorateError {
@@ -284,7 +284,7 @@ export const errLearnerNotReady = make(
   "etcdserver: can only promote a learner member which is in sync with leader",
 );
 export const errTooManyLearners = make("failedPrecondition", "tooManyLearners", "etcdserver: too many learner members in cluster");
-/** Nothing was done, so another member can be asked. */
+/** The request had no effect, so it can be retried on another member. */
 export const errNotForLearner = make("unavailable", "notForLearner", "etcdserver: rpc not supported for learner");
 export const errUnhealthy = make("unavailable", "unhealthy", "etcdserver: unhealthy cluster");
 export const errLeaderTransferTimeout = make(
@@ -310,7 +310,7 @@ export const errPermissionDenied = make("permissionDenied", "permissionDenied", 
 export const errInvalidAuthManagement = make("invalidArgument", "invalidAuthManagement", "etcdserver: invalid auth management");
 export const errAuthFailed = make("invalidArgument", "authFailed", "etcdserver: authentication failed, invalid user ID or password");
 export const errInvalidAuthToken = make("unauthenticated", "invalidAuthToken", "etcdserver: invalid auth token");
-/** The keys of a platform cannot be loaded, so nobody can say whether its token is valid. */
+/** The issuer's keys cannot be loaded, so its token cannot be verified. */
 export function errIssuerAway(issuer: string): QuorateError {
   return new QuorateError("unavailable", "issuerAway", `the token cannot be checked, because the keys of ${issuer} cannot be loaded`, {
     issuer,
@@ -336,7 +336,7 @@ export function errMessageTooLarge(bytes: number, bytesMax: number): QuorateErro
   return new QuorateError("resourceExhausted", "messageTooLarge", message, { bytes, bytesMax });
 }
 
-/** etcd has no such limit: there, everybody waits until the transaction is done. @param withRanges whether they count, or only comparisons */
+/** etcd has no such limit and blocks all clients instead. @param withRanges whether ranges count as well as comparisons */
 export function errTooManyKeys(keys: number, keysMax: number, withRanges: boolean): QuorateError {
   const advice = withRanges ? "read them in a transaction that does not write" : "compare fewer";
   const message = `etcdserver: the ranges and comparisons of the transaction look at ${keys} keys, but at most ${keysMax} are allowed; ${advice}`;

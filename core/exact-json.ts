@@ -9,12 +9,11 @@ interface ExactJson {
   rawJSON?(text: string): unknown;
 }
 
-/** A number that can change: it is long, ends with a zero after its point, or has an exponent. It may also be a part of a text. */
+/** Matches numbers that may not round-trip: many digits, a trailing decimal zero, or an exponent. May also match inside strings. */
 const AT_RISK = /\d{16}|\.\d*0(?!\d)|\d[eE]|-0(?![\d.])/;
 
 /**
- * @returns what `JSON.parse` returns, but with an object of the host in the place of each number that would change. It is only meant to be
- *   written again, not to be read
+ * @returns the result of `JSON.parse`, with a `JSON.rawJSON` object for each number that would not round-trip. Only for serialising
  * @throws SyntaxError
  */
 export function parseExactly(text: string): unknown {

@@ -1,7 +1,7 @@
 /** Binary search in anything that is sorted. */
 
 /**
- * The first index that does not come before what is sought; `length` if there is none.
+ * The first index for which `isBefore` is false; `length` if there is none.
  * @param isBefore must hold up to some index, and for none after it
  */
 export function firstIndex(length: number, isBefore: (index: number) => boolean): number {

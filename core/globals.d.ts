@@ -1,6 +1,6 @@
 /**
- * The whole list of what core asks of its host, beyond ECMAScript itself: text and base64 codecs, addresses and the like, which Node, Deno, Bun,
- * workerd and browsers all have. No clock, no timer, no random source: those enter through ports.
+ * All globals that core needs beyond ECMAScript: text and base64 codecs, URLs and the like, which Node, Deno, Bun, workerd and browsers all
+ * provide. Clocks, timers and randomness are injected through ports instead.
  */
 declare class TextEncoder {
   encode(text?: string): Uint8Array<ArrayBuffer>;
@@ -14,7 +14,7 @@ declare function atob(base64: string): string;
 declare function btoa(bytes: string): string;
 /** Runs `task` after the present one, before timers: used to gather one batch of proposals. */
 declare function queueMicrotask(task: () => void): void;
-/** Tells those who work on something that nobody waits for it any longer. */
+/** Signals that an operation was cancelled. */
 interface AbortSignal {
   readonly aborted: boolean;
   readonly reason: unknown;
@@ -26,7 +26,7 @@ declare class AbortController {
   readonly signal: AbortSignal;
   abort(reason?: unknown): void;
 }
-/** Of the URL standard: addresses of services that are to be checked. */
+/** From the URL standard. Used to validate service addresses. */
 declare class URL {
   constructor(text: string, base?: URL);
   static canParse(text: string, base?: URL): boolean;
@@ -38,7 +38,7 @@ declare class URL {
   readonly username: string;
   readonly password: string;
 }
-/** Of the Web Crypto API: names of requests that must not be done twice are kept as digests, and tokens are signed by HMAC. */
+/** From the Web Crypto API. Idempotency keys are stored as digests, and tokens are signed with HMAC. */
 interface CryptoKey {
   readonly type: string;
 }

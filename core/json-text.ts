@@ -1,6 +1,6 @@
-/** Looks at the text of JSON without parsing it, which is many times quicker than going through what a parser makes of it. */
+/** Scans JSON text without parsing it, which is many times faster than traversing the parsed value. */
 
-/** Maximum nesting of objects and lists. Schemas and encoders follow a value level by level, and would exhaust the stack. */
+/** Maximum nesting of objects and arrays. Schemas and encoders are recursive, and would overflow the stack. */
 export const NESTING_MAX = 500;
 
 export const QUOTE = 0x22;

@@ -1,4 +1,4 @@
-/** What stands in for an object behaves as the object does, whatever that is made of. */
+/** An overlay behaves like its target, however the target is implemented. */
 import { expect, test } from "vitest";
 import { overlay } from "./overlay.ts";
 
@@ -27,7 +27,7 @@ class Counter {
   }
 }
 
-test("overlay() replaces what it is given; everything else is done by the object itself", () => {
+test("overlay() overrides the given members and delegates all others to the target", () => {
   const counter = new Counter();
   const own = overlay(counter, { add: (more) => counter.add(-more) });
   expect([own.add(1), own.addTwice(2), own.count]).toEqual([-1, 3, 3]);

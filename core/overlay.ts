@@ -1,6 +1,6 @@
 /**
- * Returns a view of `target` in which the members of `own` take precedence, for wrapping a port of which only a part changes. Methods that
- * are not overridden still run with `target` as their `this`.
+ * Returns a view of `target` in which `overrides` take precedence, for wrapping part of a port. Methods that are not overridden still run
+ * with `target` as their `this`.
  */
 export function overlay<T extends object>(target: T, own: Partial<T>): T {
   return new Proxy(target, {

@@ -7,7 +7,7 @@ export interface CronPattern {
 
 const WEEKDAYS = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"];
 
-/** @param tz the time zone that was given beside the expression @throws Error that names what is wrong */
+/** @param tz time zone given separately from the expression @throws Error that describes the problem */
 export function patternOf(expression: string, tz: string | undefined): CronPattern {
   const [prefix = "", , zone] = /^\s*(?:CRON_)?TZ=(["']?)([^\s"']+)\1\s/.exec(expression) ?? [];
   if (zone !== undefined && tz !== undefined && zone !== tz) throw new Error(`the time zone ${tz} differs from ${zone} in the expression`);
@@ -23,13 +23,13 @@ export function patternOf(expression: string, tz: string | undefined): CronPatte
   return { pattern: all.map((field) => (field === "?" ? "*" : field)).join(" "), timezone: zone ?? tz ?? "UTC" };
 }
 
-/** AWS counts from 1 for Sunday, and cron from 0. Numbers after `#` and `/` are no days. */
+/** AWS numbers Sunday as 1, cron as 0. Numbers after `#` and `/` are not weekdays. */
 function awsWeekdays(field: string): string {
   const days = field
     .toUpperCase()
     .replace(/^L$/, "7")
     .replace(new RegExp(WEEKDAYS.join("|"), "g"), (name) => String(WEEKDAYS.indexOf(name) + 1))
-    // An open range ends on Saturday. That of cron would go on to 7, its second number for Sunday.
+    // In AWS, an open range ends on Saturday. In cron it would extend to 7, which also means Sunday.
     .replace(/(?<=^|,)(\d)\//g, "$1-7/");
   return days
     .replace(/(?<![#/\d])\d+/g, (day) => {

@@ -1,6 +1,6 @@
 /**
- * The tables of a member until others take their place. What it remembers, such as totals and revisions, belongs to the old ones, so from
- * then on it can neither read the new ones nor write to them.
+ * A database handle that is closed when a member's tables are replaced. The member's cached state, such as totals and revisions, belongs to
+ * the old tables, so it must neither read nor write the new ones.
  */
 import { errStopped } from "../../core/errors.ts";
 import type { SqlDatabase, SqlTransactions } from "./sql-database.ts";

@@ -117,7 +117,7 @@ test("a namespace keeps its deletions through the restore of a backup", async ()
   expect(watched(other.namespaces()[0]![1])).toEqual(events);
 });
 
-test("a restore into tables, row by row, keeps them", async () => {
+test("a row-by-row restore into tables preserves the deletions", async () => {
   const state = inMemory();
   const events = fill(state);
   const db = sqliteStorage();

@@ -1,4 +1,4 @@
-/** Named values as text, split into pieces that fit into a row. */
+/** Metadata in the table `facts`: named text values, split into chunks (column `piece`) that fit into a row. */
 import { type SqlDatabase, TEXT_PIECE_CHARS } from "./sql-database.ts";
 
 /** @returns all values by name */
@@ -15,7 +15,7 @@ export function readFact(sql: SqlDatabase, name: string): string | undefined {
   return rows.length === 0 ? undefined : rows.map(({ body }) => String(body)).join("");
 }
 
-/** Writes a value that always fits into one piece. */
+/** Writes a value that always fits into one chunk. */
 export function writeShortFact(sql: SqlDatabase, name: string, text: string): void {
   writePiece(sql, name, 0, text);
 }
@@ -30,7 +30,7 @@ export function writeFact(sql: SqlDatabase, name: string, text: string): void {
   for (let at = 0; at === 0 || at < text.length; at += TEXT_PIECE_CHARS) {
     writePiece(sql, name, piece++, text.slice(at, at + TEXT_PIECE_CHARS));
   }
-  // A shorter text than before leaves pieces behind.
+  // Delete the surplus chunks of a longer previous value.
   sql.exec("DELETE FROM facts WHERE name = ? AND piece >= ?", name, piece);
 }
 

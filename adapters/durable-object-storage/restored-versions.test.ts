@@ -40,8 +40,8 @@ const tablesOf = ({ sql }: SqlTransactions) =>
 
 afterEach(() => useCopier(PORTABLE_COPIER));
 
-// Some hosts read bytes as Buffers, which share memory where others copy it.
-test.each([1, 2, 3, 4, 5, 6])("rows and totals are those of a state that was read in memory, sample %i", async (seed) => {
+// Some runtimes return Buffers, whose slices share memory instead of copying it.
+test.each([1, 2, 3, 4, 5, 6])("rows and totals match an in-memory restore, sample %i", async (seed) => {
   useCopier(seed % 2 === 0 ? BUFFER_COPIER : PORTABLE_COPIER);
   const chunks = snapshotOf(seed);
   for (const hasHistory of [true, false]) {
@@ -61,7 +61,7 @@ test.each([1, 2, 3, 4, 5, 6])("rows and totals are those of a state that was rea
   }
 });
 
-test("what an interrupted restore has left is removed", async () => {
+test("the staging tables of an interrupted restore are dropped", async () => {
   const db = sqliteStorage();
   void new SqlStateStorage(db);
   const before = db.sql.exec("SELECT name FROM sqlite_master ORDER BY name").toArray();

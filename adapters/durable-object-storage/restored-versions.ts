@@ -1,6 +1,6 @@
 /**
- * Takes the versions of a snapshot row by row into tables beside those in use, so that the size of neither the memory nor a transaction
- * limits a restore. When all has been verified, they take the place of the others at once.
+ * Restores the versions of a snapshot row by row into staging tables, so that neither memory nor transaction size limits a restore. After
+ * verification, the staging tables replace the live ones atomically.
  */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { errMalformed } from "../../core/bytes/msgpack.ts";
@@ -19,10 +19,10 @@ import { type VersionTotals, insertVersion } from "./sql-version-store.ts";
 /** Tables that are replaced as a whole. */
 const REPLACED = ["versions", "live", "revisions"] as const;
 const PREFIX = "restored_";
-/** The keys that each revision has written, since the snapshot has them in the order of the keys. */
+/** Collects the keys of each revision, because the snapshot is sorted by key. */
 const CHANGES = "restored_changes";
 
-/** The same database, in which the names of the tables mean those beside them. */
+/** A view of the database in which table names refer to the staging tables. */
 function beside(sql: SqlDatabase): SqlDatabase {
   const known = new Map<string, string>();
   return {
@@ -38,7 +38,7 @@ function beside(sql: SqlDatabase): SqlDatabase {
   };
 }
 
-/** Removes what an interrupted restore has left. */
+/** Drops the staging tables of an interrupted restore. */
 export function dropRestored(sql: SqlDatabase): void {
   const [left] = sql.exec("SELECT name FROM sqlite_master WHERE name LIKE 'restored!_%' ESCAPE '!' LIMIT 1").toArray();
   if (left === undefined) return;
@@ -65,7 +65,7 @@ export class RestoredVersions implements VersionSink<VersionTotals> {
   #bytes = 0;
   #nextRevision: number;
 
-  /** @param hasHistory whether to keep more than the newest version of each key, as after a compaction of everything else */
+  /** @param hasHistory false stores only the newest version of each key, as if all history was compacted */
   constructor(sql: SqlDatabase, options: VersionLoaderOptions, hasHistory: boolean) {
     this.#checked = new VersionTotaller(options);
     this.#sql = beside(sql);
@@ -102,7 +102,7 @@ export class RestoredVersions implements VersionSink<VersionTotals> {
     this.#bytes += versionBytes(kv);
   }
 
-  /** Lists the last key if it exists, and attaches it to its lease. */
+  /** Adds the last key to `live` unless it is deleted, and attaches it to its lease. */
   #closeKey(): void {
     const newest = this.#last;
     if (newest === null || !isLive(newest)) return;

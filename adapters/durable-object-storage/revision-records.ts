@@ -1,6 +1,6 @@
 /**
- * The record of a revision: the keys that it wrote, in order, and its note. The versions themselves are in other rows. A record is split
- * into pieces, because the keys of a large deletion may not fit into one row.
+ * The record of a revision: the keys that it wrote, in order, and its v2 note. The versions themselves are in other rows. A record is split
+ * into chunks (column `piece`), because the keys of a large deletion may not fit into one row.
  */
 import { type Bytes, EMPTY, fromUint8Array, toUint8Array } from "../../core/bytes/bytes.ts";
 import { MsgpackReader, MsgpackWriter } from "../../core/bytes/msgpack.ts";
@@ -45,7 +45,7 @@ function encode(keys: readonly Bytes[], note: V2Note | null, author: Bytes): Uin
   return writer.finish();
 }
 
-/** @param rows of one or more revisions, in order, each with all its pieces */
+/** @param rows all chunks of one or more revisions, in order */
 export function decodeRevisions(rows: readonly Record<string, SqlValue>[]): StoredRevision[] {
   const found: StoredRevision[] = [];
   for (let at = 0; at < rows.length;) {

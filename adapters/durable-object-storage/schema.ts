@@ -11,20 +11,20 @@ import type { SqlDatabase } from "./sql-database.ts";
 
 /** Version of the tables below. */
 const FORMAT = "1";
-/** The same tables with a state that follows other rules than the first, so that releases that know only those refuse it by name. */
+/** The same tables with a state-machine version above 1, so that releases that support only version 1 refuse them explicitly. */
 const FORMAT_WITH_RULES = "2";
 
 const TABLES = [
-  // All kept versions. Version 0 is a tombstone. The last row of a key is its newest version. `type` is the content type.
+  // All retained versions. Version 0 is a tombstone. The last row of a key is its newest version. `type` is the content type.
   `CREATE TABLE IF NOT EXISTS versions (key BLOB NOT NULL, mod INTEGER NOT NULL, created INTEGER NOT NULL, version INTEGER NOT NULL,
      lease TEXT, type BLOB, value BLOB NOT NULL, PRIMARY KEY (key, mod)) WITHOUT ROWID`,
   // The existing keys, without their values, so that counting and skipping keys reads little.
   `CREATE TABLE IF NOT EXISTS live (key BLOB NOT NULL PRIMARY KEY, mod INTEGER NOT NULL) WITHOUT ROWID`,
-  // The changes of each revision, in pieces of 1,000,000 bytes: MessagePack with the keys in the order of writing, nil or the note of the v2
-  // API as in a snapshot (docs/formats/snapshot.md), and the author, if there is one. `freed`: bytes that go when it is compacted.
+  // The changes of each revision, in chunks of 1,000,000 bytes: MessagePack with the keys in write order, nil or the v2 note as in a
+  // snapshot (docs/formats/snapshot.md), and the author, if any. `freed`: bytes freed by compacting the revision.
   `CREATE TABLE IF NOT EXISTS revisions (revision INTEGER NOT NULL, piece INTEGER NOT NULL, time INTEGER NOT NULL, freed INTEGER NOT NULL,
      body BLOB NOT NULL, PRIMARY KEY (revision, piece)) WITHOUT ROWID`,
-  // `place`: in the order of granting. `ttl` is in seconds, `remaining` in milliseconds. `path` and `expires` are those of a v2 TTL.
+  // `place`: position in grant order. `ttl` is in seconds, `remaining` in milliseconds. `path` and `expires` describe a v2 TTL.
   `CREATE TABLE IF NOT EXISTS leases (id TEXT NOT NULL PRIMARY KEY, place INTEGER NOT NULL, ttl INTEGER NOT NULL, remaining INTEGER,
      path BLOB, expires INTEGER) WITHOUT ROWID`,
   `CREATE TABLE IF NOT EXISTS lease_keys (lease TEXT NOT NULL, key BLOB NOT NULL, PRIMARY KEY (lease, key)) WITHOUT ROWID`,
@@ -35,10 +35,10 @@ const TABLES = [
   `CREATE TABLE IF NOT EXISTS sessions (client TEXT NOT NULL PRIMARY KEY, place INTEGER NOT NULL, sequence INTEGER NOT NULL,
      used INTEGER NOT NULL, revision INTEGER NOT NULL, outcome TEXT) WITHOUT ROWID`,
   `CREATE INDEX IF NOT EXISTS sessions_in_order ON sessions (place)`,
-  // Named values as text, in pieces of 900,000 characters: `format`, `totals`, `alarms` and `auth`; and of the Worker `birth` (IDs and the secret
-  // of tokens), `quota`, `listed`, `closed`, `name` and `backup`. `totals` is JSON, written once per transaction and read when the object wakes
-  // up: the last command, the clock, the rules, the newest rules that the writing release knows and since when, and counts, sizes and sums of
-  // hashes.
+  // Metadata as text, in chunks of 900,000 characters: `format`, `totals`, `alarms` and `auth`; and the Worker's `birth` (IDs and token
+  // secret), `quota`, `listed`, `closed`, `name` and `backup`. `totals` is JSON, written once per transaction and read when the object
+  // wakes up: applied index, clock, state-machine version, the highest version that the writing release supports and since when, counts,
+  // sizes and hash sums.
   `CREATE TABLE IF NOT EXISTS facts (name TEXT NOT NULL, piece INTEGER NOT NULL, body TEXT NOT NULL, PRIMARY KEY (name, piece)) WITHOUT ROWID`,
 ];
 
@@ -47,7 +47,7 @@ export function createTables(sql: SqlDatabase, names: readonly string[]): void {
   for (const table of TABLES) if (names.includes(/EXISTS (\w+)/.exec(table)![1]!)) sql.exec(table);
 }
 
-/** Records whether the state follows other rules than the first. */
+/** Updates the table format to record whether the state-machine version is above 1. */
 export function markRules(sql: SqlDatabase, rules: number): void {
   sql.exec("UPDATE facts SET body = ? WHERE name = 'format'", rules === FIRST_RULES ? FORMAT : FORMAT_WITH_RULES);
 }
@@ -72,7 +72,9 @@ export function prepareTables(sql: SqlDatabase): void {
   }
 }
 
-/** The state follows rules that only a newer release knows. */
+/** The state has a state-machine version that only a newer release supports. */
 export function errUnknownRules(rules: number): QuorateError {
-  return new QuorateError("unimplemented", "unknownTables", `the state has rules ${rules}: a newer release has written it`, { rules });
+  return new QuorateError("unimplemented", "unknownTables", `unsupported state-machine version ${rules}: a newer release has written it`, {
+    rules,
+  });
 }

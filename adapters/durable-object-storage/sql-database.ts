@@ -24,8 +24,8 @@ export interface SqlTransactions {
 /** Maximum size of key and value together, in bytes: the platform's limit of 2 MB for a row, less its overhead. */
 export const ROW_BYTES_MAX = 2_000_000;
 
-/** Characters per piece of text. Fits into a row even if each character takes two bytes. */
+/** Characters per text chunk. Fits into a row even if each character takes two bytes. */
 export const TEXT_PIECE_CHARS = 900_000;
 
-/** Bytes per piece of a record that may be larger than a row. */
+/** Bytes per chunk of a record that may be larger than a row. */
 export const PIECE_BYTES = 1_000_000;

@@ -13,7 +13,7 @@ const setup = (now?: () => number) => {
 leaseDeadlinesContract("SqlLeaseDeadlines", () => setup().deadlines);
 leaseDeadlinesContract("SqlLeaseDeadlines with a clock", () => setup(() => 0).deadlines);
 
-test("every other renewal writes a row, and a lease ends at most half of its time late if only the rows are left", () => {
+test("every other renewal writes a row, and after a restart a lease expires at most half a TTL late", () => {
   let now = 0;
   const { db, deadlines } = setup(() => now);
   deadlines.set("1", 30_000);

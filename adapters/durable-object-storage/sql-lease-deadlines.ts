@@ -1,16 +1,16 @@
 /**
- * Expiry of leases, stored in rows and based on a clock that continues while the object sleeps. An expired lease keeps its row until it has
- * been revoked, so that a crash in between does not make it last forever. Which leases are being revoked is known only in memory.
+ * Lease deadlines, stored in rows and based on a clock that continues while the object sleeps. The row of an expired lease remains until
+ * the lease is revoked, so that a crash in between cannot make it permanent. Pending revocations are tracked only in memory.
  *
- * The platform charges for each written row. So the row of a lease that is renewed gets a later time than its deadline, and need not be
- * written again for the next renewal. The exact deadline is in memory. If the object sleeps before it, the lease ends at the later time.
+ * The platform charges for each written row. A renewal therefore stores a padded deadline, so that the next renewal needs no write. The
+ * exact deadline is in memory. If the object sleeps before that deadline, the lease expires at the padded one.
  */
 import { LeaseClock } from "../../core/replica/lease-clock.ts";
 import type { LeaseDeadlines } from "../../core/replica/lease-deadlines-port.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import type { SqlTransactions } from "./sql-database.ts";
 
-/** Share of the remaining time by which a row may be later than the deadline. Clients renew after a third of the time. */
+/** Maximum padding of a stored deadline, as a fraction of the remaining time. Clients renew after a third of the TTL. */
 const RESERVE_PART = 0.5;
 
 export class SqlLeaseDeadlines implements LeaseDeadlines {
@@ -19,7 +19,7 @@ export class SqlLeaseDeadlines implements LeaseDeadlines {
   readonly #now: () => number;
   /** Expired leases that `takeExpired` has returned. */
   readonly #taken = new Set<LeaseId>();
-  /** Deadlines of the leases whose rows have a later time. */
+  /** Exact deadlines of the leases whose stored deadline is padded. */
   readonly #exact = new LeaseClock();
 
   /**
@@ -85,7 +85,7 @@ export class SqlLeaseDeadlines implements LeaseDeadlines {
     return first === Infinity ? undefined : first;
   }
 
-  /** The first row. If it has a later time than its deadline, that deadline is before all other rows, too. */
+  /** The earliest stored deadline. If it is padded, the exact deadline also precedes all other rows. */
   #firstStored(): StoredDeadline | undefined {
     // Leases that are being revoked come first, so at most that many rows have to be skipped.
     const rows = this.#db.sql.exec("SELECT lease, at FROM deadlines ORDER BY at LIMIT ?", this.#taken.size + 1).toArray();

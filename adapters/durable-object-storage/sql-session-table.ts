@@ -28,9 +28,9 @@ export interface SessionTotals {
   readonly next: number;
   /** Rows before this position have no stored result. */
   readonly bare: number;
-  /** Number of sessions of request IDs. Absent if an earlier release has written the totals. */
+  /** Number of request-ID sessions. Absent if an earlier release has written the totals. */
   readonly requests?: number;
-  /** None of them is before this position. */
+  /** Lower bound for the positions of request-ID sessions. */
   readonly requestsFrom?: number;
 }
 

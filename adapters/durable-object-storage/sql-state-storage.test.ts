@@ -33,7 +33,7 @@ test("tables of a newer release are not changed", () => {
   expect(() => new SqlStateStorage(db)).toThrow("format 3: a newer release has written them");
 });
 
-test("a state with rules of a newer release is not opened", () => {
+test("a state with an unsupported state-machine version is not opened", () => {
   const db = sqliteStorage();
   const storage = new SqlStateStorage(db);
   storage.save({ ...storage.load(), rules: RULES });

@@ -18,9 +18,9 @@ interface Totals {
   readonly versions: VersionTotals;
   readonly leases: LeaseTotals;
   readonly sessions: SessionTotals;
-  /** See core/store/state-machine-version.ts. Absent for the first rules. */
+  /** The state-machine version (core/store/state-machine-version.ts). Absent for version 1. */
   readonly rules?: number;
-  /** The newest rules that the release writing this knows, and since when. Earlier releases drop it, which reveals that they have run. */
+  /** The highest version that the writing release supports, and since when. Earlier releases drop the field, revealing a downgrade. */
   readonly known?: KnownRules;
 }
 
@@ -71,8 +71,8 @@ export class SqlStateStorage implements StateStorage {
   }
 
   /**
-   * Since when only releases have written that know the newest rules, in milliseconds since 1970.
-   * @param now taken if this is the first one. Stored with the next write
+   * The time since which all writers have supported the latest state-machine version, in milliseconds since 1970.
+   * @param now used if no time is recorded yet. Stored with the next write
    */
   rulesSince(now: number): number {
     this.#known ??= { rules: RULES, since: now };

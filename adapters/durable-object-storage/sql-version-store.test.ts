@@ -11,7 +11,7 @@ import { SqlStateStorage } from "./sql-state-storage.ts";
 versionStoreContract("SqlVersionStore", () => new SqlStateStorage(sqliteStorage()).versions);
 versionStoreModel("SqlVersionStore", () => new SqlStateStorage(sqliteStorage()).versions, scaled(150));
 
-test("a read of an earlier revision pauses also among keys that did not exist then", () => {
+test("a historical read also yields while skipping keys that did not exist at its revision", () => {
   const { versions } = new SqlStateStorage(sqliteStorage());
   for (let at = 0; at < 6_000; at++) versions.put(`k${at}` as Bytes, "" as Bytes, "0");
   versions.commit(null, 0);

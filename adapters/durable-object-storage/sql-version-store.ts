@@ -51,7 +51,7 @@ import { ROW_BYTES_MAX, type SqlDatabase, type SqlTransactions, type SqlValue } 
 const PAGE_KEYS = 128;
 /** Keys on the first page. Most scans end early. */
 const FIRST_PAGE_KEYS = 8;
-/** Versions on the first and any other page of a scan of an earlier revision, at which any number of the keys may not have existed. */
+/** Versions on the first and on later pages of a historical scan, which may skip any number of keys that did not exist then. */
 const FIRST_PAGE_VERSIONS = 64;
 const PAGE_VERSIONS = 2_000;
 /** Versions that are counted in one step, which takes about a millisecond. */
@@ -127,7 +127,7 @@ export class SqlVersionStore implements StateVersions {
   readonly #held = new Set<HeldRevision>();
   #pending: KeyValue[] = [];
   #pendingFreed = 0;
-  /** Newest version that was read last, because a write of the same key often follows. Cleared with each change. */
+  /** Caches the last key read, because a write of the same key often follows. Cleared with each change. */
   #found: { readonly key: Bytes; readonly kv: KeyValue | undefined } | null = null;
   readonly #counts = new KnownCounts();
 
@@ -246,7 +246,7 @@ export class SqlVersionStore implements StateVersions {
     return this.#sql.exec(query, blob(from), ...(to === null ? [] : [blob(to)]), limit).toArray();
   }
 
-  /** Looks at a limited number of versions at a time, so that a reader can pause among keys that did not exist. */
+  /** Scans a limited number of versions at a time, so that the reader can yield while skipping keys that did not exist. */
   *#scanPast(bounds: KeyBounds, past: number, options: ScanOptions, budget?: ReadBudget): Generator<KeyValue, void, void> {
     const { reverse = false, looksMax = Infinity } = options;
     let { from, to } = bounds;
@@ -279,7 +279,7 @@ export class SqlVersionStore implements StateVersions {
     return this.#sql.exec(query, past, blob(from), ...(to === null ? [] : [blob(to)]), limit).toArray();
   }
 
-  /** The key of the last one of this number of versions in a range; null if there are fewer. */
+  /** The key of the nth version in a range, where n is `versions`; null if there are fewer. */
   #keyAfter({ from, to }: KeyBounds, versions: number): Bytes | null {
     const query = `SELECT key FROM versions WHERE key >= ?${to === null ? "" : " AND key < ?"} ORDER BY key, mod LIMIT 1 OFFSET ?`;
     const [row] = this.#sql.exec(query, blob(from), ...(to === null ? [] : [blob(to)]), versions - 1).toArray();
@@ -466,7 +466,7 @@ export class SqlVersionStore implements StateVersions {
   }
 
   get lacksCompactedDeletions(): boolean {
-    // Earlier releases did not mark what they restored, but a revision without keys has certainly lost some.
+    // Earlier releases did not flag partial restores, but a revision without keys must have lost its deletions.
     return this.#partial === this.#compacted || this.#stored(this.#compacted, this.#compacted)[0]?.keys.length === 0;
   }
 

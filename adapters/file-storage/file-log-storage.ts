@@ -226,7 +226,7 @@ export class FileLogStorage implements LogStorage {
 
   /** Finds out whether the directory is a copy, and determines the number of this start. */
   async #settle(recovered: Recovered, found: FoundOrigin, isLogCopy: boolean, startId: number | undefined): Promise<Recovered> {
-    // Other members would tell a member what its log lacks. Nobody tells this one, and it was not moved as a whole.
+    // Peers would supply the entries that a log lacks. This member has no peers, and its directory was not moved as a whole.
     const isDoubtful = isLogCopy && !found.isCopy && !this.#trustsCopies;
     if (startId !== undefined && isDoubtful && isAlone(recovered)) throw errOtherLog(this.#logDirectory);
     const { boot, amnesiac, origin } = openOrigin(found, {
@@ -379,7 +379,7 @@ export class FileLogStorage implements LogStorage {
     this.#hint = null;
     return new Promise((resolve, reject) => {
       this.#queue.push({ batch: withHint, mark, bytes, resolve, reject });
-      // Wait for the end of this turn of the event loop, so that all of its appends are combined into one write.
+      // Defer the write to a microtask, so that all appends made until then are combined into one write.
       this.#running ??= Promise.resolve().then(() => this.#run());
     });
   }
@@ -593,7 +593,7 @@ export class FileLogStorage implements LogStorage {
   }
 }
 
-/** Whether the member is the only voter, as far as its log tells. */
+/** Whether the member is the only voter, according to its log. */
 function isAlone({ identity, snapshot, entries }: Recovered): boolean {
   const latest = entries.findLast(({ kind }) => kind === "config");
   const config = latest === undefined ? snapshot?.config : decodeConfig(latest.data);

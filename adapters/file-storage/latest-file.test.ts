@@ -8,7 +8,7 @@ import { FileLogStorage } from "./file-log-storage.ts";
 const LOG = "/data/log";
 const ORIGIN = "/data/origin";
 
-/** Lets a pause between two replacements of the file end, and waits until the disk has nothing to do. */
+/** Ends the backoff between two replacements of the file, and waits until the disk is idle. */
 type Pass = () => Promise<void>;
 
 async function open(
@@ -69,7 +69,7 @@ test("an older copy of only the log is noticed, even if the member has stopped i
   expect([again.hard.amnesiac, again.intact]).toEqual([true, undefined]);
 });
 
-test("a single member refuses an older copy of only its log, until it is told to trust it", async () => {
+test("a single member refuses an older copy of only its log, unless it is configured to trust copies", async () => {
   const disk = new SimulatedDisk();
   const { storage, pass } = await open(disk);
   await storage.initialise({ clusterId: "1", memberId: "2", diskId: "3" });

@@ -19,14 +19,14 @@ import type { Schedule } from "./segment-pool.ts";
 
 const NAME = "latest";
 /**
- * Directory for the next file. Tools that copy the directory of a running member list all names of the log first, and would report one that
- * has vanished when its turn comes. Here, nothing is listed long before it is copied.
+ * Directory for the next file. Tools that copy the directory of a running member list all log files first, and would report one that has
+ * vanished by the time they reach it. In this directory, files are copied right after they are listed.
  */
 const NEXT_DIRECTORY = "next";
 const BYTES_MAX = 4096;
 /**
- * Pauses between replacements, which take several calls of the file system each. An older copy is noticed if the log has grown for longer
- * than such a pause since it was made. While the log keeps growing, each pause is twice as long as the one before, up to the maximum.
+ * Backoff between replacements, each of which takes several file system calls. An older copy is detected if the log has grown for longer
+ * than one backoff since the copy was made. While the log keeps growing, the backoff doubles up to the maximum.
  */
 const PAUSE_MS_MIN = 100;
 const PAUSE_MS_MAX = 1_600;
@@ -77,7 +77,7 @@ export class LatestFile {
   #batches = 0;
   #written = 0;
   #writing: Promise<void> | null = null;
-  /** Ends the pause after a replacement; null if there is none. */
+  /** Ends the backoff after a replacement; null if there is none. */
   #endPause: (() => void) | null = null;
   #pauseMs = PAUSE_MS_MIN;
   #halted = false;

@@ -482,8 +482,8 @@ function missingSectors(buffer: Buffer, from: number, { length, number }: BatchH
 const ZEROS = Buffer.alloc(1 << 20);
 
 /**
- * Reads the first `size` bytes of the file, without the zeros at the end. Once a piece is empty, the following ones are read into a small
- * buffer and copied only if they have data, because allocating memory pages takes most of the time there.
+ * Reads the first `size` bytes of the file, without trailing zeros. After an empty chunk, further chunks are read into a small buffer and
+ * copied only if they contain data, because allocating memory pages would take most of the time.
  */
 async function readUsed(file: OpenFile, size: number): Promise<Buffer> {
   const buffer = Buffer.alloc(size);

@@ -220,12 +220,12 @@ class ContentReader {
   readonly #path: string;
   readonly #size: number;
   readonly #reuses: boolean;
-  /** Where the piece after the next one begins. */
+  /** File offset of the chunk after the next one. */
   #at: number;
   #buffer: Buffer = Buffer.alloc(0);
   /** What is left of the buffer. */
   #piece: Buffer = this.#buffer;
-  /** For bytes from two pieces, if memory is reused. */
+  /** Holds bytes that span two chunks, if memory is reused. */
   #seam: Buffer = this.#buffer;
   #next: Promise<Buffer>;
 

@@ -80,7 +80,7 @@ export class SnapshotStore {
       .toSorted()
       .at(-1);
     if (name === undefined) return { index: 0, bytes: 0 };
-    // Whoever reads the file tells what is wrong with it.
+    // Errors are reported later, when the file is read.
     const bytes = await this.#sizeOf(`${this.#directory}/${name}`).catch(() => 0);
     return { index: indexInName(name)!, bytes: typeof bytes === "number" ? bytes : 0 };
   }
@@ -136,7 +136,7 @@ export class SnapshotStore {
     try {
       await load(meta, this.#chunks(meta, true));
     } catch (error) {
-      // Only the file itself tells whether it is damaged, and where, or whether it has a state that this member cannot use.
+      // Read the whole file to distinguish damage, and its location, from an intact state that this member cannot use.
       const found = await this.#readAll(meta);
       if (typeof found === "number") throw error;
       return found;

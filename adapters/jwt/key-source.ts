@@ -1,6 +1,6 @@
 /**
- * Reads the keys of an issuer: from a file, from a URL, or from the URL in the issuer's own description (OpenID Connect Discovery 1.0,
- * section 4). Answers are limited in time and size, and redirects are not followed.
+ * Loads an issuer's keys from a file, a URL, or the URL in its discovery document (OpenID Connect Discovery 1.0, section 4). Responses have
+ * a timeout and a size limit, and redirects are not followed.
  */
 import { isKeyUrl } from "./key-url.ts";
 
@@ -11,7 +11,7 @@ const BYTES_MAX = 256 * 1024;
 /** Reads the text of a file. Rejects with an error that names it. */
 export type ReadText = (path: string) => Promise<string>;
 
-/** @param place path or URL of the keys; undefined to ask the issuer where they are */
+/** @param location path or URL of the keys; undefined to use the issuer's discovery document */
 export function keySource(issuer: string, place: string | undefined, readText: ReadText): () => Promise<unknown> {
   if (place === undefined) return async () => getJson(await keysUrlOf(issuer));
   if (/^https?:/i.test(place)) return () => getJson(place);

@@ -1,4 +1,4 @@
-/** Which URLs the keys of an issuer may come from: who can change them on the way could sign in as anybody. */
+/** Restricts the URLs of issuer keys: an attacker who can alter keys in transit could authenticate as any user. */
 
 /** Accepts `https`, and `http` only for an address of this machine. */
 export function isKeyUrl(text: string): boolean {

@@ -43,7 +43,7 @@ function open(more: Partial<TrustedIssuer> = {}): PlatformTokens {
 const SHOP = { sub: "repo:acme/shop:ref:refs/heads/main", repository: "acme/shop", ref: "refs/heads/main" };
 
 describe("the identity of a token", () => {
-  test("is that of the first rule whose claims it has", async () => {
+  test("comes from the first rule whose claims match", async () => {
     const tokens = open();
     expect(await tokens.verify(await issuer.token(SHOP))).toMatchObject({ user: "deploy", subject: SHOP.sub });
     const other = await tokens.verify(await issuer.token({ ...SHOP, ref: "refs/heads/x" }));
@@ -64,7 +64,7 @@ describe("the identity of a token", () => {
     expect(refused).toEqual(['no rule applies to "job"']);
   });
 
-  test("ends with the token", async () => {
+  test("expires with the token", async () => {
     const token = await issuer.token(SHOP);
     const found = await open().verify(token);
     expect((found!.expiresAtMs - Date.now()) / MINUTE_MS).toBeCloseTo(5.5, 0);
@@ -87,7 +87,7 @@ describe("a token is refused", () => {
     expect(refused).toEqual([expect.stringContaining(told)]);
   });
 
-  test("with the signature of another key, or of none", async () => {
+  test("if it is unsigned or signed with another key", async () => {
     const tokens = open();
     const { privateKey } = await generateKeyPair("ES256");
     expect(await tokens.verify(await issuer.token(SHOP, { key: privateKey }))).toBeNull();
@@ -98,7 +98,7 @@ describe("a token is refused", () => {
     expect(refused.length).toBe(3);
   });
 
-  test("that does not claim to come from the issuer, without a look at keys", async () => {
+  test("without loading keys if it names another issuer", async () => {
     const tokens = open();
     const foreign = await issuer.token({ ...SHOP, iss: "https://example.com" });
     for (const text of [foreign, "", "ey", "ey.ey.ey", "q1.a.b", `${await issuer.token(SHOP)}${"x".repeat(8_192)}`]) {
@@ -111,7 +111,7 @@ describe("a token is refused", () => {
 });
 
 describe("the keys of an issuer", () => {
-  test("are loaded again for a token with a new one, but not for each", async () => {
+  test("are reloaded for an unknown key, at a limited rate", async () => {
     const tokens = open();
     const old = await issuer.token(SHOP);
     expect(await tokens.verify(old)).not.toBeNull();
@@ -126,7 +126,7 @@ describe("the keys of an issuer", () => {
     expect(await tokens.verify(old)).toBeNull();
   });
 
-  test("stay in use for a day while the issuer is away", async () => {
+  test("stay in use for a day while the issuer is unavailable", async () => {
     const tokens = open();
     const claims = { ...SHOP, exp: Math.floor(Date.now() / 1000) + 7 * 86_400 };
     const token = await issuer.token(claims);
@@ -149,7 +149,7 @@ describe("the keys of an issuer", () => {
     ["no set of keys", 200, "{}", "malformed"],
     ["too much", 200, " ".repeat(300_000), "more than"],
     ["a redirect", 302, "", "fetch failed"],
-  ])("are away if it answers with %s", async (_, status, body, told) => {
+  ])("are unavailable if it responds with %s", async (_, status, body, told) => {
     issuer.answer = { status, body };
     await expect(open().verify(await issuer.token(SHOP))).rejects.toMatchObject({ code: "unavailable" });
     expect(away).toEqual([expect.stringContaining(told)]);

@@ -1,6 +1,6 @@
 /**
- * Verifies the tokens that platforms give to jobs and functions (JSON Web Tokens, as in OpenID Connect), and finds the rule that says what
- * their identity may do.
+ * Verifies the tokens that platforms issue to jobs and functions (OpenID Connect JWTs), and finds the rule that maps their identity to
+ * permissions.
  */
 import { decodeJwt, errors, jwtVerify } from "jose";
 import type { PlatformIdentities, PlatformIdentity } from "../../core/api/auth/platform-identities.ts";
@@ -12,15 +12,15 @@ import { PublishedKeys } from "./published-keys.ts";
 export interface TrustedIssuer {
   /** As in the claim `iss`. */
   readonly issuer: string;
-  /** For whom tokens must have been issued, as in the claim `aud`. Without it, every service that gets such a token could use it here. */
+  /** Required `aud` claim. Without it, any service that receives such a token could replay it here. */
   readonly audience: string;
-  /** Path or URL of the keys. Default: what the issuer's own description says. */
+  /** Path or URL of the keys. Default: from the issuer's discovery document. */
   readonly keys?: string | undefined;
-  /** The first one that applies counts. */
+  /** The first matching rule applies. */
   readonly rules: readonly IdentityRule[];
 }
 
-/** Whose rights an identity has. */
+/** Maps an identity to the user whose permissions it gets. */
 export interface IdentityRule {
   /** Claims that the token must have, with their values. A `*` at the end matches all values that begin that way. */
   readonly claims: Readonly<Record<string, string>>;
@@ -33,17 +33,17 @@ export interface PlatformTokensOptions {
   readonly issuers: readonly TrustedIssuer[];
   readonly wallMs: () => number;
   readonly monotonicMs: () => number;
-  /** For keys in files, which people save in any encoding. */
+  /** Reads key files, which may be in any encoding. */
   readonly readText: ReadText;
   /** Called when the keys of an issuer could not be loaded. */
   readonly onKeysAway: (issuer: string, error: unknown) => void;
-  /** Called for each refused token that claims to come from one of the issuers. The client is not told the reason. */
+  /** Called for each refused token that names a trusted issuer. The reason is not sent to the client. */
   readonly onRefused: (issuer: string, reason: string) => void;
 }
 
-/** Signatures with a public key. With a shared secret, whoever can verify a token could also issue one. */
+/** Only asymmetric algorithms: with a shared secret, any verifier could also issue tokens. */
 const ALGORITHMS = ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"];
-/** By how much the clocks of an issuer and this machine may differ. */
+/** Tolerated clock skew between an issuer and this machine. */
 const CLOCK_SECONDS = 30;
 /** Tokens of platforms have up to 2,000 characters. */
 const CHARS_MAX = 8_192;

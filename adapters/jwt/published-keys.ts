@@ -1,15 +1,15 @@
 /**
- * The public keys of an issuer of tokens. They are loaded when the first token needs them, and again from time to time, because issuers
- * replace them. If that fails, the known ones stay in use for a day, so that a key server that is away locks out nobody.
+ * Caches the public keys of a token issuer. They are loaded on first use and refreshed periodically, because issuers rotate them. If a
+ * refresh fails, the cached keys stay valid for a day, so that an outage of the key server does not lock clients out.
  */
 import { type JWTVerifyGetKey, createLocalJWKSet, errors } from "jose";
 import { errIssuerAway } from "../../core/errors.ts";
 
-/** Age from which keys are loaded again, while the known ones are used. */
+/** Age at which keys are refreshed in the background. */
 const FRESH_MS = 10 * 60_000;
-/** Age from which keys are no longer used. */
+/** Age at which cached keys expire. */
 const USED_MS_MAX = 24 * 3_600_000;
-/** Shortest time between two attempts. Anybody can send tokens with unknown keys, and each would ask the issuer. */
+/** Minimum interval between loads. Otherwise, every token with an unknown key would cause a request to the issuer. */
 const BETWEEN_MS = 10_000;
 
 export interface PublishedKeysOptions {
@@ -49,7 +49,7 @@ export class PublishedKeys {
     }
   };
 
-  /** Loads the keys, unless that was tried just before: then its outcome counts. @throws QuorateError issuerAway */
+  /** Loads the keys, or reuses the outcome of a recent attempt. @throws QuorateError issuerAway */
   #load(): Promise<void> {
     const atMs = this.#options.monotonicMs();
     if (this.#attempt === null || atMs - this.#attempt.atMs >= BETWEEN_MS) this.#attempt = { atMs, done: this.#try(atMs) };

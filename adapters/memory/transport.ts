@@ -106,7 +106,7 @@ export class MemoryTransport implements Transport {
     this.#host?.unreachable(to);
   }
 
-  /** Ignores the timeout. If the peer becomes unreachable, the call fails when the test calls `giveUp`. */
+  /** Ignores the timeout. If the peer becomes unreachable, the call fails when the test calls `failCalls`. */
   call(to: NodeId, request: unknown): Promise<unknown> {
     const number = ++this.#calls;
     const bytes = encode(request, { ignoreUndefined: true });

@@ -1,6 +1,6 @@
 /**
- * Checks bcrypt hashes in a thread of its own, because one takes from 50 milliseconds up to many seconds, as its creator chose, and Node has no
- * bcrypt. Users from etcd have such hashes.
+ * Verifies the bcrypt hashes of users imported from etcd. Runs in a worker thread, because Node has no native bcrypt and a check takes from
+ * 50 milliseconds to many seconds, depending on the hash's cost.
  */
 import { createRequire } from "node:module";
 import { Worker } from "node:worker_threads";

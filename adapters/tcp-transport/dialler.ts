@@ -37,7 +37,7 @@ export interface DiallerOptions {
 /** Purpose of a connection. */
 export type Purpose = Pick<Hello, "purpose" | "snapshot" | "offset">;
 
-/** Stands for the ID of a member that is not known yet, in a greeting. */
+/** Placeholder for the unknown peer ID in a join request (purpose `greeting`). */
 export const ANYBODY: NodeId = "0";
 
 /** Identity of a process that does not belong to a cluster yet. */

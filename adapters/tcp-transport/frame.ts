@@ -8,7 +8,7 @@ import { crc32 } from "node:zlib";
 /** First byte of every body. If it differs, the receiver closes the connection and logs the reason. */
 export const FRAME_VERSION = 1;
 export const FRAME_HEADER_BYTES = 8;
-/** Maximum frame length. Fits the largest batch of entries with room to spare. */
+/** Maximum frame length, well above the largest batch of entries. */
 export const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 
 export function encodeFrame(value: unknown): Buffer {
@@ -38,7 +38,7 @@ export class FrameReader {
     this.bytesMax = bytesMax;
   }
 
-  /** @returns the values completed by this piece, in order @throws FrameError if length, CRC, version or encoding are invalid */
+  /** @returns the values completed by this chunk, in order @throws FrameError if length, CRC, version or encoding are invalid */
   push(piece: Buffer): unknown[] {
     this.#parts.push(piece);
     this.#bytes += piece.length;

@@ -6,26 +6,26 @@ import * as z from "zod/mini";
 
 const decimal = z.string().check(z.regex(/^\d{1,20}$/));
 
-/** The latest starts that the sender's disk remembers: see `PeerClaim`. Earlier releases do not send them, and ignore them. */
+/** The latest starts recorded on the sender's disk: see `PeerClaim`. Earlier releases neither send nor read them. */
 const starts = z.optional(
   z.array(z.object({ boot: z.int().check(z.nonnegative()), id: z.int().check(z.nonnegative()) })).check(z.maxLength(64)),
 );
 
 /**
- * First frame of the connecting member. A `greeting` needs no membership: it is how a member that wants to join asks for the member list.
+ * First frame of the connecting member. The purpose `greeting` needs no membership: a joining member uses it to request the member list.
  */
 export const Hello = z.object({
   hello: z.literal(1),
   purpose: z.enum(["messages", "snapshot", "greeting"]),
   clusterId: decimal,
   from: decimal,
-  /** "0" in a greeting. */
+  /** "0" for the purpose `greeting`. */
   to: decimal,
   /** Number of times the sender's storage was opened. A lower number than before means that the disk is an old copy. */
   boot: z.int().check(z.nonnegative()),
   /** ID of the sender's storage. A different ID than before means that the member has lost its acknowledged data. */
   diskId: z.optional(decimal),
-  /** The newest rules of the state machine that the sender knows. Absent in the first release. */
+  /** The highest state-machine version that the sender supports. Absent in the first release. */
   rules: z.optional(z.int().check(z.nonnegative())),
   starts,
   amnesiac: z.optional(z.boolean()),

@@ -23,7 +23,7 @@ export interface LinkEvents {
   roundTrip?(ms: number): void;
 }
 
-/** What was exchanged with a peer, over all connections. */
+/** Traffic counters of a peer, over all connections. */
 export interface PeerTraffic {
   sentBytes: number;
   sentFrames: number;
@@ -72,7 +72,7 @@ export class Link {
     this.#waiting.push(frame);
     if (!this.#flushPlanned) {
       this.#flushPlanned = true;
-      setImmediate(() => this.#flush()); // combine everything sent in one turn of the event loop into one write
+      setImmediate(() => this.#flush()); // batch all frames of one event-loop iteration into one write
     }
     return true;
   }
@@ -93,7 +93,7 @@ export class Link {
     }
   }
 
-  /** Counts what this link exchanges, also so far, in the totals of a peer, which is known only after the handshake. */
+  /** Adds this link's past and future traffic to the totals of its peer, which is known only after the handshake. */
   countIn(totals: PeerTraffic): void {
     const { sentBytes, sentFrames, receivedBytes } = this.#traffic;
     totals.sentBytes += sentBytes;

@@ -90,7 +90,7 @@ describe("TcpTransport", () => {
     expect(one.refused).toEqual([reason]);
   });
 
-  test("what one side has sent is what the other has received, whoever opened the connections", async () => {
+  test("sent and received bytes match, whichever side opened the connections", async () => {
     const one = await start("1");
     const two = await start("2");
     one.transport.setPeers([two.address()]);
@@ -106,7 +106,7 @@ describe("TcpTransport", () => {
     await expect.poll(() => [first!().receivedBytes - second!().sentBytes, second!().receivedBytes - first!().sentBytes]).toEqual([0, 0]);
   });
 
-  test("a copy cannot take the place of a member that is still connected", async () => {
+  test("a copy cannot replace a member that is still connected", async () => {
     const one = await start("1");
     const two = await start("2", { boot: () => 3, starts: () => [{ boot: 3, id: 5 }] });
     two.transport.setPeers([one.address()]);
@@ -133,7 +133,7 @@ describe("TcpTransport", () => {
     expect(one.host.lost).toContain("2");
   });
 
-  test("a peer that answers with nonsense is disconnected, and the outcome of the call is unknown", async () => {
+  test("a peer that sends an invalid response is disconnected, and the outcome of the call is unknown", async () => {
     const one = await start("1");
     one.transport.setPeers([{ id: "2", urls: [] }]);
     const socket = connect(one.transport.ports()[0]!, "127.0.0.1");
@@ -189,7 +189,7 @@ describe("TcpTransport", () => {
     await new Promise((resolve) => silent.close(resolve));
   });
 
-  test("a peer that calls is connected to, and missed when its call ends, without waiting for the next attempt", async () => {
+  test("the reconnect backoff ends when the peer connects or its connection closes", async () => {
     const one = await start("1", { reconnectMs: 3_600_000 });
     const gone = await start("2");
     const address = gone.address();
@@ -239,7 +239,7 @@ describe("TcpTransport", () => {
     expect(one.refused[0]).toMatch(/^TLS: /);
   });
 
-  test("idle connections give way to members", async () => {
+  test("idle connections are evicted in favour of members", async () => {
     const one = await start("1", { connectionsMax: 4 });
     const two = await start("2");
     const idle: Socket[] = [];
@@ -257,7 +257,7 @@ describe("TcpTransport", () => {
     expect(two.transport.stats()[0]?.connected).toBe(true);
   });
 
-  test("a peer that the host does not admit is told the reason, in both directions", async () => {
+  test("a peer that the host rejects receives the reason, in both directions", async () => {
     const one = await start("1");
     const two = await start("2");
     one.host.judge = (peer) => (peer.diskId === "9" ? { kind: "replaced", message: `disk ${peer.diskId} of ${peer.id}` } : null);
@@ -312,7 +312,7 @@ describe("TcpTransport", () => {
     });
   });
 
-  test("after a greeting, no further messages are accepted", async () => {
+  test("after a member list request, no further messages are accepted", async () => {
     const one = await start("1");
     const asked: unknown[] = [];
     one.host.answer = async (_from, request) => asked.push(request);

@@ -69,7 +69,7 @@ export interface TcpTransportOptions {
 interface Peer {
   address: PeerAddress;
   link: Link | null;
-  /** What the process at the other end of `link` said about itself. */
+  /** The identity that the peer claimed in the handshake of `link`. */
   claim: PeerClaim | null;
   calls: Calls;
   stopped: boolean;
@@ -88,14 +88,14 @@ interface Peer {
   readonly roundTrips: Histogram;
 }
 
-/** What a peer says about itself in its first frame. */
+/** The identity that a peer claims in its first frame. */
 type Claimed = Pick<Welcome, "id" | "boot" | "diskId" | "rules" | "starts" | "amnesiac">;
 
 function claimOf({ id, boot, diskId = "0", rules, starts, amnesiac }: Claimed): PeerClaim {
   return { id, boot, diskId, rules, starts, amnesiac };
 }
 
-/** Whether an answer has an error in the form of `encodeError`, or none. */
+/** Whether a response's error is absent or has the format of `encodeError`. */
 const isError = (error: unknown): boolean => error === undefined || (typeof error === "object" && error !== null);
 
 type Incoming = { readonly m: unknown } | { readonly q: number; readonly call: unknown } | Answer;
@@ -104,7 +104,7 @@ export class TcpTransport implements Transport {
   readonly #options: TcpTransportOptions;
   readonly #peers = new Map<NodeId, Peer>();
   readonly #refused: Record<string, number> = {};
-  /** By member. One can connect before it is known as a peer. */
+  /** By member ID. A member can connect before it is a known peer. */
   readonly #traffic = new Map<NodeId, PeerTraffic>();
   /** Incoming connections with the identity of the peer. null before the handshake. */
   readonly #accepted = new Map<Socket, PeerClaim | null>();
@@ -315,7 +315,7 @@ export class TcpTransport implements Transport {
             }, reject);
         });
       } catch (error) {
-        // Retried after a pause. The consensus learns about the problem from `unreachable`, and operators from `stats` and `onPeer`.
+        // Retried after a backoff. The consensus learns about the problem from `unreachable`, and operators from `stats` and `onPeer`.
         peer.problem = error instanceof Error ? error.message : String(error);
         if (error instanceof NobodyListens && !this.#callers.has(peer.address.id)) this.#host?.gone(peer.address.id);
       }
@@ -374,7 +374,7 @@ export class TcpTransport implements Transport {
         }
         if (hello.data.purpose === "greeting") {
           this.#welcome(link, hello.data);
-          link.close(undefined); // a greeting consists of one request and one response
+          link.close(undefined); // the connection carries only one request and its response
           return;
         }
         link.trust();

@@ -13,7 +13,7 @@ export function randomId(): string {
   return id === 0n ? randomId() : id.toString();
 }
 
-/** Lets other events run. */
+/** Yields to the event loop. */
 export const pause = (): Promise<void> => new Promise((resolve) => void setTimeout(resolve, 0));
 
 /** Calls a function after a delay. @returns a function that cancels it */

@@ -56,7 +56,7 @@ describe.each([
     }
   });
 
-  test.each([0, 47, 48, 700])("%i bytes become a plain array with memory of its own", (length) => {
+  test.each([0, 47, 48, 700])("%i bytes become a plain array with its own buffer", (length) => {
     const expected = Uint8Array.from({ length }, (__, at) => at % 251);
     const array = copyOf(fromUint8Array(expected));
     expect(array).toStrictEqual(expected);
@@ -79,7 +79,7 @@ test("successor() and prefixEnd() return the end of a range", () => {
   expect(prefixEnd("" as Bytes)).toBe(ZERO);
 });
 
-test.each([undefined, zlibCrc32])("crc32() equals zlib's, for data in one or several pieces", (ofHost) => {
+test.each([undefined, zlibCrc32])("crc32() equals zlib's, for data in one or several chunks", (ofHost) => {
   useCrc32(ofHost);
   expect(crc32(new TextEncoder().encode("123456789"))).toBe(0xcbf43926);
   fc.assert(

@@ -20,10 +20,10 @@ export function ascii(text: string): Bytes {
   return text as Bytes;
 }
 
-/** V8 copies a shorter part of a string. */
+/** V8 copies shorter substrings instead of referencing their parent. */
 const SLICED_MIN = 13;
 
-/** The same bytes in memory of their own. A part of a string keeps all of it, such as a whole request. */
+/** Detaches a substring from its parent string, such as a whole request, which it would otherwise retain. */
 export function standalone(bytes: Bytes): Bytes {
   return bytes.length < SLICED_MIN ? bytes : ([bytes[0], bytes.slice(1)].join("") as Bytes);
 }
@@ -57,18 +57,18 @@ export function fromUint8Array(data: Uint8Array): Bytes {
   return bytesFrom(data, 0, data.length);
 }
 
-/** Maximum number of bytes in UTF-8 for each element of a string. */
+/** Maximum number of UTF-8 bytes per UTF-16 code unit. */
 export const UTF8_BYTES_MAX = 3;
 
 /** Copies byte strings out of memory and into it. */
 export interface BytesCopier {
-  /** Returns the view of memory on which the other functions are fastest. They accept every other one too. */
+  /** Returns the kind of view on which the other functions are fastest. They also accept any other Uint8Array. */
   readonly view: (memory: ArrayBuffer) => Uint8Array;
   /** Returns the bytes [from, to) as a flat string of its own. */
   readonly read: (data: Uint8Array, from: number, to: number) => string;
-  /** Writes the whole string. The array has enough room for it. */
+  /** Writes the whole string. The array must be large enough. */
   readonly write: (text: string, data: Uint8Array, at: number) => void;
-  /** Writes the whole string as UTF-8 to the beginning of an array that has room for `UTF8_BYTES_MAX` each. @returns number of bytes */
+  /** Writes the string as UTF-8 at offset 0. The array must have `UTF8_BYTES_MAX` bytes per code unit. @returns bytes written */
   readonly writeUtf8: (text: string, data: Uint8Array) => number;
 }
 
@@ -94,7 +94,7 @@ function portableRead(data: Uint8Array, from: number, to: number): string {
 
 function portableWrite(text: string, data: Uint8Array, at: number): void {
   const { length } = text;
-  // UTF-8 is the same only for ASCII. It needs more room for everything else, so the encoder then stops early.
+  // UTF-8 is identical only for ASCII. Other characters need more bytes, so the encoder then stops early.
   if (encoder.encodeInto(text, data.subarray(at, at + length)).read === length) return;
   for (let index = 0; index < length; index++) data[at + index] = text.charCodeAt(index);
 }
@@ -103,16 +103,16 @@ function portableWriteUtf8(text: string, data: Uint8Array): number {
   return encoder.encodeInto(text, data).written;
 }
 
-/** Works on every host: its codecs for text convert ASCII, which is the fastest method, and loops everything else. */
+/** Works on every runtime: text codecs convert ASCII, which is fastest, and loops convert everything else. */
 export const PORTABLE_COPIER: BytesCopier = { view: portableView, read: portableRead, write: portableWrite, writeUtf8: portableWriteUtf8 };
 
-// Apart from each other, so that bundlers leave out those that a program does not use.
+// Separate variables, so that bundlers can tree-shake unused functions.
 let view: BytesCopier["view"] = portableView;
 let read: BytesCopier["read"] = portableRead;
 let write: BytesCopier["write"] = portableWrite;
 let utf8: BytesCopier["writeUtf8"] = portableWriteUtf8;
 
-/** Replaces the portable way to copy byte strings with a faster one of the host. Called when a runtime starts. */
+/** Replaces the portable copier with a faster native one. Called when a runtime starts. */
 export function useCopier(faster: BytesCopier): void {
   ({ view, read, write, writeUtf8: utf8 } = faster);
 }
@@ -122,7 +122,7 @@ export function viewOf(memory: ArrayBuffer): Uint8Array {
   return view(memory);
 }
 
-/** Up to this length, V8 concatenates strings by copying them instead of keeping both parts, which is faster than any call of the host. */
+/** Up to this length, V8 concatenates into a flat string, which is faster than any native call. */
 const SHORT = 12;
 
 /** Converts the bytes [from, to) of an array to a flat string of its own. */
@@ -138,16 +138,16 @@ export function writeUtf8(text: string, data: Uint8Array): number {
   return utf8(text, data);
 }
 
-/** From this length on, a call of the host is faster than a loop over the characters. */
+/** From this length on, a native call is faster than a loop over the characters. */
 const LONG = 48;
 
-/** Writes a byte string into an array, which must have enough room from `at` on. */
+/** Writes a byte string at offset `at`. The array must be large enough. */
 export function writeBytes(text: Bytes, data: Uint8Array, at: number): void {
   if (text.length >= LONG) write(text, data, at);
   else for (let index = 0; index < text.length; index++) data[at + index] = text.charCodeAt(index);
 }
 
-/** @internal Like `toUint8Array`, and much quicker for long ones. That one needs nothing else, which keeps the client small. */
+/** @internal Like `toUint8Array`, but much faster for long strings. `toUint8Array` has no dependencies, which keeps the client small. */
 export function copyOf(bytes: Bytes): Uint8Array<ArrayBuffer> {
   const out = new Uint8Array(bytes.length);
   writeBytes(bytes, viewOf(out.buffer), 0);

@@ -8,14 +8,14 @@ function collected(sent: readonly string[]): Bytes[] {
   return pieces;
 }
 
-test("a message that is sent byte by byte takes few pieces", () => {
+test("a message that is sent byte by byte is coalesced into few chunks", () => {
   const sent = Array.from({ length: 10_000 }, (_, at) => String(at % 7));
   const pieces = collected(sent);
   expect(joinBytes(pieces)).toBe(sent.join(""));
   expect(pieces).toHaveLength(10);
 });
 
-test("large pieces stay as they are, in their order", () => {
+test("large chunks stay unchanged and in order", () => {
   const large = "l".repeat(2_000);
   expect(collected(["a", "b", large, "c", "", "d", large])).toEqual(["ab", large, "cd", large]);
 });

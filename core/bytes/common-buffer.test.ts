@@ -28,7 +28,7 @@ test("a result that is larger than guessed gets a buffer of about its size", () 
   expect(data.buffer.byteLength).toBeLessThan(130_000);
 });
 
-test("a large result does not keep a common buffer", () => {
+test("a large result does not retain a slab", () => {
   const data = written(new CommonBuffer(), 20_000, 19_900);
   expect(data.buffer.byteLength).toBe(20_000);
 });

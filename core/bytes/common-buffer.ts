@@ -1,8 +1,8 @@
 /**
- * Places small arrays one after the other in common buffers. The log keeps the last 100,000 commands in memory, most of them shorter than a
- * hundred bytes, and a buffer of its own would cost each of them several hundred bytes more.
+ * Allocates small arrays consecutively in shared buffers (slabs). The log holds the last 100,000 commands in memory, most shorter than a
+ * hundred bytes, and a separate buffer would cost each of them several hundred bytes more.
  *
- * A buffer stays in memory as long as one of its arrays does, so use an instance only for arrays that are dropped in about the same order.
+ * A slab stays in memory as long as any of its arrays, so use an instance only for arrays that are released in roughly allocation order.
  */
 import { viewOf } from "./bytes.ts";
 
@@ -18,7 +18,7 @@ export class CommonBuffer {
     return this.#free;
   }
 
-  /** Takes the first bytes of what `room` has returned. */
+  /** Allocates the first bytes of the space that `reserve` returned. */
   take(bytes: number): Uint8Array<ArrayBuffer> {
     const taken = new Uint8Array(this.#free.buffer, this.#free.byteOffset, bytes);
     this.#free = this.#free.subarray(bytes);

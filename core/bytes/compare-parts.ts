@@ -1,6 +1,6 @@
-/** Compares byte strings where they are in memory, without making a JavaScript string of any. */
+/** Compares byte ranges in place, without creating JavaScript strings. */
 
-/** Compares the bytes [from, to) of one memory with [otherFrom, otherTo) of another. @returns less than 0 if they are before the others in byte order, 0 if they are equal */
+/** Compares [from, to) of one view with [otherFrom, otherTo) of another. @returns negative if the first sorts first, 0 if equal */
 export function compareParts(one: DataView, from: number, to: number, other: DataView, otherFrom: number, otherTo: number): number {
   const length = Math.min(to - from, otherTo - otherFrom);
   let at = 0;

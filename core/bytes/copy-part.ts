@@ -1,9 +1,9 @@
-/** Copies bytes from one memory to another. */
+/** Copies bytes between views. */
 
-/** Up to this length, copying words takes less time than making a view of the bytes to be copied. */
+/** Up to this length, copying word by word is faster than creating a view of the source range. */
 const WORDS_MAX = 600;
 
-/** Copies the bytes [from, to) to a place in another memory, which has room for them. */
+/** Copies the bytes [from, to) to an offset in another view, which must be large enough. */
 export function copyPart(source: DataView, from: number, to: number, into: DataView, at: number): void {
   const length = to - from;
   if (length > WORDS_MAX) {

@@ -20,17 +20,17 @@ function tablesOf(polynomial: number): Int32Array {
 }
 
 const TABLES = tablesOf(0xedb88320);
-/** Made when it is needed: most processes never do. */
+/** Created lazily: most processes never need it. */
 let castagnoli: Int32Array | undefined;
 
-/** Computes the same for a whole array. */
+/** A native CRC-32 of a whole array. */
 export type HostCrc32 = (data: Uint8Array, previous: number) => number;
 
-/** From this length on, a call of the host is faster than the tables. */
+/** From this length on, a native call is faster than the tables. */
 const LONG = 256;
 let ofHost: HostCrc32 | undefined;
 
-/** Lets the host compute the CRC-32 of long data, which can take a tenth of the time. Called when a runtime starts. */
+/** Installs a native CRC-32 for long data, which can be ten times faster. Called when a runtime starts. */
 export function useCrc32(faster: HostCrc32 | undefined): void {
   ofHost = faster;
 }

@@ -1,4 +1,4 @@
-/** Frees memory that nobody uses any more at once, where the runtime can, and not at some later garbage collection. */
+/** Frees an unused buffer without waiting for garbage collection, if the runtime supports that. */
 export function freeMemory(memory: ArrayBufferLike): void {
   (memory as { transfer?(bytes: number): unknown }).transfer?.(0);
 }

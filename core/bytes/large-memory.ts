@@ -1,14 +1,14 @@
 /**
- * Memory for much data. The first write to each page of new memory takes the system longer than the write itself, so a host can have pages
- * ready before they are needed.
+ * Allocates large buffers. The page fault on the first write to a new page costs more than the write itself, so a runtime can supply
+ * pre-faulted buffers.
  */
 
-/** @returns undefined if it has none of this size */
+/** Supplies a pre-faulted buffer. @returns undefined if there is none of this size */
 export type ReadyMemory = (bytes: number) => ArrayBuffer | undefined;
 
 let ready: ReadyMemory | undefined;
 
-/** Called by a host before it loads much data, and afterwards with undefined. All of the memory must be zero. */
+/** Called by a runtime before it loads a large state, and afterwards with undefined. The buffers must be zero-filled. */
 export function useReadyMemory(from: ReadyMemory | undefined): void {
   ready = from;
 }

@@ -15,11 +15,11 @@ export function errMalformed(what: string): QuorateError {
   return new QuorateError("dataLoss", "malformed", `malformed data: ${what}`);
 }
 
-/** A result is copied if its buffer is larger by more than this, and by more than this part of it. */
+/** A result is copied if the unused part of its buffer exceeds these bytes plus this fraction of its length. */
 const WASTE_BYTES = 256;
 const WASTE_PART = 1 / 8;
 
-/** From this size on, memory is of the kind into which byte strings are written fastest. For less, making it would take longer. */
+/** From this size on, buffers use `viewOf`, which speeds up writing byte strings. For smaller ones, it costs more than it saves. */
 const LARGE_BYTES = 4 * 1024;
 
 const memoryOf = (bytes: number): Uint8Array<ArrayBuffer> =>
@@ -31,12 +31,12 @@ export class MsgpackWriter {
   #length = 0;
   /** Contains `#data`; null if that has a buffer of its own. */
   #common: CommonBuffer | null = null;
-  /** Of `#data`, once it was needed. */
+  /** View of `#data`, created lazily. */
   #view: DataView | null = null;
 
   /**
    * @param capacity estimated size in bytes; the buffer grows if necessary
-   * @param common a place for small results
+   * @param slabs allocator for small results
    */
   constructor(capacity: number, common?: CommonBuffer) {
     const room = common?.room(capacity);
@@ -52,9 +52,9 @@ export class MsgpackWriter {
   finish(): Uint8Array<ArrayBuffer> {
     const [data, length] = [this.#data, this.#length];
     if (this.#common !== null) return this.#common.take(length);
-    // The log keeps its entries in memory, and a part of a buffer keeps all of it.
+    // The log holds its entries in memory, and a view retains its whole buffer.
     const isWasteful = data.length - length > WASTE_BYTES + length * WASTE_PART;
-    const written = new Uint8Array(data.buffer, data.byteOffset, length); // plain, whatever the memory is of
+    const written = new Uint8Array(data.buffer, data.byteOffset, length); // a plain array, even if `data` is a Buffer
     return isWasteful ? written.slice() : written;
   }
 
@@ -141,13 +141,13 @@ export class MsgpackWriter {
     this.#length += value.length;
   }
 
-  /** Writes a byte string that is still where it was read. */
+  /** Writes the bytes [from, to) of a view as a byte string. */
   part(source: DataView, from: number, to: number): void {
     this.bytesHead(to - from);
     this.copy(source, from, to);
   }
 
-  /** Copies values that were written before. */
+  /** Copies already encoded values. */
   copy(source: DataView, from: number, to: number): void {
     const length = to - from;
     this.#reserve(length);
@@ -156,33 +156,33 @@ export class MsgpackWriter {
     copyPart(source, from, to, this.view, at);
   }
 
-  /** Leaves room for bytes that are written later, into `view`. */
+  /** Reserves bytes to be filled in later through `view`. */
   gap(bytes: number): void {
     this.#reserve(bytes);
     this.#length += bytes;
   }
 
-  /** Drops what was written from a position on. */
+  /** Truncates the output to this length. */
   cut(length: number): void {
     this.#length = length;
   }
 
-  /** A copy of what was written so far. */
+  /** A copy of the output so far. */
   taken(): Uint8Array<ArrayBuffer> {
     return new Uint8Array(this.#data.buffer.slice(this.#data.byteOffset, this.#data.byteOffset + this.#length));
   }
 
-  /** What was written so far, and free space after it. Valid until more is written. */
+  /** The output so far, followed by free space. Valid until the next write. */
   get view(): DataView {
     return (this.#view ??= new DataView(this.#data.buffer, this.#data.byteOffset, this.#data.length));
   }
 
-  /** Number of bytes before a byte string of this length. */
+  /** Header size of a byte string of this length. */
   static headOf(length: number): number {
     return length < 256 ? 2 : length < 65536 ? 3 : 5;
   }
 
-  /** Writes the length of a byte string, and makes room for it. Its bytes must follow. */
+  /** Writes the header of a byte string and reserves space for its bytes, which must follow. */
   bytesHead(length: number): void {
     this.#reserve(length + 5);
     if (length < 256) {

@@ -23,7 +23,7 @@ test("sortParts() sorts like Buffer.compare(), and equal parts by number", () =>
   );
 });
 
-test("sortParts() takes long common beginnings", () => {
+test("sortParts() handles long common prefixes", () => {
   const long = new Uint8Array(200_000).fill(97);
   expect(sorted([Buffer.concat([long, Buffer.from("b")]), long, Buffer.concat([long, Buffer.from("a")]), long])).toEqual([1, 3, 2, 0]);
 });

@@ -4,12 +4,12 @@ import { compareParts } from "./compare-parts.ts";
 
 /** Number of bytes that are compared at once. */
 const AT_ONCE = 5;
-/** A part has a number of this size, which is sorted together with its bytes. */
+/** Bits of a part's index, which is sorted together with its bytes. */
 const NUMBER_BITS = 21;
 const NUMBER_MASK = 2 ** NUMBER_BITS - 1;
-/** Up to this number of parts, comparing each with its neighbours takes less time. */
+/** Up to this number of parts, insertion sort is faster. */
 const FEW = 12;
-/** Where the halves of a 64-bit number are. */
+/** Indexes of the 32-bit halves of a 64-bit word in native byte order. */
 const [LOW, HIGH] = new Uint8Array(Uint16Array.of(1).buffer)[0] === 1 ? [0, 1] : [1, 0];
 
 interface Parts {
@@ -19,18 +19,18 @@ interface Parts {
 }
 
 /**
- * Sorts parts of an array in byte order. Parts that begin alike are compared from there on, and not from their begin, so that long common
- * beginnings cost little (Bentley and Sedgewick, "Fast Algorithms for Sorting and Searching Strings", 1997). The next bytes of each are one
- * number, because the engine sorts these several times faster than anything that needs a function.
- * @param order the numbers of the parts, up to 2^21, sorted in place. Equal parts are sorted by number
- * @param starts where each part begins
- * @param ends where each part ends
+ * Sorts parts of an array in byte order. Parts with a common prefix are compared only after it, so long prefixes cost little (Bentley and
+ * Sedgewick, "Fast Algorithms for Sorting and Searching Strings", 1997). The next bytes of each part are packed into one number, because
+ * engines sort numbers several times faster without a comparator.
+ * @param order the indexes of the parts, up to 2^21, sorted in place. Equal parts are sorted by index
+ * @param starts start offset of each part
+ * @param ends end offset of each part
  */
 export function sortParts(order: Uint32Array, bytes: Uint8Array, starts: Uint32Array, ends: Uint32Array): void {
   const parts = { bytes: new DataView(bytes.buffer, bytes.byteOffset, bytes.length), starts, ends };
   const words = new BigUint64Array(order.length);
   const halves = new Uint32Array(words.buffer);
-  /** Ranges of `order` whose parts have the same bytes before a depth. */
+  /** Ranges of `order`, each with the length of its parts' common prefix. */
   const ranges = [0, order.length, commonBytes(order, bytes, starts, ends)];
   while (ranges.length > 0) {
     const [depth, to, from] = [ranges.pop()!, ranges.pop()!, ranges.pop()!];
@@ -46,13 +46,13 @@ export function sortParts(order: Uint32Array, bytes: Uint8Array, starts: Uint32A
       const low = halves[2 * at + LOW]! >>> NUMBER_BITS;
       const first = at++;
       while (at < to && halves[2 * at + HIGH] === high && halves[2 * at + LOW]! >>> NUMBER_BITS === low) at++;
-      // Those that have ended are equal.
+      // Parts without further bytes are equal.
       if (at - first > 1 && (low & 7) === AT_ONCE) ranges.push(first, at, depth + AT_ONCE);
     }
   }
 }
 
-/** A number with the order of the next bytes, of how many there are, and of the part: 40, 3 and 21 bits. */
+/** Packs a sort key from the next bytes (40 bits), their count (3) and the part's index (21). */
 function setWord(halves: Uint32Array, at: number, part: number, depth: number, { bytes, starts, ends }: Parts): void {
   assert(part <= NUMBER_MASK, () => `part ${part} is sorted`);
   const from = starts[part]! + depth;
@@ -82,7 +82,7 @@ function isBefore(one: number, other: number, depth: number, { bytes, starts, en
   return order === 0 ? one < other : order < 0;
 }
 
-/** Number of bytes with which all parts begin. */
+/** Length of the common prefix of all parts. */
 function commonBytes(order: Uint32Array, bytes: Uint8Array, starts: Uint32Array, ends: Uint32Array): number {
   if (order.length === 0) return 0;
   const first = starts[order[0]!]!;

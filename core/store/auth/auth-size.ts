@@ -1,19 +1,19 @@
-/** The size of users and roles, as their limit counts it: about the memory that they take. It is never stored. */
+/** Approximate memory use of users and roles, as counted against their limit. It is never stored. */
 import type { Role, User } from "./auth-state.ts";
 import type { Permission } from "./permissions.ts";
 
-/** A user with the hash of its password, so that passwords can always be changed, or a role. */
+/** Overhead of a user or role. Includes the password hash, so that passwords can be changed even at the limit. */
 const NAMED_BYTES = 256;
-/** A permission of a role, or a role of a user. */
+/** Overhead of granting a permission to a role, or a role to a user. */
 const GRANT_BYTES = 64;
 
 /** Size of a new user or role. */
 export const namedBytes = (name: string): number => NAMED_BYTES + name.length;
 
-/** What a role adds to a user who has it. */
+/** Size that granting a role adds to a user. */
 export const grantBytes = (role: string): number => GRANT_BYTES + role.length;
 
-/** What a permission adds to a role. */
+/** Size that a permission adds to a role. */
 export const permissionBytes = ({ key, end }: Pick<Permission, "key" | "end">): number => GRANT_BYTES + key.length + end.length;
 
 /** Size of a user, with the names of its roles. */

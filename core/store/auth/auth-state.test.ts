@@ -8,7 +8,7 @@ import { type AuthState, authPieces, hashAuth } from "./auth-state.ts";
 const name = fc.string({ unit: "binary", maxLength: 5 });
 const permission = fc.record({ type: fc.constant("read" as const), key: fc.constant(ascii('"\\')), end: fc.constant(ascii("")) });
 
-test("the pieces are the JSON of the state", () => {
+test("the chunks concatenate to the JSON of the state", () => {
   const state = fc.record(
     {
       enabled: fc.boolean(),

@@ -1,4 +1,4 @@
-/** Users and roles as plain data that does not change. There can be megabytes of them, so they are hashed and written in slices. */
+/** Users and roles as immutable plain data. They can take megabytes, so they are hashed and written in slices. */
 import { KeySlices } from "../mvcc/read-budget.ts";
 import { finishHash, hashBytes, hashNumber } from "../mvcc/version.ts";
 import type { TokenKey } from "./auth-change.ts";
@@ -20,11 +20,11 @@ export interface Role {
   readonly permissions: readonly Permission[];
 }
 
-/** Users and roles as a snapshot has them, in JSON. */
+/** Users and roles as stored in a snapshot, in JSON. */
 export interface AuthState {
   readonly enabled: boolean;
   readonly revision: number;
-  /** In the order of their names, as are the roles. */
+  /** Users and roles are sorted by name. */
   readonly users: readonly User[];
   readonly roles: readonly Role[];
   readonly tokenKey?: TokenKey;
@@ -56,7 +56,7 @@ export function* hashAuth(state: AuthState | null): Generator<undefined, number,
   return finishHash(h);
 }
 
-/** The same text as `JSON.stringify` makes, in pieces that each take about a millisecond. */
+/** Yields the output of `JSON.stringify` in chunks that each take about a millisecond. */
 export function* authPieces(state: AuthState): Generator<string, void, void> {
   const slices = new KeySlices(SLICE);
   let text = "";

@@ -199,7 +199,7 @@ test.each<AuthChange>([
   { op: "roleDelete", name: "r" },
   { op: "userRevoke", name: "u", role: "r" },
   { op: "userDelete", name: "u" },
-])("$op ends the right to use a lease with many keys, although it was remembered", (change) => {
+])("$op invalidates the cached permission to use a lease with many keys", (change) => {
   const machine = new StateMachine({ quotaBytes: 1e9 });
   const grants = ["a", "c"].map((name): AuthChange => {
     return { op: "roleGrant", name: "r", permission: { type: "write", key: ascii(`${name}/`), end: ascii(`${name}0`) } };
@@ -215,7 +215,7 @@ test.each<AuthChange>([
   expect(put("a/new")).toBe(false);
 });
 
-test("changes that go through all users, or all permissions of a role, say so beforehand, so that they take turns", () => {
+test("changes that scan all users, or all permissions of a role, report their cost in advance", () => {
   const state = new StateMachine({ quotaBytes: 1e9 });
   const changes: AuthChange[] = [{ op: "roleAdd", name: "r" }, grant("read", "a"), grant("read", "b")];
   for (const name of ["u", "v", "w"]) changes.push({ op: "userAdd", name, hash: null });
@@ -224,7 +224,7 @@ test("changes that go through all users, or all permissions of a role, say so be
   expect(asked.map((change) => state.cost.estimate({ kind: "auth", change }))).toEqual([3, 2 + 16, 0]); // 16 for the size of the permission;
 });
 
-test("large additions take turns too, so that few are on their way when the limit is reached", () => {
+test("large additions have a cost too, so that few are in flight when the limit is reached", () => {
   const auth = store();
   expect(auth.effortOf(grant("read", "k".repeat(1_000_000)))).toBeGreaterThan(TURN_KEYS);
   expect(auth.effortOf({ op: "userAdd", name: "ann", hash: null })).toBeLessThan(LIGHT_KEYS);

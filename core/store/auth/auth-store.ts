@@ -39,7 +39,7 @@ export type { Role, User };
 /** Name of the administrator and of the administrator's role. */
 export const ROOT = "root";
 
-/** Adding so many bytes counts as looking at a key. Large changes then take turns, so that few are on their way when the limit is reached. */
+/** Added bytes that cost as much as scanning a key. This throttles large changes, so that few are in flight when the limit is reached. */
 const BYTES_PER_LOOK = 4;
 
 /** Read access to users and roles, and permission checks. */
@@ -58,7 +58,7 @@ export interface AuthView {
   checkAdmin(user: string): void;
   /** Checks access to a range of keys. @throws QuorateError userEmpty, permissionDenied */
   checkRange(user: string, need: "read" | "write", range: KeyRange): void;
-  /** The same without an error, which takes far longer than the check. */
+  /** Like `checkRange`, but returns a boolean: creating an error takes far longer than the check. */
   permits(user: string, need: "read" | "write", range: KeyRange): boolean;
   /** Checks access to all keys of a transaction. @throws QuorateError userEmpty, permissionDenied */
   checkTxn(user: string, request: TxnRequest): void;
@@ -135,12 +135,12 @@ export class AuthStore implements AuthView {
       this.#bytes += added;
       if (change.op === "roleDelete" || change.op === "roleGrant" || change.op === "roleRevoke") this.#rights.forget(change.name);
     } else {
-      // Commands that were allowed before it would still be executed.
+      // Without a new revision, commands authorised before the change would still be executed.
       verify(() => assert(rights() === before, () => `the change ${change.op} of users or roles has no revision`));
     }
   }
 
-  /** About how many users and permissions are looked at for a change. */
+  /** The cost of a change: roughly the number of users and permissions that it scans. */
   effortOf(change: AuthChange): number {
     if (change.op === "roleDelete") return this.#users.size;
     const looks = Math.floor(this.bytesAddedBy(change) / BYTES_PER_LOOK);
@@ -148,7 +148,7 @@ export class AuthStore implements AuthView {
     return looks + this.#rights.size + (this.#roles.get(change.name)?.permissions.length ?? 0);
   }
 
-  /** What a change would add to `bytes`, without what it would free. */
+  /** How much a change would add to `bytes`, ignoring any bytes that it frees. */
   bytesAddedBy(change: AuthChange): number {
     if (change.op === "userAdd") return this.#users.has(change.name) ? 0 : namedBytes(change.name);
     if (change.op === "roleAdd") return this.#roles.has(change.name) ? 0 : namedBytes(change.name);
@@ -304,13 +304,13 @@ export class AuthStore implements AuthView {
     return isAllowed;
   }
 
-  /** Compares the verdict on a single key with the permissions as they were granted. */
+  /** Verifies the access decision for a single key against the unmerged permissions. */
   #checkVerdict({ name, roles }: User, need: "read" | "write", wanted: Bytes, isAllowed: boolean): void {
     const all = roles.flatMap((role) => this.#roles.get(role)?.permissions ?? []);
     const allows = ({ type, key, end }: Permission): boolean =>
       (type === need || type === "readwrite") && key !== EMPTY && isInRange(wanted, { key, end });
     const verdict = isAllowed ? "may" : "may not";
-    assert(all.some(allows) === isAllowed, () => `${name} ${verdict} ${need} ${JSON.stringify(wanted)}, unlike the roles say`);
+    assert(all.some(allows) === isAllowed, () => `${name} ${verdict} ${need} ${JSON.stringify(wanted)}, contrary to the roles`);
   }
 
   checkTxn(user: string, request: TxnRequest): void {
@@ -331,7 +331,7 @@ export class AuthStore implements AuthView {
     } else if (command.change.op === "tokenKey" ? !command.change.first : command.change.op !== "token") this.checkAdmin(user);
   }
 
-  /** Checks that every role of a user exists, that nobody is locked out, and that all is saved. O(n). @throws InvariantError */
+  /** Checks that all granted roles exist, that root is not locked out, and that `dump` is complete. O(n). @throws InvariantError */
   check(): void {
     assert(isSorted(this.userNames()) && isSorted(this.roleNames()), () => "users or roles are not in the order of their names");
     for (const user of this.#users.all()) {
@@ -400,7 +400,7 @@ export class AuthStore implements AuthView {
   }
 }
 
-/** Where a role has the permission for a range, or where it belongs: after those with the same key, as in etcd. */
+/** Index of a role's permission for a range, or its insertion point: after permissions with the same key, as in etcd. */
 function placeOf({ permissions }: Role, { key, end }: KeyRange): { readonly at: number; readonly isTaken: boolean } {
   let at = firstIndex(permissions.length, (one) => permissions[one]!.key < key);
   for (; permissions[at]?.key === key; at++) if (permissions[at]!.end === end) return { at, isTaken: true };

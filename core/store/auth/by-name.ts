@@ -1,12 +1,12 @@
-/** Users or roles by their names. They are kept in order, since sorting them for each list, hash and snapshot would make others wait. */
+/** Users or roles by name. They stay sorted, because sorting for each list, hash and snapshot would block the event loop. */
 import { firstIndex } from "../../first-index.ts";
 
-/** A map from names to what has them. */
+/** A sorted map of named items. */
 export class ByName<T extends { readonly name: string }> {
   readonly #map: Map<string, T>;
   readonly #sorted: T[];
 
-  /** @param all with different names */
+  /** @param all items with unique names */
   constructor(all: readonly T[] = []) {
     this.#map = new Map(all.map((one) => [one.name, one]));
     this.#sorted = all.toSorted((a, b) => (a.name < b.name ? -1 : 1));
@@ -24,7 +24,7 @@ export class ByName<T extends { readonly name: string }> {
     return this.#map.get(name);
   }
 
-  /** Adds one, or replaces the one with its name. */
+  /** Adds an item, or replaces the one with the same name. */
   put(one: T): void {
     const at = this.#placeOf(one.name);
     if (this.#map.has(one.name)) this.#sorted[at] = one;
@@ -36,7 +36,7 @@ export class ByName<T extends { readonly name: string }> {
     if (this.#map.delete(name)) this.#sorted.splice(this.#placeOf(name), 1);
   }
 
-  /** A list in the order of the names, which later changes leave as it is. */
+  /** A copy of the items, sorted by name. */
   all(): T[] {
     return this.#sorted.slice();
   }

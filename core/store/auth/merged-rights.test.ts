@@ -6,7 +6,7 @@ import { MergedRights } from "./merged-rights.ts";
 const permissions = Array.from({ length: 10_000 }, (_, n) => ({ type: "read" as const, key: ascii(`k${10_000 + n}`), end: EMPTY }));
 const source = { bytes: 0, role: (name: string): Role => ({ name, permissions: name === "large" ? permissions : [] }) };
 
-test("users with the same roles share their rights, until one of these roles changes", () => {
+test("users with the same roles share their merged permissions until one of the roles changes", () => {
   const rights = new MergedRights(source);
   const first = rights.of(["a", "large"]);
   rights.forget("b");
@@ -15,7 +15,7 @@ test("users with the same roles share their rights, until one of these roles cha
   expect(rights.of(["a", "large"]) === first).toBe(false);
 });
 
-test("a large role is kept only a few times, however many users have it beside their own", () => {
+test("a large role is cached only a few times, however many users combine it with their own role", () => {
   const rights = new MergedRights(source);
   for (let n = 0; n < 12; n++) {
     expect(rights.of(["large", `own-${n}`]).read.covers(ascii("k10007"), EMPTY)).toBe(true);

@@ -1,17 +1,17 @@
 /**
- * The merged permissions of users, kept for their next requests. Thousands of users can have the same large role, so those with the same
- * roles share them, and only so much is kept.
+ * A bounded cache of users' merged permissions. Thousands of users can have the same large role, so users with the same roles share an
+ * entry.
  */
 import { assert } from "../../invariant.ts";
 import type { Role, User } from "./auth-state.ts";
 import { type Permission, RangeSet, byKey } from "./permissions.ts";
 
-/** So many permissions are kept in any case. Each takes two references. */
+/** Minimum capacity, in permissions. Each takes two references. */
 const KEPT_MIN = 50_000;
-/** Another one is kept for so many bytes of users and roles: enough for every permission several times. */
+/** The capacity grows by one per this many bytes of users and roles: enough to cache every permission several times. */
 const BYTES_PER_KEPT = 16;
 
-/** What some roles allow together. */
+/** The merged permissions of a set of roles. */
 export type Rights = Readonly<Record<"read" | "write", RangeSet>>;
 
 /** The users and roles of a store. */
@@ -20,12 +20,12 @@ interface Source {
   readonly bytes: number;
 }
 
-/** A cache of rights. It has to be told when a role changes. */
+/** Caches merged permissions. Call `forget` when a role changes. */
 export class MergedRights {
   readonly #source: Source;
-  /** By the names of the roles, as JSON. */
+  /** Keyed by the role names as JSON. */
   readonly #known = new Map<string, { readonly roles: readonly string[]; readonly rights: Rights; readonly count: number }>();
-  /** These texts, since making one for each check would take longer than the check. */
+  /** Memoised cache keys: serialising the names would take longer than the permission check. */
   readonly #keys = new WeakMap<User["roles"], string>();
   #count = 0;
 
@@ -33,12 +33,12 @@ export class MergedRights {
     this.#source = source;
   }
 
-  /** Number of combinations of roles that are kept. */
+  /** Number of cached role combinations. */
   get size(): number {
     return this.#known.size;
   }
 
-  /** The rights of a user with these roles. */
+  /** The permissions of a user with these roles. */
   of(roles: User["roles"]): Rights {
     let key = this.#keys.get(roles);
     if (key === undefined) this.#keys.set(roles, (key = JSON.stringify(roles)));
@@ -53,7 +53,7 @@ export class MergedRights {
     return rights;
   }
 
-  /** Forgets all that depends on a role. */
+  /** Invalidates all entries that include a role. */
   forget(role: string): void {
     for (const [key, { roles, count }] of this.#known) {
       if (!roles.includes(role)) continue;

@@ -9,12 +9,12 @@ const setOf = (...ranges: readonly (readonly [string, string])[]): RangeSet =>
 test.each<[string, string, boolean]>([
   ["a", EMPTY, false],
   ["b", EMPTY, true],
-  ["b", "e", true], // two that touch
+  ["b", "e", true], // two adjacent ranges
   ["b", "e0", false],
   ["e", EMPTY, false],
   ["g", EMPTY, true],
   ["g0", EMPTY, false],
-  ["c", "j", false], // both ends, but not what is between them
+  ["c", "j", false], // both ends, but not the gap between them
   ["d", "b", true], // backwards
   ["j", "c", false],
   ["j", ZERO, false],
@@ -25,9 +25,9 @@ test.each<[string, string, boolean]>([
   expect([set.covers(ascii(key), end as Bytes), setOf().covers(ascii(key), end as Bytes)]).toEqual([isCovered, false]);
 });
 
-test("a range is covered if each of its keys is, also where single keys touch", () => {
+test("a range is covered if each of its keys is, including by adjacent single keys", () => {
   const keys = ["a", "a\0", "a\0\0", "a\0\0\0", "aa", "b", "b\0", "b\0\0", "c"];
-  // Every gap between two of those has one of these.
+  // Every gap between two keys contains a probe.
   const probes = [...keys, ...keys.map((key) => `${key}\0`)];
   const range = fc.tuple(fc.constantFrom(...keys), fc.constantFrom(...keys, EMPTY, EMPTY, EMPTY, ZERO));
   const has = ([key, end]: readonly [string, string], probe: string): boolean =>

@@ -30,7 +30,7 @@ export const byKey = (a: Granted, b: Granted): number => (a.key < b.key ? -1 : a
 
 /** A set of merged ranges. */
 export class RangeSet {
-  /** The permissions themselves where none are merged, so that a set takes little time and memory. */
+  /** Reuses the permission objects that need no merging, to save time and memory. */
   readonly #ranges: Granted[] = [];
 
   constructor(permissions: readonly Permission[]) {
@@ -44,7 +44,7 @@ export class RangeSet {
     verify(() => {
       const intervals = this.#ranges.map(intervalOf);
       const wrong = intervals.find(({ from }, at) => at > 0 && (intervals[at - 1]!.to ?? from) >= from);
-      // A requested range is looked for in one of them.
+      // `covers` expects a requested range to lie within a single interval.
       assert(wrong === undefined, () => `the permissions from ${JSON.stringify(wrong?.from)} on are not merged with those before`);
     });
   }

@@ -8,8 +8,8 @@ import type { V2Command } from "../v2-tree/v2-command.ts";
 
 /**
  * Called for each range that a request accesses. Throws to refuse the request.
- * @param by what writes to the range; undefined for keys that are touched because of their lease
- * @param compare conditions without which it does not happen
+ * @param by the operation that writes the range; undefined for keys that are accessed through their lease
+ * @param compare the comparisons that guard the operation
  */
 export type Touch = (need: "read" | "write", range: KeyRange, by?: Writing, compare?: readonly Compare[]) => void;
 

@@ -22,7 +22,7 @@ const anyStep = fc.record({
 });
 type Step = typeof anyStep extends fc.Arbitrary<infer T> ? T : never;
 
-/** Does the same to a table and to plain sets. */
+/** Applies each operation to a lease table and to a model of plain sets. */
 class Both {
   table = new MemoryLeaseTable();
   readonly #sets = new Map<string, Set<Bytes>>();
@@ -66,7 +66,7 @@ class Both {
   }
 }
 
-test("leases have the same keys however far a sweep has come", () => {
+test("leases have the same keys at every step of a sweep", () => {
   const property = fc.property(fc.array(anyStep, { minLength: 60, maxLength: 60 }), (steps) => {
     const both = new Both();
     for (const step of steps) {
@@ -86,7 +86,7 @@ function tableWith(leases: number, keys: number, v2: typeof TTL | null = null): 
   return table;
 }
 
-test.each([1, 1_000])("deleted keys leave their %i leases in the background, a few at a time", (leases) => {
+test.each([1, 1_000])("deleted keys are detached from their %i leases incrementally in the background", (leases) => {
   const table = tableWith(leases, 3_000);
   const detach = vi.spyOn(KeySet.prototype, "detach");
   table.detachRanges([{ key: keyOf(0), end: keyOf(1_000) }]);
@@ -109,7 +109,7 @@ test.each([0, 1, 2, 3, 4, 5, 6])("a key that is attached again after %i steps of
   expect([table.keys("1"), table.keys("2")]).toEqual([[2, 4, 6].map(keyOf), [3, 5, 7].map(keyOf)]);
 });
 
-test("the TTLs of a directory are gone at once, and their memory later", () => {
+test("the TTLs of a directory are removed immediately and freed later", () => {
   const table = tableWith(10, 10, TTL);
   const forget = vi.spyOn(LeaseMap.prototype, "delete");
   table.detachNodes({ around: { key: ZERO, end: ZERO }, includes: undefined }, null);

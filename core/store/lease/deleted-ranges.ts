@@ -1,7 +1,7 @@
 /**
- * Ranges whose keys were deleted, but may still be listed by their leases. Visiting 100,000 leases takes many times as long as the deletion
- * itself, and every write would wait for it. So a deletion is only noted here. A lease *catches up* before its keys are read or changed, or in
- * the background, and nobody can tell the difference.
+ * Deleted ranges whose keys may still be attached to leases. Visiting 100,000 leases takes many times as long as the deletion and would
+ * block all writes, so the deletion is only recorded here. A lease *catches up* before its keys are read or changed, or in the background,
+ * so the delay is not observable.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { assert } from "../../invariant.ts";
@@ -21,9 +21,9 @@ export interface Attached {
 export class DeletedRanges {
   /** Number of deletions since the start. */
   count = 0;
-  /** The last ones of them. */
+  /** The most recent deletions. */
   readonly #deletions: (readonly KeyRange[])[] = [];
-  /** All that was deleted since a count, so that a lease looks at its keys once, however many deletions it has missed. */
+  /** The union of all deletions since a given count, so that a lease scans its keys only once, however many it has missed. */
   readonly #since = new Map<number, RangeUnion | null>();
 
   /** Whether all leases are known to have caught up. */
@@ -31,21 +31,21 @@ export class DeletedRanges {
     return this.#deletions.length === 0;
   }
 
-  /** Notes a deletion. */
+  /** Records a deletion. */
   add(ranges: readonly KeyRange[]): void {
     this.#deletions.push(ranges);
     this.count++;
     this.#since.clear();
   }
 
-  /** Takes the deleted keys from a lease. */
+  /** Detaches the deleted keys from a lease. */
   catchUp(lease: Attached): void {
     const missed = this.#missedBy(lease);
     if (missed !== null) detachWithin(lease, missed);
     lease.caughtUpTo = this.count;
   }
 
-  /** Lets all leases catch up, and yields after each lease and key. The deletions before its first step are then forgotten. */
+  /** Catches up all leases, yielding after each lease and key. Then discards the deletions recorded before the sweep. */
   *sweep(leases: Iterable<Attached>): Generator<void, void, void> {
     const { length } = this.#deletions;
     for (const lease of leases) {
@@ -57,7 +57,7 @@ export class DeletedRanges {
         for (const key of keys) {
           if (isWithin(key, missed)) keys.detach(key);
           yield;
-          if (lease.caughtUpTo !== caughtUpTo) break; // it has caught up by itself, and may have the same keys again
+          if (lease.caughtUpTo !== caughtUpTo) break; // the lease caught up meanwhile, and its keys may have been reattached
         }
         if (lease.caughtUpTo === caughtUpTo) [lease.keys, lease.caughtUpTo] = [keys.smallest(), count];
       }
@@ -76,7 +76,7 @@ export class DeletedRanges {
   }
 }
 
-/** Takes keys from a lease at once. */
+/** Detaches a lease's keys within the given ranges, without yielding. */
 export function detachWithin(lease: Attached, gone: RangeUnion): void {
   const { keys } = lease;
   if (keys === null) return;
@@ -91,7 +91,7 @@ export function detachWithin(lease: Attached, gone: RangeUnion): void {
 
 const isWithin = (key: Bytes, { around, includes }: RangeUnion): boolean => isInRange(key, around) && includes?.(key) !== false;
 
-/** Which keys of a set are gone, as far as its bounds tell. */
+/** How much of a key set is deleted, judging only by its bounds. */
 function partOf({ first, last }: KeySet, { around, includes }: RangeUnion): "none" | "some" | "all" {
   const hasFirst = isInRange(first, around);
   if (hasFirst && includes === undefined && isInRange(last, around)) return "all";

@@ -15,7 +15,7 @@ test.each([1, 20_000])("a set has each key of %i bytes once", (bytes) => {
   expect([keys.bytes, keys.some(1).length, keys.some(3).length]).toEqual([bytes + 5, 1, 2]);
 });
 
-test("the right to write all keys is checked once, and then follows the keys that come and go", () => {
+test("write access to all keys is checked once, and then updated as keys are attached and detached", () => {
   const keys = new KeySet("a/0" as Bytes);
   for (let at = 0; at < 1_000; at++) keys.attach(`${at % 2 === 0 ? "a" : "c"}/${at}` as Bytes);
   let checks = 0;

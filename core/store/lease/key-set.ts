@@ -1,35 +1,35 @@
-/** The keys of a lease that has several. Each write with the lease, and each renewal, needs the right to write all of them. */
+/** The keys of a lease that has more than one. Each write with the lease, and each renewal, requires write access to all of them. */
 import { type Bytes, EMPTY, HASHED_MAX, successor } from "../../bytes/bytes.ts";
 import type { KeyRange } from "../command.ts";
 import { KeyMap } from "../mvcc/key-map.ts";
 
-/** A right of a user or a token. */
+/** Checks the access of a user or token to key ranges. */
 export interface Right {
-  /** The same only as long as `covers` answers the same. */
+  /** Cache key. Must change whenever the results of `covers` change. */
   readonly name: string;
   covers(range: KeyRange): boolean;
 }
 
-/** Maximum number of rights whose verdict is remembered. */
+/** Maximum number of cached access decisions. */
 const VERDICTS_MAX = 16;
 
 interface Verdict {
   readonly right: Right;
-  /** A key that the right does not cover, and that may have been detached since; undefined if there is none. */
+  /** A denied key, which may have been detached since; undefined if all keys are allowed. */
   refused: Bytes | undefined;
 }
 
 const refuses = (right: Right, key: Bytes): boolean => !right.covers({ key, end: EMPTY });
 
 export class KeySet {
-  /** Bounds that no key is outside of. */
+  /** Lower and upper bound of all keys. */
   first: Bytes;
   last: Bytes;
   size = 0;
   /** Length of all keys together. */
   bytes = 0;
   readonly #short = new Set<Bytes>();
-  /** Apart from the others, because most leases have none, and a set is smaller than a map. */
+  /** Keys longer than `HASHED_MAX`. Stored separately, because most leases have none and a set is smaller than a map. */
   #long: KeyMap<null> | null = null;
   #verdicts: Verdict[] | null = null;
 
@@ -66,7 +66,7 @@ export class KeySet {
     return this.#long === null ? [...this.#short] : [...this.#short, ...this.#long.keys()];
   }
 
-  /** Keys may be detached meanwhile. */
+  /** Keys may be detached during the iteration. */
   *[Symbol.iterator](): Generator<Bytes, void, void> {
     yield* this.#short;
     yield* Array.from(this.#long?.keys() ?? []);
@@ -84,7 +84,7 @@ export class KeySet {
     return found.concat([...(this.#long?.keys() ?? [])]).slice(0, max);
   }
 
-  /** Any key that a right does not cover. All are only looked at the first time, and not even then if one permission covers them. */
+  /** Returns any key to which access is denied. Scans the keys only on a cache miss, and only if no single permission covers them. */
   refusedTo(right: Right): Bytes | undefined {
     if (right.covers({ key: this.first, end: successor(this.last) })) return undefined;
     const verdicts = this.#verdicts ?? [];

@@ -1,4 +1,4 @@
-/** The keys of a lease that has very many, or very long ones. Sorting them, and checking the right to read each, can take a tenth of a second. */
+/** Lists the keys of a lease with many or long keys. Sorting them and checking read access to each can take 100 ms. */
 import type { Bytes } from "../../bytes/bytes.ts";
 import type { LeaseId, Steps } from "../command.ts";
 import { sortInSlices } from "../mvcc/sliced-sort.ts";
@@ -9,9 +9,9 @@ import type { Right } from "./key-set.ts";
 
 /** From this number on, the keys of a lease are listed in steps. */
 export const MANY_LEASED_KEYS = 1_000;
-/** The same for their length together. */
+/** The corresponding threshold for their total length. */
 const MANY_BYTES = 256 * 1024;
-/** Memory for a key while the list is sorted. The store has the name itself anyway. */
+/** Memory per key while sorting, excluding the key itself, which the store already holds. */
 const KEY_BYTES = 32;
 
 /** See `StoreView.lease`. */
@@ -25,13 +25,13 @@ export function viewOfLease(table: LeaseTable, id: LeaseId): LeaseView | undefin
 /** See `LeaseTable.keysToCheck`. */
 export const fewKeysOf = (table: LeaseTable, id: LeaseId, right: Right): Bytes[] => table.keysToCheck?.(id, right) ?? table.keys(id, false);
 
-/** A lease whose keys are only listed if somebody wants them. */
+/** A lease whose keys are listed on demand. */
 export class LateLease implements LeaseView {
   readonly id: LeaseId;
   readonly ttlSeconds: number;
-  /** Whether keys were left out. Known when they were listed. */
+  /** Whether keys were filtered out. Valid after listing. */
   isPartial = false;
-  /** Whether the lease had ended by then. It has no keys in that case. */
+  /** Whether the lease was gone when its keys were listed. It has no keys in that case. */
   hasEnded = false;
   readonly #table: LeaseTable;
   readonly #isShown: ((key: Bytes) => boolean) | undefined;
@@ -61,12 +61,12 @@ export class LateLease implements LeaseView {
     return this.#table.someKeys?.(this.id, max) ?? this.#table.keys(this.id, false).slice(0, max);
   }
 
-  /** The same lease with some of its keys. */
+  /** A view of this lease with filtered keys. */
   withKeys(isShown: (key: Bytes) => boolean): LateLease {
     return new LateLease(this, this.#table, (key) => this.#isShown?.(key) !== false && isShown(key));
   }
 
-  /** Does in steps what reading `keys` would do at once. */
+  /** Computes `keys` incrementally. */
   *list(): Steps {
     if (this.#keys !== undefined) return;
     const [table, isShown] = [this.#table, this.#isShown];
@@ -87,7 +87,7 @@ export class LateLease implements LeaseView {
   }
 }
 
-/** Cuts a list into parts of which each takes about a millisecond to check or to encode. */
+/** Splits a list into slices that each take about a millisecond to check or encode. */
 export function* slicesOfKeys(keys: readonly Bytes[]): Generator<readonly Bytes[], void, void> {
   for (let [from, to] = [0, 0]; from < keys.length; from = to) {
     for (let bytes = 0; to < keys.length && to - from < MANY_LEASED_KEYS && bytes < MANY_BYTES; to++) bytes += keys[to]!.length;
@@ -99,11 +99,11 @@ export function* slicesOfKeys(keys: readonly Bytes[]): Generator<readonly Bytes[
 export const someKeysOf = (lease: LeaseView | undefined, max: number): readonly Bytes[] =>
   lease instanceof LateLease ? lease.some(max) : (lease?.keys.slice(0, max) ?? []);
 
-/** The keys of a lease that show whether a right covers all of them; none if there is no such lease. */
+/** The keys whose check decides access to all keys of a lease; none if the lease does not exist. */
 export const keysToCheck = (lease: LeaseView | undefined, right: Right): readonly Bytes[] =>
   lease instanceof LateLease ? lease.toCheck(right) : (lease?.keys ?? []);
 
-/** The right of a user to write, as long as users and roles do not change. */
+/** The write access of a user, valid until users or roles change. */
 export const writerOf = (auth: AuthView, user: string): Right => ({
   name: `${auth.revision} ${user}`,
   covers: (range) => auth.permits(user, "write", range),

@@ -10,13 +10,13 @@ function tableOf(ids: readonly string[]): MemoryLeaseTable {
   return table;
 }
 
-test("few leases are listed at once, and it is told if some are not shown", () => {
+test("a short list takes one step and reports whether leases were hidden", () => {
   const table = tableOf(["3", "1", "2"]);
   expect(listLeases(table).next()).toEqual({ done: true, value: { ids: ["3", "1", "2"], isPartial: false } });
   expect(listLeases(table, (id) => id !== "1").next()).toEqual({ done: true, value: { ids: ["3", "2"], isPartial: true } });
 });
 
-test("many are listed in steps, as they were at one moment", () => {
+test("a long list is built in steps from a consistent snapshot", () => {
   const table = tableOf(IDS);
   let looked = 0;
   const listing = listLeases(table, () => ++looked > 0);

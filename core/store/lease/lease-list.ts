@@ -1,8 +1,8 @@
-/** Lists the leases that were granted explicitly. There may be a million, of which a user may only see those whose keys he may read. */
+/** Lists explicitly granted leases, of which there may be a million. Users see only leases whose keys they may read. */
 import type { LeaseId, Steps } from "../command.ts";
 import type { LeaseTable } from "../state-storage-port.ts";
 
-/** Number of leases, and of keys whose rights are checked, that are looked at in one step. */
+/** Number of leases scanned and keys checked per step. */
 const STEP_LOOKS = 2_000;
 /** Memory for a lease while it is listed. */
 const LISTED_BYTES = 24;
@@ -10,7 +10,7 @@ const LISTED_BYTES = 24;
 /** The leases that existed at one moment of the listing, in the order in which they were granted. */
 export interface LeaseList {
   readonly ids: LeaseId[];
-  /** Whether some were not shown. */
+  /** Whether any leases were hidden. */
   readonly isPartial: boolean;
 }
 
@@ -32,7 +32,7 @@ export function* listLeases(table: LeaseTable, isShown?: (id: LeaseId) => boolea
   return { ids, isPartial };
 }
 
-/** The ids of a listing that is done without a break. */
+/** Runs a listing to completion without yielding, and returns its ids. */
 export function idsOf(listing: Steps<LeaseList>): LeaseId[] {
   for (let step = listing.next(); ; step = listing.next()) if (step.done === true) return step.value.ids;
 }

@@ -3,7 +3,7 @@ import { LeaseMap } from "./lease-map.ts";
 
 const COUNT = 20_000;
 
-test.each([1, 10, 61, 256, 1_000, 65_536])("ids that are %i apart are spread over many parts, and found", (step) => {
+test.each([1, 10, 61, 256, 1_000, 65_536])("ids that are %i apart are spread over many shards, and found", (step) => {
   const map = new LeaseMap<number>();
   for (let n = 1; n <= COUNT; n++) map.set(String(n * step), n);
   expect(map.largestPart).toBeLessThan(COUNT / 30);

@@ -1,6 +1,6 @@
 /**
- * A map for up to a million leases, none of whose changes takes long. A `Map` rebuilds its whole table from time to time, also if entries only
- * come and go, which takes 200 ms for so many. This one is divided into parts by the digits of the ids.
+ * A map for up to a million leases, sharded by the digits of their ids. A single `Map` rehashes its whole table from time to time, even at
+ * constant size, which would block for 200 ms.
  */
 import type { LeaseId } from "../command.ts";
 
@@ -13,12 +13,12 @@ function partOf(id: LeaseId): number {
   return sum % PARTS;
 }
 
-/** Values by the ids of leases, without an order. */
+/** An unordered map keyed by lease id. */
 export class LeaseMap<Value> {
-  /** Made when they are needed: each namespace has such maps. */
+  /** Created lazily, because each namespace has such maps. */
   readonly #parts = Array.from<Map<LeaseId, Value> | undefined>({ length: PARTS });
 
-  /** Number of entries that the next change may have to move. */
+  /** Number of entries that the next change may have to rehash. */
   get largestPart(): number {
     return Math.max(...this.#parts.map((part) => part?.size ?? 0));
   }

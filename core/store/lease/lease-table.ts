@@ -23,7 +23,7 @@ export const LEASE_TTL_SECONDS_MAX = 9_000_000_000;
 /** First id of leases granted by the state machine itself (2^62). Clients rarely choose such ids. */
 export const OWN_IDS_FROM = 0x4000_0000_0000_0000n;
 
-/** For up to so many keys of a lease, checking a right again is as good as remembering it. */
+/** Up to this many keys per lease, repeating an access check is as cheap as caching it. */
 const CHECKED_EACH_TIME = 8;
 
 /** The expiry of a v2 TTL. */
@@ -49,18 +49,18 @@ export interface Lease {
 export interface LeaseListener {
   granted(id: LeaseId, ttlSeconds: number): void;
   revoked(id: LeaseId): void;
-  /** Called instead, if it is there, for the many TTLs of a directory. */
+  /** If defined, called instead of `revoked` for all TTLs of a deleted directory. */
   revokedAll?(ids: readonly LeaseId[]): void;
   checkpointed(id: LeaseId, remainingMs: number): void;
   /** The whole table was replaced, by a snapshot. All leases must be read again. */
   reset(): void;
 }
 
-/** Its `Lease` never changes, because a snapshot that is being written has it too. */
+/** The `Lease` fields are immutable, because a snapshot in progress shares the row. */
 interface Row extends Lease, Attached {
   /** null once it is removed. */
   page: Page<Row> | null;
-  /** Its part of the table's hash. A single command may remove 100,000 leases, and has no time to compute it again. */
+  /** The row's share of the table's hash. Cached, because a single command may remove 100,000 leases. */
   hash: number;
 }
 
@@ -70,7 +70,7 @@ export class MemoryLeaseTable implements LeaseTable {
   /** In the order in which they were granted, which is part of the hash in snapshots. */
   #list = new PagedList<Row>();
   #deleted = new DeletedRanges();
-  /** Leases that were removed together. They leave `#rows` later, which takes longer than all else. */
+  /** Leases removed in bulk. Deleting them from `#rows` is the slowest part, so it is deferred. */
   #dropped: (readonly LeaseId[])[] = [];
   #sweeping: Iterator<void> | null = null;
   #v2Count = 0;
@@ -103,7 +103,7 @@ export class MemoryLeaseTable implements LeaseTable {
     return row?.page === null ? undefined : row;
   }
 
-  /** The same for whoever reads or changes its keys. */
+  /** Like `#row`, but applies pending deletions first, for callers that read or change the keys. */
   #withKeys(id: LeaseId): Row | undefined {
     const row = this.#row(id);
     if (row !== undefined) this.#deleted.catchUp(row);
@@ -123,7 +123,7 @@ export class MemoryLeaseTable implements LeaseTable {
     return row;
   }
 
-  /** Adds a lease of a snapshot, before anybody listens. @returns false if there is one with its id */
+  /** Adds a lease from a snapshot, before a listener is set. @returns false if the id already exists */
   add({ id, ttlSeconds, remainingMs, v2 }: Lease): boolean {
     const isPart = remainingMs !== null && remainingMs < ttlSeconds * 1000;
     return this.#add({ id, ttlSeconds, remainingMs: isPart ? remainingMs : null, v2, keys: null, caughtUpTo: 0, page: null, hash: 0 });
@@ -180,7 +180,7 @@ export class MemoryLeaseTable implements LeaseTable {
     changed.hash = leaseHash(changed) | 0;
     this.#rows.set(id, changed);
     this.#list.replace(row, changed);
-    row.keys = null; // a sweep may still come to it
+    row.keys = null; // a sweep may still visit the row
     this.#hash = (this.#hash - row.hash + changed.hash) >>> 0;
     this.#listener?.checkpointed(id, remainingMs);
     return true;

@@ -8,12 +8,12 @@ import { looksFor } from "../mvcc/read-budget.ts";
 import type { DeletedKeys, VersionHead, VersionStore } from "../version-store-port.ts";
 import type { LeaseTable } from "../state-storage-port.ts";
 
-/** From this number on, in which long ones count as several, the keys of a lease are deleted as a range, ... */
+/** From this many keys on (long keys count as several), the keys of a lease are deleted as a range, ... */
 const MANY_KEYS = 1_000;
-/** ... unless there are more than this number of others for each of them. Passing over so many takes as long as sorting and finding one. */
+/** ... unless it has more unrelated keys than this per leased key. Skipping this many costs as much as sorting and finding one. */
 const OTHERS_MAX = 8;
 
-/** If there are no more keys and leases for each key of a range, it is quicker to look at all leases than for that of each key. */
+/** Up to this ratio of all keys and leases to deleted keys, scanning all leases is faster than looking up each key's lease. */
 const LARGE_PART = 32;
 
 const areMany = (keys: number, bytes: number): boolean => keys + looksFor(bytes) >= MANY_KEYS;
@@ -94,7 +94,7 @@ export class LeasedKeys {
     return this.#store.deleteRange(range, { wantsLeased: false }).count;
   }
 
-  /** Does work that calls `deleteAll` for several ranges. If they have many keys, these are detached together at the end. */
+  /** Runs `work`, which calls `deleteAll` for several ranges. If they have many keys, these are detached in one batch at the end. */
   deletingAll<T>(ranges: readonly KeyRange[], work: () => T): T {
     if (ranges.length < 2 || this.#countIfLarge(ranges) === null) return work();
     const postponed: Postponed = (this.#postponed = { ranges: [], written: [] });
@@ -112,7 +112,7 @@ export class LeasedKeys {
   }
 
   /**
-   * Deletes the keys of a directory of v2, and the TTLs that have no others.
+   * Deletes the keys of a v2 directory, and the TTLs left without keys.
    * @param includes whether a key of the range belongs to the directory @param except a lease that the caller removes itself
    */
   deleteNodes(range: KeyRange, includes: (key: Bytes) => boolean, except: LeaseId | null): void {
@@ -125,14 +125,14 @@ export class LeasedKeys {
     this.#leases.detachNodes!({ around: range, includes: count === all ? undefined : includes }, except);
   }
 
-  /** @returns the number of keys in these ranges; null unless it is quicker to look at all leases than for that of each key */
+  /** @returns the number of keys in these ranges; null unless scanning all leases is faster than looking up each key's lease */
   #countIfLarge(ranges: readonly KeyRange[]): number | null {
     const [store, leases] = [this.#store, this.#leases];
     const count = leases.detachRanges === undefined ? 0 : ranges.reduce((sum, range) => sum + store.count(range), 0);
     return count < MANY_KEYS || store.keyCount + leases.size > LARGE_PART * count ? null : count;
   }
 
-  /** Detaches the keys of leases that lose many keys, and all of them, which is much quicker than one by one. @returns these leases */
+  /** Detaches in bulk the keys of large leases that lose all of them, which is much faster than one by one. @returns these leases */
   #emptyLeases(leased: DeletedKeys["leased"]): ReadonlySet<LeaseId> {
     const emptied = new Set<LeaseId>();
     const bytes = leased.reduce((sum, { key }) => sum + key.length, 0);
@@ -167,7 +167,7 @@ export class LeasedKeys {
     }
   }
 
-  /** Each key is deleted with its lease, and with no other. O(n). @throws InvariantError */
+  /** Checks that each key is attached to exactly the lease that it names. O(n). @throws InvariantError */
   check(): void {
     let attached = 0;
     for (const { key, lease } of this.#store.scan({ key: ZERO, end: ZERO })) {

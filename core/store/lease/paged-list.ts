@@ -1,14 +1,14 @@
-/** A long list from which any item is removed quickly, and which is copied without looking at its items: they know their pages. */
+/** A long list with fast removal, because each item references its page, and fast copying, which never dereferences the items. */
 
 /** A part of the list. */
 export type Page<Item> = Item[];
 
-/** Finding an item among so many takes less than a microsecond. */
+/** Searching a page of this size takes less than a microsecond. */
 const PAGE_ITEMS = 512;
 
 /** Items in the order in which they were added. */
 export class PagedList<Item extends { page: Page<Item> | null }> {
-  /** None is empty. */
+  /** No page is empty. */
   readonly #pages = new Set<Page<Item>>();
   #last: Page<Item> = [];
   #length = 0;
@@ -25,7 +25,7 @@ export class PagedList<Item extends { page: Page<Item> | null }> {
     this.#length++;
   }
 
-  /** Puts an item into the place of one that is in the list. */
+  /** Replaces an item that is in the list. */
   replace(old: Item, item: Item): void {
     const page = (item.page = old.page!);
     page[page.indexOf(old)] = item;
@@ -39,7 +39,7 @@ export class PagedList<Item extends { page: Page<Item> | null }> {
     this.#length--;
   }
 
-  /** Removes the items for which a function returns true. It gets each of them once, and must not use the list. */
+  /** Removes the items that match a predicate. It is called once per item, and must not access the list. */
   removeAll(isGone: (item: Item) => boolean): void {
     for (const page of this.#pages) {
       let kept = 0;
@@ -50,7 +50,7 @@ export class PagedList<Item extends { page: Page<Item> | null }> {
     }
   }
 
-  /** The list may change meanwhile. No item that stays is left out, but one may come that has just been removed or replaced. */
+  /** The list may change during the iteration. No remaining item is skipped, but a removed or replaced one may still be yielded. */
   *[Symbol.iterator](): Generator<Item, void, void> {
     for (const page of this.#pages) yield* page.slice();
   }
@@ -58,7 +58,7 @@ export class PagedList<Item extends { page: Page<Item> | null }> {
   /** A new array. Takes about ten milliseconds for a million. */
   toArray(): Item[] {
     const all: Item[] = [];
-    all.length = this.#length; // one that grows is copied again and again
+    all.length = this.#length; // preallocate: a growing array is copied repeatedly
     let to = 0;
     for (const page of this.#pages) for (let at = 0; at < page.length; at++) all[to++] = page[at]!;
     return all;

@@ -1,32 +1,29 @@
-/**
- * The authors of a number of successive revisions. Few clients write most revisions, so each text is there once, and all of them are bytes
- * outside of the JavaScript heap.
- */
+/** The authors of consecutive revisions, stored off-heap. A few clients write most revisions, so each author is stored only once. */
 import { type Bytes, EMPTY, bytesFrom, viewOf, writeBytes } from "../../bytes/bytes.ts";
 import { assert } from "../../invariant.ts";
 
 const LENGTH_BYTES = 2;
 const BYTES_MIN = 256;
-/** Most segments have few authors, whose places need only two bytes. */
+/** Most segments have few authors, whose offsets fit into two bytes. */
 const SHORT_PLACE_MAX = 2 ** 16 - 1;
 
 export class Authors {
-  /** Each text after its length. */
+  /** The authors, each prefixed with its length. */
   #bytes = viewOf(new ArrayBuffer(BYTES_MIN));
   #end = 0;
-  /** For each revision, the position after the length of its text; 0 if it has none. */
+  /** For each revision, the offset of its author, after the length prefix; 0 if it has none. */
   #places: Uint16Array | Uint32Array;
-  /** The places of the texts so far, until all revisions are there. */
+  /** Offsets by author, for deduplication. null after `close`. */
   #known: Map<Bytes, number> | null = new Map();
 
-  /** @param revisions their number */
+  /** @param revisions number of revisions */
   constructor(revisions: number) {
     this.#places = new Uint16Array(revisions);
   }
 
-  /** @param at number of the revision. Each may be set once @param author not empty */
+  /** @param at index of the revision. Each may be set once @param author not empty */
   set(at: number, author: Bytes): void {
-    const place = this.#known?.get(author) ?? this.#add(author); // which may replace the array of places
+    const place = this.#known?.get(author) ?? this.#add(author); // may replace `#offsets`
     this.#places[at] = place;
   }
 
@@ -60,13 +57,13 @@ export class Authors {
     return bytesFrom(this.#bytes, place, place + length);
   }
 
-  /** Call this when all revisions are there, to free what only `set` needs. */
+  /** Frees the memory that only `set` needs. Call after the last revision. */
   close(): void {
     this.#known = null;
     this.#resize(this.#end);
   }
 
-  /** No text was written over another one. The hash of the state does not cover them. O(n). @throws InvariantError */
+  /** Checks that no author overwrote another, which the state hash would not detect. O(n). @throws InvariantError */
   check(): void {
     for (const [author, place] of this.#known ?? []) {
       const text = this.#textAt(place);

@@ -5,7 +5,7 @@ import type { ReadBudget } from "./read-budget.ts";
 import type { StoreParts } from "./store-parts.ts";
 import { NOWHERE } from "./version-block.ts";
 
-/** With more, sorting them for each part that is read takes longer than reading all. */
+/** Above this, sorting the revisions for each batch is slower than scanning the whole history. */
 const REVISIONS_MAX = 4_000;
 
 /** See `VersionStore.changedIn`. Deleted keys stay in the tree until their deletion is compacted, so none is missed. */

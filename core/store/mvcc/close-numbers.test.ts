@@ -6,7 +6,7 @@ test.each([
   ["before the first", [1_700_000_000_000, 5, 1_700_000_000_000]],
   ["much later", [0, 2 ** 32, 3, 2 ** 52]],
   ["with a fraction", [7, 7.5]],
-])("numbers %s are kept", (_, numbers) => {
+])("numbers %s are stored exactly", (_, numbers) => {
   const kept = new CloseNumbers(numbers.length + 1, numbers[0]);
   for (const [at, number] of numbers.entries()) kept.set(at, number);
   expect(numbers.map((_number, at) => kept.get(at))).toEqual(numbers);

@@ -1,6 +1,6 @@
 /**
- * A fixed number of whole numbers that are nearly always close to a first one, such as times. They take half the memory of a `Float64Array`
- * until one is further away.
+ * A fixed-length array of integers that are usually close to a base value, such as timestamps. Stores 32-bit deltas, and widens to a
+ * `Float64Array` once a value is out of range.
  */
 const WORD = 2 ** 32;
 
@@ -9,7 +9,7 @@ export class CloseNumbers {
   #near: Uint32Array | null;
   #all: Float64Array | null = null;
 
-  /** @param count how many there are; all of them are `from` at first */
+  /** @param count length of the array @param from the base value, and the initial value of all elements */
   constructor(count: number, from = 0) {
     this.#from = from;
     this.#near = new Uint32Array(count);

@@ -55,7 +55,7 @@ export class CompactedDeletions implements Iterable<Deletion> {
     return this.#positions[index] === position ? this.#key(index) : undefined;
   }
 
-  /** All keys of the revision in the order of writing. @param puts those that it has not deleted, in that order */
+  /** All keys of the revision in write order. @param puts the keys that it has put, in write order */
   mergedWith(puts: readonly Bytes[]): Bytes[] {
     return Array.from({ length: puts.length + this.length }, (_, at) => this.keyAt(at) ?? puts[at - this.countBefore(at)]!);
   }

@@ -13,10 +13,10 @@ import type { StoreParts } from "./store-parts.ts";
 import { makeTombstone } from "./version.ts";
 import { NOWHERE, type Place } from "./version-block.ts";
 
-/** Giving so many bytes back to the system takes as long as freeing a small version. */
+/** Returning this many bytes to the operating system costs as much as freeing a small version. */
 const FREED_BYTES = 16 * 1024;
 
-/** What the store has to know. */
+/** The compactor's callbacks into the store. */
 export interface CompactorHost {
   /** The latest revision. */
   readonly revision: () => number;
@@ -39,13 +39,13 @@ export class Compactor {
   #freedTo: number;
   /** Number of versions of the revision after `#freedTo` that were processed already. */
   #freedPart = 0;
-  /** Those of them that are values, and that are deletions. The log refers to both until the whole revision is processed. */
+  /** The processed versions, split into values and tombstones. The log refers to both until the whole revision is processed. */
   #kept: Place[] = [];
   readonly #dead: Place[] = [];
   /** The keys of the tombstones that were freed while their revision was the compacted one. */
   #deleted: { readonly revision: number; readonly keys: CompactedDeletions } | undefined;
 
-  /** @param freedTo nothing before this revision is left @param deletions those of that revision, if they are known */
+  /** @param freedTo history before this revision is already freed @param deletions the deletions of that revision, if known */
   constructor(parts: StoreParts, freedTo: number, host: CompactorHost, deletions?: CompactedDeletions) {
     this.#deleted = deletions && { revision: freedTo, keys: deletions };
     this.#parts = parts;
@@ -84,7 +84,7 @@ export class Compactor {
     };
   }
 
-  /** See `VersionStore.compactStep`. @param to what was visible at this revision is kept */
+  /** See `VersionStore.compactStep`. @param to versions visible at this revision are retained */
   step(budget: number, to: number): boolean {
     const { blocks, log } = this.#parts;
     let left = budget;
@@ -103,7 +103,7 @@ export class Compactor {
         if (left <= 0) return false;
         const place = places[this.#freedPart]!;
         const written = blocks.modRevision(place);
-        // Those before a later version can still be read.
+        // Freeing the predecessors of a later version would destroy readable history.
         assert(written === revision, () => `a version of revision ${written} is compacted with revision ${revision}`);
         if (!blocks.isLive(place)) this.#deleted?.keys.add(this.#freedPart, blocks.key(place));
         left -= this.#free(place);
@@ -117,14 +117,14 @@ export class Compactor {
   }
 
   /**
-   * Frees what a compacted version has made unreachable: all earlier versions of the key, and the version itself if it is a tombstone.
-   * @returns as how many versions that counts in a budget
+   * Frees the versions that a compacted version makes unreachable: all its predecessors, and itself if it is a tombstone.
+   * @returns the cost, in small versions
    */
   #free(place: Place): number {
     const { blocks, tree, histories } = this.#parts;
     histories.freeing(blocks.modRevision(place));
     let cost = 1;
-    // A deletion loses its key with the version before it, and the index may not have read that key yet.
+    // A tombstone borrows the key of its predecessor, and the index may not have loaded that key yet.
     const lastKey = blocks.isLive(place) || blocks.next(place) !== NOWHERE ? null : blocks.key(place);
     if (lastKey !== null) {
       const newest = tree.find(lastKey);
@@ -147,7 +147,7 @@ export class Compactor {
     return Math.floor(this.#parts.blocks.bytes(place) / FREED_BYTES);
   }
 
-  /** Drops the revisions before this one. What is left of it remains readable. */
+  /** Drops the revisions before this one, whose remaining versions stay readable. */
   #forget(revision: number): void {
     const { log } = this.#parts;
     log.dropBefore(revision);
@@ -156,7 +156,7 @@ export class Compactor {
     this.#kept = [];
   }
 
-  /** Frees deletions to which the log no longer refers. @returns the rest of the budget */
+  /** Frees tombstones to which the log no longer refers. @returns the remaining budget */
   #removeDead(budget: number): number {
     let left = budget;
     while (left > 0 && this.#dead.length > 0) {
@@ -167,13 +167,13 @@ export class Compactor {
     return left;
   }
 
-  /** Updates all that refers to a version. */
+  /** Updates all references to a moved version. */
   #moved(from: Place, to: Place): void {
     const { blocks, tree, histories, log } = this.#parts;
     if (blocks.next(to) === NOWHERE) {
       const key = blocks.key(to);
       const isListed = tree.find(key) === from;
-      // A deletion that is about to be freed has left the index already.
+      // A tombstone that is about to be freed is no longer in the index.
       assert(isListed || !blocks.isLive(to), () => `the index has another version of ${JSON.stringify(key)} than its last one`);
       if (isListed) tree.setFound(key, to);
     }

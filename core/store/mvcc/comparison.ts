@@ -9,7 +9,7 @@ type Compared = VersionHead & Partial<Pick<KeyValue, "value">>;
 
 /**
  * Whether a comparison holds for every key in its range. For a missing key, all numbers are 0, and comparisons of the value are false.
- * @param keysMax only so many are looked at
+ * @param keysMax maximum number of keys to scan
  */
 export function holds(compare: Compare, store: VersionStore, keysMax = Infinity): boolean {
   if (store.allPass !== undefined)

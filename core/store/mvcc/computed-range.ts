@@ -1,4 +1,4 @@
-/** A range request for keys that are not stored, but computed from others. That and the request are carried out in slices. */
+/** A range request over keys that are derived from stored keys. Both the derivation and the request run in slices. */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { firstIndex } from "../../first-index.ts";
 import type { KeyRange, KeyValue, RangeRequest, Steps } from "../command.ts";
@@ -12,7 +12,7 @@ export interface Computation {
   readonly revision: number;
   /** @returns the keys in byte order */
   keys(): Steps<readonly KeyValue[]>;
-  /** Lets go of what they are computed from. May be called several times. */
+  /** Releases the source revision. Idempotent. */
   release(): void;
 }
 
@@ -45,7 +45,7 @@ class ComputedKeys implements HeldRevision {
 
   *compute(): Steps {
     this.#kvs = yield* this.#computation.keys();
-    this.release(); // a slow reader keeps no history
+    this.release(); // a slow reader must not pin history
   }
 
   *scan(range: KeyRange, { reverse = false } = {}): Generator<KeyValue, void, void> {

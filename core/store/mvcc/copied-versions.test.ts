@@ -51,7 +51,7 @@ async function read(data: Uint8Array, isOwn: boolean, size?: number): Promise<St
   return state;
 }
 
-describe("a snapshot with copies of versions", () => {
+describe("a snapshot with raw copies of versions", () => {
   test("is the same whatever is written meanwhile, also with more keys and versions than one step visits", async () => {
     const remove = (key: string): CommandBody => ({ kind: "delete", key: key as Bytes, end: "" as Bytes, prevKv: false });
     const times = (count: number, body: (n: number) => CommandBody): CommandBody[] => Array.from({ length: count }, (_, n) => body(n));
@@ -72,7 +72,7 @@ describe("a snapshot with copies of versions", () => {
       for (const body of later) state.apply({ ...body, time: 1e6 } as Command, { index: state.appliedIndex + 1, term: 2 });
     }
     frozen.release();
-    // Others can work although nothing is written yet: twice on the way back through the long history, and after each 500 revisions.
+    // The writer yields even without output: twice while walking back through the long history, and after every 500 revisions.
     expect(chunks.filter(({ length }) => length === 0).length).toBeGreaterThanOrEqual(2 + 25_500 / 500);
     expect(Buffer.concat(chunks).equals(quiet)).toBe(true);
     expect(Buffer.from(written(await read(quiet, false, 100_000))).equals(plain)).toBe(true);
@@ -93,7 +93,7 @@ describe("a snapshot with copies of versions", () => {
           other.check();
           expect(written(other)).toEqual(written(state));
           expect(written(other, writeForMembers)).toEqual(data);
-          // A member can fetch the rest of a snapshot from another one, whatever each of them was started from.
+          // A member can resume a snapshot transfer from another member, whichever snapshot format each started from.
           const third = await read(written(state), false);
           expect(written(third, writeForMembers)).toEqual(data);
         },
@@ -102,7 +102,7 @@ describe("a snapshot with copies of versions", () => {
     );
   });
 
-  test("can also be read by those who keep no versions", async () => {
+  test("can also be read by sinks that store no versions", async () => {
     const text = { contentType: "text/plain" as Bytes };
     const state = run([put("a", "1"), put("a", "\xff".repeat(300_000), text), put("b", ""), put("c", "3"), { kind: "delete", key: "b" as Bytes, end: "" as Bytes, prevKv: false }]); // prettier-ignore
     const totals = async (write?: typeof writeForMembers) =>
@@ -111,7 +111,7 @@ describe("a snapshot with copies of versions", () => {
     expect((await totals()).keyCount).toBe(2);
   });
 
-  test("has them as docs/formats/snapshot.md describes", () => {
+  test("matches docs/formats/snapshot.md", () => {
     const state = run([put("key", "value"), put("key", "2", { contentType: "a/b" }), { kind: "delete", key: "key" as Bytes, end: "" as Bytes, prevKv: false }]); // prettier-ignore
     const frame = framesOf(written(state, writeForMembers)).find(([tag]) => tag === ROWS)!;
     expect(Buffer.from(frame.subarray(9)).toString("hex").match(/.{16}/g)).toEqual([
@@ -124,7 +124,7 @@ describe("a snapshot with copies of versions", () => {
     ]);
   });
 
-  test("is refused if a copy is wrong, and says how", async () => {
+  test("is refused with the reason if a copy is invalid", async () => {
     const frames = framesOf(written(run([put("a", "1"), put("a", "2"), put("b", "3")]), writeForMembers));
     const changed = (at: number, value: number): Promise<StateMachine> => {
       const copies = frames.map((frame) => frame.slice());
@@ -132,7 +132,7 @@ describe("a snapshot with copies of versions", () => {
       return read(sealFrames(copies), false);
     };
     const size = 48; // of each copy
-    await expect(changed(36, 1)).resolves.toBeInstanceOf(StateMachine); // as it was
+    await expect(changed(36, 1)).resolves.toBeInstanceOf(StateMachine); // unchanged
     await expect(changed(2 * size + 36, 8)).rejects.toThrow("version that is not whole");
     await expect(changed(2 * size + 35, 0x80)).rejects.toThrow("version that is not whole");
     await expect(changed(41, 0x39)).rejects.toThrow("version with a wrong hash");
@@ -148,7 +148,7 @@ describe("a snapshot with copies of versions", () => {
   });
 });
 
-test("a machine that has the highest byte of a word first turns the words round", () => {
+test("a big-endian machine swaps the bytes of each word", () => {
   const words = Uint32Array.of(0x01020304, 0xa0b0c0d0);
   reverseWords(words);
   expect([...words]).toEqual([0x04030201, 0xd0c0b0a0]);

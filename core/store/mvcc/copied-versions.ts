@@ -1,8 +1,8 @@
 /**
- * Versions in a snapshot as they are in memory (version-block.ts), words with the lowest byte first. A start copies many of them at once, and
- * neither decodes nor hashes them again, so it takes a fraction of the time.
+ * Raw *copies* of versions in a snapshot: their in-memory layout (version-block.ts), little-endian. At startup they are copied in bulk
+ * without decoding or rehashing, which is several times faster.
  *
- * Places mean nothing elsewhere. Instead of its links, a copy has one byte that says whether it has the key of the version before.
+ * Refs are meaningless in another store. Instead of its links, a copy has a flag for having the same key as the preceding version.
  */
 import { bytesFrom } from "../../bytes/bytes.ts";
 import {
@@ -23,23 +23,23 @@ import {
 import { VersionRow } from "./version-row.ts";
 import type { VersionSink } from "./version-loader.ts";
 
-/** Where the two links of a version begin, in bytes. */
+/** Byte offset of a version's two links. */
 export const LINKS_AT = 24;
 export const SAME_KEY_WORD = LINKS_AT / 4;
 
-/** Few machines have the highest byte of a word first. They write no copies. */
+/** Big-endian machines, which are rare, write no copies. */
 export const writesCopies = new Uint8Array(Uint32Array.of(1).buffer)[0] === 1;
 
-/** Changes the order of the bytes in each of some words. */
+/** Swaps the byte order of each word. */
 export function reverseWords(words: Uint32Array): void {
   const bytes = new Uint8Array(words.buffer, words.byteOffset, words.byteLength);
   for (let at = 0; at < bytes.length; at += 4) bytes.subarray(at, at + 4).reverse();
 }
 
 /**
- * Reads the numbers and the lease of a copy that nobody has checked yet.
- * @param word where it begins in a block @param end where the last copy ends
- * @returns its size in bytes; 0 if it is not whole
+ * Reads the numeric fields and the lease of an unvalidated copy.
+ * @param word its start in the block @param end end of the last copy
+ * @returns its size in bytes; 0 if it is truncated
  */
 export function readCopy(block: Block, word: number, end: number, row: VersionRow): number {
   const { words } = block;
@@ -61,8 +61,8 @@ export function readCopy(block: Block, word: number, end: number, row: VersionRo
 }
 
 /**
- * Gives copies to those who do not keep versions in blocks, one by one.
- * @returns their number, or a description of the error in one
+ * Passes copies one by one to a sink that does not store versions in blocks.
+ * @returns their number, or an error description
  */
 export function takeEach(copies: Uint8Array, sink: VersionSink<unknown>): number | string {
   const block = new Block(copies.length);
@@ -86,5 +86,5 @@ export function takeEach(copies: Uint8Array, sink: VersionSink<unknown>): number
   return count;
 }
 
-/** What is wrong with a copy that is longer than its frame. */
+/** The error description for a copy that extends beyond its frame. */
 export const NOT_WHOLE = "version that is not whole";

@@ -53,7 +53,7 @@ function compare(tree: CountedTree<Item>, model: Map<number, boolean>): void {
 }
 
 describe("CountedTree", () => {
-  test("an empty tree answers all requests", () => {
+  test("an empty tree supports all queries", () => {
     const tree = newTree();
     compare(tree, new Map());
     expect(tree.countBetween("a" as Bytes, null)).toBe(0);

@@ -25,7 +25,7 @@ const NODE_MIN = 16;
 const MERGED_MAX = (NODE_MAX * 3) / 4;
 /** A node with this many elements or fewer takes some from its neighbour if they cannot be merged. */
 const NODE_STARVED = 4;
-/** Number of entries per leaf when the tree is built in bulk, which leaves room for a few more. */
+/** Number of entries per leaf after a bulk load, which leaves a few slots free. */
 const BULK_FILL = 60;
 
 class Leaf<E> {
@@ -83,7 +83,7 @@ class Inner<E> {
 
 type Node<E> = Leaf<E> | Inner<E>;
 
-/** The number of nodes above a node, and the range to which its keys belong. */
+/** The depth of a node and the bounds of its keys. */
 interface NodePlace {
   readonly depth: number;
   readonly from: Bytes | null;
@@ -99,7 +99,7 @@ const sum = (counts: readonly number[]): number => {
   return total;
 };
 
-/** Gets entries that follow each other, at least one. It must not change the tree. @returns whether it wants more */
+/** Receives a non-empty run of consecutive entries. Must not change the tree. @returns whether to continue */
 type VisitRun<E> = (entries: readonly E[], leaf: LazyKeys<E>) => boolean;
 
 interface RunOptions {
@@ -107,11 +107,11 @@ interface RunOptions {
   readonly reverse?: boolean;
 }
 
-/** The keys of a leaf, which may have to be read first. */
+/** The keys of a leaf, loaded on first access. */
 export type LazyKeys<E> = Readonly<Pick<Leaf<E>, "keys" | "keyFor">>;
 /** See `CountedTree.uncount`. @param at the position of the entry's key */
 type Replace<E> = (entry: E, leaf: LazyKeys<E>, at: number) => E;
-/** Does the same with several entries, in their array. @returns false if it has replaced none, because it cannot do that with all */
+/** Like `Replace` for a whole array, in place. @returns false, without replacing any entry, if it cannot replace all */
 type ReplaceAll<E> = (entries: E[], leaf: LazyKeys<E>) => boolean;
 
 /** Index of the first key in the sorted array that is >= `key`. */
@@ -217,7 +217,7 @@ export class CountedTree<E> {
   #counted = 0;
   /** Number of entries examined by cursors and counts since the start, for tests of efficiency. */
   visited = 0;
-  /** Number of times that entries were added or removed, which moves others. */
+  /** Number of insertions and removals, each of which shifts other entries. */
   changes = 0;
 
   // The path of the last `find`: the inner nodes from the root, the child taken in each, the leaf, and the position in it.
@@ -274,7 +274,7 @@ export class CountedTree<E> {
 
   /** Sets the entry of the key passed to the last `find`. @param key the same key */
   setFound(key: Bytes, entry: E): void {
-    assert(this.#sought === key, () => `${JSON.stringify(key)} is set at the place of another key`);
+    assert(this.#sought === key, () => `${JSON.stringify(key)} is set at the position of another key`);
     const leaf = this.#leaf;
     const weight = this.#isCounted(entry) ? 1 : 0;
     if (this.#found) {
@@ -518,9 +518,8 @@ export class CountedTree<E> {
   }
 
   /**
-   * Visits the entries of a range in order, those of one leaf at a time. Several times as quick as a cursor, because only the keys at both ends
-   * are read.
-   * @returns false if `visit` has ended it
+   * Visits the entries of a range in order, leaf by leaf. Several times faster than a cursor, because only the keys at both ends are read.
+   * @returns false if `visit` stopped early
    */
   everyRun({ from, to }: KeyBounds, visit: VisitRun<E>, { withUncounted = false, reverse = false }: RunOptions = {}): boolean {
     const below = (node: Node<E>, low: Bytes | null, high: Bytes | null): boolean => {
@@ -542,7 +541,7 @@ export class CountedTree<E> {
     return below(this.#root, from, to);
   }
 
-  /** The entries from a key on, in order, without reading their keys. @param count it ends with the leaf in which this many are reached */
+  /** The entries from a key on, in order, without loading their keys. @param count stops after the leaf that reaches this many */
   entriesFrom(key: Bytes, count: number): E[] {
     const first = this.#leafFor(key);
     const found = first.entries.slice(lowerBound(first.keys, key));
@@ -632,7 +631,7 @@ export class CountedTree<E> {
     if (this.#sought !== null) this.#checkPlace(this.#sought);
   }
 
-  /** @param leaves gets those below the node, in order @returns the number of counted entries below it */
+  /** @param leaves collects the leaves below the node, in order @returns the number of counted entries below it */
   #checkBelow(node: Node<E>, place: NodePlace, leaves: Leaf<E>[]): number {
     const { depth, from, to } = place;
     if (node instanceof Leaf) {
@@ -666,13 +665,13 @@ export class CountedTree<E> {
     return found;
   }
 
-  /** A write uses the remembered place of its key without another search. */
+  /** Checks the cached position of a key, which a write uses without searching again. */
   #checkPlace(key: Bytes): void {
     const above = this.#path[this.#height - 1];
     const leaf = this.#height === 0 ? this.#root : above?.children[this.#turns[this.#height - 1]!];
-    assert(leaf === this.#leaf, () => `the remembered place of ${JSON.stringify(key)} is in a leaf that is no longer in the tree`);
+    assert(leaf === this.#leaf, () => `the cached position of ${JSON.stringify(key)} is in a leaf that is no longer in the tree`);
     const isPlace = lowerBound(this.#leaf.keys, key) === this.#at && (this.#leaf.keys[this.#at] === key) === this.#found;
-    assert(isPlace, () => `the remembered place of ${JSON.stringify(key)} is that of another key`);
+    assert(isPlace, () => `the cached position of ${JSON.stringify(key)} belongs to another key`);
   }
 }
 

@@ -1,4 +1,4 @@
-/** A view of the store that does not change, for snapshots and copies, which are written in slices while the store continues to work. */
+/** An immutable view of the store, for snapshots and copies, which are written in slices while the store serves requests. */
 import { type Bytes, EMPTY, successor } from "../../bytes/bytes.ts";
 import { assert } from "../../invariant.ts";
 import type { KeyValue } from "../command.ts";
@@ -19,11 +19,11 @@ export interface SnapshotVersions {
   readonly revision: number;
   readonly compactedRevision: number;
   /**
-   * Iterates lazily over the versions of `key` after revision `after`, followed by those of all later keys, including tombstones. A write
-   * ends the validity of the iteration. To continue, call this again with the last version returned.
+   * Iterates lazily over the versions of `key` after revision `after`, then over those of all later keys, including tombstones. A write
+   * invalidates the iterator. To resume, call this again with the last version returned.
    */
   versionsFrom(key: Bytes, after: number): Iterable<KeyValue>;
-  /** Copies the same versions as they are in memory, if they are there. */
+  /** Copies the same versions in their raw layout. Only for in-memory stores. */
   copier?(): VersionCopier;
   /** The first revision that `record` accepts; `revision` + 1 if there is none. */
   readonly firstRecord: number;
@@ -35,9 +35,9 @@ export interface SnapshotVersions {
 /** A view of the committed state that does not change. See `StateVersions.freeze`. */
 export interface FrozenVersions extends SnapshotVersions {
   /**
-   * Iterates lazily over the same versions in the order of their revisions, and in a revision in the order of writing, or after a compaction
-   * in that of the keys. A key that was deleted and written again in one revision has both changes. The store may change in the meantime.
-   * Each is only valid until the next one, but its bytes stay where they are until `release`. Undefined only allows others to work.
+   * Iterates lazily over the same versions by revision. Within a revision they are in write order, or in key order after a compaction. A
+   * key that was deleted and rewritten in one revision has both changes. The store may change during the iteration. Each version is valid
+   * only until the next one, but its bytes do not move until `release`. `undefined` is a yield point.
    */
   history(): Iterable<HistoryVersion | undefined>;
   record(revision: number): FrozenRecord;
@@ -55,18 +55,18 @@ export interface FrozenRecord {
   key(at: number): Bytes;
 }
 
-/** The same from a snapshot, which does not repeat the keys. */
+/** A `FrozenRecord` read from a snapshot, which stores only the order of its keys. */
 export interface OrderedRecord extends Omit<FrozenRecord, "key"> {
   /** For each key in byte order, the position in which it was written. */
   readonly order: readonly number[];
 }
 
-/** Makes a view of a store in memory. @param release see `FrozenVersions`. Nothing must be freed before it is called */
+/** Freezes an in-memory store. @param release see `FrozenVersions`. No version may be freed before it is called */
 export function freezeParts(parts: StoreParts, bounds: HistoryBounds, release: () => void): FrozenVersions {
   const { revision, compactedRevision } = bounds;
   let isHeld = true;
   const held = (): StoreParts => {
-    // What was freed since may have been replaced by other versions.
+    // After the release, refs may point to other versions.
     assert(isHeld, () => `the state at revision ${revision} is read after it was released`);
     return parts;
   };
@@ -117,7 +117,7 @@ function recordOf({ blocks, log }: StoreParts, revision: number, compacted: numb
   };
 }
 
-/** See `FrozenVersions.history`. Nothing is freed in the meantime, so places stay valid. */
+/** See `FrozenVersions.history`. Nothing is freed during the iteration, so refs stay valid. */
 function* historyOf(parts: StoreParts, { revision, compactedRevision }: HistoryBounds): Generator<VersionInBlock | undefined, void, void> {
   const { blocks, log } = parts;
   const version = new VersionInBlock();
@@ -146,7 +146,7 @@ function* historyOf(parts: StoreParts, { revision, compactedRevision }: HistoryB
 /** The versions that were visible at a revision, in the order of their revisions. */
 function* visibleAt({ blocks, tree, histories }: StoreParts, revision: number): Generator<undefined, readonly Place[], void> {
   const found: Place[] = [];
-  // Writes end the validity of a cursor, so every slice starts a new one.
+  // Writes invalidate a cursor, so every slice opens a new one.
   for (let from: Bytes | null = revision < 2 ? null : EMPTY; from !== null;) {
     const cursor = tree.seek(from);
     from = null;

@@ -23,7 +23,7 @@ export class HistoryLoader {
   readonly #newest = new Map<Bytes, Place>();
   readonly #log: RevisionLog;
   #bytes = 0;
-  /** The revision of the last version, and what the log needs to know about it. */
+  /** The revision of the last version, and the data for its log entry. */
   #open = 0;
   #written: Place[] = [];
   #freed = 0;
@@ -64,10 +64,10 @@ export class HistoryLoader {
     return null;
   }
 
-  /** Completes the log up to a revision, without that. */
+  /** Completes the log up to, but excluding, a revision. */
   #logBefore(revision: number): void {
     if (this.#open >= this.#log.first) this.#appendOpen();
-    // The log begins with the compacted revision, of which nothing may be left.
+    // The log begins with the compacted revision, even if none of its versions remain.
     if (this.#log.end === this.#compacted && revision > this.#compacted) this.#appendOpen();
   }
 
@@ -96,7 +96,7 @@ export class HistoryLoader {
     this.#remove(before);
   }
 
-  /** A store whose compaction was interrupted still has versions that nobody can read. */
+  /** A store whose compaction was interrupted still has unreachable versions. */
   #addCompacted(kv: ReadVersion, before: Place): void {
     if (before !== NOWHERE) {
       this.#written = this.#written.filter((place) => place !== before);
@@ -136,8 +136,8 @@ export class HistoryLoader {
   }
 
   /**
-   * Attaches a key to the lease of its newest version. If there is no such lease, nothing would ever delete the key, so it gets none.
-   * @returns the place of the newest version
+   * Attaches a key to the lease of its newest version. If that lease does not exist, it could never expire, so the key's lease is cleared.
+   * @returns the ref of the newest version
    */
   #attach(key: Bytes, place: Place): Place {
     const blocks = this.#blocks;

@@ -13,7 +13,7 @@ const VALUES = ["", "v", "w", "v\xff", LONG.slice(1), LONG, `${LONG}a`, `${LONG}
 const LEASES = ["0", "7", "7", "10", "-3", "9223372036854775807"];
 const OPERANDS = { version: [0, 1, 2], create: [0, 2, 5], mod: [0, 5, 20], value: VALUES, lease: [...LEASES, "007"] };
 
-test("keys compare where they are as they do when they are read, and none is read", () => {
+test("in-place comparisons match comparisons of decoded versions, and decode none", () => {
   const store = new MemoryVersionStore();
   for (const [at, value] of [...VALUES, ...VALUES.slice(0, 3)].entries()) {
     store.put(`k${at % VALUES.length}` as Bytes, value, LEASES[at % LEASES.length]!);

@@ -1,4 +1,4 @@
-/** Compares and measures the latest versions where they are. Reading them would take ten times as long, and any time for large values. */
+/** Compares and measures the latest versions in place. Decoding them would be ten times slower, and far more for large values. */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { type Compare, type KeyRange, NO_LEASE } from "../command.ts";
 import { boundsOf } from "./key-range.ts";

@@ -1,6 +1,6 @@
 /**
- * Executes a range request without reading many keys. Every member executes the ranges of a transaction at once, while nobody else is served.
- * So the keys are only chosen where they are, which is ten times as quick, and the member that answers reads and sorts them in slices.
+ * Executes a range request without decoding many keys. Every member executes a transaction's ranges synchronously, blocking other requests.
+ * So versions are only selected in place, which is ten times faster, and the responding member decodes and sorts them in slices.
  */
 import type { RangeRequest, RangeResult } from "../command.ts";
 import { keptResult } from "../long-result.ts";
@@ -13,14 +13,14 @@ import type { ReadBudget } from "./read-budget.ts";
 import type { StoreParts } from "./store-parts.ts";
 import { NOWHERE, type Place } from "./version-block.ts";
 
-/** What a store knows about the revision of a request. */
+/** The store at the revision of a request. */
 export interface KeptSource extends Pick<StoreParts, "blocks" | "tree" | "histories"> {
   /** null for the latest state. */
   readonly past: number | null;
   count(): number;
 }
 
-/** See `VersionStore.keepRange`. The request must not be one for the count alone. */
+/** See `VersionStore.keepRange`. Not for count-only requests. */
 export function keptRange(request: RangeRequest, source: KeptSource, atOnce: ReadBudget): RangeResult {
   const { blocks } = source;
   const { keysOnly, sortTarget, sortOrder } = request;
@@ -32,10 +32,10 @@ export function keptRange(request: RangeRequest, source: KeptSource, atOnce: Rea
   const count = limit === Infinity && !isFiltered(request) ? found.length : source.count();
   const places = more && order === null ? found.slice(0, limit) : found;
   const sorted = order === null ? {} : { sorting: { sortTarget, sortOrder, limit } };
-  // So many are a long list whatever their size.
+  // This many keys are a long list regardless of their size.
   if (!Array.isArray(places)) return keptResult(blocks.keep(places, { keysOnly, ...sorted }), more, count);
   let [keyBytes, valueBytes] = [0, 0];
-  // The size is of no use if nobody knows yet which of many keys are returned.
+  // Skip measuring if the sort has yet to select the result from many keys.
   for (const place of places.length > Math.max(limit, atOnce.looksLeft) ? [] : places) {
     keyBytes += blocks.keyBytes(place);
     valueBytes += blocks.valueBytes(place);
@@ -45,13 +45,13 @@ export function keptRange(request: RangeRequest, source: KeptSource, atOnce: Rea
     if (order !== null) kvs.sort(order).splice(limit);
     return { kvs: keysOnly ? kvs.map(withoutValue) : kvs, more, count };
   }
-  // With a size that says little about the work, the list would be taken for a short one, and sorted at once.
+  // Omit a size that understates the cost. The list would otherwise count as short and be sorted without yielding.
   const sortsUnseen = keysOnly && order !== null && sortTarget === "value";
   const bytes = places.length > limit || sortsUnseen ? undefined : keyBytes + (keysOnly ? 0 : valueBytes);
   return keptResult(blocks.keep(places, { keysOnly, bytes, ...sorted }), more, count);
 }
 
-/** The versions that pass the filters, in the order in which they are visited, as many as are wanted. @param budget for the looks */
+/** The versions that pass the filters, in scan order, up to the number needed. @param budget limits the keys scanned */
 export function placesFor(
   request: RangeRequest,
   { blocks, tree, histories, past }: Omit<KeptSource, "count">,

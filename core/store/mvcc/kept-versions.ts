@@ -1,6 +1,6 @@
 /**
- * Versions that are only read when somebody needs them, whatever the store has done with them since: the answer to the deletion of many keys
- * has all of them. They refer to the memory itself, which the garbage collector frees after the last reader.
+ * A list of versions that are decoded on demand, even after the store has moved or freed them, such as the previous values of a large
+ * deletion. It references their blocks directly, which the garbage collector frees after the last reader.
  */
 import { assert } from "../../invariant.ts";
 import type { KeyList, KeyValue, Steps } from "../command.ts";
@@ -15,7 +15,7 @@ export interface KeptForm {
   readonly keysOnly?: boolean;
   /** See `KeyList`. */
   readonly bytes?: number | undefined;
-  /** If they have to be sorted. That is done when they are needed, so usually only by the member that answers. */
+  /** Set if the list must be sorted. Sorting is lazy, so usually only the responding member does it. */
   readonly sorting?: Sorting;
 }
 
@@ -31,7 +31,7 @@ export class KeptVersions implements KeyList {
   readonly #keysOnly: boolean;
   #sorting: KeptForm["sorting"];
 
-  /** @param places not copied @param blocks those of the places, by number */
+  /** @param refs not copied @param blocks the blocks of these refs, by number */
   constructor(places: Places, blocks: ReadonlyMap<number, Block>, { keysOnly = false, bytes, sorting }: KeptForm = {}) {
     this.length = Math.min(places.length, sorting?.limit ?? Infinity);
     this.bytes = bytes;
@@ -53,7 +53,7 @@ export class KeptVersions implements KeyList {
     this.#sorting = undefined;
   }
 
-  /** Reads only the field that is compared, and not even that of versions that do not beat the bar. */
+  /** Decodes only the sort field, and only of versions that sort before the cutoff. */
   *#slices(sorting: Sorting, barOf: () => Rank | undefined): Generator<Ranked<Place>[], void, void> {
     const places = this.#places;
     for (let at = 0; at < places.length;) {

@@ -31,7 +31,7 @@ test("a version is found in a few steps, however many keys have long histories",
   expect(steps.mock.calls.length / (3 * KEYS.length)).toBeLessThan(50);
 });
 
-test("keys that are too long for a map get no marks while their histories are short", () => {
+test("keys that are too long for a map get no skip pointers while their histories are short", () => {
   const store = new MemoryVersionStore();
   const key = "k".repeat(HASHED_MAX + 1) as Bytes;
   for (let revision = 2; revision < 100; revision++) {

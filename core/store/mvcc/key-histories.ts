@@ -1,6 +1,6 @@
 /**
- * Finds versions of a key by their revision. The versions of a key are a linked list that is followed from the newest one, which is quick for
- * nearly all keys. In a long list, every eighth version is marked when somebody first goes through it, and later searches begin at a mark.
+ * Finds versions of a key by revision. They form a linked list that is traversed from the newest one, which is fast for nearly all keys.
+ * The first traversal of a long list creates a skip pointer to every eighth version, where later searches start.
  */
 import { type Bytes, HASHED_MAX } from "../../bytes/bytes.ts";
 import { firstIndex } from "../../first-index.ts";
@@ -9,14 +9,14 @@ import type { LazyKeys } from "./counted-tree.ts";
 import { NOWHERE, type Place } from "./version-block.ts";
 import type { VersionBlocks } from "./version-blocks.ts";
 
-/** Number of steps after which a key gets marks. With that, all marks take a few bytes for each version at most. */
+/** Traversal length at which a key gets skip pointers. This limits their memory to a few bytes per version. */
 const STEPS_MAX = 32;
-/** Number of versions from one mark to the next, or up to twice as many. */
+/** Number of versions between skip pointers; can be up to twice this. */
 const STRIDE = 8;
 
-/** The marks of a key, oldest first. The newest version has none, since it may still be replaced within its revision. */
+/** The skip pointers of a key, oldest first. The newest version has none, since it may still be replaced within its revision. */
 interface Marks {
-  /** Those up to the revision that was compacted last may lead nowhere. */
+  /** Refs up to the last compacted revision may dangle. */
   readonly places: Place[];
   readonly revisions: number[];
 }
@@ -26,7 +26,7 @@ export class KeyHistories {
   readonly #known = new Map<Bytes, Marks>();
   /** Versions up to this revision may have been freed. */
   #freedTo = -1;
-  /** When compaction reaches this revision, all marks are dropped, so that those of freed versions do not pile up. */
+  /** When compaction reaches this revision, all skip pointers are dropped, so that dangling ones do not accumulate. */
   #dropAt = Infinity;
 
   constructor(blocks: VersionBlocks) {
@@ -44,7 +44,7 @@ export class KeyHistories {
     return found;
   }
 
-  /** The same for an entry of the index, whose key is only read if it has changed several times since. */
+  /** Like `at` for an index entry. Loads its key only if it has changed several times since the revision. */
   atOf(leaf: LazyKeys<Place>, newest: Place, revision: number): Place {
     const blocks = this.#blocks;
     if (blocks.modRevision(newest) <= revision) return newest;
@@ -53,8 +53,8 @@ export class KeyHistories {
   }
 
   /**
-   * The earliest version of a key after a revision; `NOWHERE` if there is none. A very long key gets marks so late that few can have them, and
-   * finding its own takes no longer than the steps before.
+   * The earliest version of a key after a revision; `NO_REF` if there is none. Very long keys collide in the map, so they get skip pointers
+   * only after a traversal that costs as much as the lookup, which few keys can reach.
    */
   after(key: Bytes, newest: Place, revision: number): Place {
     const blocks = this.#blocks;
@@ -75,7 +75,7 @@ export class KeyHistories {
     return found;
   }
 
-  /** Only the versions after the last mark are visited. */
+  /** Extends the skip pointers of a key, visiting only the versions after the last pointer. */
   #marksOf(key: Bytes, newest: Place): Marks {
     const blocks = this.#blocks;
     let marks = this.#known.get(key);
@@ -88,7 +88,7 @@ export class KeyHistories {
     let steps = 0;
     for (let place = newest; place !== NOWHERE && blocks.modRevision(place) > last; place = blocks.previous(place))
       if (++steps % STRIDE === 0) added.push(place);
-    added.pop(); // it may be right after the last one
+    added.pop(); // it may be adjacent to the last existing pointer
     for (const place of added.toReversed()) {
       marks.places.push(place);
       marks.revisions.push(blocks.modRevision(place));
@@ -105,13 +105,13 @@ export class KeyHistories {
     if (marks.places[at] === from) marks.places[at] = to;
   }
 
-  /** Must be called before the versions are freed that this revision has replaced or deleted. */
+  /** Must be called before freeing the versions that this revision replaced or deleted. */
   freeing(revision: number): void {
     this.#freedTo = revision;
     if (revision >= this.#dropAt && this.#known.size > 0) this.#known.clear();
   }
 
-  /** Each mark is a version of its key. O(n). @throws InvariantError */
+  /** Checks that each skip pointer refers to a version of its key. O(n). @throws InvariantError */
   check(): void {
     const blocks = this.#blocks;
     for (const [key, { places, revisions }] of this.#known) {

@@ -1,13 +1,13 @@
-/** A map by keys of the store, which may have any length. See `HASHED_MAX` for why a `Map` will not do. */
+/** A map for store keys of any length. See `HASHED_MAX` for why a `Map` is too slow. */
 import { type Bytes, HASHED_MAX } from "../../bytes/bytes.ts";
 import { hashBytes } from "./version.ts";
 
 type Entry<V> = readonly [key: Bytes, value: V];
 
-/** Like a `Map`, except that long keys are listed last. It may change while it is listed. */
+/** Like a `Map`, except that long keys are iterated last. May be modified during an iteration. */
 export class KeyMap<V> {
   readonly #short = new Map<Bytes, V>();
-  /** By a hash of their own. */
+  /** Long keys, bucketed by a hash of their content. */
   readonly #long = new Map<number, readonly Entry<V>[]>();
   #longSize = 0;
 
@@ -29,7 +29,7 @@ export class KeyMap<V> {
     return this;
   }
 
-  /** @returns whether it was there */
+  /** @returns whether the key existed */
   delete(key: Bytes): boolean {
     return key.length <= HASHED_MAX ? this.#short.delete(key) : this.#longSize > 0 && this.#replace(key, []);
   }
@@ -52,7 +52,7 @@ export class KeyMap<V> {
     return this.#longSize === 0 ? undefined : this.#long.get(hashBytes(0, key))?.find(([one]) => one === key);
   }
 
-  /** @returns whether the key was there */
+  /** @returns whether the key existed */
   #replace(key: Bytes, added: readonly Entry<V>[]): boolean {
     const hash = hashBytes(0, key);
     const before = this.#long.get(hash) ?? [];

@@ -1,10 +1,7 @@
-/**
- * Numbers of keys at earlier revisions, because finding them takes long. A client that reads page by page needs that of the rest of its range
- * next.
- */
+/** Caches key counts at past revisions, which are slow to compute. A paginating client needs the count of its remaining range next. */
 import type { KeyRange } from "../command.ts";
 
-/** Each client that reads page by page needs about one. */
+/** Each paginating client needs about one entry. */
 const COUNTS_MAX = 16;
 
 interface KnownCount extends KeyRange {

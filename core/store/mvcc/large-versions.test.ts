@@ -1,4 +1,4 @@
-/** A slice of work has to end after so many bytes too, since a few long keys or large values take as long as thousands of others. */
+/** Slices of work also need a byte limit, because a few long keys or large values cost as much as thousands of small ones. */
 import { Readable } from "node:stream";
 import { afterEach, expect, test, vi } from "vitest";
 import { rangeOf } from "../../../test/contract/version-store-port.ts";
@@ -43,7 +43,7 @@ function filledStore(blocks = new VersionBlocks()): MemoryVersionStore {
   return store;
 }
 
-/** The most bytes of keys that are read in one of the steps. */
+/** The maximum number of key bytes read in one step. */
 function mostRead(steps: Iterable<unknown>): number {
   const { key } = VersionBlocks.prototype;
   let [most, read] = [0, 0];
@@ -113,7 +113,7 @@ test("long keys that are sorted for watches are read in slices", () => {
   expect(mostRead(sortedKeysOf(new RecordEvents(record, () => undefined, record.parts)))).toBeLessThan(SLICE_BYTES_MAX);
 });
 
-test("a count at an earlier revision reads only as much of the keys as its bounds have, and gives up if that is much", () => {
+test("a historical count reads only key prefixes as long as its bounds, and aborts if they exceed the budget", () => {
   const store = filledStore();
   store.deleteRange({ key: name(50), end: ZERO });
   store.commit(null, 2);
@@ -125,7 +125,7 @@ test("a count at an earlier revision reads only as much of the keys as its bound
   expect([counted(ZERO), counted("000" as Bytes), counted(name(1))]).toEqual([KEYS, KEYS, null]);
 });
 
-test("keys that are sorted by large values count as a long list, also without these values", () => {
+test("keys sorted by large values count as a long list, even with keysOnly", () => {
   const store = new MemoryVersionStore();
   for (let at = 0; at < KEYS; at++) store.put(`${at}` as Bytes, name(at), "0");
   store.commit(null, 1);
@@ -142,7 +142,7 @@ test("long keys are freed in slices", () => {
   expect(store.sizeBytes()).toBe(0);
 });
 
-test("large values are freed, and moved together, in slices", () => {
+test("large values are freed and defragmented in slices", () => {
   const blocks = new VersionBlocks();
   const store = new MemoryVersionStore(blocks);
   for (let at = 0; at < 2 * KEYS; at++) {

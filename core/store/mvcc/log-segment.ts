@@ -1,7 +1,4 @@
-/**
- * A number of successive revisions of the log. Nearly all of them are a few numbers outside of the JavaScript heap, because a store can have
- * millions.
- */
+/** A run of consecutive revisions of the log. A store can have millions, so nearly all are stored as a few off-heap numbers. */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { assert } from "../../invariant.ts";
 import type { V2Action } from "../v2-tree/v2-command.ts";
@@ -14,17 +11,17 @@ import type { Place } from "./version-block.ts";
 /** Number of revisions per segment. */
 export const SEGMENT = 4_096;
 
-/** Times may be this much before that of the first revision of a segment, such as those of a clock that was set back. */
+/** How far a timestamp may precede the first one of its segment, for example after the clock was set back. */
 const EARLIER_MS = 2 ** 31;
 
-/** What the place of a revision is: a bit for each of these, and the number of the action of its note from 1 on. */
+/** The kind byte of a revision: three flags, and the 1-based index of its v2 note's action. */
 const LISTED = 0x80;
 const TWICE = 0x40;
 const HAS_PREV = 0x20;
 const ACTION = 0x1f;
 const ACTIONS: readonly V2Action[] = ["set", "create", "update", "delete", "compareAndSwap", "compareAndDelete", "expire"];
 
-/** The kind of a revision with a single version whose note can be written as one, or `LISTED`. */
+/** The kind byte of a revision with a single version and at most a plain note; `LISTED` for all others. */
 function kindOf({ places, note, twice }: LoggedRevision): number {
   if (places.length !== 1 || !(note === null || note instanceof PlainNote)) return LISTED;
   return (twice ? TWICE : 0) | (note === null ? 0 : ACTIONS.indexOf(note.action) + 1) | (note?.hasPrev ? HAS_PREV : 0);
@@ -34,7 +31,7 @@ export class LogSegment {
   /** The version that each revision has written; if it is `LISTED`, its number in `#listed`. */
   readonly #places = new Uint32Array(SEGMENT);
   readonly #kinds = new Uint8Array(SEGMENT);
-  /** Those that were forgotten are null. */
+  /** Revisions of kind `LISTED`; null after `forget`. */
   readonly #listed: (LoggedRevision | null)[] = [];
   readonly #times: CloseNumbers;
   /**
@@ -46,7 +43,7 @@ export class LogSegment {
   /** null if no revision has an author. */
   #authors: Authors | null = null;
 
-  /** @param time that of its first revision */
+  /** @param time timestamp of the first revision */
   constructor(time: number) {
     this.#times = new CloseNumbers(SEGMENT, time - EARLIER_MS);
   }
@@ -81,17 +78,17 @@ export class LogSegment {
     else this.#places[at] = entry instanceof LoggedRevision ? entry.places[0]! : entry;
   }
 
-  /** Frees the list of a revision that is not read again. A transaction can have written very many keys, and the segment may stay for long. */
+  /** Frees the refs of a revision that is no longer read. A transaction can have very many, and the segment may be long-lived. */
   forget(at: number): void {
     if (this.#kinds[at] === LISTED) this.#listed[this.#places[at]!] = null;
   }
 
-  /** The versions of a revision, to be changed when one of them moves; null if it has a single one, see `movePlace`. */
+  /** The mutable refs of a revision, to update when a version moves; null if it has a single version, see `moveRef`. */
   listedPlaces(at: number): Place[] | null {
     return this.#kinds[at] === LISTED ? this.#listed[this.#places[at]!]!.places : null;
   }
 
-  /** The only version of a revision has moved. @returns the place where the log had it */
+  /** Updates the ref of a revision's only version. @returns the old ref */
   movePlace(at: number, to: Place): Place {
     const from = this.#places[at]!;
     this.#places[at] = to;
@@ -110,7 +107,7 @@ export class LogSegment {
     return this.#authors?.get(at) ?? EMPTY;
   }
 
-  /** @param first its first revision @param length how many there should be @throws InvariantError */
+  /** @param first the segment's first revision @param length expected number of revisions @throws InvariantError */
   check(first: number, length: number): void {
     assert(this.#length === length, () => `the log has ${this.#length} revisions from ${first} on instead of ${length}`);
     let total = 0;

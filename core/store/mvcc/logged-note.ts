@@ -1,6 +1,6 @@
 /**
- * The notes of revisions as they are kept in the log. They make up most of the memory of a store that is used through the v2 API, so they
- * contain as little as possible of what the versions of their revision say already.
+ * The compact form of v2 notes in the revision log. Notes dominate the memory of a store that is used through the v2 API, so they omit data
+ * that can be derived from the versions of their revision.
  */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { must } from "../../invariant.ts";
@@ -8,12 +8,12 @@ import { type V2Action, type V2Node, type V2Note, isRemoval } from "../v2-tree/v
 import { NOWHERE, type Place } from "./version-block.ts";
 import type { VersionBlocks } from "./version-blocks.ts";
 
-/** Reads a note of a revision that is not compacted. `places` are the versions that the revision has written. */
+/** Reads the note of an uncompacted revision. `refs` are the versions that the revision has written. */
 export interface LoggedNote {
   read(places: readonly Place[], blocks: VersionBlocks): V2Note;
 }
 
-/** @param places the versions that the revision has written */
+/** @param refs the versions that the revision has written */
 export function loggedNote(note: V2Note, places: readonly Place[], blocks: VersionBlocks): LoggedNote {
   return isPlain(note, places, blocks) ? plainNote(note.action, note.prev !== null) : new OtherNote(note, places, blocks);
 }
@@ -40,10 +40,10 @@ export class PlainNote implements LoggedNote {
   }
 }
 
-/** By action: without a node before, and with one. */
+/** By action: without and with a previous node. */
 const known = new Map<V2Action, readonly [PlainNote, PlainNote]>();
 
-/** Returns the note of this kind, of which there is one, because a store can have millions. */
+/** Returns the shared instance for this kind of note, because a store can have millions. */
 export function plainNote(action: V2Action, hasPrev: boolean): PlainNote {
   let notes = known.get(action);
   if (notes === undefined) known.set(action, (notes = [new PlainNote(action, false), new PlainNote(action, true)]));
@@ -73,7 +73,7 @@ function isSame(one: V2Node, other: V2Node): boolean {
 /** Any other note. The values of its node, before and after the write, are left out if they are those of the versions. */
 class OtherNote implements LoggedNote {
   readonly #note: V2Note;
-  /** Whether the value of the node was left out, and that of the node before. */
+  /** Whether the values of the node and of the previous node were omitted. */
   readonly #lacks: readonly [node: boolean, prev: boolean];
 
   constructor(note: V2Note, places: readonly Place[], blocks: VersionBlocks) {

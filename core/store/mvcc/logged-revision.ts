@@ -1,4 +1,4 @@
-/** The changes of one revision, as the log has them. */
+/** The changes of one revision, as stored in the log. */
 import type { V2Note } from "../v2-tree/v2-command.ts";
 import { type LoggedNote, loggedNote } from "./logged-note.ts";
 import type { Place } from "./version-block.ts";
@@ -14,7 +14,7 @@ export class LoggedRevision {
    */
   readonly twice: boolean;
 
-  /** @param places not copied, and changed when versions move */
+  /** @param refs not copied, and updated when versions move */
   constructor(places: Place[], note: LoggedNote | null, twice: boolean) {
     this.places = places;
     this.note = note;
@@ -22,10 +22,10 @@ export class LoggedRevision {
   }
 }
 
-/** A revision that wrote a single key once and has no note is represented by the place of that version. */
+/** A revision that wrote a single key once and has no note is represented by the ref of that version. */
 export type LogEntry = Place | LoggedRevision;
 
-/** Makes the entry of a revision. @param places not copied */
+/** Creates the log entry of a revision. @param refs not copied */
 export function entryOf(places: Place[], note: V2Note | null, twice: boolean, blocks: VersionBlocks): LogEntry {
   if (places.length === 1 && note === null && !twice) return places[0]!;
   return new LoggedRevision(places, note === null ? null : loggedNote(note, places, blocks), twice);

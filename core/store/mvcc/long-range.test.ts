@@ -74,7 +74,7 @@ describe("a long range", () => {
     );
   });
 
-  test("in a transaction too, where its keys are only read later", () => {
+  test("gives the same result in a transaction, where its keys are read lazily", () => {
     const cases = fc.tuple(
       fc.array(writes, { maxLength: 8 }),
       writes,
@@ -97,7 +97,7 @@ describe("a long range", () => {
         expect(kept?.length ?? found.kvs.length).toBe(expected.kvs.length);
         const bytes = expected.kvs.reduce((sum, kv) => sum + kv.key.length + kv.value.length, 0);
         expect(kept?.bytes ?? bytes).toBe(bytes);
-        // As text, since sessions keep it so.
+        // Compared as JSON, which is how sessions store results.
         expect(JSON.stringify({ op: "range", ...found })).toBe(JSON.stringify({ op: "range", ...expected }));
       }),
       { numRuns: scaled(2_000) },
@@ -119,7 +119,7 @@ function isLong(request: RangeRequest, store: MemoryVersionStore): boolean {
   return budget.isSpent;
 }
 
-test("keys that do not exist at the revision are passed over in slices too", () => {
+test("keys that do not exist at the revision are skipped in slices too", () => {
   const store = new MemoryVersionStore();
   for (let at = 0; at < 3 * LOOKS_AT_ONCE; at++) store.put(`k${at}` as Bytes, "" as Bytes, "0");
   store.commit(null, 0);
@@ -147,7 +147,7 @@ test("keys that do not exist at the revision are passed over in slices too", () 
   }
 });
 
-test("only requests that look at many keys are long", () => {
+test("only requests that scan many keys are long", () => {
   const store = new MemoryVersionStore();
   const many = LOOKS_AT_ONCE + 1;
   for (let at = 0; at < many; at++) store.put(`k${at}` as Bytes, "" as Bytes, "0");
@@ -163,11 +163,11 @@ test("only requests that look at many keys are long", () => {
   expect(isSliced({ revision: 2, minModRevision: 3, limit: 1 })).toBe(true);
   expect(isSliced({ revision: 2, end: "" as Bytes })).toBe(false);
   const page = rangeOf("k", "l", { revision: 2, limit: 10 });
-  expect(isLong(page, store)).toBe(true); // to count the others
+  expect(isLong(page, store)).toBe(true); // it has to count the remaining keys
   const long = new LongRange(store, page);
   for (const _ of long.prepare(sizeOf));
   const last = [...long.slices()].flat().at(-1)!;
-  expect(isLong({ ...page, key: successor(last.key) }, store)).toBe(false); // they are known then
+  expect(isLong({ ...page, key: successor(last.key) }, store)).toBe(false); // the count is cached now
   long.release();
 });
 

@@ -1,8 +1,8 @@
 /**
- * Lists of keys that take too long to be read or encoded at once. They are read in slices, and the store continues to work in between.
+ * Key lists that are too long to read or encode without yielding. They are read in slices, between which the store serves other requests.
  *
- * `LongRange` carries out a range request. Its result is the same as that of `VersionStore.range`, at a revision that is held until the end.
- * Writes end a scan, so each slice begins a new one after the last key. Only a request that sorts keeps the names of its keys in memory.
+ * `LongRange` executes a range request with the same result as `VersionStore.range`, at a revision that stays pinned until the end. Writes
+ * invalidate a scan, so each slice starts a new one after the last key. Only a sorting request holds its keys in memory.
  */
 import { type Bytes, EMPTY, ZERO, successor } from "../../bytes/bytes.ts";
 import { assert, must } from "../../invariant.ts";
@@ -18,30 +18,30 @@ export interface SliceLimits {
   /** Number of keys, and bytes of their values, that are returned in one slice. */
   readonly keys: number;
   readonly bytes: number;
-  /** The same for keys that are only looked at. */
+  /** The corresponding limits for keys that are only scanned. */
   readonly looks: number;
   readonly bytesSeen: number;
 }
 
 export const SLICE_LIMITS: SliceLimits = { keys: 500, bytes: 128 * 1024, looks: 5_000, bytesSeen: 2 * 1024 * 1024 };
-/** A request that looks at more keys, or finds larger values, is carried out in slices. Others take a millisecond or two. */
+/** A request that scans more keys, or reads more bytes, is executed in slices. Others take a millisecond or two. */
 export const LOOKS_AT_ONCE = 10_000;
 const BYTES_AT_ONCE = 4 * 1024 * 1024;
-/** For a read that is carried out in slices if it does not suffice. */
+/** The budget of a synchronous read. A read that exceeds it is executed in slices. */
 export const atOnce = (): ReadBudget => new ReadBudget(BYTES_AT_ONCE, LOOKS_AT_ONCE);
 
-/** Adds up a property of the keys of a list. Of a value, it may only use the length. */
+/** Measures one element of a list. May use the length of the value, but not its content. */
 export type SizeOf = (kv: KeyValue) => number;
 
 /** A list of keys that is read in slices. */
 export interface LongList {
-  /** Does all that has to be done before the first key can be returned. Must be run to its end, with pauses between its steps. */
+  /** Does the work needed before the first key can be returned. Run it to completion, yielding between steps. */
   prepare(sizeOf: SizeOf): Steps;
   /** The sum of `sizeOf` for all keys of the list. Known after `prepare`. */
   readonly size: number;
   /** The keys in order, in slices that may be empty. */
   slices(): Generator<readonly KeyValue[], void, void>;
-  /** Must be called at the end, and as soon as a reader takes so long that history must not wait for it. Reading may still go on. */
+  /** Unpins the revision. Call at the end, or earlier if a slow reader would hold up compaction. Reading may continue afterwards. */
   release(): void;
 }
 
@@ -137,7 +137,7 @@ export class LongRange implements LongList {
     this.size = this.#sorted.size;
   }
 
-  /** Reads keys again that were found before. */
+  /** Rereads keys that an earlier scan found. */
   *#read(names: readonly Bytes[], keysOnly: WithoutValues): Generator<KeyValue, void, void> {
     for (const key of names) yield this.#shown(foundAgain(this.#held, key, keysOnly));
   }
@@ -146,11 +146,13 @@ export class LongRange implements LongList {
     const limit = limitOf(this.#request);
     this.more = keys > limit;
     this.#length = Math.min(keys, limit);
-    // The keys were found one by one, and counted in another way.
+    // Cross-check the scan against the independently computed count.
     assert(this.count >= this.#length, () => `a long read has found ${this.#length} keys, but only ${this.count} are counted`);
   }
 
-  /** As many keys that pass the filters as are wanted, in slices. The caller empties each before it pauses: hundreds may do so at once. */
+  /**
+   * The matching keys in slices, up to the number needed. The caller empties each slice before yielding, as hundreds may run concurrently.
+   */
   *#passing(keysOnly: WithoutValues): Generator<KeyValue[], void, void> {
     const request = this.#request;
     const hasFilter = isFiltered(request);
@@ -195,7 +197,7 @@ export class LongRange implements LongList {
       let last: KeyValue | undefined;
       for (const kv of this.#held.scan(range, { reverse, looksMax: this.#limits.looks, keysOnly })) {
         last = kv;
-        if (!isLive(kv)) break; // it only shows how far the scan is
+        if (!isLive(kv)) break; // the tombstone only reports the scan's progress
         bytes += kv.key.length + kv.value.length;
         if (slice.push(kv) >= keysMax || bytes >= bytesMax) break;
       }
@@ -217,7 +219,7 @@ export function foundAgain(held: HeldRevision, key: Bytes, keyOnly: WithoutValue
   return must(kv, () => `${JSON.stringify(key)} has vanished from revision ${held.revision}`);
 }
 
-/** The elements of a list, in slices that end with the one that reaches a limit. */
+/** Splits a list into slices, each ending with the element that reaches a limit. */
 function* slicesOf(kvs: Iterable<KeyValue>, keysMax: number, bytesMax: number): Generator<readonly KeyValue[], void, void> {
   let [slice, bytes]: [KeyValue[], number] = [[], 0];
   for (const kv of kvs) {
@@ -235,8 +237,8 @@ function before({ key }: KeyValue, range: KeyRange): KeyRange | null {
 }
 
 /**
- * The number of keys that a request has to look at in the latest state. Nobody knows it for an earlier revision before the end of the read,
- * which `atOnce` limits instead.
+ * The number of keys that a request scans at the latest revision. For a past revision it is unknown in advance, so `syncReadBudget` limits
+ * the read instead.
  */
 export function looksOf(request: RangeRequest, store: VersionStore): number {
   if (request.end === EMPTY || request.countOnly || (request.revision > 0 && request.revision < store.revision)) return 1;

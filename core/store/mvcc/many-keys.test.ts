@@ -1,4 +1,4 @@
-/** Commands that look at all keys of a member that has just started, whose index has not read its keys yet. */
+/** Commands that scan all keys of a freshly started member, whose index has not loaded its keys yet. */
 import { afterEach, expect, test, vi } from "vitest";
 import { rangeOf } from "../../../test/contract/version-store-port.ts";
 import { ascii } from "../../bytes/bytes.ts";
@@ -58,7 +58,7 @@ test.each<Partial<RangeRequest>>([
   { sortOrder: "descend", limit: MANY_PLACES + 1 },
   { sortTarget: "mod", sortOrder: "descend", limit: 1 },
   { sortTarget: "value", sortOrder: "descend", limit: 3_000 },
-])("a write with a range of all keys gets what a read gets: %j", async (options) => {
+])("a range over all keys returns the same in a write transaction as in a read: %j", async (options) => {
   const { before, after } = await started();
   const range = rangeOf("k", "l", options);
   const compare = { ...ALL, target: "version", operator: "greater", value: 0 } as const;

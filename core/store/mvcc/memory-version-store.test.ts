@@ -17,7 +17,7 @@ versionStoreContract("NaiveVersionStore", () => new NaiveVersionStore());
 
 const KEY = "k" as Bytes;
 
-test("memory of overwritten versions is freed by compaction, also in blocks that have some left", () => {
+test("compaction frees the memory of overwritten versions, also in partly used blocks", () => {
   const blocks = new VersionBlocks(4096, 16_384);
   const store = new MemoryVersionStore(blocks);
   for (let at = 0; at < 20_000; at++) {
@@ -58,7 +58,7 @@ test("a key with very many versions is read at each revision while they move to 
     store.put(key as Bytes, `${store.openRevision}` as Bytes, "0");
     store.commit(null, 0);
   };
-  // The block of the first ones has little else left after the compaction, and the others are in the next one.
+  // The compaction leaves the block of the first versions nearly empty. The later versions are in the next block.
   for (let at = 0; at < 7_800; at++) write(at % 10 === 0 ? `kept/${at}` : "overwritten");
   const compacted = store.revision;
   for (let at = 0; at < 600; at++) write(KEY);

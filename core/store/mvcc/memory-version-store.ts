@@ -63,21 +63,21 @@ import { VersionBlocks } from "./version-blocks.ts";
 
 /** A revision with more keys can be read in parts. Below that, it takes a millisecond or two. */
 const KEYS_AT_ONCE = 5_000;
-/** So can an earlier one that has replaced or deleted more bytes, which a watcher may want. */
+/** So can a past revision that replaced or deleted more bytes, which a watcher may request as previous values. */
 const REPLACED_AT_ONCE = 4 * 1024 * 1024;
 
-/** Whether a value is left out. For a request, it is if that would not return it. */
+/** Whether to omit a value. Given a request, the value is omitted unless the request would return it. */
 type KeyOnly = WithoutValues | RangeRequest;
-/** Those of the port, and the request whose filters the keys are for. */
+/** The port's scan options, plus the request whose filters apply. */
 type OwnScanOptions = ScanOptions & { readonly request?: RangeRequest };
 
-/** Adds the changes of a revision, which are read when somebody needs them. */
+/** Adds a lazily read `kvs` property to a revision record. */
 function readLater<R extends Omit<RevisionRecord, "kvs">>(record: R, read: () => readonly KeyValue[]): R & RevisionRecord {
   let kvs: readonly KeyValue[] | null = null;
   return Object.defineProperty(record, "kvs", { enumerable: true, get: () => (kvs ??= read()) }) as R & RevisionRecord;
 }
 
-/** The parts of a store with these versions, of which none is in the index yet. */
+/** Creates the parts of a store with these versions and an empty index. */
 function partsWith(blocks: VersionBlocks, log: RevisionLog): StoreParts {
   const tree = new CountedTree<Place>(
     (place) => blocks.isLive(place),
@@ -99,9 +99,8 @@ export class MemoryVersionStore implements StateVersions {
   #unreachable = 0;
   /** Sum of the hashes of all existing keys, modulo 2^32. */
   #hash = 0;
-  /** The place of each pending version. */
   #pendingPlaces: Place[] = [];
-  /** The versions at the same positions. It has gaps for deletions of ranges, which are only read if somebody needs them. */
+  /** The decoded versions of `#pendingRefs`. Has holes for range deletions, which are decoded on demand. */
   #pending: (KeyValue | undefined)[] = [];
   #pendingFreed = 0;
   /** Set once a key was written twice in the pending revision. Its `version` then does not show whether the key was created or deleted. */
@@ -110,7 +109,7 @@ export class MemoryVersionStore implements StateVersions {
   #pendingSorted = false;
   readonly #keysAtOnce: number;
 
-  /** @param blocks where to keep the versions @param keysAtOnce a revision with more keys can be read in parts */
+  /** @param blocks storage for the versions @param keysAtOnce a revision with more keys can be read in parts */
   constructor(blocks = new VersionBlocks(), keysAtOnce = KEYS_AT_ONCE) {
     this.#keysAtOnce = keysAtOnce;
     this.#parts = partsWith(blocks, new RevisionLog(2));
@@ -118,7 +117,7 @@ export class MemoryVersionStore implements StateVersions {
     this.#compactor = this.#compactorFrom(1);
   }
 
-  /** @param freedTo nothing before this revision is left */
+  /** @param freedTo history before this revision is already freed */
   #compactorFrom(freedTo: number, deletions?: CompactedDeletions): Compactor {
     return new Compactor(
       this.#parts,
@@ -334,7 +333,7 @@ export class MemoryVersionStore implements StateVersions {
     const pending = this.#pendingPlaces;
     let end = pending.length;
     this.#pendingSorted = end === 0;
-    pending.length += tree.countBetween(from, to); // growing to a million would take longer than the deletion
+    pending.length += tree.countBetween(from, to); // preallocate: growing to a million takes longer than the deletion
     const buryOne = (old: Place, leaf: LazyKeys<Place>, at: number): Place => {
       if (ofLease === undefined ? includes?.(leaf.keys[at]!) === false : blocks.lease(old, ofLease) !== ofLease) return old;
       if (wantsLeased && blocks.hasLease(old)) leased.push({ key: leaf.keys[at]!, lease: (lease = blocks.lease(old, lease)) });
@@ -356,7 +355,7 @@ export class MemoryVersionStore implements StateVersions {
     return this.#parts.blocks.touchAhead(keys * HEAD_BYTES);
   }
 
-  /** Like `#bury` of each. See `VersionBlocks.addTombstones`. */
+  /** Bulk form of `#addTombstone`. See `VersionBlocks.addTombstones`. */
   #buryAll(places: Place[], withLeased: boolean): boolean {
     const sums = this.#parts.blocks.addTombstones(places, this.#revision + 1, withLeased);
     if (sums === null) return false;
@@ -366,7 +365,10 @@ export class MemoryVersionStore implements StateVersions {
     return true;
   }
 
-  /** The same as `#write` of a tombstone after a version that exists, but without the tree. The caller adds it to the pending places, unless it replaces one. */
+  /**
+   * Like `#write` of a tombstone after a live version, but without updating the tree. The caller adds it to `#pendingRefs`, unless it
+   * replaces one.
+   */
   #bury(old: Place): Place {
     const { blocks } = this.#parts;
     const open = this.#revision + 1;
@@ -432,7 +434,7 @@ export class MemoryVersionStore implements StateVersions {
     this.#pendingFreed = 0;
     this.#rewritten = null;
     let [known, puts] = [0, 0];
-    // A loop over the array would also visit its gaps, one by one.
+    // A loop over the sparse array would visit every hole.
     for (const kv of kvs.length > this.#keysAtOnce ? Object.values(kvs) : kvs) {
       if (kv === undefined) continue;
       known++;
@@ -451,12 +453,12 @@ export class MemoryVersionStore implements StateVersions {
     );
   }
 
-  /** See `RevisionRecord.parts`. @param places those of the log, where they are replaced when versions move */
+  /** See `RevisionRecord.parts`. @param refs the log's array, which is updated when versions move */
   #partsOf(places: readonly Place[], isSorted: boolean): RecordParts {
     const { blocks } = this.#parts; // stay readable if the whole state is replaced
     verify(() => {
       const wrong = isSorted ? places.findIndex((place, at) => at > 0 && blocks.key(places[at - 1]!) >= blocks.key(place)) : -1;
-      // Watches look for their keys by halves, and would miss them.
+      // Watches use binary search, and would miss keys.
       assert(wrong < 0, () => `a revision counts as sorted, but key ${wrong} belongs before the previous one`);
     });
     return {
@@ -495,7 +497,7 @@ export class MemoryVersionStore implements StateVersions {
     let revision = Math.max(from, log.first);
     for (let bytes = 0, keys = 0; revision <= this.#revision && ((bytes < bytesMax && keys < keysMax) || keys === 0); revision++) {
       const record = this.#record(revision, this.#compacted);
-      if (record.parts !== undefined) return [...records, record]; // only reading it would show how large it is
+      if (record.parts !== undefined) return [...records, record]; // its size is unknown without reading it
       if (record.kvs.length === 0) {
         assert(revision <= this.#compacted, () => `the log has lost the changes of revision ${revision}`);
         continue;
@@ -524,7 +526,7 @@ export class MemoryVersionStore implements StateVersions {
     return { length: places.length, key: (at) => blocks.key(places[at]!), hasNote: entry instanceof LoggedRevision && entry.note !== null };
   }
 
-  /** @param compacted revision of which neither the note nor previous versions are left */
+  /** @param compacted the revision whose note and previous versions are gone */
   #record(revision: number, compacted: number): RevisionRecord {
     const { blocks, log } = this.#parts;
     const entry = log.entry(revision);
@@ -622,7 +624,7 @@ export class MemoryVersionStore implements StateVersions {
         return this.#newestOrAt(key, isNewest() ? null : revision, keyOnly);
       },
       count: (range) => this.#countInSteps(range, isNewest() ? null : revision),
-      // Whoever has released the revision may have counted keys of a state that was replaced since.
+      // After the release, the count may belong to a state that has been replaced.
       counted: (range, count) => void (this.#held.has(held) && this.#counts.remember(range, revision, count)),
       release: () => void this.#held.delete(held),
     };

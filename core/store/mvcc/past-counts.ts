@@ -1,7 +1,6 @@
 /**
- * The number of keys that a range had at an earlier revision: the current number, corrected by the keys created and deleted since according
- * to the log, unless a scan is cheaper. The result is remembered for the rest of the range, which a client that reads page by page requests
- * next.
+ * Counts the keys of a range at a past revision: the current count, corrected by the creations and deletions in the log, unless a scan is
+ * cheaper. The count of the remaining range is cached, because a paginating client requests it next.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { assert, verify } from "../../invariant.ts";
@@ -16,9 +15,9 @@ import { NOWHERE, type Place } from "./version-block.ts";
 
 /** Number of keys that are counted in one step. It takes less than a millisecond. */
 const STEP_LOOKS = 5_000;
-/** The log is read if it has at most so many changes for each key of the range. */
+/** The log is used if it has at most this many changes per key of the range. */
 const CHANGES_PER_KEY = 2;
-/** A change takes as long as so many keys of the index. That decides if there are many, and no budget, for which both count the same. */
+/** Cost of a logged change, in index keys scanned. Only used for many changes without a budget, which charges both equally. */
 const CHANGE_LOOKS = 5;
 
 /** The writes of the open revision. */
@@ -60,7 +59,7 @@ export class PastCounts {
     return count;
   }
 
-  /** The same in steps. The store may change between them, if it keeps the revision. */
+  /** Like `count`, in steps. The store may change between steps, as long as the revision is retained. */
   *inSteps(range: KeyRange, past: number, revision: number, pending: PendingPlaces): Generator<void, number, void> {
     const soon = this.count(range, past, revision, pending, new ReadBudget(0, STEP_LOOKS));
     if (soon !== null) return soon;
@@ -81,7 +80,7 @@ export class PastCounts {
     this.#known.add(range, revision, count);
   }
 
-  /** Counts the keys of a range one by one. @returns with them the first key that the budget did not allow, or null */
+  /** Counts the keys of a range by scanning. @returns the count, and the first key beyond the budget or null */
   #countAt(bounds: KeyBounds, past: number, budget?: ReadBudget): { readonly count: number; readonly rest: Bytes | null } {
     const { blocks, tree, histories } = this.#parts;
     let count = 0;
@@ -103,7 +102,7 @@ export class PastCounts {
   #hasFewChanges(past: number, revision: number, present: number, budget?: ReadBudget): boolean {
     const asWholeIndex = budget === undefined ? Math.max(STEP_LOOKS, this.#parts.tree.size / CHANGE_LOOKS) : Infinity;
     const most = Math.min(CHANGES_PER_KEY * present, asWholeIndex);
-    if (budget !== undefined && revision - past > budget.looksLeft) return true; // neither way fits
+    if (budget !== undefined && revision - past > budget.looksLeft) return true; // both methods exceed the budget
     let changes = 0;
     for (let at = past + 1; at <= revision && changes <= most; at++) changes += placesOf(this.#parts.log.entry(at)).length;
     return changes <= most;
@@ -112,7 +111,7 @@ export class PastCounts {
   /** The number of keys by which a range has grown since revision `past`. Meaningless if the budget does not suffice. */
   #changeSince(past: number, range: KeyRange, revision: number, pending: PendingPlaces, budget?: ReadBudget): number {
     const { blocks, log } = this.#parts;
-    // The rest of a longer key does not change its order with the bounds.
+    // A prefix of this length decides how a key compares with the bounds.
     const decisive = Math.max(range.key.length, range.end.length) + 1;
     let change = 0;
     const add = (places: readonly Place[], twice: boolean) => {
@@ -137,7 +136,7 @@ export class PastCounts {
     return change;
   }
 
-  /** Counts again what is remembered. O(n). @param compacted counts before this revision are not used @throws InvariantError */
+  /** Verifies the cached counts. O(n). @param compacted counts before this revision are not used @throws InvariantError */
   check(compacted: number): void {
     for (const { key, end, revision, count } of this.#known.all) {
       const found = revision < compacted ? count : this.#countAt(boundsOf({ key, end }), revision).count;

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { PendingPositions } from "./pending-positions.ts";
 
-/** Mostly marks of deletions, in two blocks of which the later one has the lower number. */
+/** Mostly tombstones, in two blocks of which the later one has the lower number. */
 const placesOf = (count: number): number[] =>
   Array.from({ length: count }, (_, at) => (at < count / 2 ? 2 ** 23 : 2 ** 22) + 5 * at + 3 * Math.floor(at / 700));
 
-test("thousands of places are replaced, also twice, with a few looks for each", () => {
+test("thousands of refs are replaced, also twice, with a few lookups each", () => {
   let looks = 0;
   const places = placesOf(5_000);
   const positions = new PendingPositions(new Proxy(places, { get: (list, name) => (looks++, Reflect.get(list, name) as unknown) }));
@@ -14,7 +14,7 @@ test("thousands of places are replaced, also twice, with a few looks for each", 
   expect(looks).toBeLessThan(10 * wanted.length);
 });
 
-test("places are found that were added or moved later", () => {
+test("refs that were added or moved later are found", () => {
   const places = placesOf(10);
   const positions = new PendingPositions(places);
   places.length = 20;

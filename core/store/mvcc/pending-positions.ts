@@ -1,28 +1,28 @@
 /**
- * Finds a version among the writes of the open revision. A transaction may delete all keys and write thousands of them again, and a search
- * through all deletions for each would take seconds.
+ * Finds a version among the writes of the open revision. A transaction may delete all keys and rewrite thousands of them, and a linear
+ * search for each would take seconds.
  *
- * So would a map of them all. But the marks of deletions mostly lie one after the other in memory, and only some of those are noted.
+ * So would a map of all writes. But tombstones are mostly contiguous in memory, so a sparse index suffices.
  */
 import { assert } from "../../invariant.ts";
 import { HEAD_BYTES, type Place, UNIT_BITS } from "./version-block.ts";
 
-/** Distance between the places of two such marks. */
+/** Distance between the refs of adjacent tombstones. */
 const MARK_UNITS = HEAD_BYTES >>> UNIT_BITS;
 const NOTED_EVERY = 64;
 
-/** The positions in a list of places that grows at its end. */
+/** A sparse index of the positions in a list of refs that grows at its end. */
 export class PendingPositions {
   readonly #places: Place[];
   readonly #noted = new Map<Place, number>();
   #notedTo = 0;
 
-  /** @param places not copied. It may end with gaps, which are filled later */
+  /** @param refs not copied. May end with holes, which are filled later */
   constructor(places: Place[]) {
     this.#places = places;
   }
 
-  /** Puts a place where another one is. @returns that position */
+  /** Replaces a ref in the list. @returns its position */
   replace(old: Place, place: Place): number {
     this.#noteNew();
     const at = this.#find(old);

@@ -1,10 +1,10 @@
-/** Collects places as the index hands them out, in runs. An array that grows to a million takes longer than finding them. */
+/** Collects refs in the runs that the index returns. Growing an array to a million takes longer than the scan itself. */
 import type { Place } from "./version-block.ts";
 
-/** From this number on, places are listed outside the heap, in half the memory. */
+/** From this length on, refs are stored off-heap, in half the memory. */
 export const MANY_PLACES = 10_000;
 
-/** An array if they are fewer than `MANY_PLACES`. */
+/** A plain array if there are fewer than `MANY_REFS`. */
 export type Places = Place[] | Uint32Array;
 
 /** Only valid until the index changes, since the runs are not copied. */
@@ -17,7 +17,7 @@ export class PlaceRuns {
     this.length += run.length;
   }
 
-  /** Copies all into one list. */
+  /** Concatenates the runs. */
   joined(): Places {
     if (this.length < MANY_PLACES) return ([] as Place[]).concat(...this.#runs);
     const places = new Uint32Array(this.length);

@@ -19,7 +19,7 @@ export interface RangeSource {
   /** Returns the first `max` existing keys in a new array, as far as the budget suffices. */
   first(max: number, budget: ReadBudget | undefined): KeyValue[];
   scan(reverse: boolean): Iterable<KeyValue>;
-  /** If the store has a faster way for this request: the keys of the answer in their order, and one more if there are others. */
+  /** Optional fast path: the keys of the response in order, plus one if there are more. */
   readonly found?: (() => KeyValue[]) | undefined;
 }
 
@@ -52,7 +52,7 @@ export const isFiltered = (request: RangeRequest): boolean =>
 /** Whether a key passes the filters of a request. */
 export const passes = (kv: KeyValue, request: RangeRequest): boolean => passesAt(kv.createRevision, kv.modRevision, request);
 
-/** The same for a key of which only the revisions are known. */
+/** Like `passes`, given only the key's revisions. */
 export function passesAt(createRevision: number, modRevision: number, request: RangeRequest): boolean {
   return (
     (request.maxModRevision === 0 || modRevision <= request.maxModRevision) &&
@@ -110,27 +110,27 @@ export function answerRange(request: RangeRequest, source: RangeSource, budget?:
   const count = limit === Infinity && !hasFilter && !isCut ? kvs.length : source.count();
   if (count === null) return { kvs, more: true, count: kvs.length };
   verify(() => checkKeys(kvs, request));
-  // The keys were found one by one, and counted in another way.
+  // Cross-check the scan against the independently computed count.
   const isRight = isCut || hasFilter ? count >= kvs.length : more ? count > kvs.length : count === kvs.length;
   assert(isRight, () => `a read has found ${kvs.length} keys${more ? " and more" : ""}, but ${count} are counted`);
   return { kvs: request.keysOnly ? kvs.map(withoutValue) : kvs, more, count };
 }
 
 /**
- * The part of a range after one page of it, which a client that reads page by page requests next.
- * @returns null if the number of its keys does not follow from that of the range
+ * The range that remains after one page, which a paginating client requests next.
+ * @returns null if its key count cannot be derived from the count of the whole range
  */
 export function restOf(request: RangeRequest, last: KeyValue | undefined, more: boolean): KeyRange | null {
   const isInOrder = request.sortTarget === "key" && request.sortOrder !== "descend" && !isFiltered(request);
   return more && last !== undefined && isInOrder ? { key: successor(last.key), end: request.end } : null;
 }
 
-/** Clients that read page by page continue after the last key. */
+/** Checks the result's keys, because paginating clients resume after the last one. */
 function checkKeys(kvs: readonly KeyValue[], request: RangeRequest): void {
   const { key: from, sortTarget, sortOrder } = request;
   const strange = kvs.find(({ key }) => !isInRange(key, request));
   assert(strange === undefined, () => `a read of a range from ${JSON.stringify(from)} on returns ${JSON.stringify(strange?.key)}`);
   if (sortTarget !== "key") return;
   const wrong = kvs.find(({ key }, at) => at > 0 && (sortOrder === "descend" ? key >= kvs[at - 1]!.key : key <= kvs[at - 1]!.key));
-  assert(wrong === undefined, () => `a read returns ${JSON.stringify(wrong?.key)} in the wrong place`);
+  assert(wrong === undefined, () => `a read returns ${JSON.stringify(wrong?.key)} out of order`);
 }

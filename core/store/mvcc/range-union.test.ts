@@ -7,7 +7,7 @@ import { unionOf } from "./range-union.ts";
 const KEYS = ["\0", "a", "a\0", "ab", "b", "c", "d", "e", "f", "g"].map(ascii);
 const ENDS = [ascii(""), ...KEYS];
 
-test("a union has the keys that one of its ranges has, also of single keys, empty and endless ranges", () => {
+test("a union contains exactly the keys of its ranges, including single keys, empty and unbounded ranges", () => {
   const random = new Random(1);
   for (let round = 0; round < 2_000; round++) {
     const ranges = Array.from({ length: random.int(6) }, () => ({

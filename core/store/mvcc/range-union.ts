@@ -4,11 +4,11 @@ import { firstIndex } from "../../first-index.ts";
 import type { KeyRange } from "../command.ts";
 import { type KeyBounds, boundsOf } from "./key-range.ts";
 
-/** The keys that are in any of some ranges. */
+/** The union of several ranges. */
 export interface RangeUnion {
-  /** The smallest range with all of them. */
+  /** The smallest enclosing range. */
   readonly around: KeyRange;
-  /** Whether a key of `around` is among them; undefined if all are. */
+  /** Whether a key of `around` is in the union; undefined if all are. */
   readonly includes: ((key: Bytes) => boolean) | undefined;
 }
 

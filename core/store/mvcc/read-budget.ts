@@ -1,6 +1,6 @@
 /**
- * Limits what a read does at once. Reading large values takes long, and they may need more memory than there is. A read of an earlier revision
- * may also have to pass over any number of keys that did not exist then.
+ * Limits the bytes read and the keys scanned (`looks`) without yielding. Large values are slow to read and may exhaust memory. A historical
+ * read may also have to skip any number of keys that did not exist at its revision.
  */
 export class ReadBudget {
   #bytesLeft: number;
@@ -8,16 +8,16 @@ export class ReadBudget {
   #isFirst = true;
   /** Whether the read had to end before all of its keys were found. */
   isSpent = false;
-  /** Whether it has looked at too many keys. The result is then useless, and `LongRange` can find it in slices. */
+  /** Whether the read scanned too many keys. Its result is then invalid, and `LongRange` can compute it in slices. */
   isTooLong = false;
 
-  /** @param bytes size of the keys and values @param looks number of keys and changes to look at */
+  /** @param bytes size of the keys and values @param scanMax number of keys and changes to scan */
   constructor(bytes: number, looks = Infinity) {
     this.#bytesLeft = bytes;
     this.#looksLeft = looks;
   }
 
-  /** Asks for another value. The first one is always granted. @returns false if it is too large for the rest */
+  /** Charges one value. The first always fits. @returns false if it exceeds the remaining budget */
   take(bytes: number): boolean {
     if (this.isSpent || (!this.#isFirst && bytes > this.#bytesLeft)) {
       this.isSpent = true;
@@ -28,7 +28,7 @@ export class ReadBudget {
     return true;
   }
 
-  /** Asks for several values together. @returns false if they do not fit; nothing is spent then */
+  /** Charges several values together. @returns false, without charging anything, if they do not fit */
   takeAll(keys: number, bytes: number): boolean {
     if (keys > this.#looksLeft || bytes > this.#bytesLeft) return false;
     this.#looksLeft -= keys;
@@ -36,12 +36,12 @@ export class ReadBudget {
     return true;
   }
 
-  /** Number of keys that may still be looked at. Negative if more were asked for. */
+  /** Number of keys that may still be scanned. Negative once the budget is exceeded. */
   get looksLeft(): number {
     return this.#looksLeft;
   }
 
-  /** Asks to look at more keys. @returns false if they are too many for the rest */
+  /** Charges scanned keys. @returns false if they exceed the remaining budget */
   look(keys = 1): boolean {
     this.#looksLeft -= keys;
     if (this.#looksLeft < 0) this.isSpent = this.isTooLong = true;
@@ -49,14 +49,14 @@ export class ReadBudget {
   }
 }
 
-/** So many keys, and bytes of values, are read and encoded in a fraction of a millisecond. Hundreds of such reads at once delay nobody much. */
+/** This many keys and value bytes take a fraction of a millisecond to read and encode, so hundreds of such reads add little latency. */
 export const FEW_KEYS = 128;
 export const FEW_BYTES = 32 * 1024;
 export const fewKeys = (): ReadBudget => new ReadBudget(FEW_BYTES, FEW_KEYS);
 
-/** Reading so many bytes takes as long as looking at a key. */
+/** Reading this many bytes costs as much as scanning a key. */
 const LOOK_BYTES = 512;
-/** As how many more keys so many bytes count in a slice of work. */
+/** The cost of reading bytes, in keys scanned. */
 export const looksFor = (bytes: number): number => Math.floor(bytes / LOOK_BYTES);
 
 /** Cuts work on keys into slices, in which a long key counts as several. */
@@ -64,7 +64,7 @@ export class KeySlices {
   readonly #looks: number;
   #spent = 0;
 
-  /** @param looks number of short keys in a slice */
+  /** @param costMax number of short keys in a slice */
   constructor(looks: number) {
     this.#looks = looks;
   }

@@ -124,7 +124,7 @@ test("the cost of compaction depends on the writes since the last one, not on th
   expect([...store.scan(ALL)].length).toBe(20_000);
 });
 
-test("many keys are deleted without reading any of them, unless somebody watches", () => {
+test("many keys are deleted without reading any of them, unless they are watched", () => {
   const reads = vi.spyOn(VersionBlocks.prototype, "read");
   const heads = vi.spyOn(VersionBlocks.prototype, "head");
   const machine = new StateMachine({ quotaBytes: 1e9 });
@@ -157,7 +157,7 @@ test("many keys are deleted without reading any of them, unless somebody watches
   vi.restoreAllMocks();
 });
 
-test("deleted keys are read when somebody asks for them, if there are many or large ones, and also after they are gone", () => {
+test("many or large deleted keys are read on demand, even after they are freed", () => {
   const reads = vi.spyOn(VersionBlocks.prototype, "read");
   const later = vi.spyOn(KeptVersions.prototype, Symbol.iterator);
   for (const [keys, value] of [
@@ -182,7 +182,7 @@ test("deleted keys are read when somebody asks for them, if there are many or la
   vi.restoreAllMocks();
 });
 
-test("keys that were deleted before are passed over when the rest of their range is deleted", () => {
+test("deleting a range skips keys that are already deleted", () => {
   const store = filled(20_000);
   store.deleteRange({ key: name(1), end: name(19_999) });
   store.commit(null, 1);

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { LoggedRevision } from "./logged-revision.ts";
 import { RevisionLog } from "./revision-log.ts";
 
-test("the versions of a large transaction are forgotten when it is compacted, also if the log is short", async () => {
+test("compaction releases the versions of a large transaction, even if the log is short", async () => {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc") as () => void;
   const log = new RevisionLog(2);
@@ -17,7 +17,7 @@ test("the versions of a large transaction are forgotten when it is compacted, al
   const lists = [large(), large(), large()];
   log.replace(3, new LoggedRevision([7], null, false));
   log.dropBefore(3);
-  await setImmediate(); // until then, what a WeakRef was made for stays
+  await setImmediate(); // a WeakRef retains its target until the current task ends
   collect();
   expect(lists.map((list) => list.deref() !== undefined)).toEqual([false, false, true]);
   expect(log.entry(4)).toHaveProperty("places.length", 1_000);

@@ -17,7 +17,7 @@ export class RevisionLog {
   #base: number;
   #first: number;
   #end: number;
-  /** Where the revision whose version moved last probably has the next one that moves. */
+  /** Search hint: the likely index of the next version to move, within the revision of the last move. */
   #movedAt = 0;
 
   /** @param first the first revision to be appended */
@@ -125,7 +125,7 @@ export class RevisionLog {
     }
   }
 
-  /** Checks that no segment is missing, and what each of them counts. O(n). @throws InvariantError */
+  /** Checks that no segment is missing, and the totals of each. O(n). @throws InvariantError */
   check(): void {
     const { length } = this.#segments;
     const segments = Math.ceil((this.#end - this.#base) / SEGMENT);

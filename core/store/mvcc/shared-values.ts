@@ -1,26 +1,26 @@
 /**
- * The large values that were read last. When a thousand clients ask for the same one, each would otherwise have a copy of its own in the heap
- * while it waits for its turn.
+ * Caches recently read large values. When a thousand clients request the same value, each queued response would otherwise hold its own copy
+ * on the heap.
  */
 import { type Bytes, bytesFrom } from "../../bytes/bytes.ts";
 
-/** Smaller values are read anew each time. */
+/** Smaller values are not cached. */
 export const SHARED_VALUE_BYTES = 16 * 1024;
-/** A few of the largest values. */
+/** Fits a few values of the maximum size. */
 export const SHARED_BYTES_MAX = 8 * 1024 * 1024;
 
 /** Memory in which no value is ever overwritten. */
 export interface ValueMemory {
-  /** No other has had it. Unlike a reference, it does not keep the memory. */
+  /** A unique ID. Unlike a reference, it does not retain the memory. */
   readonly serial: number;
   readonly bytes: Uint8Array;
 }
 
-/** Of all stores, since they share the heap. The oldest first. */
+/** Shared by all stores, as the heap is. Oldest first. */
 const values = new Map<string, Bytes>();
 let allBytes = 0;
 
-/** Reads a large value, or returns the string that it was read into before. */
+/** Reads a large value through the cache. */
 export function sharedValue({ serial, bytes }: ValueMemory, from: number, to: number): Bytes {
   const name = `${serial} ${from}`;
   let value = values.get(name);

@@ -6,15 +6,15 @@ import type { KeySlices } from "./read-budget.ts";
 
 /** Number of elements that are sorted or merged in one slice. Takes about a millisecond. */
 const SLICE = 4_096;
-/** The same for their size. */
+/** The corresponding limit in bytes. */
 const SLICE_BYTES = 2 * 1024 * 1024;
-/** Number of elements that are put in their places in one slice. */
+/** Number of elements copied to the result in one slice. */
 const COPIED_AT_ONCE = 50_000;
 
 /** Compares the items at two positions. */
 type Order = (a: number, b: number) => number;
 
-/** Sorts like `Array.prototype.toSorted`, and yields between slices. @param bytesEach how much may have to be compared of an item, on average */
+/** Like `Array.prototype.toSorted`, but yields between slices. @param bytesEach average number of bytes to compare per item */
 export function* sortInSlices<T>(
   items: readonly T[],
   order: (a: T, b: T) => number,
@@ -33,8 +33,8 @@ export function* sortInSlices<T>(
 const sliceFor = (bytesEach: number): number => Math.max(2, Math.min(SLICE, Math.floor(SLICE_BYTES / bytesEach)));
 
 /**
- * The same for the numbers below `length`. They move between two lists outside the heap: a new array for each merge would come to hundreds of
- * megabytes for a million, and everybody would wait for their collection.
+ * Sorts the indexes below `length` in slices. Merges alternate between two off-heap arrays: a new array per merge would allocate hundreds
+ * of megabytes for a million items and cause long garbage collections.
  */
 export function* sortPositions(length: number, order: Order, bytesEach = 0): Generator<undefined, Uint32Array, void> {
   const slice = sliceFor(bytesEach);
@@ -53,7 +53,7 @@ export function* sortPositions(length: number, order: Order, bytesEach = 0): Gen
   return from;
 }
 
-/** Reads the keys of a revision and sorts them, both in slices. @returns them as they were written, and their positions in byte order */
+/** Reads and sorts the keys of a revision in slices. @returns the keys in write order, and their positions in byte order */
 export function* sortKeysOf(
   record: { readonly length: number; key(at: number): Bytes },
   slices: KeySlices,

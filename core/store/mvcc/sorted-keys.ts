@@ -1,18 +1,18 @@
-/** Sorts many keys in steps, with little memory: of each key only the field is kept by which it is sorted, and only while it may be wanted. */
+/** Sorts many keys in steps with little memory: only the sort field is retained, and only for keys that may be in the result. */
 import type { Bytes } from "../../bytes/bytes.ts";
 import type { KeyValue, RangeRequest, SortTarget, Steps } from "../command.ts";
 import { sortPositions } from "./sliced-sort.ts";
 
-/** What is to be sorted, and how. */
+/** The sort order and limit of a request. */
 export interface Sorting extends Pick<RangeRequest, "sortTarget" | "sortOrder"> {
-  /** Number of keys that are wanted, or Infinity. */
+  /** Maximum number of keys to return, or Infinity. */
   readonly limit: number;
 }
 
 /** The field of a key by which it is sorted. */
 export type Rank = number | Bytes;
 
-/** A key, with what stands for it in the result. */
+/** A key's sort field, and the item that represents the key in the result. */
 export interface Ranked<T> {
   readonly rank: Rank;
   readonly item: T;
@@ -26,7 +26,7 @@ export const RANKS: Record<SortTarget, (kv: KeyValue) => Rank> = {
   value: (kv) => kv.value,
 };
 
-/** Up to this limit, keys that are not wanted are dropped after each slice. Beyond it, when they are as many as the wanted ones. */
+/** Up to this limit, surplus candidates are dropped after each slice. Above it, only when the candidates exceed twice the limit. */
 const FEW = 2_000;
 /** Memory for a key while it is sorted, and afterwards. */
 const SORTED_BYTES = 100;
@@ -34,7 +34,7 @@ const LISTED_BYTES = 8;
 /** Takes about a millisecond. */
 const LISTED_AT_ONCE = 20_000;
 
-/** The keys that may be wanted, in columns: an object for each would be copied by the garbage collector, for which everybody waits. */
+/** Candidates for the result, in parallel arrays: an object per key would cause long garbage collections. */
 class Candidates<T> {
   readonly ranks: Rank[] = [];
   readonly items: T[] = [];
@@ -46,7 +46,7 @@ class Candidates<T> {
     this.bytes += SORTED_BYTES + (typeof rank === "string" ? rank.length : 0);
   }
 
-  /** Passes the first ones in an order to `take`. @param sign -1 for a descending order */
+  /** Passes the first `limit` candidates to `take`, in sort order. @param sign -1 for descending order */
   *first(limit: number, sign: number, take: (rank: Rank, item: T) => void): Steps {
     const { ranks, items } = this;
     const order = (a: number, b: number): number => sign * compare(ranks[a]!, ranks[b]!);
@@ -61,8 +61,8 @@ class Candidates<T> {
 const compare = (a: Rank, b: Rank): number => (a < b ? -1 : a > b ? 1 : 0);
 
 /**
- * Finds the first keys in an order. Equal ones keep theirs.
- * @param onBar is told the rank that further keys have to beat. Those that do not may be left out
+ * Returns the first `limit` keys of a stable sort.
+ * @param onCutoff receives the rank that further keys must precede. The caller may omit keys that do not
  */
 export function* firstInOrder<T>(
   slices: Iterable<readonly Ranked<T>[]>,

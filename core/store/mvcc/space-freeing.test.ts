@@ -19,7 +19,7 @@ function storeWith(values: Readonly<Record<string, Bytes>>): MemoryVersionStore 
 const remove = (key: string) => deleteOp(oneKey(b(key)));
 
 describe("isRelief()", () => {
-  test("a move of a large value frees space, also with a note beside it", () => {
+  test("moving a large value counts as freeing space, even with a small extra write", () => {
     const store = storeWith({ waiting: LARGE });
     const moved = b(`{"consumer":"${"c".repeat(256)}"}\n${LARGE}`);
     expect(isRelief(txnOf([], [remove("waiting"), putOp(b("taken"), moved), putOp(b("group"), SMALL)]), store)).toBe(true);
@@ -27,7 +27,7 @@ describe("isRelief()", () => {
     expect(isRelief(txnOf([], [remove("waiting"), putOp(b("taken"), b(LARGE + LARGE))]), store)).toBe(false);
   });
 
-  test("a write does not free space, neither alone nor beside a deletion of nothing or of less", () => {
+  test("a put does not free space, alone or with an empty or smaller deletion", () => {
     const store = storeWith({ small: SMALL });
     expect(isRelief(txnOf([], [putOp(b("new"), SMALL)]), store)).toBe(false);
     expect(isRelief(txnOf([], [putOp(b("small"), SMALL)]), store)).toBe(false);
@@ -37,13 +37,13 @@ describe("isRelief()", () => {
     expect(isRelief(txnOf([], [remove("small"), { op: "txn", ...txnOf([], [putOp(b("new"), SMALL)]) }]), store)).toBe(false);
   });
 
-  test("a move that another client has already made is let through, so that its conditions can answer", () => {
+  test("a move that another client has already made is admitted, so that its comparisons can fail", () => {
     const store = storeWith({ taken: LARGE });
     const take = txnOf([modifiedAt(b("waiting"), 2)], [remove("waiting"), putOp(b("taken"), LARGE)], [rangeOp(oneKey(b("waiting")))]);
     expect(isRelief(take, store)).toBe(true);
   });
 
-  test("recipes may change a small value of theirs, but not create one", () => {
+  test("recipes may update their small values, but not create them", () => {
     const store = storeWith({ "/quorate/queues/q/condition": SMALL, mine: SMALL });
     const marker = b("/quorate/queues/q/condition");
     expect(isRelief(txnOf([modifiedAt(marker, 2)], [putOp(marker, b("xyz"))]), store)).toBe(true);

@@ -1,9 +1,9 @@
 /**
- * Recognises transactions that serve to free space although they also write. In a full store they have to work, or nothing could be taken
- * out of it: taking a message moves it to another key until it is acknowledged, and leaving a group deletes a member and notes who left.
+ * Recognises transactions that serve to free space although they also write. A full store must accept them, or it could never be drained:
+ * receiving a message moves it to another key until it is acknowledged, and leaving a group deletes a member and records who left.
  *
- * The leader uses this before it proposes a command. Since rules 2, the state machine uses it too, so it is part of what the log means:
- * another judgement needs new rules (see ../rules.ts).
+ * The leader checks this before proposing a command. Since state-machine version 2 it is also checked on apply, so it is replicated
+ * behaviour: changing the classification requires a new version (see ../state-machine-version.ts).
  */
 import { EMPTY } from "../../bytes/bytes.ts";
 import type { Operation, TxnRequest } from "../command.ts";
@@ -15,21 +15,21 @@ import { VERSION_OVERHEAD_BYTES, versionBytes } from "./version.ts";
 const MARGIN_BYTES = 4_096;
 /** Maximum size of a value that a recipe may change. */
 const MARKER_BYTES_MAX = 1_024;
-/** Where recipes keep their keys. */
+/** Prefix of recipe keys. */
 const RECIPES = "/quorate/";
 /** Length of the number that an append adds to a key. */
 const NUMBER_CHARS = 20;
 
 /**
- * Whether a transaction moves data instead of adding any: in each branch, it writes only together with a deletion, and executed now, it
- * would delete about as much as it writes. Recipes may also change small values of theirs, such as the condition of a queue or the status
- * of an instance that is about to leave.
+ * Whether a transaction moves data instead of adding any: each branch writes only together with a deletion, and in the current state it
+ * would delete about as much as it writes. Recipes may also update their small values, such as the state of a queue or the status of an
+ * instance that is about to leave.
  */
 export function isRelief(request: TxnRequest, store: VersionStore): boolean {
   return isMove(request) && !addsData(planTxn(request, store), store);
 }
 
-/** Judged without the state, so that a transaction of another kind is refused whatever its comparisons say, as in etcd. */
+/** Ignores the state, so that other transactions are refused regardless of their comparisons, as in etcd. */
 function isMove({ success, failure }: TxnRequest): boolean {
   return movesOnly(success) && movesOnly(failure);
 }

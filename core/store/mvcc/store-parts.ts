@@ -1,4 +1,4 @@
-/** What the version store in memory consists of, and what a snapshot gives it. */
+/** The components of the in-memory version store, and the data that it loads from a snapshot. */
 import type { CompactedDeletions } from "./compacted-deletions.ts";
 import type { CountedTree } from "./counted-tree.ts";
 import type { KeyHistories } from "./key-histories.ts";
@@ -25,6 +25,6 @@ export interface LoadedVersions {
   readonly log: RevisionLog;
   readonly bytes: number;
   readonly hash: number;
-  /** Those of the compacted revision; undefined if the source does not have them. */
+  /** The deletions of the compacted revision; undefined if the source lacks them. */
   readonly deletions?: CompactedDeletions | undefined;
 }

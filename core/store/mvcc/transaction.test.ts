@@ -44,7 +44,7 @@ describe("checkTxn()", () => {
     expect(refusal(() => checkTxn({ compare, success: [], failure: [] }, 128))).toBe("emptyKey");
   });
 
-  test("limits the length of each list, and that of nested lists by what the longest one leaves", () => {
+  test("limits the length of each list, and nested lists to the limit minus the longest outer list", () => {
     const many = (count: number) => Array.from({ length: count }, () => range("a"));
     expect([refused(many(128), many(128)), refused(many(129)), refused([], many(129))]).toEqual(["none", "tooManyOps", "tooManyOps"]);
     expect([refused([txn(many(127))]), refused([txn(many(128))]), refused([txn([txn(many(127))])])]).toEqual([
@@ -74,7 +74,7 @@ describe("checkTxn()", () => {
     const startMs = performance.now();
     expect(refused([...many((key) => put(key), "a"), ...many((key) => del(key), "b")], [], 2 * count)).toBe("none");
     expect(refused([...many((key) => put(key), "a"), ...many((key) => del(key), "b"), del("a7")], [], 2 * count + 1)).toBe("duplicateKey");
-    expect(performance.now() - startMs).toBeLessThan(10_000); // comparing each with each takes minutes
+    expect(performance.now() - startMs).toBeLessThan(10_000); // pairwise comparison takes minutes
   });
 
   test("allows a put and a delete of all keys from a key on, as in etcd", () => {

@@ -72,12 +72,12 @@ export function checkDelete(request: KeyRange): void {
   if (request.key === EMPTY) throw errEmptyKey();
 }
 
-/** A transaction may have so many times the operations and comparisons of one list, including those of nested ones. */
+/** Limit for all operations and comparisons of a transaction, including nested ones, as a multiple of the limit per list. */
 const LISTS_MAX = 80;
-/** etcd's default. A lower limit for lists does not lower that for the whole. */
+/** etcd's default. A lower limit per list does not lower the total limit. */
 const USUAL_TXN_OPS = 128;
 
-/** Maximum number of operations and comparisons in a whole transaction, which every member executes without a break. */
+/** Maximum number of operations and comparisons in a whole transaction, which every member executes without yielding. */
 export const allTxnOpsMax = (maxTxnOps = USUAL_TXN_OPS): number => LISTS_MAX * Math.max(maxTxnOps, USUAL_TXN_OPS);
 
 /**
@@ -281,9 +281,9 @@ interface Run {
   appends: number;
   /** For all ranges together. */
   readonly budget?: ReadBudget;
-  /** Without that: what is left of the keys that are read at once. null before the first range. */
+  /** Used without `budget`: the remaining budget for keys that are read eagerly. null before the first range. */
   few: ReadBudget | null;
-  /** The same for the keys that deletions return. */
+  /** Like `few`, for the keys that deletions return. */
   deleted?: ReadBudget;
 }
 

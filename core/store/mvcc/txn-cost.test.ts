@@ -6,7 +6,7 @@ import { MemoryVersionStore } from "./memory-version-store.ts";
 import { checkEffort, effortOf, isLight } from "./txn-cost.ts";
 import { VersionBlocks } from "./version-blocks.ts";
 
-test("the keys that a transaction looks at are limited, unless it looks at each only once", () => {
+test("the keys that a transaction scans are limited, unless it scans each only once", () => {
   const store = new MemoryVersionStore();
   for (let at = 0; at < 60_000; at++) store.put(`k${at}` as Bytes, "" as Bytes, "0");
   store.commit(null, 0);
@@ -28,7 +28,7 @@ test("the keys that a transaction looks at are limited, unless it looks at each 
   expect(effort({ success: [{ ...all, limit: 1, minModRevision: 9 }] })).toBe(60_000);
   expect(effort({ compare: [{ ...compare, operator: "equal" }] })).toBe(1);
   expect(effort({ compare: [{ ...compare, end: "k10" as Bytes }] })).toBe(2);
-  // A limit does not end the search for keys that pass a filter, or that have existed.
+  // A limit does not bound a filtered or historical scan.
   expect(refused({ success: many(9, { ...all, limit: 1, minModRevision: 9 }) })).toBe("tooManyKeys");
   expect(refused({ success: many(9, { ...all, limit: 1, revision: 1 }) })).toBe("tooManyKeys");
   expect(effort({ success: [{ ...all, limit: 1, revision: 1 }] })).toBe(60_000);
@@ -50,7 +50,7 @@ test("the keys that a transaction looks at are limited, unless it looks at each 
   expect(refused({ success: many(9, { ...all, revision: 2 }) })).toBe("tooManyKeys");
 });
 
-test("a read is light if it looks at few keys with small values, and finding out reads no large one", () => {
+test("a read is light if it scans few keys with small values, and the check reads no large value", () => {
   const store = new MemoryVersionStore();
   for (let at = 0; at < 1_000; at++) store.put(`k${at}` as Bytes, "" as Bytes, "0");
   store.put("large" as Bytes, "x".repeat(100_000) as Bytes, "0");

@@ -1,6 +1,6 @@
 /**
- * Counts and limits the keys that the ranges and comparisons of one transaction look at. A transaction that writes is executed at once on every
- * member, and the comparisons of any other one are too, so nobody else is served in the meantime.
+ * Counts and limits the keys that the ranges and comparisons of a transaction scan. Write transactions run synchronously on every member,
+ * and the comparisons of read-only ones are synchronous too, so both block all other requests.
  */
 import { EMPTY } from "../../bytes/bytes.ts";
 import { errTooManyKeys } from "../../errors.ts";
@@ -11,17 +11,17 @@ import { FEW_BYTES, FEW_KEYS, ReadBudget, fewKeys } from "./read-budget.ts";
 import { holds } from "./comparison.ts";
 import { VERSION_OVERHEAD_BYTES } from "./version.ts";
 
-/** Takes about a twentieth of a second. Looking at all keys once is always allowed. */
+/** Takes about 50 ms. One scan of all keys is always allowed. */
 const KEYS_MAX = 500_000;
-/** Ranges up to this length need not be counted if they stop at such a limit, and are allowed on top ... */
+/** Ranges up to this length are exempt, and need no counting if their limit bounds them, ... */
 const SHORT_KEYS = 1_000;
-/** ... up to this number, which is all that a transaction has without nesting or a higher `--max-txn-ops`. */
+/** ... up to this many, the most that a transaction can have without nesting or a higher `--max-txn-ops`. */
 const SHORT_RANGES = 3 * 128;
-/** Comparing so many bytes takes about as long as looking at a key. */
+/** Comparing this many bytes costs about as much as scanning a key. */
 const LOOK_BYTES = 128;
-/** A search is tried out with so many keys, to see how long it takes. If it has not ended, ... */
+/** The cost of a search is measured with a trial scan of this many keys. If that does not finish, ... */
 const TRIAL_KEYS = 2_000;
-/** ... one of an earlier revision counts as this many at least. It also passes over keys that were deleted. */
+/** ... a historical search costs at least this many, because it also scans deleted keys. */
 const UNKNOWN_KEYS = 25_000;
 
 type Look = Compare | (RangeRequest & { readonly op: "range" });
@@ -29,7 +29,7 @@ type Look = Compare | (RangeRequest & { readonly op: "range" });
 const isRead = (look: Look): look is Extract<Look, RangeRequest> => "op" in look;
 
 /**
- * @param isExecuted whether the operations are executed at once, and not only the comparisons
+ * @param isExecuted whether the operations run synchronously, and not only the comparisons
  * @throws QuorateError tooManyKeys
  */
 export function checkEffort(request: TxnRequest, isExecuted: boolean, store: VersionStore): void {
@@ -55,8 +55,8 @@ export function checkEffort(request: TxnRequest, isExecuted: boolean, store: Ver
 }
 
 /**
- * About how many keys a transaction that writes looks at. Quick to find out. 0 in a store in which counting takes as long as looking: that is
- * a database, whose host lets requests take turns.
+ * A fast estimate of the keys that a write transaction scans. 0 for SQL stores, where counting costs as much as scanning and the platform
+ * schedules requests.
  */
 export function effortOf(request: TxnRequest, store: VersionStore): number {
   if (store.lookFor === undefined || !hasRanges(request)) return 0;
@@ -70,7 +70,7 @@ export function effortOf(request: TxnRequest, store: VersionStore): number {
   });
 }
 
-/** Whether the reads of a request look at few keys, with small values. Finding out takes no longer than such reads. */
+/** Whether a request reads only a few keys with small values. The check costs no more than such a read. */
 export function isLight(request: TxnRequest | RangeRequest, store: VersionStore): boolean {
   const [budget, values] = [fewKeys(), fewKeys()];
   let [bytes, parts] = [0, 0];
@@ -81,7 +81,7 @@ export function isLight(request: TxnRequest | RangeRequest, store: VersionStore)
       const isFit = (operation: Operation): boolean => (operation.op !== "txn" && operation.op !== "range") || fits(operation);
       return one.compare.every(isFew) && one.success.every(isFit) && one.failure.every(isFit);
     }
-    if (one.revision > 0 && !isKept(one, store)) return true; // it is refused
+    if (one.revision > 0 && !isKept(one, store)) return true; // the request will fail
     if (store.keepRange !== undefined) {
       store.lookFor?.(one, budget);
       return !budget.isSpent && store.keepRange(one, values).kept === undefined; // reads no large value
@@ -93,21 +93,21 @@ export function isLight(request: TxnRequest | RangeRequest, store: VersionStore)
   return fits(request);
 }
 
-/** Whether a comparison looks beyond its first key. The usual one, whether a range is empty, does not. */
+/** Whether a comparison scans beyond its first key. The common check for an empty range does not. */
 const goesOn = (compare: Compare, store: VersionStore): boolean => holds(compare, store, 1);
 
-/** Comparing a key with a long value takes as long as looking at several. */
+/** Comparing a key with a long value costs as much as scanning several. */
 const weightOf = (look: Look): number =>
   isRead(look) || look.target !== "value" ? 1 : 1 + Math.floor(String(look.value).length / LOOK_BYTES);
 
-/** Like `keysOf`, but short values count as such, whatever they are compared with. @param measured limits the keys to find that out */
+/** Like `keysOf`, but short stored values are cheap even against a long operand. @param measured limits the keys measured */
 function comparedKeys(compare: Compare, store: VersionStore, measured: ReadBudget): number {
   const [count, weight] = [store.count(compare), weightOf(compare)];
   if (weight === 1 || store.valueBytes === undefined) return count;
   return Math.min(count * weight, count + Math.floor(store.valueBytes(compare, measured) / LOOK_BYTES));
 }
 
-/** Whether a transaction may look at more keys than it names. */
+/** Whether a transaction may scan more keys than it names. */
 export const hasRanges = ({ compare, success, failure }: TxnRequest): boolean =>
   compare.some(isRange) || success.some(mayLook) || failure.some(mayLook);
 const isRange = ({ end }: KeyRange): boolean => end !== EMPTY;
@@ -116,7 +116,7 @@ const mayLook = (operation: Operation): boolean => operation.op === "txn" || (op
 const isKept = ({ revision }: RangeRequest, store: VersionStore): boolean =>
   revision <= store.revision && revision >= store.compactedRevision;
 
-/** The ranges that a transaction reads, and the transactions in it. */
+/** The ranges that a transaction reads, and its nested transactions. */
 interface Branches {
   readonly always: readonly Look[];
   readonly either: readonly (readonly (Look | Branches)[])[];
@@ -131,17 +131,17 @@ function looksOf({ compare, success, failure }: TxnRequest, isExecuted: boolean)
   return { always: compare.filter(isRange), either: [inBranch(success), inBranch(failure)] };
 }
 
-/** Adds up a number for each range, in the branches in which the sum is larger. */
+/** Sums a cost over all ranges, taking the more expensive branch of each transaction. */
 function looksIn({ always, either }: Branches, keysOfOne: (look: Look) => number): number {
   const sum = (parts: readonly (Look | Branches)[]): number =>
     parts.reduce((keys, part) => keys + ("either" in part ? looksIn(part, keysOfOne) : keysOfOne(part)), 0);
   return sum(always) + Math.max(...either.map(sum));
 }
 
-/** Whether only the read itself shows how many keys it looks at: it passes over those that a filter leaves out, or that did not exist then. */
+/** Whether the number of keys scanned is unknown in advance, because the read skips filtered keys or keys absent at its revision. */
 const isSearch = (read: RangeRequest, store: VersionStore): boolean => (read.revision > 0 ? isKept(read, store) : isFiltered(read));
 
-/** @param searches limits the keys that are looked at to find out. Without it, the result holds for the latest state only */
+/** @param searches budget for trial scans. Without it, the result holds only for the latest revision */
 function keysOf(look: Look, store: VersionStore, searches?: ReadBudget): number {
   if (!isRead(look)) return store.count(look) * weightOf(look);
   if (searches !== undefined && store.lookFor !== undefined && isSearch(look, store)) {

@@ -22,10 +22,10 @@ import type { WithoutValues } from "../version-store-port.ts";
 import { SHARED_VALUE_BYTES, type ValueMemory, sharedValue } from "./shared-values.ts";
 import { HASH_SEED, type VersionNumbers, finishHash, hashNumber, hashPart, makeTombstone, makeVersion } from "./version.ts";
 
-/** The place of a version: the number of its block, and its position there in units of eight bytes. Never 0. */
+/** A reference to a version: the number of its block, and its offset there in units of eight bytes. Never 0. */
 export type Place = number;
 
-/** Stands for "no version". */
+/** The null reference. */
 export const NOWHERE: Place = 0;
 
 /** Positions are multiples of this. */
@@ -57,13 +57,13 @@ export const REMOVED = 0x8000_0000;
 /** The word with the length of a borrowed key. */
 export const BORROWED_LENGTH = 5;
 
-/** Beyond so many equal bytes, it is quicker to compare strings. */
+/** Beyond this many equal bytes, comparing strings is faster. */
 const COMPARED_BYTES_MAX = 16;
 const PIECE_BYTES = 32 * 1024;
 
 let blocksMade = 0;
 
-/** A part of the memory. Nothing in it is written twice, except for the links, the hash and the mark that a version was removed. */
+/** An append-only buffer of versions. Only their links, hashes and `REMOVED` flags are overwritten. */
 export class Block implements ValueMemory {
   readonly serial = ++blocksMade;
   readonly words: Uint32Array;
@@ -73,7 +73,7 @@ export class Block implements ValueMemory {
   end = 0;
   /** Number of bytes of versions that exist. */
   used = 0;
-  /** Whether somebody may read it after it was freed. */
+  /** Whether a `LazyVersions` list may read the block after it is freed. */
   isKept = false;
 
   constructor(bytes: number) {
@@ -83,14 +83,14 @@ export class Block implements ValueMemory {
     this.view = new DataView(memory);
   }
 
-  /** Frees the memory at once, where that is possible, and not at the next garbage collection. */
+  /** Frees the memory without waiting for garbage collection, where possible. */
   free(): void {
     if (this.isKept) return;
     freeMemory(this.words.buffer);
   }
 }
 
-/** All of a version but its key and its value. */
+/** All fields of a version except key and value. */
 export interface VersionFacts extends VersionNumbers {
   readonly lease: LeaseId;
   readonly contentType?: Bytes | undefined;
@@ -155,11 +155,11 @@ export function versionAt(block: Block, word: number, known?: Bytes, keyOnly: Wi
   return makeVersion(key, value, createRevision, modRevision, version, lease, contentType);
 }
 
-/** A shorter value is copied as quickly as a stand-in is made. */
+/** Copying a shorter value is as fast as creating a placeholder. */
 const STAND_IN_BYTES = 1_024;
 
 function valueIn(block: Block, from: number, to: number, keyOnly: false | "sized"): Bytes {
-  // Engines make a repeated string of a few references, and never write it out unless somebody reads it.
+  // Engines represent a repeated string as a small rope, and flatten it only when it is read.
   if (keyOnly === "sized" && to - from >= STAND_IN_BYTES) return " ".repeat(to - from) as Bytes;
   return to - from < SHARED_VALUE_BYTES ? bytesFrom(block.bytes, from, to) : sharedValue(block, from, to);
 }
@@ -183,7 +183,7 @@ export function compareFieldAt(block: Block, word: number, field: SortTarget, ot
     const length = Math.min(words[word + 9]!, other.length, COMPARED_BYTES_MAX);
     for (let at = 0; at < length; at++) if (bytes[from + at] !== other.charCodeAt(at)) return bytes[from + at]! - other.charCodeAt(at);
     if (length < COMPARED_BYTES_MAX) return words[word + 9]! - other.length;
-    // In pieces, because large strings need new memory.
+    // Compare in chunks, because large strings need fresh memory.
     const common = Math.min(words[word + 9]!, other.length);
     for (let at = 0; at < common; at += PIECE_BYTES) {
       const end = Math.min(at + PIECE_BYTES, common);
@@ -197,7 +197,7 @@ export function compareFieldAt(block: Block, word: number, field: SortTarget, ot
 
 const textOrder = (one: Bytes, other: Bytes): number => (one === other ? 0 : one < other ? -1 : 1);
 
-/** The same as `versionHash` of the version that begins at this word, which is not made for it. */
+/** Computes `versionHash` of the version at this word without decoding it. */
 export function hashAt(block: Block, word: number): number {
   const { words, view } = block;
   const keyAt = (word + HEAD_WORDS) << 2;
@@ -205,7 +205,7 @@ export function hashAt(block: Block, word: number): number {
   return hashAfter(hashPart(hashPart(HASH_SEED, view, keyAt, valueAt), view, valueAt, valueAt + words[word + 9]!), block, word);
 }
 
-/** Completes the hash of a version. @param hash that of its key and its value */
+/** Completes the hash of a version. @param hash the hash of its key and value */
 export function hashAfter(hash: number, block: Block, word: number): number {
   const { words, view } = block;
   const valueEnd = ((word + HEAD_WORDS) << 2) + (words[word + 8]! & KEY_LENGTH_MASK) + words[word + 9]!;
@@ -226,14 +226,14 @@ export function* versionsIn(block: Block): Iterable<number> {
   for (let word = 0; word < block.end >>> 2; word += sizeAt(block, word) >>> 2) if ((block.words[word + 8]! & REMOVED) === 0) yield word;
 }
 
-/** Size of these versions. */
+/** Total size of a block's versions, except removed ones. */
 export function usedIn(block: Block): number {
   let bytes = 0;
   for (const word of versionsIn(block)) bytes += sizeAt(block, word);
   return bytes;
 }
 
-/** The lease of the version that begins at this word. @param likely returned if it is the same, which saves making another string */
+/** The lease of the version that begins at this word. @param likely returned if equal, to avoid allocating a string */
 export function leaseAt({ words, bytes }: Block, word: number, likely = NO_LEASE): LeaseId {
   const length = words[word + 3]! >>> HIGH_BITS;
   if (length === 0) return NO_LEASE;

@@ -56,32 +56,32 @@ import {
 /** A small store has small blocks: each new one is as large as all before it together, within these limits. */
 const BLOCK_BYTES_MIN = 1 << 20;
 const BLOCKS_MAX = 2 ** (32 - PLACE_BITS);
-/** A version that is larger than this part of a block has one of its own, so that little is left unused at the end of a block. */
+/** A version larger than this fraction of a block gets its own block, so that little space is wasted at the end of blocks. */
 const SHARED_PART = 0.25;
 
 /** Versions are only moved if the gaps of all blocks are larger than this number of the smallest blocks, ... */
 const GAPS_BLOCKS_MIN = 4;
-/** ... and than this part of what was written. */
+/** ... and larger than this fraction of the bytes written. */
 const GAPS_PART = 0.25;
 
 const PAGE_BYTES = 4_096;
 const TOUCHED_AT_ONCE = 64 * PAGE_BYTES;
 
-/** Whom to tell that a version moves. The old place is still readable. */
+/** Called when a version moves. The old ref is still readable. */
 export type Moved = (from: Place, to: Place) => void;
 
 export class VersionBlocks {
-  /** By number. Numbers of freed blocks are used again. Place 0 is in block 0, which does not exist. */
+  /** By number. Numbers of freed blocks are reused. There is no block 0, so ref 0 is never valid. */
   readonly #blocks: (Block | undefined)[] = [undefined];
   readonly #freeNumbers: number[] = [];
   #newest = 0;
-  /** The next block, if its memory was needed early. */
+  /** The next block, if it was allocated in advance. */
   #spare: Block | null = null;
   #allocated = 0;
-  /** The part of it that was written. */
+  /** The part of `#allocated` that has been written. */
   #written = 0;
   #used = 0;
-  /** Number of the block that is being emptied, and how far that is; 0 if there is none. */
+  /** Number of the block that is being emptied (0 if none), and the progress within it. */
   #emptying = 0;
   #emptiedTo = 0;
   readonly #bytesMin: number;
@@ -89,8 +89,8 @@ export class VersionBlocks {
 
   /** @param bytesMin size of the smallest block, a multiple of 8 @param bytesMax size of the largest one */
   constructor(bytesMin = BLOCK_BYTES_MIN, bytesMax = BLOCK_BYTES_MAX) {
-    // A place further back would count as one in the next block.
-    assert(bytesMax <= 2 ** (PLACE_BITS + UNIT_BITS), () => `a version in a block of ${bytesMax} bytes may have no place of its own`);
+    // A higher offset would overflow into the block number.
+    assert(bytesMax <= 2 ** (PLACE_BITS + UNIT_BITS), () => `refs cannot address a block of ${bytesMax} bytes`);
     this.#bytesMin = bytesMin;
     this.#bytesMax = bytesMax;
   }
@@ -100,7 +100,7 @@ export class VersionBlocks {
     return this.#allocated;
   }
 
-  /** The part of it that holds versions. */
+  /** The part of `allocatedBytes` that holds versions. */
   get usedBytes(): number {
     return this.#used;
   }
@@ -109,7 +109,7 @@ export class VersionBlocks {
     return this.#blocks[place >>> PLACE_BITS]!;
   }
 
-  /** The block of a version, for who reads many at once. */
+  /** The block of a version, for bulk readers. */
   blockAt(place: Place): Block {
     return this.#blockOf(place);
   }
@@ -131,7 +131,7 @@ export class VersionBlocks {
     return place;
   }
 
-  /** Does the same with a version of a snapshot. A row without a key has that of the previous version. */
+  /** Like `add`, for a snapshot row. A row without a key has the key of the previous version. */
   addRow(row: VersionRow, previous: Place): Place {
     const { view, hasSameKey, valueAt, valueEnd } = row;
     const source = hasSameKey ? this.#blockOf(previous).view : view;
@@ -147,14 +147,14 @@ export class VersionBlocks {
     return place;
   }
 
-  /** Copies versions of a snapshot that are written as here, but not linked (copied-versions.ts). @returns the place of the first one */
+  /** Appends raw, unlinked versions from a snapshot (copied-versions.ts). @returns the ref of the first */
   addCopies(copies: Uint8Array): Place {
     const place = this.#reserve(copies.length);
     this.#blockOf(place).bytes.set(copies, (place & POSITION_MASK) << UNIT_BITS);
     return place;
   }
 
-  /** See `readCopy`. @param room number of bytes from this place on that were copied */
+  /** See `readCopy`. @param available number of copied bytes from this ref on */
   readCopy(place: Place, room: number, row: VersionRow): number {
     const word = (place & POSITION_MASK) << 1;
     return readCopy(this.#blockOf(place), word, word + (room >>> 2), row);
@@ -187,7 +187,7 @@ export class VersionBlocks {
     return this.#blockOf(place).words[((place & POSITION_MASK) << 1) + 8]! & KEY_LENGTH_MASK;
   }
 
-  /** Whether the key of a version comes before that of a row, which has one. */
+  /** Whether the key of a version sorts before the key of a row, which must have one. */
   isBefore(place: Place, { view, keyAt, keyEnd }: VersionRow): boolean {
     const own = this.#blockOf(place).view;
     const from = this.#keyAt(place);
@@ -199,7 +199,7 @@ export class VersionBlocks {
     return length < otherLength;
   }
 
-  /** Writes all of a version but its key and its value. */
+  /** Writes all fields of a version except key and value. */
   #begin(kv: VersionRow | ReadVersion, keyLength: number, valueLength: number, previous: Place): Place {
     const place = this.#reserve(sizeOf(kv, keyLength, valueLength));
     writeVersionHead(this.#blockOf(place), (place & POSITION_MASK) << 1, kv, keyLength, valueLength);
@@ -209,10 +209,10 @@ export class VersionBlocks {
   }
 
   /**
-   * Replaces versions in an array with the marks that their keys were deleted. A request may delete all keys, and ends before much is
-   * optimized, so this calls next to nothing.
-   * @param withLeased whether versions with a lease may be among them
-   * @returns the sums of their hashes, and of their sizes and those of the marks; null if nothing was done, because one is not of the usual kind
+   * Replaces the versions in an array with tombstones. A request may delete all keys before the JIT has optimised this code, so it avoids
+   * function calls.
+   * @param withLeased whether versions with a lease are allowed
+   * @returns the sums of their hashes, their sizes and the tombstones' sizes; null, without any change, if one needs the general path
    */
   addTombstones(places: Place[], modRevision: number, withLeased: boolean): { hash: number; bytes: number; ownBytes: number } | null {
     const blocks = this.#blocks;
@@ -247,7 +247,7 @@ export class VersionBlocks {
     return { hash, bytes: ownBytes + valueBytes, ownBytes };
   }
 
-  /** Adds the mark that the key of a version was deleted at a later revision. It borrows that key: see version-block.ts. */
+  /** Adds a tombstone after a version, at a later revision. It borrows the version's key: see version-block.ts. */
   addTombstone(of: Place, modRevision: number): Place {
     assert(this.isLive(of), () => "a key is deleted twice");
     const place = this.#reserve(HEAD_BYTES);
@@ -262,7 +262,7 @@ export class VersionBlocks {
     return place;
   }
 
-  /** The version that has the bytes of the key of this one. */
+  /** The version that stores this version's key: itself, unless the key is borrowed. */
   withKey(place: Place): Place {
     if (borrowedAt(this.#blockOf(place), (place & POSITION_MASK) << 1) === 0) return place;
     const previous = this.previous(place);
@@ -282,7 +282,7 @@ export class VersionBlocks {
     return (this.#blockOf(place).words[((place & POSITION_MASK) << 1) + 8]! & REMOVED) !== 0;
   }
 
-  /** Finds room at the end of the newest block, or in a new one. */
+  /** Allocates space at the end of the newest block, or in a new one. */
   #reserve(bytes: number): Place {
     const size = (bytes + UNIT_BYTES - 1) & -UNIT_BYTES;
     const newest = this.#blocks[this.#newest];
@@ -300,8 +300,8 @@ export class VersionBlocks {
   }
 
   /**
-   * Has the system find the memory for so many further bytes, in steps. The first write to a page takes a hundred times as long as the others,
-   * which is most of the time that a deletion of many keys takes.
+   * Pre-faults the pages for this many further bytes, in steps. The first write to a page is a hundred times slower than later ones, which
+   * dominates the time of a large deletion.
    */
   *touchAhead(bytes: number): Generator<void, void, void> {
     for (let ahead = 0; ahead < Math.min(bytes, this.#nextBytes); ahead += PAGE_BYTES) {
@@ -353,7 +353,7 @@ export class VersionBlocks {
 
   // ---- reading
 
-  /** Whether this version is a value and not the mark of a deletion. */
+  /** Whether this version is a value and not a tombstone. */
   isLive(place: Place): boolean {
     const { words } = this.#blockOf(place);
     const word = (place & POSITION_MASK) << 1;
@@ -378,7 +378,7 @@ export class VersionBlocks {
     return (words[word + 4]! >>> HIGH_BITS) * WORD + words[word + 2]!;
   }
 
-  /** What `versionHash` returns for this version, if it is the newest one of an existing key. Others do not need it. */
+  /** The stored `versionHash`. Only valid for the newest version of an existing key. */
   hash(place: Place): number {
     return this.#blockOf(place).words[((place & POSITION_MASK) << 1) + 5]!;
   }
@@ -413,7 +413,7 @@ export class VersionBlocks {
     return this.#keyLength(place) || borrowedAt(this.#blockOf(place), (place & POSITION_MASK) << 1);
   }
 
-  /** @param bytesMax cuts off the rest */
+  /** @param bytesMax truncates the key to this length */
   key(place: Place, bytesMax = Infinity): Bytes {
     const { words, bytes } = this.#blockOf(place);
     const word = (place & POSITION_MASK) << 1;
@@ -428,7 +428,7 @@ export class VersionBlocks {
     return this.#blockOf(place).words[((place & POSITION_MASK) << 1) + 3]! >>> HIGH_BITS > 0;
   }
 
-  /** @param likely returned if it is the same, which saves making another string */
+  /** @param likely returned if equal, to avoid allocating a string */
   lease(place: Place, likely = NO_LEASE): LeaseId {
     return leaseAt(this.#blockOf(place), (place & POSITION_MASK) << 1, likely);
   }
@@ -447,7 +447,7 @@ export class VersionBlocks {
     return versionAt(block, word, known ?? (borrowedAt(block, word) > 0 ? this.key(place) : undefined), keyOnly);
   }
 
-  /** Keeps values readable as long as somebody has the result, also after they were removed. */
+  /** Returns a lazy list of versions that stays readable even after they are removed. */
   keep(places: Places, form?: KeptForm): KeptVersions {
     const blocks = new Map<number, Block>();
     const isSeen = new Uint8Array(this.#blocks.length);
@@ -484,7 +484,7 @@ export class VersionBlocks {
     const number = place >>> PLACE_BITS;
     const block = must(this.#blocks[number], () => `a version is removed from block ${number}, which was freed`);
     const word = (place & POSITION_MASK) << 1;
-    // Counted twice, it would free the block of versions that exist.
+    // A double free would release a block that still has versions.
     assert(!this.#isRemoved(place), () => `a version in block ${number} is removed twice`);
     verify(() => this.#checkUnlinked(place));
     const size = sizeAt(block, word);
@@ -498,8 +498,8 @@ export class VersionBlocks {
   // ---- moving
 
   /**
-   * Moves versions together, so that the memory between them can be freed.
-   * @param budget maximum number of versions to visit. A large one that moves counts as several
+   * Defragments the blocks incrementally, so that their gaps can be freed.
+   * @param budget maximum number of versions to visit. Moving a large one counts as several
    * @returns whether there is nothing more to move
    */
   moveStep(budget: number, moved: Moved): boolean {
@@ -509,7 +509,7 @@ export class VersionBlocks {
     return true;
   }
 
-  /** Chooses the block in which the largest part is gaps, if it is worth it. */
+  /** Selects the most fragmented block, if defragmentation is worthwhile. */
   #chooseBlock(): boolean {
     const gaps = this.#written - this.#used;
     if (gaps < GAPS_BLOCKS_MIN * this.#bytesMin || gaps < this.#written * GAPS_PART) return false;
@@ -572,7 +572,7 @@ export class VersionBlocks {
     assert(used === this.#used, () => `${used} bytes of the blocks are in use, but ${this.#used} are counted`);
   }
 
-  /** The next version of a key is a later one of the same key, and knows this one. */
+  /** Checks that the next version is newer, has the same key, and links back to this one. */
   #checkLinks(place: Place): void {
     const [previous, next] = [this.previous(place), this.next(place)];
     const name = (): string => `version ${this.modRevision(place)} of ${JSON.stringify(this.key(place))}`;
@@ -585,7 +585,7 @@ export class VersionBlocks {
     assert(this.key(next) === this.key(place), () => `${name()} is followed by a version of another key`);
   }
 
-  /** Otherwise a reader of its neighbours would find whatever is written there next. */
+  /** Checks that no neighbour links to a removed version. Such a link would dangle. */
   #checkUnlinked(place: Place): void {
     const [previous, next] = [this.previous(place), this.next(place)];
     const isLinked = (previous !== NOWHERE && this.next(previous) === place) || (next !== NOWHERE && this.previous(next) === place);
@@ -593,7 +593,7 @@ export class VersionBlocks {
   }
 }
 
-/** What is written after the end of an array is lost without an error. */
+/** Typed arrays silently ignore out-of-bounds writes. */
 function assertRoom({ bytes, end }: Block): void {
   assert(end <= bytes.length, () => `a block has ${bytes.length} bytes, but versions up to ${end}`);
 }

@@ -1,6 +1,6 @@
 /**
- * Writes the versions of a store in memory into a snapshot as they are (copied-versions.ts). A member does this again and again with all of its
- * history, between the requests that it serves, so nothing is made for a version: no object, no string of its key, no view of its bytes.
+ * Writes raw copies of in-memory versions into a snapshot (copied-versions.ts). A member does this repeatedly for its whole history while
+ * serving requests, so it allocates nothing per version: no object, key string or view.
  */
 import { type Bytes, EMPTY, successor } from "../../bytes/bytes.ts";
 import type { MsgpackWriter } from "../../bytes/msgpack.ts";
@@ -23,30 +23,30 @@ import {
 const LISTED_KEYS = 1_000;
 /** Number of versions that one step visits at most, whether it copies them or not. */
 const STEP_VERSIONS = 10_000;
-/** Where the length of the key of a version is, in bytes. */
+/** Byte offset of a version's key length. */
 const KEY_LENGTH_AT = 32;
 const ZEROS = new DataView(new ArrayBuffer(UNIT_BYTES));
 
-/** The part of the history that a view has. */
+/** The revisions that a frozen view covers. */
 export interface HistoryBounds {
   readonly revision: number;
   readonly compactedRevision: number;
 }
 
 /**
- * Copies in the order of keys and revisions what is visible at the compacted revision or was written later. Between two steps the store may be
- * written, but nothing must be freed, so that places stay valid.
+ * Copies the versions visible at the compacted revision or written later, ordered by key and revision. The store may be written between
+ * steps, but nothing may be freed, so that refs stay valid.
  */
 export class VersionCopier {
   readonly #parts: () => StoreParts;
   readonly #bounds: HistoryBounds;
   /** A version of each of the next keys, the last key first. */
   #listed: Place[] = [];
-  /** Where the keys after those begin. */
+  /** The key at which the next batch of `#listed` starts. */
   #unlisted: Bytes = EMPTY;
-  /** The next version of the present key; `NOWHERE` between two keys. */
+  /** The next version of the current key; `NO_REF` between two keys. */
   #place = NOWHERE;
-  /** Whether the first version of the present key is still being looked for. */
+  /** Whether the copier is still walking back to the first version of the current key. */
   #isGoingBack = false;
   /** The revision of the last copy; -1 if that had another key. */
   #copied = -1;
@@ -62,7 +62,7 @@ export class VersionCopier {
     return this.#isDone;
   }
 
-  /** Adds versions to a frame until it has this length, or others should get their turn. @returns their number, which may be 0 */
+  /** Adds versions to a frame until it reaches `length` or it is time to yield. @returns their number, which may be 0 */
   step(frame: MsgpackWriter, length: number): number {
     const parts = this.#parts();
     const { blocks } = parts;
@@ -86,7 +86,7 @@ export class VersionCopier {
     return count;
   }
 
-  /** @returns whether there is one */
+  /** @returns whether there is another key */
   #nextKey({ blocks, tree }: StoreParts): boolean {
     if (this.#listed.length === 0) {
       this.#listed = tree.entriesFrom(this.#unlisted, LISTED_KEYS).reverse();
@@ -116,7 +116,7 @@ export class VersionCopier {
   }
 }
 
-/** Gives the last copy in a frame the key that it has borrowed from a version. @param head where the copy begins */
+/** Appends the borrowed key to the last copy in a frame. @param head offset of the copy */
 function addKey(frame: MsgpackWriter, head: number, block: Block, place: Place): void {
   const word = (place & POSITION_MASK) << 1;
   const [keyAt, length] = [(word << 2) + HEAD_BYTES, block.words[word + 8]! & KEY_LENGTH_MASK];

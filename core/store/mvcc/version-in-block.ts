@@ -1,4 +1,4 @@
-/** Reads versions where they are in memory, for who only copies their bytes: there can be millions, and no string is made of any. */
+/** Reads versions in place, for callers that only copy their bytes. There can be millions, so no strings are created. */
 import { type Bytes, bytesFrom, viewOf, writeBytes } from "../../bytes/bytes.ts";
 import { assert } from "../../invariant.ts";
 import { type KeyValue, type LeaseId, NO_LEASE } from "../command.ts";
@@ -16,12 +16,12 @@ import {
   leaseAt,
 } from "./version-block.ts";
 
-/** A version with its key as a string, for the few of which somebody needs it. */
+/** A stored version whose key is also available as a string, which is rarely needed. */
 export interface HistoryVersion extends StoredVersion {
   readonly key: Bytes;
 }
 
-/** The version that was read last. Its bytes stay where they are as long as the store is frozen. */
+/** A reusable view of the version read last. Its bytes do not move while the store is frozen. */
 export class VersionInBlock implements HistoryVersion {
   view: DataView = new DataView(new ArrayBuffer(0));
   keyAt = 0;
@@ -42,7 +42,7 @@ export class VersionInBlock implements HistoryVersion {
     return bytesFrom(new Uint8Array(this.view.buffer, this.view.byteOffset, this.view.byteLength), this.keyAt, this.keyEnd);
   }
 
-  /** @param block that of the place */
+  /** @param block the block of `ref` */
   read(block: Block, place: Place): void {
     const { words } = block;
     const word = (place & POSITION_MASK) << 1;
@@ -58,7 +58,7 @@ export class VersionInBlock implements HistoryVersion {
     this.lease = leaseAt(block, word, this.lease);
   }
 
-  /** Makes it the deletion of its key. */
+  /** Converts this view into a tombstone for its key. */
   delete(modRevision = this.modRevision): void {
     this.modRevision = modRevision;
     this.version = this.createRevision = 0;
@@ -67,7 +67,7 @@ export class VersionInBlock implements HistoryVersion {
   }
 }
 
-/** Does the same for a store that keeps its versions elsewhere. */
+/** Converts decoded versions to `HistoryVersion`, for stores without blocks. */
 export function* inMemory(versions: Iterable<KeyValue | undefined>): Generator<HistoryVersion | undefined, void, void> {
   for (const kv of versions) {
     if (kv === undefined) {

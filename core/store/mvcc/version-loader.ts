@@ -41,7 +41,7 @@ export interface VersionLoaderOptions {
   readonly leases: MemoryLeaseTable;
 }
 
-/** Takes the versions of a snapshot. Call `version` for all versions, then `revision` for all revisions, then `finish`. */
+/** Receives the versions of a snapshot. Call `version` for all versions, then `revision` for all revisions, then `finish`. */
 export interface VersionSink<V> {
   /**
    * Adds the next version.
@@ -50,9 +50,9 @@ export interface VersionSink<V> {
    */
   version(row: VersionRow): string | null;
   /**
-   * Adds versions as they are in memory. Who does not have this gets one after the other.
-   * @param copies only valid during the call @param areOwn whether this member has computed their hashes itself
-   * @returns their number, or a description of the error in one
+   * Adds raw copies in bulk. A sink without this method receives them through `version`.
+   * @param copies only valid during the call @param areLocal whether this member computed their hashes
+   * @returns their number, or an error description
    */
   copies?(copies: Uint8Array, areOwn: boolean): number | string;
   /**
@@ -65,7 +65,7 @@ export interface VersionSink<V> {
   finish(deletions?: CompactedDeletions): V;
 }
 
-/** Checks what the header of a snapshot says about its versions. @throws QuorateError malformed */
+/** Validates the revisions in a snapshot's header. @throws QuorateError malformed */
 export function checkBounds({ revision, compactedRevision, firstRecord }: VersionLoaderOptions): void {
   if (revision < 1 || compactedRevision > revision || compactedRevision < -1) {
     throw errMalformed(`revision ${revision} does not match the compaction at ${compactedRevision}`);
@@ -76,8 +76,8 @@ export function checkBounds({ revision, compactedRevision, firstRecord }: Versio
 }
 
 /**
- * @param lastRevision that of the version before it; -1 if there is none
- * @param isNext whether its key comes after that of the version before it, if it has one of its own
+ * @param lastRevision revision of the preceding version; -1 if there is none
+ * @param isNext whether the row's key, if it has one, sorts after the preceding key
  * @returns a description of the error in a version, or null
  */
 export function faultOf(
@@ -114,7 +114,7 @@ export class VersionLoader implements VersionSink<LoadedVersions> {
   #last = NOWHERE;
   #lastRevision = -1;
   #lastLease: LeaseId = NO_LEASE;
-  /** The numbers of a copy. */
+  /** Scratch row for the fields of a copy. */
   readonly #copy = new VersionRow();
   #bytes = 0;
   #hash = 0;
@@ -169,10 +169,10 @@ export class VersionLoader implements VersionSink<LoadedVersions> {
   }
 
   /**
-   * Adds copies that this member has written, as long as each begins a key and has neither a lease nor a content type. Most of a large store is
-   * like that, and its start would otherwise take half as long again. Who has written them has checked their order.
-   * @param room number of bytes from the first one to the end of the copies
-   * @returns the place after them. Whatever is wrong with the next one is found by the caller
+   * Fast path for copies written by this member, whose order is already checked. Continues while each starts a new key and has neither
+   * lease nor content type. That covers most of a large store, whose startup would otherwise take 50% longer.
+   * @param available number of bytes from `from` to the end of the copies
+   * @returns the ref of the first copy not added, which the caller validates
    */
   #addPlain(from: Place, room: number): Place {
     const { revision, firstRecord } = this.#options;
@@ -228,7 +228,7 @@ export class VersionLoader implements VersionSink<LoadedVersions> {
     const index = modRevision - this.#options.firstRecord;
     if (index < 0) return;
     this.#addWritten(index, added);
-    if (before === NOWHERE && version > 0) return; // as nearly always
+    if (before === NOWHERE && version > 0) return; // the common case
     const replaced = before !== NOWHERE && blocks.isLive(before);
     this.#freed[index]! += (replaced ? blocks.bytes(before) : 0) + (version === 0 ? bytes : 0);
     if (modRevision > this.#options.compactedRevision && (version === 0 ? !replaced : version === 1 && replaced))
@@ -299,7 +299,7 @@ export class VersionLoader implements VersionSink<LoadedVersions> {
 /** Sorts versions by the position of each. @returns undefined if the positions are not those of a permutation */
 function inOrder(places: readonly Place[], positions: readonly number[]): Place[] | undefined {
   if (places.length !== positions.length) return undefined;
-  if (positions.every((position, index) => position === index)) return places.slice(); // without room for more
+  if (positions.every((position, index) => position === index)) return places.slice(); // without spare capacity
   const ordered = places.map(() => NOWHERE);
   for (const [index, position] of positions.entries()) if (position >= 0 && position < ordered.length) ordered[position] = places[index]!;
   return ordered.includes(NOWHERE) ? undefined : ordered;

@@ -1,4 +1,4 @@
-/** A version as it is in a snapshot, before it is copied into a store. */
+/** A version as stored in a snapshot, before it is copied into a store. */
 import { type Bytes, EMPTY, bytesFrom } from "../../bytes/bytes.ts";
 import { type LeaseId, NO_LEASE } from "../command.ts";
 import { type ReadVersion, makeTombstone, readVersionOf } from "./version.ts";
@@ -8,8 +8,7 @@ const LONG = 128;
 const NOTHING = new Uint8Array(0);
 
 /**
- * The reader of a snapshot uses one object for all versions, because there are millions of them. For the same reason, it makes no string of a key
- * before somebody needs one.
+ * The snapshot reader reuses one row for all versions, because there are millions. For the same reason, key strings are created on demand.
  */
 export class VersionRow {
   /** Whether the key is that of the version before. */
@@ -28,7 +27,7 @@ export class VersionRow {
   valueAt = 0;
   valueEnd = 0;
 
-  /** Call this before the places in another memory are set. */
+  /** Switches to another buffer. Call before setting offsets into it. */
   within(memory: Uint8Array): void {
     this.memory = memory;
     this.view = new DataView(memory.buffer, memory.byteOffset, memory.length);
@@ -39,7 +38,7 @@ export class VersionRow {
     return this.hasSameKey ? null : bytesFrom(this.memory, this.keyAt, this.keyEnd);
   }
 
-  /** Makes a version that stays as it is. @param key for a row that has none */
+  /** Returns an independent copy of the version. @param key used if the row has none */
   read(key: Bytes): ReadVersion {
     const { modRevision, memory, valueAt, valueEnd } = this;
     if (this.version === 0) return makeTombstone(key, modRevision);

@@ -1,4 +1,4 @@
-/** Versions that can be read only once, such as those of a file that is larger than the memory, in the form in which a snapshot takes them. */
+/** Adapts single-pass versions, such as those of a file larger than memory, for the snapshot writer. */
 import { assert, must } from "../../invariant.ts";
 import type { PackedVersion } from "../packed-version.ts";
 import type { CompactedDeletions } from "./compacted-deletions.ts";
@@ -12,7 +12,7 @@ export interface VersionStreamOptions extends HistoryBounds {
   readonly packed: Iterable<PackedVersion>;
   /** One for each revision from `firstRecord` on. Read after all versions. */
   readonly records: Iterable<FrozenRecord | OrderedRecord>;
-  /** Those of the compacted revision; undefined if the source does not have them. */
+  /** The deletions of the compacted revision; undefined if the source lacks them. */
   readonly deletions?: CompactedDeletions | undefined;
 }
 

@@ -18,7 +18,7 @@ export interface VersionTotals {
   readonly keyCount: number;
   /** Sum of the hashes of their newest versions, modulo 2^32. */
   readonly hash: number;
-  /** Those of the compacted revision; undefined if the source does not have them. */
+  /** The deletions of the compacted revision; undefined if the source lacks them. */
   readonly deletions?: CompactedDeletions | undefined;
 }
 
@@ -29,8 +29,8 @@ export class VersionTotaller implements VersionSink<VersionTotals> {
   #hash = 0;
   #nextRevision: number;
   /**
-   * The keys that the versions say were written in each revision, and those that the revisions say: sums of one hash a key, since a number for
-   * each revision could be too much.
+   * Checksums of the key count of each revision, according to the versions and to the revision records. Each sums one hash per key, because
+   * a counter per revision could take too much memory.
    */
   #written = 0;
   #logged = 0;

@@ -9,7 +9,7 @@ import { VersionRow } from "./version-row.ts";
 
 const ALL = Array.from({ length: 256 }, (_, code) => String.fromCharCode(code)).join("");
 
-/** Hashes are stored, so they never change. The longest strings are hashed in pieces. */
+/** Hashes are stored, so they must never change. The longest strings are hashed in chunks. */
 const RECORDED: readonly (readonly [text: string, hash: number])[] = [
   ["a".repeat(40_000), -2017785923],
   [ALL.repeat(150), -918201613],
@@ -17,7 +17,7 @@ const RECORDED: readonly (readonly [text: string, hash: number])[] = [
   ["€\u{1f600}".repeat(9_000), 1740087615],
 ];
 
-/** The version as a snapshot has it, in the middle of other data. */
+/** The version as a snapshot row, surrounded by other data. */
 function rowOf({ key, value, lease, contentType, ...numbers }: KeyValue): VersionRow {
   const row = new VersionRow();
   row.within(toUint8Array(`before${key}${value}after` as Bytes).subarray(3));
@@ -36,7 +36,7 @@ describe.each([
     expect(RECORDED.map(([text]) => hashBytes(1, text))).toEqual(RECORDED.map(([, hash]) => hash));
   });
 
-  test("a value that was only read has the hash of the same string", () => {
+  test("a value has the same hash as an array and as a string", () => {
     const shifted = [0, 1, 2, 3, 4].map((letters) => `${"a".repeat(16_379 + letters)}${ALL.repeat(70)}`);
     for (const value of [
       "",
@@ -53,7 +53,7 @@ describe.each([
     }
   });
 
-  test("a version has the same hash where it is stored, whatever it contains", () => {
+  test("any version has the same hash when hashed in place", () => {
     const blocks = new VersionBlocks();
     const values = [
       "",

@@ -10,7 +10,7 @@ import { type KeyValue, type LeaseId, NO_LEASE } from "../command.ts";
  */
 export const VERSION_OVERHEAD_BYTES = 128;
 
-/** A value, or a view of its bytes where they were read. Long ones are then not copied only to be written elsewhere. */
+/** A value, or a view into the buffer that it was read from, which avoids an intermediate copy of long values. */
 export type Content = Bytes | Uint8Array;
 
 /** A version of a key that was read from a file. */
@@ -31,7 +31,7 @@ export function makeVersion(
   return readVersionOf(key, value, createRevision, modRevision, version, lease, contentType) as KeyValue;
 }
 
-/** Does the same for one that was read. */
+/** Like `makeVersion`, for a version read from a file. */
 export function readVersionOf(
   key: Bytes,
   value: Content,
@@ -65,13 +65,13 @@ function mix(hash: number, word: number): number {
 
 /** From this length on, encoding the string and reading whole words is faster than reading single characters. */
 const LONG = 64;
-/** Set in a byte that is not ASCII, for each of four. */
+/** The non-ASCII bit of each byte in a word. */
 const HIGH_BITS_OF_BYTES = 0x8080_8080;
-/** With which the hash of a version begins. */
+/** Initial value of a version's hash. */
 export const HASH_SEED = 0x51ed270b;
-/** A long string is hashed in pieces of this number of bytes, or as many fewer as no character is cut. The length of each is part of the hash. */
+/** Long strings are hashed in chunks of up to this many bytes, cut at character boundaries. Each chunk's length is part of the hash. */
 const PIECE_BYTES = 16 * 1024;
-// Scratch memory, only used within a single call. Made when it is needed, because the host says of which kind.
+// Scratch buffer, only used within a single call. Created lazily, because the runtime chooses its type (see `useCopier`).
 let scratch = new Uint8Array(0);
 let scratchView = new DataView(scratch.buffer);
 
@@ -117,7 +117,7 @@ function hashLong(hash: number, bytes: string): number {
   return mix(h, bytes.length);
 }
 
-/** The last place up to `end` in the scratch memory where no character is cut. */
+/** The last character boundary up to `end` in the scratch buffer. */
 function characterEnd(end: number): number {
   let at = end;
   while ((scratch[at]! & 0xc0) === 0x80) at--;
@@ -134,7 +134,7 @@ function lengthOf(end: number): number {
   return length;
 }
 
-/** Adds the same to the hash as for a string of these bytes. */
+/** Like `hashBytes`, for a string or an array of the same bytes. */
 function hashContent(hash: number, content: Content): number {
   if (typeof content === "string") return hashBytes(hash, content);
   return hashPart(hash, new DataView(content.buffer, content.byteOffset, content.length), 0, content.length);
@@ -154,12 +154,12 @@ export function finishHash(hash: number): number {
   return (h ^ (h >>> 16)) >>> 0;
 }
 
-/** Whether `hashWords` has seen a byte that is not ASCII. Whoever wants to know resets it before. */
+/** Whether `hashWords` has seen a non-ASCII byte. Callers that read it must reset it first. */
 let hasHighBits = false;
 
 /**
- * Adds whole words to a hash. V8 makes much better code of this loop if it knows at its begin that the hash is an integer, and if there is nothing
- * else in it.
+ * Adds whole words to a hash. V8 optimises this loop much better if the hash is known to be an integer on entry and the loop does nothing
+ * else.
  */
 function hashWords(hash: number, bytes: DataView, from: number, to: number): number {
   let h = hash | 0;
@@ -173,7 +173,7 @@ function hashWords(hash: number, bytes: DataView, from: number, to: number): num
   return h;
 }
 
-/** Does the same, and writes the words to another place, `shift` bytes further than where they are read. */
+/** Like `hashWords`, but also writes each word to `copy`, at its offset plus `shift`. */
 function copyWords(hash: number, bytes: DataView, from: number, to: number, copy: DataView, shift: number): number {
   let h = hash | 0;
   let seen = 0;
@@ -187,12 +187,12 @@ function copyWords(hash: number, bytes: DataView, from: number, to: number, copy
   return h;
 }
 
-/** From this length on, copying bytes to where whole words can be read takes less time than reading them where they are. */
+/** From this length on, copying bytes to an aligned buffer is faster than reading them in place. */
 const COPIED_BYTES_MIN = 1024;
 
 /**
- * Adds the same to the hash as for a string of the bytes [from, to), without making one.
- * @param copy if given, the bytes are also written there, from `copyAt` on, which takes less time than to do one after the other
+ * Like `hashBytes` for the bytes [from, to), without creating a string.
+ * @param copy if given, also receives the bytes at `copyAt`, which is faster than a separate pass
  */
 export function hashPart(hash: number, bytes: DataView, from: number, to: number, copy: DataView | null = null, copyAt = 0): number {
   const length = to - from;
@@ -224,16 +224,15 @@ const UTF8_OF_BYTES = Int32Array.from({ length: 256 }, (_, byte) =>
 // Only used within a single call.
 const piece = new Uint8Array(PIECE_BYTES);
 const pieceWords = new Int32Array(piece.buffer);
-/** Few machines have the highest byte of a word first. */
 const isLowFirst = new Uint8Array(Int32Array.of(1).buffer)[0] === 1;
 
 /**
- * Adds the bytes [from, to) to a hash as `hashLong` does with a string of them. The UTF-8 is not written anywhere: what does not fill a word
- * yet is carried over to the next step.
+ * Hashes the bytes [from, to) as `hashLong` would hash their string. The UTF-8 is never materialised: bytes that do not fill a word are
+ * carried over to the next step.
  */
 function hashAsUtf8(hash: number, bytes: DataView, from: number, to: number): number {
   if (!isLowFirst) return hashLong(hash, fromUint8Array(new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from)));
-  // Without destructuring, which makes arrays until this is optimized.
+  // No destructuring, which allocates arrays in unoptimised code.
   const utf8 = UTF8_OF_BYTES;
   const given = piece;
   const words = pieceWords;
@@ -305,7 +304,7 @@ function hashAsUtf8(hash: number, bytes: DataView, from: number, to: number): nu
 
 export type VersionNumbers = Pick<KeyValue, "createRevision" | "modRevision" | "version">;
 
-/** Where the parts of a version are in memory. */
+/** A version with the offsets of its key and value in a buffer. */
 export interface StoredVersion extends VersionNumbers, Pick<KeyValue, "lease"> {
   readonly view: DataView;
   readonly keyAt: number;
@@ -314,7 +313,7 @@ export interface StoredVersion extends VersionNumbers, Pick<KeyValue, "lease"> {
   readonly valueEnd: number;
 }
 
-/** `versionHash` of a version without a content type that was not read yet. */
+/** `versionHash` of an undecoded version without a content type. */
 export function storedVersionHash(stored: StoredVersion, lease: LeaseId): number {
   const { view, keyAt, keyEnd, valueAt, valueEnd } = stored;
   const h = hashPart(hashPart(HASH_SEED, view, keyAt, keyEnd), view, valueAt, valueEnd);

@@ -1,6 +1,6 @@
 /**
- * Finds the oldest or the newest key of a range. Whoever waits for a lock or an election asks for both, in etcd's clients as in ours, and a
- * line can have thousands of keys. So they are compared where they are, and only the one that is found is read.
+ * Finds the oldest or newest key of a range. Lock and election waiters request both, in etcd's clients as in ours, and a wait queue can
+ * have thousands of keys. So keys are compared in place, and only the result is decoded.
  */
 import type { KeyValue, RangeRequest } from "../command.ts";
 import { boundsOf } from "./key-range.ts";
@@ -9,14 +9,14 @@ import type { ReadBudget } from "./read-budget.ts";
 import type { StoreParts } from "./store-parts.ts";
 import { NOWHERE, type Place } from "./version-block.ts";
 
-/** Whether a request wants the one key that was created or changed first, or last. */
+/** Whether a request selects only the key that was created or modified first, or last. */
 export const wantsLineEnd = ({ limit, sortTarget, sortOrder }: RangeRequest): boolean =>
   limit === 1 && sortOrder !== "none" && (sortTarget === "create" || sortTarget === "mod");
 
 /**
- * Answers such a request for the latest state. Of equal keys, the first in byte order is found.
- * @param budget is asked for each key that passes the filters, as if all were read
- * @returns that key, followed by any other one that passes the filters if there is one
+ * Executes such a request at the latest revision. Ties go to the first key in byte order.
+ * @param budget charged for each key that passes the filters, as if all were read
+ * @returns that key, followed by one other matching key if there is any
  */
 export function lineEnd({ blocks, tree }: Pick<StoreParts, "blocks" | "tree">, request: RangeRequest, budget?: ReadBudget): Place[] {
   const sign = request.sortOrder === "descend" ? -1 : 1;
@@ -42,6 +42,6 @@ export function lineEnd({ blocks, tree }: Pick<StoreParts, "blocks" | "tree">, r
   return [best, other].filter((place) => place !== NOWHERE);
 }
 
-/** Reads those keys. The second one only shows that there are more, and has no value. */
+/** Decodes the result of `waitQueueEnd`. The second key only signals `more`, and has no value. */
 export const readLineEnd = (parts: StoreParts, request: RangeRequest, budget: ReadBudget | undefined): KeyValue[] =>
   lineEnd(parts, request, budget).map((place, at) => parts.blocks.read(place, undefined, at > 0));

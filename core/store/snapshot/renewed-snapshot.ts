@@ -1,6 +1,6 @@
 /**
- * Makes the snapshot with which a new cluster begins from the saved state of an old one, without having all of it in memory: the state is read
- * twice, first for its totals, and then piece by piece while the new snapshot is written.
+ * Creates the initial snapshot of a new cluster from the saved state of an old one, without loading it into memory. The state is read
+ * twice: first for its totals, and then as a stream while the new snapshot is written.
  */
 import type { AuthState } from "../auth/auth-state.ts";
 import type { FrozenRecord, OrderedRecord } from "../mvcc/frozen-versions.ts";
@@ -10,16 +10,16 @@ import { type PackedVersion, newestOf } from "../packed-version.ts";
 import { snapshotHash } from "./snapshot-reader.ts";
 import type { SnapshotContent, SnapshotPlace, SnapshotState } from "./snapshot.ts";
 
-/** A whole state of whose versions only the totals are in memory. */
+/** A saved state with only the totals of its versions. */
 export type SavedTotals = SnapshotState<VersionTotals>;
 
-/** The other part of a saved state, in the order in which a snapshot has it. Each list can be read once, and none after a later one. */
+/** The streamed part of a saved state. Each list can be read only once, and only in snapshot order. */
 export interface SavedRows {
   /** All versions, in order of key and revision. Each is only valid until the next one. */
   versions(): Iterable<PackedVersion>;
   /** One record for each revision of the history. */
   records(): Iterable<FrozenRecord | OrderedRecord>;
-  /** The same for a namespace. Call it for each, in the order of their names, before any of them is read. */
+  /** The rows of a namespace. Call for all namespaces, in name order, before reading any of them. */
   within(name: string): SavedRows;
 }
 

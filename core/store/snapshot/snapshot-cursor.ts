@@ -1,4 +1,4 @@
-/** Reads the versions and revisions of a snapshot one after the other, without keeping them. The snapshot must have been verified before. */
+/** Streams the versions and revisions of a snapshot, which must already be verified. */
 import { toUint8Array } from "../../bytes/bytes.ts";
 import { MsgpackReader } from "../../bytes/msgpack.ts";
 import type { OrderedRecord } from "../mvcc/frozen-versions.ts";
@@ -17,7 +17,7 @@ export class SnapshotCursor implements SavedRows {
   /** The next frame; null if it was not read yet. */
   #next: Frame | undefined | null = null;
 
-  /** @param chunks the snapshot, cut anywhere. Nothing is read before it is needed */
+  /** @param chunks the snapshot, split at any positions. Read lazily */
   constructor(chunks: Iterable<Uint8Array>) {
     this.#frames = framesOf(chunks);
   }
@@ -53,8 +53,8 @@ export class SnapshotCursor implements SavedRows {
   }
 
   /**
-   * The bodies of all frames with a tag that follow each other.
-   * @param isWanted reads the beginning of a frame. Those before the first that is wanted are skipped, and another one ends the iteration
+   * The bodies of consecutive frames with a tag.
+   * @param isWanted tests the start of a frame. Frames before the first match are skipped; the next mismatch ends the iteration
    */
   *#content(tag: number, isWanted: (reader: MsgpackReader) => boolean = () => true): Generator<MsgpackReader, void, void> {
     const place = ORDER.indexOf(tag);

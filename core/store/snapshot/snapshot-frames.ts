@@ -12,23 +12,23 @@ export interface Frame {
   readonly position: number;
 }
 
-/** Splits a stream into frames. Copies only those that lie in several chunks, always into the same memory. */
+/** Splits a stream into frames. Only frames that span chunks are copied, into a reused buffer. */
 export class FrameCutter {
   #buffer: Uint8Array = new Uint8Array(0);
-  /** Where the bytes are that were not read yet: the buffer, or the last chunk. */
+  /** Holds the unread bytes: either `#buffer` or the last chunk. */
   #held: Uint8Array = this.#buffer;
   #from = 0;
   #to = 0;
   /** Length of the next frame, as far as it is known. */
   #wanted = FRAME_HEAD_BYTES;
-  /** Position of the first kept byte in the stream. */
+  /** Stream position of the first buffered byte. */
   position = 0;
 
   get rest(): number {
     return this.#to - this.#from;
   }
 
-  /** @param chunk must stay as it is until `next` returns undefined. Call that before this again */
+  /** @param chunk must not change until `next` returns undefined, which must happen before the next `add` */
   add(chunk: Uint8Array): void {
     if (this.rest === 0) {
       [this.#held, this.#from, this.#to] = [chunk, 0, chunk.length];
@@ -48,7 +48,7 @@ export class FrameCutter {
   #makeRoom(bytes: number): void {
     const kept = this.#held.subarray(this.#from, this.#to);
     const needed = kept.length + bytes;
-    // Not more than twice what has arrived, whatever length a damaged frame claims.
+    // Allocate at most twice the bytes received, whatever length a damaged frame claims.
     if (needed > this.#buffer.length) this.#buffer = viewOf(new ArrayBuffer(Math.max(needed, Math.min(this.#wanted + bytes, 2 * needed))));
     this.#buffer.set(kept);
     this.#held = this.#buffer;

@@ -48,18 +48,17 @@ export function errUnknownSnapshot(format: number): QuorateError {
 }
 
 function errUnknownRules(rules: number): QuorateError {
-  return new QuorateError("unimplemented", "unknownSnapshot", `snapshot of a state with rules ${rules}: written by a newer release`, {
+  return new QuorateError("unimplemented", "unknownSnapshot", `snapshot with state-machine version ${rules}: written by a newer release`, {
     rules,
   });
 }
 
-/** Makes what takes the versions of a snapshot, and those of each namespace in it. */
+/** Creates the version sink for a snapshot, and for each namespace in it. */
 export type SinkMaker<V> = (options: VersionLoaderOptions) => VersionSink<V>;
 
 /**
- * Reads and verifies a whole snapshot: the CRC of every frame, the numbers of all items, the hash over all frames, and the hash of the
- * state.
- * @param isOwn whether this member has written it, so that the hashes of versions in it need not be computed again
+ * Reads and verifies a whole snapshot: the CRC of every frame, the item counts, the hash over all frames, and the state hash.
+ * @param isLocal whether this member wrote it, so that its version hashes need not be recomputed
  * @throws QuorateError malformed, with the position; unknownSnapshot for a newer format
  */
 export function readSnapshot(chunks: AsyncIterable<Uint8Array>, isOwn = false): Promise<SnapshotState> {
@@ -69,7 +68,7 @@ export function readSnapshot(chunks: AsyncIterable<Uint8Array>, isOwn = false): 
 const intoMemory: SinkMaker<LoadedVersions> = (options) => new VersionLoader(options);
 
 /**
- * Does the same with any place for the versions, which may be too many for the memory. They are only valid when this has returned.
+ * Like `readSnapshot`, with a custom sink for versions that may not fit into memory. They are only valid once this has returned.
  * @param sinkOf called once for each store, before its first version
  */
 export async function readSnapshotInto<V extends { readonly hash: number }>(
@@ -82,7 +81,7 @@ export async function readSnapshotInto<V extends { readonly hash: number }>(
   return reader.finish();
 }
 
-/** Returns the chunks of a snapshot that is being written. With `enableVerify`, they are also read: once they are stored, the log before is gone. */
+/** Passes a new snapshot's chunks through. With `enableVerify`, also reads them back, because the snapshot will replace the log. */
 export function readable(chunks: Iterable<Uint8Array>): Iterable<Uint8Array> {
   let read = chunks;
   verify(() => (read = reading(chunks)));
@@ -107,7 +106,7 @@ function* reading(chunks: Iterable<Uint8Array>): Generator<Uint8Array, void, voi
 
 const NOTHING = new Uint8Array(0);
 
-/** What the hash of a state depends on. */
+/** The inputs of the state hash. */
 export interface HashedSnapshot extends Pick<
   SnapshotState<{ readonly hash: number }>,
   "versions" | "leases" | "alarms" | "sessions" | "auth"
@@ -117,7 +116,7 @@ export interface HashedSnapshot extends Pick<
   readonly namespaces: Iterable<readonly [name: string, hash: number]>;
 }
 
-/** Computes the hash that the header of a snapshot has. */
+/** Computes the state hash for a snapshot's header. */
 export function snapshotHash({ header, versions, leases, alarms, sessions, auth, namespaces }: HashedSnapshot): number {
   const { revision, compactedRevision, clockMs, rules } = header;
   const users = new AuthStore();

@@ -17,7 +17,7 @@ export function readVersion(reader: MsgpackReader, row: VersionRow): void {
   readAfterKey(reader, row);
 }
 
-/** The same for what follows the key. */
+/** Reads the fields after the key. */
 export function readAfterKey(reader: MsgpackReader, row: VersionRow): void {
   row.modRevision = reader.number();
   row.version = reader.number();
@@ -40,7 +40,7 @@ function readOwner(reader: MsgpackReader, row: VersionRow): void {
   row.contentType = reader.bytes();
 }
 
-/** What a snapshot says about a revision in addition to its versions. */
+/** The metadata of a revision in a snapshot. */
 export interface ReadRevision {
   readonly time: number;
   /** null if the revision wrote one key; otherwise, for each of its keys in byte order, the position in which it was written. */
@@ -49,7 +49,7 @@ export interface ReadRevision {
   readonly author: Bytes;
 }
 
-/** Reads one revision after the other. Each is written as the difference to the one before. */
+/** Reads consecutive revisions, which are delta-encoded. */
 export class RevisionReader {
   #time = 0;
   #author = EMPTY;

@@ -21,7 +21,7 @@ const PAGE_BYTES = 512;
 const LENGTH_BYTES = 2;
 /** Number of bytes at the end of a file that `sealedBytes` needs. */
 export const SEAL_BYTES_MIN = LENGTH_BYTES + HASH_BYTES;
-/** More than padding and checksum ever have. */
+/** Upper bound for the size of padding and checksum. */
 const SEAL_BYTES_MAX = PAGE_BYTES + SEAL_BYTES_MIN;
 
 /** Computes padding and checksum while a snapshot is being written. */
@@ -38,7 +38,7 @@ export class Seal {
     this.#bytes += chunk.length;
   }
 
-  /** Returns what follows the last chunk. Call only once. */
+  /** Returns the padding and checksum to append. Call only once. */
   end(): [padding: Uint8Array, hash: Uint8Array] {
     const over = (this.#bytes + LENGTH_BYTES) % PAGE_BYTES;
     const padding = new Uint8Array(LENGTH_BYTES + (over === 0 ? 0 : PAGE_BYTES - over));
@@ -83,7 +83,7 @@ export function sealedBytes(fileBytes: number, end: Uint8Array): number | undefi
 }
 
 /**
- * Verifies the checksum of a file while it is read, and leaves it out. Nothing that was read may be used before the end.
+ * Verifies and strips the checksum of a streamed file. The data must not be trusted before the stream ends.
  * @throws QuorateError malformed at the end if the checksum is missing or wrong
  */
 export async function* unsealing(file: AsyncIterable<Uint8Array>, hasher: Hasher): AsyncGenerator<Uint8Array, void, void> {
@@ -105,7 +105,7 @@ export async function* unsealing(file: AsyncIterable<Uint8Array>, hasher: Hasher
   yield held.subarray(0, held.length - (bytes - snapshotBytes));
 }
 
-/** @param end of the file, with at least the checksum. Only what comes before it was hashed @throws QuorateError malformed */
+/** @param end the unhashed tail of the file, including the checksum @throws QuorateError malformed */
 function checkSeal(snapshotBytes: number | undefined, end: Uint8Array, hasher: Hasher): asserts snapshotBytes is number {
   if (snapshotBytes === undefined) throw errMalformed("the file does not end with a checksum");
   hasher.update(end.subarray(0, end.length - HASH_BYTES));

@@ -55,17 +55,17 @@ const FRAME_REVISIONS = 10_000;
 const STEP_KEYS = 5_000;
 /** Number of positions of keys in a revision that are written in one step. */
 const STEP_POSITIONS = 20_000;
-/** The same for revisions. A frame has thousands, and until this code is optimized, each takes several microseconds. */
+/** Revisions per step. A frame has thousands, and each takes several microseconds in unoptimised code. */
 const STEP_REVISIONS = 500;
-/** The same for leases, of which a frame can have 20,000. */
+/** Leases per step. A frame can have 20,000. */
 const STEP_LEASES = 2_000;
-/** Stands for a pause: the next part takes long. */
+/** An empty chunk, at which the consumer yields before further slow work. */
 const PAUSE = new Uint8Array(0);
 
 /**
  * Encodes a snapshot lazily.
- * @param withCopies whether versions are written as they are in memory: larger, but loaded faster, and only by releases with `ROW_RULES`
- * @returns chunks of up to 256 KiB. An empty one only allows others to work
+ * @param withCopies write raw copies of versions: larger, but faster to load. Requires state-machine version 5
+ * @returns chunks of up to 256 KiB. An empty chunk is a yield point
  */
 export function* writeSnapshot(source: SnapshotContent, withCopies = false): Generator<Uint8Array, void, void> {
   const counts = noCounts();
@@ -170,7 +170,7 @@ function startFrame(): MsgpackWriter {
 
 const endFrame = (tag: number, writer: MsgpackWriter, counts: Counts): Uint8Array => sealed(tag, writer.finish(), counts);
 
-/** The same for a writer that goes on with the next frame. The result has memory of its own, which its reader can free at once. */
+/** Like `endFrame`, but the writer is reused. The result has its own buffer, which the consumer can free immediately. */
 function takeFrame(tag: number, writer: MsgpackWriter, counts: Counts): Uint8Array {
   const frame = writer.taken();
   writer.cut(FRAME_HEAD_BYTES);
@@ -181,7 +181,7 @@ function takeFrame(tag: number, writer: MsgpackWriter, counts: Counts): Uint8Arr
 function sealed(tag: number, frame: Uint8Array, counts: Counts): Uint8Array {
   const body = frame.subarray(FRAME_HEAD_BYTES);
   const place = ORDER.indexOf(tag);
-  // Whoever reads the snapshot refuses all of it otherwise, and the log before it may be gone by then.
+  // A reader would reject the whole snapshot, possibly after the log has been truncated.
   assert(place >= counts.place, () => `frame ${tag} of a snapshot is out of order`);
   assert(body.length <= FRAME_BYTES_MAX, () => `frame ${tag} of a snapshot has ${body.length} bytes`);
   counts.place = place;
@@ -234,7 +234,7 @@ function* sessionFrames(sessions: readonly SessionRow[], counts: Counts): Genera
     const frame = startFrame();
     for (; at < sessions.length && frame.length < FRAME_BYTES; at++) {
       const { client, sequence, usedAt, revision, outcome } = sessions[at]!;
-      // They end in this order.
+      // Sessions expire in this order.
       assert(at === 0 || sessions[at - 1]!.usedAt <= usedAt, () => `session ${client} is out of order in a snapshot`);
       frame.bytes(ascii(client));
       frame.number(sequence);
@@ -270,7 +270,7 @@ function* versionFrames(versions: SnapshotVersions, counts: Counts): Generator<U
     const frame = startFrame();
     let last: KeyValue | null = null;
     more = false;
-    // The store may change at each `yield`, which ends the validity of the iteration. Every frame therefore starts a new one.
+    // The store may change at each `yield`, which invalidates the iterator. Every frame therefore starts a new one.
     for (const kv of versions.versionsFrom(next, after)) {
       if (frame.length >= FRAME_BYTES) {
         more = true;
@@ -346,7 +346,7 @@ function* packedCopyFrames(versions: Iterable<PackedVersion>, counts: Counts): G
 
 /** The positions of the changed keys in the order of their names; null if that is the order in which they were written. */
 function* orderOf(record: FrozenRecord, slices: KeySlices): Generator<Uint8Array, ArrayLike<number> | null, void> {
-  // Most are in order already, also those of the largest deletions, and then no key has to be kept.
+  // Most revisions, including the largest deletions, are already sorted, and then no key has to be buffered.
   for (let at = 0, last = EMPTY; at < record.length; at++) {
     const key = record.key(at);
     if (slices.endsWith(key.length)) yield PAUSE;
@@ -356,7 +356,7 @@ function* orderOf(record: FrozenRecord, slices: KeySlices): Generator<Uint8Array
   return null;
 }
 
-/** Does work in slices, with a pause after each. */
+/** Runs sliced work, emitting a yield point after each slice. */
 function* withPauses<T>(slices: Generator<undefined, T, void>): Generator<Uint8Array, T, void> {
   for (let step = slices.next(); ; step = slices.next()) {
     if (step.done === true) return step.value;

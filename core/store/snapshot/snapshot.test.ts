@@ -170,7 +170,7 @@ describe("a snapshot", () => {
     expect((await read(Buffer.concat(chunks))).hash()).toBe(hash);
   });
 
-  test("ends with an error if another state takes the place of the one that is written", async () => {
+  test("fails if the state is replaced while it is written", async () => {
     const state = run([{ kind: "put", key: b("a"), value: b("x".repeat(3 * SNAPSHOT_CHUNK_BYTES)), ...PLAIN }]);
     const frozen = state.freeze({ clusterId: "1", index: state.appliedIndex, term: 2 });
     const chunks = frozen.chunks()[Symbol.iterator]();
@@ -293,7 +293,7 @@ describe("a damaged snapshot", () => {
   });
 });
 
-test("a state with long values in many frames is read whole, however it arrives", async () => {
+test("a state with long values in many frames is read completely, however it is chunked", async () => {
   const puts = Array.from({ length: 400 }, (_, n): CommandBody => ({
     kind: "txn",
     compare: [],

@@ -22,7 +22,7 @@ import type { MemorySessionTable, SessionRow } from "../sessions.ts";
 export const SNAPSHOT_FORMAT = 1;
 /** Supports sessions, users and roles. */
 export const SNAPSHOT_FORMAT_2 = 2;
-/** Names the rules in the header. Written only for others than the first, so that releases that know only those can read the rest. */
+/** Adds the state-machine version to the header. Not used for version 1, so that releases that support only that can still read it. */
 export const SNAPSHOT_FORMAT_3 = 3;
 /** Identifies the format: "QSNP". */
 export const MAGIC = ascii("QSNP");
@@ -41,9 +41,9 @@ export const REVISIONS = 5;
 export const TRAILER = 6;
 export const SESSIONS = 7;
 export const AUTH = 8;
-/** A piece of the snapshot of a namespace, which is a whole one. */
+/** A chunk of a namespace's nested snapshot. */
 export const NAMESPACE = 9;
-/** Versions as they are in memory, instead of `VERSIONS`. */
+/** Raw copies of versions, instead of `VERSIONS`. */
 export const ROWS = 10;
 /** The deletions of the compacted revision. Without such a frame, they are unknown. */
 export const DELETIONS = 11;
@@ -61,18 +61,18 @@ export interface SnapshotPlace {
   readonly term: number;
 }
 
-/** What a snapshot says about its state. */
+/** The metadata of a snapshot. */
 export interface SnapshotHeader extends SnapshotPlace {
   readonly revision: number;
   readonly compactedRevision: number;
   readonly clockMs: number;
-  /** See state-machine-version.ts. */
+  /** The state-machine version, see state-machine-version.ts. */
   readonly rules: number;
   /** Hash of the state, see `StoreView.hash`. */
   readonly hash: number;
 }
 
-/** What a snapshot contains. It must not change while it is being written. */
+/** The content of a snapshot. It must not change while it is being written. */
 export interface SnapshotContent {
   readonly place: SnapshotPlace;
   readonly versions: SnapshotVersions | VersionStream;
@@ -83,20 +83,20 @@ export interface SnapshotContent {
   /** The result of `AuthStore.freeze`. */
   readonly auth: AuthState | null;
   readonly clockMs: number;
-  /** See state-machine-version.ts. */
+  /** The state-machine version, see state-machine-version.ts. */
   readonly rules: number;
   readonly hash: FrozenHash;
   /** The state of each namespace, in the order of their names. */
   readonly namespaces: readonly (readonly [name: string, state: SnapshotContent])[];
 }
 
-/** The state of a store that works. */
+/** The frozen state of a running store. */
 export interface SnapshotSource extends SnapshotContent {
   readonly versions: FrozenVersions;
   readonly namespaces: readonly (readonly [name: string, state: SnapshotSource])[];
 }
 
-/** Writes a state in some format. @returns chunks, made lazily. An empty one only allows others to work */
+/** Serialises a state. @returns lazily generated chunks. An empty chunk is a yield point */
 export type StateWriter = (source: SnapshotSource) => Iterable<Uint8Array>;
 
 /** The state read from a snapshot. */
@@ -113,7 +113,7 @@ export interface SnapshotState<V = LoadedVersions> {
 
 /** The numbers in the trailer, while a snapshot is written or read. */
 export interface Counts {
-  /** Place of the last frame in `ORDER`. Not in the trailer. */
+  /** Index of the last frame's tag in `ORDER`. Not in the trailer. */
   place: number;
   frames: number;
   versions: number;

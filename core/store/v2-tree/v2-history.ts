@@ -17,15 +17,15 @@ import type { Bytes } from "../../bytes/bytes.ts";
 /** Number of events in the history, as in etcd. */
 export const V2_HISTORY_EVENTS = 1000;
 
-/** Maximum number of keys examined when counting the events. Further ones count as none, so that more than 1,000 events may be read. */
+/** Maximum number of keys examined when counting events. Further keys are not counted, so the history may exceed 1,000 events. */
 const COUNTED_KEYS_MAX = 20_000;
 /** Number of revisions per step when counting in a store without outlines. */
 const COUNT_BACK_STEP = 1000;
 
-/** Number of bytes that are read at a time, and that make a slice of the past. Takes about a millisecond. */
+/** Bytes per read, and per slice of history. A slice takes about a millisecond. */
 const READ_BYTES = 64 * 1024;
 const SLICE_BYTES = 256 * 1024;
-/** Looking at a key takes as long as reading so many bytes. */
+/** Cost of scanning a key, in bytes read. */
 const EVENT_BYTES = 256;
 
 /** An event and its position in the history. */
@@ -36,7 +36,7 @@ export interface V2Event {
 }
 
 /**
- * Earlier events, in slices that may be empty. The last one is returned. The store may go on between two of them.
+ * Past events, in slices that may be empty. The last slice is the return value. The store may change between slices.
  * @throws QuorateError eventIndexCleared, while iterating
  */
 export type V2Past = Generator<readonly V2Event[], readonly V2Event[], void>;
@@ -68,7 +68,7 @@ function outlineOf(record: RevisionRecord): RevisionOutline {
   return { length: record.kvs.length, key: (at) => record.kvs[at]!.key, hasNote };
 }
 
-/** The number of events of a revision, as far as the history has room for them. @param effort gets the keys that were examined */
+/** The number of events of a revision, capped at the history's capacity. @param cost accumulates the keys examined */
 function countEvents({ length, key, hasNote }: RevisionOutline, effort = { keys: 0 }): number {
   let count = Number(hasNote);
   for (let at = 0; !hasNote && at < length && count < V2_HISTORY_EVENTS && effort.keys < COUNTED_KEYS_MAX; at++) {
@@ -102,7 +102,7 @@ export function* keysOf(record: RevisionRecord): Generator<Bytes, void, void> {
   else for (let at = 0; at < parts.length; at++) yield parts.key(at);
 }
 
-/** Yields the events of a revision, in order, and for each key that is none, the size of what was read. */
+/** Yields the events of a revision in order. For a key without an event, yields the number of bytes read. */
 export function* eventsOf(
   source: NodeSource,
   record: RevisionRecord,
@@ -233,7 +233,7 @@ export class V2History {
         if (isEvent && isWanted(event) && found.push(event) === 1 && once) return found;
         if ((left -= EVENT_BYTES + (isEvent ? bytesOfNote(event.note) : event)) > 0) continue;
         yield found;
-        // No history is held for a client that may never read on.
+        // History is not pinned, because the client may stop reading.
         if (record.revision <= store.compactedRevision) throw errCleared(store.compactedRevision + 1, record.revision, store.revision);
         [found, left] = [[], SLICE_BYTES];
       }

@@ -66,7 +66,7 @@ test("a long listing is read in slices, and shows one revision whatever is writt
   listing.release();
 });
 
-test("nodes that were deleted before are passed over in slices too", () => {
+test("deleted nodes are skipped in slices too", () => {
   const [store, leases] = [new MemoryVersionStore(), new MemoryLeaseTable()];
   const write = (name: string, count: number): void => {
     for (let at = 0; at < count; at++) store.put(ascii(`/d/${name}${10_000 + at}`), EMPTY, "0");
@@ -102,7 +102,7 @@ test("large values are not kept in memory", () => {
   expect(listing.withValue(children[7]!).value?.length).toBe(100_000);
 });
 
-/** A store with so many keys, each below directories of its own, and what prepares their recursive listing. */
+/** Creates a store with keys in separate directories, and a function that prepares their recursive listing. */
 function listingOf(keys: number, path: string) {
   const source = { store: new MemoryVersionStore(), leases: new MemoryLeaseTable() };
   for (let at = 0; at < keys; at++) source.store.put(ascii(`/d/${at}${path}`), EMPTY, "0");
@@ -117,7 +117,7 @@ test("a listing of very deep keys is refused after a small part of its directori
   expect(store.visited).toBeLessThan(20 * 2_000);
 });
 
-test("directories down to the free level have no limit, and some keys may be much deeper", () => {
+test("directories down to FREE_LEVELS have no limit, and some keys may be much deeper", () => {
   expect(listingOf(200, `/${"n".repeat(15_000)}${"/a".repeat(FREE_LEVELS - 1)}`).prepare).not.toThrow();
   expect(listingOf(2, "/abcdefg".repeat(2_000)).prepare).not.toThrow();
 });

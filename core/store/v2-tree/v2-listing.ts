@@ -1,7 +1,6 @@
 /**
- * What a read of a v2 directory returns. If it is long, it is read in slices at a revision that is held until the end, and the store
- * continues to work in between. First only the nodes are collected, because their values may need more memory than the member has. Each
- * value is read when it is encoded.
+ * Listings of v2 directories. A long listing is read in slices at a pinned revision, while the store serves other requests. Nodes are
+ * collected without their values, which may not fit into memory. Each value is read when it is encoded.
  */
 import { EMPTY } from "../../bytes/bytes.ts";
 import type { KeyValue, LeaseId, Steps } from "../command.ts";
@@ -12,19 +11,19 @@ import type { V2Node } from "./v2-command.ts";
 import { errV2ListingTooDeep } from "./v2-errors.ts";
 import { type ListedSource, type NodeSource, fileNode, readChildren } from "./v2-nodes.ts";
 
-/** A slice has this many keys, and so many bytes of them count as another one. Takes about a millisecond. */
+/** Keys per slice, which takes about a millisecond, and the number of bytes that count as one more key. */
 const SLICE_KEYS = 1_000;
 const BYTES_LIKE_A_KEY = 1_024;
 /** Memory for a node without its value. */
 const NODE_BYTES = 120;
 /**
- * Each directory is listed with its whole path, so a single key below 8,000 of them becomes 64 MB. Down to this level, a listing is at most so
- * many times as large as its keys, and has no limit. The paths of the directories further down may have so many bytes together.
+ * Each directory is listed with its full path, so one key 8,000 levels deep produces 64 MB. Down to `FREE_LEVELS`, the amplification is at
+ * most that factor and is not limited. The paths of deeper directories may total `DEEP_BYTES_MAX`.
  */
 export const FREE_LEVELS = 32;
 export const DEEP_BYTES_MAX = 64 * 1024 * 1024;
 
-/** A node with what a read shows below it. */
+/** A node with its listed descendants. */
 export interface V2Listing {
   /** The children of a directory in byte order; undefined for a file, and for a directory whose content is not shown. */
   children(node: V2Node): readonly V2Node[] | undefined;
@@ -69,7 +68,7 @@ function* collect(source: ListedSource, { top, recursive, show }: Asked, found: 
   }
 }
 
-/** A listing that is read in slices. `prepare` must be run to its end before anything else, with pauses between its steps. */
+/** A listing that is read in slices. First run `prepare` to completion, yielding between steps. */
 export class LongListing implements V2Listing {
   readonly #held: HeldRevision;
   readonly #source: ListedSource;
@@ -78,7 +77,7 @@ export class LongListing implements V2Listing {
 
   constructor({ store, leases }: NodeSource, top: V2Node, recursive: boolean) {
     const held = store.hold(store.revision);
-    // Leases have no history, and those of this revision may end while it is read.
+    // Leases have no history, and may expire while the listing is read.
     const expiries = new Map<LeaseId, Lease>();
     for (const lease of leases.all()) if (lease.v2 !== null) expiries.set(lease.id, lease);
     this.#held = held;

@@ -39,11 +39,11 @@ export interface ListedSource {
 export interface Reading {
   /** Counts a key that was read. @returns whether it is the last one of a slice */
   readonly spend: (kv: KeyValue) => boolean;
-  /** Makes the node of a file. */
+  /** Creates the node of a file. */
   readonly show: (kv: KeyValue) => V2Node;
 }
 
-/** A slice looks at no more keys than this, whether they exist or not. */
+/** Maximum number of keys scanned per slice, including deleted ones. */
 const LOOKS_MAX = 5_000;
 
 const ROOT_NODE: V2Node = { path: ROOT, value: null, createdIndex: 0, modifiedIndex: 0, expiresAt: null };
@@ -131,7 +131,7 @@ export function whyNotFound(source: NodeSource, path: Bytes): QuorateError {
   return first === path || findNode(source, first) === undefined ? errV2KeyNotFound(first, index) : errV2NotDirectory(first, index);
 }
 
-/** The paths above a node from the first one on that is missing or a file. There can be thousands, so it is searched by halves. */
+/** The ancestors of a node, from the first that is missing or a file. There can be thousands, so this uses binary search. */
 export function nonDirectoriesAbove(source: NodeSource, path: Bytes): Bytes[] {
   const above = ancestors(path);
   return above.slice(firstIndex(above.length, (at) => findNode(source, above[at]!)?.value === null));
@@ -159,7 +159,7 @@ export function* readChildren(source: ListedSource, path: Bytes, { spend, show }
     for (const kv of source.store.scan({ key: at, end }, { looksMax: LOOKS_MAX })) {
       isSpent = !isLive(kv) || spend(kv);
       if (!isLive(kv)) {
-        next = successor(kv.key); // it only shows how far the scan is
+        next = successor(kv.key); // the tombstone only reports the scan's progress
         break;
       }
       const slash = kv.key.indexOf("/", prefix.length);
@@ -188,7 +188,7 @@ export function* readChildren(source: ListedSource, path: Bytes, { spend, show }
   const all = merged(files, yield* sortInSlices(directories, (a, b) => (a.path < b.path ? -1 : 1)));
   verify(() => {
     const wrong = all.find((node, place) => place > 0 && node.path <= all[place - 1]!.path);
-    assert(wrong === undefined, () => `${wrong?.path} is listed twice, or in the wrong place`);
+    assert(wrong === undefined, () => `${wrong?.path} is listed twice, or out of order`);
   });
   return all;
 }

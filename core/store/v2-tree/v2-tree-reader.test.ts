@@ -50,7 +50,7 @@ const delete3 = (key: string, end = "") => apply({ kind: "delete", key: ascii(ke
 interface Heard {
   /** Each as "index action path". */
   readonly events: string[];
-  /** In how many its past was read. */
+  /** Number of slices in which the history was read. */
   readonly slices: number;
   close(): void;
 }
@@ -92,7 +92,7 @@ describe("a revision with thousands of keys", () => {
     expect(machine.sizeBytes()).toBe(machine.sizeInUseBytes());
   });
 
-  test("does not change later events that wait for it, although they are compacted", () => {
+  test("does not affect later events queued behind it, even if they are compacted", () => {
     put3("/k", "old");
     remove();
     const notes: unknown[] = [];
@@ -160,7 +160,7 @@ describe("watch", () => {
     expect(machine.v2.watcherCount).toBe(0);
   });
 
-  test("stays closed, whoever closed it", () => {
+  test("stays closed, however it was closed", () => {
     const one = watch("/a");
     one.close();
     one.close();
@@ -284,7 +284,7 @@ describe("history", () => {
     expect(watch("/a", { since: 2 })).toMatchObject({ events: ["12 set /a"], slices: 11 });
   });
 
-  test("ends where the watch has begun, and where a compaction overtakes it", () => {
+  test("ends at the revision at which the watch was opened, and fails if a compaction overtakes it", () => {
     for (let n = 0; n < 3; n++) put3("/a", "v".repeat(300_000));
     const open = () => machine.v2.watch({ path: ascii("/a"), recursive: false, sinceIndex: 2, onEvent: () => {} }).past!;
     const [whole, overtaken] = [open(), open()];
@@ -295,7 +295,7 @@ describe("history", () => {
     expect(() => overtaken.next()).toThrow(expect.objectContaining({ reason: "eventIndexCleared" }));
   });
 
-  test("is counted without its values, and only as far back as is quick", () => {
+  test("is counted without reading values, and with a bounded scan", () => {
     for (let n = 0; n <= V2_HISTORY_EVENTS; n++) put("/a");
     const read = vi.spyOn(MemoryVersionStore.prototype, "revisions");
     expect(cleared(2)).toContain("[3/2]");
@@ -326,7 +326,7 @@ describe("history", () => {
   });
 });
 
-describe("effort", () => {
+describe("cost", () => {
   /** A separate store whose examined entries can be counted. */
   function tree(keys: Iterable<string>): { store: MemoryVersionStore; v2: V2Tree } {
     const store = new MemoryVersionStore();

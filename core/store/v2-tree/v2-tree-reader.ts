@@ -29,7 +29,7 @@ import { findNode, whyNotFound } from "./v2-nodes.ts";
 import { ROOT, afterFaulty, directoryKey, isBelow, isHiddenBelow, pathOfKey } from "./v2-path.ts";
 import type { V2TreeView, V2Watch, V2WatchOptions } from "./v2-tree-view.ts";
 
-/** Sizes of steps, see `Telling`: making an event, and sending it to a client. */
+/** Costs of creating an event and of sending it to a client, see `DispatchSteps`. */
 const EVENT_SIZE = 16;
 const DELIVERY_SIZE = 40;
 const BYTES_LIKE_A_STEP = 1_024;
@@ -53,7 +53,7 @@ const rangeBelow = (path: Bytes): KeyRange => ({ key: directoryKey(path), end: p
 export class V2Tree implements V2TreeView {
   readonly #context: V2Context;
   readonly #history: V2History;
-  /** By the keys below their path. A key can have thousands of directories above it, which would take too long to look up one by one. */
+  /** Indexed by the key range below their path. A key can have thousands of ancestors, too many to look up one by one. */
   readonly #watches = new RangeIndex<Watched>();
   #watchCount = 0;
   readonly #ofMember: WatchCount;
@@ -104,7 +104,7 @@ export class V2Tree implements V2TreeView {
   /** Records a new revision. Must be called for every revision, in order. Watches are notified by `flushSlice`. */
   committed(record: RevisionRecord): void {
     const { revision } = record;
-    assert(revision === this.#known + 1, () => `v2 watches are told of revision ${revision} after ${this.#known}`);
+    assert(revision === this.#known + 1, () => `v2 watches are notified of revision ${revision} after ${this.#known}`);
     this.#known = revision;
     if (record.note?.action === "expire") this.#expired++;
     this.#history.add(record);
@@ -113,7 +113,7 @@ export class V2Tree implements V2TreeView {
     this.#untold.push({ told, release: told.keep() });
   }
 
-  /** Notifies watches of what was committed, for a few milliseconds. @returns whether that was all. If not, call it again soon */
+  /** Notifies watches of committed revisions for a few milliseconds. @returns whether it finished. If not, call it again soon */
   flushSlice(): boolean {
     if (this.#untold.length === 0) return this.#backlog.work();
     const untold = this.#untold;

@@ -14,11 +14,11 @@ export interface V2WatchOptions {
   /** First index to receive, which may be in the future; 0 to start with the next event. */
   readonly sinceIndex: number;
   /**
-   * Continues an earlier watch with the event of this path at `sinceIndex`. Its past then has no hidden names, and may have more than 1,000
-   * events. As any past, it has the removal of a directory above whether or not the node existed.
+   * Resumes an earlier watch at this path's event in `sinceIndex`. `past` then excludes hidden names and may exceed 1,000 events. As
+   * always, it includes the removal of an ancestor directory whether or not the node existed.
    */
   readonly resumeAt?: Bytes;
-  /** Close the watch after the first new event, and end its past with the first one. */
+  /** Close the watch after the first new event, and limit `past` to one event. */
   readonly once?: boolean;
   /**
    * Called with each new event, in order, but never during the call of `watch`.
@@ -29,7 +29,7 @@ export interface V2WatchOptions {
 }
 
 export interface V2Watch {
-  /** The events before those of `onEvent`, which are read as fast as they are wanted; null if the watch does not begin in the past. */
+  /** Historical events, which precede those of `onEvent` and are read on demand; null if the watch does not start in the past. */
   readonly past: V2Past | null;
   close(): void;
 }

@@ -247,8 +247,8 @@ function commit(action: V2Action, node: V2Node, prev: V2Node | null, silent: boo
 }
 
 /**
- * A read finds what the answer to the write says. Keys that other APIs have written below a node make it a directory, which hides its value and
- * outlives it.
+ * Checks that a read agrees with the write's response. Keys that other APIs have written below a node make it a directory, which hides its
+ * value and outlives it.
  */
 function checkWritten({ path, value, createdIndex, modifiedIndex, expiresAt }: V2Node, removed: V2Node | null, context: V2Context): void {
   const found = findNode(context, path);

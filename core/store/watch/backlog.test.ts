@@ -10,7 +10,7 @@ function line() {
     for (let left = size; left > 0; left--) yield (state.steps++, 1);
     state.done.push(name);
   };
-  /** @returns the number of steps that were done at once */
+  /** @returns the number of steps that ran inline */
   const add = (name: string, size: number, kind = {}): number => {
     const before = state.steps;
     backlog.add(job(name, size), () => ({ size, ...kind, release: () => state.released.push(name) }));
@@ -19,7 +19,7 @@ function line() {
   return { backlog, state, add };
 }
 
-test("little work is done at once, much in slices, and all of it in order", async () => {
+test("small jobs run inline, large jobs in slices, and all in order", async () => {
   const { backlog, state, add } = line();
   expect([add("small", 3), backlog.untilDone()]).toEqual([3, undefined]);
   expect([add("large", 1_000), add("next", 3)]).toEqual([10, 3]);
@@ -34,7 +34,7 @@ test.each([
   ["work", {}, 25],
   ["rare work", { isRare: true }, 850],
   ["rare work that keeps much memory", { isRare: true, bytes: 2 ** 20 }, 70],
-])("if more %s arrives than is done, those who bring it do it", (_, kind, jobs) => {
+])("if %s arrives faster than it is processed, writers process it inline", (_, kind, jobs) => {
   const { add } = line();
   const paid = Array.from({ length: jobs }, () => add("large", 1_000, kind));
   expect([paid[Math.floor(jobs * 0.7)], paid.at(-1)]).toEqual([10, 1_000]);

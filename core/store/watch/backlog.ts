@@ -1,34 +1,34 @@
 /**
- * Tells watchers of revisions in order, and in slices if that takes long. A write that a hundred thousand watches see is answered at once, and
- * so are the writes after it. Only the watchers wait.
+ * Dispatches revisions to watchers in order, in slices if that takes long. A write that matches a hundred thousand watches gets its
+ * response immediately, as do later writes. Only the watchers wait.
  */
 
-/** Work in steps. Each one yields its size: about one for each key or watched range that it has looked at. */
+/** Incremental dispatch work. Each step yields its size (cost): about one per key or watched range scanned. */
 export type Telling = Generator<number, void, void>;
 
-/** What work needs that has to wait. */
+/** Describes a job that has to be queued. */
 export interface Waiting {
-  /** Its estimated size, and the memory that it keeps. */
+  /** The job's estimated cost, and the memory that it retains. */
   readonly size: number;
   readonly bytes?: number | undefined;
-  /** Whether such work cannot come in a flood, so that its write need not be slowed down. */
+  /** Whether such jobs cannot arrive in bursts, so that their writes need no backpressure. */
   readonly isRare?: boolean;
-  /** Called when it is done. */
+  /** Called when the job is done. */
   readonly release?: (() => void) | undefined;
 }
 
-/** What a write does itself before it is answered, in slices. */
+/** Work that a write does inline before its response, in slices. */
 const OWN_SLICES = 0.1;
-/** Watchers are late if so many wait, which takes about a second. Writes then do all of their work, or that of earlier ones. */
+/** Backlog at which watchers lag by about a second. As backpressure, each write then processes as much work as it adds. */
 const LATE_SLICES = 200;
-/** With so many, or so much memory, rare ones do that too. */
+/** Above either of these limits, backpressure also applies to rare jobs. */
 const FULL_SLICES = 8_000;
 const FULL_BYTES = 64 * 1024 * 1024;
 const JOB_BYTES = 1_024;
 
 interface Job extends Waiting {
   readonly steps: Telling;
-  /** What is left of its size. */
+  /** The job's remaining cost. */
   owed: number;
   next: Job | null;
   done?: Promise<void>;
@@ -42,7 +42,7 @@ export class Backlog {
   #owed = 0;
   #bytes = 0;
 
-  /** @param slice size of the work that is done without a break */
+  /** @param slice cost of the work done without yielding */
   constructor(slice: number) {
     this.#slice = slice;
   }
@@ -51,13 +51,13 @@ export class Backlog {
     return this.#first === null;
   }
 
-  /** Resolves when the work is done that waits now; undefined if there is none. */
+  /** Resolves when all currently queued jobs are done; undefined if there are none. */
   untilDone(): Promise<void> | undefined {
     const last = this.#last;
     return last === null ? undefined : (last.done ??= new Promise((resolve) => (last.resolve = resolve)));
   }
 
-  /** Does some work after all earlier one, and at once if that is quick. @param wait called only if it has to wait */
+  /** Runs a job after all earlier ones, inline if it is small. @param wait called only if the job is queued */
   add(steps: Telling, wait: () => Waiting): void {
     const own = this.#slice * OWN_SLICES;
     const isFirst = this.isEmpty;
@@ -66,7 +66,7 @@ export class Backlog {
     this.addLater(steps, waiting);
     if (isFirst) return;
     const { size, isRare = false } = waiting;
-    // Small jobs always pay for themselves, or the backlog would grow under any steady load.
+    // A small job always processes as much work as it adds, or the backlog would grow under any steady load.
     if (this.#owed > FULL_SLICES * this.#slice || this.#bytes > FULL_BYTES) this.work(Math.max(size, this.#slice));
     else this.work(this.isLate() && !isRare ? size : Math.min(size, own));
   }
@@ -76,7 +76,7 @@ export class Backlog {
     return this.#owed + coming > LATE_SLICES * this.#slice;
   }
 
-  /** Like `add`, but does nothing yet. */
+  /** Queues a job without running any work. */
   addLater(steps: Telling, waiting: Waiting): void {
     const job: Job = { ...waiting, steps, owed: waiting.size, next: null };
     if (this.#last === null) this.#first = job;
@@ -86,7 +86,7 @@ export class Backlog {
     this.#bytes += JOB_BYTES + (job.bytes ?? 0);
   }
 
-  /** @param size how much of the work to do @returns whether nothing is left */
+  /** @param size cost budget @returns whether the backlog is empty */
   work(size = this.#slice): boolean {
     for (let left = size, job = this.#first; job !== null && left > 0; job = this.#first) {
       const step = job.steps.next();
@@ -108,7 +108,7 @@ export class Backlog {
   }
 }
 
-/** Does steps until they have this size. @returns whether the work is done */
+/** Runs steps until their cost reaches `size`. @returns whether the job is done */
 function endsWithin(steps: Telling, size: number): boolean {
   for (let left = size; left > 0;) {
     const step = steps.next();

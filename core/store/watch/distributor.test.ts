@@ -54,7 +54,7 @@ describe.each<[string, (n: number) => KeyRange, (store: MemoryVersionStore) => u
   });
 });
 
-test("writes that thousands of ranges see are refused while watchers are late, and others are not", () => {
+test("while watchers lag, only writes that match thousands of ranges are refused", () => {
   const store = new MemoryVersionStore();
   const hub = new WatchHub(store, { ...WATCH_LIMITS, historyLooksMax: SLICE });
   const quiet = { startRevision: 0, noPut: false, noDelete: false, prevKv: false, onReady: () => {} };
@@ -71,7 +71,7 @@ test("writes that thousands of ranges see are refused while watchers are late, a
   expect(admits(COUNT)).toBe(true);
 });
 
-test("a namespace forgets writes that it has admitted and that never came", () => {
+test("a namespace stops counting admitted writes that were never applied", () => {
   const machine = new StateMachine({ quotaBytes: 1e6, watchLimits: { ...WATCH_LIMITS, historyLooksMax: SLICE } });
   const quiet = { startRevision: 0, noPut: false, noDelete: false, prevKv: false, onReady: () => {} };
   for (let n = 1; n < COUNT; n++) machine.namespace("a").watch({ key: name(n), end: ZERO, ...quiet });

@@ -1,6 +1,6 @@
 /**
- * Finds the groups of watchers that see a revision, and queues its events for them. Groups come and go between the steps of this work, and
- * their watchers take events. So each group gets all its events of a revision in one step.
+ * Finds the watch groups that match a revision, and queues its events for them. Between steps, groups are added and removed and watchers
+ * take events, so each group gets all its events of a revision in one step.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { looksFor } from "../mvcc/read-budget.ts";
@@ -14,18 +14,18 @@ import type { Place, WatchGroup, WatchLimits } from "./watch-group.ts";
 import type { WatchEvent } from "./watcher.ts";
 
 /**
- * The keys of a long revision are searched for each watched range, if there are at most so many ranges for each key. With more, it is quicker
- * to read all keys and look for their ranges.
+ * Up to this many watched ranges per key, each range is looked up in the keys of a long revision. With more, it is faster to read all keys
+ * and look up their ranges.
  */
 const RANGES_PER_KEY = 4;
-/** Pairs of a key and a watched range whose events are queued: so many for each of `historyLooksMax`, and so many more for each key. */
+/** Limit for the (key, range) pairs that are queued eagerly: a multiple of `historyLooksMax`, plus `OVERLAP_USUAL` per key. */
 const PAIRS_PER_LOOK = 2;
 const OVERLAP_USUAL = 4;
-/** Number of revisions whose events may wait to be made. */
+/** Maximum number of long revisions whose events have yet to be created. */
 const UNREAD_MAX = 32;
-/** So much work is counted for each key of a write. Beyond that, it is estimated. */
+/** The cost of a write is counted exactly up to this many slices per key, and estimated beyond that. */
 const COUNTED_SLICES = 0.2;
-/** A search in a long revision takes as long as so many keys. */
+/** Cost of a search in a long revision, in keys scanned. */
 const SEARCH_SIZE = 6;
 
 export interface DistributorOptions<P extends Place> {
@@ -42,9 +42,9 @@ export class Distributor<P extends Place> {
   readonly #slice: number;
   /** The revisions in the backlog. */
   readonly #waiting: number[] = [];
-  /** Size of the work for large writes that are proposed, and not applied yet. */
+  /** Cost of large writes that are proposed but not yet applied. */
   #admitted = 0;
-  /** Long revisions that some group may still have to read. `isOld`: only that keeps them from being freed. */
+  /** Long revisions that some group may still have to read. `isOld`: already compacted, and retained only for these groups. */
   #unread: { readonly long: LongRevision; isOld: boolean }[] = [];
 
   constructor(options: DistributorOptions<P>) {
@@ -64,7 +64,7 @@ export class Distributor<P extends Place> {
       const size = parts === undefined ? this.#sizeOf(record.kvs) : this.#searchSize(parts.length);
       this.#admitted = Math.max(0, this.#admitted - size);
       this.#waiting.push(revision);
-      // Many keys have to be written before they can be deleted again, and `admit` refuses a flood of the others.
+      // Large deletions must be preceded by many writes, and `admit` refuses bursts of writes that match many ranges.
       const isRare = parts !== undefined || Math.min(size, this.#options.ranges.overlapMax) > this.#slice;
       return { size, bytes: told.bytes, isRare, release: () => (this.#waiting.shift(), release()) };
     });
@@ -85,12 +85,12 @@ export class Distributor<P extends Place> {
     return true;
   }
 
-  /** Forgets writes that were admitted, since some never arrive. */
+  /** Resets the cost of admitted writes, since some are never applied. */
   forgetAdmitted(): void {
     this.#admitted = 0;
   }
 
-  /** Estimates the work for a write of these keys. Very much is not counted, since that would take as long. */
+  /** Estimates the dispatch cost of writing these keys. Counting stops at a limit, because it is as slow as the dispatch itself. */
   #sizeOf(written: readonly { readonly key: Bytes }[]): number {
     const { ranges } = this.#options;
     const pairsMax = Math.min(this.#slice, COUNTED_SLICES * this.#slice * written.length);
@@ -117,7 +117,7 @@ export class Distributor<P extends Place> {
     }
   }
 
-  /** @param deleted the keys, if all were deleted in their order */
+  /** @param deleted the keys, if the revision only deleted keys, in byte order */
   *#several(events: RecordEvents, deleted: SortedKeys | null, told: ToldRevision): Telling {
     const { ranges, limits, onQueued } = this.#options;
     const { length, revision } = events;
@@ -157,7 +157,7 @@ export class Distributor<P extends Place> {
     return lists;
   }
 
-  /** Only finds out who gets events of this revision. @param excluding flags of groups that get none */
+  /** Finds the matching groups without creating their events. @param excluding groups with these flags are skipped */
   *#long(record: RecordEvents, keys: SortedKeys, excluding: number, told: ToldRevision): Telling {
     const long = new LongRevision(record, keys, told.keep());
     for (const first of this.#options.ranges.items()) {
@@ -175,7 +175,7 @@ export class Distributor<P extends Place> {
     yield* this.#limitUnread();
   }
 
-  /** The limits of the queues do not count events that are not made yet. Those who are too far behind read the history instead. */
+  /** Bounds lazy events, which the queue limits do not count. Watchers that lag too far read the history instead. */
   *#limitUnread(): Telling {
     const readers = (): number => this.#unread.reduce((sum, { long }) => sum + long.readers, 0);
     while (this.#unread.length > UNREAD_MAX || (this.#unread.length > 1 && readers() > this.#options.limits.queuedEventsMax / 2))
@@ -201,7 +201,7 @@ export class Distributor<P extends Place> {
     }
   }
 
-  /** Lets go of the events that were made for some groups, and are kept in case that others want them. */
+  /** Drops the events that are cached for sharing between groups. */
   forgetEvents(): void {
     for (const { long } of this.#unread) long.forgetEvents();
   }

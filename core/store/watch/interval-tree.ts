@@ -39,7 +39,7 @@ const isAt = (from: Bytes, to: End, node: Node<unknown>): boolean => from === no
 export class IntervalTree<T> {
   #root: Node<T> | null = null;
   #size = 0;
-  /** Seed for the priorities. They only have to look random to those who choose the ranges, so every tree can use the same sequence. */
+  /** Seed for the priorities. They only have to appear random to the clients that choose the ranges, so all trees share one sequence. */
   #seed = 0x9e37_79b9;
 
   get size(): number {
@@ -69,8 +69,8 @@ export class IntervalTree<T> {
   }
 
   /**
-   * The items in order. They are looked for a few at a time, and the tree may change in between.
-   * @param key only those of the ranges that contain it
+   * The items in order. They are fetched in batches, between which the tree may change.
+   * @param key if given, only the items of ranges that contain it
    */
   *items(key: Bytes | null = null): Generator<T, void, void> {
     for (let after: Node<T> | null = null; ;) {

@@ -1,6 +1,6 @@
 /**
- * A revision with so many keys that reading them at once would make everybody wait, such as the deletion of all keys, or one that
- * thousands of different ranges see. Its events are made in steps, when a watcher takes them, and the watcher gets all of them together.
+ * A revision that is too expensive to dispatch without yielding: it has very many keys, such as the deletion of all keys, or matches
+ * thousands of ranges. Its events are created in steps when a watcher takes them, and are delivered together.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { assert, verify } from "../../invariant.ts";
@@ -21,20 +21,20 @@ export interface Watched extends KeyRange {
 export interface SortedKeys {
   readonly length: number;
   key(at: number): Bytes;
-  /** The part of the revision, in the order of writing, that has these keys. Left out if both orders are the same. */
+  /** The span of positions in write order that contains these keys. Absent if write order is byte order. */
   partOf?(first: number, end: number): [from: number, end: number];
 }
 
-/** The positions of more keys are not looked at: whoever gets so many may as well go through the whole revision. */
+/** For more keys, the span is not narrowed: such a group may as well scan the whole revision. */
 const NARROW_KEYS_MAX = 16;
 
 /** Number of keys that are read, or sorted, in one step. */
 const STEP_KEYS = 4_096;
 
-/** Making an event, and the work of the garbage collector for keeping it, take as long as looking at so many more keys. */
+/** Extra cost of creating an event, including garbage collection, in keys scanned. */
 const EVENT_LOOKS = 7;
 
-/** Sorts in steps, each of which yields its size. */
+/** Sorts in steps, each of which yields its cost. */
 export function* sortedKeysOf(record: RecordEvents): Generator<number, SortedKeys, void> {
   const sorting = sortKeysOf(record, new KeySlices(STEP_KEYS));
   let step = sorting.next();
@@ -53,9 +53,9 @@ export function* sortedKeysOf(record: RecordEvents): Generator<number, SortedKey
 /** The events of a long revision for one group of watchers. */
 export class LongEvents {
   readonly revision: number;
-  /** Those that are made already. */
+  /** The events created so far. */
   readonly events: WatchEvent[] = [];
-  /** Their size. */
+  /** Total size of `events`. */
   bytes = 0;
   readonly #record: RecordEvents;
   readonly #watched: Watched;
@@ -73,7 +73,7 @@ export class LongEvents {
     this.#onEnd = onEnd;
   }
 
-  /** Number of keys that are still to be looked at. */
+  /** Number of keys left to scan. */
   get length(): number {
     return this.#end - this.#next;
   }
@@ -82,7 +82,7 @@ export class LongEvents {
     return this.#next === this.#end;
   }
 
-  /** Makes further events. @param looks maximum number of keys to look at @returns whether all are there */
+  /** Creates further events. @param scanMax maximum number of keys to scan @returns whether the events are complete */
   step(looks: number): boolean {
     const { flags } = this.#watched;
     for (let left = looks; this.#next < this.#end && left-- > 0; this.#next++) {
@@ -101,7 +101,7 @@ export class LongEvents {
     return this.isWhole;
   }
 
-  /** Must be called when nobody needs the events any more. */
+  /** Must be called when the events are no longer needed. */
   drop(): void {
     this.#onEnd?.();
     this.#onEnd = null;
@@ -114,7 +114,7 @@ export class LongRevision {
   readonly #record: RecordEvents;
   readonly #parts: SortedKeys;
   readonly #release: () => void;
-  /** The keys that a search has read. */
+  /** Caches the keys that searches have read. */
   readonly #keys: (Bytes | undefined)[];
   #readers = 0;
   /** Whether no further group will get its events. */
@@ -161,7 +161,7 @@ export class LongRevision {
     this.#record.forget();
   }
 
-  /** Reads the previous versions at once. A record without parts could not find them after a compaction. */
+  /** Reads the previous versions eagerly. A record without parts could not find them after a compaction. */
   readPrevious(): void {
     if (this.#record.isLong || this.#hasPrevious) return;
     this.#hasPrevious = true;
@@ -169,8 +169,8 @@ export class LongRevision {
   }
 
   /**
-   * Position of the first key at or after this one. It is asked for every watched range, most of which have no key of the revision, or one.
-   * @param low it is known not to be before this one
+   * Position of the first key >= `key`. Called for every watched range, most of which contain at most one key of the revision.
+   * @param low a known lower bound of the result
    */
   #positionOf(key: Bytes, low = 0): number {
     let high = this.#parts.length;
@@ -190,7 +190,7 @@ export class LongRevision {
   }
 
   readonly #ended = (): void => {
-    // Otherwise others may still need what is released.
+    // An extra call would release the revision while other groups still need it.
     assert(this.#readers > 0, () => `revision ${this.revision} was read by more watchers than there are`);
     if (--this.#readers === 0 && this.#isDistributed) this.#release();
   };

@@ -43,7 +43,7 @@ export class RecordEvents {
     return this.#record.revision;
   }
 
-  /** Whether its events have to be made in steps. */
+  /** Whether the events have to be created in steps. */
   get isLong(): boolean {
     return this.#parts !== undefined;
   }
@@ -53,7 +53,7 @@ export class RecordEvents {
     return this.#parts?.length ?? this.#record.kvs.length;
   }
 
-  /** Size of the keys and values that were read for it, whether or not somebody gets them. */
+  /** Size of the keys and values read for this revision, whether or not a watcher receives them. */
   get readBytes(): number {
     return this.#parts === undefined ? this.#record.kvs.reduce((bytes, { key, value }) => bytes + key.length + value.length, 0) : 0;
   }
@@ -70,7 +70,7 @@ export class RecordEvents {
     return (made[at] ??= this.#make(at, kv, (flags & PREV_KV) !== 0));
   }
 
-  /** Lets go of the events of a long revision, which can be made again. */
+  /** Drops the cached events of a long revision, which can be recreated. */
   forget(): void {
     if (this.isLong) this.#plain = this.#withPrev = null;
   }
@@ -83,7 +83,7 @@ export class RecordEvents {
     return { type: kv.version === 0 ? "delete" : "put", kv, prev };
   }
 
-  /** Room for all events, so that the first one may be far from the beginning. */
+  /** Preallocates a slot per event, because the first event created may have a high index. */
   #none(): (WatchEvent | undefined)[] {
     // oxlint-disable-next-line unicorn/no-new-array -- filling it would take ten times as long
     return this.#parts === undefined ? [] : new Array<WatchEvent | undefined>(this.#parts.length);

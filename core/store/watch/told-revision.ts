@@ -1,4 +1,4 @@
-/** A revision of which watchers are told. If that takes a while, they get what they would have got at once, whatever is compacted meanwhile. */
+/** A revision that is being dispatched to watchers. Pinning it ensures that a concurrent compaction does not change its events. */
 import type { KeyValue } from "../command.ts";
 import type { HeldRevision, RevisionRecord, VersionStore } from "../version-store-port.ts";
 
@@ -14,13 +14,13 @@ export class ToldRevision {
     this.record = record;
   }
 
-  /** Size of the keys and values that are in memory for it. Reading them also keeps them, wherever their versions move. */
+  /** Size of the revision's keys and values in memory. Decoding them here also keeps them valid if their versions move. */
   get bytes(): number {
     const { record } = this;
     return record.parts === undefined ? record.kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0) : 0;
   }
 
-  /** Keeps all of it readable. Too late if it was compacted in the same batch of commands. @returns what ends this */
+  /** Pins the revision, unless it was compacted in the same batch of commands. @returns a function that unpins it */
   keep(): () => void {
     const before = this.record.revision - 1;
     if (this.#users++ === 0) this.#held = before < this.#store.compactedRevision ? undefined : this.#store.hold(before);

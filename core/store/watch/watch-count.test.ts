@@ -25,7 +25,7 @@ test.each<[MemoryLeft, number, number]>([
   expect([fill(count), count.usage.refused]).toEqual([more, 1]);
 });
 
-test("without memory, a watch takes the place of one that was closed, and with enough again the limit is the only one", () => {
+test("without free memory, a new watch can only replace a closed one; after recovery, only the limit applies", () => {
   const count = new WatchCount(10_000);
   count.opened(10);
   count.setMemoryLeft("none");

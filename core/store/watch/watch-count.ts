@@ -1,17 +1,17 @@
-/** Counts the watches of a member. Those of all APIs and all namespaces have one limit, since they take the same memory. */
+/** Counts the watches of a member. All APIs and namespaces share one limit, because they share the memory. */
 import { errTooManyWatches } from "../../errors.ts";
 import type { KeyRange } from "../command.ts";
 
-/** A watch counts once more for each so many bytes of its key, which it keeps. */
+/** A watch retains its key, so its weight increases by one per this many key bytes. */
 const KEY_BYTES = 1024;
 
-/** As how many watches one of this range counts. The same for a single key with an end and without, since these share their group. */
+/** The weight of a watch against the limit. A single key weighs the same with and without an end, since both forms share a group. */
 export const weightOf = ({ key, end }: KeyRange): number => 1 + Math.floor(Math.max(key.length, end.length - 1) / KEY_BYTES);
 
 /** How much memory a member has left. */
 export type MemoryLeft = "enough" | "little" | "none";
 
-/** So many may be open in any case. Some with little memory, since locks and queues wait with watches too. */
+/** Watches admitted at each memory level. Some are admitted under memory pressure, because locks and queues need watches too. */
 const ADMITTED: Readonly<Record<MemoryLeft, number>> = { enough: Infinity, little: 1_000, none: 0 };
 
 export class WatchCount {
@@ -24,14 +24,14 @@ export class WatchCount {
     this.#max = max;
   }
 
-  /** How many are open, and how many were refused since the start. */
+  /** The number of open watches, and of watches refused since the start. */
   get usage(): { readonly used: number; readonly refused: number } {
     return { used: this.#open, refused: this.#refused };
   }
 
   /**
-   * While memory is short, a new one is only admitted in the place of another. What the limit assumes of a watch is an average: one over
-   * HTTP also keeps its request, and one of a recipe its list.
+   * Under memory pressure, a new watch can only replace a closed one. The limit alone assumes an average size per watch, but an HTTP watch
+   * also retains its request, and a recipe's watch its list.
    */
   setMemoryLeft(left: MemoryLeft): void {
     this.#ceiling = Math.max(ADMITTED[left], Math.min(this.#ceiling, this.#open));

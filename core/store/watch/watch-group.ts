@@ -30,7 +30,7 @@ export interface WatchLimits {
   readonly queuedEventsMax: number;
   /** Size of the slices in which history is read, in bytes. The last one is cached for other watchers at the same position. */
   readonly historySliceBytes: number;
-  /** Maximum number of historic events that one call of `take` examines, whether they match or not. Slices of `flush` follow it. */
+  /** Maximum number of historical events that one `take` scans, whether they match or not. Also determines the slice size of `flush`. */
   readonly historyLooksMax: number;
 }
 
@@ -49,7 +49,7 @@ export interface Place {
   next: number;
   /** Whether the watcher has not taken everything that was queued at the last flush. */
   unread: boolean;
-  /** Index in `places`. */
+  /** Index in `watchers`. */
   at: number;
 }
 
@@ -61,13 +61,13 @@ export interface Tally {
   unread: number;
 }
 
-/** The events of a revision. `long` makes them if that takes long. */
+/** The events of a revision. For a long revision, `long` creates them in steps. */
 type QueuedBatch = EventBatch & { readonly long?: LongEvents };
 
 /** Events that some watchers have not taken yet. Most groups have no queue most of the time. */
 interface Queue {
   batches: QueuedBatch[];
-  /** Number of events, and their size. A batch counts when all its events are there. */
+  /** Number and size of the events. A batch counts once it is complete. */
   events: number;
   bytes: number;
 }
@@ -129,7 +129,7 @@ export class WatchGroup<P extends Place> implements KeyRange {
 
   /** Removes a watcher. If it was the last one, the group must not be used any more. */
   remove(place: P): void {
-    assert(this.places[place.at] === place, () => `another watcher is at place ${place.at}, and would be removed`);
+    assert(this.places[place.at] === place, () => `another watcher is at index ${place.at}, and would be removed`);
     if (place.unread) this.#read(place);
     if (this.places.length === 1) this.#forget();
     const last = this.places.pop()!;
@@ -155,7 +155,7 @@ export class WatchGroup<P extends Place> implements KeyRange {
     this.#push(batch, batch.events.length, eventsBytes(batch.events));
   }
 
-  /** Adds a revision whose events are made when a watcher takes them. */
+  /** Adds a revision whose events are created when a watcher takes them. */
   pushLong(long: LongEvents): void {
     const { events, revision } = long;
     this.#push({ kind: "events", events, revision, long }, 0, 0);
@@ -191,12 +191,12 @@ export class WatchGroup<P extends Place> implements KeyRange {
     if (queue !== null) this.#drop(queue, queue.batches.filter((batch) => batch.revision <= revision).length);
   }
 
-  /** The last long revision in the queue of which events were made; 0 if there is none. */
+  /** The last long revision in the queue for which events have been created; 0 if there is none. */
   get lastBegun(): number {
     return this.#queue?.batches.findLast(({ long }) => long !== undefined && long.events.length > 0)?.revision ?? 0;
   }
 
-  /** Whether the events of this revision are not all there yet. */
+  /** Whether the events of this revision are still incomplete. */
   isReading(revision: number): boolean {
     return this.#queue?.batches.some((batch) => batch.revision === revision && !isWhole(batch)) === true;
   }
@@ -247,7 +247,7 @@ export class WatchGroup<P extends Place> implements KeyRange {
   #forget(): void {
     for (const batch of this.#queue?.batches ?? []) batch.long?.drop();
     this.#tally.queuedEvents -= this.#queue?.events ?? 0;
-    // Below that, the limit for all queues together would never be reached.
+    // A negative total would defeat the limit for all queues.
     assert(this.#tally.queuedEvents >= 0, () => `all queues together have ${this.#tally.queuedEvents} events`);
     this.#queue = null;
     this.#merged = null;
@@ -286,7 +286,7 @@ export class WatchGroup<P extends Place> implements KeyRange {
     return batch;
   }
 
-  /** @returns whether all events of the revision are there */
+  /** @returns whether the events of the revision are complete */
   #makeMore(queue: Queue, long: LongEvents): boolean {
     if (!long.step(this.#tally.limits.historyLooksMax)) return false;
     queue.events += long.events.length;
@@ -336,7 +336,8 @@ export class WatchGroup<P extends Place> implements KeyRange {
   check(): void {
     const unread = this.places.filter((place) => place.unread).length;
     assert(unread === this.#unreadBy, () => `${unread} watchers are behind, but ${this.#unreadBy} are counted`);
-    for (const [at, place] of this.places.entries()) assert(place.at === at, () => `the watcher at ${at} believes to be at ${place.at}`);
+    for (const [at, place] of this.places.entries())
+      assert(place.at === at, () => `the watcher at index ${at} has recorded index ${place.at}`);
     const queue = this.#queue;
     if (queue === null) return;
     let [before, events, bytes] = [this.#from - 1, 0, 0];

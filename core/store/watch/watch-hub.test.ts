@@ -23,7 +23,7 @@ function put(...keys: string[]): number {
   return record.revision;
 }
 
-/** As for a range with many keys or changes, and in a database. */
+/** Disables the search by key, as for a range with many keys or changes, and in SQL stores. */
 const withoutSearch = (): void => void vi.spyOn(store, "changedIn").mockReturnValue(undefined);
 
 function open(key: string, options: Partial<WatchOptions> = {}): Watcher {
@@ -116,7 +116,7 @@ describe("take()", () => {
     expect(a).toBe(b);
   });
 
-  it("reads a history without matching events in several steps, so that it delays nobody", () => {
+  it("reads a history without matching events in several steps, so that it does not block other clients", () => {
     withoutSearch();
     for (let n = 0; n < HISTORY_LOOKS_MAX * 2; n++) put("other");
     const revision = put("a");
@@ -144,7 +144,7 @@ describe("take()", () => {
     expect(open("a", { startRevision: revision }).take(MUCH)).toMatchObject({ events: [], isUnfinished: true });
   });
 
-  it("says how much it has read in vain to find an event", () => {
+  it("reports how many non-matching keys it scanned", () => {
     withoutSearch();
     const revision = put("a");
     for (let n = 0; n < 1_000; n++) put("other");
@@ -240,7 +240,7 @@ describe("a slow watcher", () => {
     expect(drain(slow)).toHaveLength(QUEUE_EVENTS_MAX + 1);
   });
 
-  it("is told of a compaction that removed its first event, also if it asked for an earlier revision", () => {
+  it("is notified of a compaction that removed its first event, even if it requested an earlier revision", () => {
     put("a");
     open("a");
     const start = put("b");
@@ -268,8 +268,8 @@ describe("a slow watcher", () => {
   });
 });
 
-describe("a revision that many different ranges see", () => {
-  const keys = Array.from({ length: 100 }, (_, n) => `a${(n * 37) % 100}`); // not in their order
+describe("a revision that matches many different ranges", () => {
+  const keys = Array.from({ length: 100 }, (_, n) => `a${(n * 37) % 100}`); // not in key order
   const keysOf = (watcher: Watcher): string[] => {
     const found: string[] = [];
     for (let taken = watcher.take(MUCH); taken?.kind === "events"; taken = watcher.take(MUCH))
@@ -302,7 +302,7 @@ describe("a revision that many different ranges see", () => {
     expect(before).toEqual([1, 2, 3, 4]);
   });
 
-  it("is left to the history by watchers that do not read", () => {
+  it("is dropped from the queues of stalled watchers, which read it from the history", () => {
     for (let round = 0; round < 40; round++) put(...keys);
     hub.flush();
     expect(keysOf(wide[0]!)).toEqual(Array.from({ length: 40 }, () => keys).flat());
@@ -341,7 +341,7 @@ describe("a deletion of many keys", () => {
     return sizes;
   };
 
-  it("is read in steps, and told as a whole, whatever is written and compacted in between", () => {
+  it("is read in steps and delivered as a whole, despite concurrent writes and compactions", () => {
     expect(prefix.take(MUCH)).toMatchObject({ events: [], revision: deleted - 1 });
     put("a1");
     compact();
@@ -350,7 +350,7 @@ describe("a deletion of many keys", () => {
     expect(store.sizeBytes()).toBe(store.sizeInUseBytes());
   });
 
-  it("ends those who have begun to read it if memory runs out, and no others", () => {
+  it("closes only the watchers that have started to read it if memory runs out", () => {
     const [past, later] = [deleted, deleted].map((startRevision) => openPrefix("a1", { startRevision })) as [Watcher, Watcher];
     for (const watcher of [prefix, past]) watcher.take(MUCH);
     expect(hub.shed()).toBe(2);

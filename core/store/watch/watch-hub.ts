@@ -20,17 +20,17 @@ import { WatchCount, weightOf } from "./watch-count.ts";
 import { type Tally, WATCH_LIMITS, WatchGroup, type WatchLimits } from "./watch-group.ts";
 import type { WatchEvent, WatchOptions, WatchTake, Watcher } from "./watcher.ts";
 
-/** So many slices of a flush take about as long as one call of `take` may. */
+/** Number of flush slices that fit into the budget of one `take`. */
 export const FLUSH_SLICES = 5;
-/** Notifying a watcher takes as long as looking at so many keys. */
+/** Cost of notifying a watcher, in keys scanned. */
 const LISTENER_SIZE = 20;
-/** Following so many versions of a key takes as long as looking at one in the history. */
+/** Following this many versions of a key costs as much as scanning one key in the history. */
 const SEARCH_STEPS = 4;
-/** After so many events, with one for every so many revisions, all of them are read. */
+/** A watcher is dense after this many events, with at least one per this many revisions. It then scans all revisions. */
 const DENSE = 8;
 /** Number of changes in a slice of the history. Each is read whole, and kept until the next slice. */
 export const HISTORY_SLICE_KEYS = 1_000;
-/** Number of revisions that a watcher reads at once. Each takes several times as long as looking at one of its keys. */
+/** Maximum number of revisions per history read. A revision costs several times as much as scanning one of its keys. */
 export const HISTORY_REVISIONS_MAX = 2_000;
 
 /** Statistics of a hub. */
@@ -59,14 +59,14 @@ class HubWatcher implements Watcher {
   waiting = true;
   /** Whether it is about to be notified. */
   isDue = false;
-  /** The revision that the reader asked for, if it is in the past. Null after the first `take`, or once a compacted one is read whole. */
+  /** The requested start revision, if it is in the past. Null after the first `take`, or once a compacted one is read completely. */
   start: number | null;
   readonly onReady: () => void;
   /** The events of a long revision in the history that is being read. */
   long: LongEvents | null = null;
-  /** Whether it had events in many of the last revisions that it has read from the history, so that looking for them first saves nothing. */
+  /** Whether many recently read revisions had events for this watcher, so that searching for matching revisions saves nothing. */
   isDense = false;
-  /** The first revision after those that it will not get, because the memory ran out; 0 if it gets all. */
+  /** The first revision after the events that were dropped under memory pressure; 0 if none were dropped. */
   lostBefore = 0;
   /** null after the watcher was closed. */
   group: WatchGroup<HubWatcher> | null = null;
@@ -174,15 +174,15 @@ export class WatchHub {
     this.#dirty.push(group);
   }
 
-  /** Handles a compaction. Watchers that still needed older revisions notice it in their next `take`. */
+  /** Handles a compaction. Watchers that still needed older revisions detect it in their next `take`. */
   compacted(revision: number): void {
     this.#slice = null; // do not keep versions in memory that the store has dropped
     this.#distributor.compacted(revision);
   }
 
   /**
-   * Frees the events of long revisions. The watchers that have begun to read one end as after a compaction, which their clients know how to
-   * handle. O(n). @returns their number
+   * Frees the events of long revisions. Watchers that have started to read one are closed as if by a compaction, which clients already
+   * handle. O(n). @returns the number of these watchers
    */
   shed(): number {
     this.#slice = null;
@@ -233,7 +233,7 @@ export class WatchHub {
     while (!this.flushSlice());
   }
 
-  /** Does as much of `flush` as takes about a millisecond. @returns whether that was all. If not, call it again soon */
+  /** Runs about a millisecond of `flush`. @returns whether it finished. If not, call it again soon */
   flushSlice(): boolean {
     if (this.#distributor.backlog.isEmpty) this.#distributor.forgetAdmitted();
     if (this.#isTold) return true;
@@ -269,8 +269,8 @@ export class WatchHub {
   }
 
   /**
-   * Decides whether a write may be proposed. It may not if thousands of different ranges see it while watchers are late: they would fall ever
-   * further behind. @param written its keys; only asked for if there are so many ranges
+   * Admission control for writes. While watchers lag, refuses a write that matches thousands of ranges, or they would fall ever further
+   * behind. @param written returns the write's keys; only called if that many ranges exist
    */
   admit(written: () => readonly { readonly key: Bytes }[]): boolean {
     return this.#distributor.admit(written);
@@ -287,7 +287,7 @@ export class WatchHub {
     let [watchers, groups, unread, queued] = [0, 0, 0, 0];
     for (const first of this.#ranges.items()) {
       const isTold = [...this.#ranges.containing(first.key)].includes(first) || !isInRange(first.key, first);
-      assert(isTold, () => `watchers of ${JSON.stringify(first.key)} are not told of that key`);
+      assert(isTold, () => `watchers of ${JSON.stringify(first.key)} are not notified of that key`);
       const flags = new Set<number>();
       for (let group: WatchGroup<HubWatcher> | null = first; group !== null; group = group.sibling) {
         const name = `a group of watchers of ${JSON.stringify(group.key)}`;
@@ -299,7 +299,7 @@ export class WatchHub {
         for (const watcher of group.places) {
           assert(watcher.group === group, () => `${name} contains a watcher of another one`);
           const isTold = group.dirty || watcher.isDue || !watcher.waiting || watcher.start !== null || !group.isBehind(watcher);
-          assert(isTold, () => `${name} contains one that was not told of its events`);
+          assert(isTold, () => `${name} contains a watcher that was not notified of its events`);
         }
         group.check();
         flags.add(group.flags);
@@ -403,7 +403,7 @@ export class WatchHub {
     const search = new ReadBudget(0, 2 * historyLooksMax);
     // The index no longer has the keys that the compacted revision has deleted.
     const changed = isAtCompaction || watcher.isDense || watcher.long !== null ? undefined : this.#store.changedIn?.(group, before, search);
-    let examined = Math.floor((2 * historyLooksMax - Math.max(0, search.looksLeft)) / SEARCH_STEPS); // half at most
+    let examined = Math.floor((2 * historyLooksMax - Math.max(0, search.looksLeft)) / SEARCH_STEPS); // at most half the budget
     const enough = () => examined >= historyLooksMax || revisions >= HISTORY_REVISIONS_MAX || (events.length > 0 && bytes >= bytesMax);
     const batch = (): WatchTake => {
       watcher.isDense = events.length >= Math.max(DENSE, (watcher.next - before) / DENSE);
@@ -446,7 +446,7 @@ export class WatchHub {
     return end !== EMPTY || store.get(key, store.compactedRevision) === undefined;
   }
 
-  /** Makes further events of a long revision, and returns them when all are there. */
+  /** Creates further events of a long revision, and returns them once they are complete. */
   #takeLong(watcher: HubWatcher, group: WatchGroup<HubWatcher>, record: RecordEvents): WatchTake {
     const { revision } = record;
     if (watcher.long?.revision !== revision) watcher.long = new LongEvents(record, group);

@@ -43,9 +43,9 @@ export type WatchTake =
       readonly events: readonly WatchEvent[];
       /** All events up to this revision were returned. This can be later than the last event if history was read. */
       readonly revision: number;
-      /** The events of the next revision are being made, and take memory until they are all there: go on with this watcher before others. */
+      /** The next revision's events are incomplete and hold memory until they are delivered: continue this watcher before others. */
       readonly isUnfinished?: true;
-      /** Number of keys in the history that were looked at in vain to find the events, if they are many: yield to other work then too. */
+      /** Number of non-matching keys scanned in the history. Only set if there were many; the reader should then yield too. */
       readonly looks?: number;
     }
   /** The next events were compacted before they were taken. The watcher is closed. */
