@@ -170,22 +170,3 @@ export function leave<T>(line: T[], one: T): boolean {
   if (at >= 0) line.splice(at, 1);
   return at >= 0;
 }
-
-/** Who waits for a request. Its signal also fires if it has only closed its side, and still reads. */
-export interface Client {
-  readonly signal: AbortSignal;
-  readonly request: Pick<ApiRequest, "isGone">;
-}
-
-/** Adds a request to a line, which it leaves if its client is gone before its turn. */
-export function joinUntilGone<T extends { readonly reject: (error: unknown) => void }>(line: T[], one: T, client?: Client): void {
-  line.push(one);
-  client?.signal.addEventListener("abort", () => {
-    if (client.request.isGone?.() === true && leave(line, one)) one.reject(client.signal.reason);
-  });
-}
-
-/** If this error says that no leader was found, refuses all in a line. Otherwise each would wait as long, one after another. */
-export function refuseIfLeaderless(line: { readonly reject: (error: unknown) => void }[], error: unknown): void {
-  if (isQuorateError(error) && error.reason === "noLeader") for (const { reject } of line.splice(0)) reject(error);
-}
