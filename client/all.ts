@@ -1,6 +1,6 @@
 /**
- * The entry `quorate/client/all`: a client that has every recipe as a method, and so always includes all of them. To keep a bundle small,
- * use `quorate/client`: of its functions, bundlers include only those that you import.
+ * The entry `quorate/client/all`: a client with every recipe as a method, so a bundle includes all of them. For a smaller bundle, use the
+ * tree-shakeable functions of `quorate/client`.
  */
 import { errBadField } from "../core/errors.ts";
 import type { CallOptions } from "../core/recipes/client-port.ts";
@@ -59,7 +59,7 @@ export interface ScheduleSpec extends Pick<Schedule, "cron" | "tz" | "queue"> {
   readonly every?: Duration;
   /** Body of each message. Default: empty. */
   readonly body?: string;
-  /** How many messages to send for times without a server: none, one, or all that were missed. Default `one`. */
+  /** How many of the runs missed during an outage to send afterwards: none, one or all. Default `one`. */
   readonly catchUp?: Schedule["catchUp"];
 }
 
@@ -84,7 +84,7 @@ export class FullClient extends Client {
     return acquireLock(this, name, options);
   }
 
-  /** Acquires a lock if it is free; otherwise returns null. A lock that others wait for is not free. */
+  /** Acquires a lock without waiting. Returns null if it is held or has waiters. */
   tryLock(name: string, options?: LockOptions): Promise<Hold | null> {
     return tryLock(this, name, options);
   }
@@ -228,7 +228,7 @@ export class FullClient extends Client {
     };
   }
 
-  /** A task: tells workers what to do, and shows their progress. */
+  /** A task: a specification for workers, and their progress reports. */
   task(name: string) {
     return {
       direct: (spec: Data, ifRevision?: number) => directTask(this, name, dataOf(spec), ifRevision),

@@ -1,6 +1,6 @@
 /**
- * Sends calls that are made at the same moment as one request. Reads, which are safe to retry, and writes are sent separately. Each call has its
- * own result or error.
+ * Batches concurrent calls into one request. Reads, which are safe to retry, are batched separately from writes. Each call gets its own
+ * result or error.
  */
 import { type QuorateError, isQuorateError } from "../core/errors.ts";
 import { isPassing, isUnknown } from "../core/recipes/repeat.ts";
@@ -10,10 +10,10 @@ const BATCH_MAX = 128;
 
 /** A call that can be sent together with others. */
 interface Part<T> {
-  /** In JSON. */
+  /** The call as JSON. */
   readonly message: string;
   readonly repeatable: boolean;
-  /** Sends the call by itself: if it is the only one, or to retry its part of a batch. */
+  /** Sends the call unbatched: if it is the only one, or to retry it. */
   alone(): Promise<T>;
 }
 
@@ -22,8 +22,8 @@ interface Waiting<T> extends Part<T> {
 }
 
 /**
- * Returns a function that makes a call together with others of the same moment.
- * @param send sends several calls in one request, and retries it where that is safe. It returns the result or the error of each, in order
+ * Returns a function that batches concurrent calls.
+ * @param send sends one batch, and retries it where that is safe. Returns each call's result or error, in order
  */
 export function batched<T>(send: (messages: readonly string[], repeatable: boolean) => Promise<readonly (T | QuorateError)[]>) {
   let waiting: Waiting<T>[] = [];
@@ -31,29 +31,29 @@ export function batched<T>(send: (messages: readonly string[], repeatable: boole
   const flush = (): void => {
     for (const repeatable of [true, false]) {
       const all = waiting.filter((one) => one.repeatable === repeatable);
-      for (let at = 0; at < all.length; at += BATCH_MAX) void answerAll(all.slice(at, at + BATCH_MAX), repeatable);
+      for (let at = 0; at < all.length; at += BATCH_MAX) void sendBatch(all.slice(at, at + BATCH_MAX), repeatable);
     }
     waiting = [];
   };
 
   /** Never rejects: the callers get the error. */
-  const answerAll = async (together: readonly Waiting<T>[], repeatable: boolean): Promise<void> => {
+  const sendBatch = async (batch: readonly Waiting<T>[], repeatable: boolean): Promise<void> => {
     let results: readonly (T | QuorateError)[] = [];
     try {
-      const messages = together.map(({ message }) => message);
-      if (together.length > 1) results = await send(messages, repeatable);
+      const messages = batch.map(({ message }) => message);
+      if (batch.length > 1) results = await send(messages, repeatable);
     } catch (error) {
-      // If one of them was refused, or all together are too large, nothing was done, and each gets its own result.
+      // An invalid call or an oversized batch fails the whole batch without effect. Each call is then sent individually.
       if (!isQuorateError(error) || isPassing(error) || isUnknown(error)) {
-        for (const { answer } of together) answer(Promise.reject(error));
+        for (const { answer } of batch) answer(Promise.reject(error));
         return;
       }
     }
-    for (const [at, { alone, answer }] of together.entries()) {
+    for (const [at, { alone, answer }] of batch.entries()) {
       const result = results[at];
-      // By itself a read gets as many attempts and endpoints as any other call. Writes were retried by `send`.
-      const isOpen = result === undefined || (repeatable && isPassing(result));
-      answer(isOpen ? alone() : isQuorateError(result) ? Promise.reject(result) : result);
+      // A read is retried individually, with the usual attempts and failover. `send` has already retried the writes.
+      const needsRetry = result === undefined || (repeatable && isPassing(result));
+      answer(needsRetry ? alone() : isQuorateError(result) ? Promise.reject(result) : result);
     }
   };
 

@@ -10,7 +10,7 @@ export interface ObjectBinding {
   idFromName(name: string): unknown;
 }
 
-/** What `connect` needs to reach one namespace. */
+/** Returns the `connect` options for one namespace. */
 export function throughBinding(binding: ObjectBinding, namespace = "default"): { readonly url: string; readonly fetch: Fetch } {
   return {
     url: `${OWNER_ADDRESS}/ns/${encodeURIComponent(namespace)}`,

@@ -1,4 +1,4 @@
-/** The methods of a store, for a wire that describes its requests one by one: see `Wire`. */
+/** Implements the methods of a store on a `Wire` that describes one request per call. */
 import { isReason } from "../core/errors.ts";
 import { type ActingStore, unless } from "./operations/operation.ts";
 import type { ClientStore } from "./http-store.ts";
@@ -9,9 +9,9 @@ export function callMethods(wire: HttpWire, store: ActingStore): Omit<ClientStor
   return {
     range: async (request, { signal, serializable = false, minRevision = 0 } = {}) => {
       const wanted = serializable ? Math.max(minRevision, store.seen) : minRevision;
-      const ask = (fromAny: boolean) => store.call(wire.range!(request, { serializable: fromAny, minRevision: wanted }), signal);
-      const found = serializable ? await unless("futureRevision", ask(true), undefined) : undefined;
-      return found && found.revision >= wanted ? found : ask(false); // otherwise that member is behind
+      const read = (fromAny: boolean) => store.call(wire.range!(request, { serializable: fromAny, minRevision: wanted }), signal);
+      const found = serializable ? await unless("futureRevision", read(true), undefined) : undefined;
+      return found && found.revision >= wanted ? found : read(false); // otherwise that member is behind
     },
     txn: async (request, { signal, idempotencyKey } = {}) => store.call(wire.txn!(request, idempotencyKey), signal),
     grant: async (id, ttlSeconds, { signal } = {}) => {
@@ -20,7 +20,7 @@ export function callMethods(wire: HttpWire, store: ActingStore): Omit<ClientStor
           return await store.call(wire.grant(id, ttlSeconds), signal);
         } catch (error) {
           if (!isReason(error, "leaseExists")) throw error;
-          // If it has the same time to live, it is this one, and renewing it has the same effect.
+          // An existing lease with the same TTL counts as this one, and renewing it is equivalent to granting it.
           const granted = await unless("leaseNotFound", store.call(wire.keepAlive(id), signal), undefined);
           if (granted === ttlSeconds) return;
           // Otherwise it has expired in the meantime and can be granted again.

@@ -13,7 +13,7 @@ import { publishConfig, rollBackConfig } from "./operations/config.ts";
 import type { Codec } from "./values.ts";
 
 export interface ConfigOptions {
-  /** Checks values before the store does, against the schema. An etcd does not validate, and requires it. */
+  /** Validates values against the schema in the client. Required with etcd, which does not validate. */
   readonly check?: SchemaCheck;
 }
 
@@ -34,7 +34,7 @@ export interface ConfigView<T> {
 }
 
 export interface ConfigUpdate<T> extends ConfigView<T> {
-  /** Keys that changed; `reset`: any may have, as all was read again. */
+  /** Keys that changed. `reset`: the namespace was reloaded, so any key may have changed. */
   readonly changed: readonly string[] | "reset";
 }
 
@@ -44,7 +44,7 @@ export interface ConfigChanges<In> {
   delete(key: string, options?: ChangeOptions): void;
 }
 
-interface Wanted<In> extends ChangeOptions {
+interface PendingChange<In> extends ChangeOptions {
   readonly key: string;
   /** undefined: the key is deleted. */
   readonly set?: { readonly value: In };
@@ -82,7 +82,7 @@ export class Config<T, In = T> {
    * @throws QuorateError as `set` does; nothing is published then
    */
   transact(build: (changes: ConfigChanges<In>) => void, options: ConfigPublishOptions = {}): Promise<number> {
-    const wanted: Wanted<In>[] = [];
+    const wanted: PendingChange<In>[] = [];
     build({
       set: (key, value, only) => void wanted.push({ key, set: { value }, ...only }),
       delete: (key, only) => void wanted.push({ key, ...only }),
@@ -95,7 +95,7 @@ export class Config<T, In = T> {
     return (await this.read(options)).entries.get(key) ?? null;
   }
 
-  /** Reads the whole namespace, as it is or was. @throws QuorateError `compacted` if that history is gone, `badValue` */
+  /** Reads the whole namespace, optionally at a past revision. @throws QuorateError `compacted`, `badValue` */
   async read(options: CallOptions & { readonly revision?: number } = {}): Promise<ConfigView<T>> {
     return this.#viewOf(await readConfig(this.#context, this.#namespace, options));
   }
@@ -118,7 +118,7 @@ export class Config<T, In = T> {
     return new NearConfig(this.#context, this.#namespace, { signal });
   }
 
-  async #publish(wanted: readonly Wanted<In>[], options: ConfigPublishOptions): Promise<number> {
+  async #publish(wanted: readonly PendingChange<In>[], options: ConfigPublishOptions): Promise<number> {
     const changes = wanted.map(async ({ key, set, ifRevision }): Promise<ConfigChange> => ({
       key,
       value: set === undefined ? null : await this.#codec.encode(set.value),

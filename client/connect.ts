@@ -31,10 +31,7 @@ export interface ConnectOptions {
   readonly url?: string | undefined;
   /** URLs of the members of one cluster. */
   readonly endpoints?: readonly string[] | undefined;
-  /**
-   * `env.NAMESPACES` of a Worker with its own store, instead of a URL. Requests do not go over the network, and have the rights of the
-   * owner.
-   */
+  /** `env.NAMESPACES` of a Worker with its own store, instead of a URL. Requests bypass the network and have the owner's permissions. */
   readonly binding?: ObjectBinding | undefined;
   /** Namespace to use with `binding`. Default: `default`. With a URL, it is part of the path: `https://…/ns/orders`. */
   readonly namespace?: string | undefined;
@@ -42,9 +39,9 @@ export interface ConnectOptions {
   readonly token?: Token | undefined;
   /** Function that sends all requests. Default: the global `fetch`. */
   readonly fetch?: Fetch | undefined;
-  /** Number and length of the attempts for each request. */
+  /** Number of attempts for each request, and their timeout. */
   readonly retry?: RetryOptions | undefined;
-  /** `waitUntil` of an edge function's context. It keeps the function alive for renewals and releases that go on after the response. */
+  /** `waitUntil` of an edge function's context. It keeps the function alive for renewals and releases after the response. */
   readonly waitUntil?: ((work: Promise<unknown>) => void) | undefined;
   /** Protocol to use. Default: the v1 API. For etcd, pass `etcdWire()` of `quorate/client/etcd`. */
   readonly wire?: Wire | undefined;
@@ -65,7 +62,7 @@ export class Client implements RecipeContext {
     this.kv = this.keys("", text);
   }
 
-  /** The keys that begin with `prefix`, with text values. Without a codec, values are text. */
+  /** The keys that begin with `prefix`, with text values. */
   keys(prefix: string): Keys<string>;
   /** The keys that begin with `prefix`, with values of the codec. */
   keys<T, In>(prefix: string, codec: Codec<T, In>): Keys<T, In>;
@@ -81,16 +78,16 @@ export class Client implements RecipeContext {
 
 /** Creates a client from a URL or options. @throws QuorateError `badField` if an address is invalid */
 export function connect(options: ConnectOptions | string): Client {
-  // In JavaScript, an address from a variable that is not set is undefined. It is refused like an empty one.
+  // JavaScript callers may pass an unset variable. It is rejected like an empty URL.
   const given = typeof options === "string" ? { url: options } : ((options as ConnectOptions | undefined) ?? {});
   const { binding, namespace } = given;
-  // Left out silently, it would mix the keys of all namespaces.
+  // Silently ignoring it would mix the keys of all namespaces.
   if (binding === undefined && namespace !== undefined) throw errBadField("namespace", "namespace must be in url: /ns/NAME");
   const { store, host } = openStore(binding === undefined ? given : { ...given, ...throughBinding(binding, namespace) });
   return new Client(store, host);
 }
 
-/** Also takes the wire of the v1 API, which programs need not name. */
+/** Like `ConnectOptions`, but also accepts the internal v1 wire. */
 export interface OpenOptions extends Omit<ConnectOptions, "wire"> {
   readonly wire?: HttpWire | undefined;
 }

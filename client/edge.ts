@@ -1,14 +1,14 @@
 /**
- * The entry `quorate/edge`: a stateless read replica for functions close to the users. It answers a read from its cache if the cached
- * response is known to be new enough, and forwards all other requests to the store.
+ * The entry `quorate/edge`: a stateless read replica for functions close to the users. It serves a read from its cache if the cached
+ * response is known to be fresh enough, and forwards all other requests to the store.
  *
- * A response shows the store as of its `Quorate-Revision`. A response of revision R therefore answers any read with a
+ * A response shows the store as of its `Quorate-Revision`. A response of revision R therefore satisfies any read with a
  * `Quorate-Min-Revision` of at most R, however old it is, and a `?serializable` read for a short time. All other reads are linearizable and
- * go to the store: with the ETag, so that unchanged data is not sent again, and only once for all clients that ask at the same time.
+ * go to the store. Concurrent ones are coalesced, and carry the ETag so that unchanged data is not sent again.
  *
  * Long polls that wait for the same change share one request to the store.
  *
- * `quorate/client` reads with transactions (`POST /v1/txn`). Those that only read are treated in the same way, except that they have no ETag.
+ * `quorate/client` reads with transactions (`POST /v1/txn`). Read-only transactions are treated like other reads, but have no ETag.
  */
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
 import { storeUrl } from "./store-url.ts";
@@ -34,7 +34,7 @@ export interface EdgeContext {
 /** Handler for the requests of an edge function. */
 export type EdgeHandler = (request: Request, context?: EdgeContext) => Promise<Response>;
 
-interface Kept {
+interface CacheEntry {
   readonly status: number;
   readonly headers: readonly (readonly [string, string])[];
   readonly body: Uint8Array<ArrayBuffer>;
@@ -55,22 +55,24 @@ interface Read {
 }
 
 /** A response that several clients can share: from the cache, or passed on as received. */
-type Answer = { readonly kept: Kept } | { readonly status: number; readonly headers: Headers; readonly body: Uint8Array<ArrayBuffer> };
+type SharedResponse =
+  | { readonly kept: CacheEntry }
+  | { readonly status: number; readonly headers: Headers; readonly body: Uint8Array<ArrayBuffer> };
 
 /**
  * Length of one long poll to the store. It is short because a function that ends interrupts the other clients that wait for the same poll.
  */
 const POLL_MS = 20_000;
 const WAIT_MS_MAX = 55_000;
-/** How long others wait for a request that should have been answered. It may never be. */
-const BEHIND_MS_MAX = 1_000;
+/** How long clients wait for a shared request that is overdue. It may never complete. */
+const OVERDUE_MS_MAX = 1_000;
 /** Headers that apply to a single connection and are not forwarded. */
 const HOP_BY_HOP = ["connection", "keep-alive", "transfer-encoding", "content-encoding", "content-length", "host", "upgrade"];
 const CACHE_STATUS = "cache-status";
-/** Clients with different tokens may see different data, namespaces have their own, and the store refuses some web pages. */
-const DIFFERING = ["authorization", "quorate-namespace", "origin"];
-/** The choice of a node or an instance, which would put all load on one of them if clients shared it. */
-const ANOTHER_EACH_TIME = /^\/v1\/(pools|services)\/[^/]+\/pick$/;
+/** Part of the cache key: the data depends on the token and the namespace, and the store rejects some origins. */
+const VARY_HEADERS = ["authorization", "quorate-namespace", "origin"];
+/** Load-balancing picks. Sharing a response would send all clients to the same node. */
+const PICK_PATH = /^\/v1\/(pools|services)\/[^/]+\/pick$/;
 /** Headers that make a transaction depend on more than its body. */
 const CONDITION = /^(idempotency-key|quorate-(?!min-revision|namespace)|if-)/;
 
@@ -87,11 +89,11 @@ class EdgeReplica {
   readonly #bytesMax: number;
   readonly #now: () => number;
   /** In order of use, the most recent last. */
-  readonly #kept = new Map<string, Kept>();
+  readonly #cache = new Map<string, CacheEntry>();
   #bytes = 0;
-  /** Reads in progress, and those that start when they finish: a linearizable read must not start before it was requested. */
-  readonly #reads = new Map<string, { readonly now: Promise<Answer>; next: Promise<Answer> | null }>();
-  readonly #polls = new Map<string, Promise<Answer>>();
+  /** Reads in flight, each with its queued successor: a linearizable read must not start before it was requested. */
+  readonly #reads = new Map<string, { readonly now: Promise<SharedResponse>; next: Promise<SharedResponse> | null }>();
+  readonly #polls = new Map<string, Promise<SharedResponse>>();
 
   constructor({ url, fetch: ask = (at, init) => fetch(at, init), maxAge = "2s", bytesMax = 8 * 1024 * 1024, now = Date.now }: EdgeOptions) {
     this.#url = storeUrl(url);
@@ -105,19 +107,19 @@ class EdgeReplica {
     const url = new URL(request.url);
     const body = isTxn(request, url) ? new Uint8Array(await request.arrayBuffer()) : undefined;
     const reads = body === undefined ? "" : readsIn(body);
-    if (reads === undefined || (reads === "" && !isRead(request, url))) return this.#pass(request, url, body);
+    if (reads === undefined || (reads === "" && !isRead(request, url))) return this.#forward(request, url, body);
     const wait = url.searchParams.get("wait");
     const known = request.headers.get("if-none-match");
-    // Only the store can tell what such a request waits for, such as the opening of a barrier.
-    if (wait !== null && (known === null || !isDuration(wait))) return this.#pass(request, url, body);
+    // Only the store knows what such a request waits for, such as the opening of a barrier.
+    if (wait !== null && (known === null || !isDuration(wait))) return this.#forward(request, url, body);
     url.searchParams.delete("wait");
     const isSerializable = url.searchParams.has("serializable");
     url.searchParams.delete("serializable");
     const at = url.pathname + url.search;
-    const key = [...DIFFERING.map((name) => request.headers.get(name) ?? ""), at, reads].join("\n");
+    const key = [...VARY_HEADERS.map((name) => request.headers.get(name) ?? ""), at, reads].join("\n");
     const headers = forwarded(request.headers);
     if (wait !== null && known !== null) return this.#wait(request, { key, at, headers, known, wait }, context);
-    const kept = this.#kept.get(key);
+    const kept = this.#cache.get(key);
     if (kept !== undefined && this.#isNewEnough(kept, request.headers.get("quorate-min-revision"), isSerializable)) {
       this.#touch(key, kept);
       return respond(request, kept, known, "hit");
@@ -127,7 +129,7 @@ class EdgeReplica {
     return "kept" in answer ? respond(request, answer.kept, known, "fwd=stale") : plain(answer);
   }
 
-  #isNewEnough(kept: Kept, minRevision: string | null, isSerializable: boolean): boolean {
+  #isNewEnough(kept: CacheEntry, minRevision: string | null, isSerializable: boolean): boolean {
     const isProved = minRevision !== null && /^\d+$/.test(minRevision);
     if (isProved && kept.revision < Number(minRevision)) return false;
     if (!isSerializable) return isProved;
@@ -136,7 +138,7 @@ class EdgeReplica {
   }
 
   /** Forwards a request that cannot be answered from the cache, including streams. @param read its body, if that was read already */
-  #pass(request: Request, { pathname, search }: URL, read?: Uint8Array): Promise<Response> {
+  #forward(request: Request, { pathname, search }: URL, read?: Uint8Array): Promise<Response> {
     const { method, signal } = request;
     const body = read ?? request.body;
     const init: RequestInit & { duplex?: "half" } = { method, headers: forwarded(request.headers), signal, redirect: "manual" };
@@ -144,11 +146,11 @@ class EdgeReplica {
     return this.#fetch(this.#url + pathname + search, init);
   }
 
-  /** Clients that ask while a read is in progress share the next one. */
-  #readOnce(key: string, read: () => Promise<Answer>, context: EdgeContext | undefined): Promise<Answer> {
+  /** Coalesces reads: requests that arrive while one is in flight share the next one. */
+  #readOnce(key: string, read: () => Promise<SharedResponse>, context: EdgeContext | undefined): Promise<SharedResponse> {
     const running = this.#reads.get(key);
     if (running !== undefined && running.next !== null) return running.next;
-    const begin = (): Promise<Answer> => {
+    const begin = (): Promise<SharedResponse> => {
       const now = read().finally(() => {
         if (this.#reads.get(key)?.now === now && this.#reads.get(key)?.next === null) this.#reads.delete(key);
       });
@@ -157,26 +159,26 @@ class EdgeReplica {
       return now;
     };
     if (running === undefined) return begin();
-    running.next = within(BEHIND_MS_MAX, undefined, running.now).then(begin, begin);
+    running.next = within(OVERDUE_MS_MAX, undefined, running.now).then(begin, begin);
     keepAlive(context, running.next);
     return running.next;
   }
 
-  async #read(key: string, { method, at, headers, body }: Read): Promise<Answer> {
-    const kept = this.#kept.get(key);
+  async #read(key: string, { method, at, headers, body }: Read): Promise<SharedResponse> {
+    const kept = this.#cache.get(key);
     if (kept !== undefined && kept.etag !== null) headers.set("if-none-match", kept.etag);
     else headers.delete("if-none-match");
     headers.delete("quorate-min-revision");
     const sentMs = this.#now();
     const reply = await this.#fetch(this.#url + at, { method, headers, redirect: "manual", ...(body === undefined ? {} : { body }) });
-    return this.#take(key, reply, kept, sentMs);
+    return this.#receive(key, reply, kept, sentMs);
   }
 
-  /** @param atMs when the request was sent. The function may have been frozen since, so the arrival says nothing about the age */
-  async #take(key: string, reply: Response, before: Kept | undefined, atMs: number): Promise<Answer> {
+  /** @param atMs when the request was sent. Age counts from then, because the function may have been frozen since */
+  async #receive(key: string, reply: Response, before: CacheEntry | undefined, atMs: number): Promise<SharedResponse> {
     const revision = Number(reply.headers.get("quorate-revision"));
     if (reply.status === 304 && before !== undefined) {
-      return { kept: this.#keep(key, { ...before, revision: Math.max(before.revision, revision), atMs }) };
+      return { kept: this.#store(key, { ...before, revision: Math.max(before.revision, revision), atMs }) };
     }
     const body = new Uint8Array(await reply.arrayBuffer());
     const headers = new Headers(reply.headers);
@@ -186,18 +188,18 @@ class EdgeReplica {
       return { status: reply.status, headers, body };
     }
     const etag = reply.headers.get("etag");
-    return { kept: this.#keep(key, { status: 200, headers: [...headers], body, etag, revision, atMs }) };
+    return { kept: this.#store(key, { status: 200, headers: [...headers], body, etag, revision, atMs }) };
   }
 
   /** Never replaces a newer response with an older one. */
-  #keep(key: string, kept: Kept): Kept {
-    const before = this.#kept.get(key);
+  #store(key: string, kept: CacheEntry): CacheEntry {
+    const before = this.#cache.get(key);
     if (before !== undefined && before.revision > kept.revision) return before;
     this.#forget(key);
     if (kept.body.length > this.#bytesMax / 8) return kept;
-    this.#kept.set(key, kept);
+    this.#cache.set(key, kept);
     this.#bytes += kept.body.length;
-    for (const [oldest] of this.#kept) {
+    for (const [oldest] of this.#cache) {
       if (this.#bytes <= this.#bytesMax) break;
       this.#forget(oldest);
     }
@@ -205,13 +207,13 @@ class EdgeReplica {
   }
 
   #forget(key: string): void {
-    this.#bytes -= this.#kept.get(key)?.body.length ?? 0;
-    this.#kept.delete(key);
+    this.#bytes -= this.#cache.get(key)?.body.length ?? 0;
+    this.#cache.delete(key);
   }
 
-  #touch(key: string, kept: Kept): void {
-    this.#kept.delete(key);
-    this.#kept.set(key, kept);
+  #touch(key: string, kept: CacheEntry): void {
+    this.#cache.delete(key);
+    this.#cache.set(key, kept);
   }
 
   // ---- long polls
@@ -235,33 +237,33 @@ class EdgeReplica {
     }
   }
 
-  /** Ends a wait. A silent store looks like one without changes, so the response says `stale` unless the store has confirmed it. */
+  /** Ends a long poll. An unresponsive store looks like an unchanged one, so the response is `stale` unless the store confirms it. */
   async #confirm(request: Request, key: string, read: Read, known: string, context: EdgeContext | undefined): Promise<Response> {
     const unchanged = (detail: string): Response =>
       new Response(null, { status: 304, headers: { etag: known, [CACHE_STATUS]: `quorate; detail=${detail}` } });
-    const kept = this.#kept.get(key);
+    const kept = this.#cache.get(key);
     if (kept?.etag === known && this.#isNewEnough(kept, null, true)) return unchanged("waited");
     const reading = this.#readOnce(key, () => this.#read(key, read), context).catch(() => null);
-    const answer = await within(BEHIND_MS_MAX, request.signal, reading);
+    const answer = await within(OVERDUE_MS_MAX, request.signal, reading);
     if (answer === null) return unchanged("stale");
     if (!("kept" in answer)) return plain(answer);
     return answer.kept.etag === known ? unchanged("waited") : respond(request, answer.kept, known, "fwd=stale");
   }
 
   /** All clients that know the same version share one poll. */
-  #poll(key: string, at: string, headers: Headers, known: string, context: EdgeContext | undefined): Promise<Answer> {
+  #poll(key: string, at: string, headers: Headers, known: string, context: EdgeContext | undefined): Promise<SharedResponse> {
     const name = `${key}\n${known}`;
     const running = this.#polls.get(name);
     if (running !== undefined) return running;
-    const poll = (async (): Promise<Answer> => {
+    const poll = (async (): Promise<SharedResponse> => {
       headers.set("if-none-match", known);
       headers.delete("quorate-min-revision");
       const path = `${at}${at.includes("?") ? "&" : "?"}wait=${POLL_MS}`;
       const sentMs = this.#now();
       const asked = this.#fetch(this.#url + path, { headers, redirect: "manual" }).then((reply) =>
-        this.#take(key, reply, undefined, sentMs),
+        this.#receive(key, reply, undefined, sentMs),
       );
-      return (await within(POLL_MS + BEHIND_MS_MAX, undefined, asked)) ?? { status: 304, headers, body: new Uint8Array() };
+      return (await within(POLL_MS + OVERDUE_MS_MAX, undefined, asked)) ?? { status: 304, headers, body: new Uint8Array() };
     })().finally(() => this.#polls.delete(name));
     this.#polls.set(name, poll);
     keepAlive(context, poll);
@@ -283,14 +285,14 @@ interface TxnBody {
   readonly failure?: readonly { readonly op: string }[];
 }
 
-/** Returns the text of a transaction if it changes nothing. */
+/** Returns the body of a read-only transaction; otherwise undefined. */
 function readsIn(body: Uint8Array): string | undefined {
   try {
     const text = new TextDecoder("utf-8", { fatal: true }).decode(body);
     const { success = [], failure = [] } = JSON.parse(text) as TxnBody;
     return [...success, ...failure].every(({ op }) => op === "get") ? text : undefined;
   } catch {
-    return undefined; // the store says what is wrong with it
+    return undefined; // the store reports the error
   }
 }
 
@@ -299,8 +301,8 @@ function isRead({ method, headers }: Request, url: URL): boolean {
   const { searchParams } = url;
   if (method !== "GET" && method !== "HEAD") return false;
   if (!pathIn(url).startsWith("/v1/") || pathIn(url) === "/v1/watch") return false;
-  if (ANOTHER_EACH_TIME.test(pathIn(url))) return false;
-  // An image or a script in a page of another site has no origin. The store decides whether the page may have it.
+  if (PICK_PATH.test(pathIn(url))) return false;
+  // Cross-site image and script requests have no `Origin`. The store decides whether to allow them.
   if (!headers.has("origin") && /^(cross|same)-site$/.test(headers.get("sec-fetch-site") ?? "")) return false;
   if (headers.get("accept")?.includes("text/event-stream") === true || headers.has("upgrade")) return false;
   return !searchParams.has("token"); // a presigned link
@@ -310,7 +312,7 @@ function isDuration(text: string): boolean {
   try {
     return milliseconds(text, "wait") >= 0;
   } catch {
-    return false; // the store says what is wrong with it
+    return false; // the store reports the error
   }
 }
 
@@ -320,9 +322,9 @@ function forwarded(headers: Headers): Headers {
   return out;
 }
 
-function respond(request: Request, kept: Kept, known: string | null, status: string): Response {
+function respond(request: Request, kept: CacheEntry, known: string | null, status: string): Response {
   const headers = new Headers(kept.headers.map(([name, value]): [string, string] => [name, value]));
-  // The client would take them for the current time of the store.
+  // The client would mistake cached timestamps for the store's current time.
   if (status === "hit") for (const name of ["quorate-time", "date"]) headers.delete(name);
   headers.set("quorate-revision", String(kept.revision));
   headers.set(CACHE_STATUS, `quorate; ${status}`);
@@ -332,7 +334,7 @@ function respond(request: Request, kept: Kept, known: string | null, status: str
   return new Response(request.method === "HEAD" ? null : kept.body, { status: kept.status, headers });
 }
 
-function plain({ status, headers, body }: Exclude<Answer, { readonly kept: Kept }>): Response {
+function plain({ status, headers, body }: Exclude<SharedResponse, { readonly kept: CacheEntry }>): Response {
   const isEmpty = status === 204 || status === 304;
   return new Response(isEmpty ? null : body, { status, headers });
 }

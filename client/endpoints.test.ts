@@ -22,7 +22,7 @@ describe("Endpoints", () => {
   });
 
   test.each(["", "localhost:2379", "ftp://a", "http://", "http://a?x=1", "http://a/#b", "http://ann:pw@a", undefined as unknown as string])(
-    "refuses %j, which is no address of a store, without showing a password",
+    "rejects the invalid URL %j without revealing its password",
     (url) => {
       expect(() => make(url)).toThrow("url must begin with http:// or https://");
       expect(() => make(url)).not.toThrow("pw");
@@ -57,7 +57,7 @@ describe("Endpoints", () => {
     expect(endpoints.choose()).toBe(a);
   });
 
-  test("uses the endpoint whose ban ends first if all have failed, and prefers those that the call has not tried", () => {
+  test("uses the endpoint whose ban expires first if all have failed, and prefers untried ones", () => {
     const endpoints = make("http://a", "http://b", "http://c");
     const tried = new Set<Endpoint>();
     for (let n = 0; n < 3; n++) {
@@ -70,8 +70,8 @@ describe("Endpoints", () => {
     expect(chosen(endpoints)).toEqual(["http://a"]);
   });
 
-  test.each([0, 1_800_000_000_000])("tries all before one a second time, on a clock that begins at %d", (begin) => {
-    now = begin; // that of Workers counts from 1970
+  test.each([0, 1_800_000_000_000])("tries every endpoint before reusing one, on a clock that starts at %d", (begin) => {
+    now = begin; // the clock of Workers counts from 1970
     const endpoints = make("http://a", "http://b");
     const a = endpoints.choose();
     endpoints.failed(a);

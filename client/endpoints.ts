@@ -1,8 +1,7 @@
 /**
- * Chooses an endpoint for each request. Usually that is the one with the shortest response time; now and then it is another, to notice when
- * one has become faster. An endpoint that fails is avoided for a time that doubles with each consecutive failure. If all endpoints have
- * failed, the one whose time ends first is used. A suspended endpoint, whose failures cost a timeout, is the last choice until it has
- * answered again: see health-checks.ts.
+ * Chooses an endpoint for each request: usually the one with the lowest latency, and occasionally another, to refresh its measurement. A
+ * failed endpoint is banned with exponential backoff. If all are banned, the one whose ban expires first is used. A suspended endpoint,
+ * whose failures cost a timeout, is the last choice until it responds again: see health-checks.ts.
  */
 import { errBadField } from "../core/errors.ts";
 import type { Host } from "../core/recipes/client-port.ts";
@@ -11,11 +10,11 @@ import { storeUrl } from "./store-url.ts";
 const FIRST_BAN_MS = 500;
 const BAN_MS_MAX = 30_000;
 /** Weight of the latest measurement in the moving average. */
-const NEWEST = 0.2;
+const EWMA_WEIGHT = 0.2;
 /** One in this many choices is made at random. */
-const LOOK_ELSEWHERE = 32;
+const EXPLORE_EVERY = 32;
 /** More than any time on the monotonic clock, which in Workers counts from 1970. */
-const LATER = 1e13;
+const RANK_PENALTY = 1e13;
 
 export interface Endpoint {
   /** Without a trailing slash. */
@@ -39,7 +38,7 @@ export interface Endpoints {
   choose(not?: ReadonlySet<Endpoint>): Endpoint;
   answered(endpoint: Endpoint, ms: number): void;
   failed(endpoint: Endpoint): void;
-  /** Avoids an endpoint until it has answered. */
+  /** Avoids an endpoint until it responds again. */
   suspend(endpoint: Endpoint): void;
 }
 
@@ -61,20 +60,20 @@ export function endpointsOf(urls: readonly string[], host: Pick<Host, "monotonic
     all,
     choose: (not) => {
       const now = host.monotonicMs();
-      /** Below 0: it can be used. Then come those that have failed, those that are suspended, and those that were tried. */
+      /** Usable endpoints rank below 0, followed by failed, suspended and already tried ones. */
       const rank = (one: Endpoint): number =>
-        (not?.has(one) ? 4 * LATER : 0) +
-        (one.isSuspended ? 2 * LATER : 0) +
-        (one.bannedUntil > now ? one.bannedUntil : one.latencyMs - LATER);
+        (not?.has(one) ? 4 * RANK_PENALTY : 0) +
+        (one.isSuspended ? 2 * RANK_PENALTY : 0) +
+        (one.bannedUntil > now ? one.bannedUntil : one.latencyMs - RANK_PENALTY);
       const best = all.reduce((found, one) => (rank(one) < rank(found) ? one : found));
       const free = all.filter((one) => rank(one) < 0);
-      return free.length > 1 && ++choices % LOOK_ELSEWHERE === 0 ? free[host.randomBytes(1)[0]! % free.length]! : best;
+      return free.length > 1 && ++choices % EXPLORE_EVERY === 0 ? free[host.randomBytes(1)[0]! % free.length]! : best;
     },
     answered: (endpoint, ms) => {
       endpoint.failures = 0;
       endpoint.isSuspended = false;
       endpoint.bannedUntil = -Infinity;
-      endpoint.latencyMs = endpoint.latencyMs === 0 ? ms : endpoint.latencyMs * (1 - NEWEST) + ms * NEWEST;
+      endpoint.latencyMs = endpoint.latencyMs === 0 ? ms : endpoint.latencyMs * (1 - EWMA_WEIGHT) + ms * EWMA_WEIGHT;
     },
     suspend: (endpoint) => void (endpoint.isSuspended = true),
     failed: (endpoint) => {

@@ -27,7 +27,7 @@ export function fromEnv(env?: Variables, options: ConnectOptions = {}): Client {
     endpoints,
     ...(typeof token === "string" && token !== "" ? { token } : {}),
     ...options,
-    // A method of the context works only there, and is not copied with its fields.
+    // The method needs its context as `this`, and spreading does not copy it.
     waitUntil: options.waitUntil && ((work) => options.waitUntil!(work)),
   });
 }

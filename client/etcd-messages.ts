@@ -173,7 +173,7 @@ function operationMessage(operation: Operation): object {
   }
 }
 
-/** The operation that etcd lacks. */
+/** The error for `append`, which etcd lacks. */
 export function errNoAppend(): QuorateError {
   return errUnsupported("etcd has no append operation; use the v1 API");
 }

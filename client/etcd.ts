@@ -77,15 +77,15 @@ interface StreamMessage<T> {
   readonly error?: ErrorMessage;
 }
 
-interface Answer {
+interface EtcdResponse {
   readonly header?: HeaderMessage;
 }
 
-interface LeaseMessage extends Answer {
+interface LeaseMessage extends EtcdResponse {
   readonly TTL?: string;
 }
 
-interface WatchMessage extends Answer {
+interface WatchMessage extends EtcdResponse {
   readonly canceled?: boolean;
   readonly cancel_reason?: string;
   readonly compact_revision?: string;
@@ -99,7 +99,7 @@ export function etcdWire(): Wire {
     range: (request, { serializable, minRevision }) =>
       post("kv/range", { ...rangeMessage(request), serializable }, (answer: RangeMessage) => {
         const revision = revisionOf(answer.header);
-        // Any other member may only be behind, and the client then asks again.
+        // For a serializable read, the member may just be lagging, and the client retries.
         if (!serializable && revision < minRevision) throw errFutureRevision({ revision: minRevision });
         return { ...rangeResultOf(answer), revision };
       }),
@@ -139,7 +139,7 @@ export function etcdWire(): Wire {
     }),
     authorization: (token) => token,
     errorOf: (status, body, path) => {
-      // An act that only this project's server can carry out: see `act`.
+      // A server-side operation, which only Quorate supports: see `runOperation`.
       if (path?.startsWith("/v1/")) return refusalIn(body) ?? (status === 404 ? errNoAppend() : undefined);
       const message = parsed(body);
       return message?.message === undefined || typeof message.code !== "number" ? undefined : errorIn(message);
@@ -148,12 +148,18 @@ export function etcdWire(): Wire {
 }
 
 /** A call that is safe to repeat. */
-function post<M extends Answer, T>(path: string, message: object, read: (answer: M) => T): Call<T> {
-  return { method: "POST", path: `/v3/${path}`, body: JSON.stringify(message), repeatable: true, decode: (body) => read(answerIn(body)) };
+function post<M extends EtcdResponse, T>(path: string, message: object, read: (answer: M) => T): Call<T> {
+  return {
+    method: "POST",
+    path: `/v3/${path}`,
+    body: JSON.stringify(message),
+    repeatable: true,
+    decode: (body) => read(parseResponse(body)),
+  };
 }
 
-/** Reads an answer, or the only message of a stream. All of them have a header, unlike what a proxy may say. */
-function answerIn<M extends Answer>(body: string): M {
+/** Parses a response, or the only message of a stream. Its `header` field distinguishes it from a proxy's response. */
+function parseResponse<M extends EtcdResponse>(body: string): M {
   const message = JSON.parse(body) as StreamMessage<M> & M;
   if (message.error !== undefined) throw errorIn(message.error);
   const answer: M = message.result ?? message;

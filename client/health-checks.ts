@@ -1,18 +1,18 @@
 /**
  * Detects a member that has stopped serving while a request waits for it.
  *
- * A timeout cannot tell such a member from a slow request, a long poll, a slow network or an election. So when a response is overdue, the
- * member is probed with a read that needs a quorum. It is suspended only if that goes unanswered while another member answers the same
- * probe. Only a successful probe lifts the suspension, so that no call pays for finding out.
+ * A timeout cannot distinguish such a member from a slow request, a long poll, a slow network or an election. So when a response is
+ * overdue, the member is probed with a quorum read. It is suspended only if it does not respond while another member does. Only a
+ * successful background probe lifts the suspension, so that no call is delayed by testing it.
  *
- * Calls share timestamps and no promises: in a Worker, a promise never settles once the request that created it has ended.
+ * Calls share timestamps but no promises: in a Worker, a promise never settles once the request that created it has ended.
  */
 import type { Host } from "../core/recipes/client-port.ts";
 import { within } from "../core/recipes/scope.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
 import type { Call } from "./wire.ts";
 
-/** Time until a response is overdue, and the least that a probe gets. Short enough to renew a lease of 2 s at another member. */
+/** Time until a response is overdue, and the minimum wait for a probe. Short enough to renew a 2 s lease at another member. */
 export const OVERDUE_MS = 200;
 const CHECK_INTERVAL_MS = 2_000;
 const PROBE_TIMEOUT_MS = 3_000;
@@ -41,13 +41,13 @@ export function healthChecks(host: Host, endpoints: Endpoints, probe: Probe): He
     return ms;
   };
 
-  /** @throws if no member answers */
+  /** @throws if no member responds */
   const isSilent = (endpoint: Endpoint, graceMs: number, signal: AbortSignal): Promise<boolean> => {
     const anotherAnswers = async (): Promise<true> => {
       await host.sleep(graceMs, signal);
       const others = endpoints.all.filter((other) => other !== endpoint);
       const ms = await Promise.any(others.map((other) => timedProbe(other, signal)));
-      // After an election or a pause of this process, all answers arrive at about the same time.
+      // After an election or a stall of this process, all responses arrive at about the same time.
       await host.sleep(Math.min(ms, OVERDUE_MS), signal);
       return true;
     };
@@ -58,14 +58,14 @@ export function healthChecks(host: Host, endpoints: Endpoints, probe: Probe): He
     untilSilent: async (endpoint, { waitMs = 0, checkMs = Infinity }, signal) => {
       const sentMs = host.monotonicMs();
       const intervalMs = Math.min(checkMs, CHECK_INTERVAL_MS);
-      // A long poll is in no hurry, and should not be abandoned for a pause of the garbage collector.
+      // A long poll is not urgent, and should not be abandoned because of a GC pause.
       const graceMs = Math.max(OVERDUE_MS, Math.min(waitMs, intervalMs) / 2) + Math.min(endpoint.latencyMs, OVERDUE_MS);
       while (endpoint.silentAt <= sentMs) {
         await host.sleep(OVERDUE_MS, signal);
         const now = host.monotonicMs();
         if (endpoint.silentAt > sentMs || endpoint.checkedAt > Math.max(sentMs, now - intervalMs)) continue;
         endpoint.checkedAt = now;
-        // Not ended with the request: other requests rely on this check, and so does the next call of a caller that gives up early.
+        // Outlives the request: other requests rely on this check, and so does the next call of a caller that cancels early.
         const check = within(host, [], PROBE_TIMEOUT_MS, async (over) => {
           if (!(await isSilent(endpoint, graceMs, over))) return;
           endpoint.silentAt = host.monotonicMs();

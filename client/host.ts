@@ -1,4 +1,4 @@
-/** Clock, timers and random numbers of the host, made of what Workers, browsers, Deno, Bun and Node have in common. */
+/** Clock, timers and random numbers, built on the APIs that Workers, browsers, Deno, Bun and Node share. */
 import { whenAborted } from "../core/recipes/when-aborted.ts";
 
 /** What a client needs from its host. Tests can provide their own. */

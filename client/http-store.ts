@@ -22,8 +22,8 @@ import type { Call, HttpRequest, HttpWire } from "./wire.ts";
 
 export interface RetryOptions {
   /**
-   * Maximum number of requests for a call. Default: two for each endpoint, and at least six. But a call that lasts as long as one timeout
-   * for each endpoint, or two, is not repeated again.
+   * Maximum number of requests for a call. Default: two per endpoint, and at least six. Retries also stop once a call has lasted one
+   * timeout per endpoint (at least two timeouts).
    */
   readonly attempts?: number;
   /** Timeout of each attempt, in milliseconds. Default 5 s. */
@@ -41,13 +41,13 @@ export type Token = string | (() => string | Promise<string>);
 
 export interface TxnOptions extends CallOptions {
   /**
-   * Repeated with the same key within an hour, the transaction happens once, and returns the first result. The client then retries when the
-   * outcome is unknown. A different transaction with the same key is rejected (`keyReused`).
+   * Retries with the same key within an hour apply the transaction once and return the first result. This lets the client retry after an
+   * unknown outcome. A different transaction with the same key is rejected (`keyReused`).
    */
   readonly idempotencyKey?: string | undefined;
 }
 
-/** The store, with the options that clients have in addition. */
+/** `Store`, with additional client-side options. */
 export interface ClientStore extends Store {
   txn(request: TxnRequest, options?: TxnOptions): Promise<TxnResult & AsOf>;
 }
@@ -65,31 +65,33 @@ export interface HttpStoreOptions {
 }
 
 const ATTEMPT_MS = 5_000;
-/** Before the names `.` and `..` in a path. URLs drop such segments, also if they are encoded. The server ignores the byte that marks them. */
+/**
+ * Matches before the path segments `.` and `..`, which URLs drop even if encoded. A marker byte, which the server ignores, protects them.
+ */
 const DOTS = /\/(?=(%2E){1,2}([/?]|$))/g;
-const PAUSE_MS = 50;
-const PAUSE_MS_MAX = 1_000;
+const BACKOFF_MS = 50;
+const BACKOFF_MS_MAX = 1_000;
 
 /** A store over HTTP. */
 export interface HttpStore extends ClientStore, ActingStore {
-  /** See `Wire`. True: all; undefined: the store runs them. */
+  /** Recipes to run in the client: see `Wire`. True: all; undefined: none. */
   readonly recipes: object | true | undefined;
   /** Makes a call that `Store` does not have, with the same endpoints, retries and token. @throws QuorateError */
   call<T>(call: Call<T>, signal?: AbortSignal): Promise<T>;
 }
 
-/** Reaches a store over HTTP. */
+/** Creates a store that sends its calls over HTTP. */
 export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, token, retry }: HttpStoreOptions): HttpStore {
   /** Shared by all calls; undefined: it is fetched when the next call needs it. */
   let latest: Promise<string> | undefined;
-  /** A server that sleeps behind an open WebSocket would have to stay awake for a stream. */
+  /** A server can hibernate with an open WebSocket, but must stay awake for a stream. */
   let { prefersSockets = false } = wire;
 
   /** @returns an empty string if there is no token */
   const currentToken = (): Promise<string> => {
     latest ??= (async () => {
       try {
-        // Without types, a token that is not set can also be null.
+        // JavaScript callers may pass null for no token.
         return (typeof token === "function" ? await token() : token) ?? "";
       } catch (error) {
         if (isQuorateError(error) && !isPassing(error)) throw error; // such as a wrong password
@@ -109,7 +111,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
 
   /**
    * Sends a request once, and again with a new token if the store rejects the current one.
-   * @throws QuorateError `unreachable` if the request certainly did not arrive; what the store says; otherwise whatever `fetch` throws
+   * @throws QuorateError `unreachable` if the request certainly did not arrive; the store's error; otherwise the error of `fetch`
    */
   const send = async (endpoint: Endpoint, request: HttpRequest, signal: AbortSignal, isAgain = false): Promise<Response> => {
     const { method, path, headers, body } = request;
@@ -139,14 +141,14 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
     return send(endpoint, request, signal, true);
   };
 
-  /** A read that needs a quorum and no rights. etcd answers an empty transaction without its leader, but not a question about a lease. */
+  /** A read that needs a quorum but no permissions. etcd serves an empty transaction without its leader, but not a lease lookup. */
   const probe = async (endpoint: Endpoint, signal: AbortSignal): Promise<void> => {
     const call = wire.methods ? callOf<AsOf>("POST", "/v1/txn", "revision", {}) : wire.remaining("1");
     try {
       const response = await send(endpoint, call, signal);
       call.decode(await response.text(), response.headers);
     } catch (error) {
-      if (signal.aborted || !isQuorateError(error) || isPassing(error)) throw error; // any other refusal is an answer
+      if (signal.aborted || !isQuorateError(error) || isPassing(error)) throw error; // any other error shows that it serves
     }
   };
   const health = endpoints.count > 1 ? healthChecks(host, endpoints, probe) : undefined;
@@ -167,7 +169,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
       /** A later refusal does not show that this attempt had no effect. */
       let unknown: QuorateError | undefined;
       health?.recheck();
-      for (let count = 1, pause = PAUSE_MS, isFirst = true; ; count++, isFirst = false) {
+      for (let count = 1, backoffMs = BACKOFF_MS, isFirst = true; ; count++, isFirst = false) {
         const endpoint = endpoints.choose(tried);
         const sentMs = host.monotonicMs();
         const attempt = isFirst ? call : resumedCall(call, sentMs - now);
@@ -181,21 +183,21 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
         try {
           const response = await send(endpoint, attempt, scope.signal);
           const body = await response.text();
-          // When the store has nothing to say, its status is 204. An empty page comes from something in between.
+          // The store uses 204 for no content, so an empty 200 comes from a proxy.
           if (response.status === 200 && body === "") throw new SyntaxError("unexpected response 200");
-          const answer = attempt.decode(body, response.headers);
-          // etcd has it only in its answers.
-          const { revision = 0 } = Object(answer) as Partial<AsOf>;
+          const result = attempt.decode(body, response.headers);
+          // etcd reports the revision only in the body.
+          const { revision = 0 } = Object(result) as Partial<AsOf>;
           store.seen = Math.max(store.seen, revision, Number(response.headers.get("quorate-revision")));
           if (waitMs === 0) endpoints.answered(endpoint, host.monotonicMs() - sentMs);
-          return answer;
+          return result;
         } catch (thrown) {
           signal?.throwIfAborted();
           const known = isQuorateError(thrown) ? thrown : errConnectionLost(endpoint.url, thrown);
           const error = scope.timedOut() || isAbandoned ? errNoAnswer({ url: endpoint.url }) : known;
           if (!isPassing(error)) throw error;
           endpoints.failed(endpoint);
-          // A failure that takes time must not be risked again by the next call.
+          // The next call must not risk another slow failure.
           const isSlow = host.monotonicMs() - sentMs >= OVERDUE_MS;
           if (health && isSlow) endpoints.suspend(endpoint);
           if (isUnknown(error)) {
@@ -204,7 +206,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
           }
           if ((isAbandoned || isReason(error, "unreachable")) && host.monotonicMs() < waitsUntil) count--;
           const sent = host.monotonicMs() < until ? count : attempts;
-          // Not `>=`: a number from a variable that is not set is NaN, and would never be reached.
+          // Not `>=`: an unset variable can make `attempts` NaN, which would retry forever.
           if (!(sent < attempts) || (isUnknown(error) && !mayFailOver)) {
             requestsFor.set(unknown ?? error, { sent, max: attempts });
             throw unknown ?? error;
@@ -215,8 +217,8 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
         tried.add(endpoint);
         if (tried.size < endpoints.count) continue;
         tried.clear();
-        await host.sleep(jittered(host, pause), signal);
-        pause = Math.min(2 * pause, PAUSE_MS_MAX);
+        await host.sleep(jittered(host, backoffMs), signal);
+        backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX);
       }
     },
     watch: (request: WatchRequest) => {

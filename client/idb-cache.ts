@@ -1,6 +1,5 @@
 /**
- * The entry `quorate/client/idb`: saves a near cache in IndexedDB, so that a page can show the last known data before the store has
- * answered.
+ * The entry `quorate/client/idb`: saves a near cache in IndexedDB, so that a page can show the last known data before the store responds.
  */
 import { createStore, get, set } from "idb-keyval";
 import type { CacheStorage, SavedCache } from "./client.ts";

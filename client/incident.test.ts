@@ -42,7 +42,7 @@ const REPORT: Incident = {
   version: "0.1.0",
 };
 
-test("each fact is a line, whatever users have named", () => {
+test("each finding stays on one line, whatever characters names contain", () => {
   expect(incidentLines(REPORT).map(({ what, state, found }) => `${state} ${what}: ${found}`)).toEqual([
     `warning cluster: b cannot be reached from a. This began at ${AT}. Everything works. Start b.`,
     "bad alarm of member b: NOSPACE",
@@ -58,7 +58,7 @@ test("each fact is a line, whatever users have named", () => {
   ]);
 });
 
-test("the file says who saw it and when, also for a member of an earlier release", () => {
+test("the file names the reporting member and the time, also for an earlier release", () => {
   const { time: _, alarms: __, failing: ___, held: ____, still: _____, ...earlier } = REPORT;
   expect(incidentText(earlier, SINCE)).toMatch(new RegExp(`^Quorate, as seen by member a at ${AT}\\n\\nwarning cluster: `));
 });

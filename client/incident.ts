@@ -1,9 +1,6 @@
-/**
- * The report of `GET /v1/incident` in lines of text: `quorate doctor` prints them, and the console saves them for a colleague. They have
- * names, but no values.
- */
+/** Formats the report of `GET /v1/incident` as text, for `quorate doctor` and the console's download. It contains names, but no values. */
 
-/** As in `GET /v1/incident`. Members of earlier releases leave out what is optional here. */
+/** The response of `GET /v1/incident`. Earlier releases omit the optional fields. */
 export interface Incident {
   readonly state: IncidentState;
   readonly summary: string;
@@ -71,7 +68,7 @@ export interface IncidentLine {
 const KINDS = { locks: "lock", elections: "election", rw: "read-write lock", sem: "semaphore", barriers: "barrier" } as const;
 const CONSUMED = { queues: "queue", topics: "topic", config: "configuration" } as const;
 
-/** Everything in the report: first what is wrong, then the facts. */
+/** All lines of the report: problems first, then general information. */
 export function incidentLines(incident: Incident): readonly IncidentLine[] {
   const { members, alarms = [], failing, held, still } = incident;
   const nameOf = (id: string): string => members.find((one) => one.id === id)?.name ?? BigInt(id).toString(16);
@@ -102,7 +99,7 @@ export function incidentLines(incident: Incident): readonly IncidentLine[] {
     })),
     ...more(still, "consumers stand still"),
   ];
-  return lines.map(({ what, state, found }) => ({ what: inLine(what), state, found: inLine(found) }));
+  return lines.map(({ what, state, found }) => ({ what: singleLine(what), state, found: singleLine(found) }));
 }
 
 function verdictOf({ state, summary, since, works, next }: Incident): string {
@@ -115,7 +112,7 @@ const more = (list: Listed<unknown> | undefined, what: string): readonly Inciden
     ? []
     : [{ what: "more", state: "warning", found: `${list.count - list.first.length} other ${what}` }];
 
-/** What a consumer does not do. */
+/** Describes a stalled consumer. */
 export function stillText(kind: "queues" | "topics" | "config", consumer: string | undefined, behind = 0): string {
   if (kind === "config") return `${consumer} uses an old revision`;
   const left = `${behind.toLocaleString("en")} ${kind === "queues" ? "message" : "event"}${behind === 1 ? "" : "s"}`;
@@ -141,7 +138,7 @@ function memberText(member: IncidentMember): string {
   return `${facts.join(", ")}${wrong}`;
 }
 
-/** Differences that harm nobody are not told: from 1 s on, members log warnings about each other. */
+/** Describes clock skew. Harmless skew is omitted: members log warnings only from 1 s on. */
 export function aheadText(aheadMs: number): string {
   if (Math.abs(aheadMs) <= 1_000) return "agrees";
   return `${(Math.abs(aheadMs) / 1_000).toFixed(1)} s ${aheadMs > 0 ? "ahead" : "behind"}`;
@@ -150,13 +147,13 @@ export function aheadText(aheadMs: number): string {
 const exact = (ms: number): string => new Date(ms).toISOString();
 const began = (ms: number | undefined): string => (ms === undefined ? "" : ` since ${exact(ms)}`);
 const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 1024 ** 2).toLocaleString("en")} MiB`;
-/** What users name may contain line breaks, and characters that change the text after them. */
-const inLine = (text: string): string => text.replaceAll(/[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu, "\ufffd");
+/** User-chosen names may contain line breaks, or control characters that affect the following text. */
+const singleLine = (text: string): string => text.replaceAll(/[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu, "\ufffd");
 
 /** The report as a file. */
 export function incidentText(incident: Incident, nowMs: number): string {
   const seenBy = incident.members.find(({ id }) => id === incident.seenBy)?.name ?? incident.seenBy;
-  const head = `Quorate, as seen by member ${inLine(seenBy)} at ${exact(incident.time ?? nowMs)}`;
+  const head = `Quorate, as seen by member ${singleLine(seenBy)} at ${exact(incident.time ?? nowMs)}`;
   return [head, "", ...incidentLines(incident).map(lineText), ""].join("\n");
 }
 

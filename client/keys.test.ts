@@ -11,7 +11,7 @@ afterEach(() => store[Symbol.asyncDispose]());
 
 describe("a key with a TTL", () => {
   test.each(["a", "a/b?c=%41#d", "größe", "..", "long ".repeat(1_000)])(
-    "%.20s is written with all its letters, and expires",
+    "%.20s is stored under its exact name, and expires",
     async (key) => {
       await store.run(client.q.kv.put(key, "größer", { ttl: "10s" }));
       expect(store.keys()).toEqual({ [key]: "größer" });
@@ -40,7 +40,7 @@ describe("a key with a TTL", () => {
     expect(store.leases()).toHaveLength(1);
   });
 
-  test("keeps its lease when it is updated, or gets a new time", async () => {
+  test("keeps its lease when it is updated, or gets a new TTL", async () => {
     const { kv } = client.q;
     await store.run(kv.put("a", "1", { ttl: "10s" }));
     const leaseOf = async (): Promise<string | null | undefined> => (await store.run(kv.get("a")))?.lease;

@@ -39,12 +39,12 @@ export interface GetOptions extends ReadOptions {
 }
 
 export interface WriteOptions extends TxnOptions {
-  /** Only if it was last changed at this revision; 0: if it does not exist. */
+  /** Write only if the key was last changed at this revision; 0: only if it does not exist. */
   readonly ifRevision?: number | undefined;
 }
 
 export interface PutOptions extends WriteOptions {
-  /** Lease or session to attach the key to. The key is deleted when it ends. Not together with `ttl`. */
+  /** Lease or session to attach the key to. The key is deleted when it expires or is revoked. Cannot be combined with `ttl`. */
   readonly lease?: LeaseId | { readonly id: LeaseId } | undefined;
   /** Delete the key after this time, at least 1 s. The key gets a lease of its own. */
   readonly ttl?: Duration | undefined;
@@ -72,7 +72,7 @@ export type Change<T> =
   | { readonly type: "delete"; readonly key: string };
 
 /**
- * A step of a watch. `reset` has the complete current state; forget everything from before. `changes` has the changes of whole revisions,
+ * A step of a watch. `reset` has the complete current state, which replaces the earlier one. `changes` has the changes of whole revisions,
  * in order.
  */
 export type WatchStep<T> =
@@ -80,9 +80,9 @@ export type WatchStep<T> =
   | { readonly kind: "changes"; readonly changes: readonly Change<T>[]; readonly revision: number };
 
 const PAGE_SIZE = 500;
-/** Pause of a watch before it asks again for the current state. */
-const AGAIN_MS = 1_000;
-/** Growth and limit of the pause between the attempts of an update. */
+/** Delay before a watch retries reading the current state. */
+const RETRY_MS = 1_000;
+/** Growth factor and limit of the backoff between the attempts of an update. */
 const BACKOFF_FACTOR = 3;
 const BACKOFF_MS_MAX = 2_000;
 /** Keys that a URL cannot end with, or that may be too long for one. */
@@ -146,8 +146,8 @@ export class Keys<T, In = T> {
   }
 
   /**
-   * Reads a value, calls `change`, and writes its result. If the key was changed in the meantime, it starts again after a random pause,
-   * which grows with each conflict. If a schema transforms values, the parts that `change` leaves as they were are not transformed again.
+   * Reads a value, calls `change`, and writes its result. On a conflict, retries with randomized exponential backoff. If a schema
+   * transforms values, the parts that `change` leaves unchanged are not transformed again.
    * @param change gets null if the key does not exist. It may be called more than once. If it throws, the update fails with that error
    * @param options with a `ttl`, the key is deleted after this time; otherwise it keeps its lease
    * @returns the revision of the write
@@ -170,7 +170,7 @@ export class Keys<T, In = T> {
       } catch (error) {
         if (!isReason(error, "conflict")) throw error;
       }
-      // Callers collide if their attempts overlap, so the pause is measured in attempts.
+      // Callers collide if their attempts overlap, so the backoff scales with the duration of an attempt.
       const windowMs = Math.min(Math.max(host.monotonicMs() - startMs, 1) * BACKOFF_FACTOR ** conflicts, BACKOFF_MS_MAX);
       await host.sleep((windowMs * host.randomBytes(1)[0]!) / 256, options.signal);
     }
@@ -223,7 +223,7 @@ export class Keys<T, In = T> {
         if (signal?.aborted) return;
         if (isCompacted(error)) from = undefined;
         else if (!isPassing(error)) throw error;
-        else await host.sleep(jittered(host, AGAIN_MS), signal).catch(() => {}); // it is over
+        else await host.sleep(jittered(host, RETRY_MS), signal).catch(() => {}); // aborted
       }
     }
   }
@@ -241,10 +241,10 @@ export class Keys<T, In = T> {
     }
   }
 
-  /** Writes a key by its own path, where the store also grants the lease. */
+  /** Writes a key through its own URL, which grants the lease in the same request. */
   async #putAt(store: ActingStore, path: string, key: string, value: Bytes, options: PutOptions): Promise<number> {
     const { ifRevision, signal } = options;
-    // One with a condition is retried after an unknown outcome, too.
+    // A conditional write is also retried after an unknown outcome.
     const once = { ...keyOrRequestId(this.#context.host, options.idempotencyKey), ...(ifRevision !== undefined && { repeatable: true }) };
     const headers = { ...once.headers, ...(ifRevision !== undefined && { "if-match": `"${ifRevision}"` }) };
     try {
@@ -259,10 +259,10 @@ export class Keys<T, In = T> {
   async #write(key: string, operation: Operation, { ifRevision, ...options }: WriteOptions) {
     const at = this.#one(key);
     const compare = ifRevision === undefined ? [] : [modifiedAt(at.key, ifRevision)];
-    // Without the value, the result is small enough to be kept for a repeat. With the caller's key, the request must be the one that earlier
-    // releases send.
-    const look = rangeOp(at, { keysOnly: options.idempotencyKey === undefined });
-    const result = await this.#context.store.txn(txnOf(compare, [operation], [look]), options);
+    // Without the value, the result is small enough to be stored for a retry. With the caller's idempotency key, the request must match
+    // that of earlier releases.
+    const readBack = rangeOp(at, { keysOnly: options.idempotencyKey === undefined });
+    const result = await this.#context.store.txn(txnOf(compare, [operation], [readBack]), options);
     if (result.succeeded) return { revision: result.revision, response: result.responses[0] };
     throw this.#conflict(key, ifRevision, foundAt(result, 0)[0]?.modRevision ?? 0);
   }

@@ -20,7 +20,7 @@ test.each([
   ["last 3 days", "259200000ms"],
   ["now", "0s"],
   ["9:30", local(2026, 12, 21, 9, 30)],
-  ["10:30", local(2026, 12, 20, 10, 30)], // of today, it is yet to come
+  ["10:30", local(2026, 12, 20, 10, 30)], // today's is still in the future
   ["23:59:30", local(2026, 12, 20, 23, 59, 30)],
   ["8 PM", local(2026, 12, 20, 20)],
   ["12:15am", local(2026, 12, 21, 0, 15)],

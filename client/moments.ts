@@ -1,6 +1,6 @@
 /**
- * Times as people type them: "10:30", "yesterday 22:00", "10m ago". They are meant by the clock on the wall, while the store knows only
- * revisions, durations, and times with a zone.
+ * Parses times as people type them: "10:30", "yesterday 22:00", "10m ago". These are local times, while the store accepts only revisions,
+ * durations, and times with a zone.
  */
 import { errBadField } from "../core/errors.ts";
 import { isRealDay } from "../core/recipes/days.ts";
@@ -25,21 +25,21 @@ const WEEKDAYS = ["sunday", "monday", "tuesday", "wednesday", "thursday", "frida
 const MONTHS = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 
 /**
- * Returns a state of the store as `GET /v1/diff` names it: a revision, a duration, or a time with its zone.
- * @param now the time of whoever has typed the text
+ * Converts text to a point in history for `GET /v1/diff`: a revision, a duration, or a time with its zone.
+ * @param now the user's current time
  * @param field name for errors
  * @throws QuorateError `badField`
  */
 export function momentIn(text: string, now: Date = new Date(), field = "since"): string {
   const given = text.trim();
-  // After a day in this form, JavaScript reads most times, also with a zone. A day alone would be midnight in UTC.
+  // JavaScript parses most times after an ISO date, including zones. A date alone would be midnight UTC.
   const isExact = /^\d{4}-\d\d-\d\d/.test(given);
   if (!isExact) {
-    const said = given.toLowerCase().replaceAll(/\s+/g, " ");
-    if (said === "now") return "0s";
-    const revision = /^(?:rev(?:ision)? ?)?(\d+)$/.exec(said)?.[1];
+    const input = given.toLowerCase().replaceAll(/\s+/g, " ");
+    if (input === "now") return "0s";
+    const revision = /^(?:rev(?:ision)? ?)?(\d+)$/.exec(input)?.[1];
     if (revision !== undefined) return revision;
-    const duration = durationIn(said);
+    const duration = durationIn(input);
     if (duration !== undefined) return duration;
   }
   const time = isExact ? new Date(/^\d{4}-\d\d-\d\d$/.test(given) ? `${given}T00:00` : given) : timeIn(given.toLowerCase(), now);
@@ -49,8 +49,8 @@ export function momentIn(text: string, now: Date = new Date(), field = "since"):
 }
 
 /** Reads `10m`, `2 hours ago`, `1h 30m ago`. @returns one duration; undefined if it is something else */
-function durationIn(said: string): string | undefined {
-  const length = said
+function durationIn(input: string): string | undefined {
+  const length = input
     .replace(/^(the )?last /, "")
     .replace(/ ago$/, "")
     .replace(/^an? /, "1 ")
@@ -69,13 +69,13 @@ function withoutUnitName(term: string, count: string, name: string): string {
 
 interface Day {
   readonly date: Date;
-  /** After how many days the same words mean another day; 0: never. */
+  /** Recurrence period in days; 0: the day does not recur. */
   readonly againDays: number;
 }
 
-/** Reads a day, a time of day, or both, in any order. What comes again, such as a time alone, means the latest one that there was. */
-function timeIn(said: string, now: Date): Date | undefined {
-  const text = said.replace(/\bnoon\b/, "12:00").replace(/\bmidnight\b/, "0:00");
+/** Parses a day, a time of day, or both, in any order. A recurring one, such as a time alone, means its latest occurrence. */
+function timeIn(input: string, now: Date): Date | undefined {
+  const text = input.replace(/\bnoon\b/, "12:00").replace(/\bmidnight\b/, "0:00");
   const clock = /(?:^|\s)(?:at\s+)?(\d{1,2})(?::(\d\d)(?::(\d\d))?(?:\s?([ap]m))?|\s?([ap]m))(?=$|[\s,])/.exec(text);
   const [whole = "", hours = "0", minutes = "0", seconds = "0", half = clock?.[5]] = clock ?? [];
   const [hour, minute, second] = [Number(hours), Number(minutes), Number(seconds)];
@@ -92,17 +92,17 @@ function timeIn(said: string, now: Date): Date | undefined {
   return before(0) > now ? before(againDays) : before(0);
 }
 
-function dayIn(said: string, now: Date): Day | undefined {
+function dayIn(input: string, now: Date): Day | undefined {
   const before = (days: number): Date => new Date(now.getFullYear(), now.getMonth(), now.getDate() - days);
-  if (said === "today") return { date: before(0), againDays: 0 };
-  if (said === "yesterday") return { date: before(1), againDays: 0 };
-  const name = said.replace(/^(last|on) /, "");
+  if (input === "today") return { date: before(0), againDays: 0 };
+  if (input === "yesterday") return { date: before(1), againDays: 0 };
+  const name = input.replace(/^(last|on) /, "");
   const weekday = name.length < 3 ? -1 : WEEKDAYS.findIndex((one) => one.startsWith(name));
   if (weekday >= 0) return { date: before((now.getDay() - weekday + 7) % 7), againDays: 7 };
   // With slashes, the order of day and month differs from country to country.
-  const [, dotDay, dotMonth, dotYear] = /^(\d{1,2})\.(\d{1,2})\.(\d{4})?$/.exec(said) ?? [];
+  const [, dotDay, dotMonth, dotYear] = /^(\d{1,2})\.(\d{1,2})\.(\d{4})?$/.exec(input) ?? [];
   if (dotDay !== undefined) return dateOf(Number(dotDay), Number(dotMonth) - 1, dotYear, now);
-  const [, first, month = "", second, year] = /^(?:(\d{1,2})\.? )?([a-z]{3,9})\.?(?: (\d{1,2}))?(?: (\d{4}))?$/.exec(said) ?? [];
+  const [, first, month = "", second, year] = /^(?:(\d{1,2})\.? )?([a-z]{3,9})\.?(?: (\d{1,2}))?(?: (\d{4}))?$/.exec(input) ?? [];
   const number = first ?? second;
   return number === undefined
     ? undefined

@@ -13,13 +13,13 @@ import { type Attempt, Lasting } from "../core/recipes/lasting.ts";
 import type { Change, Entry, Keys, WatchStep } from "./keys.ts";
 import type { Codec } from "./values.ts";
 
-/** What is saved of a cache. Values are saved as their codec has decoded them. */
+/** The persisted state of a cache. Values are saved in decoded form. */
 export interface SavedCache {
   readonly revision: number;
   readonly entries: readonly Entry<unknown>[];
 }
 
-/** Keeps a cache across restarts. `quorate/client/idb` has one for browsers. */
+/** Persists a cache across restarts. `quorate/client/idb` implements it for browsers. */
 export interface CacheStorage {
   load(name: string): Promise<SavedCache | undefined>;
   save(name: string, saved: SavedCache): Promise<void>;
@@ -32,7 +32,7 @@ export interface NearCacheOptions {
   readonly name?: string | undefined;
   /** Called after each change of the cache. */
   readonly onChange?: ((cache: NearCache<unknown>) => void) | undefined;
-  /** Called if the store refuses the watch, a value does not match its type, or the storage or `onChange` fails. The cache goes on. */
+  /** Called if the store rejects the watch, a value does not match its type, or the storage or `onChange` fails. The cache continues. */
   readonly onError?: ((error: unknown) => void) | undefined;
 }
 
@@ -66,11 +66,11 @@ export class NearCache<T> implements AsyncDisposable {
   /** Keys whose current value cannot be decoded. They keep their last valid entry. */
   readonly #invalid = new Map<string, { readonly error: unknown }>();
   #revision = 0;
-  /** Whether there is something to show. */
-  #isShown = false;
+  /** Whether a saved or current state is available. */
+  #hasState = false;
   /** Whether the state comes from the store, and is worth saving. */
   #hasFollowed = false;
-  /** Why the cache has ended. A Worker does not let one request look at the signal of another, so this is not a signal. */
+  /** Why the cache has closed. Not a signal, because in a Worker one request cannot access the signal of another. */
   #ended: { readonly error: unknown } | undefined;
   #saving: Promise<void> | undefined;
 
@@ -82,16 +82,16 @@ export class NearCache<T> implements AsyncDisposable {
   }
 
   /**
-   * Resolves when there is something to show, saved or current. After the host has ended the watch, it also waits for the current state, but
-   * at most a second. Until there has been a whole state, it rejects if the cache has ended, the store refuses it, or a value is invalid.
+   * Resolves when a saved or current state is available. If the host has stopped the watch, also waits up to a second for the current
+   * state. Before the first complete state, rejects if the cache is closed, the store rejects the watch, or a value is invalid.
    */
   get ready(): Promise<void> {
     const ready = this.#watch.untilShown(() => {
       const failure = this.#ended ?? this.#watch.failure ?? this.#invalid.values().next().value;
-      if (!this.#isShown && failure !== undefined) throw failure.error;
-      return this.#isShown;
+      if (!this.#hasState && failure !== undefined) throw failure.error;
+      return this.#hasState;
     });
-    ready.catch(() => {}); // whoever awaits it gets the error
+    ready.catch(() => {}); // callers that await it still get the error
     return ready;
   }
 
@@ -112,7 +112,7 @@ export class NearCache<T> implements AsyncDisposable {
     return this.#entries.size;
   }
 
-  /** Revision of the state shown. It never decreases. */
+  /** Revision of the cached state. It never decreases. */
   get revision(): number {
     this.#watch.revive();
     return this.#revision;
@@ -141,15 +141,15 @@ export class NearCache<T> implements AsyncDisposable {
 
   async #follow(attempt: Attempt): Promise<void> {
     const { onChange, onError } = this.#options;
-    if (!this.#isShown) await this.#load().catch((error: unknown) => onError?.(error));
+    if (!this.#hasState) await this.#load().catch((error: unknown) => onError?.(error));
     try {
       for await (const step of this.#keys.withCodec(tolerant).watch(attempt)) {
         if (attempt.signal.aborted) return;
-        // This member is behind the state already shown. Its later changes would not fit that state, so all is read again.
+        // This member lags behind the cached state. Its later changes would not apply to that state, so reload.
         if (step.revision < this.#revision) throw errBehind({ revision: step.revision, minRevision: this.#revision });
         const errors = this.#apply(step);
         this.#hasFollowed = true;
-        this.#isShown ||= this.#invalid.size === 0;
+        this.#hasState ||= this.#invalid.size === 0;
         this.#watch.arrived();
         this.#saveLater(attempt.signal);
         try {
@@ -170,7 +170,7 @@ export class NearCache<T> implements AsyncDisposable {
     if (saved === undefined || this.#hasFollowed) return;
     this.#entries = new Map(saved.entries.map((entry) => [entry.key, entry as Entry<T>]));
     this.#revision = saved.revision;
-    this.#isShown = true;
+    this.#hasState = true;
     this.#watch.changed();
   }
 
@@ -204,11 +204,11 @@ export class NearCache<T> implements AsyncDisposable {
     if (this.#options.storage === undefined) return;
     this.#saving ??= this.#host.sleep(SAVE_MS, signal).then(
       () => this.#save(),
-      () => void (this.#saving = undefined), // the cache is ending, and saves then
+      () => void (this.#saving = undefined), // the cache saves when it closes
     );
   }
 
-  /** If the storage fails, the cache goes on: the error is reported, and the next change tries again. */
+  /** A storage error is only reported. The next change tries again. */
   async #save(): Promise<void> {
     this.#saving = undefined;
     try {

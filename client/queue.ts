@@ -1,6 +1,6 @@
 /**
- * A queue with typed messages. A message that does not match the type is moved to the dead messages, with the reason, because it would fail
- * again each time it is delivered.
+ * A queue with typed messages. A message that does not match the type is dead-lettered with the reason, because every redelivery would fail
+ * too.
  */
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
 import { errNoAnswer, isQuorateError } from "../core/errors.ts";
@@ -21,7 +21,7 @@ import type { Guard } from "./txn.ts";
 import type { Codec } from "./values.ts";
 
 export interface QueueOptions {
-  /** Time until a message is delivered again. Default 30 s. */
+  /** Visibility timeout: the time until an unacknowledged message is redelivered. Default 30 s. */
   readonly visibility?: Duration | undefined;
 }
 
@@ -34,8 +34,8 @@ export interface TakeOptionsOf extends Pick<TakeMessagesOptions, "max" | "consum
   /** How long to wait for a message. Default: do not wait. */
   readonly wait?: Duration | undefined;
   /**
-   * Messages to acknowledge first, up to 100, in the same request. If the time for one of them was over, the call fails with `receiptExpired`:
-   * the others are acknowledged, and no messages are taken.
+   * Messages to acknowledge first, up to 100, in the same request. If a receipt has expired, the call fails with `receiptExpired`: the
+   * others are acknowledged, and no messages are taken.
    */
   readonly ack?: readonly Pick<QueueMessage<unknown>, "receipt">[] | undefined;
 }
@@ -69,7 +69,7 @@ export class QueueMessage<T> implements Guard {
     return this.#delivery.signal;
   }
 
-  /** Identifies this delivery. It changes when the time for the message is extended. */
+  /** Identifies this delivery. It changes when the visibility timeout is extended. */
   get receipt(): string {
     return this.#delivery.receipt;
   }
@@ -84,7 +84,7 @@ export class QueueMessage<T> implements Guard {
     return this.#delivery.ack(options);
   }
 
-  /** Gives the consumer more time, counted from now. @throws QuorateError `receiptExpired` */
+  /** Extends the visibility timeout, counted from now. @throws QuorateError `receiptExpired` */
   extend(visibility: Duration, options?: CallOptions): Promise<void> {
     return this.#delivery.extend(milliseconds(visibility, "visibility"), options);
   }
@@ -133,7 +133,7 @@ export class Queue<T, In = T> {
 
   /**
    * Takes messages. Acknowledge each one when it is processed.
-   * @returns none if there is no message within `wait` @throws QuorateError `timeout` if the store does not answer in time
+   * @returns an empty array if none arrives within `wait` @throws QuorateError `timeout` if the store does not respond in time
    */
   take(options: TakeOptionsOf = {}): Promise<QueueMessage<T>[]> {
     return inTime(this.#context, options, (given) => this.#take(given), errNoAnswer);
@@ -154,9 +154,8 @@ export class Queue<T, In = T> {
   }
 
   /**
-   * Calls `handle` with each message, until `signal` fires. While a message is being processed, its time is extended. A message is
-   * acknowledged when `handle` resolves, and returned to the queue when it throws. At the end, `consume` waits for the messages in
-   * progress.
+   * Calls `handle` with each message, and extends its visibility timeout meanwhile. A message is acknowledged when `handle` resolves, and
+   * returned to the queue when it throws. When `signal` fires, waits for the messages in progress and returns.
    * @throws QuorateError if the store permanently rejects a request
    */
   async consume(handle: (message: QueueMessage<T>) => Promise<unknown>, options: ConsumeOptionsOf = {}): Promise<void> {
@@ -172,7 +171,7 @@ export class Queue<T, In = T> {
     });
   }
 
-  /** A condition without which consumers get no messages. */
+  /** A condition that must be met before messages are delivered. */
   get condition() {
     const [context, name] = [this.#context, this.#name];
     return {
@@ -182,7 +181,7 @@ export class Queue<T, In = T> {
     };
   }
 
-  /** Changes the settings of the queue. Those that are left out are reset to their defaults. @throws QuorateError `badField` */
+  /** Replaces the settings of the queue. Omitted ones are reset to their defaults. @throws QuorateError `badField` */
   configure(settings: Partial<QueueSettings>): Promise<QueueSettings> {
     return setQueue(this.#context, this.#name, settings);
   }
@@ -192,13 +191,13 @@ export class Queue<T, In = T> {
     return queueState(this.#context, this.#name, options);
   }
 
-  /** Messages that are not delivered any more. */
+  /** Dead letters: messages that are no longer delivered. */
   get dead() {
     const [context, name] = [this.#context, this.#name];
     return {
-      /** Delivers them again, in their original places. @returns their number */
+      /** Requeues the dead letters at their original positions. @returns their number */
       redrive: (options?: CallOptions) => redriveDead(context, name, options),
-      /** Deletes them. @returns their number */
+      /** Deletes the dead letters. @returns their number */
       purge: () => purgeDead(context, name),
     };
   }

@@ -1,6 +1,5 @@
 /**
- * The recipes that run in the client if the store is an etcd. Those that begin with an `append` are not among them: an etcd has none, and a server of
- * this project carries them out itself.
+ * The recipes that run in the client with etcd. Recipes that need `append` are omitted: etcd lacks it, and Quorate runs them server-side.
  */
 export { acquireLock, queueForLock, releaseLock, resumeLock, tryLock } from "../core/recipes/locks/lock.ts";
 export { campaign, queueForElection, releaseCandidature, resumeCampaign, transferElection } from "../core/recipes/locks/election.ts";

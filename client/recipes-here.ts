@@ -1,4 +1,4 @@
-/** All recipes whose steps can run in the client, for stores that cannot carry out whole acts: see operations/operation.ts. */
+/** All recipes that can run in the client, for stores without server-side operations: see operations/operation.ts. */
 export * from "./recipes-for-etcd.ts";
 export { acquirePermits, queueForPermits, releasePermits, resumePermits, tryPermits } from "../core/recipes/locks/semaphore.ts";
 export { acquireRead, acquireWrite, downgradeRw, queueForRw, releaseRw, resumeRw, toReader } from "../core/recipes/locks/rwlock.ts";

@@ -8,7 +8,7 @@
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** A part of the updated value that is as it was read. */
+/** A part of the value that the update left unchanged. */
 interface Unchanged {
   readonly path: readonly string[];
   readonly value: unknown;
@@ -33,7 +33,7 @@ export async function inputForUpdate(
       const output = await parse(JSON.parse(JSON.stringify(input)));
       return unchanged.filter(({ path, value }) => isEqual(partAt(output, path), value)).length;
     } catch {
-      return -1; // encoding reports what is wrong with it
+      return -1; // encoding reports the error
     }
   };
   // A transform may reorder or combine parts, so that those of input and output do not correspond. Reading both back shows that.
@@ -65,7 +65,7 @@ function restore(updated: unknown, read: unknown, stored: unknown, path: readonl
   );
 }
 
-/** For each element, the index of the one that it was read as; -1 if it is new. Elements may have moved, or been changed in place. */
+/** For each updated element, its index in the array that was read; -1 if it is new. Elements may have moved or changed in place. */
 function sourcesOf(updated: readonly unknown[], read: readonly unknown[]): number[] {
   const indexes = new Map(read.map((element, at) => [fingerprint(element), at]));
   const equal = updated.map((element) => indexes.get(fingerprint(element)));
@@ -85,7 +85,7 @@ function isEqual(one: unknown, other: unknown): boolean {
   return fingerprint(one) === fingerprint(other);
 }
 
-/** A text that is the same for equal values, also of the types that transforms commonly return. */
+/** A string that is the same for equal values, including the types that transforms commonly return. */
 function fingerprint(value: unknown): string {
   if (typeof value !== "object" || value === null) return typeof value + JSON.stringify(String(value));
   if (Symbol.iterator in value) return `${value.constructor.name}[${Array.from(value as Iterable<unknown>, fingerprint).join()}]`;

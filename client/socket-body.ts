@@ -1,7 +1,7 @@
 /** Reads a WebSocket like the body of a response, with each message as a line. */
 import { whenAborted } from "../core/recipes/when-aborted.ts";
 
-/** Often enough to leave a silent member within seconds. The host of a sleeping store answers pings without waking it. */
+/** Detects an unresponsive member within seconds. The host of a hibernating store responds to pings without waking it. */
 const PING_MS = 2_000;
 
 /** @param url with http or https @param signal closes the socket */

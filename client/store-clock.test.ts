@@ -21,19 +21,19 @@ describe("StoreClock", () => {
     const store = (): number => mono + 3 * HOUR + 637;
     const clock = storeClock(() => mono, 0);
     const errors: number[] = [];
-    for (const [pause, tripMs] of [
+    for (const [delayMs, tripMs] of [
       [0, 400],
       [130, 20],
       [290, 10],
       [210, 10],
       [333, 6],
     ] as const) {
-      mono += pause;
+      mono += delayMs;
       const sentMs = mono;
       mono += tripMs / 2;
-      const told = date(store());
+      const reported = date(store());
       mono += tripMs / 2;
-      clock.learn(told, sentMs, "http://store.test");
+      clock.learn(reported, sentMs, "http://store.test");
       errors.push(Math.abs(clock.nowMs() - store()));
     }
     expect(errors[0]).toBeLessThanOrEqual(700);
@@ -41,16 +41,16 @@ describe("StoreClock", () => {
     expect(errors.at(-1)).toBeLessThan(errors[0]!);
   });
 
-  test("is as exact as the response was fast, if it has milliseconds", () => {
+  test("is accurate to the round-trip time, if the response has milliseconds", () => {
     let mono = 0;
     const store = (): number => mono + 3 * HOUR + 637.4;
     const clock = storeClock(() => mono, 0);
     for (const tripMs of [400, 20, 10, 90]) {
       const sentMs = mono;
       mono += tripMs / 4;
-      const told = new Headers({ "quorate-time": String(Math.floor(store())), ...Object.fromEntries(date(store())) });
+      const reported = new Headers({ "quorate-time": String(Math.floor(store())), ...Object.fromEntries(date(store())) });
       mono += tripMs - tripMs / 4;
-      clock.learn(told, sentMs, "http://store.test");
+      clock.learn(reported, sentMs, "http://store.test");
     }
     expect(Math.abs(clock.nowMs() - store())).toBeLessThanOrEqual(6);
   });

@@ -7,12 +7,12 @@
 /** Resolution of the `Date` header. */
 const DATE_RESOLUTION_MS = 1_000;
 
-/** By the address of a store: the clock of the client that has heard from it last. */
-const heard = new Map<string, StoreClock>();
+/** By store URL: the clock of the client that received the latest response. */
+const clocksByUrl = new Map<string, StoreClock>();
 
-/** The time of a store, for functions without a client. If no client of this program has heard from it, that of this machine. */
+/** A store's time, for functions without a client. Falls back to the local clock until a client has received a response from it. */
 export function timeAt(url: string): number {
-  return heard.get(url)?.nowMs() ?? Date.now();
+  return clocksByUrl.get(url)?.nowMs() ?? Date.now();
 }
 
 export interface StoreClock {
@@ -31,10 +31,10 @@ export function storeClock(monotonicMs: () => number, wallMs: number): StoreCloc
     nowMs: () => Math.round(monotonicMs() + (low + high) / 2),
     learn: (headers, sentMs, url) => {
       const time = headers.get("quorate-time");
-      const told = time === null ? Date.parse(headers.get("date") ?? "") : Number(time);
-      if (Number.isNaN(told)) return;
-      heard.set(url, clock);
-      const [least, most] = [told - monotonicMs(), told + (time === null ? DATE_RESOLUTION_MS : 1) - sentMs];
+      const reported = time === null ? Date.parse(headers.get("date") ?? "") : Number(time);
+      if (Number.isNaN(reported)) return;
+      clocksByUrl.set(url, clock);
+      const [least, most] = [reported - monotonicMs(), reported + (time === null ? DATE_RESOLUTION_MS : 1) - sentMs];
       low = Math.max(low, least);
       high = Math.min(high, most);
       if (low > high) [low, high] = [least, most];

@@ -1,7 +1,7 @@
 /** The address of a store, to which the paths of requests are appended. */
 import { errBadField } from "../core/errors.ts";
 
-/** What would end up in front of those paths, or what `fetch` refuses. */
+/** Excludes a query or fragment, which would precede the appended path, and credentials, which `fetch` rejects. */
 const ADDRESS = /^https?:\/\/[^/?#@]+(\/[^?#]*)?$/;
 
 /** Returns the address without trailing slashes. @throws QuorateError `badField` */

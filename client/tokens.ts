@@ -1,4 +1,4 @@
-/** Scoped tokens. Whoever has one can derive a narrower one from it, without a request to the server. */
+/** Scoped tokens. A token's holder can derive a narrower one without contacting the server. */
 import { errConnectionLost } from "../core/errors.ts";
 import { milliseconds, type Duration } from "../core/recipes/durations.ts";
 import { attenuate } from "../core/tokens/scoped-token.ts";
@@ -15,12 +15,12 @@ export interface PresignOptions {
   readonly token: string;
   /** Method of the request. Default `GET`. */
   readonly method?: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
-  /** How long the link is valid. The clock of the store counts if a client of this program uses it. Default 5 min. */
+  /** How long the link is valid, by the store's clock if a client in this process has contacted the store. Default 5 min. */
   readonly ttl?: Duration;
 }
 
 /** The beginning of a path that selects the store, such as `/ns/orders`. The store itself sees only the rest. */
-function placeOf(path: string): string {
+function basePathOf(path: string): string {
   return /^(?:\/ns\/[^/]+|.*?(?=\/v[123]\/))/.exec(path)?.[0] ?? "";
 }
 
@@ -31,30 +31,30 @@ function placeOf(path: string): string {
  */
 export async function presign(url: string, { token, method = "GET", ttl = "5m" }: PresignOptions): Promise<string> {
   const link = new URL(url);
-  const place = placeOf(link.pathname);
-  const exp = Math.floor((timeAt(link.origin + place) + milliseconds(ttl, "ttl")) / 1_000);
+  const basePath = basePathOf(link.pathname);
+  const exp = Math.floor((timeAt(link.origin + basePath) + milliseconds(ttl, "ttl")) / 1_000);
   const narrow = await attenuate(token, {
-    act: { method: method.toUpperCase(), path: link.pathname.slice(place.length) + link.search },
+    act: { method: method.toUpperCase(), path: link.pathname.slice(basePath.length) + link.search },
     exp,
   });
   return `${link.origin}${link.pathname}${link.search === "" ? "?" : `${link.search}&`}token=${narrow}`;
 }
 
 /**
- * Revokes a token and all derived from it. Having the token is enough.
+ * Revokes a token and all tokens derived from it. No other credential is needed.
  * @param url of a server of the cluster that issued it
- * @throws QuorateError `connectionLost` if something else has answered; the server's reason; the error of `fetch`
+ * @throws QuorateError `connectionLost` if the response is not from the store; the server's error; the error of `fetch`
  */
 export async function revokeToken(url: string, token: string, send: Fetch = (input, init) => fetch(input, init)): Promise<void> {
   const { origin, pathname } = new URL(url);
-  const store = origin + placeOf(pathname);
+  const store = origin + basePathOf(pathname);
   const reply = await send(`${store}/v1/tokens/revoke`, {
     method: "POST",
     headers: { authorization: `Bearer ${token}` },
     body: JSON.stringify({ token }),
   });
   const error = refusalIn(await reply.text());
-  // An invalid token has been revoked before, or has expired. Only the store can say so, and not a page of a proxy.
+  // An invalid token is already revoked or expired. Only the store's own error proves that, not a proxy's error page.
   if (reply.status === 204 || error?.code === "unauthenticated") return;
   throw error ?? errConnectionLost(store, `unexpected response ${reply.status}`);
 }

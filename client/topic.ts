@@ -9,7 +9,7 @@ import { publish } from "./operations/topic.ts";
 import type { Codec } from "./values.ts";
 
 export interface SubscribeOptions extends CallOptions {
-  /** Start after this event; 0: with the first that is kept. Default: the position of `consumer`, or without one, only new events. */
+  /** Start after this event; 0: at the oldest retained one. Default: the position of `consumer`, or without one, only new events. */
   readonly after?: number;
   /** Name of the consumer. `ack` saves its position, and the next subscription with this name starts there. */
   readonly consumer?: string;
@@ -23,7 +23,7 @@ export type TopicMessage<T> =
       readonly revision: number;
       readonly value: T;
       /**
-       * Saves that this event and all before are processed.
+       * Marks this event and all earlier ones as processed.
        * @throws QuorateError `conflict` if another process has saved a position; `badField` without a consumer
        */
       ack(options?: CallOptions): Promise<void>;

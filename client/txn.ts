@@ -149,12 +149,12 @@ export class Txn extends TxnBranch {
 
   /**
    * Sends the transaction.
-   * @throws QuorateError `staleHolder` or `receiptExpired` if what guards it was lost; if `isUnknown(error)` is true, the transaction may have
-   * happened
+   * @throws QuorateError `staleHolder` or `receiptExpired` if a guard was lost; if `isUnknown(error)` is true, the transaction may have
+   * been applied
    */
   async commit(options: TxnOptions = {}): Promise<TxnDone> {
     const { succeeded, revision, responses } = await this.#store.txn(this.request(), options);
-    // With an `else`, the caller has said what to do instead, and it has been done.
+    // With an `else` branch, a failed guard is not an error: the branch has handled it.
     if (!succeeded && this.#otherwise.operations.length === 0) await this.#checkGuards(options);
     return { succeeded, revision, steps: responses.map(stepOf) };
   }
@@ -172,7 +172,7 @@ export class Txn extends TxnBranch {
     return this;
   }
 
-  /** After a failure: finds out whether it was because of a guard. What is lost never comes back, so this can be asked later. */
+  /** Checks whether a guard caused the failure. A lost guard never becomes valid again, so a later read is reliable. */
   async #checkGuards({ signal }: TxnOptions): Promise<void> {
     for (const { compare, lost } of this.#guards) {
       const isOnly = compare.length === this.#compare.length;

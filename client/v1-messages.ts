@@ -66,8 +66,8 @@ export function bytesOf(message: BytesMessage): Bytes {
 }
 
 /**
- * Writes a message whose texts are byte strings. What is not set is left out: defaults are false or 0, and zero and negative numbers mean that
- * there is no bound. What is no number is for the store to refuse.
+ * Serializes a message whose strings are byte strings. Defaults are omitted: false, and zero or negative numbers, which mean no bound.
+ * Invalid numbers are left for the store to reject.
  */
 export function messageJson(message: object): string {
   return JSON.stringify(message, (name, value: unknown) => {
@@ -89,7 +89,7 @@ export function keysQuery(range: KeyRange): Record<string, string> {
   return keys;
 }
 
-/** The fields whose names differ from those of a target. */
+/** Field names that differ from their compare or sort target. */
 const FIELDS: Readonly<Record<string, string>> = { create: "createRevision", mod: "modRevision" };
 
 function compareMessage({ target, operator: is, value: than, ...range }: Compare): object {
@@ -97,7 +97,7 @@ function compareMessage({ target, operator: is, value: than, ...range }: Compare
   return { ...keysMessage(range), target: FIELDS[target] ?? target, is, than };
 }
 
-/** Names the fields as this API does. Those that an operation does not have are undefined, and so left out. */
+/** Converts an operation to v1 field names. Fields that do not apply are undefined, and so omitted. */
 function operationMessage(operation: Operation): object {
   if (operation.op === "txn") return { op: "txn", ...txnMessage(operation) };
   const fields: Partial<RangeRequest & PutRequest> = operation;

@@ -9,7 +9,7 @@ import type { WatchCall, WatchForm } from "./wire.ts";
 const SILENCE_MS = 6_000;
 /** The same for a stream from an earlier release, which has a comment every 15 s. */
 const UNCONFIRMED_SILENCE_MS = 50_000;
-/** After this time, a stream has a heartbeat, and a poll is answered. */
+/** Heartbeat interval of a stream, and duration of a poll. */
 const WAIT = { stream: "2s", poll: "4s", socket: undefined } as const;
 
 /** Each kind of data has fields of its own. */
@@ -29,7 +29,7 @@ export function watchCall<Problem>(request: WatchRequest, form: WatchForm, error
     path: pathWith("/v1/watch", { ...keysQuery({ key, end }), after: startRevision - 1, noPut, noDelete, prev, wait: WAIT[form] }),
     headers: form === "stream" ? { accept: "text/event-stream" } : {},
     silenceMs: form === "stream" ? UNCONFIRMED_SILENCE_MS : SILENCE_MS,
-    // A line is `data: {…}` of server-sent events, `{"event": …, "data": {…}}` of a WebSocket, or the answer to a poll.
+    // A line is `data: {…}` of server-sent events, `{"event": …, "data": {…}}` of a WebSocket, or the response to a poll.
     read: (line: string) => {
       const at = line.indexOf("{");
       if (at < 0) return undefined;

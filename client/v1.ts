@@ -15,7 +15,7 @@ import { type TxnMessage, messageJson, txnMessage, txnResultOf } from "./v1-mess
 import { watchCall } from "./v1-watch.ts";
 import type { Call, HttpWire } from "./wire.ts";
 
-/** Errors are told apart by their reason. Of the code, only this much can be derived from the status. */
+/** The codes that can be derived from an HTTP status. Callers distinguish errors by their reason. */
 const CODES: Readonly<Record<number, ErrorCode>> = {
   400: "invalidArgument",
   401: "unauthenticated",
@@ -64,7 +64,7 @@ function methodsOf(store: ActingStore, host: Host): ReturnType<NonNullable<HttpW
       const parts = (JSON.parse(body) as { readonly results: readonly (Done & { readonly problem?: Problem })[] }).results;
       const latest = txns.map((_, at) => (parts[at]!.problem === undefined ? doneOf(store, parts[at]!) : errorIn(parts[at]!.problem)));
       for (const [at, result] of latest.entries()) if (results[at] === undefined || isRefusedForNow(results[at])) results[at] = result;
-      // Another delivery may have carried out a refused write. Only the same batch with the same ID is recognised as its retry.
+      // A duplicate of the request may have applied a refused write. Only the same batch with the same ID is recognised as a retry.
       const refusal = repeatable ? undefined : results.find(isRefusedForNow);
       if (refusal) throw refusal;
     };
@@ -89,15 +89,15 @@ function methodsOf(store: ActingStore, host: Host): ReturnType<NonNullable<HttpW
     signal?.throwIfAborted();
     const message = messageJson(txnMessage(request));
     const repeatable = [...request.success, ...request.failure].every(({ op }) => op === "range");
-    // A batch cannot say these, because they would apply to all its calls.
-    const isOwn = serializable || minRevision || idempotencyKey !== undefined;
+    // These options cannot be batched, because they would apply to all calls.
+    const isUnbatched = serializable || minRevision || idempotencyKey !== undefined;
     const alone = () => {
       const once = repeatable && idempotencyKey === undefined ? undefined : keyOrRequestId(host, idempotencyKey);
       const own = { ...once, headers: { ...((serializable || minRevision) && minRevisionOf(store, options).headers), ...once?.headers } };
       const decode = (body: string) => doneOf(store, JSON.parse(body) as Done);
       return store.call({ method: "POST", path: pathWith("/v1/txn", { serializable }), body: message, repeatable, decode, ...own }, signal);
     };
-    return isOwn ? alone() : unlessAborted(together({ message, repeatable, alone }), signal);
+    return isUnbatched ? alone() : unlessAborted(together({ message, repeatable, alone }), signal);
   };
 
   return {
@@ -119,18 +119,18 @@ interface LeaseMessage {
   readonly remaining: number;
 }
 
-/** A call about a lease, whose answer is a number of seconds. */
+/** A lease call that returns a number of seconds. */
 function secondsOf(method: string, path: string, field: keyof LeaseMessage, message?: object): Call<number> {
   return callOf(method, path, undefined, message, { decode: (body) => answerIn<LeaseMessage>(body, field)[field] });
 }
 
 function doneOf(store: ActingStore, done: Done): TxnResult & AsOf {
-  const result = txnResultOf(done, done.revision); // fails if it is no answer of the store
+  const result = txnResultOf(done, done.revision); // throws if the response is not from the store
   store.seen = Math.max(store.seen, done.revision); // a batch has no header for it
   return result;
 }
 
-/** Reads the body of a response with an error. @returns undefined if it is not one of this API */
+/** Parses an error response. @returns undefined if it is not a v1 error */
 export function refusalIn(body: string): QuorateError | undefined {
   try {
     return errorIn(JSON.parse(body) as Problem);
@@ -139,7 +139,7 @@ export function refusalIn(body: string): QuorateError | undefined {
   }
 }
 
-/** @throws SyntaxError, TypeError if it is an error of something else, such as a proxy */
+/** @throws SyntaxError, TypeError if the error is not from the store, but from a proxy, for example */
 function errorIn({ type: _, title: __, status, code, detail, ...details }: Problem): QuorateError {
   if (detail === undefined) throw new SyntaxError(`unexpected error ${code}`);
   const reason = code.replace(/_([a-z])/g, (_match, letter: string) => letter.toUpperCase());

@@ -17,7 +17,7 @@ export interface Codec<T, In = T> {
   encodeUpdate?(value: In, stored: Bytes): Bytes | Promise<Bytes>;
 }
 
-/** A codec that returns at once, so that its bytes can be passed to any recipe that takes bytes. */
+/** A synchronous codec, whose output can be passed directly to any recipe that takes bytes. */
 export interface SyncCodec<T> extends Codec<T> {
   encode(value: T): Bytes;
   decode(value: Bytes): T;
@@ -112,8 +112,10 @@ function readJson(value: Bytes): unknown {
 async function checked(schema: StandardSchema, value: unknown, subject = "the value"): Promise<unknown> {
   const result = await schema["~standard"].validate(value);
   if (result.issues === undefined) return result.value;
-  const said = result.issues.map(({ message, path = [] }) => (path.length === 0 ? message : `${path.map(segment).join(".")}: ${message}`));
-  throw errBadValue(`${subject} does not match its schema: ${said.join("; ")}`);
+  const messages = result.issues.map(({ message, path = [] }) =>
+    path.length === 0 ? message : `${path.map(segment).join(".")}: ${message}`,
+  );
+  throw errBadValue(`${subject} does not match its schema: ${messages.join("; ")}`);
 }
 
 function segment(step: unknown): string {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { TestStore } from "../testing/test-store.ts";
 
-test("a watch goes on soon after the store is back, however long it was away", async () => {
+test("a watch resumes soon after an outage of any length", async () => {
   await using store = await TestStore.start();
   const { q, network } = store.client();
   const seen: string[] = [];
@@ -15,12 +15,12 @@ test("a watch goes on soon after the store is back, however long it was away", a
   network.fault = () => "unreachable";
   network.breakConnections();
   await store.advance(600_000);
-  const asked = network.requests.length;
+  const requestCount = network.requests.length;
   await store.run(store.client().q.kv.put("k/a", "1"));
   network.fault = () => "none";
   await store.advance(1_600);
   expect(seen).toEqual(["put"]);
-  expect(asked).toBeLessThan(1_000); // about one request a second
+  expect(requestCount).toBeLessThan(1_000); // about one request a second
   over.abort();
   await store.run(watching);
 });

@@ -16,18 +16,18 @@ const OPEN_MS = 10_000;
 const FAILOVER_OPEN_MS = 3_000;
 /** Limit of the factor by which timeouts grow, for a link on which one message takes longer than they allow. */
 const BACKOFF_MAX = 8;
-/** A new connection counts as following after this time, in which the missed changes or a refusal arrive. */
+/** A new connection counts as caught up after this time, in which missed changes or an error arrive. */
 const SETTLE_MS = 250;
-const PAUSE_MS = 100;
-/** Whoever follows a store that was away should notice soon when it is back. */
-const PAUSE_MS_MAX = 1_000;
+const RETRY_MS = 100;
+/** Low, so that a watch resumes soon after an outage. */
+const RETRY_MS_MAX = 1_000;
 
-/** Number of polls before a better form is tried again. */
+/** Number of polls before a better transport is tried again. */
 const POLLS_MAX = 64;
 
 export interface Watched {
   readonly endpoints: Endpoints;
-  /** The forms to use, best first. */
+  /** The transports to use, best first. */
   forms(): readonly WatchForm[];
   /** How to watch from this revision on. */
   callFor(startRevision: number, form: WatchForm): WatchCall;
@@ -37,7 +37,7 @@ export interface Watched {
   renews(error: QuorateError): boolean;
 }
 
-/** What a line can say, of any wire. */
+/** A parsed line, of any wire. */
 type Read = Partial<WatchBatch & { readonly kind: string; readonly error: QuorateError }>;
 
 /** Begins a watch. Nothing is sent before its first `next`. */
@@ -51,7 +51,7 @@ export function watchIterator(
   async function* batches(): AsyncGenerator<WatchBatch, void, void> {
     const { signal, close } = openScope(host, [given, left.signal]);
     let next = startRevision;
-    /** Number of forms that have delivered nothing, because something between the client and the store blocks them. */
+    /** Number of transports that have delivered nothing, because an intermediary blocks them. */
     let skipped = 0;
     let polls = 0;
     /** Whether the token has been replaced since the store last sent something. */
@@ -66,7 +66,7 @@ export function watchIterator(
       if (isFollowing !== wasFollowing && !signal.aborted) onFollowing?.((wasFollowing = isFollowing));
     };
     try {
-      for (let pause = PAUSE_MS; ; pause = Math.min(2 * pause, PAUSE_MS_MAX)) {
+      for (let retryMs = RETRY_MS; ; retryMs = Math.min(2 * retryMs, RETRY_MS_MAX)) {
         signal.throwIfAborted();
         const all = forms();
         const form = all[skipped % all.length]!;
@@ -76,10 +76,10 @@ export function watchIterator(
         const openedMs = host.monotonicMs();
         const streamOpenMs = endpoints.count > Math.max(1, unanswered) ? FAILOVER_OPEN_MS : OPEN_MS;
         const openMs = form === "poll" ? Math.min(OPEN_MS, backoff * call.silenceMs) : streamOpenMs;
-        let heard = false;
+        let hasReceived = false;
         let failed = false;
         const settled = (): void => {
-          if (form !== "poll") pause = PAUSE_MS; // a wire may poll without waiting
+          if (form !== "poll") retryMs = RETRY_MS; // a wire may poll without waiting
           tried.clear();
           report(true);
         };
@@ -90,7 +90,7 @@ export function watchIterator(
             silent = true;
             connection.close();
           };
-          host.sleep(heard ? backoff * call.silenceMs : openMs, timer.signal).then(expired, () => {}); // rejects if the work was done in time
+          host.sleep(hasReceived ? backoff * call.silenceMs : openMs, timer.signal).then(expired, () => {}); // rejects if the work was done in time
           try {
             return await work;
           } finally {
@@ -100,20 +100,20 @@ export function watchIterator(
         try {
           const body = await inTime(open(endpoint, call, form, connection.signal));
           if (form === "poll" && ++polls % POLLS_MAX === 0) skipped = 0;
-          heard = body === null;
+          hasReceived = body === null;
           const lines = body && linesOf(body, inTime);
           while (lines !== null) {
             const line = await lines.next();
             if (line.done) break;
-            if (!heard) host.sleep(SETTLE_MS, connection.signal).then(settled, () => {}); // rejects if it has ended before
-            heard = true;
+            if (!hasReceived) host.sleep(SETTLE_MS, connection.signal).then(settled, () => {}); // rejects if it has ended before
+            hasReceived = true;
             if (host.monotonicMs() - openedMs > call.silenceMs) backoff = 1;
             const step: Read | undefined = call.read(line.value);
             if (step?.error) throw step.error;
             renewed = false;
             signal.throwIfAborted();
             if (!step?.events) continue;
-            pause = PAUSE_MS;
+            retryMs = RETRY_MS;
             next = step.revision! + 1;
             if (step.events.length > 0) yield step as WatchBatch;
           }
@@ -127,18 +127,18 @@ export function watchIterator(
         } finally {
           connection.close();
         }
-        failed ||= silent || !heard;
+        failed ||= silent || !hasReceived;
         if (form === "poll" && !failed) settled();
         else report(false);
         if (failed) {
           endpoints.failed(endpoint);
           if (tried.add(endpoint).size === endpoints.count) tried.clear();
         }
-        if (silent && (heard || form === "poll")) backoff = Math.min(2 * backoff, BACKOFF_MAX);
-        // One silent member says nothing about a form. A WebSocket does not report why it was not opened.
-        if (heard) unanswered = 0;
+        if (silent && (hasReceived || form === "poll")) backoff = Math.min(2 * backoff, BACKOFF_MAX);
+        // One unresponsive member does not show that a transport is blocked. A WebSocket does not report why it failed to open.
+        if (hasReceived) unanswered = 0;
         else if ((silent || form === "socket") && ++unanswered % endpoints.count === 0) skipped++;
-        await host.sleep(jittered(host, pause), signal);
+        await host.sleep(jittered(host, retryMs), signal);
       }
     } catch (error) {
       if (!signal.aborted) throw error;
@@ -151,7 +151,7 @@ export function watchIterator(
   return {
     next: () => steps.next(),
     return: async () => {
-      left.abort(); // a generator cannot be told to return while it waits
+      left.abort(); // `return()` cannot interrupt a waiting generator
       void steps.return();
       return { done: true, value: undefined };
     },

@@ -15,7 +15,7 @@ export interface HttpRequest {
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
   /** Text, which is JSON, or a `Uint8Array`. */
-  // `any`, because the first release had only text. Programs that read it compile, as those that return bytes.
+  // `any`, so that programs compile whether they expect a string, as in the first release, or return bytes.
   // eslint-disable-next-line typescript/no-explicit-any
   readonly body?: any;
 }
@@ -23,7 +23,7 @@ export interface HttpRequest {
 export interface Call<T> extends HttpRequest {
   /** Whether the call is safe to repeat, and so can be retried when its outcome is unknown. */
   readonly repeatable: boolean;
-  /** Time that the store may take in addition, because it waits for something. */
+  /** Duration of a server-side wait, which is added to the timeout. */
   readonly waitMs?: number;
   /** With several endpoints: interval of health checks while the response is outstanding. Default and maximum: 2 s. */
   readonly checkMs?: number;
@@ -33,13 +33,13 @@ export interface Call<T> extends HttpRequest {
   // `any`, because the first release had no headers, and later ones always had them. Programs of both compile.
   // eslint-disable-next-line typescript/no-explicit-any
   decode(body: string, headers?: any): T;
-  /** @deprecated not used: the client asks again by itself if a member is behind, or a lease exists */
+  /** @deprecated not used: the client retries by itself if a member lags, or a lease exists */
   instead?(error: unknown): Call<T> | undefined;
   /** @deprecated not used: see `Wire.batch` */
   readonly part?: { readonly message: object; read(result: object): T };
 }
 
-/** What a line of a stream says. `alive`: nothing new, but the connection works. */
+/** A parsed line of a stream. `alive` is a heartbeat. */
 export type StreamStep =
   | { readonly kind: "alive" }
   | ({ readonly kind: "events" } & WatchBatch)
@@ -55,15 +55,13 @@ export interface StreamCall extends HttpRequest {
 /** How a watch is delivered: in the body of a response, as messages of a WebSocket, or by long polling. */
 export type WatchForm = "stream" | "socket" | "poll";
 
-/**
- * A protocol: it turns each call into a request, and reads the response. `etcdWire()` makes one for `connect`, and programs can bring their own.
- */
+/** A protocol: it turns each call into a request, and parses the response. Pass `etcdWire()` or your own to `connect`. */
 export interface Wire {
   /** Recipes to run in the client. Default: all. */
   readonly recipes?: object;
   /**
-   * With `serializable`, any member may answer from its own data. The result is as of `minRevision` or later, if the wire can ask for that.
-   * Otherwise the client asks again.
+   * With `serializable`, any member may respond from its local data. The result is as of `minRevision` or later if the protocol supports
+   * that; otherwise the client retries.
    */
   range(request: RangeRequest, options: { readonly serializable: boolean; readonly minRevision: number }): Call<RangeResult & AsOf>;
   /** @param idempotencyKey makes the call repeatable, if the wire supports it @throws QuorateError `unsupported` */
@@ -75,16 +73,16 @@ export interface Wire {
   remaining(id: LeaseId): Call<number>;
   /** @param form one of `watchForms` */
   watch(request: WatchRequest, form: WatchForm): StreamCall;
-  /** Supported forms, the best first. Default: only `stream`. */
+  /** Supported watch transports, best first. Default: only `stream`. */
   readonly watchForms?: readonly WatchForm[];
   /**
-   * Use WebSockets wherever the host has them, even if the server does not ask for it. For browsers on HTTP/1.1, which open only six other
-   * connections to a server for all tabs together.
+   * Use WebSockets where available, even if the server does not request it. For browsers on HTTP/1.1, which allow only six other
+   * connections per server across all tabs.
    */
   readonly prefersSockets?: boolean;
   /** Returns the value of the `Authorization` header. */
   authorization(token: string): string;
-  /** @param path of the request @returns undefined if the body is not of this wire, because a proxy answered */
+  /** Parses an error. @param path of the request @returns undefined if the body is not of this protocol, such as a proxy's */
   errorOf(status: number, body: string, path?: string): QuorateError | undefined;
   /** @deprecated not used: each call has a request of its own */
   readonly batch?: BatchWire;
@@ -98,12 +96,12 @@ export interface BatchWire {
   call(messages: readonly object[], repeatable: boolean): Call<readonly (object | QuorateError)[]>;
 }
 
-/** Like `StreamCall`, but changes need no name. */
+/** Like `StreamCall`, but a batch of changes needs no `kind`. */
 export interface WatchCall extends Omit<StreamCall, "read"> {
   readonly read: (line: string) => WatchBatch | StreamStep | undefined;
 }
 
-/** What the client needs of a wire. One whose requests differ from the methods of `Store` makes those by itself. */
+/** The client's internal view of a wire. If its requests do not map one-to-one to `Store`, it implements `methods`. */
 export interface HttpWire extends Omit<Wire, "range" | "txn" | "watch">, Partial<Pick<Wire, "range" | "txn">> {
   watch(request: WatchRequest, form: WatchForm): WatchCall;
   /** @param store sends the requests */

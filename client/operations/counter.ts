@@ -12,7 +12,7 @@ import { keyOrRequestId } from "./request-id.ts";
 /**
  * Adds to a counter and returns the total. Without an `idempotencyKey`, an unknown outcome is thrown as an error, because a retry could add
  * twice.
- * @throws QuorateError `conflict` if a bound would be crossed, or it is no number; `badField`
+ * @throws QuorateError `conflict` if a bound would be crossed, or the stored value is not a number; `badField`
  */
 export function addToCounter(context: RecipeContext, name: string, n: bigint, options: AddOptions = {}): Promise<Count> {
   return act("addToCounter", [context, name, n, options], async (store) => {

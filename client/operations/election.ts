@@ -1,4 +1,4 @@
-/** Leader elections, in which each act takes one request. See core/recipes/locks/election.ts. */
+/** Leader elections, with one request per operation. See core/recipes/locks/election.ts. */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Candidature, Leadership, leadAgain } from "../../core/recipes/locks/election.ts";
@@ -9,13 +9,13 @@ import { act, callOf, inTime, pathWith } from "./operation.ts";
 import { requestId } from "./request-id.ts";
 import { type Turn, queueTurn, releaseTurn, resumeTurn, takeTurn } from "./acquisition.ts";
 
-function turnOf(name: string, body?: Bytes): Turn<Leadership> {
+function resourceOf(name: string, body?: Bytes): Turn<Leadership> {
   return {
     what: `the leadership of ${JSON.stringify(name)}`,
     prefix: prefixOf("elections", name),
     at: `/v1/elections/${segmentOf(name)}`,
     ...(body !== undefined && { body }),
-    held: (context, place) => new Leadership(context, place),
+    held: (context, entry) => new Leadership(context, entry),
   };
 }
 
@@ -26,18 +26,18 @@ function turnOf(name: string, body?: Bytes): Turn<Leadership> {
  */
 export function campaign(context: RecipeContext, name: string, value: Bytes, options: TurnOptions = {}): Promise<Leadership> {
   return inTime(context, options, (given) =>
-    act("campaign", [context, name, value, given], (store) => takeTurn(context, store, turnOf(name, value), given)),
+    act("campaign", [context, name, value, given], (store) => takeTurn(context, store, resourceOf(name, value), given)),
   );
 }
 
-/** Like `campaign`, but returns a ticket on timeout. The place is kept as long as the session is renewed. */
+/** Like `campaign`, but returns a ticket on timeout. The candidate stays queued as long as its session is renewed. */
 export function queueForElection(
   context: RecipeContext,
   name: string,
   value: Bytes,
   options: TurnOptions = {},
 ): Promise<Leadership | Candidature> {
-  return act("queueForElection", [context, name, value, options], (store) => queueTurn(context, store, turnOf(name, value), options));
+  return act("queueForElection", [context, name, value, options], (store) => queueTurn(context, store, resourceOf(name, value), options));
 }
 
 /** Continues a candidature by its lease, and renews it. @throws QuorateError `sessionLost` if it no longer exists */
@@ -47,29 +47,31 @@ export function resumeCampaign(
   lease: LeaseId,
   options: WaitOptions = {},
 ): Promise<Leadership | Candidature> {
-  return act("resumeCampaign", [context, name, lease, options], (store) => resumeTurn(context, store, turnOf(name), lease, options));
+  return act("resumeCampaign", [context, name, lease, options], (store) => resumeTurn(context, store, resourceOf(name), lease, options));
 }
 
-/** Resigns or stops waiting, by the lease alone. Has no effect if it is already gone. */
+/** Resigns or stops campaigning, given only the lease. Idempotent. */
 export function releaseCandidature(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
-  return act("releaseCandidature", [context, name, lease, options], (store) => releaseTurn(context, store, turnOf(name), lease, options));
-}
-
-/**
- * Hands leadership to a waiting candidate. The leader and all candidates ahead of `to` leave the line; those that are still campaigning
- * apply again, at the end.
- * @throws QuorateError `conflict` if `to` is no candidate, or the line has changed
- */
-export function transferElection(context: RecipeContext, name: string, to: LeaseId): Promise<void> {
-  return act("transferElection", [context, name, to], (store) =>
-    store.call(callOf("POST", pathWith(`${turnOf(name).at}/transfer`, { to }), undefined, undefined, requestId(context.host))),
+  return act("releaseCandidature", [context, name, lease, options], (store) =>
+    releaseTurn(context, store, resourceOf(name), lease, options),
   );
 }
 
 /**
- * Runs `work` while this client is the leader. If leadership is lost or handed over, it campaigns again, until `work` finishes as the
- * leader or the signal fires. The signal of the leadership tells `work` to stop.
- * @throws what `work` throws while this client is the leader, and errors of a campaign that are not temporary
+ * Transfers leadership to a waiting candidate. The leader and all candidates ahead of `to` leave the wait queue. Any that are still
+ * campaigning rejoin at its end.
+ * @throws QuorateError `conflict` if `to` is not a candidate, or the wait queue has changed
+ */
+export function transferElection(context: RecipeContext, name: string, to: LeaseId): Promise<void> {
+  return act("transferElection", [context, name, to], (store) =>
+    store.call(callOf("POST", pathWith(`${resourceOf(name).at}/transfer`, { to }), undefined, undefined, requestId(context.host))),
+  );
+}
+
+/**
+ * Runs `work` while this client is the leader. If leadership is lost or transferred, campaigns again, until `work` finishes as the leader
+ * or the signal fires. `work` should stop when `leadership.signal` fires.
+ * @throws what `work` throws while this client is the leader, and permanent errors of a campaign
  */
 export function runAsLeader(
   context: RecipeContext,

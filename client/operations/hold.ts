@@ -12,7 +12,7 @@ export async function resumeHold(context: RecipeContext, hold: HoldJson, signal?
   return new Hold(context, await takeOver(context, hold, signal), Number(hold.fence));
 }
 
-/** Takes over the place of a hold. @throws QuorateError `sessionLost` */
+/** Takes over the wait-queue entry of a hold. @throws QuorateError `sessionLost` */
 export async function takeOver(context: RecipeContext, hold: HoldJson, signal?: AbortSignal): Promise<Place> {
   const store = actingStore(context);
   if (store === undefined) return resumePlace(context, hold, signal);

@@ -10,10 +10,10 @@ import { act, answerIn, callOf, pathWith } from "./operation.ts";
 import { keyOrRequestId } from "./request-id.ts";
 
 /**
- * Takes from a subject's limit. If the limit has been reached, nothing is taken, and the result says when to try again.
+ * Takes tokens from a subject's rate limit. If too few are left, none is taken, and the result says when to retry.
  *
- * If a response is lost, the request is retried, and counted once. With etcd or a server of an earlier release, that needs an
- * `idempotencyKey`; without one the amount may be counted twice, but never too little.
+ * If a response is lost, the request is retried, and counted once. With etcd or an earlier server release, that needs an `idempotencyKey`;
+ * without one the tokens may be counted twice, but are never undercounted.
  * @throws QuorateError `conflict` if there is no rule; `badField`
  */
 export function takeFromLimit(context: RecipeContext, name: string, subject: string, options: TakeOptions = {}): Promise<Taken> {

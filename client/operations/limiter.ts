@@ -1,7 +1,4 @@
-/**
- * A rate limiter for programs. It can take several at once and use them without further requests, and it decides what happens when the
- * store does not answer.
- */
+/** A rate limiter that can reserve tokens in blocks to save requests, and has a fallback for when the store is unavailable. */
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Duration, milliseconds } from "../../core/recipes/durations.ts";
 import { type Arrival, type Rule, rateOf, take } from "../../core/recipes/counters/gcra.ts";
@@ -14,11 +11,11 @@ const SUBJECTS_MAX = 10_000;
 const RETRY_MS = 1_000;
 
 export interface LimiterOptions extends Partial<Rule> {
-  /** Take this many in advance, if available. They are used without further requests. Those that are left when `for` is over are lost. */
+  /** Reserve up to this many tokens per request, and spend them locally. Unused ones are lost after `for`. */
   readonly reserve?: number | undefined;
-  /** How long those taken in advance can be used. Default 1 s. */
+  /** How long reserved tokens stay valid. Default 1 s. */
   readonly for?: Duration | undefined;
-  /** What to answer while the store does not respond. A `local` rule applies to this process alone. Default `"deny"`. */
+  /** Fallback while the store is unavailable. A `local` rule applies to this process alone. Default `"deny"`. */
   readonly onError?: "allow" | "deny" | { readonly local: Rule } | undefined;
   /** How long to try to reach the store. Default 1 s. */
   readonly patience?: Duration | undefined;
@@ -26,10 +23,10 @@ export interface LimiterOptions extends Partial<Rule> {
 
 export interface LimiterAnswer {
   readonly ok: boolean;
-  /** Number still allowed, as far as this client knows. */
+  /** Tokens left, as far as this client knows. */
   readonly remaining: number;
   readonly retryAfterMs: number;
-  /** `store`: it has decided, now or in advance. `error`: it did not respond, and `onError` has decided. */
+  /** Who decided. `store`: the store, now or by a reservation. `error`: `onError`, because the store was unavailable. */
   readonly by: "store" | "error";
 }
 
@@ -39,17 +36,17 @@ interface Block {
   readonly beyond: number;
 }
 
-/** Limits how much each subject, such as an address, may do. */
+/** Limits the request rate of each subject, such as a user or an IP address. */
 export class Limiter {
   readonly #context: RecipeContext;
   readonly #name: string;
   readonly #options: LimiterOptions;
   readonly #rule: Rule | undefined;
   readonly #forMs: number;
-  readonly #patienceMs: number;
+  readonly #timeoutMs: number;
   readonly #blocks = new Map<string, Block>();
-  /** Requests in progress, one for each subject. Other calls wait for the block that it takes. */
-  readonly #asking = new Map<string, Promise<LimiterAnswer | undefined>>();
+  /** The request in flight for each subject. Other calls wait for the block that it reserves. */
+  readonly #inFlight = new Map<string, Promise<LimiterAnswer | undefined>>();
   readonly #local = new Map<string, Arrival>();
 
   /** @throws QuorateError `badField` */
@@ -61,31 +58,31 @@ export class Limiter {
     if (options.reserve !== undefined) checkCount(options.reserve, "reserve");
     this.#rule = limit === undefined || per === undefined ? undefined : { limit, per, burst };
     this.#forMs = milliseconds(options.for ?? "1s", "for");
-    this.#patienceMs = milliseconds(options.patience ?? "1s", "patience");
+    this.#timeoutMs = milliseconds(options.patience ?? "1s", "patience");
     if (this.#rule !== undefined) rateOf(this.#rule);
     if (typeof onError === "object") rateOf(onError.local);
   }
 
   /**
-   * Takes `n` from a subject's limit. It does not fail because the store does not respond: `onError` decides then.
+   * Takes `n` tokens from a subject's limit. If the store is unavailable, `onError` decides.
    * @throws QuorateError `badField`; `conflict` if there is no rule
    */
   async take(subject: string, n = 1, signal?: AbortSignal): Promise<LimiterAnswer> {
     const { reserve } = this.#options;
     checkCount(n, "n"); // before any are taken from a block
-    if (reserve === undefined) return this.#ask(subject, n, n, signal);
+    if (reserve === undefined) return this.#request(subject, n, n, signal);
     for (;;) {
       const spent = this.#spend(subject, n);
       if (spent !== undefined) return spent;
-      const before = this.#asking.get(subject);
+      const before = this.#inFlight.get(subject);
       if (before === undefined) break;
-      // They have then waited long enough, too.
+      // The shared request has timed out, so this call does not wait again.
       if ((await before)?.by === "error") return this.#withoutStore(subject, n);
     }
-    const asked = this.#ask(subject, n, Math.max(n, reserve), signal);
-    const shared = asked.catch(() => undefined).finally(() => this.#asking.delete(subject));
-    this.#asking.set(subject, shared);
-    return asked;
+    const request = this.#request(subject, n, Math.max(n, reserve), signal);
+    const shared = request.catch(() => undefined).finally(() => this.#inFlight.delete(subject));
+    this.#inFlight.set(subject, shared);
+    return request;
   }
 
   #spend(subject: string, n: number): LimiterAnswer | undefined {
@@ -100,11 +97,11 @@ export class Limiter {
     return { ok: true, remaining: block.left + block.beyond, retryAfterMs: 0, by: "store" };
   }
 
-  async #ask(subject: string, n: number, reserve: number, signal: AbortSignal | undefined): Promise<LimiterAnswer> {
+  async #request(subject: string, n: number, reserve: number, signal: AbortSignal | undefined): Promise<LimiterAnswer> {
     const { host } = this.#context;
-    const askedMs = host.monotonicMs();
+    const sentMs = host.monotonicMs();
     try {
-      const until = askedMs + this.#patienceMs;
+      const until = sentMs + this.#timeoutMs;
       const { ok, taken, remaining, retryAfterMs } = await takeFromLimit(this.#context, this.#name, subject, {
         n,
         reserve,
@@ -113,7 +110,7 @@ export class Limiter {
         until,
       });
       // Counted from before the request, because the store took them later.
-      if (taken > n) remember(this.#blocks, subject, { left: taken - n, untilMs: askedMs + this.#forMs, beyond: remaining });
+      if (taken > n) remember(this.#blocks, subject, { left: taken - n, untilMs: sentMs + this.#forMs, beyond: remaining });
       return { ok, remaining: remaining + Math.max(taken - n, 0), retryAfterMs, by: "store" };
     } catch (error) {
       if (!isPassing(error)) throw error;
@@ -132,7 +129,7 @@ export class Limiter {
   }
 }
 
-/** If there are too many, the one set least recently is removed. */
+/** Sets an entry, and evicts the least recently set one if the map is full. */
 function remember<T>(map: Map<string, T>, subject: string, value: T): void {
   map.delete(subject);
   map.set(subject, value);

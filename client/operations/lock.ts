@@ -11,13 +11,13 @@ import { act, actingStore, answerIn, callOf, inTime, pathWith, unless } from "./
 import { requestId } from "./request-id.ts";
 import { type Turn, queueTurn, releaseTurn, resumeTurn, takeTurn } from "./acquisition.ts";
 
-function turnOf(name: string, { owner }: LockOptions = {}): Turn<Hold> {
+function resourceOf(name: string, { owner }: LockOptions = {}): Turn<Hold> {
   return {
     what: `the lock ${JSON.stringify(name)}`,
     prefix: prefixOf("locks", name),
     at: `/v1/locks/${segmentOf(name)}`,
     query: { owner },
-    held: (context, place) => new Hold(context, place),
+    held: (context, entry) => new Hold(context, entry),
   };
 }
 
@@ -27,43 +27,39 @@ function turnOf(name: string, { owner }: LockOptions = {}): Turn<Hold> {
  */
 export function acquireLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold> {
   return inTime(context, options, (given) =>
-    act("acquireLock", [context, name, given], (store) => takeTurn(context, store, turnOf(name, options), given)),
+    act("acquireLock", [context, name, given], (store) => takeTurn(context, store, resourceOf(name, options), given)),
   );
 }
 
-/**
- * Acquires a lock if it is free; otherwise returns null. A lock that others wait for is not free. @throws QuorateError `sessionLost`,
- * `badField`
- */
+/** Acquires a lock without waiting. Returns null if it is held or has waiters. @throws QuorateError `sessionLost`, `badField` */
 export function tryLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | null> {
   return act("tryLock", [context, name, options], () => unless("held", acquireLock(context, name, { ...options, wait: 0 }), null));
 }
 
-/** Like `acquireLock`, but returns a ticket on timeout. The place in line is kept as long as the session is renewed. */
+/** Like `acquireLock`, but returns a ticket on timeout. The client stays queued as long as its session is renewed. */
 export function queueForLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | LockTicket> {
-  return act("queueForLock", [context, name, options], (store) => queueTurn(context, store, turnOf(name, options), options));
+  return act("queueForLock", [context, name, options], (store) => queueTurn(context, store, resourceOf(name, options), options));
 }
 
 /**
- * Continues a hold or a ticket by its lease, and renews it. With a ticket, it goes on waiting.
+ * Resumes a hold or a ticket by its lease, and renews it. A ticket continues to wait.
  * @throws QuorateError `sessionLost` if it no longer exists
  */
 export function resumeLock(context: RecipeContext, name: string, lease: LeaseId, options: WaitOptions = {}): Promise<Hold | LockTicket> {
-  return act("resumeLock", [context, name, lease, options], (store) => resumeTurn(context, store, turnOf(name), lease, options));
+  return act("resumeLock", [context, name, lease, options], (store) => resumeTurn(context, store, resourceOf(name), lease, options));
 }
 
-/** Releases a lock or a place in line, by the lease alone. Has no effect if it is already gone. */
+/** Releases a lock or leaves its wait queue, given only the lease. Idempotent. */
 export function releaseLock(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
-  return act("releaseLock", [context, name, lease, options], (store) => releaseTurn(context, store, turnOf(name), lease, options));
+  return act("releaseLock", [context, name, lease, options], (store) => releaseTurn(context, store, resourceOf(name), lease, options));
 }
 
 /**
- * Takes a lock away from its holder. The next client in line gets it. From then on, guarded writes of the former holder fail, but its
- * session continues.
+ * Forcibly releases a lock, so that the next waiter gets it. Guarded writes of the former holder then fail, but its session stays alive.
  * @returns the former holder; null if there was none
  */
 export async function breakLock(context: RecipeContext, name: string): Promise<LockEntry | null> {
-  const path = pathWith(turnOf(name).at, { force: true, id: randomLease(context) });
+  const path = pathWith(resourceOf(name).at, { force: true, id: randomLease(context) });
   const call = callOf<LockEntry | null>("DELETE", path, undefined, undefined, {
     ...requestId(context.host),
     decode: (body) => (body === "" ? null : answerIn<LockEntry>(body, "lease")),

@@ -6,7 +6,7 @@ import { inTime } from "./operation.ts";
 import { acquireLock } from "./lock.ts";
 
 /**
- * Waits for several locks and acquires them. `wait` is the time for all of them together. If one cannot be acquired, none is kept.
+ * Waits for several locks and acquires all or none. `wait` is the total timeout.
  * @throws QuorateError `badField` if a name occurs twice; `held`, `sessionLost`
  */
 export function acquireLocks(context: RecipeContext, names: readonly string[], options: LockOptions = {}): Promise<Holds> {

@@ -24,7 +24,7 @@ export interface JoinOptions extends RegistrationOptions {
   readonly id?: string | undefined;
 }
 
-/** Membership in a group. It renews itself, and follows who else is in the group. */
+/** Membership in a group. It renews itself, and watches the other members. */
 export class Membership {
   readonly #registration: Registration;
   readonly #context: RecipeContext;
@@ -51,12 +51,12 @@ export class Membership {
   static async join(context: RecipeContext, name: string, data: unknown, options: JoinOptions = {}): Promise<Membership> {
     const { id = randomLease(context), ...rest } = options;
     const value = { data, since: context.host.clockMs() };
-    const place = { kind: "groups", name, id, prefix: groupPrefix(name) } as const;
-    const registration = await Registration.open(context, place, value, rest);
+    const target = { kind: "groups", name, id, prefix: groupPrefix(name) } as const;
+    const registration = await Registration.open(context, target, value, rest);
     try {
-      return new Membership(context, name, registration, await readUnder(context, place.prefix, { signal: options.signal }));
+      return new Membership(context, name, registration, await readUnder(context, target.prefix, { signal: options.signal }));
     } catch (error) {
-      await cleanUp(context, registration.leave()); // if this fails, it ends with its TTL
+      await cleanUp(context, registration.leave()); // if this fails, the entry expires
       throw error;
     }
   }
@@ -80,7 +80,7 @@ export class Membership {
     return this.#view;
   }
 
-  /** Whether the view may be outdated. It does not follow the store then, and tries to by itself until the membership ends. */
+  /** Whether the view may be outdated because the watch is interrupted. It reconnects automatically until the membership ends. */
   get stale(): boolean {
     return !this.#following.isCurrent;
   }

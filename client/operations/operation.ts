@@ -1,8 +1,8 @@
 /**
- * Acts: what the store does for a client in one request, such as acquiring a lock, including the wait for it. At the store, the recipes of all
- * clients run next to the data, so that none of their steps has to travel.
+ * Server-side operations: the store runs a whole recipe step, such as waiting for a lock and acquiring it, in one request. This saves the
+ * round trips between its reads and writes.
  *
- * An etcd, or a store of the caller's own, cannot do this. There the same recipes run in the client, and take several requests.
+ * etcd and custom stores cannot do this. With them, the same recipes run in the client and take several requests.
  */
 import type { ErrorReason } from "../../core/error-reasons.ts";
 import { errBadField, errNoTurn, errUnsupported, isReason } from "../../core/errors.ts";
@@ -14,115 +14,113 @@ import type * as recipes from "../recipes-here.ts";
 import type { Call } from "../wire.ts";
 import { recipesFromFile } from "./recipes-file.ts";
 
-/** The recipes that `recipes-here.ts` exports. */
-type RecipesHere = typeof recipes;
-type ResultOf<Name extends keyof RecipesHere> = Awaited<ReturnType<RecipesHere[Name]>>;
+type LocalRecipes = typeof recipes;
+type ResultOf<Name extends keyof LocalRecipes> = Awaited<ReturnType<LocalRecipes[Name]>>;
 
-/** A store that carries out acts. */
+/** A store that supports server-side operations. */
 export interface ActingStore {
   /** Newest revision in any response so far. */
   seen: number;
   call<T>(call: Call<T>, signal?: AbortSignal): Promise<T>;
 }
 
-/** What a store may have in addition to `Store`. */
-interface MoreOfStore extends Partial<ActingStore> {
-  readonly recipes?: Partial<RecipesHere> | true | undefined;
+/** Optional extensions of `Store`. */
+interface StoreExtensions extends Partial<ActingStore> {
+  readonly recipes?: Partial<LocalRecipes> | true | undefined;
 }
 
-/** Returns the store if it carries out acts; otherwise the recipes run here. */
+/** Returns the store if it supports server-side operations; undefined if recipes run in the client. */
 export function actingStore({ store }: RecipeContext): ActingStore | undefined {
-  const { recipes, call } = store as MoreOfStore;
+  const { recipes, call } = store as StoreExtensions;
   return recipes || !call ? undefined : (store as unknown as ActingStore);
 }
 
 /**
- * Carries out an act: the store does it, or the recipe of this name runs here.
- * @param given the arguments of the recipe @param ask lets the store do it
+ * Runs an operation on the server, or the recipe of this name in the client.
+ * @param args the arguments of the recipe @param request sends the operation to the server
  * @throws QuorateError `unsupported` if neither is possible
  */
-export async function act<Name extends keyof RecipesHere>(
+export async function act<Name extends keyof LocalRecipes>(
   name: Name,
-  given: Parameters<RecipesHere[Name]>,
-  ask: (store: ActingStore) => Promise<ResultOf<Name>>,
+  args: Parameters<LocalRecipes[Name]>,
+  request: (store: ActingStore) => Promise<ResultOf<Name>>,
 ): Promise<ResultOf<Name>> {
-  const store = given[0].store as MoreOfStore;
-  // `etcdWire()` brings no recipe that begins with an `append`, which etcd does not have. This project's server has it, and carries out the
-  // whole act also for clients that use that wire; an etcd refuses it. Only stores of the caller's own have neither recipes nor acts.
+  const store = args[0].store as StoreExtensions;
+  // `etcdWire()` omits the recipes that need `append`, which etcd lacks. These are sent as server-side operations, which Quorate runs and
+  // etcd rejects. Only custom stores have neither `recipes` nor `call`.
   const { recipes = !store.call } = store;
-  const here = recipes === true ? await recipesFromFile() : recipes || undefined;
-  const recipe = here?.[name] as ((...all: typeof given) => Promise<ResultOf<Name>>) | undefined;
-  if (recipe) return recipe(...given);
+  const local = recipes === true ? await recipesFromFile() : recipes || undefined;
+  const recipe = local?.[name] as ((...all: typeof args) => Promise<ResultOf<Name>>) | undefined;
+  if (recipe) return recipe(...args);
   if (!store.call) throw errUnsupported(`the store has no ${name}`);
-  return ask(store as ActingStore);
+  return request(store as ActingStore);
 }
 
-/** A field of a query; undefined ones are left out. */
+/** Query parameters; undefined ones are omitted. */
 export type Query = Readonly<Record<string, string | number | boolean | undefined>>;
 
 /** Returns a path with a query. */
 export function pathWith(path: string, query: Query): string {
-  const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== false);
-  return given.length > 0 ? `${path}?${new URLSearchParams(given as string[][])}` : path; // it converts numbers, too
+  const args = Object.entries(query).filter(([, value]) => value !== undefined && value !== false);
+  return args.length > 0 ? `${path}?${new URLSearchParams(args as string[][])}` : path; // it converts numbers, too
 }
 
 /**
- * Reads an answer of the store. Whatever answers instead, such as a proxy, also says it in JSON at times, but without this field.
- * @param field one that the answer always has; undefined: it is empty
- * @throws SyntaxError, by which the client knows that it has not reached the store
+ * Parses a response of the store. A proxy may respond with JSON too, but without the expected field.
+ * @param field one that the response always has; undefined: the body is empty
+ * @throws SyntaxError, which the client treats as not having reached the store
  */
 export function answerIn<T>(body: string, field?: keyof T): T {
-  const answer = field === undefined ? undefined : (JSON.parse(body) as T | null);
-  if (field === undefined ? body === "" : answer?.[field] !== undefined) return answer as T;
+  const response = field === undefined ? undefined : (JSON.parse(body) as T | null);
+  if (field === undefined ? body === "" : response?.[field] !== undefined) return response as T;
   throw new SyntaxError(`unexpected response ${body.slice(0, 200)}`);
 }
 
 /**
- * A call to the v1 API. It is safe to repeat unless `more` says otherwise.
- * @param field see `answerIn` @param message its body, as JSON; undefined fields are left out
+ * A call to the v1 API. It is safe to retry unless `more` says otherwise.
+ * @param field see `parseResponse` @param message its body, as JSON; undefined fields are omitted
  */
 export function callOf<T>(method: string, path: string, field?: keyof T, message?: object, more?: Partial<Call<T>>): Call<T> {
   const body = message && { body: JSON.stringify(message) };
-  return { method, path, repeatable: true, decode: (answer) => answerIn(answer, field), ...body, ...more };
+  return { method, path, repeatable: true, decode: (response) => answerIn(response, field), ...body, ...more };
 }
 
 /** The parts of a call that make it safe to repeat, if the caller has given a key. @throws QuorateError `badField` */
 export function onceHeader(idempotencyKey: string | undefined): Pick<Call<unknown>, "headers" | "repeatable"> {
   if (idempotencyKey === undefined) return { repeatable: false };
-  // What a header can carry.
+  // The key is sent as a header.
   if (!/^[\x21-\x7e]{1,256}$/.test(idempotencyKey))
     throw errBadField("idempotencyKey", "idempotencyKey: must have 1 to 256 visible ASCII characters");
   return { repeatable: true, headers: { "idempotency-key": idempotencyKey } };
 }
 
-/** With this header, a read is as new as the caller wants. If any member may answer, it is also as new as what this client has seen. */
+/** Returns the minimum-revision header. A serializable read is also at least as new as any response that this client has seen. */
 export function minRevisionOf({ seen }: ActingStore, { serializable, minRevision = 0 }: ReadOptions): Pick<Call<unknown>, "headers"> {
   return { headers: { "quorate-min-revision": `${serializable ? Math.max(minRevision, seen) : minRevision}` } };
 }
 
-/** Reads something, with the same promises as `Store.range`. @param field see `answerIn` */
+/** Sends a read with the consistency guarantees of `Store.range`. @param field see `parseResponse` */
 export function ask<T>(store: ActingStore, path: string, field: keyof T, options: ReadOptions, query: Query = {}): Promise<T> {
   const { serializable, signal } = options;
   return store.call(callOf("GET", pathWith(path, { ...query, serializable }), field, undefined, minRevisionOf(store, options)), signal);
 }
 
-/** Returns `instead` if the store refuses for this reason. */
-export async function unless<T, U>(reason: ErrorReason, asked: Promise<T>, instead: U): Promise<T | U> {
+/** Returns `instead` if the request fails with this reason. */
+export async function unless<T, U>(reason: ErrorReason, request: Promise<T>, instead: U): Promise<T | U> {
   try {
-    return await asked;
+    return await request;
   } catch (error) {
     if (isReason(error, reason)) return instead;
     throw error;
   }
 }
 
-/** The answer of the store may come this much later than the wait ends. */
-const ANSWER_MS = 1_000;
+/** Grace period for the response after a wait times out. */
+const RESPONSE_GRACE_MS = 1_000;
 
 /**
- * Lets the store wait for something, such as a turn, and ends in time even if the store hangs. Without a time to wait, the client's usual
- * limits apply.
- * @param late the error if the store has not answered in time @throws what `wait` throws
+ * Enforces the timeout of a server-side wait even if the store hangs. Without `options.wait`, the client's usual timeouts apply.
+ * @param late creates the error if the store has not responded in time @throws what `wait` throws
  */
 export async function inTime<O extends WaitOptions, T>(
   { host }: RecipeContext,
@@ -135,7 +133,7 @@ export async function inTime<O extends WaitOptions, T>(
   return within(
     host,
     [options.signal],
-    ms + ANSWER_MS,
+    ms + RESPONSE_GRACE_MS,
     (signal) => wait({ ...options, signal }),
     () => {
       throw late();

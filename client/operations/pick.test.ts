@@ -10,7 +10,7 @@ beforeEach(async () => {
 });
 afterEach(() => store[Symbol.asyncDispose]());
 
-test("a node is chosen with one request, whose answer has only this one", async () => {
+test("a node is chosen with one request, which returns only that node", async () => {
   const pool = client.q.pool("web/eu");
   expect(await store.run(pool.pick())).toBeUndefined();
   await store.run(pool.join("busy", { address: "10.0.0.1", capacity: 10, inflight: 9, zone: "a" }));
@@ -26,7 +26,7 @@ test("a node is chosen with one request, whose answer has only this one", async 
   expect((await store.run(pool.pick({ minRevision: picked!.revision })))?.id).toBe("idle");
 });
 
-test("an instance is chosen with one request, whose answer has only this one", async () => {
+test("an instance is chosen with one request, which returns only that instance", async () => {
   const { services } = client.q;
   expect(await store.run(services.pick("api/eu"))).toBeUndefined();
   const infos = { weak: { status: "warning", tags: ["a"] }, good: { port: 80, zone: "eu" }, drained: { status: "draining" } } as const;

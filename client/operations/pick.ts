@@ -1,4 +1,6 @@
-/** Lets the store choose a node or an instance, so that the answer has this one instead of all. See core/recipes/registry/pools.ts and services.ts. */
+/**
+ * Chooses a node or an instance on the server, to avoid transferring the whole list. See core/recipes/registry/pools.ts and services.ts.
+ */
 import type { ReadOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import type { PickNodeOptions, PoolNode } from "../../core/recipes/registry/pools.ts";
@@ -14,7 +16,7 @@ export function pickNode(context: RecipeContext, pool: string, options: PickNode
 }
 
 /**
- * Chooses an instance for one call. Unless you ask for another status, it is a passing one, or one with a warning if no other is left.
+ * Chooses an instance for one call. Without a `status` filter, it is a passing one, or one with a warning if none is passing.
  * @returns undefined if there is none
  */
 export function pickInstance(

@@ -1,4 +1,4 @@
-/** Waits at the store. One that is longer than a request may take continues with the next request. */
+/** Long polling. A wait that exceeds the limit of one request continues with the next. */
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Duration, milliseconds } from "../../core/recipes/durations.ts";
 import type { LeaseId } from "../../core/store/command.ts";
@@ -7,34 +7,34 @@ import { answerIn } from "./operation.ts";
 /** Longest wait of one request. The server's limit is 55 s. */
 export const POLL_MS = 50_000;
 
-/** An answer that the store may have given later. */
+/** The response to a long poll. */
 export interface Waited {
   readonly lease: LeaseId;
   /** Time between the request and the last renewal of its lease. */
   readonly waitedMs: number;
 }
 
-/** Decodes the answer to a request that waits. */
+/** Decodes the response to a long poll. */
 export function waitedIn<T extends Waited>(body: string, headers: Pick<Headers, "get">): T {
   return { ...answerIn<T>(body, "lease"), waitedMs: Number(headers.get("quorate-waited")) };
 }
 
 /**
- * Calls `ask` with the time for which the store may wait, until it returns something or the time is over.
- * @param wait default: there is no limit
- * @param ask is also told the current time, on the host's monotonic clock
- * @returns undefined if the time is over
+ * Calls `request` with the time for which the store may wait, until it returns a result or the wait times out.
+ * @param wait default: no timeout
+ * @param request also gets the current time, on the host's monotonic clock
+ * @returns undefined on timeout
  */
 export async function poll<T extends object | true>(
   { host }: RecipeContext,
   wait: Duration | undefined,
-  ask: (waitMs: number, isLast: boolean, nowMs: number) => Promise<T | undefined>,
+  request: (waitMs: number, isLast: boolean, nowMs: number) => Promise<T | undefined>,
 ): Promise<T | undefined> {
   const until = wait === undefined ? Infinity : host.monotonicMs() + milliseconds(wait, "wait");
   for (;;) {
     const nowMs = host.monotonicMs();
     const isLast = until - nowMs <= POLL_MS;
-    const answer = await ask(Math.ceil(Math.max(0, Math.min(POLL_MS, until - nowMs))), isLast, nowMs);
+    const answer = await request(Math.ceil(Math.max(0, Math.min(POLL_MS, until - nowMs))), isLast, nowMs);
     if (answer || isLast) return answer;
   }
 }

@@ -31,9 +31,9 @@ export class PoolMember {
     status: NodeStatus,
     options: RegistrationOptions = {},
   ): Promise<PoolMember> {
-    const place = { kind: "pools", name: pool, id, prefix: poolPrefix(pool) } as const;
+    const target = { kind: "pools", name: pool, id, prefix: poolPrefix(pool) } as const;
     const value = { ...checkNode(status), updatedAt: context.host.clockMs() };
-    return new PoolMember(context, await Registration.open(context, place, value, options), status);
+    return new PoolMember(context, await Registration.open(context, target, value, options), status);
   }
 
   get id(): string {
@@ -55,7 +55,7 @@ export class PoolMember {
     checkNode(latest);
     this.#latest = latest;
     if (this.#reporting !== undefined || !this.#isNews()) return;
-    this.#reporting = this.#tell().finally(() => (this.#reporting = undefined));
+    this.#reporting = this.#sendReport().finally(() => (this.#reporting = undefined));
     this.#context.host.background(this.#reporting);
   }
 
@@ -77,18 +77,18 @@ export class PoolMember {
   }
 
   #isNews(): boolean {
-    const told = this.#registration.value as NodeStatus;
+    const reported = this.#registration.value as NodeStatus;
     const { capacity = 1, inflight = 0, cpu = 0, ...rest } = this.#latest;
-    const most = Math.max(capacity, told.capacity!);
+    const most = Math.max(capacity, reported.capacity!);
     return (
-      Math.abs(capacity - told.capacity!) > CHANGE * most ||
-      Math.abs(inflight - told.inflight!) > CHANGE * most ||
-      Math.abs(cpu - (told.cpu ?? 0)) > CHANGE ||
-      Object.entries(rest).some(([field, value]) => value !== (told as Value)[field])
+      Math.abs(capacity - reported.capacity!) > CHANGE * most ||
+      Math.abs(inflight - reported.inflight!) > CHANGE * most ||
+      Math.abs(cpu - (reported.cpu ?? 0)) > CHANGE ||
+      Object.entries(rest).some(([field, value]) => value !== (reported as Value)[field])
     );
   }
 
-  async #tell(): Promise<void> {
+  async #sendReport(): Promise<void> {
     const { host } = this.#context;
     try {
       do {

@@ -1,4 +1,4 @@
-/** Like `putAt` of core/recipes/put-at.ts, for a store that recognises a repeated request by its key, and needs no notes for it. */
+/** Like `putAt` of core/recipes/put-at.ts, for a store that deduplicates requests itself and needs no dedup record. */
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import type { putAt } from "../../core/recipes/put-at.ts";
 import { foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../../core/recipes/requests.ts";

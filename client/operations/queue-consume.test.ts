@@ -30,7 +30,7 @@ interface Running {
   readonly errors: unknown[];
 }
 
-/** A separate consumer. Its final error is kept until a test asks for it. */
+/** Starts a consumer. Its final error is stored for the test to inspect. */
 function consuming(work: (delivery: Delivery) => Promise<unknown>, options: ConsumeOptions = {}, client = lab.client()): Running {
   const [told, errors]: [string[], unknown[]] = [[], []];
   const handle = (delivery: Delivery): Promise<unknown> => {
@@ -91,7 +91,7 @@ describe("a consumer", () => {
     expect([told, other.told, errors, await counts()]).toEqual([["a"], [], [], [0, 0, 0, 0]]);
   });
 
-  test("leaves its message to another consumer if it dies, once the time is over", async () => {
+  test("leaves its message to another consumer if it dies, after the visibility timeout", async () => {
     await put("a");
     const client = lab.client();
     const first = consuming(() => sleep(60_000), { visibilityMs: 5_000 }, client);
@@ -163,7 +163,7 @@ describe("a consumer", () => {
     expect(await counts()).toEqual([0, 0, 0, 0]);
   });
 
-  test("reports a message whose acknowledgement comes too late, and goes on", async () => {
+  test("reports a late acknowledgement, and continues", async () => {
     await put("a", "b", "c");
     const client = lab.client();
     const work = async ({ message }: Delivery): Promise<void> => {

@@ -1,8 +1,8 @@
 /**
- * A continuous consumer: it takes messages as they arrive, passes a limited number at a time to a function, extends the time for them while
- * the function works, acknowledges those that succeed, and returns those that fail.
+ * A continuous consumer: it passes messages to a handler with bounded concurrency, and extends their visibility timeout meanwhile. It
+ * acknowledges a message on success and returns it to the queue on failure.
  *
- * As long as there are messages, each request acknowledges those that were processed and takes the next.
+ * While messages are available, each request acknowledges the processed ones and takes the next.
  */
 import { errBadField, isReason } from "../../core/errors.ts";
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
@@ -15,9 +15,9 @@ import { whenAborted } from "../../core/recipes/when-aborted.ts";
 const CONCURRENCY_MAX = 100;
 
 export interface ConsumeOptions extends CallOptions {
-  /** Number of messages at the same time, 1 to 100. Default 1. */
+  /** Number of messages to process concurrently, 1 to 100. Default 1. */
   readonly concurrency?: number | undefined;
-  /** Time in ms until others get the messages of a dead process. It is extended as long as the process lives. Default 30 s. */
+  /** Visibility timeout in ms, after which the messages of a crashed consumer are redelivered. Extended automatically. Default 30 s. */
   readonly visibilityMs?: number | undefined;
   /** Name of the consumer. It is stored with the message, to help find out who is working on it. */
   readonly consumer?: string | undefined;
@@ -29,9 +29,8 @@ export interface ConsumeOptions extends CallOptions {
 }
 
 /**
- * Consumes messages until `signal` fires. Those in progress are finished. A message is acknowledged when the function resolves, unless the
- * function has already done so. It is returned to the queue when the function throws, with a longer delay each time, until it is dead
- * (`maxDeliveries`).
+ * Consumes messages until `signal` fires, and then finishes the ones in progress. When the handler resolves, its message is acknowledged if
+ * it was not already. When it throws, the message is redelivered with backoff, and dead-lettered after `maxDeliveries`.
  * @throws QuorateError `badField`, and permanent errors of the store, such as `permissionDenied`
  */
 export async function consumeMessages(
@@ -72,11 +71,11 @@ export async function consumeMessages(
       isTaking = true;
       const sent = processed.splice(0);
       const [acknowledge, end] = sent.length === 0 ? [undefined, Infinity] : [sent.map(({ receipt }) => receipt), 0];
-      const asked = { max: concurrency - working.size, visibilityMs, consumer, acknowledge, signal: over.signal };
+      const takeOptions = { max: concurrency - working.size, visibilityMs, consumer, acknowledge, signal: over.signal };
       let taken: TakenSince;
       try {
-        // If the response is lost, messages that were claimed are delivered again when their time is over.
-        taken = await repeat(context, () => takeUntil(context, name, asked, end), { signal: over.signal, until: Infinity });
+        // If the response is lost, claimed messages are redelivered after their visibility timeout.
+        taken = await repeat(context, () => takeUntil(context, name, takeOptions, end), { signal: over.signal, until: Infinity });
       } catch (error) {
         await acknowledgeEach(sent); // to find out which ones were too late, or because the request was canceled
         if (isReason(error, "receiptExpired")) continue;
@@ -110,7 +109,7 @@ async function workOn(
   done: (delivery: Delivery) => Promise<void>,
   { onError = () => {} }: ConsumeOptions,
 ): Promise<void> {
-  const kept = delivery.keep();
+  const extending = delivery.keep();
   try {
     await handle(delivery);
     if (!delivery.isOver) await done(delivery);
@@ -123,6 +122,6 @@ async function workOn(
     }
   } finally {
     delivery.stop();
-    await kept;
+    await extending;
   }
 }

@@ -1,4 +1,4 @@
-/** A message that one consumer is processing. Its time can be extended until it is acknowledged or returned, which happens only once. */
+/** A message in flight. Its visibility timeout can be extended until it is acknowledged or rejected, which happens only once. */
 import { errReceiptExpired, isReason } from "../../core/errors.ts";
 import type { TxnRequest } from "../../core/store/command.ts";
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
@@ -6,10 +6,10 @@ import { type RejectOptions, acknowledgedBy } from "../../core/recipes/queues/qu
 import type { Message } from "../../core/recipes/queues/queue-take.ts";
 import { acknowledge, extendMessage, rejectMessage } from "./queue.ts";
 
-/** How often the time is extended while it lasts. That leaves room for two more attempts if the first one fails. */
+/** Extensions per visibility timeout. This leaves time for two more attempts if the first one fails. */
 const EXTENSIONS = 3;
-/** The message counts as lost this part of its time early, because clocks differ and the store's is not known exactly. */
-const MARGIN_PART = 1 / 10;
+/** Fraction of the visibility timeout by which a message counts as lost early, to allow for clock skew. */
+const MARGIN_FRACTION = 1 / 10;
 const RETRY_MS = 500;
 
 /** A message that one consumer is processing. */
@@ -24,7 +24,7 @@ export class Delivery {
   #validUntil: number;
   /** When the current receipt was first sent to be extended. A retry may get the result of that request. */
   #extendingSince: number | undefined;
-  /** Changes of the receipt, one after another, because an acknowledgement needs the latest one. */
+  /** Serializes changes of the receipt, because an acknowledgement needs the latest one. */
   #moving: Promise<unknown> = Promise.resolve();
 
   /** @param sentMs when the take was sent, on the host's monotonic clock */
@@ -34,7 +34,7 @@ export class Delivery {
     this.message = message;
     this.#visibilityMs = visibilityMs;
     this.#receipt = message.receipt;
-    this.#validUntil = sentMs + visibilityMs * (1 - MARGIN_PART);
+    this.#validUntil = sentMs + visibilityMs * (1 - MARGIN_FRACTION);
   }
 
   /** Fires when another consumer may have received the message. */
@@ -73,41 +73,41 @@ export class Delivery {
     await this.#ended(() => rejectMessage(this.#context, this.#name, this.#receipt, options));
   }
 
-  /** Gives the consumer more time, counted from now. @throws QuorateError `receiptExpired`, `badField` */
+  /** Extends the visibility timeout, counted from now. @throws QuorateError `receiptExpired`, `badField` */
   async extend(visibilityMs = this.#visibilityMs, options: CallOptions = {}): Promise<void> {
     await this.#move(async () => {
       const sentMs = (this.#extendingSince ??= this.#context.host.monotonicMs());
       this.#receipt = await extendMessage(this.#context, this.#name, this.#receipt, visibilityMs, options);
       this.#extendingSince = undefined;
-      this.#validUntil = sentMs + visibilityMs * (1 - MARGIN_PART);
+      this.#validUntil = sentMs + visibilityMs * (1 - MARGIN_FRACTION);
     });
   }
 
-  /** Gives more time again and again, until the message is over. Never throws. */
+  /** Keeps extending the visibility timeout until the message is acknowledged, rejected or lost. Never throws. */
   async keep(): Promise<void> {
     await Promise.all([this.#extendAgain(), this.#untilInvalid()]);
   }
 
   async #extendAgain(): Promise<void> {
     const { host } = this.#context;
-    let pause = this.#visibilityMs / EXTENSIONS;
+    let delayMs = this.#visibilityMs / EXTENSIONS;
     while (!this.isOver) {
       // Ends early when the message is done.
-      await host.sleep(pause, this.#over.signal).catch(() => {});
+      await host.sleep(delayMs, this.#over.signal).catch(() => {});
       if (this.isOver) return;
       try {
         await this.extend(this.#visibilityMs, { signal: this.#over.signal });
-        // After retries, part of the new time has passed already.
-        pause = Math.max(0, Math.min(this.#visibilityMs / EXTENSIONS, (this.#validUntil - host.monotonicMs()) / 2));
+        // After retries, part of the new timeout has already passed.
+        delayMs = Math.max(0, Math.min(this.#visibilityMs / EXTENSIONS, (this.#validUntil - host.monotonicMs()) / 2));
       } catch (error) {
         if (this.isOver) return;
         if (isReason(error, "receiptExpired")) return this.#lose(error);
-        pause = RETRY_MS;
+        delayMs = RETRY_MS;
       }
     }
   }
 
-  /** The message is lost when its time is over, even if the store does not answer. */
+  /** Marks the message as lost at its deadline, even if the store does not respond. */
   async #untilInvalid(): Promise<void> {
     const { host } = this.#context;
     while (!this.isOver) {
@@ -117,13 +117,13 @@ export class Delivery {
     }
   }
 
-  /** Stops extending the time. If the message is not acknowledged, it is delivered again when its time is over. */
+  /** Stops extending the visibility timeout. Unless acknowledged, the message is redelivered when that expires. */
   stop(): void {
     this.#over.abort();
   }
 
-  async #ended(act: () => Promise<unknown>): Promise<void> {
-    await this.#move(act);
+  async #ended(operation: () => Promise<unknown>): Promise<void> {
+    await this.#move(operation);
     this.#over.abort();
   }
 
@@ -132,8 +132,8 @@ export class Delivery {
     this.#over.abort();
   }
 
-  #move<T>(act: () => Promise<T>): Promise<T> {
-    const done = this.#moving.then(act);
+  #move<T>(operation: () => Promise<T>): Promise<T> {
+    const done = this.#moving.then(operation);
     this.#moving = done.catch(() => {}); // the caller gets the error
     return done;
   }

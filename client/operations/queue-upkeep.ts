@@ -1,4 +1,4 @@
-/** Looks after a queue with one request for each act: its state, its condition and its dead messages. See core/recipes/queues/queue-state.ts. */
+/** Queue administration, with one request per operation: state, condition and dead letters. See core/recipes/queues/queue-state.ts. */
 import { isReason } from "../../core/errors.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
@@ -10,7 +10,7 @@ import { repeatableKey, requestId } from "./request-id.ts";
 
 interface StateMessage extends Omit<QueueState, "oldestAtMs"> {
   readonly oldestAgeMs: number | null;
-  /** Earlier releases of the server say only its age. */
+  /** Earlier server releases report only the age. */
   readonly oldestAtMs?: number | null;
 }
 
@@ -22,7 +22,7 @@ export function queueState(context: RecipeContext, name: string, options: ReadOp
   });
 }
 
-/** Makes dead messages visible again. They get their original places, and no deliveries are counted. @returns their number */
+/** Requeues dead-lettered messages at their original positions, and resets their delivery counts. @returns their number */
 export function redriveDead(context: RecipeContext, name: string, options: RedriveOptions = {}): Promise<number> {
   return act("redriveDead", [context, name, options], async (store) => {
     const { id, signal } = options;
@@ -39,7 +39,7 @@ export function redriveDead(context: RecipeContext, name: string, options: Redri
       try {
         return (await store.call(call, signal)).count;
       } catch (error) {
-        // Thousands of messages take longer than a request may. The next one continues.
+        // With thousands of messages, a request can time out. The next one continues the work.
         if (!isReason(error, "timeout")) throw error;
         const state = await queueState(context, name, { signal });
         if (state.dead >= left) throw error;
@@ -74,13 +74,13 @@ export function purgeDead(context: RecipeContext, name: string, options: CallOpt
 export function setGate(context: RecipeContext, name: string, gate: Gate): Promise<Gate> {
   return act("setGate", [context, name, gate], async (store) => {
     const { kind, open, mode } = gate;
-    // The store refuses fields that its kind does not have. A gate that was changed from another one can have them.
-    const own = {
+    // The store rejects fields of other kinds, which a gate copied from another one can have.
+    const fields = {
       ...((kind === "size" || kind === "members") && { size: gate.size }),
       ...(kind === "members" && { group: gate.group }),
       ...(kind === "has" && { item: gate.item }),
     };
-    return store.call(callOf<Gate>("PUT", conditionPath(name), "kind", { kind, open, mode, ...own }, requestId(context.host)));
+    return store.call(callOf<Gate>("PUT", conditionPath(name), "kind", { kind, open, mode, ...fields }, requestId(context.host)));
   });
 }
 

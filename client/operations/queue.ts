@@ -1,4 +1,4 @@
-/** Queues, in which each act takes one request, whatever the number of messages. See core/recipes/queues/queue.ts. */
+/** Queues, with one request per operation for any number of messages. See core/recipes/queues/queue.ts. */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { AsOf, CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
@@ -65,14 +65,14 @@ function messageOf({ body, group, receipt, ...rest }: MessageMessage): Message {
 }
 
 /**
- * Takes the messages that are available. If the response is lost, messages that were claimed are delivered again when their time is over.
- * @throws QuorateError `badField`; `receiptExpired` if it is too late for one of `details.receipts`
+ * Takes the available messages. If the response is lost, claimed messages are redelivered after their visibility timeout.
+ * @throws QuorateError `badField`; `receiptExpired`, with the expired ones in `details.receipts`
  */
 export function takeMessages(context: RecipeContext, name: string, options: TakeMessagesOptions = {}): Promise<TakenMessages> {
   return act("takeMessages", [context, name, options], (store) => store.call(takeCall(context, name, options, 0), options.signal));
 }
 
-/** Messages, and since when they have been taken at the earliest, on the host's monotonic clock. */
+/** Messages, and the earliest time at which they may have been claimed, on the host's monotonic clock. */
 export interface TakenSince extends TakenMessages {
   readonly sinceMs: number;
 }
@@ -93,12 +93,12 @@ export async function takeUntil(context: RecipeContext, name: string, first: Tak
     );
     const { afterMs } = taken;
     if (taken.messages.length > 0 || host.monotonicMs() >= until) return { ...taken, sinceMs: sentMs + (afterMs ?? 0) };
-    // The recipe has run here, and has not waited.
+    // The recipe ran in the client, and did not wait.
     if (afterMs === undefined) await whileEmpty(context, name, taken, until, options.signal);
   }
 }
 
-/** Waits until it is worth taking messages again, or the time is over. */
+/** Waits until messages may be available, or the wait times out. */
 function whileEmpty(
   context: RecipeContext,
   name: string,
@@ -125,7 +125,7 @@ function takeCall(
   const message = done.length === 0 ? undefined : { acknowledge: done };
   return callOf("POST", path, undefined, message, {
     ...requestId(host),
-    // At a server of an earlier release, a repeat takes the next messages, and the first ones are delivered again.
+    // With an earlier server release, a retry takes the next messages, and the first ones are redelivered.
     repeatable: !pop,
     ...(waitMs > 0 && { waitMs }),
     decode: (body, headers: Head) => {
@@ -152,7 +152,7 @@ export function acknowledge(context: RecipeContext, name: string, receipt: strin
 }
 
 /**
- * Gives more time for a message, counted from now. If you call it again because the response was lost, count from the first call.
+ * Extends a message's visibility timeout, counted from now. If you retry because the response was lost, count from the first call.
  * @returns the new receipt, which replaces the old one @throws QuorateError `receiptExpired`; `badField`
  */
 export function extendMessage(
@@ -168,7 +168,7 @@ export function extendMessage(
   });
 }
 
-/** Returns a message to the queue, or moves it to the dead ones. @throws QuorateError `receiptExpired`; `badField` */
+/** Returns a message to the queue, or dead-letters it. @throws QuorateError `receiptExpired`; `badField` */
 export function rejectMessage(context: RecipeContext, name: string, receipt: string, options: RejectOptions = {}): Promise<void> {
   const { delayMs: delay, dead, reason, signal } = options;
   return act("rejectMessage", [context, name, receipt, options], (store) =>

@@ -13,7 +13,7 @@ export async function recipesFromFile(): Promise<typeof recipes | undefined> {
     try {
       return (await import(/* @vite-ignore */ /* webpackIgnore: true */ path)) as typeof recipes;
     } catch {
-      // The next one.
+      // Try the next path.
     }
   }
   return undefined;

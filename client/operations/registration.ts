@@ -1,7 +1,7 @@
 /**
- * A place on a roster that renews itself. If its session is lost, for example because the network was down, it continues on a new one.
- * Unlike with a lock, this is safe: the ID stays the same, and only its owner can have it. If a client registers the ID later, by the rules of
- * registry.ts, the earlier registration is lost.
+ * A registry entry that renews itself. If its session is lost, for example in a network outage, it continues on a new one. Unlike with a
+ * lock, this is safe: the ID stays the same, and only its owner can have it. If another client takes over the ID, as registry.ts describes,
+ * the earlier registration is lost.
  *
  * Registering, changing the value and leaving take one request each: see core/recipes/registry/registration.ts.
  */
@@ -21,9 +21,9 @@ import { jsonText } from "../values.ts";
 import { act, answerIn, callOf, pathWith } from "./operation.ts";
 import { requestId } from "./request-id.ts";
 
-const AGAIN_MS = 1_000;
-/** The entry is watched from about the first renewal on. A program that ends before does not need it. */
-const WATCHED_PART = 0.3;
+const RETRY_MS = 1_000;
+/** Fraction of the TTL after which the entry is watched: about the first renewal. Short-lived programs need no watch. */
+const WATCH_AFTER_FRACTION = 0.3;
 
 export interface RegistrationOptions extends CallOptions {
   /** Time without a renewal until it expires, 2 s to 1 h. */
@@ -34,8 +34,8 @@ export interface RegistrationOptions extends CallOptions {
   readonly secret?: string | undefined;
 }
 
-/** A seat, and the prefix of the keys of its roster. */
-interface Place extends Seat {
+/** An entry's identity, and the key prefix of its registry. */
+interface Target extends Seat {
   readonly prefix: Bytes;
   readonly secret: string;
 }
@@ -44,53 +44,53 @@ export class Registration {
   readonly id: string;
   readonly secret: string;
   readonly #context: RecipeContext;
-  readonly #place: Place;
+  readonly #target: Target;
   readonly #ttl: Duration | undefined;
   readonly #lost = new AbortController();
   readonly #left = new AbortController();
-  /** Fires when the entry has to be watched at once, because somebody uses `signal`. */
-  readonly #asked = new AbortController();
+  /** Fires when `signal` is used, so that the watch starts at once. */
+  readonly #watchRequested = new AbortController();
   #value: Value;
   #session: Session;
   /** Lease with which to continue after the session was lost. It stays the same until that has succeeded. */
   #nextLease: LeaseId | undefined;
   #entry: Registered["entry"];
-  /** Writes of this registration, one after another. */
+  /** Serializes the writes of this registration. */
   #writing: Promise<unknown> = Promise.resolve();
 
-  private constructor(context: RecipeContext, place: Place, ttl: Duration | undefined, value: Value, { session, entry }: Registered) {
+  private constructor(context: RecipeContext, target: Target, ttl: Duration | undefined, value: Value, { session, entry }: Registered) {
     this.#context = context;
-    this.#place = place;
+    this.#target = target;
     this.#ttl = ttl;
     this.#value = value;
     this.#session = session;
     this.#entry = entry;
-    this.id = place.id;
-    this.secret = place.secret;
-    context.host.background(this.#stay());
+    this.id = target.id;
+    this.secret = target.secret;
+    context.host.background(this.#keepRegistered());
   }
 
   /** @throws QuorateError `conflict` if the ID belongs to another client; `badField` */
   static async open(
     context: RecipeContext,
-    at: Omit<Place, "secret">,
+    at: Omit<Target, "secret">,
     value: Value,
     { ttl, secret, signal }: RegistrationOptions,
   ): Promise<Registration> {
-    const place = { ...at, secret: secret ?? randomSecret(context) };
+    const target = { ...at, secret: secret ?? randomSecret(context) };
     rosterKey(at.prefix, at.id); // reports an invalid ID before anything is sent
     const id = randomLease(context);
     try {
       return new Registration(
         context,
-        place,
+        target,
         ttl,
         value,
-        await enter(context, place, value, { ttl, id, signal, replaces: secret === undefined }),
+        await enter(context, target, value, { ttl, id, signal, replaces: secret === undefined }),
       );
     } catch (error) {
-      // It may have been registered all the same. If this fails too, the entry ends with its TTL.
-      if (isPassing(error) || signal?.aborted) await cleanUp(context, leave(context, place, id));
+      // The registration may have succeeded anyway. If this fails too, the entry expires.
+      if (isPassing(error) || signal?.aborted) await cleanUp(context, leave(context, target, id));
       throw error;
     }
   }
@@ -101,12 +101,12 @@ export class Registration {
     return this.#lost.signal;
   }
 
-  /** Finds out at once whether another client has taken the ID. */
+  /** Checks at once whether another client has taken the ID. */
   look(): void {
-    this.#asked.abort();
+    this.#watchRequested.abort();
   }
 
-  /** Like `signal`, for those who see by themselves whether the entry is there, and say so with `look`. */
+  /** Like `signal`, but starts no watch: for callers that watch the entry themselves and call `verify`. */
   get lost(): AbortSignal {
     return this.#lost.signal;
   }
@@ -138,14 +138,14 @@ export class Registration {
     });
   }
 
-  /** Removes the entry, and records that it left by itself. If the store does not answer, the entry disappears after its TTL. */
+  /** Removes the entry, and records a graceful leave. If the store does not respond, the entry expires after its TTL. */
   async leave(): Promise<void> {
     if (this.#left.signal.aborted) return;
     this.#left.abort();
     await this.#write(async () => {
       this.#session.detach(); // first, so that the entry is no longer renewed even if the rest fails
       try {
-        await leave(this.#context, this.#place, this.#session.id);
+        await leave(this.#context, this.#target, this.#session.id);
       } catch (error) {
         if (!isPassing(error)) throw error;
       }
@@ -157,8 +157,8 @@ export class Registration {
     await finished(this.#context, this.leave());
   }
 
-  #write<T>(act: () => Promise<T>): Promise<T> {
-    const done = this.#writing.then(act);
+  #write<T>(operation: () => Promise<T>): Promise<T> {
+    const done = this.#writing.then(operation);
     this.#writing = done.catch(() => {});
     return done;
   }
@@ -170,7 +170,7 @@ export class Registration {
     this.#value = value;
     try {
       const options = { session, ttl: this.#ttl, id: this.#nextLease, former: this.#session.id };
-      ({ session: this.#session, entry: this.#entry } = await enter(this.#context, this.#place, value, options));
+      ({ session: this.#session, entry: this.#entry } = await enter(this.#context, this.#target, value, options));
       this.#nextLease = undefined;
     } catch (error) {
       if (isReason(error, "conflict")) this.#lose(error);
@@ -192,14 +192,14 @@ export class Registration {
   }
 
   /** Creates the entry again whenever it is gone, until it leaves or another client has taken the ID. */
-  async #stay(): Promise<void> {
+  async #keepRegistered(): Promise<void> {
     const { host } = this.#context;
-    const key = rosterKey(this.#place.prefix, this.id);
+    const key = rosterKey(this.#target.prefix, this.id);
     const scope = openScope(host, [this.#left.signal, this.#lost.signal]);
     const over = scope.signal;
-    const unasked = openScope(host, [over, this.#asked.signal]);
-    await host.sleep(this.#session.ttlSeconds * 1_000 * WATCHED_PART, unasked.signal).catch(() => {}); // asked for, or over
-    unasked.close();
+    const delay = openScope(host, [over, this.#watchRequested.signal]);
+    await host.sleep(this.#session.ttlSeconds * 1_000 * WATCH_AFTER_FRACTION, delay.signal).catch(() => {}); // `signal` was used, or the registration ended
+    delay.close();
     while (!over.aborted) {
       const gone = openScope(host, [over, this.#session.over]);
       try {
@@ -218,18 +218,18 @@ export class Registration {
       } catch (error) {
         if (over.aborted) return;
         if (!isPassing(error) && !isReason(error, "sessionLost")) return this.#lose(error as QuorateError);
-        await host.sleep(AGAIN_MS + 4 * host.randomBytes(1)[0]!, over).catch(() => {});
+        await host.sleep(RETRY_MS + 4 * host.randomBytes(1)[0]!, over).catch(() => {});
       }
     }
   }
 }
 
 /** Creates or updates an entry. Temporary errors are retried. */
-function enter(context: RecipeContext, place: Place, value: Value, options: RegisterOptions): Promise<Registered> {
-  return act("register", [context, place, value, options], async (store) => {
+function enter(context: RecipeContext, target: Target, value: Value, options: RegisterOptions): Promise<Registered> {
+  return act("register", [context, target, value, options], async (store) => {
     const { session, former, replaces, signal } = options;
     const own = leaseFor(context, options);
-    const { kind, name, id, secret } = place;
+    const { kind, name, id, secret } = target;
     const message = { kind, name, id, secret, value, ttl: `${own.ttlSeconds}s`, former, replace: replaces };
     const call = callOf("PUT", `/v1/registrations/${own.lease}`, undefined, undefined, {
       body: jsonText(message),
@@ -247,9 +247,9 @@ function enter(context: RecipeContext, place: Place, value: Value, options: Regi
   });
 }
 
-/** Removes an entry that is on this lease, and ends the lease. */
-function leave(context: RecipeContext, place: Place, lease: LeaseId): Promise<void> {
-  const { kind, name, id } = place;
+/** Removes an entry that is on this lease, and revokes the lease. */
+function leave(context: RecipeContext, target: Target, lease: LeaseId): Promise<void> {
+  const { kind, name, id } = target;
   const path = pathWith(`/v1/registrations/${lease}`, { kind, name, id });
-  return act("unregister", [context, place, lease], (store) => repeat(context, () => store.call(callOf<void>("DELETE", path))));
+  return act("unregister", [context, target, lease], (store) => repeat(context, () => store.call(callOf<void>("DELETE", path))));
 }

@@ -40,7 +40,7 @@ export class Rendezvous implements RendezvousTicket {
 
   /** Leaves the round, and waits until all parties have. Safe to repeat. @throws QuorateError `held` on timeout; the signal's reason */
   async leave(options: WaitOptions = {}): Promise<void> {
-    if (this.#ownSession) this.session.detach(); // first, so that the place is no longer renewed even if the rest fails
+    if (this.#ownSession) this.session.detach(); // first, so that renewals stop even if the rest fails
     await leaveRound(this.#context, this.#name, this, options, this.#ownSession);
     if (this.#ownSession && actingStore(this.#context) === undefined) await this.session.end();
   }
@@ -66,7 +66,7 @@ export async function enterRendezvous(
   return rendezvousOf(context, name, met);
 }
 
-/** Like `enterRendezvous`, but on timeout the place is kept. To continue, enter again with the ticket's lease as `id`. */
+/** Like `enterRendezvous`, but stays in the round on timeout. To continue, enter again with the ticket's lease as `id`. */
 export async function queueForRendezvous(
   context: RecipeContext,
   name: string,
@@ -91,12 +91,12 @@ export function leaveRendezvous(context: RecipeContext, name: string, ticket: Re
   return leaveRound(context, name, ticket, options, false);
 }
 
-/** What the store answers. A complete round has `members`. */
-interface Answer extends RendezvousTicket, Waited {
+/** The store's response. A complete round has `members`. */
+interface RoundResponse extends RendezvousTicket, Waited {
   readonly members?: readonly string[];
 }
 
-/** @param leaves whether to give up the place if the time ends first. The store then fails with `held`. */
+/** @param leaves whether to leave the round on timeout. The store then fails with `held`. */
 function enter(
   context: RecipeContext,
   store: ActingStore,
@@ -115,7 +115,7 @@ function enter(
       const met = await poll(context, options.wait, async (waitMs, isLast, sentMs) => {
         const query = { parties, id: lease, ttl: `${own.ttlSeconds}s`, wait: waitMs, leave: isLast && leaves };
         const path = pathWith(`/v1/rendezvous/${segmentOf(name)}`, query);
-        const call = callOf("POST", path, undefined, undefined, { ...requestId(context.host), waitMs, decode: waitedIn<Answer> });
+        const call = callOf("POST", path, undefined, undefined, { ...requestId(context.host), waitMs, decode: waitedIn<RoundResponse> });
         const { generation, members, waitedMs } = await store.call(call, over);
         ticket = { generation, lease };
         if (members === undefined) return undefined;
@@ -123,7 +123,7 @@ function enter(
       });
       return met ?? ticket!;
     } catch (error) {
-      // If the caller chose the ID, a repeated call finds the place. If this fails, it ends with its TTL, like the lease of one that was left.
+      // If the caller chose the ID, a retry finds the entry. If cleanup fails, the entry expires, as does the lease of a party that left.
       const hasLeft = isReason(error, "held");
       if (!hasLeft && session === undefined && id === undefined) await cleanUp(context, context.store.revoke(lease));
       throw error;
@@ -131,7 +131,7 @@ function enter(
   });
 }
 
-/** @param endsLease whether a store that carries out the whole act ends the lease too, because nothing else depends on it */
+/** @param endsLease whether the server-side operation also revokes the lease, because nothing else depends on it */
 function leaveRound(
   context: RecipeContext,
   name: string,
@@ -143,8 +143,8 @@ function leaveRound(
     act("leaveRendezvous", [context, name, { generation, lease }, { wait, signal }], async (store) => {
       const isOver = await poll(context, wait, (waitMs) => {
         const path = pathWith(`/v1/rendezvous/${segmentOf(name)}/${generation}.${checkLease(lease)}`, { wait: waitMs, keep: !endsLease });
-        // As long as others are inside, the answer says who.
-        const decode = (body: string) => body === "" || void answerIn<Answer>(body, "members");
+        // While other parties remain, the response lists them.
+        const decode = (body: string) => body === "" || void answerIn<RoundResponse>(body, "members");
         return store.call(callOf("DELETE", path, undefined, undefined, { waitMs, decode }), signal);
       });
       if (isOver === undefined) throw errOthersInside(name, generation);

@@ -1,15 +1,15 @@
-/** Ends what is held, with one request. See `Store.revokeWith`. */
+/** Releases a hold and revokes its lease with one request. See `Store.revokeWith`. */
 import { isReason } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Place, guardOf } from "../../core/recipes/session/hold.ts";
 import { type ActingStore, callOf } from "./operation.ts";
 import { requestId } from "./request-id.ts";
 
-/** Returns what a place needs to end together with its session. */
+/** Returns the `revokeWith` method for a wait-queue entry. */
 export function endingAtOnce({ host }: RecipeContext, store: ActingStore): Required<Pick<Place, "revokeWith">> {
   return {
     revokeWith: async (id, key, created) => {
-      // After a lost response, a repetition finds no key. The caller has to know that it is one.
+      // After a lost response, a retry finds no key. That must not be reported as a lost hold.
       let isRetry = false;
       const onUnknown = (): void => void (isRetry = true);
       const once = { headers: { ...requestId(host).headers, "quorate-guard": guardOf(key, created) }, repeatable: false, onUnknown };
@@ -21,8 +21,8 @@ export function endingAtOnce({ host }: RecipeContext, store: ActingStore): Requi
         // `badField`: an earlier release of the server.
         if (!isReason(error, "staleHolder") && !isReason(error, "badField")) throw error;
         if (isRetry && isReason(error, "staleHolder")) return true;
-        // The store has no record of the request, for example during an upgrade.
-        // If it ended after the request was sent, a proxy has repeated the request. The store counts whole milliseconds.
+        // The store has no record of the request, for example during an upgrade. If the hold ended after the request was sent, a proxy has
+        // duplicated the request. The store counts whole milliseconds.
         return Number(error.details["endedMs"]) <= Math.ceil(host.monotonicMs() - sentMs);
       }
     },

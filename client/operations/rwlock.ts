@@ -11,7 +11,7 @@ import { act, callOf, inTime } from "./operation.ts";
 import { takeOver } from "./hold.ts";
 import { type Turn, changeTurn, createdIn, queueTurn, releaseTurn, resumeTurn, takeTurn } from "./acquisition.ts";
 
-function turnOf(name: string, mode?: RwMode, { owner }: RwOptions = {}): Turn<ReadHold | WriteHold> {
+function resourceOf(name: string, mode?: RwMode, { owner }: RwOptions = {}): Turn<ReadHold | WriteHold> {
   return {
     what: `the lock ${JSON.stringify(name)}`,
     prefix: prefixOf("rw", name),
@@ -21,15 +21,15 @@ function turnOf(name: string, mode?: RwMode, { owner }: RwOptions = {}): Turn<Re
     query: { owner },
     beside: (lease) => [ascii(`${prefixOf("rw", name)}s/${lease}`)],
     // The last letter of the key is the mode.
-    held: (context, place, fence) =>
-      place.key.endsWith("r") ? new ReadHold(context, place, fence) : new WriteHold(context, place, fence, toReader),
+    held: (context, entry, fence) =>
+      entry.key.endsWith("r") ? new ReadHold(context, entry, fence) : new WriteHold(context, entry, fence, toReader),
   };
 }
 
-/** Lets the store turn a writer's place into a reader's. @throws QuorateError `sessionLost` */
-function toReader(context: RecipeContext, place: Place): Promise<Place> {
-  return act("toReader", [context, place], async (store) => {
-    const { session, key, created, ownSession } = place;
+/** Downgrades a writer's entry to a reader's. @throws QuorateError `sessionLost` */
+function toReader(context: RecipeContext, entry: Place): Promise<Place> {
+  return act("toReader", [context, entry], async (store) => {
+    const { session, key, created, ownSession } = entry;
     session.check();
     const path = `/v1/rwlocks/${key.split("/")[3]}/${session.id}/downgrade`;
     const call = callOf<{ key: Bytes; guard: string }>("POST", path, "guard", undefined, {
@@ -37,7 +37,7 @@ function toReader(context: RecipeContext, place: Place): Promise<Place> {
     });
     try {
       const reader = await store.call(call, session.signal);
-      return { ...place, key: reader.key, created: createdIn(reader.guard) };
+      return { ...entry, key: reader.key, created: createdIn(reader.guard) };
     } catch (error) {
       throw isReason(error, "staleHolder") || isReason(error, "sessionLost") ? placeGone(session, ownSession) : error;
     }
@@ -55,7 +55,7 @@ export async function resumeWrite(context: RecipeContext, hold: HoldJson, signal
  */
 export function acquireRead(context: RecipeContext, name: string, options: RwOptions = {}): Promise<ReadHold> {
   return inTime(context, options, (given) =>
-    act("acquireRead", [context, name, given], (store) => takeTurn(context, store, turnOf(name, "read", options), given)),
+    act("acquireRead", [context, name, given], (store) => takeTurn(context, store, resourceOf(name, "read", options), given)),
   );
 }
 
@@ -65,12 +65,12 @@ export function acquireWrite(context: RecipeContext, name: string, options: RwOp
     act(
       "acquireWrite",
       [context, name, given],
-      (store) => takeTurn(context, store, turnOf(name, "write", options), given) as Promise<WriteHold>,
+      (store) => takeTurn(context, store, resourceOf(name, "write", options), given) as Promise<WriteHold>,
     ),
   );
 }
 
-/** Like `acquireRead` and `acquireWrite`, but returns a ticket on timeout. The place in line is kept as long as the session is renewed. */
+/** Like `acquireRead` and `acquireWrite`, but returns a ticket on timeout. The client stays queued as long as its session is renewed. */
 export function queueForRw(
   context: RecipeContext,
   name: string,
@@ -78,12 +78,12 @@ export function queueForRw(
   options: RwOptions = {},
 ): Promise<ReadHold | WriteHold | RwTicket> {
   return act("queueForRw", [context, name, mode, options], (store) =>
-    queueTurn<ReadHold | WriteHold, RwTicket>(context, store, turnOf(name, mode, options), options),
+    queueTurn<ReadHold | WriteHold, RwTicket>(context, store, resourceOf(name, mode, options), options),
   );
 }
 
 /**
- * Continues a hold or a ticket by its lease, and renews it. With a ticket, it goes on waiting.
+ * Resumes a hold or a ticket by its lease, and renews it. A ticket continues to wait.
  * @throws QuorateError `sessionLost` if it no longer exists
  */
 export function resumeRw(
@@ -93,18 +93,18 @@ export function resumeRw(
   options: WaitOptions = {},
 ): Promise<ReadHold | WriteHold | RwTicket> {
   return act("resumeRw", [context, name, lease, options], (store) =>
-    resumeTurn<ReadHold | WriteHold, RwTicket>(context, store, turnOf(name), lease, options),
+    resumeTurn<ReadHold | WriteHold, RwTicket>(context, store, resourceOf(name), lease, options),
   );
 }
 
-/** Releases a lock or a place in line, by the lease alone. Has no effect if it is already gone. */
+/** Releases a lock or leaves its wait queue, given only the lease. Idempotent. */
 export function releaseRw(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
-  return act("releaseRw", [context, name, lease, options], (store) => releaseTurn(context, store, turnOf(name), lease, options));
+  return act("releaseRw", [context, name, lease, options], (store) => releaseTurn(context, store, resourceOf(name), lease, options));
 }
 
 /**
  * Turns the writer with this lease into a reader. @throws QuorateError `conflict` if it does not hold the lock for writing; `sessionLost`
  */
 export function downgradeRw(context: RecipeContext, name: string, lease: LeaseId): Promise<ReadHold> {
-  return act("downgradeRw", [context, name, lease], (store) => changeTurn(context, store, turnOf(name), lease, "downgrade"));
+  return act("downgradeRw", [context, name, lease], (store) => changeTurn(context, store, resourceOf(name), lease, "downgrade"));
 }

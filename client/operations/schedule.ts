@@ -1,4 +1,4 @@
-/** Schedules, which the store checks before it stores them, and runs. See core/recipes/queues/schedule.ts. */
+/** Schedules, which the server validates, stores and runs. See core/recipes/queues/schedule.ts. */
 import type { AsOf, CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { type RunScheduleOptions, type Schedule, checkSchedule, putSchedule as putHere } from "../../core/recipes/queues/schedule.ts";
@@ -6,7 +6,7 @@ import { act, actingStore, callOf } from "./operation.ts";
 import { keyOrRequestId, requestId } from "./request-id.ts";
 
 /**
- * Creates or replaces a schedule. Its next time is calculated by the server, and stays as long as `cron`, `everyMs` and `tz` do.
+ * Creates or replaces a schedule. The server calculates its next run, which is unchanged if `cron`, `everyMs` and `tz` are.
  * @returns the revision of its last change @throws QuorateError `badField`
  */
 export async function putSchedule(context: RecipeContext, name: string, schedule: Schedule, options: CallOptions = {}): Promise<AsOf> {
@@ -21,7 +21,7 @@ export async function putSchedule(context: RecipeContext, name: string, schedule
 }
 
 /**
- * Sends the message of a schedule now, too. Without `idempotencyKey`, the client does not retry.
+ * Sends a schedule's message now, in addition to its scheduled runs. Without `idempotencyKey`, the client does not retry.
  * @throws QuorateError `keyAbsent`, `queueFull`
  */
 export function runSchedule(context: RecipeContext, name: string, options: RunScheduleOptions = {}): Promise<AsOf> {

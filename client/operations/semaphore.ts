@@ -9,41 +9,41 @@ import type { LeaseId } from "../../core/store/command.ts";
 import { act, inTime, unless } from "./operation.ts";
 import { type Turn, queueTurn, releaseTurn, resumeTurn, takeTurn } from "./acquisition.ts";
 
-function turnOf(name: string, { permits, limit, owner }: SemaphoreOptions = {}): Turn<Hold> {
+function resourceOf(name: string, { permits, limit, owner }: SemaphoreOptions = {}): Turn<Hold> {
   return {
     what: `the semaphore ${JSON.stringify(name)}`,
     prefix: prefixOf("sem", name),
     at: `/v1/semaphores/${segmentOf(name)}`,
     query: { permits, limit, owner },
     beside: (lease) => [ascii(`${prefixOf("sem", name)}s/${lease}`)],
-    held: (context, place, fence) => new Hold(context, place, fence),
+    held: (context, entry, fence) => new Hold(context, entry, fence),
   };
 }
 
 /**
  * Waits for permits and acquires them. Another call with the same `id` or session returns the same hold.
- * @throws QuorateError `held` on timeout; `conflict` if the limit is another one, too low, or not set; `sessionLost`, `badField`
+ * @throws QuorateError `held` on timeout; `conflict` if the limit is different, too low, or not set; `sessionLost`, `badField`
  */
 export function acquirePermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold> {
   return inTime(context, options, (given) =>
-    act("acquirePermits", [context, name, given], (store) => takeTurn(context, store, turnOf(name, options), given)),
+    act("acquirePermits", [context, name, given], (store) => takeTurn(context, store, resourceOf(name, options), given)),
   );
 }
 
-/** Acquires permits if they are free; otherwise returns null. Permits that others wait for are not free. */
+/** Acquires permits without waiting. Returns null if too few are free or other clients are waiting. */
 export function tryPermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold | null> {
   return act("tryPermits", [context, name, options], () => unless("held", acquirePermits(context, name, { ...options, wait: 0 }), null));
 }
 
-/** Like `acquirePermits`, but returns a ticket on timeout. The place in line is kept as long as the session is renewed. */
+/** Like `acquirePermits`, but returns a ticket on timeout. The client stays queued as long as its session is renewed. */
 export function queueForPermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold | SemaphoreTicket> {
   return act("queueForPermits", [context, name, options], (store) =>
-    queueTurn<Hold, SemaphoreTicket>(context, store, turnOf(name, options), options),
+    queueTurn<Hold, SemaphoreTicket>(context, store, resourceOf(name, options), options),
   );
 }
 
 /**
- * Continues a hold or a ticket by its lease, and renews it. With a ticket, it goes on waiting.
+ * Resumes a hold or a ticket by its lease, and renews it. A ticket continues to wait.
  * @throws QuorateError `sessionLost` if it no longer exists
  */
 export function resumePermits(
@@ -53,11 +53,11 @@ export function resumePermits(
   options: WaitOptions = {},
 ): Promise<Hold | SemaphoreTicket> {
   return act("resumePermits", [context, name, lease, options], (store) =>
-    resumeTurn<Hold, SemaphoreTicket>(context, store, turnOf(name), lease, options),
+    resumeTurn<Hold, SemaphoreTicket>(context, store, resourceOf(name), lease, options),
   );
 }
 
-/** Releases permits or a place in line, by the lease alone. Has no effect if it is already gone. */
+/** Releases permits or leaves the wait queue, given only the lease. Idempotent. */
 export function releasePermits(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
-  return act("releasePermits", [context, name, lease, options], (store) => releaseTurn(context, store, turnOf(name), lease, options));
+  return act("releasePermits", [context, name, lease, options], (store) => releaseTurn(context, store, resourceOf(name), lease, options));
 }

@@ -21,7 +21,7 @@ export class ServiceRegistration {
     return this.#registration.id;
   }
 
-  /** With it, a restarted program can take over. */
+  /** The secret with which a restarted program can take over this registration. */
   get secret(): string {
     return this.#registration.secret;
   }
@@ -31,15 +31,12 @@ export class ServiceRegistration {
     return this.#registration.signal;
   }
 
-  /**
-   * Changes what it reports about itself. Fields that are left out stay the same. @throws QuorateError `conflict` if another client has
-   * taken the ID
-   */
+  /** Updates the instance. Omitted fields stay the same. @throws QuorateError `conflict` if another client has taken the ID */
   async update(change: Partial<ServiceInfo>): Promise<void> {
     await this.#registration.update((value) => checkService({ ...(value as unknown as ServiceInfo), ...change }));
   }
 
-  /** Marks it as draining, and removes it after this time. It gets no new work. */
+  /** Marks the instance as draining, so that it gets no new work, and removes it after `drainFor`. */
   async drain(drainFor: Duration, signal?: AbortSignal): Promise<void> {
     await this.update({ status: "draining" });
     await this.#context.host.sleep(milliseconds(drainFor, "drainFor"), signal);
@@ -67,6 +64,6 @@ export async function registerService(
   info: ServiceInfo,
   { ttl = TTL, ...options }: RegistrationOptions = {},
 ): Promise<ServiceRegistration> {
-  const place = { kind: "services", name, id, prefix: servicePrefix(name) } as const;
-  return new ServiceRegistration(context, await Registration.open(context, place, checkService(info), { ttl, ...options }));
+  const target = { kind: "services", name, id, prefix: servicePrefix(name) } as const;
+  return new ServiceRegistration(context, await Registration.open(context, target, checkService(info), { ttl, ...options }));
 }

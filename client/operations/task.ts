@@ -1,4 +1,4 @@
-/** Says what workers have to do, with one request. See core/recipes/queues/task.ts. */
+/** Sets the specification of a task, with one request. See core/recipes/queues/task.ts. */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { AsOf, RecipeContext } from "../../core/recipes/client-port.ts";
 import { directTaskBy } from "../../core/recipes/queues/task.ts";
@@ -7,7 +7,7 @@ import { asBytes } from "./as-bytes.ts";
 import { putOnce } from "./put-once.ts";
 
 /**
- * Sets what to do.
+ * Sets the specification of a task for its workers.
  * @param ifRevision only if it was last changed at this revision; 0: only if it is not set
  * @throws QuorateError `conflict` if it has been changed
  */

@@ -25,14 +25,14 @@ export async function publish(context: RecipeContext, name: string, value: Bytes
   });
 }
 
-/** Reads the events after a cursor, in order. The page says `reset` if some may have been deleted before. */
+/** Reads the events after a cursor, in order. The page has `reset` if some may already have been deleted. */
 export async function readEvents(context: RecipeContext, name: string, options: EventsOptions = {}): Promise<Page> {
   const { reset, ...page } = await readByKeys(context, name, options);
   if (!reset) return page;
   const store = actingStore(context);
   const limit = page.events.length || 1;
   if (store === undefined || limit > EVENTS_DEFAULT) return { ...page, reset };
-  // The keys cannot rule out a gap, but the server can, from its history. It answers 204 if there are neither events nor a gap.
+  // The keys cannot rule out a gap, but the server's history can. It responds with 204 if there are neither events nor a gap.
   const path = pathWith(`/v1/topics/${segmentOf(name)}`, { after: options.after, limit, serializable: options.serializable });
   const decode = (body: string): boolean => body !== "" && answerIn<Page>(body, "events").reset === true;
   const more = { decode, ...minRevisionOf(store, { minRevision: page.revision }) };

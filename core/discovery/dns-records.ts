@@ -7,9 +7,9 @@ import type { Sliced } from "../recipes/slices.ts";
 import { type KeyValue, NO_LEASE } from "../store/command.ts";
 import { inService, wholeWeights } from "./instances.ts";
 
-/** A part of a name in DNS, in lower case. */
+/** A DNS label, in lower case. */
 export const LABEL = /^[a-z0-9](?:[a-z0-9_-]{0,61}[a-z0-9])?$/;
-/** Resolvers may keep a record for this long, so that a change is seen soon. */
+/** Short, so that resolvers see a change soon. */
 const TTL_SECONDS = 1;
 /** Lower numbers are used first. 10 is also what CoreDNS takes for records without a priority. */
 const PRIORITY = { near: 10, far: 20 } as const;
@@ -18,7 +18,7 @@ const WEIGHT_MAX = 65_535;
 /** One character string of a TXT record (RFC 1035, section 3.3.14). */
 const TEXT_BYTES_MAX = 250;
 
-/** Passes on the records of the instances of one service that should get requests. @param prefix of their keys */
+/** Emits the records of a service's routable instances. @param prefix of their keys */
 export function* recordsOf(
   prefix: Bytes,
   instances: readonly Instance[],
@@ -40,7 +40,7 @@ export function* recordsOf(
       lease: NO_LEASE,
     });
     take(recordAt(labelOf(id), host));
-    // A record with a host has no text for CoreDNS, so the text has a record of its own, whose name nobody can ask for.
+    // CoreDNS ignores the text of a record with a host, so the text gets its own record, under a name that cannot be queried.
     take(recordAt(`${labelOf(id)}:text`, { text: textOf(instance), ttl: TTL_SECONDS }));
     yield;
   }
@@ -55,7 +55,7 @@ function labelOf(id: string): string {
         .padStart(8, "0")}`;
 }
 
-/** What a TXT record says: as many of these as fit. */
+/** The content of a TXT record: as many fields as fit. */
 function textOf({ id, version, zone, tags }: Instance): string {
   let text = "";
   for (const [name, value] of Object.entries({ id, version, zone, tags: tags.length > 0 ? tags.join(",") : undefined })) {

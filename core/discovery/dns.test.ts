@@ -71,7 +71,7 @@ test("only instances in service have records, and only services whose name is a 
   expect(names(under("Web/"))).toEqual([]);
 });
 
-test("an instance with fields of wrong types is still found, and spoils no list", () => {
+test("an instance with wrongly typed fields is still found, and breaks no list", () => {
   const wrong = { scheme: 7, zone: { a: 1 }, version: [1], weight: "5", tags: "ab", meta: null };
   const { store, read } = storeWith({ [at("web", "i1")]: { address: "10.0.0.7", port: 80, ...wrong } });
   const services = unsliced(servicesIn(store.range(readOf(keysUnder(kindPrefix("services")))).kvs));
@@ -107,7 +107,7 @@ test("stored records stay, unless a service has their name, and requests can lim
   expect(names({ ...under("web/"), sortOrder: "descend", limit: 2 })).toEqual(["web/b"]);
   expect(read({ ...under("web/"), countOnly: true })).toMatchObject({ kvs: [], count: 3 });
   expect(names({ key: ascii("/skydns/example/svc/web/b"), end: ZERO })).toEqual(["web/b"]);
-  // Everything else is as stored, so that nobody copies records that are computed.
+  // Other ranges return only stored keys, so that computed records are never copied.
   expect(store.range(readOf({ key: EMPTY, end: ZERO })).count).toBe(4);
 });
 
@@ -144,7 +144,7 @@ describe("the records of many instances", () => {
     expect(found.count).toBeGreaterThan(0);
   });
 
-  test("are those of the moment of the request", () => {
+  test("reflect the state at the time of the request", () => {
     const { store, machine } = storeWith(values);
     const request = readOf(under(""));
     const [expected, found] = [store.range(request), opened(store, request)];
@@ -153,7 +153,7 @@ describe("the records of many instances", () => {
     expect([resultOf(found), store.range(request).count]).toEqual([expected, 0]);
   });
 
-  test("ask for their memory before any is read, and are not refused after a compaction in the meantime", () => {
+  test("reserve memory before they are read, and survive a compaction in the meantime", () => {
     const { store, machine } = storeWith(values);
     const [request, reads] = [readOf(under("")), vi.spyOn(machine, "openRange")];
     const found = opened(store, request);
@@ -166,7 +166,7 @@ describe("the records of many instances", () => {
     expect(resultOf(found)).toEqual(store.range(request));
   });
 
-  test("are no light read, and too long for one that has to be quick", () => {
+  test("do not count as a light read, and exceed the limit of a quick read", () => {
     const { store } = storeWith(values);
     const [request, budget] = [readOf(under("")), atOnce()];
     store.range(request, budget);

@@ -36,25 +36,25 @@ export interface DnsOptions {
 const ROOT = "/skydns/";
 /** What a key has after the domain: the protocol, if there is one, and then the service. */
 const SERVICE = /^((?:_[a-z]+\/_)?)([^/]+)\//;
-/** The records of so many instances are computed without a break, in one or two milliseconds. */
+/** Records for this many instances are computed without yielding, in one or two milliseconds. */
 const INSTANCES_AT_ONCE = 128;
-/** Computing those of an instance takes as long as looking at so many keys, and they need about so much memory in the meantime. */
-const INSTANCE_LOOKS = 50;
+/** Cost of computing one instance's records, in keys scanned and in temporary memory. */
+const INSTANCE_COST = 50;
 const INSTANCE_BYTES = 1_024;
 
-/** What a request for records is answered from. */
+/** The reads that serve a request for records. */
 interface Query {
   readonly request: RangeRequest;
-  /** Reads the records that somebody has stored. */
+  /** Reads explicitly stored records. */
   readonly stored: RangeRequest;
   /** Reads the instances that can have records in the range. */
   readonly instances: RangeRequest;
-  /** What the keys of their records have before the name of the service. */
+  /** Key prefix of the records, up to the service name. */
   readonly base: Bytes;
   readonly preferredZone: string | undefined;
 }
 
-/** A store in which the services can also be read as DNS records. Records that somebody has stored there stay, unless a service has the name. */
+/** Wraps a store so that services can also be read as DNS records. Stored records stay visible, unless a service has the same name. */
 export function withDnsRecords(store: StoreView, { domain, preferredZone }: DnsOptions): StoreView {
   const prefix = ascii(`${ROOT}${domain.toLowerCase().split(".").toReversed().join("/")}/`);
   const isOurs = ({ key }: RangeRequest): boolean => key.startsWith(prefix);
@@ -77,8 +77,8 @@ export function withDnsRecords(store: StoreView, { domain, preferredZone }: DnsO
 
 function read(store: StoreView, query: Query, budget: ReadBudget | undefined): RangeResult {
   const countOf = (request: RangeRequest): number => store.range({ ...request, countOnly: true }).count;
-  if (budget?.look(countOf(query.stored) + INSTANCE_LOOKS * countOf(query.instances)) === false) return { kvs: [], more: true, count: 0 };
-  return answer(query, store.range(query.stored).kvs, store.range(query.instances).kvs, budget);
+  if (budget?.look(countOf(query.stored) + INSTANCE_COST * countOf(query.instances)) === false) return { kvs: [], more: true, count: 0 };
+  return respond(query, store.range(query.stored).kvs, store.range(query.instances).kvs, budget);
 }
 
 function open(store: StoreView, query: Query): RangeResult | LongRange {
@@ -86,15 +86,16 @@ function open(store: StoreView, query: Query): RangeResult | LongRange {
   const { count } = store.range({ ...query.instances, countOnly: true }, budget);
   const stored = store.openRange(query.stored);
   let instances = budget.isTooLong || count <= INSTANCES_AT_ONCE ? store.openRange(query.instances) : undefined;
-  if ("kvs" in stored && instances !== undefined && "kvs" in instances && isFew(instances)) return answer(query, stored.kvs, instances.kvs);
+  if ("kvs" in stored && instances !== undefined && "kvs" in instances && isFew(instances))
+    return respond(query, stored.kvs, instances.kvs);
   const { revision } = store;
   return new ComputedRange(query.request, {
     revision,
     *keys() {
-      // Many instances are read only when there is memory for them, since a thousand requests may wait for it.
+      // Large lists are read only after memory is reserved, since a thousand requests may be waiting for it.
       const claimed = instances === undefined ? count : 0;
       yield INSTANCE_BYTES * claimed;
-      const latest = Math.max(revision, store.compactedRevision); // the client has not asked for a revision that can be gone
+      const latest = Math.max(revision, store.compactedRevision); // the client requested no revision, so compaction must not fail the read
       instances ??= store.openRange({ ...query.instances, revision: query.request.revision > 0 ? query.request.revision : latest });
       const [own, all] = [yield* keysOf(stored), yield* keysOf(instances)];
       yield INSTANCE_BYTES * (own.length + all.length - claimed);
@@ -114,8 +115,8 @@ function* keysOf(found: RangeResult | LongRange): Steps<readonly KeyValue[]> {
   return kvs;
 }
 
-/** Answers without a break. */
-function answer(query: Query, stored: readonly KeyValue[], instances: readonly KeyValue[], budget?: ReadBudget): RangeResult {
+/** Computes the response without yielding. */
+function respond(query: Query, stored: readonly KeyValue[], instances: readonly KeyValue[], budget?: ReadBudget): RangeResult {
   const kvs = unsliced(recordsIn(query, stored, instances));
   if (query.request.end === EMPTY) return answerSingle(query.request, kvs[0], budget);
   const source = {

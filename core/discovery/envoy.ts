@@ -20,9 +20,7 @@ export interface LoadAssignment {
   readonly endpoints: readonly { readonly locality: { readonly zone: string }; readonly lb_endpoints: readonly Endpoint[] }[];
 }
 
-/**
- * @param names the services asked for; those that are not registered have no endpoints. Empty: all services
- */
+/** @param names the requested services; unregistered ones have no endpoints. Empty: all services */
 export function* loadAssignments(services: Catalogue, names: readonly string[]): Sliced<LoadAssignment[]> {
   const assignments: LoadAssignment[] = [];
   for (const name of names.length > 0 ? names : services.keys()) {

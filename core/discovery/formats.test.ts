@@ -12,8 +12,8 @@ function instance(id: string, more: Partial<Instance> = {}): Instance {
 
 const catalogue = (...instances: readonly Instance[]): Catalogue => new Map([["web", instances]]);
 
-/** Text that would mean something in a URL, a file or a record. */
-const HURTFUL = [
+/** Strings with a special meaning in a URL, a file or a record. */
+const UNSAFE = [
   "",
   " ",
   "a b",
@@ -44,8 +44,8 @@ describe("addresses", () => {
     ["1.2.3.4.", undefined],
   ])("%s is %s", (address, kind) => expect(hostKind(address)).toBe(kind));
 
-  test("text that is no host appears nowhere", () => {
-    const services = catalogue(...HURTFUL.map((address, at) => instance(`i${at}`, { address })));
+  test("an invalid host appears in no output", () => {
+    const services = catalogue(...UNSAFE.map((address, at) => instance(`i${at}`, { address })));
     expect(unsliced(inService(services.get("web")!))).toEqual([]);
     expect(unsliced(serviceTargets(services))).toEqual([]);
     expect(unsliced(loadAssignments(services, []))).toMatchObject([{ endpoints: [] }]);
@@ -53,7 +53,7 @@ describe("addresses", () => {
   });
 });
 
-test("requests go to passing instances, to those with a warning only if no other is left, and to none that is draining or critical", () => {
+test("requests go to passing instances, fall back to warning ones, and avoid draining or critical ones", () => {
   const statuses = ["passing", "warning", "critical", "draining"] as const;
   const all = statuses.map((status) => instance(status, { status }));
   expect(unsliced(inService(all)).map(({ id }) => id)).toEqual(["passing"]);
@@ -75,7 +75,7 @@ test("weights become whole numbers in the same proportion", () => {
 });
 
 describe("Prometheus", () => {
-  test("each instance is a target, with what it says of itself as labels", () => {
+  test("each instance is a target, with its metadata as labels", () => {
     const meta = { team: "a b", "on-call": true, nested: {} };
     const one = instance("i 1", { scheme: "https", zone: "eu-1", version: "1.2", tags: ["a", "b"], status: "critical", meta });
     expect(unsliced(serviceTargets(catalogue(one)))).toEqual([
@@ -135,7 +135,7 @@ test("Traefik gets URLs with weights, and only schemes that it knows", () => {
   expect(unsliced(traefikConfig(new Map(["a\nb", "a\x7F", "a\u2028b"].map((name) => [name, instances]))))).toEqual({});
 });
 
-test("Envoy gets IP addresses with ports, by zone, and an answer for each service that it asks for", () => {
+test("Envoy gets IP addresses with ports, by zone, and an assignment for each requested service", () => {
   const instances = [
     instance("a", { zone: "eu-1" }),
     instance("b", { zone: "eu-2" }),

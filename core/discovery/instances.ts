@@ -1,7 +1,6 @@
 /**
- * What other programs need to know about the instances of services: where they are reached, whether to send requests there, and how many.
- * Addresses are text that anybody may have registered. Those that are neither an IP address nor a host name are left out, so that they never
- * change the meaning of a URL or of a record.
+ * Addresses, health and weights of service instances, for all discovery formats. Addresses are untrusted input. Any that is neither an IP
+ * address nor a host name is omitted, so that it cannot inject into a URL or a record.
  */
 import type { Instance } from "../recipes/registry/services.ts";
 import { type Sliced, converted } from "../recipes/slices.ts";
@@ -19,11 +18,11 @@ export type HostKind = "ipv4" | "ipv6" | "name";
 export function hostKind(address: string): HostKind | undefined {
   if (IPV4.test(address)) return "ipv4";
   if (address.includes(":")) return isIpv6(address) ? "ipv6" : undefined;
-  // A name of digits only is no name, and some programs read it as an IP address.
+  // A numeric last label is invalid, and some programs parse such a name as an IP address.
   return HOST_NAME.test(address) && !/(?:^|\.)\d+$/.test(address) ? "name" : undefined;
 }
 
-/** Whether a text is a domain name, and no IP address. */
+/** Whether a string is a domain name rather than an IP address. */
 export const isDomain = (text: string): boolean => hostKind(text) === "name";
 
 function isIpv6(address: string): boolean {
@@ -41,10 +40,7 @@ export function authorityOf({ address, port }: Pick<Instance, "address" | "port"
   return port === undefined ? host : `${host}:${port}`;
 }
 
-/**
- * The instances that should get requests: those that are passing, or those with a warning if no other is left, as `pickInstance` chooses
- * them. Those with the weight 0 are left out.
- */
+/** The routable instances: passing ones, or ones with a warning if none is passing, as in `pickInstance`. Weight 0 is excluded. */
 export function* inService(instances: readonly Instance[]): Sliced<readonly Instance[]> {
   const reachable = yield* converted(instances, (one) => (one.weight > 0 && hostKind(one.address) !== undefined ? one : undefined));
   const passing = reachable.filter(({ status }) => status === "passing");

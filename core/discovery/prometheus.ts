@@ -1,7 +1,6 @@
 /**
- * Targets for Prometheus, which asks for them by HTTP (`http_sd_configs`). Labels that begin with `__meta_` are dropped after relabelling, so
- * each user chooses which of them to keep.
- * Source: prometheus.io/docs/prometheus/latest/http_sd
+ * Targets for Prometheus HTTP service discovery (`http_sd_configs`). Labels that begin with `__meta_` are dropped after relabelling, so
+ * each user chooses which of them to keep. Source: prometheus.io/docs/prometheus/latest/http_sd
  */
 import { isNoted, namesOf, note } from "../json/dense-values.ts";
 import type { PeerInfo } from "../replica/member.ts";
@@ -17,7 +16,7 @@ export interface TargetGroup {
 
 const META = "__meta_quorate_";
 
-/** All instances, whatever their status: what is wrong with one shows in its metrics. */
+/** All instances, including unhealthy ones, whose metrics help to diagnose them. */
 export function* serviceTargets(services: Catalogue): Sliced<TargetGroup[]> {
   const groups: TargetGroup[] = [];
   for (const [name, instances] of services) {

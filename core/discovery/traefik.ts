@@ -23,8 +23,8 @@ export interface TraefikConfig {
 const SCHEMES: ReadonlySet<string> = new Set(["http", "https", "h2c"]);
 const WEIGHT_MAX = 1_000_000;
 /**
- * Traefik reads the reply as YAML. That refuses the whole text for some of these, and takes others for a space, so that one service could get
- * the requests of another.
+ * Traefik parses the response as YAML, which rejects some of these characters and reads others as a space. One service could then get the
+ * requests of another.
  */
 const NOT_IN_YAML = /[\p{Cc}\p{Zl}\p{Zp}\uFEFF\uFFFE\uFFFF]/u;
 
@@ -38,7 +38,7 @@ export function* traefikConfig(services: Catalogue): Sliced<TraefikConfig> {
       url: `${one.scheme ?? "http"}://${authorityOf(one)}`,
       weight: weights[at]!,
     }));
-    // Traefik refuses empty parts. Without servers it answers 503.
+    // Traefik rejects empty sections. Without servers it responds with 503.
     entries.push([name, { loadBalancer: { passHostHeader: true, ...(servers.length > 0 && { servers }) } }]);
   }
   return entries.length === 0 ? {} : { http: { services: Object.fromEntries(entries) } };

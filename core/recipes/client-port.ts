@@ -5,8 +5,8 @@
  * Every call of a recipe may be repeated: writes are made so that repeating them with the same IDs changes nothing and returns the result
  * of the first one. Callers do this when an outcome is unknown.
  */
-// Names the method that `await using` calls, for this file and for programs that use the published types. Where a host does not know it yet,
-// the method is there and nobody calls it.
+// Declares `Symbol.asyncDispose` for this file and for users of the published types. On hosts without `await using`, the method exists but
+// is never called.
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { Bytes } from "../bytes/bytes.ts";
 import type { KeyRange, LeaseId, RangeRequest, RangeResult, TxnRequest, TxnResult } from "../store/command.ts";
@@ -23,12 +23,12 @@ export interface CallOptions {
 }
 
 export interface OnceOptions extends CallOptions {
-  /** Repeated with the same key within a day, the call has its effect once. */
+  /** Retries with the same key within a day take effect only once. */
   readonly idempotencyKey?: string | undefined;
 }
 
 export interface ReadOptions extends CallOptions {
-  /** Let any member answer at once, perhaps with old data. Otherwise the read is linearizable. */
+  /** Let any member respond from its local data, which may be stale. Otherwise the read is linearizable. */
   readonly serializable?: boolean;
   /** The member waits until it has applied this revision. */
   readonly minRevision?: number;
@@ -40,7 +40,7 @@ export interface WatchRequest extends KeyRange, CallOptions {
   readonly noPut?: boolean;
   readonly noDelete?: boolean;
   readonly prevKv?: boolean;
-  /** Called with false when the watch is interrupted, so that changes arrive late, and with true when it follows the store again. */
+  /** Called with false when the watch is interrupted, so that changes arrive late, and with true when it has reconnected. */
   readonly onFollowing?: ((isFollowing: boolean) => void) | undefined;
 }
 
@@ -89,7 +89,7 @@ export interface Store {
   remaining(id: LeaseId, options?: CallOptions): Promise<number>;
 }
 
-/** Clocks, timers and random numbers of the place where a recipe runs. */
+/** Clocks, timers and random numbers of the runtime in which a recipe runs. */
 export interface Host {
   /** Monotonic clock in milliseconds, which never goes back. */
   monotonicMs(): number;
@@ -102,19 +102,19 @@ export interface Host {
   /** Cryptographically secure random bytes. */
   randomBytes(count: number): Uint8Array;
   /**
-   * Registers work that goes on after the response, such as a renewal or a release. The promise never rejects. In an edge function this is
-   * `ctx.waitUntil`; elsewhere it may do nothing.
+   * Registers work that continues after the response, such as a renewal or a release. The promise never rejects. In an edge function this
+   * is `ctx.waitUntil`; elsewhere it may do nothing.
    */
   background(work: Promise<unknown>): void;
-  /** Does work on so many entries, and lets others go on where it yields. Left out where nobody else waits. */
+  /** Runs work on this many entries in time slices, yielding to other requests. Omitted on hosts that serve none. */
   inTurns?<T>(entries: number, work: Generator<void, T, void>): Promise<T>;
   /** Whether work passed to `background` is finished even after the response, so that callers need not wait for a release. */
   readonly carriesOn?: boolean;
-  /** Whether the host can end or suspend background work without a word: see lasting.ts. */
+  /** Whether the host can stop or suspend background work without warning, as serverless runtimes do. */
   readonly endsWork?: boolean;
 }
 
-/** Where a recipe runs. */
+/** The store and the host that a recipe uses. A `Client` is one. */
 export interface RecipeContext {
   readonly store: Store;
   readonly host: Host;

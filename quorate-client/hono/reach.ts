@@ -53,7 +53,7 @@ const CLEAN_UP_PART = 0.1;
 
 interface AskOptions {
   readonly signal?: AbortSignal;
-  /** Time that the store may take in addition, because it waits for something. */
+  /** Duration of a server-side wait, which is added to the timeout. */
   readonly waitMs?: number;
   /** Whether the call undoes its writes when its signal fires. The signal then fires early, so that this is done before the response. */
   readonly cleansUp?: boolean;

@@ -236,7 +236,7 @@ describe("a subscription", () => {
 });
 
 describe("a rollout", () => {
-  test("is complete when all consumers use it, and forgets those that do not report", async () => {
+  test("is complete when all consumers use it, and drops consumers that stop reporting", async () => {
     const old = await publish({ a: "1" });
     const revision = await publish({ a: "2" });
     for (const one of ["x", "y"]) await lab.run(acknowledgeConfig(context(), "app", one, old, { ttl: "10s" }));
@@ -265,7 +265,7 @@ describe("a rollout", () => {
   });
 });
 
-test("values are checked against a schema only when the host gives them a turn", async () => {
+test("schema validation runs only when the host schedules it", async () => {
   const { store, host } = context();
   const steps: string[] = [];
   const inTurns = <T>(entries: number, work: Sliced<T>): Promise<T> => {

@@ -42,7 +42,7 @@ export interface ConfigSnapshot {
 }
 
 export interface ConfigStep extends ConfigSnapshot {
-  /** Changed values by key, null if deleted; `reset`: all was read again. */
+  /** Changed values by key, null if deleted; `reset`: the namespace was reloaded. */
   readonly changes: ReadonlyMap<string, Bytes | null> | "reset";
 }
 
@@ -54,7 +54,7 @@ export interface ConfigChange {
   readonly ifRevision?: number | "any" | undefined;
 }
 
-/** Checks a value against a JSON Schema. @returns what is wrong with it, or null */
+/** Validates a value against a JSON Schema. @returns the error message, or null if it is valid */
 export type SchemaCheck = (schema: unknown, key: string, value: unknown) => string | null;
 
 export interface PublishOptions extends OnceOptions {
@@ -110,32 +110,32 @@ async function publish(
   const schema = schemaKey(namespace);
   const keyed = changes.map((change) => ({ ...change, at: configKey(namespace, change.key) }));
   const conditions = keyed.flatMap(conditionOf);
-  const looks = [rangeOp(oneKey(schema)), ...keyed.map(({ at }) => rangeOp(oneKey(at)))];
+  const reads = [rangeOp(oneKey(schema)), ...keyed.map(({ at }) => rangeOp(oneKey(at)))];
   const writes = keyed.map(({ at, value }) => (value === null ? deleteOp(oneKey(at)) : putOp(at, value)));
-  // There is a note even without an idempotency key: a retry that arrives late must not undo newer changes.
+  // A dedup record is written even without an idempotency key: a late retry must not undo newer changes.
   const key = idempotencyKey ?? context.host.randomBytes(12).join("-");
   return once(context, { kind: KIND, name: namespace, key, request, signal }, async (parts) => {
-    let seen = await commit(context, txnOf([], [...looks, ...parts.look]), { signal });
+    let seen = await commit(context, txnOf([], [...reads, ...parts.look]), { signal });
     for (;;) {
-      const noted = parts.noted(foundAt(seen, looks.length));
+      const noted = parts.noted(foundAt(seen, reads.length));
       if (noted !== undefined) return { revision: noted.revision };
       const [kv] = foundAt(seen, 0);
       if (kv !== undefined) {
-        // A single value can take as long as the schema likes.
+        // Depending on the schema, validating even one value can be arbitrarily slow.
         const checking = converted([schemaIn(kv)], (rules) => checkValues(rules, changes, check));
         await inSlices(context.host, Infinity, checking);
       }
       const compare = [modifiedAt(schema, kv?.modRevision ?? 0), ...conditions, ...more, ...parts.compare];
-      const publishing = txnOf(compare, [...writes, ...parts.note()], [...looks, ...parts.look]);
+      const publishing = txnOf(compare, [...writes, ...parts.note()], [...reads, ...parts.look]);
       const result = await commit(context, publishing, { signal });
       if (result.succeeded) return { revision: result.revision };
-      const failed = foundAt(result, looks.length).length > 0 ? undefined : keyed.find((one, n) => !holds(one, foundAt(result, n + 1)[0]));
+      const failed = foundAt(result, reads.length).length > 0 ? undefined : keyed.find((one, n) => !holds(one, foundAt(result, n + 1)[0]));
       if (failed !== undefined) {
         const now = foundAt(result, keyed.indexOf(failed) + 1)[0]?.modRevision ?? 0;
         throw errPreconditionFailed(`${failed.key} does not match ifRevision`, now);
       }
       const isSchemaSame = foundAt(result, 0)[0]?.modRevision === kv?.modRevision;
-      if (more.length > 0 && isSchemaSame && foundAt(result, looks.length).length === 0) {
+      if (more.length > 0 && isSchemaSame && foundAt(result, reads.length).length === 0) {
         throw errPreconditionFailed("the namespace has been changed in the meantime", 0);
       }
       seen = result;
@@ -193,7 +193,7 @@ function schemaIn(kv: KeyValue): object {
   return storedIn(kv, "a JSON Schema", []);
 }
 
-/** Reads a namespace, as it is or was. @throws QuorateError `compacted` if that history is gone */
+/** Reads a namespace, optionally at a past revision. @throws QuorateError `compacted` */
 export async function readConfig(
   context: RecipeContext,
   namespace: string,
@@ -204,7 +204,7 @@ export async function readConfig(
   return snapshotOf(await inSlices(context.host, kvs.length, entriesIn(prefix, kvs)), revision);
 }
 
-/** Reads one value, as it is or was. @throws QuorateError `compacted` if that history is gone */
+/** Reads one value, optionally at a past revision. @throws QuorateError `compacted` */
 export async function readConfigEntry(
   context: RecipeContext,
   namespace: string,
@@ -215,7 +215,7 @@ export async function readConfigEntry(
     const { kvs, revision } = await readKeys(context, readOf(oneKey(ascii(configPrefix(namespace) + key)), { revision: at }), options);
     if (kvs[0] !== undefined) return { entry: { value: kvs[0].value, revision: kvs[0].modRevision }, revision: at || revision };
   }
-  // A name has several spellings as a key, and whoever writes it with etcdctl may have chosen any.
+  // A name has several encodings as a key, and an etcdctl user may have written any of them.
   const { entries, revision } = await readConfig(context, namespace, { ...options, revision: at });
   return { entry: entries.get(key), revision };
 }
@@ -281,8 +281,8 @@ export async function* newestConfig(
 }
 
 /**
- * A local copy of a namespace, kept up to date. It never goes back to an earlier state, and keeps the last one while the store does not
- * answer. If the host has ended the subscription, as a Worker does at the end of a request, the next use of the copy begins a new one.
+ * A local copy of a namespace, kept up to date. It never goes back to an earlier state, and serves the last one during an outage. If the
+ * host stops the subscription, as a Worker does at the end of a request, the next use restarts it.
  */
 export class NearConfig {
   readonly #following: Lasting;
@@ -301,15 +301,12 @@ export class NearConfig {
     whenAborted(signal, () => this.close());
   }
 
-  /**
-   * Resolves when there is a state to show. After the host has ended the subscription, it also waits for the current state, but at most a
-   * second.
-   */
+  /** Resolves when a state is available. If the host has stopped the subscription, also waits up to a second for the current one. */
   get ready(): Promise<void> {
     return this.#following.untilShown(() => this.#isClosed || this.#following.failure !== undefined || this.#current !== undefined);
   }
 
-  /** Whether the state may be outdated. The copy does not follow the store then, and tries to by itself unless it is closed. */
+  /** Whether the state may be outdated because the watch is interrupted. It reconnects automatically until the copy is closed. */
   get stale(): boolean {
     return !this.#following.isCurrent;
   }
@@ -346,7 +343,7 @@ export class NearConfig {
   async #follow(steps: AsyncIterable<ConfigSnapshot>, { signal }: Attempt): Promise<void> {
     for await (const step of steps) {
       if (signal.aborted) return;
-      // Another member can be behind the state already shown.
+      // Another member can lag behind the cached state.
       if (this.#current !== undefined && step.revision < this.#current.revision) continue;
       this.#current = step;
       this.#following.arrived();
@@ -379,7 +376,7 @@ export async function rollBackConfig(
       throw errPreconditionFailed("the namespace has been changed in the meantime", now.revision);
     }
     const changes = differences(now, old);
-    // With a key, even this is noted: a retry that arrives late must not undo newer changes.
+    // With a key, even a no-op is recorded: a late retry must not undo newer changes.
     if (changes.length === 0 && options.idempotencyKey === undefined) return { revision: now.revision, changed: [] };
     // Requires that everything is still as it was read: nothing added, changed or deleted.
     const nothingNewer: Compare = { ...keysUnder(configPrefix(namespace)), target: "mod", operator: "less", value: now.revision + 1 };
@@ -400,9 +397,9 @@ function publishedBefore(
   request: readonly unknown[],
   { idempotencyKey: key, signal }: PublishOptions,
 ): Promise<number | undefined> {
-  return once(context, { kind: KIND, name: namespace, key, request, signal }, async ({ look, noted }) => {
-    if (look.length === 0) return undefined;
-    const seen = await commit(context, txnOf([], look), { signal });
+  return once(context, { kind: KIND, name: namespace, key, request, signal }, async ({ look: read, noted }) => {
+    if (read.length === 0) return undefined;
+    const seen = await commit(context, txnOf([], read), { signal });
     return noted(foundAt(seen, 0))?.revision;
   });
 }
@@ -432,7 +429,7 @@ function* entriesIn(prefix: Bytes, kvs: readonly (KeyValue & { config?: ConfigEn
   const entries = new Map<string, ConfigEntry>();
   for (const kv of kvs) {
     const name = keyIn(prefix, kv.key);
-    // Noted in the key, which all readers on a member share (parsed-store.ts).
+    // Cached on the key object, which all readers on a member share (parsed-store.ts).
     if (name !== undefined) entries.set(name, (kv.config ??= { value: kv.value, revision: kv.modRevision }));
     yield;
   }

@@ -112,7 +112,7 @@ export async function campaignUnder(
   return new Leadership(context, place);
 }
 
-/** Like `campaign`, but returns a ticket on timeout. The place is kept as long as the session is renewed. */
+/** Like `campaign`, but returns a ticket on timeout. The candidate stays queued as long as its session is renewed. */
 export async function queueForElection(
   context: RecipeContext,
   name: string,
@@ -203,9 +203,9 @@ export async function transferElection(context: RecipeContext, name: string, to:
 }
 
 /**
- * Runs `work` while this client is the leader. If leadership is lost or handed over, it campaigns again, until `work` finishes as the
- * leader or the signal fires. The signal of the leadership tells `work` to stop.
- * @throws what `work` throws while this client is the leader, and errors of a campaign that are not temporary
+ * Runs `work` while this client is the leader. If leadership is lost or transferred, campaigns again, until `work` finishes as the leader
+ * or the signal fires. `work` should stop when `leadership.signal` fires.
+ * @throws what `work` throws while this client is the leader, and permanent errors of a campaign
  */
 export function runAsLeader(
   context: RecipeContext,

@@ -66,10 +66,7 @@ export async function acquireLockUnder(context: RecipeContext, prefix: Bytes, op
   return new Hold(context, place);
 }
 
-/**
- * Acquires a lock if it is free; otherwise returns null. A lock that others wait for is not free. @throws QuorateError `sessionLost`,
- * `badField`
- */
+/** Acquires a lock without waiting. Returns null if it is held or has waiters. @throws QuorateError `sessionLost`, `badField` */
 export async function tryLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | null> {
   const prefix = prefixOf(KIND, name);
   return withSession(context, options, async (session, ownSession) => {
@@ -80,13 +77,13 @@ export async function tryLock(context: RecipeContext, name: string, options: Loc
   });
 }
 
-/** Like `acquireLock`, but returns a ticket on timeout. The place in line is kept as long as the session is renewed. */
+/** Like `acquireLock`, but returns a ticket on timeout. The client stays queued as long as its session is renewed. */
 export async function queueForLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | LockTicket> {
   return holdOr(context, await queueTurn(context, lineOf(context, name, options), options));
 }
 
 /**
- * Continues a hold or a ticket by its lease, and renews it. With a ticket, it goes on waiting.
+ * Resumes a hold or a ticket by its lease, and renews it. A ticket continues to wait.
  * @throws QuorateError `sessionLost` if it no longer exists
  */
 export async function resumeLock(

@@ -63,7 +63,7 @@ export async function enterRendezvous(context: RecipeContext, name: string, part
   return met;
 }
 
-/** Like `enterRendezvous`, but on timeout the place is kept. To continue, enter again with the ticket's lease as `id`. */
+/** Like `enterRendezvous`, but stays in the round on timeout. To continue, enter again with the ticket's lease as `id`. */
 export async function queueForRendezvous(
   context: RecipeContext,
   name: string,

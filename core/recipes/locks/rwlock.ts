@@ -109,7 +109,7 @@ async function acquire(context: RecipeContext, name: string, mode: RwMode, optio
   return place;
 }
 
-/** Like `acquireRead` and `acquireWrite`, but returns a ticket on timeout. The place in line is kept as long as the session is renewed. */
+/** Like `acquireRead` and `acquireWrite`, but returns a ticket on timeout. The client stays queued as long as its session is renewed. */
 export async function queueForRw(
   context: RecipeContext,
   name: string,
@@ -120,7 +120,7 @@ export async function queueForRw(
 }
 
 /**
- * Continues a hold or a ticket by its lease, and renews it. With a ticket, it goes on waiting.
+ * Resumes a hold or a ticket by its lease, and renews it. A ticket continues to wait.
  * @throws QuorateError `sessionLost` if it no longer exists
  */
 export async function resumeRw(

@@ -81,7 +81,7 @@ export interface SemaphoreTicket extends Ticket {
 
 /**
  * Waits for permits and acquires them. Another call with the same `id` or session returns the same hold.
- * @throws QuorateError `held` on timeout; `conflict` if the limit is another one, too low, or not set; `sessionLost`, `badField`
+ * @throws QuorateError `held` on timeout; `conflict` if the limit is different, too low, or not set; `sessionLost`, `badField`
  */
 export async function acquirePermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold> {
   const wanted = wantedOf(name, options);
@@ -90,7 +90,7 @@ export async function acquirePermits(context: RecipeContext, name: string, optio
   return holdOf(context, wanted, place);
 }
 
-/** Acquires permits if they are free; otherwise returns null. Permits that others wait for are not free. */
+/** Acquires permits without waiting. Returns null if too few are free or other clients are waiting. */
 export async function tryPermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold | null> {
   const wanted = wantedOf(name, options);
   return withSession(context, options, async (session, ownSession) => {
@@ -112,7 +112,7 @@ export async function tryPermits(context: RecipeContext, name: string, options: 
   });
 }
 
-/** Like `acquirePermits`, but returns a ticket on timeout. The place in line is kept as long as the session is renewed. */
+/** Like `acquirePermits`, but returns a ticket on timeout. The client stays queued as long as its session is renewed. */
 export async function queueForPermits(
   context: RecipeContext,
   name: string,
@@ -123,7 +123,7 @@ export async function queueForPermits(
 }
 
 /**
- * Continues a hold or a ticket by its lease, and renews it. With a ticket, it goes on waiting.
+ * Resumes a hold or a ticket by its lease, and renews it. A ticket continues to wait.
  * @throws QuorateError `sessionLost` if it no longer exists
  */
 export async function resumePermits(

@@ -126,7 +126,7 @@ export interface RedriveOptions extends CallOptions {
   readonly asOf?: (() => Promise<number>) | undefined;
 }
 
-/** Makes dead messages visible again. They get their original places, and no deliveries are counted. @returns their number */
+/** Requeues dead-lettered messages at their original positions, and resets their delivery counts. @returns their number */
 export async function redriveDead(context: RecipeContext, name: string, { id, asOf, ...options }: RedriveOptions = {}): Promise<number> {
   await promoteAll(context, name, options);
   let revision = (await asOf?.()) ?? 0;

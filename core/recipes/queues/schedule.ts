@@ -81,7 +81,7 @@ interface PutScheduleOptions extends CallOptions {
 }
 
 /**
- * Creates or replaces a schedule. Its next time is calculated by the server, and stays as long as `cron`, `everyMs` and `tz` do.
+ * Creates or replaces a schedule. The server calculates its next run, which is unchanged if `cron`, `everyMs` and `tz` are.
  * @returns the revision of its last change @throws QuorateError `badField`
  */
 export async function putSchedule(
@@ -149,7 +149,7 @@ export async function deleteSchedule(context: RecipeContext, name: string): Prom
 export type RunScheduleOptions = OnceOptions;
 
 /**
- * Sends the message of a schedule now, too. Without `idempotencyKey`, the client does not retry.
+ * Sends a schedule's message now, in addition to its scheduled runs. Without `idempotencyKey`, the client does not retry.
  * @throws QuorateError `keyAbsent`, `queueFull`
  */
 export async function runSchedule(

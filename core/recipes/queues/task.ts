@@ -48,7 +48,7 @@ export interface TaskState extends AsOf {
 }
 
 /**
- * Sets what to do.
+ * Sets the specification of a task for its workers.
  * @param ifRevision only if it was last changed at this revision; 0: only if it is not set
  * @throws QuorateError `conflict` if it has been changed
  */
