@@ -1,4 +1,4 @@
-/** Digests of texts that come from requests, so that their content and length do not matter. */
+/** Hashes strings from requests, so that any content and length fits into a key. */
 import { hexOf } from "../core/bytes/digest.ts";
 import { utf8Encode } from "../core/bytes/utf8.ts";
 import { errBadField } from "../core/errors.ts";

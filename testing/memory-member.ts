@@ -126,7 +126,7 @@ export class MemoryMember {
   }
 }
 
-/** Bytes that are the same in each run. */
+/** Deterministic pseudo-random bytes. */
 export function randomBytes(prng: Xoshiro128, count: number): Uint8Array {
   return Uint8Array.from({ length: count }, () => prng.u32() & 255);
 }

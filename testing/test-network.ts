@@ -45,7 +45,7 @@ export interface TestRequest {
 }
 
 /** Connections that break or stall together. */
-class Line {
+class Link {
   isStalled = false;
   readonly #over = new AbortController();
 
@@ -69,29 +69,29 @@ export class TestNetwork {
   /** Pass this to any code that needs a `fetch`. */
   readonly fetch: Fetch = (url, init) => this.#fetch(url, init);
   readonly #time: VirtualTime;
-  readonly #answer: Answer;
+  readonly #handler: Answer;
   readonly #headers: () => Record<string, string>;
-  #line = new Line();
+  #link = new Link();
   #cut: Promise<void> | undefined;
   #heal = (): void => {};
 
   /** @param headers added to every response */
-  constructor(time: VirtualTime, answer: Answer, headers: () => Record<string, string>) {
+  constructor(time: VirtualTime, handler: Answer, headers: () => Record<string, string>) {
     this.#time = time;
-    this.#answer = answer;
+    this.#handler = handler;
     this.#headers = headers;
   }
 
   /** Breaks all open connections. New ones can be made. */
   breakConnections(): void {
-    this.#line.break();
-    this.#line = new Line();
+    this.#link.break();
+    this.#link = new Link();
   }
 
   /** Stops all traffic on open connections without closing them, as when a machine disappears. New ones can be made. */
   stallConnections(): void {
-    this.#line.isStalled = true;
-    this.#line = new Line();
+    this.#link.isStalled = true;
+    this.#link = new Link();
   }
 
   /** Stops all traffic in both directions, without closing connections, until `heal` is called. */
@@ -116,45 +116,45 @@ export class TestNetwork {
       at: this.#time.now,
     };
     this.requests.push(request);
-    const line = this.#line;
+    const link = this.#link;
     const fault = this.fault(request);
-    const ended = AbortSignal.any([line.broken, ...(signal ? [signal] : [])]);
-    await this.#travel(request, line, ended);
+    const ended = AbortSignal.any([link.broken, ...(signal ? [signal] : [])]);
+    await this.#travel(request, link, ended);
     if (fault === "unreachable") throw Object.assign(new TypeError("connection refused"), { code: "ECONNREFUSED" });
     if (fault === "loseRequest") throw new TypeError("the connection was reset");
     if (fault === "page") return new Response("<h1>Sign in</h1>", { headers: { "content-type": "text/html" } });
     if (fault === "blank") return new Response("");
     if (fault === "refuse") return problem("no_leader", "etcdserver: no leader");
-    const ask = () => this.#answer(new Request(url, { method, headers: headers ?? {}, body: body ?? null, signal: ended }));
-    if (fault === "twice") await (await ask()).body?.cancel();
-    const reply = await ask();
-    await this.#travel(request, line, ended);
+    const deliver = () => this.#handler(new Request(url, { method, headers: headers ?? {}, body: body ?? null, signal: ended }));
+    if (fault === "twice") await (await deliver()).body?.cancel();
+    const reply = await deliver();
+    await this.#travel(request, link, ended);
     if (fault === "loseReply") throw new TypeError("the connection was reset");
     if (fault === "leaderLost") return problem("leader_changed", "etcdserver: leader changed");
     for (const [name, value] of Object.entries(this.#headers())) reply.headers.set(name, value);
     if (fault === "halfReply") return new Response(halfOf(await reply.text()), reply);
-    return reply.body === null ? reply : new Response(this.#carry(reply.body, line, ended), reply);
+    return reply.body === null ? reply : new Response(this.#forwardBody(reply.body, link, ended), reply);
   }
 
-  async #travel(request: TestRequest, line: Line, ended: AbortSignal): Promise<void> {
+  async #travel(request: TestRequest, link: Link, ended: AbortSignal): Promise<void> {
     ended.throwIfAborted();
     const ms = this.latencyMs(request);
     if (ms > 0) await this.#time.sleep(ms, ended);
-    await this.#uncut(line, ended);
+    await this.#untilConnected(link, ended);
   }
 
-  /** Waits until a partition ends, which also breaks the connection. On a stalled connection, waits until the client gives up. */
-  async #uncut(line: Line, ended: AbortSignal): Promise<void> {
-    if (this.#cut === undefined && !line.isStalled) return;
+  /** Waits until a partition heals, which also breaks the connection. On a stalled connection, waits until the client aborts. */
+  async #untilConnected(link: Link, ended: AbortSignal): Promise<void> {
+    if (this.#cut === undefined && !link.isStalled) return;
     const broken = new Promise<never>((_, reject) => {
       ended.addEventListener("abort", () => reject(ended.reason as Error), { once: true });
     });
-    await Promise.race([line.isStalled ? broken : this.#cut, broken]);
+    await Promise.race([link.isStalled ? broken : this.#cut, broken]);
     ended.throwIfAborted();
   }
 
   /** Passes on the body of a response. It pauses during a partition, and ends with its connection. */
-  #carry(body: ReadableStream<Uint8Array>, line: Line, ended: AbortSignal): ReadableStream<Uint8Array> {
+  #forwardBody(body: ReadableStream<Uint8Array>, link: Link, ended: AbortSignal): ReadableStream<Uint8Array> {
     const reader = body.getReader();
     return new ReadableStream<Uint8Array>({
       start: (out) => {
@@ -165,7 +165,7 @@ export class TestNetwork {
       },
       pull: async (out) => {
         const { done, value } = await reader.read();
-        await this.#uncut(line, ended);
+        await this.#untilConnected(link, ended);
         if (done) out.close();
         else out.enqueue(value);
       },

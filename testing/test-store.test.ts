@@ -146,7 +146,7 @@ describe("faults", () => {
   });
 });
 
-test("a release is not awaited if work can go on after the response", async () => {
+test("a release is not awaited if work can continue after the response", async () => {
   const behind: Promise<unknown>[] = [];
   const edge = store.client({ waitUntil: (work) => void behind.push(work) });
   for (const { network } of [edge, one]) network.latencyMs = () => 40;

@@ -33,7 +33,7 @@ export interface TestClient {
 export interface TestStoreOptions {
   /** Seed for all random bytes. A different one gives a different run. Default 1. */
   readonly seed?: number;
-  /** Result of health checks of services: null if the URL is healthy; otherwise what is wrong. Default: all checks are refused. */
+  /** Stub for service health checks: returns null if the URL is healthy, or an error message. Default: all checks are refused. */
   readonly probe?: (url: string) => string | null;
 }
 
@@ -76,9 +76,9 @@ export class TestStore implements AsyncDisposable {
       prober: probe && { allows: () => true, probe: ({ href }) => Promise.resolve(probe(href)) },
     };
     const routes = v1Routes(deps);
-    const duties = [new ScheduleDuty(v1Services(deps)), new CheckDuty(v1Services(deps))];
+    const jobs = [new ScheduleDuty(v1Services(deps)), new CheckDuty(v1Services(deps))];
     const look = (): void => {
-      for (const duty of duties) void duty.tick();
+      for (const job of jobs) void job.tick();
       time.after(DUTY_LOOK_MS, look);
     };
     look();
@@ -110,12 +110,12 @@ export class TestStore implements AsyncDisposable {
     return { q: connectAll({ url: URL_OF_TESTS, ...options, fetch: network.fetch, platform }), network };
   }
 
-  /** Moves time as far as the work needs. @throws what the work throws, or Error if it can never finish */
+  /** Advances virtual time until the work settles. @throws what the work throws, or Error if it can never finish */
   run<T>(work: Promise<T>): Promise<T> {
     return this.time.run(work);
   }
 
-  /** Moves time by `ms` milliseconds. Everything that is due happens, in order. */
+  /** Advances virtual time by `ms` milliseconds, and fires due timers in order. */
   advance(ms: number): Promise<void> {
     return this.time.advance(ms);
   }
@@ -139,7 +139,7 @@ export class TestStore implements AsyncDisposable {
     return this.#member.compact();
   }
 
-  /** Ends a lease at once, as if its TTL were over. */
+  /** Expires a lease at once. */
   async expire(lease: LeaseId): Promise<void> {
     await this.#member.store.revoke(lease);
   }

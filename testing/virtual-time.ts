@@ -1,4 +1,4 @@
-/** Time that moves only when the test says so, for code that waits. Tests take no real time, and each run is the same. */
+/** Virtual time, which only the test advances. Tests take no real time, and are deterministic. */
 import TinyQueue from "tinyqueue";
 
 interface Timer {
@@ -10,11 +10,8 @@ interface Timer {
 /** Virtual milliseconds after which awaited work counts as stuck. */
 const STUCK_MS = 6 * 3600_000;
 
-/**
- * Runs a task after everything that can happen now, or after a moment if the host has no `setImmediate`. Saved here before a test can
- * replace it.
- */
-const { setImmediate: nextTurn = (task: () => void): unknown => setTimeout(task, 0) } = globalThis as {
+/** Defers a task to the next event-loop iteration. Captured here before a test can install fake timers. */
+const { setImmediate: defer = (task: () => void): unknown => setTimeout(task, 0) } = globalThis as {
   readonly setImmediate?: (task: () => void) => unknown;
 };
 
@@ -53,13 +50,13 @@ export class VirtualTime {
     });
   }
 
-  /** Lets everything happen that does not need time to pass. */
+  /** Runs all pending work without advancing time. */
   async settle(): Promise<void> {
-    do await new Promise<void>((resolve) => nextTurn(resolve));
+    do await new Promise<void>((resolve) => defer(resolve));
     while (this.#digests.pending > 0);
   }
 
-  /** Moves time by `ms` milliseconds. */
+  /** Advances time by `ms` milliseconds. */
   async advance(ms: number): Promise<void> {
     const until = this.#now + ms;
     await this.settle();
@@ -68,7 +65,7 @@ export class VirtualTime {
     await this.settle();
   }
 
-  /** Moves time until the work is done. @throws what the work throws, or Error if it can never finish */
+  /** Advances time until the work settles. @throws what the work throws, or Error if it can never finish */
   async run<T>(work: Promise<T>): Promise<T> {
     let done = false;
     const mark = () => void (done = true);
@@ -82,7 +79,7 @@ export class VirtualTime {
     return work;
   }
 
-  /** Moves time to the next timer, and lets everything happen that follows from it. */
+  /** Advances to the next timer, and runs the work that it triggers. */
   async #step(): Promise<void> {
     const timer = this.#timers.pop()!;
     this.#now = Math.max(this.#now, timer.at);
@@ -95,11 +92,11 @@ export class VirtualTime {
   }
 }
 
-/** The Web Crypto API calculates digests, also the keyed ones of tokens, on other threads. Time must not pass until they are done. */
+/** Tracks pending Web Crypto digests and HMACs, which run on other threads. Time must not advance until they finish. */
 class CountedDigests {
   pending = 0;
   readonly #subtle = globalThis.crypto.subtle;
-  /** The replacements by another instance that started earlier. */
+  /** Patches installed by an earlier instance. */
   readonly #before = new Map<string, PropertyDescriptor | undefined>();
 
   constructor() {

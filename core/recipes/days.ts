@@ -1,6 +1,6 @@
-/** Days as ISO 8601 writes them. */
+/** ISO 8601 dates. */
 
-/** Whether a text that begins with a day, such as 2026-02-28, means one that exists. JavaScript reads February 30 as March 2. */
+/** Whether the date at the start of a string, such as 2026-02-28, exists. JavaScript parses February 30 as March 2. */
 export function isRealDay(text: string): boolean {
   const [year = 0, month = 0, day = 0] = text.slice(0, 10).split("-").map(Number);
   const isLeap = year % 4 === 0 && (year % 100 !== 0 || year % 400 === 0);

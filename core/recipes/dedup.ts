@@ -1,7 +1,7 @@
 /**
- * Requests that happen only once. The transaction that carries out a request with an `Idempotency-Key` also writes a note, under a key that
- * must not exist yet. A retry finds this note, whose revision is that of the transaction. A different request with the same key is
- * rejected, because the first result is not the answer to it.
+ * Request deduplication. The transaction of a request with an `Idempotency-Key` also writes a dedup record, under a key that must not exist
+ * yet. A retry finds this record, whose revision is that of the transaction. A different request with the same key is rejected, because the
+ * stored result does not apply to it.
  *
  *     /quorate/dedup/<kind>/<name>/<sha256 of the Idempotency-Key> = <digest of the request, 16 digits> + <result>
  */
@@ -15,11 +15,11 @@ import { REQUEST_ID_PREFIX } from "./request-id.ts";
 import { createdAt, oneKey, putOp, rangeOp } from "./requests.ts";
 import { type SharedLease, withSharedLease } from "./session/shared-lease.ts";
 
-/** Prefix of all notes. */
+/** Prefix of all dedup records. */
 export const NOTES = "/quorate/dedup/" as Bytes;
-const KEPT: SharedLease = { family: 1, sliceMs: 3_600_000, keepMs: 24 * 3_600_000 };
+const RETENTION: SharedLease = { family: 1, sliceMs: 3_600_000, keepMs: 24 * 3_600_000 };
 /** For request IDs, at stores that cannot record replies yet. */
-const KEPT_BRIEFLY: SharedLease = { family: 255, sliceMs: 60_000, keepMs: 600_000 };
+const SHORT_RETENTION: SharedLease = { family: 255, sliceMs: 60_000, keepMs: 600_000 };
 const KEY_CHARS_MAX = 256;
 const DIGEST_CHARS = 16;
 
@@ -28,9 +28,9 @@ export interface Once {
   readonly compare: readonly Compare[];
   /** Added to the writes. @param result returned to a retry, besides the revision; at most a few hundred bytes */
   readonly note: (result?: Bytes) => readonly Operation[];
-  /** Reads the note if the transaction fails. */
+  /** Reads the dedup record if the transaction fails. */
   readonly look: readonly Operation[];
-  /** Returns what the first attempt did, if there was one. @param found by `look` @throws QuorateError `keyReused` */
+  /** Returns the result of the first attempt, if there was one. @param found by `reads` @throws QuorateError `keyReused` */
   readonly noted: (found: readonly KeyValue[]) => Noted | undefined;
 }
 
@@ -49,18 +49,18 @@ export interface OnceRequest {
   readonly signal?: AbortSignal | undefined;
 }
 
-const ALWAYS: Once = { compare: [], note: () => [], look: [], noted: () => undefined };
+const NO_DEDUP: Once = { compare: [], note: () => [], look: [], noted: () => undefined };
 
 /**
- * Calls `act` with the parts to add to its transaction. Without an `Idempotency-Key` they are empty.
- * @throws QuorateError `badField`; `keyReused`; what `act` throws
+ * Calls `operation` with the parts to add to its transaction. Without an `Idempotency-Key` they are empty.
+ * @throws QuorateError `badField`; `keyReused`; what `operation` throws
  */
 export async function once<T>(
   context: RecipeContext,
   { kind, name, key, request, signal }: OnceRequest,
-  act: (parts: Once) => Promise<T>,
+  operation: (parts: Once) => Promise<T>,
 ): Promise<T> {
-  if (key === undefined) return act(ALWAYS);
+  if (key === undefined) return operation(NO_DEDUP);
   if (key.length < 1 || key.length > KEY_CHARS_MAX) {
     throw errBadField("idempotency-key", `idempotency-key: must have 1 to ${KEY_CHARS_MAX} characters; it has ${key.length}`);
   }
@@ -68,13 +68,13 @@ export async function once<T>(
   const digest = (await sha256(JSON.stringify(request))).slice(0, DIGEST_CHARS);
   return withSharedLease(
     context,
-    key.startsWith(REQUEST_ID_PREFIX) ? KEPT_BRIEFLY : KEPT,
-    (lease) => act(partsOf(noteKey, digest, lease)),
+    key.startsWith(REQUEST_ID_PREFIX) ? SHORT_RETENTION : RETENTION,
+    (lease) => operation(partsOf(noteKey, digest, lease)),
     { signal },
   );
 }
 
-/** Whether a comparison is the one by which a transaction requires that its note does not exist yet. */
+/** Whether a comparison is the check that a dedup record does not exist yet. */
 export function checksNote({ key }: Compare): boolean {
   return key.startsWith(NOTES);
 }

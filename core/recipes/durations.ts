@@ -52,12 +52,12 @@ export function milliseconds(duration: Duration, field: string): number {
   );
 }
 
-/** The longest TTL of what somebody holds, and that of an entry that is only listed. */
+/** The maximum TTL of a hold, and of a registry entry. */
 export type LongestTtl = "1h" | "7d";
 
 /**
  * Converts the TTL of a hold to whole seconds, rounded up: from 2 s to 1 h, by default 15 s.
- * @param longest for what may last longer
+ * @param longest raises the maximum
  * @throws QuorateError `badField`
  */
 export function holdTtlSeconds(ttl: Duration = "15s", longest: LongestTtl = "1h"): number {

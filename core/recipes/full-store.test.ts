@@ -1,4 +1,4 @@
-/** What frees space has to work in a store that refuses all other writes. */
+/** Operations that free space must work in a full store. */
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type LabClient, RecipeLab } from "../../test/helpers/recipe-lab.ts";
 import { ascii } from "../bytes/bytes.ts";
@@ -73,7 +73,7 @@ test("messages of groups, and of queues with a condition, can be taken as well",
   expect(await lab.run(readGate(context, "gated"))).toMatchObject({ open: false });
 });
 
-test("locks, permits, memberships and registrations can be given up", async () => {
+test("locks, permits, memberships and registrations can be released", async () => {
   const lock = await lab.run(acquireLock(context, "l"));
   await lab.run(acquireLock(lab.client().context, "broken"));
   const permit = await lab.run(acquirePermits(context, "s", { limit: 2 }));

@@ -1,6 +1,6 @@
 /**
- * What a client has last seen of its keys. A write that compares with it takes one request if nobody else has changed the key. It may be
- * outdated; the compare decides.
+ * A client's cache of the last known state of its keys, so that an uncontended compare-and-swap takes one request. It may be stale; the
+ * compare detects that.
  */
 import type { Bytes } from "../bytes/bytes.ts";
 import type { Host } from "./client-port.ts";

@@ -1,20 +1,20 @@
 /**
- * Follows a state in the background for a cache, knows whether that works, and restarts it when it does not.
+ * Supervises the background watch of a cache, and restarts it when it fails.
  *
- * The store can refuse the work, and the host can stop it without notice: Workers do so when the request ends in which it began, and other
- * hosts freeze a process for hours while its connections are closed. A timer that belongs to the work detects this by being overdue.
+ * The store can reject the watch, and the host can stop it silently: Workers do so when the request that started it ends, and other hosts
+ * freeze a process for hours while its connections are closed. An overdue heartbeat timer detects this.
  */
 import type { Host } from "./client-port.ts";
 import { REFUSED_MS } from "./repeat.ts";
 
 /** The timer fires soon at first, because a short request may have ended already. */
-const FIRST_BEAT_MS = 50;
-const BEAT_MS_MAX = 500;
-/** After so many missing beats, the host has ended the work. */
-const MISSING = 4;
-/** A longer time between two beats is a freeze, and not just a busy event loop. */
+const FIRST_HEARTBEAT_MS = 50;
+const HEARTBEAT_MS_MAX = 500;
+/** After this many missed heartbeats, the work counts as stopped by the host. */
+const MISSED_MAX = 4;
+/** A longer gap between heartbeats is a freeze, and not just a busy event loop. */
 const FROZEN_MS = 1_500;
-/** How long to wait for the current state while an earlier one can be shown. */
+/** How long to wait for the current state if an earlier one is available. */
 const CURRENT_MS = 1_000;
 
 /** Options for the watch of one attempt. */
@@ -23,15 +23,15 @@ export interface Attempt {
   readonly onFollowing: (isFollowing: boolean) => void;
 }
 
-/** Follows a state, and restarts after failures and freezes. */
+/** Runs a watch, and restarts it after failures and freezes. */
 export class Lasting {
   readonly #host: Host;
   readonly #work: (attempt: Attempt) => Promise<void>;
   #over = new AbortController();
-  /** The time of the last beat, on the monotonic clock and on the wall clock. */
-  #beatAtMs = 0;
-  #beatAtWallMs = 0;
-  /** So long after the last beat, the next use restarts the work. Infinity: it was ended on purpose, or the host never stops it. */
+  /** The time of the last heartbeat, on the monotonic clock and on the wall clock. */
+  #heartbeatAtMs = 0;
+  #heartbeatAtWallMs = 0;
+  /** This long after the last heartbeat, the next use restarts the work. Infinity: it was closed, or the host never stops it. */
   #timeoutMs = Infinity;
   /** Whether the timer has restarted the work, and has not been on time with a current state since. */
   #isRecovering = false;
@@ -48,7 +48,7 @@ export class Lasting {
     this.#begin();
   }
 
-  /** Whether the state follows the store. Restarts the work if the host has stopped it. */
+  /** Whether the state is up to date. Restarts the work if the host has stopped it. */
   get isCurrent(): boolean {
     this.revive();
     return this.#isCurrent;
@@ -61,10 +61,10 @@ export class Lasting {
 
   /** Restarts the work if the host has stopped it. */
   revive(): void {
-    if (this.#sinceBeatMs > this.#timeoutMs) this.#restart();
+    if (this.#sinceHeartbeatMs > this.#timeoutMs) this.#restart();
   }
 
-  /** Notes that the current state has arrived. */
+  /** Records that the current state has arrived. */
   arrived(): void {
     this.#isCurrent = this.#hasState = true;
     this.#wasRestarted = false;
@@ -72,12 +72,12 @@ export class Lasting {
     this.changed();
   }
 
-  /** Wakes those who wait for a change. */
+  /** Wakes the callers of `untilChange`. */
   changed(): void {
     for (const wake of this.#waiting.splice(0)) wake();
   }
 
-  /** Waits for a change, or until it is time to look again whether the work goes on. */
+  /** Waits for a change, or until the next liveness check is due. */
   async untilChange(): Promise<void> {
     const change = new Promise<void>((resolve) => this.#waiting.push(resolve));
     if (!this.#host.endsWork) return change;
@@ -87,14 +87,14 @@ export class Lasting {
   }
 
   /**
-   * Waits until there is a state to show. After a restart, also waits for the current state, but not long.
-   * @param isShown whether there is one; throws if there is no point in waiting
+   * Waits until a state is available. After a restart, also waits briefly for the current state.
+   * @param hasState whether one is available; throws to end the wait
    */
-  async untilShown(isShown: () => boolean): Promise<void> {
+  async untilShown(hasState: () => boolean): Promise<void> {
     const until = this.#host.monotonicMs() + CURRENT_MS;
     for (;;) {
       this.revive();
-      if (isShown() && !(this.#wasRestarted && this.#host.monotonicMs() < until)) return;
+      if (hasState() && !(this.#wasRestarted && this.#host.monotonicMs() < until)) return;
       await this.untilChange();
     }
   }
@@ -105,17 +105,17 @@ export class Lasting {
     try {
       this.#over.abort();
     } catch {
-      // A Worker does not let a request end what belongs to another one.
+      // In a Worker, one request cannot abort the work of another.
     }
   }
 
-  get #sinceBeatMs(): number {
-    return Math.max(this.#host.monotonicMs() - this.#beatAtMs, (this.#host.wallMs?.() ?? 0) - this.#beatAtWallMs);
+  get #sinceHeartbeatMs(): number {
+    return Math.max(this.#host.monotonicMs() - this.#heartbeatAtMs, (this.#host.wallMs?.() ?? 0) - this.#heartbeatAtWallMs);
   }
 
-  #expectBeat(timeoutMs: number): void {
-    this.#beatAtMs = this.#host.monotonicMs();
-    this.#beatAtWallMs = this.#host.wallMs?.() ?? 0;
+  #expectHeartbeat(timeoutMs: number): void {
+    this.#heartbeatAtMs = this.#host.monotonicMs();
+    this.#heartbeatAtWallMs = this.#host.wallMs?.() ?? 0;
     this.#timeoutMs = timeoutMs;
   }
 
@@ -128,7 +128,7 @@ export class Lasting {
 
   #begin(): void {
     const { signal } = (this.#over = new AbortController());
-    if (this.#host.endsWork) void this.#beat(signal);
+    if (this.#host.endsWork) void this.#heartbeat(signal);
     this.#host.background(this.#run(signal));
   }
 
@@ -149,22 +149,22 @@ export class Lasting {
       else {
         // A program may drop a cache that never worked without closing it. Only its next use tries again, so that the program can exit.
         this.end();
-        this.#expectBeat(REFUSED_MS);
+        this.#expectHeartbeat(REFUSED_MS);
       }
     }
   }
 
-  async #beat(signal: AbortSignal): Promise<void> {
-    for (let beatMs = FIRST_BEAT_MS; ; beatMs = Math.min(2 * beatMs, BEAT_MS_MAX)) {
-      this.#expectBeat(Math.min(MISSING * beatMs, FROZEN_MS));
-      await this.#host.sleep(beatMs, signal).catch(() => {}); // the work is over
+  async #heartbeat(signal: AbortSignal): Promise<void> {
+    for (let intervalMs = FIRST_HEARTBEAT_MS; ; intervalMs = Math.min(2 * intervalMs, HEARTBEAT_MS_MAX)) {
+      this.#expectHeartbeat(Math.min(MISSED_MAX * intervalMs, FROZEN_MS));
+      await this.#host.sleep(intervalMs, signal).catch(() => {}); // the work is over
       if (signal.aborted) return;
-      if (this.#sinceBeatMs <= FROZEN_MS) this.#isRecovering &&= !this.#isCurrent;
+      if (this.#sinceHeartbeatMs <= FROZEN_MS) this.#isRecovering &&= !this.#isCurrent;
       else if (!this.#isRecovering) {
         this.#isRecovering = true;
         return this.#restart();
       }
-      // Loading the state may itself block for so long, and must not repeat forever. The timer stays overdue for the next use.
+      // Loading the state may itself block this long, and must not restart forever. The timer stays overdue for the next use.
       else if (this.#isCurrent) return;
     }
   }

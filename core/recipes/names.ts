@@ -27,10 +27,7 @@ export function segmentOf(name: string, field = "name"): Bytes {
   return ascii(encodeURIComponent(utf8Decode(bytes)));
 }
 
-/**
- * Decodes what `segmentOf` has encoded. A segment that somebody has written by hand may be none of these, and is its own name: lists that
- * have it must still show all others.
- */
+/** Reverses `segmentOf`. A hand-written segment that cannot be decoded is returned as it is, so that it does not break a listing. */
 export function nameOfSegment(segment: Bytes): string {
   try {
     return decodeURIComponent(segment);
@@ -39,7 +36,7 @@ export function nameOfSegment(segment: Bytes): string {
   }
 }
 
-/** Whether people change a key themselves: it belongs to no recipe, except for configuration. */
+/** Whether users edit this key directly: it is configuration, or belongs to no recipe. */
 export const isPlain = (key: Bytes): boolean => !key.startsWith("/quorate/") || key.startsWith("/quorate/config/");
 
 /** Returns `/quorate/<kind>/`, the prefix of all keys of a kind. */

@@ -16,9 +16,9 @@ export interface PutAtOptions extends CallOptions {
 export type PutAt = { readonly done: true; readonly revision: number } | { readonly done: false; readonly now: KeyValue | undefined };
 
 /**
- * Retries by itself, but writes only once, which a note records. If several clients write the same value under the same condition, only one
- * of them succeeds, and an attempt that arrives late does not undo newer changes. If no other client writes the same value, `putOwnAt` does
- * the same without a note.
+ * Retries automatically, and uses a dedup record to write only once. If several clients write the same value under the same condition, only
+ * one succeeds, and a late attempt does not undo newer changes. If no other client writes the same value, `putOwnAt` does the same without
+ * a record.
  */
 export async function putAt(
   context: RecipeContext,
@@ -39,7 +39,7 @@ export async function putAt(
   });
 }
 
-/** Like `putAt`, for a value that no other client writes. The value itself serves as the note until it is overwritten. */
+/** Like `putAt`, for a value that no other client writes. The value itself serves as the dedup record until it is overwritten. */
 export async function putOwnAt(
   context: RecipeContext,
   key: Bytes,

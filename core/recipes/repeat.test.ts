@@ -14,34 +14,34 @@ beforeEach(async () => {
 afterEach(() => lab.close());
 
 describe("repeat()", () => {
-  test("retries until it gets a response, with pauses that double", async () => {
-    const asked: number[] = [];
+  test("retries with exponential backoff until it gets a response", async () => {
+    const attempts: number[] = [];
     const answer = await lab.run(
       repeat(context, async () => {
-        asked.push(lab.time.now);
-        if (asked.length < 5) throw asked.length % 2 ? errTimeout() : errNoLeader();
+        attempts.push(lab.time.now);
+        if (attempts.length < 5) throw attempts.length % 2 ? errTimeout() : errNoLeader();
         return "done";
       }),
     );
     expect(answer).toBe("done");
-    const pauses = asked.slice(1).map((at, n) => at - asked[n]!);
-    pauses.forEach((pause, n) => {
-      expect(pause).toBeGreaterThanOrEqual(25 * 2 ** n);
-      expect(pause).toBeLessThanOrEqual(75 * 2 ** n + 1);
+    const delays = attempts.slice(1).map((at, n) => at - attempts[n]!);
+    delays.forEach((delay, n) => {
+      expect(delay).toBeGreaterThanOrEqual(25 * 2 ** n);
+      expect(delay).toBeLessThanOrEqual(75 * 2 ** n + 1);
     });
   });
 
-  test("does not retry permanent errors, and gives up on others after five seconds", async () => {
-    let asked = 0;
-    const fail = (error: Error) => repeat(context, () => Promise.reject((asked++, error)));
+  test("does not retry permanent errors, and stops retrying others after five seconds", async () => {
+    let attempts = 0;
+    const fail = (error: Error) => repeat(context, () => Promise.reject((attempts++, error)));
     await expect(lab.run(fail(errLeaseNotFound()))).rejects.toMatchObject({ reason: "leaseNotFound" });
-    expect(asked).toBe(1);
+    expect(attempts).toBe(1);
     await expect(lab.run(fail(errTimeout()))).rejects.toMatchObject({ reason: "timeout" });
     expect(lab.time.now).toBeGreaterThan(2_000);
     expect(lab.time.now).toBeLessThan(5_000);
   });
 
-  test("ends when its signal fires, also during a pause", async () => {
+  test("ends when its signal fires, also during a backoff", async () => {
     const gone = new AbortController();
     const work = repeat(context, () => Promise.reject(errTimeout()), { signal: gone.signal, until: Infinity });
     lab.time.after(60_000, () => gone.abort(new Error("gone")));

@@ -11,27 +11,27 @@ import type { AsOf, CallOptions, Host, ReadOptions, RecipeContext } from "./clie
  * Durable Object does not respond.
  */
 const UNKNOWN: ReadonlySet<string> = new Set(["leaderChanged", "timeout", "connectionLost", "stopped", "unavailable"]);
-/** Reasons after which a retry may succeed. After those that are only here, nothing was done. */
-const PASSING: ReadonlySet<string> = new Set([...UNKNOWN, "unreachable", "noLeader", "behind", "tooManyRequests"]);
+/** Reasons after which a retry may succeed. The ones that are not in `UNKNOWN` had no effect. */
+const TRANSIENT: ReadonlySet<string> = new Set([...UNKNOWN, "unreachable", "noLeader", "behind", "tooManyRequests"]);
 
-const FIRST_PAUSE_MS = 50;
-const PAUSE_MS_MAX = 2_000;
-/** Default for how long to retry before the caller learns that the store does not answer. */
-const PATIENCE_MS = 5_000;
+const FIRST_BACKOFF_MS = 50;
+const BACKOFF_MS_MAX = 2_000;
+/** Default for how long to retry. */
+const TIMEOUT_MS = 5_000;
 
-/** Pause before a client asks again for what the store has refused, such as a watch without the right to read. */
+/** Delay before retrying a request that the store has rejected, such as a watch without read permission. */
 export const REFUSED_MS = 5_000;
 
 export interface RepeatOptions extends CallOptions {
-  /** When to stop the retries, on the host's monotonic clock. Default: 5 s from now. Infinity: until the store answers. */
+  /** Deadline for retries, on the host's monotonic clock. Default: 5 s from now. Infinity: until the store responds. */
   readonly until?: number | undefined;
-  /** Whether to retry after this error. Default: after errors that are temporary. */
+  /** Whether an error is transient, and so is retried. Default: connection, timeout and availability errors. */
   readonly isPassing?: (error: unknown) => boolean;
 }
 
 /**
- * For errors of a store that repeats calls by itself: how many requests it has sent for the call, and the maximum. Recipes add no retries of
- * their own to these. They only repeat writes with an unknown outcome, because the store cannot know that this is safe.
+ * For errors of a store that retries by itself: how many requests it has sent for the call, and the maximum. Recipes add no retries to
+ * these, except for writes with an unknown outcome, which the store cannot know to be idempotent.
  */
 export const requestsFor = {
   get: (error: object): RequestCount | undefined => (error as { readonly [REQUEST_COUNT]?: RequestCount })[REQUEST_COUNT],
@@ -46,9 +46,9 @@ interface RequestCount {
 /** A registered symbol, because the store may be from the package `quorate` and the recipe from `quorate-client`. */
 const REQUEST_COUNT = /* @__PURE__ */ Symbol.for("quorate.requestCount");
 
-/** Whether an error is temporary, so that a retry may succeed. */
+/** Whether an error is transient, so that a retry may succeed. */
 export function isPassing(error: unknown): boolean {
-  return isQuorateError(error) && PASSING.has(error.reason);
+  return isQuorateError(error) && TRANSIENT.has(error.reason);
 }
 
 /** Whether a write failed with an unknown outcome. A server that does not know the outcome either says so in `details.outcome`. */
@@ -62,22 +62,26 @@ export function isCompacted(error: unknown): boolean {
 }
 
 /**
- * Calls `act`, and retries with pauses that double as long as it fails with temporary errors.
- * @param act is told whether an earlier attempt may have succeeded, because its outcome is unknown
- * @throws the last error of `act`, or instead of a temporary one the last with an unknown outcome; the signal's reason
+ * Calls `attempt`, and retries transient errors with exponential backoff.
+ * @param attempt gets true if an earlier attempt had an unknown outcome, and so may have succeeded
+ * @throws the last error, or instead of a transient one the last with an unknown outcome; the signal's reason
  */
-export async function repeat<T>({ host }: RecipeContext, act: (isAgain: boolean) => Promise<T>, options: RepeatOptions = {}): Promise<T> {
-  const { signal, until = host.monotonicMs() + PATIENCE_MS, isPassing: mayPass = isPassing } = options;
+export async function repeat<T>(
+  { host }: RecipeContext,
+  attempt: (isAgain: boolean) => Promise<T>,
+  options: RepeatOptions = {},
+): Promise<T> {
+  const { signal, until = host.monotonicMs() + TIMEOUT_MS, isPassing: shouldRetry = isPassing } = options;
   let requests = 0;
   /** A later refusal does not show that this attempt had no effect. */
   let unknown: QuorateError | undefined;
-  for (let pause = FIRST_PAUSE_MS; ; pause = Math.min(2 * pause, PAUSE_MS_MAX)) {
+  for (let backoffMs = FIRST_BACKOFF_MS; ; backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX)) {
     signal?.throwIfAborted();
     try {
-      return await act(unknown !== undefined);
+      return await attempt(unknown !== undefined);
     } catch (error) {
-      const next = jittered(host, pause);
-      if (!mayPass(error)) throw error;
+      const next = jittered(host, backoffMs);
+      if (!shouldRetry(error)) throw error;
       if (isUnknown(error)) unknown = error;
       if (host.monotonicMs() + next > until) throw unknown ?? error;
       const { sent, max } = requestsFor.get(error as object) ?? { sent: 0, max: Infinity };
@@ -88,12 +92,12 @@ export async function repeat<T>({ host }: RecipeContext, act: (isAgain: boolean)
   }
 }
 
-/** Carries out a transaction that is safe to repeat, and repeats it as `repeat` does. */
+/** Runs an idempotent transaction, with retries. */
 export function commit(context: RecipeContext, request: TxnRequest, options?: RepeatOptions & ReadOptions): Promise<TxnResult & AsOf> {
   return repeat(context, () => context.store.txn(request, options), options);
 }
 
-/** Reads keys, and repeats that as `repeat` does. */
+/** Reads keys, with retries. */
 export function readKeys(
   context: RecipeContext,
   request: RangeRequest,
@@ -102,7 +106,7 @@ export function readKeys(
   return repeat(context, () => context.store.range(request, options), options);
 }
 
-/** Between half and one and a half times the pause, so that clients that failed together do not retry together. */
+/** Varies a delay by ±50 %, so that clients that failed together do not retry together. */
 export function jittered(host: Host, ms: number): number {
   return ms * (0.5 + host.randomBytes(1)[0]! / 256);
 }

@@ -1,4 +1,4 @@
-/** Limits how long work may wait: until one of several signals fires, or a time is over. */
+/** Cancellation scopes, which combine several abort signals and a timeout. */
 import { QuorateError } from "../errors.ts";
 import type { Host } from "./client-port.ts";
 import { type Duration, milliseconds } from "./durations.ts";
@@ -6,7 +6,7 @@ import { whenAborted } from "./when-aborted.ts";
 
 export interface Scope {
   readonly signal: AbortSignal;
-  /** Whether the signal fired because the time was over. */
+  /** Whether the signal fired because of the timeout. */
   readonly timedOut: () => boolean;
   /** Ends the scope and removes its listeners. Must always be called. */
   close(): void;
@@ -26,12 +26,12 @@ export function openScope(host: Host, signals: readonly (AbortSignal | undefined
     timedOut = !over.aborted;
     close();
   };
-  // Rejects only if the scope is over before.
+  // Rejects only if the scope closes first.
   if (waitMs !== undefined) host.sleep(waitMs, over).then(expire, () => {});
   return { signal: over, timedOut: () => timedOut, close };
 }
 
-/** Rejects as soon as the signal fires. The work goes on, because others may share it. */
+/** Rejects as soon as the signal fires. The work continues, because other callers may share it. */
 export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   return new Promise((resolve, reject) => {
     const unlink = whenAborted(signal, () => reject(signal!.reason as Error));
@@ -40,9 +40,9 @@ export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal | undefin
 }
 
 /**
- * Gives work a signal that fires when one of the given signals does, or the time to wait is over.
- * @param wait undefined: no time limit
- * @param late returns the result, or throws the error, if the work has failed because the time was over. Default: the error of the work
+ * Runs work with a signal that fires when one of the given signals does, or on timeout.
+ * @param wait undefined: no timeout
+ * @param late returns the result, or throws the error, if the work has failed because of the timeout. Default: the error of the work
  */
 export async function within<T>(
   host: Host,

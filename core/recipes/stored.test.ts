@@ -41,7 +41,7 @@ test.each(USES)("a value in %s that no recipe has written is reported with the k
   }
 });
 
-test("a limit that was written by hand with a line end is a limit", async () => {
+test("a hand-written limit with a trailing newline is accepted", async () => {
   await write("/quorate/sem/x/limit", "2\n");
   await lab.run(acquirePermits(context, "x", { permits: 2 }));
   expect(await lab.run(semaphoreState(context, "x"))).toMatchObject({ limit: 2, available: 0 });

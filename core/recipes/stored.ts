@@ -25,8 +25,8 @@ export function jsonOf(value: Bytes): { readonly json: unknown } | undefined {
 
 /** undefined if the value is not a JSON object. */
 export function objectIn(value: Bytes): Record<string, unknown> | undefined {
-  const said = jsonOf(value)?.json;
-  return typeof said === "object" && said !== null && !Array.isArray(said) ? (said as Record<string, unknown>) : undefined;
+  const fields = jsonOf(value)?.json;
+  return typeof fields === "object" && fields !== null && !Array.isArray(fields) ? (fields as Record<string, unknown>) : undefined;
 }
 
 /** The error for a key with a value that its recipe has not written. @param what the value should be */
@@ -41,18 +41,18 @@ export function errForeignValue({ key }: Pick<KeyValue, "key">, what: string): Q
  * @throws QuorateError `conflict` if the key holds something else
  */
 export function storedIn<T extends object>(kv: Pick<KeyValue, "key" | "value">, what: string, numbers: readonly (keyof T & string)[]): T {
-  const said = objectIn(kv.value);
-  if (said === undefined || !numbers.every((field) => Number.isSafeInteger(said[field]))) throw errForeignValue(kv, what);
-  return said as T;
+  const fields = objectIn(kv.value);
+  if (fields === undefined || !numbers.every((field) => Number.isSafeInteger(fields[field]))) throw errForeignValue(kv, what);
+  return fields as T;
 }
 
-/** Encodes the value of a place, such as that of a lock's holder: what is known about its owner, and the time. */
-export function placeValue({ host }: RecipeContext, said: Record<string, unknown>): Bytes {
-  return utf8Encode(JSON.stringify({ ...said, since: host.clockMs() }));
+/** Encodes the value of a wait-queue entry: details of its owner, and the time. */
+export function placeValue({ host }: RecipeContext, fields: Record<string, unknown>): Bytes {
+  return utf8Encode(JSON.stringify({ ...fields, since: host.clockMs() }));
 }
 
-/** Decodes a value of `placeValue`. Other programs may store any value, or none. */
+/** Decodes the value of a wait-queue entry. Other programs may store any value, or none. */
 export function saidIn({ value }: Pick<KeyValue, "value">): { readonly owner: string | null; readonly [field: string]: unknown } {
-  const said = objectIn(value) ?? {};
-  return { ...said, owner: typeof said["owner"] === "string" ? said["owner"] : null };
+  const fields = objectIn(value) ?? {};
+  return { ...fields, owner: typeof fields["owner"] === "string" ? fields["owner"] : null };
 }

@@ -1,9 +1,9 @@
-/** Follows a signal, which need not have fired yet, and need not be there. */
+/** Subscribes to an optional abort signal that may already have fired. */
 
-/** Calls `act` when the signal fires, or at once if it has. @returns a function after which `act` is not called any more */
-export function whenAborted(signal: AbortSignal | undefined, act: () => void): () => void {
-  // Not ended by the listener's own `signal`: Node would keep some memory for each until its next long garbage collection.
-  signal?.addEventListener("abort", act);
-  if (signal?.aborted) act();
-  return () => signal?.removeEventListener("abort", act);
+/** Calls `listener` when the signal fires, or at once if it has. @returns a function that unsubscribes */
+export function whenAborted(signal: AbortSignal | undefined, listener: () => void): () => void {
+  // Not removed through the listener's `signal` option: Node would retain memory for each until the next major GC.
+  signal?.addEventListener("abort", listener);
+  if (signal?.aborted) listener();
+  return () => signal?.removeEventListener("abort", listener);
 }

@@ -9,7 +9,7 @@ export function jsonNumber(value: bigint): number | string {
   return Number.isSafeInteger(Number(value)) ? Number(value) : value.toString();
 }
 
-/** Adds `toJSON` to a result, so that it is neither listed nor copied with the fields. */
+/** Adds a non-enumerable `toJSON` to a result. */
 export function withJson<T extends object>(result: T): T {
   return Object.defineProperty(result, "toJSON", { value: toJSON });
 }

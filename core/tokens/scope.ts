@@ -9,13 +9,12 @@ import { errBadField } from "../errors.ts";
 import type { Act, VerifiedToken } from "./scoped-token.ts";
 
 /**
- * How a request uses keys. The verbs of a recipe differ in this: whoever adds to a queue appends keys, and whoever takes from it deletes
- * them.
+ * How a request changes keys. This distinguishes the verbs of a recipe: a queue's producer appends keys, and a consumer deletes them.
  *
  * - `append`: new keys whose names the store completes
  * - `create`: a key, on condition that it does not exist
  * - `put`: a key, whether it exists or not
- * - `manage`: what keys cannot express, such as handing a leadership to someone else
+ * - `manage`: operations that keys cannot express, such as transferring leadership
  * - `write`: any of these
  */
 export type Change = "append" | "create" | "put" | "delete" | "manage";
@@ -28,8 +27,8 @@ interface Range {
 }
 
 /**
- * Keys of a name, by what follows the name: `""` is the key itself, `/a/` and everything else that ends with a slash is what begins like
- * that, and `/a` is one key. `/*` is all that does not begin with a dot, because settings do.
+ * Allowed changes, by the key's suffix after the name: `""` is the name's own key, `/a/` is a prefix, and `/a` is one key. `/*` matches all
+ * keys except settings, which begin with a dot.
  */
 type Changes = Readonly<Record<string, readonly Change[]>>;
 
@@ -37,8 +36,8 @@ const ANY: readonly Change[] = ["append", "create", "put", "delete", "manage"];
 const KEEP: readonly Change[] = ["create", "put", "delete"];
 /** A key that counts or decides something, and must not disappear. */
 const SET: readonly Change[] = ["create", "put"];
-/** A place in a line. */
-const PLACE: readonly Change[] = ["append", "create", "put", "delete"];
+/** A wait-queue entry. */
+const WAITER: readonly Change[] = ["append", "create", "put", "delete"];
 const ALL: Changes = { "": ANY, "/": ANY };
 
 /** Where the keys of each kind are stored, and what each verb may change. Every verb may read all keys of the name. */
@@ -53,9 +52,9 @@ const KINDS: Readonly<Record<string, { readonly at: string; readonly also?: stri
     pools: { at: "lb", verbs: { read: {}, report: { "/": KEEP } } },
     topics: { at: "topics", verbs: { read: {}, publish: { "/e/": ["append", "delete"] }, consume: { "/c/": KEEP }, manage: ALL } },
     tasks: { at: "tasks", verbs: { read: {}, direct: { "/spec": SET }, report: { "/p/": KEEP, "/w/": KEEP }, manage: ALL } },
-    locks: { at: "locks", verbs: { read: {}, acquire: { "/": PLACE } } },
-    rwlocks: { at: "rw", verbs: { read: {}, acquire: { "/": PLACE } } },
-    semaphores: { at: "sem", verbs: { read: {}, acquire: { "/limit": ["create"], "/h/": PLACE, "/s/": PLACE }, manage: ALL } },
+    locks: { at: "locks", verbs: { read: {}, acquire: { "/": WAITER } } },
+    rwlocks: { at: "rw", verbs: { read: {}, acquire: { "/": WAITER } } },
+    semaphores: { at: "sem", verbs: { read: {}, acquire: { "/limit": ["create"], "/h/": WAITER, "/s/": WAITER }, manage: ALL } },
     barriers: { at: "barriers", verbs: { read: {}, close: { "": ["create"] }, open: { "": ["delete"] } } },
     rendezvous: { at: "rendezvous", verbs: { read: {}, enter: { "/": KEEP } } },
     queues: {
@@ -68,7 +67,7 @@ const KINDS: Readonly<Record<string, { readonly at: string; readonly also?: stri
       },
     },
     schedules: { at: "schedules", verbs: { read: {}, manage: ALL } },
-    elections: { at: "elections", verbs: { read: {}, campaign: { "/": PLACE }, manage: ALL } },
+    elections: { at: "elections", verbs: { read: {}, campaign: { "/": WAITER }, manage: ALL } },
     groups: { at: "groups", verbs: { read: {}, join: { "/": KEEP } } },
     counters: { at: "counters", verbs: { read: {}, add: { "": SET, "/": SET }, manage: ALL } },
     limits: { at: "limits", verbs: { read: {}, take: { "/*": KEEP }, manage: ALL } },
@@ -81,17 +80,17 @@ export const TOKEN_VERBS: Readonly<Record<string, readonly string[]>> = {
   ...Object.fromEntries(Object.entries(KINDS).map(([kind, { verbs }]) => [kind, Object.keys(verbs)])),
 };
 
-/** Whether an entry allows an access to all keys with this beginning. */
+/** Whether an entry allows an access to all keys with this prefix. */
 type Grant = (need: Need, common: Common) => boolean;
 
-/** What a grant takes, besides its name. */
+/** Memory used by a grant, excluding its name. */
 const GRANT_BYTES = 500;
 
 export class Scope {
-  /** The entries of each restriction. Tokens with the same ones have the same rights. */
+  /** The entries of each restriction. Tokens with equal entries have the same permissions. */
   readonly entries: readonly (readonly string[])[];
   readonly #blocks: readonly (readonly Grant[])[];
-  readonly #acts: readonly Act[];
+  readonly #requests: readonly Act[];
   readonly #notBefore: number;
   readonly #expires: number;
 
@@ -99,12 +98,12 @@ export class Scope {
   constructor({ restrictions }: Pick<VerifiedToken, "restrictions">) {
     this.entries = restrictions.flatMap(({ allow }) => (allow === undefined ? [] : [allow]));
     this.#blocks = restrictions.flatMap(({ allow }) => (allow === undefined ? [] : [allow.map(grantOf)]));
-    this.#acts = restrictions.flatMap(({ act }) => act ?? []);
+    this.#requests = restrictions.flatMap(({ act }) => act ?? []);
     this.#notBefore = Math.max(0, ...restrictions.map(({ nbf }) => nbf ?? 0));
     this.#expires = Math.min(Infinity, ...restrictions.map(({ exp }) => exp ?? Infinity));
   }
 
-  /** About the memory that it takes, besides the names. */
+  /** Approximate memory use, excluding the names. */
   get bytes(): number {
     return GRANT_BYTES * this.#blocks.flat().length;
   }
@@ -114,14 +113,14 @@ export class Scope {
     return wallMs >= this.#notBefore * 1000 && wallMs < this.#expires * 1000;
   }
 
-  /** Whether the token is valid for this request. @param act undefined if requests cannot be distinguished by method and path */
+  /** Whether the token is valid for this request. @param request undefined if requests cannot be distinguished by method and path */
   allowsAct(act: Act | undefined): boolean {
-    return this.#acts.every((one) => act !== undefined && one.method === act.method && one.path === act.path);
+    return this.#requests.every((one) => act !== undefined && one.method === act.method && one.path === act.path);
   }
 
   /** Whether the token is valid for a single request, as in a presigned link. */
   get isForOneRequest(): boolean {
-    return this.#acts.length > 0;
+    return this.#requests.length > 0;
   }
 
   /** Whether every block allows the access to all keys of the range. */
@@ -165,10 +164,10 @@ function recipeGrant(entry: string, kind: string, name: string, verbs: readonly 
   const own = `/quorate/${known.at}/${segment}`;
   const acks = known.also === undefined ? undefined : `/quorate/${known.also}/${segment}`;
   const changes = verbs.filter((verb) => verb !== "read").map((verb) => known.verbs[verb]!);
-  // Notes of requests that happen only once are stored separately.
-  const notes = changes.length === 0 ? undefined : `/quorate/dedup/${kind}/${segment}${isWild ? "" : "/"}`;
+  // Dedup records are stored separately.
+  const dedupPrefix = changes.length === 0 ? undefined : `/quorate/dedup/${kind}/${segment}${isWild ? "" : "/"}`;
   return (need, { text, isKey }) => {
-    if (notes !== undefined && text.startsWith(notes)) return need === "read" || need === "write" || need === "create";
+    if (dedupPrefix !== undefined && text.startsWith(dedupPrefix)) return need === "read" || need === "write" || need === "create";
     const head = text.startsWith(own) ? own : acks !== undefined && text.startsWith(acks) ? acks : undefined;
     if (head === undefined) return false;
     const slash = text.indexOf("/", head.length);
@@ -194,7 +193,7 @@ function errBadEntry(entry: string, why: string): Error {
   return errBadField("allow", `allow: "${entry}" is invalid: ${why}`);
 }
 
-/** The common beginning of all keys in a range. */
+/** The common prefix of all keys in a range. */
 interface Common {
   readonly text: Bytes;
   /** Whether the range is a single key. */

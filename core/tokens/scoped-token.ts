@@ -1,7 +1,7 @@
 /**
- * Scoped tokens, which grant a part of a user's rights. The holder of a token can derive a narrower one from it, without a key and without
- * a request, and nobody can widen it. Each block is signed with the signature of the previous block, which the narrower token no longer
- * contains (macaroons: Birgisson et al., NDSS 2014). docs/decisions.md explains why these are not JWTs.
+ * Scoped tokens, which grant a subset of a user's permissions. The holder of a token can derive a narrower one offline, without a key, but
+ * cannot widen it. Each block is signed with the signature of the previous block, which the narrower token no longer contains (macaroons:
+ * Birgisson et al., NDSS 2014). docs/decisions.md explains why these are not JWTs.
  *
  *     q1.<block>.<block>…<signature>      blocks: base64url of JSON; signature: base64url of HMAC-SHA-256
  *
@@ -19,7 +19,7 @@ export interface Restriction {
   /** Expiry and start of validity, in seconds since 1970. */
   readonly exp?: number;
   readonly nbf?: number;
-  /** Only for this method, and this path with its query. */
+  /** Restricts the token to one request: this method, and this path with its query. */
   readonly act?: Act;
 }
 
@@ -32,7 +32,7 @@ export interface Act {
 export interface Root extends Restriction {
   /** ID of the cluster's key that signed it. */
   readonly kid: string;
-  /** User whose rights are restricted; empty for requests without a user while authentication is off. */
+  /** User whose permissions are restricted; empty for anonymous requests while authentication is off. */
   readonly sub: string;
   /** Identifies the token in audit logs. */
   readonly jti: string;
@@ -59,7 +59,7 @@ export function isScopedToken(text: string): boolean {
   return text.startsWith(`${MARK}.`);
 }
 
-/** Refuses a new token that would never be accepted. @param chars its length, or less @throws QuorateError badField */
+/** Rejects a new token that is too long to be accepted. @param chars a lower bound of its length @throws QuorateError badField */
 export function checkTokenLength(chars: number): void {
   if (chars > TOKEN_CHARS_MAX)
     throw errBadField("allow", `allow: the token would be longer than ${TOKEN_CHARS_MAX} characters; use fewer entries, or names with *`);
@@ -121,8 +121,8 @@ function checkRestriction(restriction: Restriction): void {
     if (value !== undefined && !Number.isSafeInteger(value))
       throw errBadField(field, `${field}: must be a whole number of seconds since 1970`);
   }
-  if (act !== undefined && !isAct(act)) throw errBadField("act", "act: must have a method and a path that begins with a slash");
-  if (allow !== undefined && !isTexts(allow)) throw errBadField("allow", "allow: must be a list of entries kind:name:verbs");
+  if (act !== undefined && !isTokenRequest(act)) throw errBadField("act", "act: must have a method and a path that begins with a slash");
+  if (allow !== undefined && !isStringArray(allow)) throw errBadField("allow", "allow: must be a list of entries kind:name:verbs");
 }
 
 function split(token: string): { blocks: string[]; signature: Bytes } {
@@ -150,7 +150,7 @@ function isRestriction(block: unknown, fields: ReadonlySet<string>): block is Re
   if (typeof block !== "object" || block === null || Object.keys(block).some((field) => !fields.has(field))) return false;
   const { allow, exp, nbf, act } = block as Record<string, unknown>;
   const isTime = (value: unknown): boolean => value === undefined || Number.isSafeInteger(value);
-  return isTime(exp) && isTime(nbf) && (allow === undefined || isTexts(allow)) && (act === undefined || isAct(act));
+  return isTime(exp) && isTime(nbf) && (allow === undefined || isStringArray(allow)) && (act === undefined || isTokenRequest(act));
 }
 
 function isRoot(block: unknown): block is Root {
@@ -159,11 +159,11 @@ function isRoot(block: unknown): block is Root {
   return typeof kid === "string" && typeof sub === "string" && typeof jti === "string" && Number.isSafeInteger(iat);
 }
 
-function isTexts(value: unknown): value is readonly string[] {
+function isStringArray(value: unknown): value is readonly string[] {
   return Array.isArray(value) && value.every((one) => typeof one === "string");
 }
 
-function isAct(value: unknown): value is Act {
+function isTokenRequest(value: unknown): value is Act {
   const { method, path, ...rest } = (value ?? {}) as Record<string, unknown>;
   return typeof method === "string" && typeof path === "string" && path.startsWith("/") && Object.keys(rest).length === 0;
 }

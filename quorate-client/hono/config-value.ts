@@ -4,7 +4,7 @@ const TRUE = /^(true|yes|on|1)$/i;
 const FALSE = /^(false|no|off|0)$/i;
 
 /**
- * Values are JSON, or else a text. `null` is passed on, and anything is if the default is null or missing, because that names no type.
+ * Parses a value as JSON, or else as a string. `null` is returned as it is, and so is any value if the default is null or missing.
  * @returns undefined if the value cannot have the type of the default
  */
 export function configValue(written: string, byDefault: unknown): unknown {

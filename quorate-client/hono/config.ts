@@ -9,16 +9,16 @@ export interface ConfigOptions extends ReachOptions {
   /** How old the configuration may be. An older one is used only if the store does not respond, with `c.var.configStale`. Default 5 s. */
   readonly maxAge?: Duration | undefined;
   /**
-   * What to do while the store does not respond and has not responded to this instance before: `"allow"` uses the defaults, `"deny"` answers
-   * with the status 503. Later, the last known configuration is used. Default `"allow"`.
+   * Fallback if the store is unavailable before this instance's first successful read: `"allow"` uses the defaults, `"deny"` responds with
+   * 503. Later, the last known configuration is used. Default `"allow"`.
    */
   readonly onError?: "allow" | "deny" | undefined;
   /** Called at each read for a value that cannot have the type of its default. The default is used instead. */
   readonly onInvalid?: ((name: string, written: string) => void) | undefined;
 }
 
-/** From this part of `maxAge` on, one request reads ahead, so that the others of a busy instance never wait. */
-const REFRESH_PART = 0.8;
+/** After this fraction of `maxAge`, one request refreshes early, so that other requests of a busy instance never wait. */
+const REFRESH_FRACTION = 0.8;
 
 /** Returns the milliseconds since an event. @param q the client of the current request */
 type Age = (q: Client) => number;
@@ -26,12 +26,12 @@ type Age = (q: Client) => number;
 const NEVER: Age = () => Infinity;
 
 /**
- * Creates middleware that sets `c.var.config`: the values of a configuration namespace, and the defaults for those that are not set.
- * `c.var.configStale` says that they may be older than `maxAge`, because the store did not respond.
+ * Creates middleware that sets `c.var.config`: the values of a configuration namespace, merged over the defaults. `c.var.configStale` is
+ * true if they may be older than `maxAge`, because the store did not respond.
  *
- * Each value is converted to the type of its default. It reads from time to time instead of watching, because many hosts of functions stop
- * everything between two requests.
- * @param client of the same store for all requests, because they share what one of them has read
+ * Each value is converted to the type of its default. The middleware polls instead of watching, because many serverless hosts freeze
+ * between requests.
+ * @param client must use the same store for all requests, because they share one cache
  */
 export function config<T extends object>(
   client: ClientOf,
@@ -43,7 +43,7 @@ export function config<T extends object>(
   const maxAgeMs = milliseconds(maxAge, "maxAge");
   let known: T | undefined;
   let [sinceRead, sinceAttempt, sinceFailure] = [NEVER, NEVER, NEVER];
-  /** Reads are numbered, so that a late answer does not replace a newer one. */
+  /** Reads are numbered, so that a late response does not replace a newer one. */
   let [started, applied] = [0, 0];
 
   /** Requests do not share a read: a Worker cancels it together with the request that began it. @returns whether the store responded */
@@ -70,7 +70,7 @@ export function config<T extends object>(
     const q = clientFor(client, c);
     // Soon after a failure, most requests do not wait for the store, and are marked stale instead.
     const mustRead = sinceRead(q) >= maxAgeMs && sinceFailure(q) >= maxAgeMs;
-    const hasRead = (mustRead || sinceAttempt(q) >= maxAgeMs * REFRESH_PART) && (await refresh(q));
+    const hasRead = (mustRead || sinceAttempt(q) >= maxAgeMs * REFRESH_FRACTION) && (await refresh(q));
     c.set("config", known ?? defaults);
     c.set("configStale", !hasRead && sinceRead(q) >= maxAgeMs);
     return next();

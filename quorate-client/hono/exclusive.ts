@@ -8,17 +8,17 @@ import { releaseAfterBody } from "./held-stream.ts";
 import { type ClientOf, type ReachOptions, clientFor, patienceMs, reach, refusal } from "./reach.ts";
 
 export interface ExclusiveOptions extends ReachOptions {
-  /** How long a request waits for its turn, before it is answered with the status 423. Default 10 s. */
+  /** How long a request waits for the lock before it fails with 423. Default 10 s. */
   readonly wait?: Duration | undefined;
-  /** Time after which the lock of an instance that has died is free again, from 2 s to 1 h. Default 15 s. */
+  /** Time until the lock of a crashed instance expires, from 2 s to 1 h. Default 15 s. */
   readonly ttl?: Duration | undefined;
 }
 
 /**
- * Creates middleware that runs the rest of a request while it holds a lock. The lock is renewed as long as the work lasts, which
- * includes writing a stream. If it is lost nevertheless, the request is answered with the status 500 at once, and the signal of
- * `c.var.hold` tells the work to stop. The signal also fires if the client of a stream leaves, before the next request gets the lock.
- * @param name of the lock, or a function that returns the one for a request. A text that is empty or too long for a name gets its digest
+ * Creates middleware that runs the handler under a lock. The lock is renewed until the handler finishes, including a streamed body. If it
+ * is lost anyway, the request fails with 500 at once, and `c.var.hold.signal` fires so that the handler can stop. The signal also fires if
+ * the client of a stream disconnects, before the next request gets the lock.
+ * @param name of the lock, or a function that returns it for a request. An empty or overlong name is hashed
  */
 export function exclusive(
   client: ClientOf,
@@ -45,7 +45,7 @@ export function exclusive(
 
 /**
  * Waits for the lock. A store that hangs looks like one that waits, so the first request only joins the queue, and a second one waits.
- * @returns as `reach` @throws HTTPException with status 423 if the time is over
+ * @returns as `callStore` @throws HTTPException with status 423 on timeout
  */
 async function acquire(q: Client, lock: string, waitMs: number, options: ExclusiveOptions, signal: AbortSignal): Promise<Hold | undefined> {
   const join = (over: AbortSignal) => queueForLock(q, lock, { wait: 0, ttl: options.ttl, signal: over });
@@ -72,7 +72,7 @@ async function unlessLost(hold: Hold, work: Promise<void>): Promise<void> {
   });
   try {
     await Promise.race([work, lost]);
-    session.check(); // a process that was suspended learns late that its time is over
+    session.check(); // the session may have expired while the process was suspended
   } catch (error) {
     if (!signal.aborted && !session.signal.aborted) throw error;
     throw refusal(500, "this request lost its lock, and may have been carried out in part", { cause: error });

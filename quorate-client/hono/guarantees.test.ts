@@ -13,7 +13,7 @@ let client: TestClient;
 beforeEach(async () => {
   store = await TestStore.start();
   client = store.client();
-  client.network.latencyMs = () => 20; // so that a request which nobody awaits is still in flight at the response
+  client.network.latencyMs = () => 20; // so that an unawaited request is still in flight at the response
 });
 afterEach(() => store[Symbol.asyncDispose]());
 
@@ -29,7 +29,7 @@ function outage(ms: number): void {
   client.network.fault = ({ at }) => (at < until ? "unreachable" : "none");
 }
 
-/** Stops early if it is told that it has lost a lock. */
+/** Stops early if its lock is lost. */
 const slowStream: Handler = (c) =>
   stream(c, async (out) => {
     await out.write("begun, ");
@@ -81,13 +81,16 @@ describe("idempotent", () => {
     ["Basic shared", { authorization: "Basic shared", cookie: "session=bob" }, {}, 410, null],
     ["Bearer ada", { authorization: "Bearer ada" }, {}, 201, null],
     ["ada", { cookie: "session=ada" }, { owner: () => "ada" }, 201, "session=ada"],
-  ])("neither leaks nor reruns a record of an earlier release for %j, asked with %j", async (owner, headers, options, status, cookie) => {
-    const response = { status: 201, headers: [["set-cookie", "session=ada"]], body: btoa("paid") };
-    const record = { by: "1.2.3", request: await digest(["POST", "/"]), response };
-    await store.run(client.q.kv.put(`idempotent/${await digest([owner, "k"])}`, JSON.stringify(record)));
-    const reply = await pay(appWith(paid, options), headers);
-    expect([reply.status, reply.headers.get("set-cookie"), runs]).toEqual([status, cookie, 0]);
-  });
+  ])(
+    "neither leaks nor reruns a record of an earlier release for %j, requested with %j",
+    async (owner, headers, options, status, cookie) => {
+      const response = { status: 201, headers: [["set-cookie", "session=ada"]], body: btoa("paid") };
+      const record = { by: "1.2.3", request: await digest(["POST", "/"]), response };
+      await store.run(client.q.kv.put(`idempotent/${await digest([owner, "k"])}`, JSON.stringify(record)));
+      const reply = await pay(appWith(paid, options), headers);
+      expect([reply.status, reply.headers.get("set-cookie"), runs]).toEqual([status, cookie, 0]);
+    },
+  );
 
   test.each([200, 202, 204, 303])("does not rerun after %i with Retry-After", async (status) => {
     const app = appWith(() => new Response(null, { status, headers: { "retry-after": "5" } }));
@@ -95,7 +98,7 @@ describe("idempotent", () => {
     expect([(await pay(app)).status, runs]).toEqual([status, 1]);
   });
 
-  test("saves the response across a short outage before it answers", async () => {
+  test("saves the response across a short outage before it responds", async () => {
     await pay(appWith(paidAfter(() => outage(5_000)))).then(freeze);
     await store.advance(120_000);
     expect([(await pay(otherInstance())).status, runs]).toEqual([201, 1]);
@@ -117,7 +120,7 @@ describe("idempotent", () => {
     expect([(await pay(otherInstance())).status, runs]).toEqual([201, 2]);
   });
 
-  test("withdraws a claim whose answers were lost before it answers 503", async () => {
+  test("releases a claim whose responses were lost before it responds with 503", async () => {
     client.network.fault = ({ path }) => (path.includes("/leases") ? "none" : "loseReply");
     expect((await pay(appWith())).status).toBe(503);
     expect(store.keys("idempotent/")).toEqual({});
@@ -181,7 +184,7 @@ describe("exclusive", () => {
     expect(await store.run(reply.text().then(locks, locks))).toBe(0);
   });
 
-  test("leaves the wait queue before it answers 423", async () => {
+  test("leaves the wait queue before it responds with 423", async () => {
     await store.run(acquireLock(store.client().q, "one"));
     const reply = await store.run(send(new Hono().get("/", exclusive(client.q, "one", { wait: "3s" }))));
     expect([reply.status, locks()]).toEqual([423, 1]);
@@ -267,7 +270,7 @@ test.each<[string, (q: Client) => MiddlewareHandler]>([
   ["idempotent", (q) => idempotent(q)],
   ["exclusive", (q) => exclusive(q, "one")],
   ["config", (q) => config(q, "web", {}, { onError: "deny" })],
-])("%s gets past a silent member within its default patience", async (_, middleware) => {
+])("%s fails over from an unresponsive member within its default timeout", async (_, middleware) => {
   const silent = store.client().network;
   silent.partition();
   const { host } = client.q;

@@ -4,7 +4,7 @@ import type { Client, Hold } from "../../client/client.ts";
 import { whenAborted } from "../../core/recipes/when-aborted.ts";
 import { WHOLE_BODY_MS, atMost, replaceBody } from "./reach.ts";
 
-/** Number of chunks that are read before the client asks for them, to see whether they are the whole body. */
+/** Number of chunks to read ahead, to detect a body that is already complete. */
 const CHUNKS_AHEAD = 16;
 
 /**
@@ -31,7 +31,7 @@ export async function releaseAfterBody(c: Context, q: Client, hold: Hold, releas
     end();
     return release();
   };
-  // The source may take its time: `idempotent` lets the handler complete the response first.
+  // Canceling may be slow: `idempotent` lets the handler complete the response first.
   const cancel = (reason: unknown): Promise<void> => (canceling ??= reader.cancel(reason).then(finish, finish));
   const abort = (out: ReadableStreamDefaultController, reason: unknown): Promise<void> => cancel(reason).then(() => out.error(reason));
 
@@ -47,7 +47,7 @@ export async function releaseAfterBody(c: Context, q: Client, hold: Hold, releas
       try {
         const { done, value } = await reader.read();
         if (canceling !== undefined) return;
-        hold.session.check(); // a process that was suspended learns late that its time is over
+        hold.session.check(); // the session may have expired while the process was suspended
         if (done) {
           isComplete = true;
           await finish();

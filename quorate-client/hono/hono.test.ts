@@ -16,7 +16,7 @@ beforeEach(async () => {
 });
 afterEach(() => store[Symbol.asyncDispose]());
 
-/** Ends when the test says so. */
+/** A promise that the test resolves. */
 function gate(): { readonly opened: Promise<void>; open(): void } {
   let open = (): void => {};
   const opened = new Promise<void>((resolve) => (open = resolve));
@@ -40,7 +40,7 @@ describe("idempotent", () => {
   const pay = async (app: Hono, key: string, body = "10", headers: Record<string, string> = {}): Promise<Response> =>
     app.request("/pay?to=ada", { method: "POST", body, headers: { "idempotency-key": key, ...headers } });
 
-  test("runs a request once, and answers its repetitions with the same response", async () => {
+  test("runs a request once, and replays its response to retries", async () => {
     const app = appWith();
     const first = await store.run(pay(app, "a"));
     const again = await store.run(pay(app, "a"));
@@ -54,7 +54,7 @@ describe("idempotent", () => {
     expect(runs).toEqual(["10", "10"]);
   });
 
-  test("takes one request to claim, one to keep, and one for a repetition", async () => {
+  test("takes one request to claim, one to save, and one for a retry", async () => {
     const app = appWith();
     await store.run(pay(app, "first")); // also grants the lease that all share
     const before = client.network.requests.length;
@@ -64,7 +64,7 @@ describe("idempotent", () => {
     expect(client.network.requests.length - before).toBe(3);
   });
 
-  test("runs a request once whichever of its own requests to the store loses its answer", async () => {
+  test("runs a request once, whichever response of the store is lost", async () => {
     for (let nth = 1; nth <= 3; nth++) {
       const before = client.network.requests.length;
       client.network.fault = ({ number }) => (number === before + nth ? "loseReply" : "none");
@@ -75,7 +75,7 @@ describe("idempotent", () => {
     }
   });
 
-  test("refuses a repetition while the first request runs, and after one that never ended", async () => {
+  test("rejects a retry while the first request runs, and after one that never ended", async () => {
     const { opened, open } = gate();
     const app = appWith({}, () => opened);
     const first = pay(app, "a");
@@ -99,7 +99,7 @@ describe("idempotent", () => {
     expect(runs).toEqual(["10", "20"]);
   });
 
-  test("forgets what keeps() does not want, and says that a response was too large", async () => {
+  test("does not store a response that keeps() rejects, and reports an oversized one", async () => {
     const app = appWith({ keeps: ({ status }) => status !== 201 });
     await store.run(pay(app, "a"));
     await store.run(pay(app, "a"));
@@ -109,7 +109,7 @@ describe("idempotent", () => {
     expect((await store.run(pay(large, "b"))).status).toBe(410);
   });
 
-  test("runs a request again that was asked to try again later", async () => {
+  test("reruns a request whose response had Retry-After", async () => {
     const answers = [new Response("", { status: 503, headers: { "retry-after": "1" } }), new Response("", { status: 500 })];
     const app = new Hono().post("/pay", idempotent(client.q), () => answers.shift()!);
     const replies = [await store.run(pay(app, "a")), await store.run(pay(app, "a")), await store.run(pay(app, "a"))];
@@ -117,13 +117,13 @@ describe("idempotent", () => {
   });
 
   test("lets requests without a key through, unless it is required", async () => {
-    const ask = (app: Hono) => store.run((async () => app.request("/pay", { method: "POST", body: "1" }))());
-    expect((await ask(appWith())).status).toBe(201);
-    expect((await ask(appWith({ required: true }))).status).toBe(400);
+    const send = (app: Hono) => store.run((async () => app.request("/pay", { method: "POST", body: "1" }))());
+    expect((await send(appWith())).status).toBe(201);
+    expect((await send(appWith({ required: true }))).status).toBe(400);
     expect(runs).toHaveLength(1);
   });
 
-  test("does what the user chose while the store is away, and runs a refused request later", async () => {
+  test("follows onError during an outage, and runs a rejected request later", async () => {
     const app = appWith();
     client.network.partition();
     const refused = await store.run(pay(app, "a"));
@@ -149,7 +149,7 @@ describe("idempotent", () => {
     expect([(await store.run(pay(read, "b"))).status, (await store.run(pay(read, "b", "20"))).status]).toEqual([201, 422]);
   });
 
-  test("knows a form again, although it has a new boundary each time", async () => {
+  test("recognizes a retried form, although its boundary differs", async () => {
     const send = async (amount: string): Promise<number> => {
       const body = new FormData();
       body.set("amount", amount);
@@ -160,7 +160,7 @@ describe("idempotent", () => {
     expect(runs).toHaveLength(1);
   });
 
-  test("passes a stream on while it is written, and keeps it when it has ended", async () => {
+  test("forwards a stream while it is written, and stores it at its end", async () => {
     const { opened, open } = gate();
     const app = new Hono().post("/pay", idempotent(client.q), (c) =>
       stream(c, async (out) => {
@@ -178,7 +178,7 @@ describe("idempotent", () => {
     expect(await (await store.run(pay(app, "a"))).text()).toBe("begun, done");
   });
 
-  test("knows a form again that earlier middleware has read", async () => {
+  test("recognizes a retried form that earlier middleware has read", async () => {
     const app = new Hono().use((c, next) => c.req.formData().then(next)).route("/", appWith());
     const send = async (body: string) =>
       (await store.run(pay(app, "a", body, { "content-type": "application/x-www-form-urlencoded" }))).status;
@@ -188,11 +188,11 @@ describe("idempotent", () => {
   test.each([
     ["after half a minute", ".", 410],
     ["when it is too large to be kept", ".".repeat(200_000), 410],
-  ])("ends an endless stream whose client has left %s", async (_, piece, status) => {
+  ])("ends an endless stream whose client has left %s", async (_, chunk, status) => {
     let isOver = false;
     const app = new Hono().post("/pay", idempotent(client.q), (c) =>
       stream(c, async (out) => {
-        while (!out.aborted) await Promise.all([out.write(piece), client.q.host.sleep(1_000)]);
+        while (!out.aborted) await Promise.all([out.write(chunk), client.q.host.sleep(1_000)]);
         isOver = true;
       }),
     );
@@ -204,13 +204,13 @@ describe("idempotent", () => {
     expect([isOver, (await store.run(pay(app, "a"))).status]).toEqual([true, status]);
   });
 
-  test("holds a response back for no longer than its patience if the store hangs after the work", async () => {
+  test("delays a response by at most its timeout if the store hangs after the handler", async () => {
     const app = appWith({ patience: "1s" }, async () => client.network.partition());
     expect((await store.run(pay(app, "a"))).status).toBe(201);
     expect(store.time.now).toBeLessThan(1_100);
   });
 
-  test("lets a request run later whose claim arrived, but whose answers were all lost", async () => {
+  test("lets a request run later if its claim arrived, but all responses were lost", async () => {
     const app = appWith();
     client.network.fault = () => "loseReply";
     expect((await store.run(pay(app, "a"))).status).toBe(503);
@@ -235,33 +235,33 @@ describe("exclusive", () => {
         return c.text(`${c.var.hold!.fence}`);
       },
     );
-    const ask = async (id: string) => app.request(`/accounts/${id}`, { method: "POST" });
-    const replies = await store.run(Promise.all(Array.from({ length: 5 }, () => ask("a"))));
+    const send = async (id: string) => app.request(`/accounts/${id}`, { method: "POST" });
+    const replies = await store.run(Promise.all(Array.from({ length: 5 }, () => send("a"))));
     expect(replies.map(({ status }) => status)).toEqual([200, 200, 200, 200, 200]);
     expect(most).toBe(1);
     expect(new Set(await Promise.all(replies.map((reply) => reply.text()))).size).toBe(5);
-    await store.run(Promise.all([ask("a"), ask("b")]));
+    await store.run(Promise.all([send("a"), send("b")]));
     expect(most).toBe(2);
     expect(store.keys("/quorate/locks/")).toEqual({});
   });
 
-  test("refuses a request whose turn does not come in time, and renews the lock as long as the work lasts", async () => {
+  test("rejects a request that times out waiting, and renews the lock while the handler runs", async () => {
     const { opened, open } = gate();
     const app = new Hono().get("/", exclusive(client.q, "one", { wait: "1s", ttl: "5s" }), async (c) => {
       await opened;
       return c.text("done");
     });
-    const ask = async () => app.request("/");
-    const first = ask();
+    const send = async () => app.request("/");
+    const first = send();
     await store.advance(60_000);
-    const second = await store.run(ask());
+    const second = await store.run(send());
     expect(second.status).toBe(423);
     expect(second.headers.get("retry-after")).toBe("1");
     open();
     expect((await store.run(first)).status).toBe(200);
   });
 
-  test("aborts a request that loses its lock, and answers it at once", async () => {
+  test("aborts a request that loses its lock, and responds at once", async () => {
     let signal: AbortSignal | undefined;
     const app = new Hono().get("/", exclusive(client.q, "one", { ttl: "5s" }), (c) => {
       signal = c.var.hold!.signal;
@@ -289,22 +289,22 @@ describe("exclusive", () => {
     expect((await store.run(reply)).status).toBe(500);
   });
 
-  test("does what the user chose while the store is away", async () => {
+  test("follows onError during an outage", async () => {
     client.network.partition();
-    const ask = (onError: "allow" | "deny", wait = "0s") => {
+    const send = (onError: "allow" | "deny", wait = "0s") => {
       const app = new Hono().get("/", exclusive(client.q, "one", { onError, wait }), (c) =>
         c.text(c.var.hold === undefined ? "no lock" : "a lock"),
       );
       return store.run((async () => app.request("/"))());
     };
-    expect((await ask("deny")).status).toBe(503);
-    expect(await (await ask("allow")).text()).toBe("no lock");
-    expect((await ask("deny", "5s")).status).toBe(503);
-    expect(await (await ask("allow", "5s")).text()).toBe("no lock");
+    expect((await send("deny")).status).toBe(503);
+    expect(await (await send("allow")).text()).toBe("no lock");
+    expect((await send("deny", "5s")).status).toBe(503);
+    expect(await (await send("allow", "5s")).text()).toBe("no lock");
     expect(store.time.now).toBeLessThanOrEqual(4 * 2_000);
   });
 
-  test("keeps the order of those that wait for longer than its patience, and leaves no place of one that gives up", async () => {
+  test("keeps the order of requests that wait beyond its timeout, and removes the entry of one that stops waiting", async () => {
     const order: string[] = [];
     const app = new Hono().get("/:n", exclusive(client.q, "one", { wait: "11s" }), async (c) => {
       order.push(c.req.param("n"));
@@ -320,14 +320,14 @@ describe("exclusive", () => {
     expect([order, store.keys("/quorate/locks/")]).toEqual([["1", "2", "3"], {}]);
   });
 
-  test("does not begin the work with a lock that was over when its answer arrived", async () => {
+  test("does not run the handler if the lock expired before the grant arrived", async () => {
     let runs = 0;
     const app = new Hono().get("/", exclusive(client.q, "one", { ttl: "2s", patience: "1m" }), (c) => c.text(`${++runs}`));
     client.network.latencyMs = () => 2_200;
     expect([(await store.run((async () => app.request("/"))())).status, runs]).toEqual([503, 0]);
   });
 
-  test("holds a response back for no longer than its patience if the store hangs after the work", async () => {
+  test("delays a response by at most its timeout if the store hangs after the handler", async () => {
     const app = new Hono().get("/", exclusive(client.q, "one", { patience: "1s" }), (c) => (client.network.partition(), c.text("done")));
     expect(await (await store.run((async () => app.request("/"))())).text()).toBe("done");
     expect(store.time.now).toBeLessThan(1_100);
@@ -335,7 +335,7 @@ describe("exclusive", () => {
 
   describe("with a response that is a stream", () => {
     let finish: () => void;
-    let ask: (method?: string) => Promise<Response>;
+    let send: (method?: string) => Promise<Response>;
     beforeEach(() => {
       const { opened, open } = gate();
       finish = open;
@@ -346,26 +346,26 @@ describe("exclusive", () => {
           await out.write("done");
         }),
       );
-      ask = (method = "GET") => store.run((async () => app.request("/", { method }))());
+      send = (method = "GET") => store.run((async () => app.request("/", { method }))());
     });
     const locks = async (): Promise<number> => (await store.advance(100), Object.keys(store.keys("/quorate/locks/")).length);
 
     test("holds the lock until it has ended", async () => {
-      const first = await ask();
+      const first = await send();
       await store.advance(60_000);
-      expect((await ask()).status).toBe(423);
+      expect((await send()).status).toBe(423);
       finish();
       expect([await first.text(), await locks()]).toEqual(["begun, done", 0]);
     });
 
-    test("releases the lock if nobody reads it", async () => {
-      await (await ask()).body!.cancel();
+    test("releases the lock if the body is never read", async () => {
+      await (await send()).body!.cancel();
       expect(await locks()).toBe(0);
-      await ask("HEAD");
+      await send("HEAD");
       expect(await locks()).toBe(0);
     });
 
-    test("breaks it off when its client reads nothing for the TTL, but not for one that is only slow", async () => {
+    test("aborts it when its client reads nothing for the TTL, but not for a slow client", async () => {
       const app = new Hono().get("/", exclusive(client.q, "one", { ttl: "5s" }), (c) =>
         stream(c, async (out) => {
           while (!out.aborted) await out.write(".");
@@ -379,8 +379,8 @@ describe("exclusive", () => {
       await expect(reader.read()).rejects.toThrow("reads nothing");
     });
 
-    test("breaks it off when the lock is lost", async () => {
-      const read = (await ask()).text().catch((error: unknown) => error);
+    test("aborts it when the lock is lost", async () => {
+      const read = (await send()).text().catch((error: unknown) => error);
       client.network.partition();
       expect(await store.run(read)).toMatchObject({ reason: "sessionLost" });
     });
@@ -394,27 +394,27 @@ describe("config", () => {
     const other = store.client().q.config("web");
     await store.run(other.set("theme", "dark"));
     const app = new Hono().get("/", config(client.q, "web", defaults, { maxAge: "5s" }), (c) => c.json(c.var.config));
-    const ask = async (): Promise<unknown> => (await store.run((async () => app.request("/"))())).json();
-    expect(await ask()).toEqual({ theme: "dark", items: 20 });
+    const send = async (): Promise<unknown> => (await store.run((async () => app.request("/"))())).json();
+    expect(await send()).toEqual({ theme: "dark", items: 20 });
     const before = client.network.requests.length;
     await store.run(other.set("items", 5));
-    expect(await ask()).toEqual({ theme: "dark", items: 20 });
+    expect(await send()).toEqual({ theme: "dark", items: 20 });
     expect(client.network.requests.length).toBe(before);
     await store.advance(5_000);
-    expect(await ask()).toEqual({ theme: "dark", items: 5 });
+    expect(await send()).toEqual({ theme: "dark", items: 5 });
     client.network.partition();
     await store.advance(5_000);
-    expect(await ask()).toEqual({ theme: "dark", items: 5 });
+    expect(await send()).toEqual({ theme: "dark", items: 5 });
   });
 
-  test("takes a value that is not JSON as a text", async () => {
+  test("reads a value that is not JSON as a string", async () => {
     const app = new Hono().get("/", config(client.q, "web", defaults), (c) => c.json(c.var.config));
     await store.run(new Config(store.client().q, "web", text).set("theme", "dark blue"));
     const reply = await store.run((async () => app.request("/"))());
     expect(await reply.json()).toEqual({ theme: "dark blue", items: 20 });
   });
 
-  test("leaves a value a text if its default is one", async () => {
+  test("keeps a value as a string if its default is one", async () => {
     const app = new Hono().get("/", config(client.q, "web", defaults), (c) => c.json(c.var.config));
     for (const name of ["theme", "items"]) await store.run(new Config(store.client().q, "web", text).set(name, "1.10"));
     expect(await (await store.run((async () => app.request("/"))())).json()).toEqual({ theme: "1.10", items: 1.1 });
@@ -427,13 +427,13 @@ describe("config", () => {
     expect(store.time.now).toBe(2_000);
   });
 
-  test("does what the user chose until the store has responded for the first time", async () => {
+  test("follows onError until the store's first response", async () => {
     client.network.partition();
-    const ask = (onError?: "allow" | "deny") => {
+    const send = (onError?: "allow" | "deny") => {
       const app = new Hono().get("/", config(client.q, "web", defaults, { onError }), (c) => c.json(c.var.config));
       return store.run((async () => app.request("/"))());
     };
-    expect(await (await ask()).json()).toEqual(defaults);
-    expect((await ask("deny")).status).toBe(503);
+    expect(await (await send()).json()).toEqual(defaults);
+    expect((await send("deny")).status).toBe(503);
   });
 });

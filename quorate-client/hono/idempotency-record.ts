@@ -9,7 +9,7 @@ import { isReason } from "../../core/errors.ts";
 import { isPassing, jittered, repeat } from "../../core/recipes/repeat.ts";
 import { type SharedLease, withSharedLease } from "../../core/recipes/session/shared-lease.ts";
 
-/** What a repetition has in common with the first request. */
+/** The properties in which a retry must match the first request. */
 export interface Fingerprint {
   /** Digest of the method, path, query and body. */
   readonly request: string;
@@ -77,12 +77,12 @@ export class IdempotencyRecord {
     }
   }
 
-  /** Also true if the answer to the claim was lost, and a retry has found it. */
+  /** Whether this request wrote the record, even if the response was lost and a retry has found it. */
   isOwn({ by }: Stored): boolean {
     return by === this.#claim.by;
   }
 
-  /** Renews the claim until it is saved, withdrawn or abandoned. Never rejects. */
+  /** Renews the claim until it is saved, released or abandoned. Never rejects. */
   async keepAlive(): Promise<void> {
     const { host, store } = this.#q;
     const { signal } = this.#renewing;

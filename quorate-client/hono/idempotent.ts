@@ -1,11 +1,11 @@
 /**
- * Runs a request with an `Idempotency-Key` once, and answers its repetitions with the response that was kept.
+ * Runs a request with an `Idempotency-Key` once, and replays the stored response to retries.
  *
- * Before the work begins, the request claims its key in the store. The claim becomes the response when the work is done, and expires if the
- * instance dies in between.
+ * Before the handler runs, the request claims its key in the store. The response then replaces the claim. If the instance dies in between,
+ * the claim expires.
  *
  * Without `owner`, other cookies may mean another user, or the same user after a cookie has changed. Replaying would be wrong for the first
- * and running again for the second, so such a request is refused.
+ * and running again for the second, so such a request is rejected.
  */
 import type { Context, MiddlewareHandler } from "hono";
 import type { Duration } from "../../client/client.ts";
@@ -20,7 +20,7 @@ import { type ClientOf, type ReachOptions, atMost, clientFor, patienceMs, reach,
 import { recordResponse } from "./recorded-response.ts";
 
 export interface IdempotentOptions extends ReachOptions {
-  /** How long responses are kept at least. Default 1 day. */
+  /** Minimum retention of stored responses. Default 1 day. */
   readonly keep?: Duration | undefined;
   /**
    * How long, at least, a key stays blocked after the instance that ran its request has died. Then the request can run again. Default 30 s,
@@ -30,22 +30,19 @@ export interface IdempotentOptions extends ReachOptions {
   /** Whether requests without an `Idempotency-Key` are refused with the status 400. Default: they run as if there were no middleware. */
   readonly required?: boolean | undefined;
   /**
-   * Whose key it is, such as the ID of a user: nobody else gets the response. By default, keys belong to the `Authorization` header, a
-   * repetition with other cookies or credentials is refused with the status 422, and `Set-Cookie` is not replayed.
+   * Returns the owner of the key, such as a user ID. Only the owner gets the stored response. By default, keys are scoped to the
+   * `Authorization` header, a retry with other cookies or credentials is rejected with 422, and `Set-Cookie` is not replayed.
    */
   readonly owner?: ((c: Context) => string) | undefined;
-  /**
-   * Whether to keep a response. Otherwise the next request with the key runs again. Default: all are kept, except errors with a
-   * `Retry-After`, which ask to try again.
-   */
+  /** Whether to store a response. Otherwise a retry runs the handler again. Default: all except errors with `Retry-After`. */
   readonly keeps?: ((response: Response) => boolean) | undefined;
   /** Prefix of the keys in the store. Default: `idempotent/`. */
   readonly prefix?: string | undefined;
 }
 
 /**
- * How long a response waits to be saved if neither `waitUntil` nor `patience` is given. This outlasts an election or a restart of the store,
- * because work whose response is lost in a frozen function would run again.
+ * How long a response waits to be saved if neither `waitUntil` nor `timeout` is given. This outlasts an election or a restart of the store,
+ * because a request whose response is lost in a frozen function would run again.
  */
 const SAVE_MS = 10_000;
 
@@ -69,7 +66,7 @@ export function idempotent(client: ClientOf, options: IdempotentOptions = {}): M
     const record = new IdempotencyRecord(q, key, leases, fingerprint);
     const claim = (signal: AbortSignal): Promise<Stored> =>
       record.claim(signal).catch(async (error: unknown) => {
-        await cleanUp(q, record.withdraw()); // the claim may have arrived nevertheless, and would keep the user from trying again
+        await cleanUp(q, record.withdraw()); // the claim may have been written anyway, and would block the user's retry
         throw error;
       });
     const first = await reach(q, options, claim, { cleansUp: true });
@@ -95,13 +92,13 @@ export function idempotent(client: ClientOf, options: IdempotentOptions = {}): M
 /** The body of a request, which the handler can still read. A form lacks its boundary, because clients choose a new one each time. */
 async function bodyOf({ req }: Context): Promise<Uint8Array<ArrayBuffer>> {
   const body = new Uint8Array(await (req.raw.bodyUsed ? req : req.raw.clone()).arrayBuffer());
-  // Of any form that it has read, Hono makes one with a boundary.
+  // Hono re-encodes any form that it has parsed as multipart, with a boundary.
   if (!/^multipart\//i.test(req.header("content-type") ?? "") && req.bodyCache.formData === undefined) return body;
   const text = fromUint8Array(body);
   return toUint8Array(text.replaceAll(/^--[^\r]+/.exec(text)?.[0] ?? "", "") as Bytes);
 }
 
-/** Returns the stored response for a repetition. @throws HTTPException if there is none, or it may belong to another request or user */
+/** Returns the stored response for a retry. @throws HTTPException if there is none, or it may belong to another request or user */
 function responseFor(c: Context, stored: Stored, { request, credentials }: Fingerprint): StoredResponse {
   if (stored.credentials !== undefined && credentials !== undefined && stored.credentials !== credentials) {
     throw refusal(422, "this Idempotency-Key was used with different cookies or credentials");
@@ -110,7 +107,7 @@ function responseFor(c: Context, stored: Stored, { request, credentials }: Finge
   if (stored.response === undefined) {
     throw refusal(409, "the first request with this Idempotency-Key is still in progress, or has ended without a known outcome");
   }
-  // Of its user, a record of an earlier release knows only the `Authorization` header, which is part of its key.
+  // A record of an earlier release identifies its user only by the `Authorization` header, which is part of its key.
   const isLegacy = stored.credentials === undefined && credentials !== undefined;
   if (isLegacy && (authorization(c) === "" || credentialsIn(c.req.raw.headers).length > 0)) {
     throw refusal(410, "a request with this Idempotency-Key was carried out, but its response may belong to another user");
@@ -118,7 +115,7 @@ function responseFor(c: Context, stored: Stored, { request, credentials }: Finge
   return stored.response;
 }
 
-/** @throws HTTPException if the body was not kept */
+/** @throws HTTPException if the body was not stored */
 function replay({ status, headers, body }: StoredResponse): Response {
   if (body === null) throw refusal(410, "this request was carried out, but its response was incomplete or too large to be kept");
   const bytes = body === "" ? null : toUint8Array(atob(body) as Bytes); // some statuses allow no body, not even an empty one

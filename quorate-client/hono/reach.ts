@@ -1,4 +1,4 @@
-/** What all middleware here does: finds its client, and decides for the user what happens while the store does not respond. */
+/** Shared by all middleware: resolves the client, and applies `timeout` and `onError` to calls to the store. */
 import type { Context } from "hono";
 import { HTTPException } from "hono/http-exception";
 import { type Client, type ConnectOptions, type Duration, fromEnv, isQuorateError } from "../../client/client.ts";
@@ -11,17 +11,14 @@ import { openScope, unlessAborted, within } from "../../core/recipes/scope.ts";
 export type ClientOf = Client | ((c: Context) => Client);
 
 export interface ReachOptions {
-  /**
-   * What to do with requests while the store does not respond: `"deny"` answers them with the status 503, `"allow"` lets them through
-   * without what the middleware is for.
-   */
+  /** Fallback while the store is unavailable: `"deny"` responds with 503, `"allow"` runs the handler without this middleware. */
   readonly onError?: "allow" | "deny" | undefined;
   /** How long to try to reach the store. Default 2 s. */
   readonly patience?: Duration | undefined;
 }
 
-/** The client of a host whose environment belongs to the process. */
-let ofProcess: Client | undefined;
+/** The shared client, on hosts with a process-wide environment. */
+let processClient: Client | undefined;
 
 /**
  * Returns a client for `QUORATE_URL` and `QUORATE_TOKEN`, wherever they are: in the bindings of a Worker, or in the environment of the process.
@@ -29,7 +26,7 @@ let ofProcess: Client | undefined;
  */
 export function fromContext(c: Context): Client {
   const bindings = c.env as { readonly QUORATE_URL?: unknown } | undefined;
-  if (bindings?.QUORATE_URL === undefined) return (ofProcess ??= fromEnv());
+  if (bindings?.QUORATE_URL === undefined) return (processClient ??= fromEnv());
   // In a Worker, a request must not use the connections of another one.
   return fromEnv(bindings, { waitUntil: waitUntilOf(c) });
 }
@@ -39,7 +36,7 @@ function waitUntilOf(c: Context): ConnectOptions["waitUntil"] {
   try {
     return c.executionCtx.waitUntil.bind(c.executionCtx);
   } catch {
-    return undefined; // Hono's getter throws, and there is no other way to ask
+    return undefined; // Hono's getter throws, and there is no other way to check
   }
 }
 
@@ -48,10 +45,10 @@ export function clientFor(client: ClientOf, c: Context): Client {
   return typeof client === "function" ? client(c) : client;
 }
 
-/** The part of the patience that is reserved for cleanup. */
-const CLEAN_UP_PART = 0.1;
+/** Fraction of the timeout that is reserved for cleanup. */
+const CLEAN_UP_FRACTION = 0.1;
 
-interface AskOptions {
+interface StoreCallOptions {
   readonly signal?: AbortSignal;
   /** Duration of a server-side wait, which is added to the timeout. */
   readonly waitMs?: number;
@@ -60,26 +57,26 @@ interface AskOptions {
 }
 
 /**
- * Asks the store.
- * @returns undefined if the store does not respond and the request may go on without it
- * @throws HTTPException with status 503 if it may not; what `ask` throws for other reasons
+ * Calls the store with a timeout.
+ * @returns undefined if the store is unavailable and `onError` is `"allow"`
+ * @throws HTTPException with status 503 if it is unavailable otherwise; other errors of `call`
  */
 export async function reach<T>(
   { host }: Client,
   options: ReachOptions,
-  ask: (signal: AbortSignal) => Promise<T>,
-  { signal, waitMs = 0, cleansUp = false }: AskOptions = {},
+  call: (signal: AbortSignal) => Promise<T>,
+  { signal, waitMs = 0, cleansUp = false }: StoreCallOptions = {},
 ): Promise<T | undefined> {
   const timeoutMs = patienceMs(options) + waitMs;
-  const scope = openScope(host, [signal], timeoutMs - (cleansUp ? patienceMs(options) * CLEAN_UP_PART : 0));
+  const scope = openScope(host, [signal], timeoutMs - (cleansUp ? patienceMs(options) * CLEAN_UP_FRACTION : 0));
   try {
-    const asked = ask(scope.signal);
-    return await (cleansUp ? within(host, [], timeoutMs, (deadline) => unlessAborted(asked, deadline)) : asked);
+    const pending = call(scope.signal);
+    return await (cleansUp ? within(host, [], timeoutMs, (deadline) => unlessAborted(pending, deadline)) : pending);
   } catch (error) {
-    const isAway = scope.timedOut() || isPassing(error) || isUnanswered(error);
-    if (isAway && options.onError === "allow") return undefined;
-    // A turn that was over when its answer came is known to be somebody else's.
-    if (!isAway && !isReason(error, "sessionLost")) throw error;
+    const isUnavailable = scope.timedOut() || isPassing(error) || isUnresponsive(error);
+    if (isUnavailable && options.onError === "allow") return undefined;
+    // A grant that expired before it arrived fails even with "allow", because another request may hold the lock.
+    if (!isUnavailable && !isReason(error, "sessionLost")) throw error;
     throw refusal(503, "the store does not respond; try again later", { cause: error });
   } finally {
     scope.close();
@@ -91,15 +88,15 @@ export function patienceMs({ patience = "2s" }: ReachOptions): number {
   return milliseconds(patience, "patience");
 }
 
-/** Whether the store has not answered a wait for a turn, or cannot check who asks. */
-function isUnanswered(error: unknown): boolean {
+/** Whether the store did not respond to a lock request, or cannot reach the token issuer. */
+function isUnresponsive(error: unknown): boolean {
   return isQuorateError(error) && (error.details["answered"] === false || error.reason === "issuerAway");
 }
 
 /** A body that has not ended after this time is a stream, for which its response must not wait. */
 export const WHOLE_BODY_MS = 10;
 
-/** Waits for work, which then goes on in the background. Its error is ignored. @returns whether it has ended in time */
+/** Waits up to `ms` for work, which then continues in the background. Ignores its error. @returns whether it settled in time */
 export function atMost({ host }: Client, ms: number, work: Promise<unknown>): Promise<boolean> {
   const ended = work.catch(() => {}).then(() => true);
   host.background(ended);
@@ -119,7 +116,7 @@ export function replaceBody(c: Context, body: BodyInit | null): void {
   c.res = new Response(body, res);
 }
 
-/** An error that Hono answers with this status and text, unless the program's `onError` does something else. */
+/** An error that Hono turns into a response with this status and message, unless `app.onError` handles it. */
 export function refusal(
   status: 400 | 409 | 410 | 422 | 423 | 500 | 503,
   message: string,

@@ -7,9 +7,9 @@ import { unlessAborted } from "../../core/recipes/scope.ts";
 import { whenAborted } from "../../core/recipes/when-aborted.ts";
 import { WHOLE_BODY_MS, atMost, replaceBody } from "./reach.ts";
 
-/** With the third that base64 adds, this fits into a request to the store. */
+/** Fits into one request to the store after base64 encoding. */
 const BODY_BYTES_MAX = 1_000_000;
-/** How long a stream may go on after its client has left. */
+/** How long a stream may continue after its client has disconnected. */
 const WITHOUT_CLIENT_MS = 30_000;
 
 /**
@@ -40,8 +40,8 @@ export async function recordResponse(c: Context, q: Client, save: (body: string 
 }
 
 /**
- * Reads a copy of the body, so that a client that has left can get it with a repetition. The handler learns of the leaving only after that.
- * @returns it in base64; null if it is too large @throws if it fails, or goes on for long without its client
+ * Reads a copy of the body, so that a disconnected client can get it by retrying. The handler sees the disconnect only afterwards.
+ * @returns the body in base64; null if it is too large @throws if it fails, or continues too long without its client
  */
 async function copyBody({ host }: Client, response: Response, left: AbortSignal): Promise<string | null> {
   const reader = response.clone().body?.getReader();

@@ -3,7 +3,7 @@ import type { Client } from "../../client/client.ts";
 import { errBadValue, errUnsupported } from "../../core/errors.ts";
 import { checkPrefix } from "./names-under.ts";
 
-/** What Keyv needs of a store. It adds all that can be made of it, such as namespaces. */
+/** Keyv's storage adapter interface. Keyv builds its other features, such as namespaces, on it. */
 export interface KeyvStore {
   get(key: string): Promise<string | undefined>;
   /** Calls made at the same moment share a request. */

@@ -27,7 +27,7 @@ export async function namesUnder({ store }: Client, prefix: string): Promise<Nam
   }
 }
 
-/** A library can clear its whole store, which must not be the store of everybody. @throws QuorateError `badField` */
+/** Requires a prefix, because a library's `clear()` would otherwise delete the whole keyspace. @throws QuorateError `badField` */
 export function checkPrefix(prefix: string): string {
   if (prefix === "") throw errBadField("prefix", "prefix: must not be empty, because clear() deletes all keys that begin with it");
   return prefix;

@@ -8,18 +8,18 @@ export type RateLimitStoreOptions = Pick<LimiterOptions, "onError" | "patience" 
 /** The options of hono-rate-limiter that its store has to know. */
 export interface RateLimitSettings {
   readonly windowMs: number;
-  /** A number. */
+  /** Must be a number; a function is not supported. */
   readonly limit: unknown;
   readonly skipFailedRequests: boolean;
   readonly skipSuccessfulRequests: boolean;
 }
 
-/** What hono-rate-limiter needs of a store. */
+/** The store interface of hono-rate-limiter. */
 export interface RateLimitStore {
   /** @throws QuorateError `badField` for options that this store does not support */
   init(settings: RateLimitSettings): void;
   increment(key: string): Promise<{ totalHits: number; resetTime?: Date }>;
-  /** @throws QuorateError `unsupported`, because what was taken cannot be given back */
+  /** @throws QuorateError `unsupported`, because tokens cannot be refunded */
   decrement(key: string): never;
   resetKey(key: string): Promise<void>;
 }
@@ -42,7 +42,7 @@ export function rateLimitStore(client: Client, name: string, options: RateLimitS
     increment: async (key) => {
       if (rule === undefined) throw errUnsupported("this store has to be given to rateLimiter()");
       const { ok, remaining, retryAfterMs } = await rule.limiter.take(await nameFrom(key));
-      // The library compares the hits with the limit, and makes `Retry-After` of the time.
+      // The library compares the hits with the limit, and derives `Retry-After` from `resetTime`.
       if (ok) return { totalHits: rule.limit - remaining };
       return { totalHits: rule.limit + 1, resetTime: new Date(Date.now() + retryAfterMs) };
     },

@@ -65,7 +65,7 @@ describe("Keyv", () => {
     expect(store.keys()).toEqual({ cache: "not of Keyv" });
   });
 
-  test("is told when the store does not respond", async () => {
+  test("gets an error when the store does not respond", async () => {
     const errors: unknown[] = [];
     const keyv = new Keyv({ store: keyvStore(client.q, "cache/") });
     keyv.on("error", (error) => errors.push(error));
@@ -135,34 +135,34 @@ describe("hono-rate-limiter", () => {
     const limiter = rateLimiter({ windowMs: 60_000, limit: 3, keyGenerator, store: limits, ...choices });
     return new Hono().use(limiter).get("/", (c) => c.text("ok"));
   };
-  const ask = (app: Hono, user = "ada"): Promise<Response> => store.run((async () => app.request("/", { headers: { user } }))());
+  const send = (app: Hono, user = "ada"): Promise<Response> => store.run((async () => app.request("/", { headers: { user } }))());
 
   test("decides with one request, for all instances together", async () => {
     const [one, other] = [limited(), limited(rateLimitStore(store.client().q, "api"))];
-    const replies = [await ask(one), await ask(other), await ask(one), await ask(other)];
+    const replies = [await send(one), await send(other), await send(one), await send(other)];
     expect(replies.map(({ status }) => status)).toEqual([200, 200, 200, 429]);
     expect(replies.map(({ headers }) => headers.get("ratelimit-remaining"))).toEqual(["2", "1", "0", "0"]);
     expect(Number(replies[3]!.headers.get("retry-after"))).toBeGreaterThan(15);
     expect(client.network.requests).toHaveLength(2);
-    expect((await ask(one, "bob")).status).toBe(200);
+    expect((await send(one, "bob")).status).toBe(200);
     await store.advance(20_000);
-    expect((await ask(one)).status).toBe(200);
-    expect((await ask(one)).status).toBe(429);
+    expect((await send(one)).status).toBe(200);
+    expect((await send(one)).status).toBe(429);
   });
 
   test("can reset a key", async () => {
     const limits = rateLimitStore(client.q, "api");
     const app = limited(limits);
-    for (let n = 0; n < 3; n++) await ask(app);
-    expect((await ask(app)).status).toBe(429);
+    for (let n = 0; n < 3; n++) await send(app);
+    expect((await send(app)).status).toBe(429);
     await store.run(limits.resetKey("ada"));
-    expect((await ask(app)).status).toBe(200);
+    expect((await send(app)).status).toBe(200);
   });
 
-  test("does what the user chose while the store is away", async () => {
+  test("follows onError during an outage", async () => {
     client.network.partition();
-    expect((await ask(limited())).status).toBe(429);
-    expect((await ask(limited(rateLimitStore(client.q, "api", { onError: "allow" })))).status).toBe(200);
+    expect((await send(limited())).status).toBe(429);
+    expect((await send(limited(rateLimitStore(client.q, "api", { onError: "allow" })))).status).toBe(200);
   });
 
   test("refuses options that it cannot serve when the program starts", () => {

@@ -5,7 +5,7 @@ import { checkPrefix, namesUnder } from "./names-under.ts";
 export interface UnstorageOptions {
   /** Time after which items are deleted, unless `setItem` is called with a `ttl`. Default: never. */
   readonly ttl?: Duration | undefined;
-  /** Called if the store refuses to go on with a watch, which ends it. Default: the error is thrown where nobody catches it. */
+  /** Called if the store rejects a watch, which ends it. Default: the error is left unhandled. */
   readonly onError?: ((error: unknown) => void) | undefined;
 }
 
@@ -19,7 +19,7 @@ export interface UnstorageDriver {
   removeItem(key: string): Promise<void>;
   getKeys(base?: string): Promise<string[]>;
   clear(base?: string): Promise<void>;
-  /** Reports what any client changes. @returns a function that ends it */
+  /** Reports changes by any client. @returns a function that stops the watch */
   watch(callback: (event: "update" | "remove", key: string) => unknown): Promise<() => void>;
   /** Ends all watches. */
   dispose(): void;

@@ -47,16 +47,16 @@ export async function acknowledgeConfig(
   const key = ascii(prefixOf(KIND, namespace) + segmentOf(consumer, "consumer"));
   const power = Math.ceil(Math.log2(Math.max(seconds, TTL_SECONDS_MIN)));
   const ms = 2 ** power * 1_000;
-  const look = [rangeOp(oneKey(key))];
-  let seen = await commit(context, txnOf([], look), { signal });
+  const read = [rangeOp(oneKey(key))];
+  let seen = await commit(context, txnOf([], read), { signal });
   for (;;) {
     const [kv] = foundAt(seen, 0);
-    const value = ascii(Math.max(revision, kv === undefined ? 0 : runs(kv)).toString());
+    const value = ascii(Math.max(revision, kv === undefined ? 0 : reportedRevision(kv)).toString());
     seen = await withSharedLease(
       context,
       { family: FAMILIES + power, sliceMs: ms, keepMs: ms },
       (lease) => {
-        const request = txnOf([modifiedAt(key, kv?.modRevision ?? 0)], [putOp(key, value, lease)], look);
+        const request = txnOf([modifiedAt(key, kv?.modRevision ?? 0)], [putOp(key, value, lease)], read);
         return commit(context, request, { signal });
       },
       { signal },
@@ -70,7 +70,7 @@ export async function configRollout(context: RecipeContext, namespace: string, o
   const prefix = prefixOf(KIND, namespace);
   const { kvs, revision } = await readUnder(context, prefix, options);
   const consumers = new Map<string, number>();
-  await noteAll(context, prefix, kvs, consumers);
+  await recordAll(context, prefix, kvs, consumers);
   return { consumers, revision };
 }
 
@@ -91,9 +91,9 @@ export async function whenRolledOut(
   return within(context.host, [signal], wait, async (over) => {
     for await (const step of follow(context, prefix, { signal: over })) {
       if (step.kvs !== null) consumers.clear();
-      await noteAll(context, prefix, step.kvs ?? [], consumers);
+      await recordAll(context, prefix, step.kvs ?? [], consumers);
       for (const { type, kv } of step.events) {
-        if (type === "put") consumers.set(consumerIn(prefix, kv), runs(kv));
+        if (type === "put") consumers.set(consumerIn(prefix, kv), reportedRevision(kv));
         else consumers.delete(consumerIn(prefix, kv));
       }
       const rollout = { consumers, revision: step.revision };
@@ -110,11 +110,11 @@ export function isRolledOut({ consumers }: Rollout, revision: number, atLeast?: 
   return done >= (atLeast ?? consumers.size);
 }
 
-function noteAll({ host }: RecipeContext, prefix: Bytes, kvs: readonly KeyValue[], consumers: Map<string, number>): Promise<unknown> {
+function recordAll({ host }: RecipeContext, prefix: Bytes, kvs: readonly KeyValue[], consumers: Map<string, number>): Promise<unknown> {
   return inSlices(
     host,
     kvs.length,
-    converted(kvs, (kv) => void consumers.set(consumerIn(prefix, kv), runs(kv))),
+    converted(kvs, (kv) => void consumers.set(consumerIn(prefix, kv), reportedRevision(kv))),
   );
 }
 
@@ -122,7 +122,7 @@ function consumerIn(prefix: Bytes, { key }: KeyValue): string {
   return nameOfSegment(key.slice(prefix.length) as Bytes);
 }
 
-/** 0 if the value is not a number, but written by another program. */
-function runs({ value }: KeyValue): number {
+/** The revision that a consumer has reported; 0 if another program wrote a non-numeric value. */
+function reportedRevision({ value }: KeyValue): number {
   return /^\d{1,15}$/.test(value) ? Number(value) : 0;
 }

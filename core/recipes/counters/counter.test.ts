@@ -13,7 +13,7 @@ beforeEach(async () => {
 afterEach(() => lab.close());
 
 describe("adding", () => {
-  test("returns the total, in one round trip if nobody else adds", async () => {
+  test("returns the total, in one round trip without contention", async () => {
     const { context, calls } = lab.client();
     expect((await lab.run(addToCounter(context, "c", 2n))).value).toBe(2n);
     const before = calls.length;

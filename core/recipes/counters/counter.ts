@@ -28,7 +28,7 @@ export interface AddOptions extends OnceOptions {
   readonly min?: bigint | undefined;
   /** Upper bound. An add that would go above it is rejected and changes nothing. */
   readonly max?: bigint | undefined;
-  /** Spreads a busy counter over so many keys, at most 256. The result is then the total of only one of them. */
+  /** Spreads a busy counter over this many keys, at most 256. The result is then the total of one shard only. */
   readonly shards?: number | undefined;
 }
 
@@ -60,9 +60,9 @@ export async function addToCounter(context: RecipeContext, name: string, n: bigi
   const key = shards === 1 ? keyOf(name) : ((prefixOf(KIND, name) + (context.host.randomBytes(1)[0]! % shards).toString()) as Bytes);
   const request = [n, options.min, options.max, shards].map(String);
   return once(context, { kind: KIND, name, key: idempotencyKey, request, signal }, async (parts) => {
-    // With a note, a retry finds the result of an earlier attempt. Without one, it is not safe to retry.
-    const act = (): Promise<Count> => add(context, key, n, options, parts);
-    return idempotencyKey === undefined ? act() : repeat(context, act, { signal });
+    // With a dedup record, a retry finds the result of an earlier attempt. Without one, retrying is unsafe.
+    const attempt = (): Promise<Count> => add(context, key, n, options, parts);
+    return idempotencyKey === undefined ? attempt() : repeat(context, attempt, { signal });
   });
 }
 
@@ -75,9 +75,9 @@ async function add(context: RecipeContext, key: Bytes, n: bigint, { min, max, si
     const compare = isTry ? [modifiedAt(key, seen!.modRevision), ...parts.compare] : [];
     const total = ascii(value.toString());
     const write = isTry ? [putOp(key, total), ...parts.note(total)] : [];
-    const look = [rangeOp(oneKey(key)), ...parts.look];
-    const request = isTry ? txnOf(compare, write, look) : txnOf([], look);
-    const result = await asked(context, () => context.store.txn(request, { signal }), signal);
+    const read = [rangeOp(oneKey(key)), ...parts.look];
+    const request = isTry ? txnOf(compare, write, read) : txnOf([], read);
+    const result = await retryIfNotApplied(context, () => context.store.txn(request, { signal }), signal);
     if (isTry && result.succeeded) {
       remember(lastSeen, context.host, key, { value, modRevision: result.revision });
       return withJson({ value, revision: result.revision });
@@ -91,8 +91,8 @@ async function add(context: RecipeContext, key: Bytes, n: bigint, { min, max, si
 }
 
 /** Without a leader nothing was changed, so a retry is safe. */
-function asked<T>(context: RecipeContext, act: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  return repeat(context, act, { signal, isPassing: (error) => isQuorateError(error) && NOT_DONE.has(error.reason) });
+function retryIfNotApplied<T>(context: RecipeContext, attempt: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  return repeat(context, attempt, { signal, isPassing: (error) => isQuorateError(error) && NOT_DONE.has(error.reason) });
 }
 
 const NOT_DONE: ReadonlySet<string> = new Set(["noLeader", "tooManyRequests"]);

@@ -32,14 +32,14 @@ export interface Arrival {
   readonly part: number;
 }
 
-/** What a client learns of a decision. */
+/** The part of a decision that is returned to the client. */
 export interface Answer {
   readonly ok: boolean;
-  /** Number taken. */
+  /** Tokens taken. */
   readonly taken: number;
-  /** Number that would still be allowed now. */
+  /** Tokens still available. */
   readonly remaining: number;
-  /** If rejected: time until the same request is allowed, provided that nobody else takes any; otherwise 0. */
+  /** If rejected: time until the same request is allowed, unless other calls take tokens first; otherwise 0. */
   readonly retryAfterMs: number;
   /** Time until the whole burst is available again. */
   readonly resetMs: number;

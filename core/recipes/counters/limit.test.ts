@@ -107,7 +107,7 @@ describe("taking", () => {
     expect(await taking(2, { reserve: 50 })).toMatchObject({ ok: true, taken: 3, remaining: 0 });
   });
 
-  test("by many clients at once never exceeds the limit, and reports those that lost every race", async () => {
+  test("by many clients at once never exceeds the limit, and reports contention", async () => {
     const all = Array.from({ length: 30 }, () => {
       const client = lab.client();
       client.latencyMs = () => 1;
@@ -154,7 +154,7 @@ describe("a limiter", () => {
   test.each([
     ["deny", { ok: false, retryAfterMs: 1_000, by: "error" }],
     ["allow", { ok: true, retryAfterMs: 0, by: "error" }],
-  ] as const)("answers %s if the store does not respond", async (onError, expected) => {
+  ] as const)("falls back to %s if the store does not respond", async (onError, expected) => {
     const client = lab.client();
     client.fault = () => "refuse";
     const limiter = new Limiter(client.context, "api", { ...RULE, onError });

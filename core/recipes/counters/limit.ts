@@ -25,13 +25,13 @@ const KIND = "limits";
 /** After this many lost races, the caller gets `contended`. */
 const TRIES = 6;
 const CONTENDED_RETRY_MS = 100;
-/** If a subject was written further in the future than this, that clock was wrong, and is not waited for. */
+/** A timestamp further in the future than this came from a wrong clock, and is not waited for. */
 const SKEW_MS_MAX = 1_000;
 
 export interface TakeOptions extends RepeatOptions, OnceOptions {
-  /** Number to take. Default 1. */
+  /** Tokens to take. Default 1. */
   readonly n?: number | undefined;
-  /** Take up to this many in advance, if available. They can be used without further requests. */
+  /** Reserve up to this many tokens, if available. They can be spent without further requests. */
   readonly reserve?: number | undefined;
   /** Rule to apply. Default: the one that was set for the name. */
   readonly rule?: Rule | undefined;
@@ -39,16 +39,16 @@ export interface TakeOptions extends RepeatOptions, OnceOptions {
 
 export interface Taken extends Answer {
   readonly limit: number;
-  /** Nothing was decided, because too many clients took at once. */
+  /** True if contention between clients prevented a decision. */
   readonly contended: boolean;
   readonly revision: number;
 }
 
 /**
- * Takes from a subject's limit. If the limit has been reached, nothing is taken, and the result says when to try again.
+ * Takes tokens from a subject's rate limit. If too few are left, none is taken, and the result says when to retry.
  *
- * If a response is lost, the request is retried. If others have taken in the meantime, the amount may then be counted twice, but never too
- * little. With an `idempotencyKey`, it is counted exactly once.
+ * If a response is lost, the request is retried. If other calls came in between, the tokens may then be counted twice, but are never
+ * undercounted. With an `idempotencyKey`, they are counted exactly once.
  * @throws QuorateError `conflict` if there is no rule; `badField`
  */
 export async function takeFromLimit(context: RecipeContext, name: string, subject: string, options: TakeOptions = {}): Promise<Taken> {
@@ -60,7 +60,7 @@ export async function takeFromLimit(context: RecipeContext, name: string, subjec
   );
 }
 
-/** What is stored for a subject. */
+/** The stored state of a subject. */
 interface Usage extends Arrival {
   /** Random ID of the call that wrote it. */
   readonly by?: string;
@@ -77,8 +77,8 @@ async function attempt(context: RecipeContext, keys: Keys, given: Rate | undefin
   const { store, host } = context;
   const { n = 1, reserve = n, signal } = options;
   const by = [...host.randomBytes(6)].map((byte) => byte.toString(36)).join("");
-  const looks = [rangeOp(oneKey(keys.subject)), rangeOp(oneKey(keys.rule)), ...parts.look];
-  let result = await repeat(context, () => store.txn(txnOf([], looks), options), options);
+  const reads = [rangeOp(oneKey(keys.subject)), rangeOp(oneKey(keys.rule)), ...parts.look];
+  let result = await repeat(context, () => store.txn(txnOf([], reads), options), options);
   let mine: Omit<Taken, "revision"> | undefined;
   for (let tries = 1; ; tries++) {
     const [[kv], [ruleKv]] = [foundAt(result, 0), foundAt(result, 1)];
@@ -102,7 +102,7 @@ async function attempt(context: RecipeContext, keys: Keys, given: Rate | undefin
       context,
       sharedLeaseFor(refillMs(rate)),
       (lease) => {
-        const request = txnOf(compare, [putOp(keys.subject, value, lease), ...note], looks);
+        const request = txnOf(compare, [putOp(keys.subject, value, lease), ...note], reads);
         return repeat(context, () => store.txn(request, { signal }), options);
       },
       { signal },
@@ -125,7 +125,7 @@ function decide(
   const { next, ...answer } = take(rate, arrival, atMs, n, reserve);
   const under = [atMs, rate.limit, rate.perMs] as const;
   if (next !== null) return { ...answer, next: { ...next, under } };
-  // What was capped as of now has to be stored. Otherwise the retry would be capped again, and refused with the same `retryAfterMs`.
+  // A capped arrival time must be stored. Otherwise the retry would be capped again, and refused with the same `retryAfterMs`.
   const isCapped = known === undefined && last !== undefined && arrival !== undefined && arrival.tat < last.tat;
   return { ...answer, retryAfterMs: answer.retryAfterMs + atMs - now, next: isCapped ? { ...arrival, under } : null };
 }

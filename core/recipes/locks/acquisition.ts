@@ -1,7 +1,4 @@
-/**
- * Waiting for a turn, in any recipe that has a line: the session of a waiting client, its place, and the end of a wait. Recipes say how
- * their line works (`Line`).
- */
+/** Acquisition for all recipes with a wait queue: the waiter's session, its entry, and timeouts. Each recipe implements `WaitQueue`. */
 import { type QuorateError, errSessionLost, isReason } from "../../errors.ts";
 import type { Compare, KeyValue, LeaseId, Operation, TxnRequest, TxnResult } from "../../store/command.ts";
 import { cleanUp } from "../clean-up.ts";
@@ -27,13 +24,13 @@ export interface TurnOptions extends SessionOptions, WaitOptions {
   readonly session?: Session | undefined;
 }
 
-/** For turns whose holder has a name. */
+/** Options for a hold with a named owner. */
 export interface OwnedTurnOptions extends TurnOptions {
   /** Name of the owner, for the console and other tools. */
   readonly owner?: string | undefined;
 }
 
-/** A client that holds something or waits for it. */
+/** A holder or a waiter. */
 export interface OwnedPlace {
   readonly lease: LeaseId;
   readonly key: string;
@@ -49,8 +46,8 @@ export interface LeaveOptions {
 }
 
 /**
- * Calls `use` with the given session, or opens one. If `use` fails, a session with a random ID is ended. One whose ID the
- * caller chose continues until its TTL is over, because the caller may repeat the call and find what was created.
+ * Calls `use` with the given session, or opens one. If `use` fails, a session with a random ID is revoked. One with a caller-chosen ID is
+ * left to expire, because a retry may find and reuse its keys.
  */
 export async function withSession<T>(
   context: RecipeContext,
@@ -81,69 +78,66 @@ export async function putForSession(context: RecipeContext, session: Session, re
 }
 
 /**
- * Calls `wait` with a signal that fires when the session is lost, the caller's signal fires, or the time is over.
- * @returns false on timeout; the place is kept
+ * Calls `until` with a signal that fires when the session is lost, the caller aborts, or the wait times out.
+ * @returns false on timeout; the entry stays queued
  */
-function waitTurn(
+function waitForGrant(
   { host }: RecipeContext,
   session: Session,
   { wait, signal }: WaitOptions,
   until: (signal: AbortSignal) => Promise<void>,
 ): Promise<boolean> {
-  const turn = async (over: AbortSignal): Promise<boolean> => {
+  const awaitGrant = async (over: AbortSignal): Promise<boolean> => {
     await until(over);
     session.check();
     return true;
   };
-  return within(host, [session.signal, signal], wait, turn, () => false);
+  return within(host, [session.signal, signal], wait, awaitGrant, () => false);
 }
 
-/** A place in a line, as it is after joining. */
+/** The result of joining a wait queue. */
 export interface Entered<More = object> {
   readonly place: Place;
-  /** Whether it was already this place's turn when it joined. */
+  /** Whether the entry was granted immediately. */
   readonly granted: boolean;
-  /** Waits until it is this place's turn. */
+  /** Waits until the entry is granted. */
   readonly untilGranted: (signal: AbortSignal) => Promise<void>;
-  /** Further fields of the ticket for this place. */
+  /** Additional fields of the entry's ticket. */
   readonly more?: More;
 }
 
-/** A line in which sessions wait for their turn. How its places are stored, and whose turn it is, depends on the recipe. */
+/** A queue of sessions that hold a resource or wait for it. The recipe decides how entries are stored, and which are granted. */
 export interface Line<More = object> {
-  /** Adds the session to the end, unless it is already in the line. @throws QuorateError `sessionLost`, `conflict` */
+  /** Appends the session, unless it is already queued. @throws QuorateError `sessionLost`, `conflict` */
   join(session: Session, ownSession: boolean): Promise<Entered<More>>;
-  /** Finds the place of a session that joined earlier. @throws QuorateError `sessionLost` if there is none */
+  /** Finds the entry of a session that joined earlier. @throws QuorateError `sessionLost` if there is none */
   find(session: Session, signal: AbortSignal | undefined): Promise<Entered<More>>;
-  /** Returns conditions that hold now, and under which the place is not granted. Empty: nothing blocks it. */
+  /** Returns conditions that hold now, and under which the entry is not granted. Empty: nothing blocks it. */
   blockedWhile(place: Place): Promise<readonly Compare[]>;
-  /** Returns the number of places ahead, including those of holders. */
+  /** Returns the number of holders and waiters ahead. */
   countAhead(place: Place): Promise<number>;
-  /** Removes the place of a lease, if it exists. */
+  /** Removes the entry of a lease, if it exists. */
   leave(lease: LeaseId): Promise<void>;
 }
 
-/** A place in a line. It is kept as long as its session is renewed. */
+/** A position in a wait queue, valid as long as its session is renewed. */
 export interface Ticket {
   readonly lease: LeaseId;
   readonly key: string;
-  /** Number of places ahead, including those of holders. */
+  /** Number of holders and waiters ahead. */
   readonly position: number;
 }
 
-/** What became of a place: it is its turn, or it still waits. */
+/** A granted entry, or the ticket of one that still waits. */
 export type Queued<More = object> = { readonly place: Place } | (Ticket & More);
 
-/**
- * Joins a line, waits for its turn, and leaves on timeout.
- * @returns null on timeout
- */
-export function takeTurn(context: RecipeContext, line: Line, options: TurnOptions): Promise<Place | null> {
+/** Joins a wait queue and waits for the grant. On timeout, leaves the queue and returns null. */
+export function takeTurn(context: RecipeContext, queue: Line, options: TurnOptions): Promise<Place | null> {
   return withSession(context, options, async (session, ownSession) => {
-    const { place, granted, untilGranted } = await line.join(session, ownSession);
-    if (granted || (await waitTurn(context, session, options, untilGranted))) return place;
+    const { place, granted, untilGranted } = await queue.join(session, ownSession);
+    if (granted || (await waitForGrant(context, session, options, untilGranted))) return place;
     if (options.id === undefined) await removePlace(context, place);
-    else if (!(await leaveIfBlocked(context, line, place))) {
+    else if (!(await leaveIfBlocked(context, queue, place))) {
       session.check();
       return place;
     }
@@ -152,56 +146,63 @@ export function takeTurn(context: RecipeContext, line: Line, options: TurnOption
   });
 }
 
-/** Like `takeTurn`, but on timeout the place is kept as long as its session is renewed. */
-export function queueTurn<More>(context: RecipeContext, line: Line<More>, options: TurnOptions): Promise<Queued<More>> {
-  return withSession(context, options, async (session, ownSession) => waitIn(context, line, await line.join(session, ownSession), options));
+/** Like `acquireOrLeave`, but on timeout stays queued as long as the session is renewed. */
+export function queueTurn<More>(context: RecipeContext, queue: Line<More>, options: TurnOptions): Promise<Queued<More>> {
+  return withSession(context, options, async (session, ownSession) =>
+    waitIn(context, queue, await queue.join(session, ownSession), options),
+  );
 }
 
-/** Continues with a place of another process, identified by its lease, and renews it. @throws QuorateError `sessionLost` */
+/** Resumes the entry of another process by its lease, and renews it. @throws QuorateError `sessionLost` */
 export async function resumeTurn<More>(
   context: RecipeContext,
-  line: Line<More>,
+  queue: Line<More>,
   lease: LeaseId,
   options: WaitOptions,
 ): Promise<Queued<More>> {
   const session = await Session.resume(context, lease, options.signal);
   try {
-    return await waitIn(context, line, await line.find(session, options.signal), options);
+    return await waitIn(context, queue, await queue.find(session, options.signal), options);
   } catch (error) {
     session.detach();
     throw error;
   }
 }
 
-async function waitIn<More>(context: RecipeContext, line: Line<More>, entered: Entered<More>, options: WaitOptions): Promise<Queued<More>> {
+async function waitIn<More>(
+  context: RecipeContext,
+  queue: Line<More>,
+  entered: Entered<More>,
+  options: WaitOptions,
+): Promise<Queued<More>> {
   const { place, granted, untilGranted, more } = entered;
   const { session, ownSession, key } = place;
-  if (granted || (await waitTurn(context, session, options, untilGranted))) return { place };
-  const position = await line.countAhead(place);
+  if (granted || (await waitForGrant(context, session, options, untilGranted))) return { place };
+  const position = await queue.countAhead(place);
   if (ownSession) session.detach();
   return { lease: session.id, key, position, ...more! };
 }
 
-/** Leaves a line, or gives up what was granted, identified by the lease alone. Has no effect if it is already gone. */
+/** Releases a hold or leaves the wait queue, given only the lease. Idempotent. */
 export async function leaveLine(
   context: RecipeContext,
-  line: Line,
+  queue: Line,
   lease: LeaseId,
   { keepsLease = false }: LeaveOptions = {},
 ): Promise<void> {
-  await line.leave(checkLease(lease));
+  await queue.leave(checkLease(lease));
   if (!keepsLease) await repeat(context, () => context.store.revoke(lease));
 }
 
 /**
- * Removes a place unless it has been granted. Another delivery of the same request may have told the client that it is the holder.
+ * Removes an entry unless it has been granted: a duplicate of the request may have reported the grant to the client.
  * @returns false if it was kept
  */
-async function leaveIfBlocked(context: RecipeContext, line: Line, place: Place): Promise<boolean> {
+async function leaveIfBlocked(context: RecipeContext, queue: Line, place: Place): Promise<boolean> {
   const { key, created, beside } = place;
   const deletions = [key, ...beside].map((one) => deleteOp(oneKey(one)));
   for (;;) {
-    const blocked = await line.blockedWhile(place);
+    const blocked = await queue.blockedWhile(place);
     if (blocked.length === 0) return (await ownKey(context, key))?.createRevision !== created;
     const result = await commit(context, txnOf([createdAt(key, created), ...blocked], deletions, [rangeOp(oneKey(key))]));
     if (result.succeeded || foundAt(result, 0)[0]?.createRevision !== created) return true;
@@ -209,8 +210,8 @@ async function leaveIfBlocked(context: RecipeContext, line: Line, place: Place):
 }
 
 /**
- * Ends a session that was opened for something that did not succeed. If the caller chose the ID, the lease is left to expire: a repeated
- * call continues with it, and a late revoke would end it during that call.
+ * Ends the session of a failed acquisition. If the caller chose the ID, the lease is left to expire: a retry reuses it, and a late revoke
+ * would end it during that retry.
  */
 export async function giveUpSession(session: Session, options: TurnOptions): Promise<void> {
   if (options.session !== undefined) return;
@@ -219,10 +220,10 @@ export async function giveUpSession(session: Session, options: TurnOptions): Pro
 }
 
 /**
- * Waits until nothing ahead of a place blocks it.
- * @param ahead reads what is ahead of the place
- * @param obstacle returns the key to wait for, of those that were read; undefined: there is none
- * @throws QuorateError `sessionLost` if the place itself no longer exists; the signal's reason
+ * Waits until no earlier entry blocks this one.
+ * @param ahead reads the earlier entries
+ * @param obstacle selects the key to wait for; undefined: there is none
+ * @throws QuorateError `sessionLost` if the entry itself no longer exists; the signal's reason
  */
 export async function untilNothingAhead(
   context: RecipeContext,
@@ -231,7 +232,7 @@ export async function untilNothingAhead(
   obstacle: (kvs: readonly KeyValue[]) => KeyValue | undefined,
   signal: AbortSignal,
 ): Promise<void> {
-  const read = (look: TxnRequest) => commit(context, look, { signal, until: Infinity });
+  const read = (request: TxnRequest) => commit(context, request, { signal, until: Infinity });
   if ((await untilFree(context.store, read, place, ahead, obstacle, signal)) === undefined)
     throw placeGone(place.session, place.ownSession);
 }
@@ -243,16 +244,16 @@ export async function untilNothingAhead(
  */
 export async function untilFree(
   store: Pick<Store, "watch">,
-  read: (look: TxnRequest) => Promise<TxnResult & AsOf>,
+  read: (request: TxnRequest) => Promise<TxnResult & AsOf>,
   { key, created }: Pick<Place, "key" | "created">,
   ahead: Operation,
   obstacle: (kvs: readonly KeyValue[]) => KeyValue | undefined,
   signal: AbortSignal,
 ): Promise<number | undefined> {
-  const look = txnOf([], [rangeOp(oneKey(key)), ahead]);
+  const request = txnOf([], [rangeOp(oneKey(key)), ahead]);
   for (;;) {
-    // Both are read at one revision, so that a client never learns that it has its turn when its own key no longer exists.
-    const seen = await read(look);
+    // Both are read at one revision, so that a client whose own key is gone is never granted.
+    const seen = await read(request);
     if (foundAt(seen, 0)[0]?.createRevision !== created) return undefined;
     const before = obstacle(foundAt(seen, 1));
     if (before === undefined) return seen.revision;
@@ -260,7 +261,7 @@ export async function untilFree(
   }
 }
 
-/** Returns the error for a place that no longer exists. A session that was opened only for this place is lost with it. */
+/** Returns the error for a deleted entry. A session that was opened only for this entry is lost with it. */
 export function placeGone(session: Session, ownSession: boolean): QuorateError {
   if (ownSession) session.lose("its place no longer exists");
   return errSessionLost("its place no longer exists", { lease: session.id });

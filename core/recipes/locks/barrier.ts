@@ -39,13 +39,13 @@ export async function closeBarrier(context: RecipeContext, name: string, options
   const key = keyOf(name);
   const { owner, session, ttl, id, signal } = options;
   const close = async (lease?: LeaseId): Promise<Closing> => {
-    const look = rangeOp(oneKey(key));
+    const read = rangeOp(oneKey(key));
     const value = placeValue(context, { owner });
-    const request = txnOf([createdAt(key, 0)], [putOp(key, value, lease), look], [look]);
+    const request = txnOf([createdAt(key, 0)], [putOp(key, value, lease), read], [read]);
     const put = async (isAgain: boolean): Promise<Closing> => {
       const result = await context.store.txn(request, { signal });
       const kv = foundAt(result, result.succeeded ? 1 : 0)[0]!;
-      // A lease shows whose it is. Without one, only an earlier attempt can have written the same.
+      // A lease identifies the owner. Without one, only an earlier attempt can have written the same value.
       const isOwn = result.succeeded || (lease === undefined ? isAgain && kv.value === value : kv.lease === lease);
       return { closed: kv.createRevision, before: !isOwn, session: null };
     };
@@ -60,7 +60,7 @@ export async function closeBarrier(context: RecipeContext, name: string, options
   });
 }
 
-/** Opens a barrier, so that all who wait continue. @returns false if it was already open; after a lost answer, true */
+/** Opens a barrier and releases all waiters. @returns false if it was already open; true after a lost response */
 export async function openBarrier(context: RecipeContext, name: string, options: CallOptions = {}): Promise<boolean> {
   const request = txnOf([], [deleteOp(oneKey(keyOf(name)))]);
   const open = async (isAgain: boolean): Promise<boolean> => {

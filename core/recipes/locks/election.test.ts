@@ -159,7 +159,7 @@ describe("observeElection()", () => {
 });
 
 describe("transferElection()", () => {
-  test("hands leadership to a candidate, past those ahead of it", async () => {
+  test("transfers leadership to a candidate, skipping earlier ones", async () => {
     const a = await lead("a");
     void stand("b", { id: "11" }).catch(() => {});
     await lab.advance(0);

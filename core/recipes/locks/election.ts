@@ -33,7 +33,7 @@ const KIND = "elections";
 export interface Candidate {
   readonly lease: LeaseId;
   readonly key: string;
-  /** Revision at which it applied. For the leader, this is its term. */
+  /** Revision at which the candidate joined. For the leader, this is its term. */
   readonly term: bigint;
   readonly value: Bytes;
   /** Revision at which the value was set. */
@@ -80,7 +80,7 @@ export class Leadership extends Hold {
     }
   }
 
-  /** Gives up leadership. The next candidate leads at once. */
+  /** Resigns. The next candidate becomes the leader at once. */
   async resign(): Promise<void> {
     await this[Symbol.asyncDispose]();
   }
@@ -95,7 +95,7 @@ export async function campaign(context: RecipeContext, name: string, value: Byte
   return campaignUnder(context, prefixOf(KIND, name), value, options, name);
 }
 
-/** Like `campaign`, for keys elsewhere, as of `etcdctl elect`. @param prefix ends with a slash @param name name for errors */
+/** Like `campaign`, under a custom prefix, as `etcdctl elect` uses. @param prefix ends with a slash @param name name for errors */
 export async function campaignUnder(
   context: RecipeContext,
   prefix: Bytes,
@@ -103,13 +103,13 @@ export async function campaignUnder(
   options: TurnOptions,
   name: string,
 ): Promise<Leadership> {
-  const place = await takeTurn(
+  const entry = await takeTurn(
     context,
     leaseLine(context, prefix, () => value),
     options,
   );
-  if (place === null) throw errHeld(`the leadership of ${JSON.stringify(name)}`);
-  return new Leadership(context, place);
+  if (entry === null) throw errHeld(`the leadership of ${JSON.stringify(name)}`);
+  return new Leadership(context, entry);
 }
 
 /** Like `campaign`, but returns a ticket on timeout. The candidate stays queued as long as its session is renewed. */
@@ -119,7 +119,7 @@ export async function queueForElection(
   value: Bytes,
   options: TurnOptions = {},
 ): Promise<Leadership | Candidature> {
-  return leadershipOr(context, await queueTurn(context, lineOf(context, name, value), options));
+  return leadershipOr(context, await queueTurn(context, waitQueueOf(context, name, value), options));
 }
 
 /** Continues a candidature by its lease, and renews it. @throws QuorateError `sessionLost` if it no longer exists */
@@ -129,10 +129,10 @@ export async function resumeCampaign(
   lease: LeaseId,
   options: WaitOptions = {},
 ): Promise<Leadership | Candidature> {
-  return leadershipOr(context, await resumeTurn(context, lineOf(context, name), lease, options));
+  return leadershipOr(context, await resumeTurn(context, waitQueueOf(context, name), lease, options));
 }
 
-function lineOf(context: RecipeContext, name: string, value = EMPTY): Line {
+function waitQueueOf(context: RecipeContext, name: string, value = EMPTY): Line {
   return leaseLine(context, prefixOf(KIND, name), () => value);
 }
 
@@ -140,9 +140,9 @@ function leadershipOr(context: RecipeContext, found: Queued): Leadership | Candi
   return "place" in found ? new Leadership(context, found.place) : found;
 }
 
-/** Resigns or stops waiting, identified by the lease alone, and revokes the lease. Has no effect if it is already gone. */
+/** Resigns or stops campaigning, given only the lease, and revokes the lease. Idempotent. */
 export function releaseCandidature(context: RecipeContext, name: string, lease: LeaseId, options?: LeaveOptions): Promise<void> {
-  return leaveLine(context, lineOf(context, name), lease, options);
+  return leaveLine(context, waitQueueOf(context, name), lease, options);
 }
 
 /** Reads the leader and the waiting candidates. */
@@ -153,7 +153,7 @@ export async function electionState(context: RecipeContext, name: string, option
   return { leader, line: rest, revision };
 }
 
-/** Reads only the leader, without the values of those who wait. */
+/** Reads only the leader, without the waiting candidates. */
 export async function electionLeader(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<Observation> {
   const first = readOf(keysUnder(prefixOf(KIND, name)), { sortTarget: "create", sortOrder: "ascend", limit: 1 });
   const { kvs, revision } = await readKeys(context, first, options);
@@ -161,8 +161,8 @@ export async function electionLeader(context: RecipeContext, name: string, optio
 }
 
 /**
- * Yields the leader, now and after each change. A new value is a change too, and so is that nobody leads. Terms only increase. Ends without
- * an error when the signal fires.
+ * Yields the leader, now and after each change, including a new value or having no leader. Terms only increase. Ends without an error when
+ * the signal fires.
  */
 export async function* observeElection(
   context: RecipeContext,
@@ -172,18 +172,18 @@ export async function* observeElection(
   yield* observeUnder(context, prefixOf(KIND, name), signal);
 }
 
-/** Like `observeElection`, for keys elsewhere. @param prefix ends with a slash */
+/** Like `observeElection`, under a custom prefix. @param prefix ends with a slash */
 export async function* observeUnder(context: RecipeContext, prefix: Bytes, signal?: AbortSignal): AsyncGenerator<Observation, void, void> {
-  const read = (look: TxnRequest) => commit(context, look, { signal, until: Infinity });
+  const read = (request: TxnRequest) => commit(context, request, { signal, until: Infinity });
   for await (const { first, revision } of followFirst(context.store, read, prefix, signal)) {
     yield { leader: first === undefined ? null : candidateIn(first), revision };
   }
 }
 
 /**
- * Hands leadership to a waiting candidate: the leader and all candidates ahead of `to` leave the line in one transaction. Those that are
- * still campaigning apply again, at the end.
- * @throws QuorateError `conflict` if `to` is no candidate, or the line has changed
+ * Transfers leadership to a waiting candidate. The leader and all candidates ahead of `to` leave the wait queue in one transaction. Any
+ * that are still campaigning rejoin at its end.
+ * @throws QuorateError `conflict` if `to` is not a candidate, or the wait queue has changed
  */
 export async function transferElection(context: RecipeContext, name: string, to: LeaseId): Promise<void> {
   const prefix = prefixOf(KIND, name);
@@ -227,10 +227,10 @@ export async function leadAgain(
   const { host } = context;
   const { signal } = options;
   while (!signal?.aborted) {
-    const leadership = await ended(apply().catch(unlessItPasses), signal);
+    const leadership = await undefinedIfAborted(apply().catch(nullIfTransient), signal);
     if (leadership === undefined) return;
     if (leadership === null) {
-      await ended(host.sleep(1_000 + 4 * host.randomBytes(1)[0]!, signal), signal);
+      await undefinedIfAborted(host.sleep(1_000 + 4 * host.randomBytes(1)[0]!, signal), signal);
       continue;
     }
     leadership.session.beforeRenewal = undefined; // it is released after the work, however long that takes
@@ -246,13 +246,13 @@ export async function leadAgain(
   }
 }
 
-function unlessItPasses(error: unknown): null {
+function nullIfTransient(error: unknown): null {
   if (isPassing(error) || isReason(error, "sessionLost")) return null;
   throw error;
 }
 
 /** Returns the result, or undefined if the signal fired first. */
-async function ended<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T | undefined> {
+async function undefinedIfAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T | undefined> {
   try {
     return await work;
   } catch (error) {

@@ -26,13 +26,13 @@ const FENCE_MAX = 0x7fff_ffff_ffff_ffffn;
 export async function checkFence(context: RecipeContext, name: string, fence: bigint, options: CallOptions = {}): Promise<FenceCheck> {
   if (fence < 0n || fence > FENCE_MAX) throw errBadField("fence", `fence must be a whole number from 0 to 2^63 - 1; it is ${fence}`);
   const key = ascii(`/quorate/fences/${segmentOf(name)}`);
-  const look = rangeOp(oneKey(key));
-  let seen = await commit(context, txnOf([], [look]), options);
+  const read = rangeOp(oneKey(key));
+  let seen = await commit(context, txnOf([], [read]), options);
   for (;;) {
     const [kv] = foundAt(seen, 0);
     const highest = kv === undefined || !/^\d+$/.test(kv.value) ? -1n : BigInt(kv.value);
     if (fence <= highest) return withJson({ accepted: fence === highest, highest });
-    const request = txnOf([modifiedAt(key, kv?.modRevision ?? 0)], [putOp(key, ascii(fence.toString()))], [look]);
+    const request = txnOf([modifiedAt(key, kv?.modRevision ?? 0)], [putOp(key, ascii(fence.toString()))], [read]);
     seen = await commit(context, request, options);
     if (seen.succeeded) return withJson({ accepted: true, highest: fence });
   }

@@ -1,6 +1,6 @@
 /**
- * Holders and waiters of locks, elections, read-write locks, semaphores and barriers, read from the keys of their recipes, and deadlocks among
- * them: for those who look at all of them, such as the console.
+ * Derives the holders and waiters of locks, elections, read-write locks, semaphores and barriers from their keys, and finds deadlocks among
+ * them. Used for overviews, such as the console's.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { utf8Decode } from "../../bytes/utf8.ts";
@@ -11,7 +11,7 @@ import { jsonOf } from "../stored.ts";
 export const KINDS = { locks: "lock", elections: "election", rw: "read-write lock", sem: "semaphore", barriers: "barrier" } as const;
 export type Kind = keyof typeof KINDS;
 
-/** What is needed of a key. */
+/** The fields of a key that this module reads. */
 export interface PlaceKey {
   readonly key: Bytes;
   readonly value: Bytes;
@@ -32,7 +32,7 @@ export interface Place<K extends PlaceKey = PlaceKey> {
   readonly holds: boolean;
   /** Fence or term. */
   readonly number: number;
-  /** When it joined the line, in milliseconds since 1970, as the client has said. */
+  /** When it joined the wait queue, in milliseconds since 1970, as reported by the client. */
   readonly since: number | undefined;
 }
 
@@ -54,27 +54,27 @@ export function linesOf<K extends PlaceKey>(kind: Kind, keys: readonly K[]): Lin
     if (own === undefined) byName.set(segment, [stored]);
     else own.push(stored);
   }
-  const lines = [...byName].map(([segment, own]) => lineOf(kind, nameOfSegment(segment), own));
-  return lines.filter(({ places }) => places.length > 0);
+  const queues = [...byName].map(([segment, own]) => waitQueueOf(kind, nameOfSegment(segment), own));
+  return queues.filter(({ places }) => places.length > 0);
 }
 
-function lineOf<K extends PlaceKey>(kind: Kind, name: string, keys: readonly K[]): Line<K> {
-  if (kind === "barriers") return { kind, name, places: keys.map((stored) => placeOf(stored, () => true)) };
+function waitQueueOf<K extends PlaceKey>(kind: Kind, name: string, keys: readonly K[]): Line<K> {
+  if (kind === "barriers") return { kind, name, places: keys.map((stored) => participantOf(stored, () => true)) };
   if (kind === "rw") return { kind, name, places: readersAndWriters(keys.filter(({ key }) => key.includes("/q/"))) };
   if (kind === "sem") {
     const limit = Number(keys.find(({ key }) => key.endsWith("/limit"))?.value ?? 0);
-    // Those who were granted permits before the limit was lowered keep them.
+    // Holders keep permits that were granted before the limit was lowered.
     const admitted = Number.parseInt(keys.find(({ key }) => key.endsWith("/admitted"))?.value ?? "0");
     let taken = 0;
     const fits = (own: Details): boolean => (taken += permitsOf(own)) <= limit;
     const places = keys
       .filter(({ key }) => key.includes("/h/"))
-      .map((stored) => placeOf(stored, (own) => fits(own) || stored.created <= admitted));
+      .map((stored) => participantOf(stored, (own) => fits(own) || stored.created <= admitted));
     return { kind, name, places, limit };
   }
   // The key created first is the holder's.
   const inOrder = keys.filter(({ key }) => key.split("/").length >= 5).toSorted((a, b) => a.created - b.created);
-  return { kind, name, places: inOrder.map((stored, at) => placeOf(stored, () => at === 0)) };
+  return { kind, name, places: inOrder.map((stored, at) => participantOf(stored, () => at === 0)) };
 }
 
 /** All readers before the first writer hold the lock. A writer holds it if it is first. */
@@ -82,7 +82,7 @@ function readersAndWriters<K extends PlaceKey>(keys: readonly K[]): Place<K>[] {
   const isWriter = ({ key }: PlaceKey): boolean => key.endsWith("w");
   const first = keys.findIndex(isWriter);
   const holding = first < 0 ? keys.length : Math.max(first, 1);
-  return keys.map((stored, at) => ({ ...placeOf(stored, () => at < holding), wants: isWriter(stored) ? "write" : "read" }));
+  return keys.map((stored, at) => ({ ...participantOf(stored, () => at < holding), wants: isWriter(stored) ? "write" : "read" }));
 }
 
 interface Details {
@@ -93,7 +93,7 @@ interface Details {
 
 const permitsOf = ({ permits }: Details): number => (typeof permits === "number" && permits >= 1 ? permits : 1);
 
-function placeOf<K extends PlaceKey>(stored: K, holds: (details: Details) => boolean): Place<K> {
+function participantOf<K extends PlaceKey>(stored: K, holds: (details: Details) => boolean): Place<K> {
   const details = detailsIn(stored.value);
   return {
     stored,
@@ -122,7 +122,7 @@ export interface Wait {
   readonly line: Line;
 }
 
-/** Deadlocks, each reported once as a ring of sessions, and other sessions that hold a lock while they wait. */
+/** Deadlocks, each reported once as a cycle of sessions, and other sessions that hold a lock while they wait. */
 export interface Waits {
   readonly rings: readonly (readonly Wait[])[];
   readonly chains: readonly Wait[];
@@ -132,8 +132,8 @@ export interface Waits {
  * Finds deadlocks. A waiter for a lock waits for all of its holders. Semaphores and elections are ignored: any holder can release the
  * permits that a waiter needs, and candidates are not blocked while they wait.
  */
-export function waitsIn(lines: readonly Line[]): Waits {
-  const taking = lines.filter(({ kind, places }) => (kind === "locks" || kind === "rw") && places.some(({ holds }) => !holds));
+export function waitsIn(queues: readonly Line[]): Waits {
+  const taking = queues.filter(({ kind, places }) => (kind === "locks" || kind === "rw") && places.some(({ holds }) => !holds));
   /** Sessions that others wait for. Only their own waits matter here, and most clients that wait hold nothing. */
   const blocking = new Set(taking.flatMap(({ places }) => places.filter(({ holds }) => holds).map(({ session }) => session)));
   blocking.delete(""); // without a lease, the session is unknown

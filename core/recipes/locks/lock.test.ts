@@ -8,7 +8,7 @@ import { acquireLock, breakLock, lockState, queueForLock, releaseLock, resumeLoc
 import { createdAt, deleteOp, oneKey, putOp, txnOf } from "../requests.ts";
 import { Session } from "../session/session.ts";
 
-const LINE = "/quorate/locks/deploy/";
+const PREFIX = "/quorate/locks/deploy/";
 
 let lab: RecipeLab;
 beforeEach(async () => {
@@ -43,8 +43,8 @@ describe("acquireLock()", () => {
     const hold = await lab.run(acquireLock(client.context, "deploy", { owner: "me", id: "255" }));
     expect(client.calls.map(({ kind }) => kind)).toEqual(["grant", "txn"]);
     const [key] = lab.keys();
-    expect(key).toMatchObject({ key: `${LINE}ff`, lease: "255" });
-    expect([hold.key, hold.lease, hold.fence]).toEqual([`${LINE}ff`, "255", BigInt(key!.createRevision)]);
+    expect(key).toMatchObject({ key: `${PREFIX}ff`, lease: "255" });
+    expect([hold.key, hold.lease, hold.fence]).toEqual([`${PREFIX}ff`, "255", BigInt(key!.createRevision)]);
     expect(JSON.parse(key!.value)).toEqual({ owner: "me", since: Date.UTC(2026, 0, 1) });
     await lab.run(hold.release());
     expect([lab.keys(), lab.leases()]).toEqual([[], []]);
@@ -74,7 +74,7 @@ describe("acquireLock()", () => {
     expect(new Set(fences).size).toBe(4);
   });
 
-  test("still waits for the holder if the client ahead leaves the line", async () => {
+  test("still waits for the holder if the waiter ahead leaves", async () => {
     await acquire({ owner: "a" });
     const ends: string[] = [];
     void waiter("b", ends, { wait: "5s" });
@@ -85,11 +85,11 @@ describe("acquireLock()", () => {
     expect(await owners()).toEqual(["a", "c"]);
   });
 
-  test("leaves the line at the timeout, and ends its lease", async () => {
+  test("leaves the wait queue on timeout, and revokes its lease", async () => {
     await acquire();
     await expect(acquire({ wait: "3s" })).rejects.toMatchObject({ reason: "held", message: 'the lock "deploy" is held by another client' });
     expect(lab.time.now).toBe(3_000);
-    expect([lab.keys(LINE).length, lab.leases().length]).toEqual([1, 1]);
+    expect([lab.keys(PREFIX).length, lab.leases().length]).toEqual([1, 1]);
   });
 
   test("ends with its signal", async () => {
@@ -98,7 +98,7 @@ describe("acquireLock()", () => {
     lab.time.after(3_000, () => gone.abort(new Error("gone")));
     await expect(acquire({ signal: gone.signal })).rejects.toThrow("gone");
     await lab.advance(100);
-    expect([lab.keys(LINE).length, lab.leases().length]).toEqual([1, 1]);
+    expect([lab.keys(PREFIX).length, lab.leases().length]).toEqual([1, 1]);
   });
 
   test("succeeds at most the TTL and a second after the holder has died", async () => {
@@ -121,15 +121,15 @@ describe("acquireLock()", () => {
     await lab.advance(0);
     await lab.revoke("12");
     await lab.advance(0);
-    expect(ends).toEqual(["c: sessionLost"]); // at once, not only when its turn would have come
+    expect(ends).toEqual(["c: sessionLost"]); // at once, not only when it would have been granted
     await lab.revoke("11");
     await lab.run(holder.release());
     await lab.advance(0);
     expect(ends).toEqual(["c: sessionLost", "b: sessionLost"]);
-    expect(lab.keys(LINE)).toEqual([]);
+    expect(lab.keys(PREFIX)).toEqual([]);
   });
 
-  test("a client that was suspended until its lease expired does not get the lock, even if nobody is ahead", async () => {
+  test("a client that was suspended until its lease expired does not get the lock, even if it is free", async () => {
     const holder = await acquire();
     const client = lab.client();
     const ends: string[] = [];
@@ -186,11 +186,11 @@ describe("acquireLock()", () => {
         const holder = await fresh.run(acquireLock(fresh.client().context, "deploy", { id: "10" }));
         fresh.time.after(2_000, () => void holder.release());
         const hold = await fresh.run(acquireLock(client.context, "deploy", { id: "11", ttl: "30s" }));
-        const held = fresh.keys(LINE).map(({ lease }) => lease);
+        const held = fresh.keys(PREFIX).map(({ lease }) => lease);
         hold.guard(txnOf([], []));
         await fresh.run(hold.release());
         const puts = fresh.history.flatMap(({ events }) => events).filter(({ type, kv }) => type === "put" && kv.key === hold.key);
-        return { held, puts: puts.length, left: fresh.keys(LINE).length, leases: fresh.leases() };
+        return { held, puts: puts.length, left: fresh.keys(PREFIX).length, leases: fresh.leases() };
       },
       (result, expected) => expect(result).toEqual(expected),
     );
@@ -202,20 +202,20 @@ describe("tryLock()", () => {
   test("acquires a free lock, and returns the same hold again", async () => {
     const one = await lab.run(tryLock(lab.client().context, "deploy", { id: "11" }));
     const two = await lab.run(tryLock(lab.client().context, "deploy", { id: "11" }));
-    expect([one?.fence, lab.keys(LINE).length]).toEqual([two?.fence, 1]);
+    expect([one?.fence, lab.keys(PREFIX).length]).toEqual([two?.fence, 1]);
   });
 
-  test("never joins the line", async () => {
+  test("never joins the wait queue", async () => {
     await acquire();
     expect(await lab.run(tryLock(lab.client().context, "deploy"))).toBeNull();
-    expect([lab.keys(LINE).length, lab.leases().length]).toEqual([1, 1]);
+    expect([lab.keys(PREFIX).length, lab.leases().length]).toEqual([1, 1]);
   });
 
   test("any call can be lost", async () => {
     const { expected } = await withEachFault(
       async (fresh, client) => {
         const hold = await fresh.run(tryLock(client.context, "deploy", { ttl: "30s" }));
-        const held = fresh.keys(LINE).length;
+        const held = fresh.keys(PREFIX).length;
         await fresh.run(hold!.release());
         const other = await fresh.run(acquireLock(fresh.client().context, "deploy"));
         const second = await fresh.run(tryLock(client.context, "deploy", { ttl: "30s" }));
@@ -262,7 +262,7 @@ describe("a hold", () => {
     expect([second.key, second.fence > first.fence]).toEqual([first.key, true]);
     await lab.run(first.release());
     await lab.run(first.release());
-    expect(lab.keys(LINE)).toHaveLength(1);
+    expect(lab.keys(PREFIX)).toHaveLength(1);
     expect(() => first.guard(txnOf([], []))).toThrow(/was released/);
     second.guard(txnOf([], []));
   });
@@ -273,23 +273,23 @@ describe("a hold", () => {
     await lab.run(breakLock(context, "deploy"));
     const second = await lab.run(acquireLock(lab.client().context, "deploy", { id: "11" }));
     await lab.run(first.release());
-    expect(lab.keys(LINE).map(({ createRevision }) => BigInt(createRevision))).toEqual([second.fence]);
+    expect(lab.keys(PREFIX).map(({ createRevision }) => BigInt(createRevision))).toEqual([second.fence]);
   });
 
   test("can be entered again by its holder", async () => {
     const hold = await acquire();
     hold.reenter();
     await lab.run(hold.release());
-    expect(lab.keys(LINE)).toHaveLength(1);
+    expect(lab.keys(PREFIX)).toHaveLength(1);
     await lab.run(hold.release());
-    expect(lab.keys(LINE)).toEqual([]);
+    expect(lab.keys(PREFIX)).toEqual([]);
   });
 
   test("is released by `await using`, no matter how often it was entered", async () => {
     const hold = await acquire();
     hold.reenter();
     await lab.run(hold[Symbol.asyncDispose]());
-    expect(lab.keys(LINE)).toEqual([]);
+    expect(lab.keys(PREFIX)).toEqual([]);
   });
 
   test("can continue in another process", async () => {
@@ -307,7 +307,7 @@ describe("a hold", () => {
 });
 
 describe("queueForLock()", () => {
-  test("keeps the place in line, and resumeLock continues from it", async () => {
+  test("stays queued, and resumeLock continues the wait", async () => {
     const holder = await acquire();
     const ticket = await lab.run(queueForLock(lab.client().context, "deploy", { wait: "1s", ttl: "10s" }));
     const second = await lab.run(queueForLock(lab.client().context, "deploy", { wait: "1s", ttl: "10s" }));
@@ -323,7 +323,7 @@ describe("queueForLock()", () => {
     await expect(lab.run(resumeLock(lab.client().context, "deploy", second.lease))).rejects.toMatchObject({ reason: "sessionLost" });
   });
 
-  test("a ticket is invalid if its place was deleted", async () => {
+  test("a ticket is invalid if its entry was deleted", async () => {
     await acquire();
     const ticket = await lab.run(queueForLock(lab.client().context, "deploy", { wait: 0, id: "11" }));
     await lab.txn(txnOf([], [deleteOp(oneKey(ascii(ticket.key)))]));
@@ -334,7 +334,7 @@ describe("queueForLock()", () => {
 test("releaseLock() needs only the lease, and is safe to repeat", async () => {
   await acquire({ id: "11" });
   for (let time = 0; time < 2; time++) await lab.run(releaseLock(lab.client().context, "deploy", "11"));
-  expect([lab.keys(LINE), lab.leases()]).toEqual([[], []]);
+  expect([lab.keys(PREFIX), lab.leases()]).toEqual([[], []]);
 });
 
 test("breakLock() takes the lock from its holder, and the next client gets it", async () => {
@@ -363,9 +363,9 @@ test("breakLock() takes the lock from one holder, whatever call is lost", async 
 });
 
 test("lockState() shows keys of other programs too", async () => {
-  await lab.txn(txnOf([], [putOp(ascii(`${LINE}abc`), ascii("not JSON"))]));
+  await lab.txn(txnOf([], [putOp(ascii(`${PREFIX}abc`), ascii("not JSON"))]));
   const { holder, line } = await lab.run(lockState(lab.client().context, "deploy"));
-  expect([holder, line]).toEqual([{ lease: "0", key: `${LINE}abc`, fence: 2n, owner: null, since: null }, []]);
+  expect([holder, line]).toEqual([{ lease: "0", key: `${PREFIX}abc`, fence: 2n, owner: null, since: null }, []]);
 });
 
 describe("withLock()", () => {
@@ -374,15 +374,15 @@ describe("withLock()", () => {
     const result = await lab.run(
       withLock(context, "deploy", async () => {
         await context.host.sleep(60_000);
-        return lab.keys(LINE).length;
+        return lab.keys(PREFIX).length;
       }),
     );
-    expect([result, lab.keys(LINE)]).toEqual([1, []]);
+    expect([result, lab.keys(PREFIX)]).toEqual([1, []]);
   });
 
   test("throws errors of the work, and releases the lock", async () => {
     await expect(lab.run(withLock(lab.client().context, "deploy", () => Promise.reject(new Error("mine"))))).rejects.toThrow("mine");
-    expect(lab.keys(LINE)).toEqual([]);
+    expect(lab.keys(PREFIX)).toEqual([]);
   });
 
   test("throws sessionLost if the lock was lost, whatever the work did", async () => {

@@ -59,19 +59,19 @@ export async function acquireLock(context: RecipeContext, name: string, options:
   return acquireLockUnder(context, prefixOf(KIND, name), options, name);
 }
 
-/** Like `acquireLock`, for keys elsewhere, as of `etcdctl lock`. @param prefix ends with a slash @param name name for errors */
+/** Like `acquireLock`, under a custom prefix, as `etcdctl lock` uses. @param prefix ends with a slash @param name name for errors */
 export async function acquireLockUnder(context: RecipeContext, prefix: Bytes, options: LockOptions, name: string): Promise<Hold> {
-  const place = await takeTurn(context, lineUnder(context, prefix, options), options);
-  if (place === null) throw errHeld(`the lock ${JSON.stringify(name)}`);
-  return new Hold(context, place);
+  const entry = await takeTurn(context, waitQueueUnder(context, prefix, options), options);
+  if (entry === null) throw errHeld(`the lock ${JSON.stringify(name)}`);
+  return new Hold(context, entry);
 }
 
 /** Acquires a lock without waiting. Returns null if it is held or has waiters. @throws QuorateError `sessionLost`, `badField` */
 export async function tryLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | null> {
   const prefix = prefixOf(KIND, name);
   return withSession(context, options, async (session, ownSession) => {
-    const place = await joinEmptyLine(context, prefix, placeValue(context, { owner: options.owner }), session, ownSession);
-    if (place !== undefined) return new Hold(context, place);
+    const entry = await joinEmptyLine(context, prefix, placeValue(context, { owner: options.owner }), session, ownSession);
+    if (entry !== undefined) return new Hold(context, entry);
     await giveUpSession(session, options);
     return null;
   });
@@ -79,7 +79,7 @@ export async function tryLock(context: RecipeContext, name: string, options: Loc
 
 /** Like `acquireLock`, but returns a ticket on timeout. The client stays queued as long as its session is renewed. */
 export async function queueForLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | LockTicket> {
-  return holdOr(context, await queueTurn(context, lineOf(context, name, options), options));
+  return holdOr(context, await queueTurn(context, waitQueueOf(context, name, options), options));
 }
 
 /**
@@ -92,24 +92,23 @@ export async function resumeLock(
   lease: LeaseId,
   options: WaitOptions = {},
 ): Promise<Hold | LockTicket> {
-  return holdOr(context, await resumeTurn(context, lineOf(context, name), lease, options));
+  return holdOr(context, await resumeTurn(context, waitQueueOf(context, name), lease, options));
 }
 
-/** Releases a lock or leaves its line, identified by the lease alone, and revokes the lease. Has no effect if it is already gone. */
+/** Releases a lock or leaves its wait queue, given only the lease, and revokes the lease. Idempotent. */
 export function releaseLock(context: RecipeContext, name: string, lease: LeaseId, options?: LeaveOptions): Promise<void> {
-  return leaveLine(context, lineOf(context, name), lease, options);
+  return leaveLine(context, waitQueueOf(context, name), lease, options);
 }
 
 /**
- * Takes a lock away from its holder. The next client in line gets it. From then on, guarded writes of the former holder fail, but its
- * session continues.
- * @param asOf revision whose holder is meant. Default: the current one
+ * Forcibly releases a lock, so that the next waiter gets it. Guarded writes of the former holder then fail, but its session stays alive.
+ * @param asOf revision at which to look up the holder. Default: the current one
  * @returns the former holder; null if there was none
  */
 export async function breakLock(context: RecipeContext, name: string, asOf = 0): Promise<LockEntry | null> {
   const [first] = foundAt(await commit(context, txnOf([], [firstOp(prefixOf(KIND, name), asOf)])), 0);
   if (first === undefined) return null;
-  // If its key is gone, it has released the lock, or an earlier attempt has taken it away. The next holder must keep it.
+  // If the key is gone, the holder or an earlier attempt has released the lock. The next holder must keep it.
   const request = txnOf([createdAt(first.key, first.createRevision)], [deleteOp(oneKey(first.key))]);
   await commit(context, request);
   return entryIn(first);
@@ -117,8 +116,8 @@ export async function breakLock(context: RecipeContext, name: string, asOf = 0):
 
 /** Reads who holds a lock, and who waits for it. */
 export async function lockState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<LockState> {
-  const line = readOf(keysUnder(prefixOf(KIND, name)), { sortTarget: "create", sortOrder: "ascend" });
-  const { kvs, revision } = await readKeys(context, line, options);
+  const request = readOf(keysUnder(prefixOf(KIND, name)), { sortTarget: "create", sortOrder: "ascend" });
+  const { kvs, revision } = await readKeys(context, request, options);
   const [holder = null, ...waiting] = await inSlices(context.host, kvs.length, converted(kvs, entryIn));
   return { holder, line: waiting, revision };
 }
@@ -136,11 +135,11 @@ export async function withLock<T>(
   return whileHeld(await acquireLock(context, name, options), work);
 }
 
-function lineOf(context: RecipeContext, name: string, options?: LockOptions): Line {
-  return lineUnder(context, prefixOf(KIND, name), options);
+function waitQueueOf(context: RecipeContext, name: string, options?: LockOptions): Line {
+  return waitQueueUnder(context, prefixOf(KIND, name), options);
 }
 
-function lineUnder(context: RecipeContext, prefix: Bytes, { owner }: LockOptions = {}): Line {
+function waitQueueUnder(context: RecipeContext, prefix: Bytes, { owner }: LockOptions = {}): Line {
   return leaseLine(context, prefix, () => placeValue(context, { owner }));
 }
 

@@ -57,7 +57,7 @@ test("a guard of all locks fails if one is taken away", async () => {
   expect((await client.context.store.txn(held.guard(txnOf([], [])))).succeeded).toBe(false);
 });
 
-test("locks released while the store does not answer are free after their TTL", async () => {
+test("locks released during an outage are free after their TTL", async () => {
   const client = lab.client();
   const held = await lab.run(acquireLocks(client.context, ["a", "b"], { ttl: "10s" }));
   client.fault = () => "refuse";

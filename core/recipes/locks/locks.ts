@@ -27,7 +27,7 @@ export class Holds {
   readonly holds: readonly Hold[];
   readonly #ownSession: boolean;
   readonly #used: () => void;
-  /** Undefined: nobody has asked for the signal yet. */
+  /** Created on the first use of `signal`. */
   #lost: AbortController | undefined;
 
   /** @internal @param used called with each use */
@@ -72,7 +72,7 @@ export function acquireLocks(context: RecipeContext, names: readonly string[], o
   return acquireAll(acquireLock, context, names, options);
 }
 
-/** Acquires locks with one transaction, if all of them are free. @returns undefined if one is not, or after a lost answer */
+/** Acquires locks with one transaction, if all are free. @returns undefined if one is not, or after a lost response */
 async function tryAll(
   context: RecipeContext,
   names: readonly string[],
@@ -98,7 +98,7 @@ export async function acquireAll(
   if (new Set(names).size < names.length) throw errBadField("names", "names must not contain a lock twice");
   return withSession(context, options, async (session, ownSession) => {
     const used = ownSession ? endIfForgotten(context, session) : undefined;
-    // Most often all are free. If the call is aborted meanwhile, they end with their session.
+    // Usually all are free. If the call is aborted meanwhile, they are released with their session.
     const isTogether = ownSession && names.length <= (context.store.opsMax ?? OPS_MAX);
     const free = isTogether && (await unlessAborted(tryAll(context, names, options, session), options.signal));
     if (free) return new Holds(session, ownSession, free, used);

@@ -25,13 +25,13 @@ const KIND = "rendezvous";
 /** The last party compares the key of every other one. */
 const PARTIES_MAX = 100;
 
-/** A place in a round. It is kept as long as its session is renewed. */
+/** A party's entry in a round, valid as long as its session is renewed. */
 export interface RendezvousTicket {
   readonly generation: number;
   readonly lease: LeaseId;
 }
 
-/** The place of a party in a complete round. */
+/** A party's entry in a complete round. */
 export interface Met extends RendezvousTicket {
   readonly session: Session;
   /** Whether the session was opened only for this round, and ends with it. */
@@ -53,7 +53,7 @@ export async function enterRendezvous(context: RecipeContext, name: string, part
     const { generation, isReady } = await join(context, round, session);
     const ready = isReady || (await untilReady(context, round, session, ownSession, generation, options));
     // At the timeout, the round may just have become complete. Then this party is in it.
-    if (ready || !(await stepOut(context, round, generation, session.id))) {
+    if (ready || !(await leaveIncomplete(context, round, generation, session.id))) {
       return { generation, lease: session.id, session, ownSession };
     }
     await giveUpSession(session, options);
@@ -92,7 +92,7 @@ export async function leaveRendezvous(
   { wait, signal }: WaitOptions = {},
 ): Promise<void> {
   const round = { name, prefix: prefixOf(KIND, name) };
-  if (await stepOut(context, round, generation, checkLease(lease))) return;
+  if (await leaveIncomplete(context, round, generation, checkLease(lease))) return;
   await commit(context, txnOf([], [deleteOp(oneKey(memberKey(round, generation, lease)))]), { signal });
   let inside = await stillInside(context, round, generation, { signal });
   const untilEmpty = async (over: AbortSignal): Promise<void> => {
@@ -131,23 +131,23 @@ interface Joined {
 
 /** Adds the session to the round that is gathering, unless it is already in a round. */
 function join(context: RecipeContext, round: Gathering, session: Session): Promise<Joined> {
-  return inLine(context.host, round.prefix, () => joinInTurn(context, round, session));
+  return inLine(context.host, round.prefix, () => joinSerialized(context, round, session));
 }
 
-async function joinInTurn(context: RecipeContext, round: Gathering, session: Session): Promise<Joined> {
+async function joinSerialized(context: RecipeContext, round: Gathering, session: Session): Promise<Joined> {
   const { prefix, parties, name } = round;
   const gen = genKey(round);
   for (;;) {
     const { signal } = session;
     const { kvs } = await readKeys(context, readOf(keysUnder(prefix)), { signal });
     const kv = kvs.find(({ key }) => key === gen);
-    const { generation, parties: said } = kv === undefined ? { generation: 1, parties } : gatheringIn(kv);
+    const { generation, parties: stored } = kv === undefined ? { generation: 1, parties } : gatheringIn(kv);
     const own = kvs.find(({ key }) => key.endsWith(`/m/${session.id}`));
     if (own !== undefined) {
       const entered = Number.parseInt(own.key.slice(prefix.length), 10);
       return { generation: entered, isReady: kvs.some(({ key }) => key === readyKey(round, entered)) };
     }
-    if (said !== parties) throw errConflict(`the rendezvous ${JSON.stringify(name)} is for ${said} parties`, { parties: said });
+    if (stored !== parties) throw errConflict(`the rendezvous ${JSON.stringify(name)} is for ${stored} parties`, { parties: stored });
     const others = kvs.filter(({ key }) => key.startsWith(memberKey(round, generation, "")));
     const isLast = others.length === parties - 1;
     const compare = [modifiedAt(gen, kv?.modRevision ?? 0)];
@@ -155,7 +155,7 @@ async function joinInTurn(context: RecipeContext, round: Gathering, session: Ses
     if (isLast) {
       // Every other party is still there, so all of them are present at this revision.
       compare.push(...others.map(({ key, createRevision }) => createdAt(key, createRevision)));
-      puts.push(putOp(readyKey(round, generation), ascii("")), ...forgotten(round, kvs, generation));
+      puts.push(putOp(readyKey(round, generation), ascii("")), ...abandoned(round, kvs, generation));
     }
     puts.push(putOp(gen, ascii(JSON.stringify({ generation: generation + (isLast ? 1 : 0), parties }))));
     const { succeeded } = await putForSession(context, session, txnOf(compare, puts));
@@ -164,7 +164,7 @@ async function joinInTurn(context: RecipeContext, round: Gathering, session: Ses
   }
 
   /** Empty rounds that were left behind by parties that crashed. */
-  function forgotten(of: Round, kvs: readonly KeyValue[], generation: number): Operation[] {
+  function abandoned(of: Round, kvs: readonly KeyValue[], generation: number): Operation[] {
     const isOf = (at: number) => kvs.some(({ key }) => key.startsWith(memberKey(of, at, "")));
     const left = kvs.map(({ key }) => Number(/^(\d+)\/ready$/.exec(key.slice(of.prefix.length))?.[1] ?? generation));
     return left.filter((at) => at < generation && !isOf(at)).map((at) => deleteOp(oneKey(readyKey(of, at))));
@@ -203,7 +203,7 @@ function untilReady(
 }
 
 /** Leaves a round that is not complete. @returns false if it is complete, and nothing was changed */
-async function stepOut(context: RecipeContext, round: Round, generation: number, lease: LeaseId): Promise<boolean> {
+async function leaveIncomplete(context: RecipeContext, round: Round, generation: number, lease: LeaseId): Promise<boolean> {
   const own = memberKey(round, generation, lease);
   const gen = genKey(round);
   const seen = rangeOp(oneKey(gen));
@@ -235,12 +235,12 @@ function untilGone(
   return untilEvent(context.store, [{ ...keysUnder(memberKey(round, generation, "")), noPut: true, isEnd }], revision, signal);
 }
 
-/** The time is over, and some parties have not entered yet. */
+/** The timeout error while some parties have not entered. */
 export function errIncomplete(name: string): QuorateError {
   return new QuorateError("aborted", "held", `the rendezvous ${JSON.stringify(name)} is not complete yet`);
 }
 
-/** The time is over, and some parties have not left yet. */
+/** The timeout error while some parties have not left. */
 export function errOthersInside(name: string, generation: number): QuorateError {
   const message = `other parties are still in round ${generation} of the rendezvous ${JSON.stringify(name)}`;
   return new QuorateError("aborted", "held", message);

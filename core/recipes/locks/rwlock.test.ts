@@ -66,7 +66,7 @@ describe("a read-write lock", () => {
     expect([lab.keys(), lab.leases()]).toEqual([[], []]);
   });
 
-  test("a writer that leaves the line lets the readers behind it continue", async () => {
+  test("a writer that stops waiting unblocks the readers behind it", async () => {
     const { granted } = await come("r1");
     void write({ wait: "2s" }).catch(() => granted.push("gave up"));
     await lab.advance(0);
@@ -119,7 +119,7 @@ describe("a read-write lock", () => {
     expect(lab.keys()).toEqual([]);
   });
 
-  test("a place in line survives the request, and continues with its lease", async () => {
+  test("a wait-queue entry outlives the request, and is resumed by its lease", async () => {
     const writer = await lab.run(write());
     const ticket = await lab.run(queueForRw(context(), "x", "read", { wait: "1s", ttl: "10s" }));
     expect(ticket).toMatchObject({ mode: "read", key: expect.stringMatching(/r$/) });
@@ -142,7 +142,7 @@ describe("a read-write lock", () => {
     expect((await lab.run(downgradeRw(context(), "x", "11"))).mode).toBe("read"); // a retry
   });
 
-  test("any call can be lost: there is one place, and nothing is left of it", async () => {
+  test("any call can be lost: there is one entry, and nothing is left of it", async () => {
     const { expected, runs } = await withEachFault(
       async (fresh, client) => {
         const first = await fresh.run(acquireRead(fresh.client().context, "x"));

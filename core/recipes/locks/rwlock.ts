@@ -1,9 +1,9 @@
 /**
- * Read-write locks: many readers or one writer, in the order of arrival. A reader waits for the writers ahead of it, and a writer for
- * everyone ahead of it. Readers behind a waiting writer wait too, so that nobody starves.
+ * Read-write locks: many readers or one writer, in arrival order. A reader waits for the writers ahead of it, and a writer for all entries
+ * ahead of it. Readers behind a waiting writer wait too, which prevents starvation.
  *
- * Keys: `/quorate/rw/<name>/q/<number>r` and `…w`. The number is the fencing token. A reader cannot become a writer while it reads: two
- * readers that tried would wait for each other.
+ * Keys: `/quorate/rw/<name>/q/<number>r` and `…w`. The number is the fencing token. A reader cannot upgrade to a writer: two readers that
+ * tried would deadlock.
  */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { errConflict, errHeld, isReason } from "../../errors.ts";
@@ -66,13 +66,13 @@ export class ReadHold extends Hold {
 /** A lock that is held for writing. */
 export class WriteHold extends Hold {
   readonly mode: RwMode = "write";
-  readonly #place: Place;
+  readonly #entry: Place;
   readonly #toReader: typeof toReader;
 
-  /** @internal @param change makes its place one of a reader */
+  /** @internal @param change downgrades the entry to a reader's */
   constructor(context: RecipeContext, place: Place, fence: number, change: typeof toReader) {
     super(context, place, fence);
-    this.#place = place;
+    this.#entry = place;
     this.#toReader = change;
   }
 
@@ -82,7 +82,7 @@ export class WriteHold extends Hold {
    */
   async downgrade(): Promise<ReadHold> {
     this.unwatch(); // its key is about to be replaced
-    const place = await this.#toReader(this.context, this.#place);
+    const place = await this.#toReader(this.context, this.#entry);
     this.handOver();
     return new ReadHold(this.context, place, Number(this.fence));
   }
@@ -104,7 +104,7 @@ export async function acquireWrite(context: RecipeContext, name: string, options
 }
 
 async function acquire(context: RecipeContext, name: string, mode: RwMode, options: RwOptions): Promise<Place> {
-  const place = await takeTurn(context, lineOf(context, name, mode, options), options);
+  const place = await takeTurn(context, waitQueueOf(context, name, mode, options), options);
   if (place === null) throw errHeld(`the lock ${JSON.stringify(name)}`);
   return place;
 }
@@ -116,7 +116,7 @@ export async function queueForRw(
   mode: RwMode,
   options: RwOptions = {},
 ): Promise<ReadHold | WriteHold | RwTicket> {
-  return holdOr(context, name, await queueTurn(context, lineOf(context, name, mode, options), options));
+  return holdOr(context, name, await queueTurn(context, waitQueueOf(context, name, mode, options), options));
 }
 
 /**
@@ -129,7 +129,7 @@ export async function resumeRw(
   lease: LeaseId,
   options: WaitOptions = {},
 ): Promise<ReadHold | WriteHold | RwTicket> {
-  return holdOr(context, name, await resumeTurn(context, lineOf(context, name), lease, options));
+  return holdOr(context, name, await resumeTurn(context, waitQueueOf(context, name), lease, options));
 }
 
 /**
@@ -142,7 +142,7 @@ export async function downgradeRw(context: RecipeContext, name: string, lease: L
   try {
     return await held.downgrade();
   } catch (error) {
-    held.session.detach(); // nobody could release it
+    held.session.detach(); // the caller gets no hold to release
     if (!isReason(error, "staleHolder")) throw error;
     // A concurrent delivery of the same request may have replaced the key that guards this one.
     const now = await resumeRw(context, name, lease, { wait: 0 });
@@ -152,51 +152,51 @@ export async function downgradeRw(context: RecipeContext, name: string, lease: L
   }
 }
 
-/** Releases a lock or leaves its line, identified by the lease alone, and revokes the lease. Has no effect if it is already gone. */
+/** Releases a lock or leaves its wait queue, given only the lease, and revokes the lease. Idempotent. */
 export function releaseRw(context: RecipeContext, name: string, lease: LeaseId, options?: LeaveOptions): Promise<void> {
-  return leaveLine(context, lineOf(context, name), lease, options);
+  return leaveLine(context, waitQueueOf(context, name), lease, options);
 }
 
 /** Reads who holds a lock, and who waits for it. */
 export async function rwState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<RwState> {
-  const line = keysOf(name);
-  const { kvs, revision } = await readKeys(context, readOf(keysUnder(line.line)), options);
+  const layout = keysOf(name);
+  const { kvs, revision } = await readKeys(context, readOf(keysUnder(layout.line)), options);
   const entries = await inSlices(
     context.host,
     kvs.length,
-    converted(kvs, (kv) => entryIn(line, kv)),
+    converted(kvs, (kv) => entryIn(layout, kv)),
   );
   const firstWriter = entries.findIndex(({ mode }) => mode === "write");
   const holding = firstWriter < 0 ? entries.length : Math.max(firstWriter, 1);
   return { holders: entries.slice(0, holding), line: entries.slice(holding), revision };
 }
 
-/** @param mode for a session that is not in the line yet */
-function lineOf(context: RecipeContext, name: string, mode: RwMode = "read", { owner }: RwOptions = {}): Line<Pick<RwTicket, "mode">> {
-  const line = keysOf(name);
+/** @param mode for a session that is not queued yet */
+function waitQueueOf(context: RecipeContext, name: string, mode: RwMode = "read", { owner }: RwOptions = {}): Line<Pick<RwTicket, "mode">> {
+  const layout = keysOf(name);
   const suffix = mode === "read" ? READ : WRITE;
   return {
-    ...numberedLine(context, line),
+    ...numberedLine(context, layout),
     join: async (session, ownSession) => {
-      const entry = { ...line, session, ownSession, suffix, value: placeValue(context, { owner }), want: suffix };
+      const entry = { ...layout, session, ownSession, suffix, value: placeValue(context, { owner }), want: suffix };
       const joined = await joinNumbered(context, entry);
       if (joined === null) throw placeGone(session, ownSession);
-      return enteredAt(context, line, joined);
+      return enteredAt(context, layout, joined);
     },
     blockedWhile: async ({ key }) => {
       const reads = key.endsWith(READ);
-      const { kvs } = await readKeys(context, readOf({ key: line.line, end: key }, { keysOnly: true, limit: reads ? 0 : 1 }));
+      const { kvs } = await readKeys(context, readOf({ key: layout.line, end: key }, { keysOnly: true, limit: reads ? 0 : 1 }));
       const first = kvs.find((kv) => !reads || kv.key.endsWith(WRITE));
       return first === undefined ? [] : [createdAt(first.key, first.createRevision)];
     },
-    find: async (session, signal) => enteredAt(context, line, await findNumbered(context, line, session, signal)),
+    find: async (session, signal) => enteredAt(context, layout, await findNumbered(context, layout, session, signal)),
   };
 }
 
-function enteredAt(context: RecipeContext, { line }: NumberedKeys, { place, kvs }: Numbered): Entered<Pick<RwTicket, "mode">> {
+function enteredAt(context: RecipeContext, { line: layout }: NumberedKeys, { place, kvs }: Numbered): Entered<Pick<RwTicket, "mode">> {
   const { key } = place;
   const reads = key.endsWith(READ);
-  const before: KeyRange = { key: line, end: key };
+  const before: KeyRange = { key: layout, end: key };
   const obstacle = (seen: readonly KeyValue[]) => seen.findLast((kv) => !reads || kv.key.endsWith(WRITE));
   const granted = obstacle(kvs.filter((kv) => kv.key < key)) === undefined;
   const ahead = rangeOp(before, reads ? { keysOnly: true } : { keysOnly: true, sortOrder: "descend", limit: 1 });
@@ -204,15 +204,15 @@ function enteredAt(context: RecipeContext, { line }: NumberedKeys, { place, kvs 
   return { place, granted, untilGranted, more: { mode: reads ? "read" : "write" } };
 }
 
-/** Makes the place of a writer one of a reader. @throws QuorateError `sessionLost` */
+/** Downgrades a writer's entry to a reader's. @throws QuorateError `sessionLost` */
 export async function toReader(context: RecipeContext, place: Place): Promise<Place> {
   const { session, key, created, beside } = place;
   session.check();
   const reader = (key.slice(0, -1) + READ) as Bytes;
   const value = (await ownKey(context, key, session.signal))?.value ?? placeValue(context, {});
   const puts = [deleteOp(oneKey(key)), putOp(reader, value, session.id), ...beside.map((one) => putOp(one, READ, session.id))];
-  const look = rangeOp(oneKey(reader));
-  const request = txnOf([createdAt(key, created)], [...puts, look], [look]);
+  const read = rangeOp(oneKey(reader));
+  const request = txnOf([createdAt(key, created)], [...puts, read], [read]);
   const { signal } = session;
   const result = await commit(context, request, { signal });
   const [own] = foundAt(result, result.succeeded ? puts.length : 0);
@@ -227,14 +227,14 @@ function holdOr(context: RecipeContext, name: string, found: Queued<Pick<RwTicke
   return place.key.endsWith(READ) ? new ReadHold(context, place, number) : new WriteHold(context, place, number, toReader);
 }
 
-function entryIn(line: NumberedKeys, kv: KeyValue): RwEntry {
+function entryIn(layout: NumberedKeys, kv: KeyValue): RwEntry {
   const { key, lease } = kv;
   const mode = key.endsWith(READ) ? "read" : "write";
-  return withJson({ mode, lease, key, fence: BigInt(numberIn(line, kv)), owner: saidIn(kv).owner });
+  return withJson({ mode, lease, key, fence: BigInt(numberIn(layout, kv)), owner: saidIn(kv).owner });
 }
 
-function numberIn({ line }: NumberedKeys, { key }: { readonly key: Bytes }): number {
-  return revisionAt(key, line.length);
+function numberIn({ line: layout }: NumberedKeys, { key }: { readonly key: Bytes }): number {
+  return revisionAt(key, layout.length);
 }
 
 function keysOf(name: string): NumberedKeys {

@@ -31,7 +31,7 @@ const permits = async () => {
 };
 
 describe("a semaphore", () => {
-  test("keeps its order in a line that is much longer than its limit, whoever leaves, and when the limit rises", async () => {
+  test("keeps the order of a long wait queue when clients leave and when the limit rises", async () => {
     const granted: number[] = [];
     const leave = Array.from({ length: 30 }, () => new AbortController());
     const holds: Hold[] = [];
@@ -165,7 +165,7 @@ describe("a semaphore", () => {
     await lab.run(waiting);
   });
 
-  test("a place in line survives the request, and continues with its lease", async () => {
+  test("a wait-queue entry outlives the request, and is resumed by its lease", async () => {
     const holder = await lab.run(acquire(5));
     const ticket = await lab.run(queueForPermits(context(), "x", { permits: 2, wait: "1s", ttl: "10s" }));
     if (ticket instanceof Hold) throw new Error("granted");
@@ -179,7 +179,7 @@ describe("a semaphore", () => {
     expect([await permits(), lab.leases()]).toEqual([[[], []], []]);
   });
 
-  test("any call can be lost: there is one place, and nothing is left of it", async () => {
+  test("any call can be lost: there is one entry, and nothing is left of it", async () => {
     const { expected, runs } = await withEachFault(
       async (fresh, client) => {
         const first = await fresh.run(acquirePermits(client.context, "x", { permits: 2, limit: 3, id: "10", ttl: "30s" }));

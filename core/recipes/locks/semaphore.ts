@@ -1,14 +1,14 @@
 /**
- * Semaphores: a limited number of permits, granted in the order of arrival. A client gets its permits when those of all places up to and
- * including its own fit into the limit. Places ahead of it can only disappear, so a grant is final. A large request at the head of the line
- * is not overtaken by small ones behind it.
+ * Semaphores: a limited number of permits, granted in arrival order. A wait-queue entry is granted when its permits and those of all
+ * earlier entries fit into the limit. Earlier entries can only disappear, so a grant is final. Small requests do not overtake a large one
+ * at the head of the queue.
  *
  * Keys: `/quorate/sem/<name>/limit`, `/quorate/sem/<name>/h/<number>`. A guard proves that the client still holds its own permits. Several
  * clients hold permits at the same time, so an external resource cannot use their numbers as fencing tokens.
  *
- * After the limit is lowered, holders may no longer fit into it. `/quorate/sem/<name>/admitted` then has the number of the last place that
+ * After the limit is lowered, holders may no longer fit into it. `/quorate/sem/<name>/admitted` then has the number of the last entry that
  * was granted before. No transaction can compute that, so it first has `<earlier number> <former limit>`, which readers resolve from the
- * places at its revision, and a second write stores the result.
+ * entries at its revision, and a second write stores the result.
  */
 import { type Bytes, EMPTY, ascii, successor } from "../../bytes/bytes.ts";
 import { errBadField, errConflict, errHeld } from "../../errors.ts";
@@ -85,7 +85,7 @@ export interface SemaphoreTicket extends Ticket {
  */
 export async function acquirePermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold> {
   const wanted = wantedOf(name, options);
-  const place = await takeTurn(context, lineOf(context, wanted, options.id !== undefined), options);
+  const place = await takeTurn(context, waitQueueOf(context, wanted, options.id !== undefined), options);
   if (place === null) throw errHeld(`the semaphore ${JSON.stringify(name)}`);
   return holdOf(context, wanted, place);
 }
@@ -95,7 +95,7 @@ export async function tryPermits(context: RecipeContext, name: string, options: 
   const wanted = wantedOf(name, options);
   return withSession(context, options, async (session, ownSession) => {
     for (;;) {
-      const seen = await look(context, wanted, session.signal);
+      const seen = await readState(context, wanted, session.signal);
       const mine = seen.kvs.find(({ lease }) => lease === session.id);
       const free = seen.limit === null ? (wanted.limit ?? 0) : seen.limit - sum(seen.kvs);
       if (mine === undefined && free < wanted.permits && seen.limit !== null) {
@@ -103,7 +103,7 @@ export async function tryPermits(context: RecipeContext, name: string, options: 
         await giveUpSession(session, options);
         return null;
       }
-      const joined = await join(context, wanted, session, ownSession, [nobodyJoined(wanted, seen.revision)]);
+      const joined = await join(context, wanted, session, ownSession, [noNewEntries(wanted, seen.revision)]);
       if (joined === null) continue;
       if (fits(joined.capacity, joined.numbered.place, joined.numbered.kvs)) return holdOf(context, wanted, joined.numbered.place);
       await giveUpSession(session, options);
@@ -119,7 +119,7 @@ export async function queueForPermits(
   options: SemaphoreOptions = {},
 ): Promise<Hold | SemaphoreTicket> {
   const wanted = wantedOf(name, options);
-  return holdOr(context, wanted, await queueTurn(context, lineOf(context, wanted), options));
+  return holdOr(context, wanted, await queueTurn(context, waitQueueOf(context, wanted), options));
 }
 
 /**
@@ -133,12 +133,12 @@ export async function resumePermits(
   options: WaitOptions = {},
 ): Promise<Hold | SemaphoreTicket> {
   const wanted = wantedOf(name, {});
-  return holdOr(context, wanted, await resumeTurn(context, lineOf(context, wanted), lease, options));
+  return holdOr(context, wanted, await resumeTurn(context, waitQueueOf(context, wanted), lease, options));
 }
 
-/** Releases permits or leaves the line, identified by the lease alone, and revokes the lease. Has no effect if it is already gone. */
+/** Releases permits or leaves the wait queue, given only the lease, and revokes the lease. Idempotent. */
 export function releasePermits(context: RecipeContext, name: string, lease: LeaseId, options?: LeaveOptions): Promise<void> {
-  return leaveLine(context, lineOf(context, wantedOf(name, {})), lease, options);
+  return leaveLine(context, waitQueueOf(context, wantedOf(name, {})), lease, options);
 }
 
 /**
@@ -152,7 +152,7 @@ export async function setSemaphoreLimit(context: RecipeContext, name: string, li
   for (let isFirst = true; ; isFirst = false) {
     const [former] = (await readKeys(context, readOf(oneKey(limitKey(line))))).kvs;
     if (former?.value === value) {
-      // Never writes, but needs the same rights and guard as a change.
+      // Never writes, but needs the same permissions and guard as a change.
       await commit(context, txnOf([isAt("version", oneKey(limitKey(line)), -1)], [put]));
       break;
     }
@@ -160,25 +160,25 @@ export async function setSemaphoreLimit(context: RecipeContext, name: string, li
     let request = txnOf([unchanged], [put]);
     const formerLimit = Number(former?.value);
     if (Number.isInteger(formerLimit) && formerLimit > limit) {
-      const { kvs, admitted, revision } = await look(context, line, undefined);
+      const { kvs, admitted, revision } = await readState(context, line, undefined);
       // Only once, because clients that keep joining could make that condition fail for ever.
-      if (isFirst && sum(kvs) <= limit) request = txnOf([unchanged, nobodyJoined(line, revision)], [put]);
+      if (isFirst && sum(kvs) <= limit) request = txnOf([unchanged, noNewEntries(line, revision)], [put]);
       else request = txnOf([unchanged], [put, putOp(admittedKey(line), ascii(`${admitted} ${formerLimit}`))]);
     }
     if ((await commit(context, request)).succeeded) break;
   }
-  const { admitted, admittedKv: kv } = await look(context, line, undefined, []);
+  const { admitted, admittedKv: kv } = await readState(context, line, undefined, []);
   if (kv?.value.includes(" ")) await commit(context, txnOf([modifiedAt(kv.key, kv.modRevision)], [putOp(kv.key, ascii(`${admitted}`))]));
 }
 
-function nobodyJoined({ line }: NumberedKeys, since: number): Compare {
+function noNewEntries({ line }: NumberedKeys, since: number): Compare {
   return { ...keysUnder(line), target: "create", operator: "less", value: since + 1 };
 }
 
 /** Reads who holds permits, and who waits for them. */
 export async function semaphoreState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<SemaphoreState> {
   const line = keysOf(name);
-  const { kvs, limit, admitted, revision } = await look(context, line, options.signal);
+  const { kvs, limit, admitted, revision } = await readState(context, line, options.signal);
   const holding = holdersIn(kvs, { limit, admitted }).length;
   const entries = await inSlices(
     context.host,
@@ -189,7 +189,7 @@ export async function semaphoreState(context: RecipeContext, name: string, optio
   return { limit, available, holders: entries.slice(0, holding), line: entries.slice(holding), revision };
 }
 
-interface Wanted extends NumberedKeys {
+interface PermitRequest extends NumberedKeys {
   readonly name: string;
   readonly permits: number;
   readonly limit: number | undefined;
@@ -201,15 +201,15 @@ interface JoinedSemaphore {
   readonly capacity: Capacity;
 }
 
-/** What decides who holds permits. */
+/** The state that determines which entries hold permits. */
 interface Capacity {
   readonly limit: number | null;
-  /** Places that were created up to this revision hold their permits whatever the limit. */
+  /** Entries created up to this revision hold their permits regardless of the limit. */
   readonly admitted: number;
 }
 
-/** @param mayBeDuplicate whether another delivery of the request may wait for the same place, and remove it on timeout */
-function lineOf(context: RecipeContext, wanted: Wanted, mayBeDuplicate = false): Line<Pick<SemaphoreTicket, "permits">> {
+/** @param mayBeDuplicate whether a duplicate of the request may wait on the same entry, and remove it on timeout */
+function waitQueueOf(context: RecipeContext, wanted: PermitRequest, mayBeDuplicate = false): Line<Pick<SemaphoreTicket, "permits">> {
   const comparedMax = (context.store.opsMax ?? OPS_MAX) - OTHER_COMPARES;
   const enteredAt = ({ place, kvs }: Numbered, capacity: Capacity): Entered<Pick<SemaphoreTicket, "permits">> => ({
     place,
@@ -235,13 +235,13 @@ function lineOf(context: RecipeContext, wanted: Wanted, mayBeDuplicate = false):
     },
     find: async (session, signal) => {
       const found = await findNumbered(context, wanted, session, signal);
-      return enteredAt(found, await look(context, wanted, signal, []));
+      return enteredAt(found, await readState(context, wanted, signal, []));
     },
     blockedWhile: async (place) => {
       const beside = besideKey(wanted, place.session.id);
-      const { limit, limitKv, kvs } = await look(context, wanted, undefined, [rangeOp(oneKey(beside))]);
+      const { limit, limitKv, kvs } = await readState(context, wanted, undefined, [rangeOp(oneKey(beside))]);
       const head = rangeOp({ key: wanted.line, end: successor(place.key) }, { limit: (limit ?? 0) + 1 });
-      const seen = await look(context, wanted, undefined, [head]);
+      const seen = await readState(context, wanted, undefined, [head]);
       if (seen.limit === limit && fits(seen, place, seen.kvs)) return [];
       const ahead = seen.kvs.filter(({ key }) => key < place.key).slice(0, comparedMax);
       const sameLimit = modifiedAt(limitKey(wanted), limitKv?.modRevision ?? 0);
@@ -254,18 +254,18 @@ function lineOf(context: RecipeContext, wanted: Wanted, mayBeDuplicate = false):
 /** @returns null if something has changed in the meantime: try again @throws QuorateError `conflict` */
 async function join(
   context: RecipeContext,
-  wanted: Wanted,
+  wanted: PermitRequest,
   session: Session,
   ownSession: boolean,
   compare: readonly Compare[],
 ): Promise<JoinedSemaphore | null> {
-  const seen = await look(context, wanted, session.signal, [rangeOp(oneKey(besideKey(wanted, session.id)))]);
+  const seen = await readState(context, wanted, session.signal, [rangeOp(oneKey(besideKey(wanted, session.id)))]);
   const { limit, limitKv } = seen;
   if (limit === null) {
     await setFirstLimit(context, wanted, session.signal);
     return null;
   }
-  if (seen.kvs.length === 0) checkLimit(wanted, limit); // a repeated request finds its place even if the limit has changed since
+  if (seen.kvs.length === 0) checkLimit(wanted, limit); // a retry finds its entry even if the limit has changed since
   const joined = await joinNumbered(context, {
     ...wanted,
     session,
@@ -273,15 +273,15 @@ async function join(
     suffix: ascii(""),
     value: placeValue(context, { permits: wanted.permits, owner: wanted.owner }),
     want: ascii(wanted.permits.toString()),
-    last: placesFor(limit),
+    last: windowFor(limit),
     compare: [isAt("value", oneKey(limitKey(wanted)), limitKv!.value), ...compare],
   });
-  return joined && { numbered: joined, capacity: joined.isNew ? seen : await look(context, wanted, session.signal, []) };
+  return joined && { numbered: joined, capacity: joined.isNew ? seen : await readState(context, wanted, session.signal, []) };
 }
 
 /**
  * Makes a grant visible to `blockedWhile` where that cannot compare every holder, by writing the session's own key again.
- * @throws QuorateError `sessionLost` if the place has been removed
+ * @throws QuorateError `sessionLost` if the entry has been removed
  */
 async function recordGrant(context: RecipeContext, line: NumberedKeys, { key, created, session, ownSession }: Place): Promise<void> {
   const touch = { ...putOp(besideKey(line, session.id), EMPTY, session.id), ignoreValue: true };
@@ -289,7 +289,7 @@ async function recordGrant(context: RecipeContext, line: NumberedKeys, { key, cr
   if (!succeeded) throw placeGone(session, ownSession);
 }
 
-async function setFirstLimit(context: RecipeContext, wanted: Wanted, signal: AbortSignal): Promise<void> {
+async function setFirstLimit(context: RecipeContext, wanted: PermitRequest, signal: AbortSignal): Promise<void> {
   const { limit, name } = wanted;
   if (limit === undefined) throw errConflict(`the semaphore ${JSON.stringify(name)} has no limit yet: set one`);
   if (wanted.permits > limit) throw errConflict(`${wanted.permits} permits are more than the limit of ${limit}`, { limit });
@@ -297,16 +297,16 @@ async function setFirstLimit(context: RecipeContext, wanted: Wanted, signal: Abo
   await commit(context, txnOf([createdAt(key, 0)], [putOp(key, ascii(limit.toString()))]), { signal });
 }
 
-function checkLimit({ name, permits, limit: said }: Wanted, limit: number): void {
+function checkLimit({ name, permits, limit: said }: PermitRequest, limit: number): void {
   if (said !== undefined && said !== limit) throw errConflict(`the semaphore ${JSON.stringify(name)} has a limit of ${limit}`, { limit });
   if (permits > limit) throw errConflict(`${permits} permits are more than the limit of ${limit}`, { limit });
 }
 
 /**
- * How many places, from its own backwards, a client looks at. If there are so many, they alone exceed the limit until half of them are gone.
- * So the work for each client does not grow with the line.
+ * How many entries a waiter reads, from its own backwards. That many exceed the limit by themselves until half of them are gone, so the
+ * work per waiter does not grow with the queue.
  */
-const placesFor = (limit: number): number => 2 * (limit + 1);
+const windowFor = (limit: number): number => 2 * (limit + 1);
 
 /**
  * Waits until enough permits are free. Counts events, and reads only when the permits may fit.
@@ -316,17 +316,17 @@ const placesFor = (limit: number): number => 2 * (limit + 1);
 async function untilFits(context: RecipeContext, line: NumberedKeys, place: Place, known: number, signal: AbortSignal): Promise<number> {
   const upToOwn = { key: line.line, end: successor(place.key) };
   for (let before = known; ;) {
-    const seen = await look(context, line, signal, [rangeOp(upToOwn, { sortOrder: "descend", limit: placesFor(before) })]);
+    const seen = await readState(context, line, signal, [rangeOp(upToOwn, { sortOrder: "descend", limit: windowFor(before) })]);
     const [own] = seen.kvs;
     if (own?.key !== place.key || own.createRevision !== place.created) throw placeGone(place.session, place.ownSession);
     if (place.created <= seen.admitted) return seen.limit ?? 0;
     if (!fits(seen, place, seen.kvs)) await untilChanged(context, line, place, seen, signal);
-    else if (seen.kvs.length < placesFor(before)) return seen.limit ?? 0;
+    else if (seen.kvs.length < windowFor(before)) return seen.limit ?? 0;
     before = seen.limit ?? 0;
   }
 }
 
-/** Waits until the places that were seen leave enough room, the limit changes, or the own place is deleted. */
+/** Waits until the entries that were read free enough permits, the limit changes, or this entry is deleted. */
 function untilChanged(context: RecipeContext, line: NumberedKeys, { key }: Place, seen: Seen, signal: AbortSignal): Promise<void> {
   const ahead = new Map(seen.kvs.map((kv) => [kv.key, permitsIn(kv)]));
   let permits = [...ahead.values()].reduce((a, b) => a + b, 0);
@@ -337,8 +337,8 @@ function untilChanged(context: RecipeContext, line: NumberedKeys, { key }: Place
     }
     return !ahead.has(key) || permits <= (seen.limit ?? 0);
   };
-  const places = { key: seen.kvs.at(-1)!.key, end: successor(key), noPut: true, isEnd };
-  return untilEvent(context.store, [places, oneKey(limitKey(line))], seen.revision, signal);
+  const entries = { key: seen.kvs.at(-1)!.key, end: successor(key), noPut: true, isEnd };
+  return untilEvent(context.store, [entries, oneKey(limitKey(line))], seen.revision, signal);
 }
 
 interface Seen extends Capacity {
@@ -348,20 +348,20 @@ interface Seen extends Capacity {
   readonly revision: number;
 }
 
-/** @param places reads them, if any are wanted */
-async function look(
+/** @param entries reads the wait-queue entries, if they are needed */
+async function readState(
   context: RecipeContext,
   line: NumberedKeys,
   signal: AbortSignal | undefined,
-  places: readonly [Operation] | readonly [] = [rangeOp(keysUnder(line.line))],
+  entries: readonly [Operation] | readonly [] = [rangeOp(keysUnder(line.line))],
 ): Promise<Seen> {
-  const result = await commit(context, txnOf([], [rangeOp(oneKey(limitKey(line))), rangeOp(oneKey(admittedKey(line))), ...places]), {
+  const result = await commit(context, txnOf([], [rangeOp(oneKey(limitKey(line))), rangeOp(oneKey(admittedKey(line))), ...entries]), {
     signal,
   });
   const [limitKv] = foundAt(result, 0);
   const [admittedKv] = foundAt(result, 1);
   return {
-    kvs: places.length === 0 ? [] : foundAt(result, 2),
+    kvs: entries.length === 0 ? [] : foundAt(result, 2),
     admitted: admittedKv === undefined ? 0 : await admittedIn(context, line, admittedKv, signal),
     admittedKv,
     limit: limitKv === undefined ? null : limitIn(limitKv),
@@ -377,7 +377,7 @@ async function admittedIn(context: RecipeContext, { line }: NumberedKeys, kv: Ke
   if (limit === undefined) return admitted;
   const read = (revision: number) =>
     readKeys(context, readOf(keysUnder(line), { revision, maxCreateRevision: kv.modRevision }), { signal });
-  // Without the history, the former limit applies to all places that had joined under it.
+  // Without the history, the former limit applies to all entries that joined under it.
   const { kvs } = await read(kv.modRevision).catch((error: unknown) => {
     if (!isCompacted(error)) throw error;
     return read(0);
@@ -385,7 +385,7 @@ async function admittedIn(context: RecipeContext, { line }: NumberedKeys, kv: Ke
   return holdersIn(kvs, { limit, admitted }).at(-1)?.createRevision ?? admitted;
 }
 
-/** @param kvs all places, in order */
+/** @param kvs all entries, in order */
 function holdersIn(kvs: readonly KeyValue[], { limit, admitted }: Capacity): readonly KeyValue[] {
   let taken = 0;
   return kvs.filter((kv) => (taken += permitsIn(kv)) <= (limit ?? 0) || kv.createRevision <= admitted);
@@ -407,7 +407,7 @@ function sum(kvs: readonly KeyValue[]): number {
   return kvs.reduce((total, kv) => total + permitsIn(kv), 0);
 }
 
-/** A place without a number of permits counts as one. */
+/** An entry without a number of permits counts as one. */
 function permitsIn(kv: KeyValue): number {
   const { permits } = saidIn(kv);
   return typeof permits === "number" && permits >= 1 ? permits : 1;
@@ -426,7 +426,7 @@ function entryIn({ line }: NumberedKeys, kv: KeyValue): SemaphoreEntry {
   return withJson({ permits: permitsIn(kv), lease, key, fence: BigInt(revisionAt(key, line.length)), owner: saidIn(kv).owner });
 }
 
-function wantedOf(name: string, { permits = 1, limit, owner }: SemaphoreOptions): Wanted {
+function wantedOf(name: string, { permits = 1, limit, owner }: SemaphoreOptions): PermitRequest {
   numberText(permits, "permits");
   if (limit !== undefined) numberText(limit, "limit");
   return { ...keysOf(name), name, permits, limit, owner };

@@ -1,10 +1,10 @@
 /**
- * Waiting lines of keys, one for each session, in the layout of etcd's `concurrency` package: `<prefix><lease in hex>`. The session whose key
- * was created first has its turn. Each of the others waits until the key just before its own is deleted, so that a departure wakes only one
- * waiting client. When a lease ends, its key is deleted, and the line moves on.
+ * Wait queues with one key per session, in the layout of etcd's `concurrency` package: `<prefix><lease in hex>`. The session whose key was
+ * created first is the holder. Each waiter watches its predecessor's key, so that a release wakes only one client. When a lease ends, its
+ * key is deleted, and the queue advances.
  *
- * Locks and elections of this store use it, and so do etcd's own services for them (core/api/v3). Recipes that need more than this order have
- * the lines of numbered-wait-queue.ts.
+ * Used by locks and elections, including etcd's services for them (core/api/v3). Recipes that need more than this order use
+ * numbered-wait-queue.ts.
  */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import type { Compare, KeyValue, LeaseId, Operation, TxnRequest, TxnResult } from "../../store/command.ts";
@@ -18,12 +18,12 @@ import { type Entered, type Line, placeGone, putForSession, untilNothingAhead } 
 const FIRST = { sortTarget: "create", sortOrder: "ascend", limit: 1 } as const;
 const LAST = { sortTarget: "create", sortOrder: "descend", limit: 1 } as const;
 
-/** Returns the key of a lease in a line. */
+/** Returns the key of a lease in a wait queue. */
 export function keyInLine(prefix: Bytes, lease: LeaseId): Bytes {
   return (prefix + BigInt(lease).toString(16)) as Bytes;
 }
 
-/** Reads the first key in a line. @param revision 0: the latest */
+/** Reads the head of a wait queue. @param revision 0: the latest */
 export function firstOp(prefix: Bytes, revision = 0): Operation {
   return rangeOp(keysUnder(prefix), { ...FIRST, revision });
 }
@@ -33,32 +33,33 @@ export function aheadOp(prefix: Bytes, created: number): Operation {
   return rangeOp(keysUnder(prefix), { ...LAST, maxCreateRevision: created - 1 });
 }
 
-/** Puts a key at the end of a line, unless the lease is already in it. */
+/** Appends a key to a wait queue, unless the lease is already queued. */
 export function joining(prefix: Bytes, lease: LeaseId, value: Bytes): TxnRequest {
   const key = keyInLine(prefix, lease);
-  const look = [rangeOp(oneKey(key)), firstOp(prefix)];
-  return txnOf([createdAt(key, 0)], [putOp(key, value, lease), ...look], look);
+  const request = [rangeOp(oneKey(key)), firstOp(prefix)];
+  return txnOf([createdAt(key, 0)], [putOp(key, value, lease), ...request], request);
 }
 
-/** Returns the key of the lease and the first one in the line. @param result of `joining` */
+/** Returns the key of the lease and the head of the queue. @param result of `joining` */
 export function afterJoining(result: TxnResult): { readonly own: KeyValue; readonly first: KeyValue } {
   const at = result.succeeded ? 1 : 0;
   return { own: foundAt(result, at)[0]!, first: foundAt(result, at + 1)[0]! };
 }
 
-/** The first key in a line as of a revision. */
+/** The head of a wait queue as of a revision. */
 export interface First extends AsOf {
-  /** undefined: the line is empty. */
+  /** undefined: the queue is empty. */
   readonly first: KeyValue | undefined;
 }
 
 /**
- * Yields the first key in a line, now and after each change: another key, a new value, or none. Ends without an error when the signal fires.
- * @param read runs a transaction that only reads
+ * Yields the head of a wait queue, now and after each change: another key, a new value, or none. Ends without an error when the signal
+ * fires.
+ * @param read runs a read-only transaction
  */
 export async function* followFirst(
   store: Pick<Store, "watch">,
-  read: (look: TxnRequest) => Promise<TxnResult & AsOf>,
+  read: (request: TxnRequest) => Promise<TxnResult & AsOf>,
   prefix: Bytes,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<First, void, void> {
@@ -70,7 +71,7 @@ export async function* followFirst(
       const version = first?.modRevision ?? 0;
       if (version !== last) yield { first, revision: seen.revision };
       last = version;
-      // While there is one, only its own changes matter; otherwise the first key that is created.
+      // While the queue has a head, only its changes matter; otherwise the first key that is created.
       const range = first === undefined ? keysUnder(prefix) : oneKey(first.key);
       try {
         for await (const { events } of store.watch({ ...range, startRevision: seen.revision + 1, signal })) {
@@ -90,10 +91,10 @@ export async function* followFirst(
   }
 }
 
-/** Creates the line under a prefix. @param value returns the value of the session's key. Default: it is empty */
+/** Creates the wait queue under a prefix. @param value returns the value of the session's key. Default: empty */
 export function leaseLine(context: RecipeContext, prefix: Bytes, value = (): Bytes => EMPTY): Line {
   const enteredAt = (session: Session, ownSession: boolean, own: KeyValue, first: KeyValue | undefined): Entered => {
-    const place = placeAt(session, ownSession, own);
+    const place = entryAt(session, ownSession, own);
     const ahead = aheadOp(prefix, place.created);
     const untilGranted = (signal: AbortSignal): Promise<void> => untilNothingAhead(context, place, ahead, ([last]) => last, signal);
     return { place, granted: first?.key === place.key, untilGranted };
@@ -104,8 +105,8 @@ export function leaseLine(context: RecipeContext, prefix: Bytes, value = (): Byt
       return enteredAt(session, ownSession, own, first);
     },
     find: async (session, signal) => {
-      const look = txnOf([], [rangeOp(oneKey(keyInLine(prefix, session.id))), firstOp(prefix)]);
-      const seen = await commit(context, look, { signal });
+      const request = txnOf([], [rangeOp(oneKey(keyInLine(prefix, session.id))), firstOp(prefix)]);
+      const seen = await commit(context, request, { signal });
       const [own] = foundAt(seen, 0);
       if (own === undefined) throw placeGone(session, true);
       return enteredAt(session, true, own, foundAt(seen, 1)[0]);
@@ -119,17 +120,17 @@ export function leaseLine(context: RecipeContext, prefix: Bytes, value = (): Byt
       const before = readOf(keysUnder(prefix), { maxCreateRevision: created - 1, keysOnly: true });
       return (await readKeys(context, before)).kvs.length;
     },
-    // Only this session's key has the lease in its name. Its deletion also shows whether the caller may do this, if there is no lease.
+    // Only this session's key has the lease in its name. Deleting it also checks the caller's permission if there is no lease.
     leave: async (lease) => void (await commit(context, txnOf([], [deleteOp(oneKey(keyInLine(prefix, lease)))]))),
   };
 }
 
-/** Holds if a line is empty. A compare of a range holds if it holds for each key, and no key was created at revision 0. */
+/** Holds if a wait queue is empty. A compare of a range holds if it holds for each key, and no key was created at revision 0. */
 export function isEmpty(prefix: Bytes): Compare {
   return isAt("create", keysUnder(prefix), 0);
 }
 
-/** Joins a line only if it is empty. @returns undefined if it is not */
+/** Joins a wait queue only if it is empty. @returns undefined if it is not */
 export async function joinEmptyLine(
   context: RecipeContext,
   prefix: Bytes,
@@ -141,9 +142,9 @@ export async function joinEmptyLine(
   const joining = [putOp(key, value, session.id), firstOp(prefix)];
   const result = await putForSession(context, session, txnOf([isEmpty(prefix)], joining, [firstOp(prefix)]));
   const first = foundAt(result, result.succeeded ? 1 : 0)[0]!;
-  return first.key === key ? placeAt(session, ownSession, first) : undefined;
+  return first.key === key ? entryAt(session, ownSession, first) : undefined;
 }
 
-function placeAt(session: Session, ownSession: boolean, { key, createRevision }: KeyValue): Place {
+function entryAt(session: Session, ownSession: boolean, { key, createRevision }: KeyValue): Place {
   return { session, ownSession, key, created: createRevision, beside: [] };
 }

@@ -1,6 +1,6 @@
 /**
- * The maximum length of a queue (`maxLength`). Whoever adds messages, directly or by a schedule, counts those in the queue first. The
- * transaction then requires that nobody else has added any, and that the maximum has not changed. A queue without a maximum needs neither.
+ * The maximum length of a queue (`maxLength`). A producer or a schedule first counts the queued messages. Its transaction then requires
+ * that none were added since, and that the maximum has not changed. An unbounded queue needs neither.
  */
 import { EMPTY } from "../../bytes/bytes.ts";
 import type { Compare, Operation } from "../../store/command.ts";
@@ -37,7 +37,7 @@ export async function roomIn(context: RecipeContext, name: string, options: Call
   const same = modifiedAt(queueKey(name, "cfg"), modRevision);
   if (maxLength === null) return { free: Infinity, maxLength, compare: [same], count: [] };
   const counter = queueKey(name, "len");
-  const counts = ["i/", "d/", "f/"].map((place) => rangeOp(keysUnder(queueKey(name, place)), { countOnly: true }));
+  const counts = ["i/", "d/", "f/"].map((statePrefix) => rangeOp(keysUnder(queueKey(name, statePrefix)), { countOnly: true }));
   const result = await commit(context, txnOf([same], [rangeOp(oneKey(counter)), ...counts]), options);
   // A full queue is refused without a write, so nothing else would notice that the maximum was raised.
   if (!result.succeeded) {
@@ -49,7 +49,7 @@ export async function roomIn(context: RecipeContext, name: string, options: Call
   return { free: maxLength - length, maxLength, compare: [same, nobodyElse], count: [putOp(counter, EMPTY)] };
 }
 
-/** Does work that adds messages. If the queue has a maximum, only one can succeed at a time, so they take turns. */
+/** Runs work that adds messages. For a bounded queue it is serialized, because only one concurrent attempt could succeed. */
 export async function whenAdding<T>(
   context: RecipeContext,
   name: string,

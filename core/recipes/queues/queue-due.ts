@@ -1,6 +1,6 @@
 /**
- * Messages whose time has come: those that were not acknowledged in time, and those whose delay is over. The next take moves them to where
- * they belong. Whoever looks at the queue before sees them there already.
+ * Due messages, whose visibility timeout or delay has expired. The next take moves them to their new state. Reads before that already
+ * report them in that state.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import type { KeyRange, KeyValue, Operation } from "../../store/command.ts";
@@ -15,12 +15,12 @@ import { deleteOp, foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "..
 /** Maximum number of due messages of each kind that one take moves. */
 export const PROMOTE_MAX = 16;
 
-/** Moving messages writes their bodies again. Those that are moved together have at most this size, since other writes wait for them. */
+/** Maximum size of messages that are moved together. A move rewrites their bodies, and other writes wait for it. */
 export const MOVED_BYTES_MAX = 1024 * 1024;
 
 /**
- * Moves messages at once, so that clients send the writes together. They are moved one after another if they are large, or if two belong to
- * the same group: a consumer must not see the later one first.
+ * Moves messages concurrently, so that clients batch the writes. They are moved sequentially if they are large, or if two belong to the
+ * same group: a consumer must not see the later one first.
  */
 export async function moveEach<T>(kvs: readonly KeyValue[], move: (kv: KeyValue) => Promise<T>): Promise<T[]> {
   const groups = kvs.flatMap(({ key }) => itemIn(key)?.group ?? []);
@@ -31,12 +31,12 @@ export async function moveEach<T>(kvs: readonly KeyValue[], move: (kv: KeyValue)
   return results;
 }
 
-/** The keys of messages in flight (`f/`) or delayed (`d/`) whose time has come. */
-export function dueIn(name: string, place: "f/" | "d/", host: Host): KeyRange {
-  return { key: queueKey(name, place), end: queueKey(name, place + nowDigits(host.clockMs())) };
+/** The key range of due messages, in flight (`f/`) or delayed (`d/`). */
+export function dueIn(name: string, statePrefix: "f/" | "d/", host: Host): KeyRange {
+  return { key: queueKey(name, statePrefix), end: queueKey(name, statePrefix + nowDigits(host.clockMs())) };
 }
 
-/** Where a due message belongs, and its value there: visible in its original place, or dead after its last delivery. */
+/** The new key and value of a due message: visible at its original position, or dead after its last delivery. */
 export function destinationOf(name: string, { key, value }: KeyValue, { maxDeliveries }: QueueSettings): { key: Bytes; value: Bytes } {
   const item = itemIn(key)!;
   if (key.startsWith(queueKey(name, "d/"))) return { key: queueKey(name, `i/${segmentBefore(key)}/${itemText(item)}`), value };
@@ -49,13 +49,13 @@ interface Promoted {
   readonly settings: QueueSettings;
   /** Whether more messages may be due. */
   readonly isMore: boolean;
-  /** As of which those that were due are where they belong. */
+  /** Revision as of which the due messages have been moved. */
   readonly revision: number;
 }
 
-/** Moves due messages to where they belong. This happens once, even if several clients do it. */
+/** Moves due messages to their new state, once even if several clients try. */
 export async function promote(context: RecipeContext, name: string, options: CallOptions): Promise<Promoted> {
-  const due = (place: "f/" | "d/"): Operation => rangeOp(dueIn(name, place, context.host), { limit: PROMOTE_MAX });
+  const due = (statePrefix: "f/" | "d/"): Operation => rangeOp(dueIn(name, statePrefix, context.host), { limit: PROMOTE_MAX });
   const result = await repeat(context, () => context.store.txn(txnOf([], [settingsOp(name), due("f/"), due("d/")]), options), options);
   const settings = settingsIn(foundAt(result, 0)[0]);
   const [expired, delayed] = [1, 2].map((at) => foundAt(result, at).filter(isItem)) as [KeyValue[], KeyValue[]];
@@ -74,7 +74,7 @@ export async function promote(context: RecipeContext, name: string, options: Cal
   return { settings, isMore: Math.max(expired.length, delayed.length) === PROMOTE_MAX, revision };
 }
 
-/** Moves all due messages, for acts that concern each message in a state. @returns the revision as of which this is done */
+/** Moves all due messages, for operations on every message in a state. @returns the revision as of which this is done */
 export async function promoteAll(context: RecipeContext, name: string, options: CallOptions): Promise<number> {
   for (;;) {
     const { isMore, revision } = await promote(context, name, options);

@@ -1,4 +1,4 @@
-/** What happens to a message after it was taken: it is acknowledged, given more time, or returned. The receipt identifies the delivery. */
+/** Acknowledges, extends and rejects messages in flight. The receipt identifies the delivery. */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { errBadField, errReceiptExpired } from "../../errors.ts";
 import type { Compare, KeyValue, Operation, TxnRequest, TxnResult } from "../../store/command.ts";
@@ -24,7 +24,7 @@ export function acknowledging(key: Bytes): Operation[] {
   return freed(nameOfSegment((segment ?? "") as Bytes), key);
 }
 
-/** Ends the flight of a message, so that its group can continue. */
+/** Operations that unblock the group of a message that is no longer in flight. */
 export function freed(name: string, key: Bytes): Operation[] {
   const group = itemIn(key)?.group ?? null;
   return [deleteOp(oneKey(key)), ...(group === null ? [] : [deleteOp(oneKey(groupKey(name, group)))])];
@@ -42,9 +42,9 @@ export async function acknowledge(context: RecipeContext, name: string, receipt:
 }
 
 /**
- * Acknowledges messages, each by itself, with one write.
- * @throws QuorateError `receiptExpired` if the time for some was over, with their `receipts` in its details, separated by spaces. The others
- * are acknowledged; `badField`
+ * Acknowledges messages independently, with one write.
+ * @throws QuorateError `receiptExpired`, with the expired receipts in `details.receipts`, separated by spaces. The others are acknowledged;
+ * `badField`
  */
 export async function acknowledgeAll(
   context: RecipeContext,
@@ -64,7 +64,7 @@ export async function acknowledgeAll(
 
 /** A receipt, at the moment at which it is used. */
 interface Used extends Receipt {
-  /** Whether the time for the message was already over. */
+  /** Whether the visibility timeout had already expired. */
   readonly isLate: boolean;
 }
 
@@ -90,7 +90,7 @@ async function isAcknowledged(
 }
 
 /**
- * Whether the time for a message in flight is over. It may be delivered again from then on, even if nobody has taken it yet.
+ * Whether a message's visibility timeout has expired. From then on it can be redelivered, even if no take has moved it yet.
  * @param nowMs by the store's clock
  */
 export function isOver(key: Bytes, nowMs: number): boolean {
@@ -105,7 +105,7 @@ export function inFlight(key: Bytes, revision: number, nowMs: number): Compare {
 
 /**
  * Makes a transaction acknowledge a message, and depend on it. Effects inside the store therefore happen exactly once.
- * @param nowMs the current time of the store. Without it, a receipt whose time is over is valid until the message is delivered again
+ * @param nowMs the store's current time. Without it, an expired receipt is accepted until the message is redelivered
  * @throws QuorateError `badField`
  */
 export function acknowledgedBy(txn: TxnRequest, name: string, receipt: string, nowMs = 0): TxnRequest {
@@ -122,7 +122,7 @@ interface ExtendOptions extends CallOptions {
 }
 
 /**
- * Gives more time for a message, counted from now. It can be called again with the same receipt if the response was lost.
+ * Extends a message's visibility timeout, counted from now. Can be retried with the same receipt if the response was lost.
  * @returns the new receipt, which replaces the old one @throws QuorateError `receiptExpired`; `badField`
  */
 export async function extendMessage(
@@ -164,15 +164,15 @@ function moving({ key }: KeyValue, to: Bytes, value: Bytes): Operation[] {
 export interface RejectOptions extends CallOptions {
   /** Time before the next delivery, in ms. Default: 1 s, doubled with each delivery, up to 5 min. */
   readonly delayMs?: number | undefined;
-  /** Move the message to the dead messages instead. */
+  /** Dead-letter the message instead of redelivering it. */
   readonly dead?: boolean | undefined;
-  /** Why the message failed. It is kept with dead messages. */
+  /** Why the message failed. It is stored with a dead letter. */
   readonly reason?: string | undefined;
 }
 
 /**
- * Returns a message to the queue, or moves it to the dead ones. Has no effect if this receipt has done so before. Later messages
- * of its group wait until it is acknowledged or dead.
+ * Returns a message to the queue, or dead-letters it. Idempotent for one receipt. Later messages of its group wait until it is acknowledged
+ * or dead.
  * @throws QuorateError `receiptExpired`; `badField`
  */
 export async function rejectMessage(context: RecipeContext, name: string, receipt: string, options: RejectOptions = {}): Promise<void> {
@@ -215,7 +215,7 @@ interface Flight {
   readonly settings: QueueSettings;
 }
 
-/** Reads a message in flight, or what became of the receipt if it is no longer valid. */
+/** Reads a message in flight, or the receipt's outcome if it is no longer valid. */
 async function flightOf(context: RecipeContext, name: string, receipt: Receipt, options: CallOptions): Promise<Flight | Outcome> {
   const result = await commit(context, txnOf([], [rangeOp(oneKey(receipt.key)), settingsOp(name)]), options);
   const [kv] = foundAt(result, 0);

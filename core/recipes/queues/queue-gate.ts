@@ -76,7 +76,7 @@ export async function removeGate(context: RecipeContext, name: string): Promise<
   await commit(context, txnOf([], all));
 }
 
-/** A value written by hand that is none of these stays closed until it is removed. */
+/** Parses a condition. An invalid, hand-written one stays closed until it is removed. */
 export function gateIn(value: Bytes): Gate {
   try {
     const gate = JSON.parse(utf8Decode(value)) as Gate | null;
@@ -99,7 +99,7 @@ export async function isOpenNow(context: RecipeContext, name: string, kv: KeyVal
   try {
     result = await commit(context, request, options);
   } catch (error) {
-    // Whoever may only read leaves it to those who add or take messages.
+    // A read-only client leaves the update to producers and consumers.
     if (isReason(error, "permissionDenied")) return isDue;
     throw error;
   }

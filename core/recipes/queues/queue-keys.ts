@@ -1,5 +1,5 @@
 /**
- * The keys of messages in a queue. The place of a message shows its state: it is in exactly one place, or acknowledged. In all of them it
+ * The keys of messages in a queue. A message's key prefix is its state: it has exactly one key until it is acknowledged. In every state it
  * is identified by the number that it got when it was added.
  *
  *     i/<priority>/<item>                     visible; the value is the body
@@ -8,8 +8,8 @@
  *     x/<item>                                dead; a line of JSON, and the body
  *     g/<group>                               the group is blocked; the number of its message in `f/`, and ` <due>` during a backoff
  *
- * A message of a group that waits for a retry stays in `f/`, with the due time as its deadline and without a receipt. Every release moves an
- * expired message back and unblocks its group in one transaction, so the order also holds for earlier clients that run this recipe.
+ * A message of a group that waits for a retry stays in `f/`, with the due time as its deadline and without a receipt. Every release moves
+ * an expired message back and unblocks its group in one transaction, so the order also holds for earlier clients that run this recipe.
  *
  * `<item>` is `<number>[!<put at, ms, base 36>][#<deliveries>][~<group>]`; times are 15 decimal digits of milliseconds since 1970. Messages
  * that are added by hand, as in-order keys of v2 under `i/5`, consist of the number alone.
@@ -51,7 +51,7 @@ export function timeDigits(ms: number): string {
   return Math.max(0, Math.ceil(ms)).toString().padStart(TIME_DIGITS, "0");
 }
 
-/** Times whose digits are lower are over. @param nowMs by the store's clock */
+/** Times whose digits sort before these have passed. @param nowMs by the store's clock */
 export function nowDigits(nowMs: number): string {
   return timeDigits(nowMs + 1);
 }
@@ -68,7 +68,7 @@ export function itemText(item: Item): string {
 
 const ITEM = /^(\d{20}(?:\.\d+)?)(?:!([0-9a-z]+))?(?:#(\d+))?(?:~(.+))?$/;
 
-/** @param key of any place @returns undefined if the key is not that of a message */
+/** @param key of a message in any state @returns undefined if it is not a message's key */
 export function itemIn(key: Bytes): Item | undefined {
   const [, id, putAt, deliveries, group] = ITEM.exec(key.slice(key.lastIndexOf("/") + 1)) ?? [];
   if (id === undefined) return undefined;

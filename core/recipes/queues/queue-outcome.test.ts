@@ -1,4 +1,4 @@
-/** Consumers with restricted rights, in a full store, and with writes that are retried. */
+/** Consumers with restricted permissions, in a full store, and with retried writes. */
 import { expect, onTestFinished, test } from "vitest";
 import { LocalMember } from "../../../test/helpers/local-member.ts";
 import { localServices } from "../../../test/helpers/local-services.ts";

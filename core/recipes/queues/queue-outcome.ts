@@ -1,5 +1,5 @@
 /**
- * What became of a receipt that is no longer valid, so that a repeated request gets the answer of the first one.
+ * The outcome of a receipt that is no longer valid, so that a retry gets the same response as the first request.
  *
  * Most receipts are acknowledged, by any kind of transaction, and that is not recorded. Every other outcome is, until an hour after the
  * receipt's deadline. Without a record the history decides. If that is compacted, a message that has left the queue was acknowledged.
@@ -18,7 +18,7 @@ import { foundAt, keysUnder, modifiedAt, oneKey, rangeOp, readOf, txnOf } from "
 import { objectIn } from "../stored.ts";
 
 /** How long after its deadline the outcome of a receipt is known without the history. */
-const KEEP_MS = 3_600_000;
+const RETENTION_MS = 3_600_000;
 
 /** A parsed receipt: the key of a message in flight, and the revision at which it was written. */
 export interface Receipt {
@@ -41,20 +41,20 @@ export function endReceipt(
   { operations, outcome, signal }: CallOptions & { readonly operations: readonly Operation[]; readonly outcome: Recorded },
 ): Promise<TxnResult & AsOf> {
   const records = [{ key: outcomeKey(name, { key, revision }), value: utf8Encode(JSON.stringify(outcome)) }];
-  const keepMs = KEEP_MS + Math.max(0, remainingMs(context, key));
+  const keepMs = RETENTION_MS + Math.max(0, remainingMs(context, key));
   const request = txnOf([modifiedAt(key, revision)], operations);
   return repeat(context, () => txnWithRecords(context, request, { records, keepMs, signal }), { signal });
 }
 
 /** Finds out what ended a receipt. The caller has seen that its key is gone or has changed. */
 export async function outcomeOf(context: RecipeContext, name: string, receipt: Receipt, options: CallOptions): Promise<Outcome> {
-  let keptMs = KEEP_MS;
+  let retentionMs = RETENTION_MS;
   try {
     const [kv] = (await readKeys(context, readOf(oneKey(outcomeKey(name, receipt))), options)).kvs;
     if (kv !== undefined) return { ...(objectIn(kv.value) as Recorded), revision: kv.modRevision } as Outcome;
   } catch (error) {
     if (!isReason(error, "permissionDenied")) throw error;
-    keptMs = 0; // before its deadline a receipt cannot have expired, so that needs no record
+    retentionMs = 0; // before its deadline a receipt cannot have expired, so that needs no record
   }
   try {
     return await outcomeInHistory(context, name, receipt, options);
@@ -62,7 +62,8 @@ export async function outcomeOf(context: RecipeContext, name: string, receipt: R
     if (!isCompacted(error)) throw error;
   }
   // Earlier releases record nothing, so the absence of a record is not enough.
-  const isAcknowledged = remainingMs(context, receipt.key) + keptMs > 0 && !(await findMessage(context, name, receipt.key, 0, options));
+  const isAcknowledged =
+    remainingMs(context, receipt.key) + retentionMs > 0 && !(await findMessage(context, name, receipt.key, 0, options));
   return { kind: isAcknowledged ? "acknowledged" : "expired" };
 }
 
@@ -96,8 +97,8 @@ async function findMessage(
 ): Promise<Bytes | undefined> {
   const { id } = itemIn(former)!;
   // In `d/` and `f/`, a time comes before the number.
-  const places = [...Array.from({ length: 10 }, (_, priority) => `i/${priority}/${id}`), `x/${id}`, "d/", "f/"];
-  const reads = places.map((place) => rangeOp(keysUnder(queueKey(name, place)), { keysOnly: true, revision }));
+  const statePrefixes = [...Array.from({ length: 10 }, (_, priority) => `i/${priority}/${id}`), `x/${id}`, "d/", "f/"];
+  const reads = statePrefixes.map((statePrefix) => rangeOp(keysUnder(queueKey(name, statePrefix)), { keysOnly: true, revision }));
   const result = await commit(context, txnOf([], reads), options);
   return reads.flatMap((_, at) => foundAt(result, at)).find(({ key }) => itemIn(key)?.id === id)?.key;
 }

@@ -23,7 +23,7 @@ export interface QueueSettings {
 
 const SETTINGS: QueueSettings = { maxLength: null, maxDeliveries: DELIVERIES_MAX, fair: "strict" };
 
-/** Changes the settings of a queue. Those that are left out are reset to their defaults. @throws QuorateError `badField` */
+/** Replaces the settings of a queue. Omitted ones are reset to their defaults. @throws QuorateError `badField` */
 export async function setQueue(context: RecipeContext, name: string, settings: Partial<QueueSettings>): Promise<QueueSettings> {
   const whole = { ...SETTINGS, ...settings };
   const { maxLength, maxDeliveries } = whole;

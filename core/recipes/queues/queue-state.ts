@@ -23,7 +23,7 @@ export interface QueueState extends AsOf {
 
 /** Counts the messages in each state. */
 export async function queueState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<QueueState> {
-  const all = ["i/", "d/", "f/", "x/"].map((place) => keysUnder(queueKey(name, place)));
+  const all = ["i/", "d/", "f/", "x/"].map((statePrefix) => keysUnder(queueKey(name, statePrefix)));
   const [late, due] = [dueIn(name, "f/", context.host), dueIn(name, "d/", context.host)];
   const counts = [...all, due].map((range) => rangeOp(range, { countOnly: true }));
   const oldest = [all[0]!, due].map((range) => rangeOp(range, { limit: 1, sortTarget: "create", sortOrder: "ascend", keysOnly: true }));
@@ -65,8 +65,8 @@ export async function peekMessages(
   name: string,
   { dead = false, limit = 10, ...options }: ReadOptions & { readonly dead?: boolean; readonly limit?: number } = {},
 ): Promise<Peeked[]> {
-  const place = queueKey(name, dead ? "x/" : "i/");
-  const ranges = [keysUnder(place), dueIn(name, "f/", context.host), dueIn(name, "d/", context.host)];
+  const statePrefix = queueKey(name, dead ? "x/" : "i/");
+  const ranges = [keysUnder(statePrefix), dueIn(name, "f/", context.host), dueIn(name, "d/", context.host)];
   const request = txnOf([], [settingsOp(name), ...ranges.map((range) => rangeOp(range, { limit }))]);
   const result = await commit(context, request, options);
   const settings = settingsIn(foundAt(result, 0)[0]);
@@ -76,9 +76,9 @@ export async function peekMessages(
       .map((kv) => destinationOf(name, kv, settings)),
   );
   const there = result.responses[1];
-  // A member ends a list of large values early. What is due must not pass the rest.
+  // A member truncates a list of large values. Due messages must not be listed ahead of the omitted ones.
   const last = there?.op === "range" && there.more && there.kvs.length < limit ? there.kvs.at(-1)?.key : undefined;
-  const all = [...foundAt(result, 1).filter(isItem), ...due.filter(({ key }) => key.startsWith(place) && key <= (last ?? key))];
+  const all = [...foundAt(result, 1).filter(isItem), ...due.filter(({ key }) => key.startsWith(statePrefix) && key <= (last ?? key))];
   const next = all.toSorted((a, b) => (a.key < b.key ? -1 : 1)).slice(0, limit);
   return next.map(({ key, value }) => {
     const { id, deliveries } = itemIn(key)!;
@@ -96,7 +96,7 @@ export interface Flying extends Omit<Peeked, "reason"> {
   readonly untilMs: number;
 }
 
-/** Reads the messages in flight. Those whose time ends first come first. */
+/** Reads the messages in flight, earliest deadline first. */
 export async function messagesInFlight(
   context: RecipeContext,
   name: string,
@@ -122,7 +122,7 @@ export async function messagesInFlight(
 export interface RedriveOptions extends CallOptions {
   /** Only the message with this ID. */
   readonly id?: string | undefined;
-  /** The revision whose dead messages are meant. Default: the current one. */
+  /** Returns the revision at which to select the dead messages. Default: the current one. */
   readonly asOf?: (() => Promise<number>) | undefined;
 }
 
@@ -131,7 +131,7 @@ export async function redriveDead(context: RecipeContext, name: string, { id, as
   await promoteAll(context, name, options);
   let revision = (await asOf?.()) ?? 0;
   const all = keysUnder(queueKey(name, `x/${id === undefined ? "" : segmentOf(id, "id")}`));
-  /** @param serializable after a read that was not, of the same revision or for keys that it has found */
+  /** @param serializable only after a linearizable read, at its revision or for keys that it found */
   const read = async (range: KeyRange, more: Partial<RangeRequest>, serializable: boolean): Promise<readonly KeyValue[]> =>
     (await repeat(context, () => context.store.range(readOf(range, more), { ...options, serializable }), options)).kvs;
   let count = 0;
@@ -141,7 +141,7 @@ export async function redriveDead(context: RecipeContext, name: string, { id, as
       page = await read(rest, { revision, limit: REDRIVE_PAGE }, revision > 0 && rest !== all);
     } catch (error) {
       if (revision === 0 || !isCompacted(error)) throw error;
-      revision = 0; // nobody knows any more which were dead then, so all that are now
+      revision = 0; // that revision is compacted, so redrive all that are dead now
       continue;
     }
     const last = page.at(-1)?.key;
@@ -152,7 +152,7 @@ export async function redriveDead(context: RecipeContext, name: string, { id, as
     const dead = new Map(left.map(({ key, modRevision }) => [key, modRevision]));
     const moved = await moveEach(page, async (kv): Promise<boolean> => {
       const item = itemIn(kv.key);
-      if (item === undefined || (id !== undefined && item.id !== id)) return false; // written by another program, or another one
+      if (item === undefined || (id !== undefined && item.id !== id)) return false; // a foreign key, or not the requested message
       if (dead.get(kv.key) !== kv.modRevision) return true;
       const { held, body } = heldIn(kv.value);
       const to = queueKey(name, `i/${held.priority}/${itemText({ ...item, deliveries: 0 })}`);

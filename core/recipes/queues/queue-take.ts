@@ -26,10 +26,10 @@ import { whenAborted } from "../when-aborted.ts";
 
 export const VISIBILITY_MS = 30_000;
 /** Maximum number of visible keys that a take reads; with `weighted`, for each priority. */
-const LOOK_MAX = 256;
-const LOOK_WEIGHTED_MAX = 32;
+const SCAN_KEYS_MAX = 256;
+const SCAN_WEIGHTED_KEYS_MAX = 32;
 /** A group that waits for a retry can collect a backlog for minutes. A take reads this many times more keys to get past it. */
-const BACKOFF_LOOK_FACTOR = 16;
+const BACKOFF_SCAN_FACTOR = 16;
 const TAKE_MAX = 100;
 /** Operations, and comparisons, in a transaction that claims messages: for each message, and in addition. */
 const CLAIM_OPS = 3;
@@ -37,8 +37,8 @@ const CLAIM_OPS_BESIDE = 11;
 /** See `Store.opsMax`. */
 const OPS_MAX = 128;
 /** Maximum number of reads in one take. A further read is needed when another message has come first since the last one. */
-const LOOKS_MAX = 8;
-/** If others have taken so many of the messages that it has read, a take reads again instead of following them. */
+const SCANS_MAX = 8;
+/** After losing this many messages to other consumers, a take reads the queue again instead of trying the next ones. */
 const LOST_MAX = 32;
 
 export interface Message {
@@ -55,17 +55,17 @@ export interface Message {
 export interface TakeMessagesOptions extends CallOptions {
   /** Maximum number of messages, up to 100. Default 1. */
   readonly max?: number | undefined;
-  /** Time to acknowledge, in ms. The message is delivered again afterwards. Default 30 s, at most 12 h. */
+  /** Visibility timeout in ms, after which an unacknowledged message is redelivered. Default 30 s, at most 12 h. */
   readonly visibilityMs?: number | undefined;
   /** Name of the consumer. It is stored with the message, to help find out who is working on it. */
   readonly consumer?: string | undefined;
   /** Remove the messages at once, so that none is delivered twice. A message can be lost then. */
   readonly pop?: boolean | undefined;
-  /** Receipts to acknowledge first, up to 100. If the time for one of them was over, no messages are taken. */
+  /** Receipts to acknowledge first, up to 100. If one has expired, no messages are taken. */
   readonly acknowledge?: readonly string[] | undefined;
 }
 
-/** The messages that were taken, and when to look again. */
+/** The messages that were taken, and when to poll again. */
 export interface TakenMessages extends AsOf {
   readonly messages: readonly Message[];
   /** When the next message is visible, by the store's clock; null: none is due. */
@@ -73,7 +73,7 @@ export interface TakenMessages extends AsOf {
 }
 
 /**
- * Takes the messages that are available. If the response is lost, messages that were claimed are delivered again when their time is over.
+ * Takes the available messages. If the response is lost, claimed messages are redelivered after their visibility timeout.
  * @throws QuorateError `badField`; `receiptExpired` as `acknowledgeAll` does
  */
 export async function takeMessages(context: RecipeContext, name: string, options: TakeMessagesOptions = {}): Promise<TakenMessages> {
@@ -83,11 +83,11 @@ export async function takeMessages(context: RecipeContext, name: string, options
   if (options.acknowledge !== undefined) await acknowledgeAll(context, name, options.acknowledge, { signal });
   const { settings } = await promote(context, name, { signal });
   const messages: Message[] = [];
-  for (let looks = 1; ; looks++) {
+  for (let scans = 1; ; scans++) {
     const wanted = { isWeighted: settings.fair === "weighted", count: max - messages.length, signal };
-    let seen = await look(context, name, wanted);
+    let seen = await scan(context, name, wanted);
     if (seen.isBackedUp && readyIn(seen, settings, context.host).length === 0)
-      seen = await look(context, name, { ...wanted, factor: BACKOFF_LOOK_FACTOR });
+      seen = await scan(context, name, { ...wanted, factor: BACKOFF_SCAN_FACTOR });
     const { condition, revision } = seen;
     // Changes of a group's members do not show in the queue, so it is checked again after a second.
     const isElsewhere = condition !== null && gateIn(condition.value).kind === "members";
@@ -110,7 +110,7 @@ export async function takeMessages(context: RecipeContext, name: string, options
     }
     if (!isOvertaken) return { messages, nextAtMs, revision };
     // If many others keep adding messages in front, it is better to return than to continue forever.
-    if (looks === LOOKS_MAX) return { messages, nextAtMs: context.host.clockMs(), revision };
+    if (scans === SCANS_MAX) return { messages, nextAtMs: context.host.clockMs(), revision };
   }
 }
 
@@ -127,10 +127,10 @@ interface Ready {
   readonly body: Bytes | undefined;
 }
 
-/** The messages that can be claimed, in turn. The next message of a group waits for the one before it, whoever has that one. */
+/** The claimable messages, in delivery order. A group's next message waits while any consumer has the previous one. */
 function readyIn({ visible, bodies, busy }: Seen, settings: QueueSettings, host: Host): Ready[] {
   const taken = new Set(busy);
-  return inTurn(visible, settings, host).flatMap((kv) => {
+  return inDeliveryOrder(visible, settings, host).flatMap((kv) => {
     const item = itemIn(kv.key);
     if (item === undefined || (item.group !== null && taken.has(item.group))) return [];
     if (item.group !== null) taken.add(item.group);
@@ -220,7 +220,8 @@ async function claim(context: RecipeContext, name: string, ready: readonly Ready
     if (!pop && group !== null) writes.push(putOp(group, ascii(item.id)));
     return { id: item.id, body: bodies[at]!, deliveries: handed.deliveries, priority, group: item.group, flight };
   });
-  for (const [place, end] of lastIn) compare.push({ key: queueKey(name, place), end, target: "mod", operator: "less", value: of + 1 });
+  for (const [statePrefix, end] of lastIn)
+    compare.push({ key: queueKey(name, statePrefix), end, target: "mod", operator: "less", value: of + 1 });
   const [first] = ready as readonly [Ready];
   // A claim whose response was lost must not be retried: the retry would not recognize its own claim.
   const request = txnOf(compare, writes, [rangeOp(oneKey(first.kv.key), { keysOnly: true })]);
@@ -233,8 +234,8 @@ async function claim(context: RecipeContext, name: string, ready: readonly Ready
 async function bodiesOf(context: RecipeContext, ready: readonly Ready[], options: CallOptions): Promise<Bytes[] | undefined> {
   const unread = ready.filter(({ body }) => body === undefined);
   if (unread.length === 0) return ready.map(({ body }) => body!);
-  const looks = unread.map(({ kv }) => rangeOp(oneKey(kv.key)));
-  const result = await commit(context, txnOf([], looks), options);
+  const scans = unread.map(({ kv }) => rangeOp(oneKey(kv.key)));
+  const result = await commit(context, txnOf([], scans), options);
   const found = new Map<Bytes, Bytes>();
   for (const [at, { kv }] of unread.entries()) {
     const [now] = foundAt(result, at);
@@ -256,7 +257,7 @@ interface Seen extends AsOf {
   readonly nextAtMs: number | null;
 }
 
-interface LookOptions extends CallOptions {
+interface ScanOptions extends CallOptions {
   readonly isWeighted: boolean;
   /** Number of messages whose bodies are probably needed. */
   readonly count: number;
@@ -264,10 +265,10 @@ interface LookOptions extends CallOptions {
   readonly factor?: number;
 }
 
-async function look(context: RecipeContext, name: string, { isWeighted, count, factor = 1, ...options }: LookOptions): Promise<Seen> {
+async function scan(context: RecipeContext, name: string, { isWeighted, count, factor = 1, ...options }: ScanOptions): Promise<Seen> {
   const places = isWeighted ? Array.from({ length: 10 }, (_, priority) => `i/${priority}/`) : ["i/"];
-  const limit = factor * (isWeighted ? LOOK_WEIGHTED_MAX : LOOK_MAX);
-  const under = (place: string, more: Partial<RangeRequest>): Operation => rangeOp(keysUnder(queueKey(name, place)), more);
+  const limit = factor * (isWeighted ? SCAN_WEIGHTED_KEYS_MAX : SCAN_KEYS_MAX);
+  const under = (statePrefix: string, more: Partial<RangeRequest>): Operation => rangeOp(keysUnder(queueKey(name, statePrefix)), more);
   const next = { limit: PROMOTE_MAX, keysOnly: true };
   const request = txnOf(
     [],
@@ -276,7 +277,7 @@ async function look(context: RecipeContext, name: string, { isWeighted, count, f
       under("g/", {}),
       under("d/", next),
       under("f/", next),
-      ...places.map((place) => under(place, { limit, keysOnly: true })),
+      ...places.map((statePrefix) => under(statePrefix, { limit, keysOnly: true })),
       // With weights, the first priority is drawn later.
       ...(isWeighted ? [] : [under("i/", { limit: count })]),
     ],
@@ -296,8 +297,8 @@ async function look(context: RecipeContext, name: string, { isWeighted, count, f
   };
 }
 
-/** Strictly by priority, or with the priority first whose turn it is. */
-function inTurn(visible: readonly KeyValue[], { fair }: QueueSettings, host: Host): readonly KeyValue[] {
+/** Orders messages strictly by priority, or starting with a priority drawn by weight. */
+function inDeliveryOrder(visible: readonly KeyValue[], { fair }: QueueSettings, host: Host): readonly KeyValue[] {
   if (fair === "strict") return visible;
   const priorities = [...new Set(visible.map(({ key }) => segmentBefore(key)))];
   const byte = host.randomBytes(1)[0]!;
@@ -308,7 +309,7 @@ function inTurn(visible: readonly KeyValue[], { fair }: QueueSettings, host: Hos
 }
 
 /**
- * Resolves when it is worth taking messages again. One has become visible or is due then, or a condition has changed.
+ * Resolves when another take may succeed: a message has become visible or due, or the queue's condition has changed.
  * @param taken result of the last take
  * @throws the signal's reason
  */
@@ -324,7 +325,7 @@ export async function untilWorthIt(
     const watching = { ...keysUnder(queueKey(name, "")), startRevision: revision + 1, signal: over.signal };
     try {
       for await (const { events } of context.store.watch(watching)) {
-        if (events.some(({ type, kv }) => isNews(type, kv.key.slice(queueKey(name, "").length), nextAtMs))) return;
+        if (events.some(({ type, kv }) => wakesConsumer(type, kv.key.slice(queueKey(name, "").length), nextAtMs))) return;
       }
     } catch (error) {
       if (!isCompacted(error)) throw error; // the next take sees what has happened in the meantime
@@ -344,7 +345,7 @@ export async function untilWorthIt(
 }
 
 /** Whether a message has become visible or will at a time not yet known, a group is free, or a condition has changed. */
-function isNews(type: "put" | "delete", rest: string, nextAtMs: number | null): boolean {
+function wakesConsumer(type: "put" | "delete", rest: string, nextAtMs: number | null): boolean {
   // A client that lost the race for a message has to know when it may return.
   if (type === "put" && rest.startsWith("f/")) return Number(rest.split("/")[1]) < (nextAtMs ?? Infinity);
   return type === "put" ? /^(?:i|d|n)\/|^condition$/.test(rest) : rest.startsWith("g/") || rest === "condition";

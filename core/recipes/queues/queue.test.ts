@@ -85,7 +85,7 @@ describe("messages", () => {
     expect([...all, ...rest].map(Number).sort((a, b) => a - b)).toEqual(Array.from({ length: 50 }, (_, n) => n));
   });
 
-  test("that are not acknowledged in time are delivered again, in their original place", async () => {
+  test("that are not acknowledged in time are redelivered at their original position", async () => {
     for (const text of ["a", "b", "c"]) await put(text);
     const [first] = await got({ visibilityMs: 1_000 });
     await lab.advance(1_001);
@@ -143,7 +143,7 @@ describe("messages", () => {
 });
 
 describe("a message in flight", () => {
-  test("gets a new receipt when its time is extended", async () => {
+  test("gets a new receipt when its visibility timeout is extended", async () => {
     await put("a");
     const [message] = await got({ visibilityMs: 1_000 });
     const longer = await lab.run(extendMessage(context, "q", message!.receipt!, 60_000));
@@ -166,14 +166,14 @@ describe("a message in flight", () => {
     await reject(b!);
     await lab.run(acknowledge(context, "q", c!));
     const late = { reason: "receiptExpired" };
-    for (const act of [reject(a!), extend(b!), extend(c!), reject(c!)]) await expect(act).rejects.toMatchObject(late);
+    for (const operation of [reject(a!), extend(b!), extend(c!), reject(c!)]) await expect(operation).rejects.toMatchObject(late);
     expect(await counts()).toEqual([0, 1, 1, 0]);
     await lab.advance(59_500); // longer than the first extension
     await lab.run(acknowledge(context, "q", again));
     expect(await counts()).toEqual([1, 0, 0, 0]);
   });
 
-  test("belongs to nobody when its time is over, even if nobody has taken it since", async () => {
+  test("has no owner after its visibility timeout, even before the next take", async () => {
     await put("a");
     await put("b");
     const [message] = await got({ visibilityMs: 1_000 });
@@ -183,19 +183,19 @@ describe("a message in flight", () => {
     expect(await counts()).toEqual([3, 0, 0, 0]);
     expect((await lab.run(peekMessages(context, "q"))).map(({ body }) => body)).toEqual(["a", "b", "c"]);
     const receipt = message!.receipt!;
-    const acts: (() => Promise<unknown>)[] = [
+    const operations: (() => Promise<unknown>)[] = [
       () => acknowledge(context, "q", receipt),
       () => takeMessages(context, "q", { acknowledge: [receipt] }),
       () => rejectMessage(context, "q", receipt),
       () => extendMessage(context, "q", receipt, 1_000),
     ];
-    for (const act of acts) await expect(lab.run(act())).rejects.toMatchObject({ reason: "receiptExpired" });
+    for (const operation of operations) await expect(lab.run(operation())).rejects.toMatchObject({ reason: "receiptExpired" });
     const effect = acknowledgedBy(txnOf([], [putOp(ascii("effect"), ascii(""))]), "q", receipt, context.host.clockMs());
     expect(await lab.run(context.store.txn(effect))).toMatchObject({ succeeded: false });
     expect(await bodies({ max: 5 })).toEqual(["a", "b", "c"]);
   });
 
-  test("counts as dead when the time of its last delivery is over", async () => {
+  test("counts as dead when its last delivery times out", async () => {
     await lab.run(setQueue(context, "q", { maxDeliveries: 1 }));
     await put("a");
     await got({ visibilityMs: 1_000 });
@@ -250,7 +250,7 @@ describe("a message in flight", () => {
   });
 });
 
-test("dead messages are counted when they are delivered again or deleted, whichever answer is lost", async () => {
+test("dead messages are counted when they are redriven or purged, whichever response is lost", async () => {
   const { expected } = await withEachFault(
     async (fresh, client) => {
       const kill = async (): Promise<void> => {
@@ -269,7 +269,7 @@ test("dead messages are counted when they are delivered again or deleted, whiche
   expect(expected).toEqual([2, 2, 0]);
 });
 
-test("dead messages that an earlier attempt has delivered again cost a repetition no transaction, also when the history is gone", async () => {
+test("a retried redrive needs no transaction for messages already moved, even after compaction", async () => {
   for (let n = 0; n < 40; n++) await put(`${n}`);
   for (const { receipt } of await got({ max: 40 })) await lab.run(rejectMessage(context, "q", receipt!, { dead: true }));
   const { revision } = await lab.run(queueState(context, "q"));
@@ -381,7 +381,7 @@ test("several consumers at once never get the same message", async () => {
   expect(all.toSorted((a, b) => Number(a) - Number(b))).toEqual(Array.from({ length: 30 }, (_, n) => String(n)));
 });
 
-test("a waiting consumer gets a message of another one when its time is over", async () => {
+test("a waiting consumer gets another consumer's message after its visibility timeout", async () => {
   await put("a");
   const seen = { messages: [], nextAtMs: null, revision: lab.revision };
   await got({ visibilityMs: 1_000 }, lab.client().context);
@@ -429,7 +429,7 @@ describe("when a response is lost", () => {
     );
   });
 
-  test("a claimed message is delivered again when its time is over", async () => {
+  test("a claimed message is redelivered after its visibility timeout", async () => {
     await put("a");
     const client = lab.client();
     client.fault = ({ kind, number }) => (kind === "txn" && number > 2 ? "lose-reply" : "none");

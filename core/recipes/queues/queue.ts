@@ -1,10 +1,9 @@
 /**
  * Queues: first in, first out within a priority. A message is delivered to one consumer at a time, and is deleted when that consumer
- * acknowledges it. If the consumer does not do so in time, its receipt expires, and the message is delivered again, in its original place.
+ * acknowledges it. Otherwise its receipt expires after the visibility timeout, and it is redelivered at its original position.
  *
- * Transactions move a message from place to place (queue-keys.ts) and compare the state that was read, so that only the first of several
- * clients moves it. Any client may therefore make due messages visible, and it cannot happen twice. Messages need no leases, only three
- * small writes each.
+ * Transactions move a message between states (queue-keys.ts) and compare what was read, so that only the first of several clients moves it.
+ * Any client may therefore make due messages visible, and it cannot happen twice. Messages need no leases, only three small writes each.
  *
  * This file adds messages. queue-take.ts delivers them, queue-flight.ts acknowledges or returns them, and queue-state.ts inspects them.
  */
@@ -51,8 +50,8 @@ export async function enqueue(
   const delay = checkSpan(options.delayMs ?? 0, DELAY_MS_MAX, "delay");
   const now = context.host.clockMs();
   const suffix = ascii(suffixOf({ putAt: Math.floor(now), deliveries: 0, group: options.group ?? null }));
-  const place = delay === 0 ? `i/${priority}/` : `d/${timeDigits(now + delay)}/${priority}/`;
-  const puts = bodies.map((body) => appendOp(queueKey(name, place), suffix, body));
+  const statePrefix = delay === 0 ? `i/${priority}/` : `d/${timeDigits(now + delay)}/${priority}/`;
+  const puts = bodies.map((body) => appendOp(queueKey(name, statePrefix), suffix, body));
   const named = itemName === undefined ? [] : [putOp(queueKey(name, `n/${segmentOf(itemName, "name")}`), EMPTY)];
   const request = [bodies, delay, priority, options.group, itemName];
   return once(context, { kind: "queues", name, key: idempotencyKey, request, signal }, async (parts) =>
@@ -74,22 +73,22 @@ export interface Putting extends CallOptions {
  * `queueFull`
  */
 export function putWithin(context: RecipeContext, name: string, putting: Putting): Promise<number> {
-  return whenAdding(context, name, () => putInTurn(context, name, putting), putting);
+  return whenAdding(context, name, () => putSerialized(context, name, putting), putting);
 }
 
-async function putInTurn(context: RecipeContext, name: string, { puts, beside = [], parts, isOnce, signal }: Putting): Promise<number> {
+async function putSerialized(context: RecipeContext, name: string, { puts, beside = [], parts, isOnce, signal }: Putting): Promise<number> {
   for (;;) {
-    const room = await roomIn(context, name, { signal });
-    if (room.free < puts.length) {
+    const capacity = await roomIn(context, name, { signal });
+    if (capacity.free < puts.length) {
       // On a retry, the queue may be full because of the first attempt.
-      const looked = parts.look.length === 0 ? undefined : await commit(context, txnOf([], parts.look), { signal });
-      const noted = looked && parts.noted(foundAt(looked, 0));
+      const lookup = parts.look.length === 0 ? undefined : await commit(context, txnOf([], parts.look), { signal });
+      const noted = lookup && parts.noted(foundAt(lookup, 0));
       if (noted !== undefined) return noted.revision;
-      throw errQueueFull({ free: room.free, maxLength: room.maxLength, retryAfterMs: 1_000 });
+      throw errQueueFull({ free: capacity.free, maxLength: capacity.maxLength, retryAfterMs: 1_000 });
     }
-    const request = txnOf([...room.compare, ...parts.compare], [...puts, ...beside, ...room.count, ...parts.note()], parts.look);
-    const act = () => context.store.txn(request, { signal });
-    const result = await (isOnce ? repeat(context, act, { signal }) : act());
+    const request = txnOf([...capacity.compare, ...parts.compare], [...puts, ...beside, ...capacity.count, ...parts.note()], parts.look);
+    const attempt = () => context.store.txn(request, { signal });
+    const result = await (isOnce ? repeat(context, attempt, { signal }) : attempt());
     if (result.succeeded) {
       await openGate(context, name);
       return result.revision;
@@ -107,8 +106,8 @@ function idsAt(revision: number, count: number): string[] {
 }
 
 /**
- * Each client whose change may meet the condition also checks it, so that no single crash leaves it closed. If the store does not answer,
- * the message has been added all the same, and the next client opens the condition.
+ * Each client whose change may meet the condition also checks it, so that no single crash leaves it closed. If the store does not respond,
+ * the message has still been added, and the next client opens the condition.
  */
 async function openGate(context: RecipeContext, name: string): Promise<void> {
   try {

@@ -97,7 +97,7 @@ describe("a queue with a maximum length", () => {
     for (const { receipt } of messages) await lab.run(acknowledge(context, "q", receipt!));
   };
 
-  test("is never exceeded: messages wait for room", async () => {
+  test("is never exceeded: messages wait for capacity", async () => {
     await lab.run(setQueue(context, "q", { maxLength: 2 }));
     await set({ catchUp: "all" });
     for (let n = 0; n < 5; n++) {

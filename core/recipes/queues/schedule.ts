@@ -28,7 +28,7 @@ const TICKS_MAX = 50;
 const FULL_MS = 1_000;
 /** Default of `FireOptions.toleranceMs`: enough for an election. */
 const TOLERANCE_MS = 5_000;
-/** Schedules that are read at once to find those that are due. */
+/** Page size of the scan for due schedules. */
 const PAGE = { keys: 1_000, bytes: 1024 * 1024 };
 const EVERY_MS_MIN = 1_000;
 /** Likely mistakes in JavaScript. Other unknown fields are ignored, so that a `ScheduleState` can be written back. */
@@ -37,7 +37,7 @@ const MISNAMED = [
   ["timezone", "tz"],
   ["timeZone", "tz"],
 ] as const;
-/** Errors that do not go away by themselves. */
+/** Permanent errors, which stop a schedule. */
 const STOPPING: ReadonlySet<string> = new Set<ErrorCode>(["permissionDenied", "unauthenticated", "invalidArgument"]);
 
 export interface Schedule {
@@ -51,7 +51,7 @@ export interface Schedule {
   readonly queue: string;
   /** Body of each message. */
   readonly body: string;
-  /** How many messages to send for times without a server: none, one, or all that were missed. */
+  /** How many of the runs missed during an outage to send afterwards: none, one or all. */
   readonly catchUp: "none" | "one" | "all";
 }
 
@@ -61,22 +61,22 @@ export interface ScheduleState extends Schedule {
   readonly nextAtMs: number | null;
   /** Why the schedule cannot run; null if it can. */
   readonly problem: string | null;
-  /** User with whose rights it runs. Missing if it was written while authentication was off. */
+  /** User with whose permissions it runs. Missing if it was written while authentication was off. */
   readonly by?: string | undefined;
   readonly modRevision: number;
 }
 
-interface Kept extends Schedule {
+interface StoredSchedule extends Schedule {
   readonly nextAtMs: number | null;
   readonly problem: string | null;
   readonly by?: string | undefined;
 }
 
-/** When a schedule is due next after a time. @throws Error that says what is wrong */
+/** Returns a schedule's next run after a time. @throws Error if the schedule is invalid */
 export type NextTick = (schedule: Schedule, afterMs: number) => number | null;
 
 interface PutScheduleOptions extends CallOptions {
-  /** The user who writes, if known. A schedule of another author is written even if it is the same, since it runs with their rights. */
+  /** The writing user, if known. Another author's schedule is rewritten even if unchanged, since it runs with the author's permissions. */
   readonly author?: string | undefined;
 }
 
@@ -93,7 +93,7 @@ export async function putSchedule(
   checkSchedule(schedule);
   const key = scheduleKey(name);
   const put = (nextAtMs: number | null): Operation => putOp(key, encode({ ...schedule, nextAtMs, problem: null }));
-  // Changes nothing, but needs the same rights and guard as a write, and passes in a full store.
+  // Changes nothing, but needs the same permissions and guard as a write, and succeeds in a full store.
   const noChange: Operation = { op: "txn", ...txnOf([isAt("version", oneKey(key), -1)], [deleteOp(oneKey(key))]) };
   for (;;) {
     let old: ScheduleState | undefined;
@@ -117,7 +117,7 @@ function hasSameTimes(a: Schedule, b: Schedule): boolean {
   return a.cron === b.cron && a.everyMs === b.everyMs && (a.tz ?? "UTC") === (b.tz ?? "UTC");
 }
 
-/** Checks all but the times of a cron expression. @throws QuorateError `badField` */
+/** Validates a schedule, except for the times of its cron expression. @throws QuorateError `badField` */
 export function checkSchedule(schedule: Schedule): void {
   const { cron, everyMs, queue } = schedule;
   for (const [wrong, right] of MISNAMED) {
@@ -166,22 +166,20 @@ export async function runSchedule(
 }
 
 export interface FireOptions extends CallOptions {
-  /**
-   * The context for running a schedule, with the rights of its author. Default: the same for all. @throws QuorateError if it may not run
-   */
+  /** Returns a context with the author's permissions. Default: the same for all. @throws QuorateError if the schedule may not run */
   readonly contextOf?: ((schedule: ScheduleState) => RecipeContext) | undefined;
   /** Called for a schedule that may not run. It is stopped until it is written again. */
   readonly onRefused?: ((schedule: ScheduleState, error: QuorateError) => void) | undefined;
-  /** How long before this call a time may have been due without counting as missed, in ms. Default 5 s. */
+  /** How overdue a run may be without counting as missed, in ms. Default 5 s. */
   readonly toleranceMs?: number | undefined;
   /** For how long the caller was busy with the previous call, in ms. It is added to the tolerance. */
   readonly busyMs?: number | undefined;
-  /** When a new schedule was written, if known. Its first time is the one after that. Default: now. */
+  /** When a new schedule was written, if known. Its first run is the next one after that. Default: now. */
   readonly writtenAtMs?: ((schedule: ScheduleState) => number | undefined) | undefined;
 }
 
 interface FirePass extends FireOptions {
-  /** Earlier times were missed. It is the same for all schedules, so that none misses a time by waiting for the others. */
+  /** Earlier runs count as missed. It is the same for all schedules, so that none misses a run by waiting for the others. */
   readonly missedBeforeMs: number;
 }
 
@@ -200,7 +198,7 @@ export async function fireSchedules(context: RecipeContext, nextTick: NextTick, 
   return next;
 }
 
-/** Reads them in pages, since all together may be more than the heap of a member holds. */
+/** Reads the schedules in pages, since together they may exceed a member's heap. */
 async function* eachSchedule(context: RecipeContext, options: CallOptions): AsyncGenerator<ScheduleState, void, void> {
   const paged = { signal: options.signal, bytesMax: PAGE.bytes };
   for (let rest = keysUnder(ROOT); ;) {
@@ -237,17 +235,17 @@ async function fireOrStop(context: RecipeContext, schedule: ScheduleState, nextT
 async function fire(context: RecipeContext, schedule: ScheduleState, nextTick: NextTick, options: FirePass): Promise<number | null> {
   const { name, modRevision, ...rest } = schedule;
   const now = context.host.clockMs();
-  const room = await roomIn(context, rest.queue, options);
-  if (rest.nextAtMs !== null && room.free < 1 && rest.catchUp !== "none") return now + FULL_MS;
-  let kept: Kept;
+  const capacity = await roomIn(context, rest.queue, options);
+  if (rest.nextAtMs !== null && capacity.free < 1 && rest.catchUp !== "none") return now + FULL_MS;
+  let kept: StoredSchedule;
   let count = 0;
   try {
     let { nextAtMs } = rest;
     if (nextAtMs === null) {
       nextAtMs = nextTick(rest, options.writtenAtMs?.(schedule) ?? now);
-      if (nextAtMs === null) return null; // its last time has passed
+      if (nextAtMs === null) return null; // its last run has passed
     } else {
-      const most = Math.min(room.free, TICKS_MAX);
+      const most = Math.min(capacity.free, TICKS_MAX);
       ({ count, nextAtMs } = due(rest, nextAtMs, nextTick, { now, most, missedBeforeMs: options.missedBeforeMs }));
     }
     kept = { ...rest, nextAtMs };
@@ -255,12 +253,11 @@ async function fire(context: RecipeContext, schedule: ScheduleState, nextTick: N
     kept = { ...rest, problem: (error as Error).message };
   }
   const messages = Array.from({ length: count }, () => messageOf(context, schedule));
-  const compare = [modifiedAt(scheduleKey(name), modRevision), ...(count === 0 ? [] : room.compare)];
-  const request = txnOf(compare, [putOp(scheduleKey(name), encode(kept)), ...messages, ...(count === 0 ? [] : room.count)]);
+  const compare = [modifiedAt(scheduleKey(name), modRevision), ...(count === 0 ? [] : capacity.compare)];
+  const request = txnOf(compare, [putOp(scheduleKey(name), encode(kept)), ...messages, ...(count === 0 ? [] : capacity.count)]);
   const { succeeded } = await commit(context, request, options);
   if (succeeded) return kept.problem === null ? kept.nextAtMs : null;
-  // Another member was faster, the response of this attempt was lost, or the maximum length of the queue has changed. The next check will
-  // tell.
+  // Another member was faster, the response was lost, or the queue's maximum length has changed. The next check resolves it.
   forgetBound(context, rest.queue);
   return now;
 }
@@ -298,14 +295,14 @@ function messageOf(context: RecipeContext, { queue, body }: Schedule) {
 /** The schedule in a key. */
 export function stateIn({ key, value, modRevision }: KeyValue): ScheduleState {
   const name = nameOfKey(KIND, key) ?? "";
-  const kept = objectIn(value) as Kept | undefined;
+  const kept = objectIn(value) as StoredSchedule | undefined;
   const isSchedule = typeof kept?.queue === "string" && typeof kept.body === "string" && scheduleKey(name) === key;
   if (isSchedule) return { ...kept, name, modRevision };
   const nothing = { queue: "", body: "", catchUp: "none", nextAtMs: null } as const;
   return { ...nothing, problem: "written by another program", name, modRevision };
 }
 
-function encode(kept: Kept & { readonly name?: string; readonly modRevision?: number }): Bytes {
+function encode(kept: StoredSchedule & { readonly name?: string; readonly modRevision?: number }): Bytes {
   const { name: _, modRevision: __, ...rest } = kept;
   return utf8Encode(JSON.stringify(rest));
 }

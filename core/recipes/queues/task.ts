@@ -40,7 +40,7 @@ export interface WorkerState extends Omit<Progress, "state"> {
 }
 
 export interface TaskState extends AsOf {
-  /** What to do, as it was set; null if it is not set. */
+  /** The specification for the workers; null if it is not set. */
   readonly spec: Bytes | null;
   /** Revision of the last change of `spec`; 0: it is not set. */
   readonly modRevision: number;
@@ -91,10 +91,10 @@ export async function reportProgress(
   const key = keyOf(name, `p/${segment}`);
   const on: LeaseId = state === "running" ? lease : "0";
   const writes = [putOp(key, value, on), putOp(keyOf(name, `w/${segment}`), "" as Bytes)];
-  const look = rangeOp(oneKey(key));
+  const read = rangeOp(oneKey(key));
   for (let before = lastReport.get(context.host)?.get(key) ?? 0; ;) {
     // With a compare, because an abandoned attempt may arrive after a newer report and must not undo it.
-    const request = txnOf([modifiedAt(key, before)], writes, [look]);
+    const request = txnOf([modifiedAt(key, before)], writes, [read]);
     const result = await commit(context, request, { signal });
     const [found] = foundAt(result, 0);
     // If an earlier attempt succeeded, but its response was lost, the report is there.
@@ -106,14 +106,14 @@ export async function reportProgress(
   }
 }
 
-/** Reads only what to do. */
+/** Reads only the specification of a task. */
 export async function taskSpec(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<Omit<TaskState, "workers">> {
   const result = await commit(context, txnOf([], [rangeOp(oneKey(keyOf(name, "spec")))]), options);
   const [spec] = foundAt(result, 0);
   return { spec: spec?.value ?? null, modRevision: spec?.modRevision ?? 0, revision: result.revision };
 }
 
-/** Reads what to do, and the progress of each worker. */
+/** Reads the specification of a task, and the progress of each worker. */
 export async function taskState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<TaskState> {
   const request = txnOf(
     [],

@@ -12,10 +12,10 @@ beforeEach(async () => {
 });
 afterEach(() => lab.close());
 
-const say = (context: RecipeContext, text: string, options = {}): Promise<number> => publish(context, "news", ascii(text), options);
+const send = (context: RecipeContext, text: string, options = {}): Promise<number> => publish(context, "news", ascii(text), options);
 
 /** The next `count` steps of a subscription, as text. */
-async function told(context: RecipeContext, count: number, after?: number): Promise<string[]> {
+async function received(context: RecipeContext, count: number, after?: number): Promise<string[]> {
   const over = new AbortController();
   const steps: string[] = [];
   for await (const step of subscribe(context, "news", { signal: over.signal, ...(after === undefined ? {} : { after }) })) {
@@ -28,43 +28,43 @@ async function told(context: RecipeContext, count: number, after?: number): Prom
 describe("a subscriber", () => {
   test("gets all events after its cursor in one order, including new ones", async () => {
     const { context } = lab.client();
-    const first = await lab.run(say(context, "a"));
-    await lab.run(say(context, "b"));
-    const here = told(lab.client().context, 3, first);
-    const there = told(lab.client().context, 4, 0);
-    await lab.run(say(context, "c"));
-    await lab.run(say(context, "d"));
+    const first = await lab.run(send(context, "a"));
+    await lab.run(send(context, "b"));
+    const here = received(lab.client().context, 3, first);
+    const there = received(lab.client().context, 4, 0);
+    await lab.run(send(context, "c"));
+    await lab.run(send(context, "d"));
     expect(await lab.run(here)).toEqual(["b", "c", "d"]);
     expect(await lab.run(there)).toEqual(["a", "b", "c", "d"]);
   });
 
   test("without a cursor gets only new events", async () => {
     const { context } = lab.client();
-    await lab.run(say(context, "old"));
-    const steps = told(lab.client().context, 1);
+    await lab.run(send(context, "old"));
+    const steps = received(lab.client().context, 1);
     await lab.advance(10);
-    await lab.run(say(context, "new"));
+    await lab.run(send(context, "new"));
     expect(await lab.run(steps)).toEqual(["new"]);
   });
 
   test("whose cursor is before the compacted history gets a reset, and then the remaining events", async () => {
     const { context } = lab.client();
-    const first = await lab.run(say(context, "a"));
-    for (const text of ["b", "c"]) await lab.run(say(context, text));
+    const first = await lab.run(send(context, "a"));
+    for (const text of ["b", "c"]) await lab.run(send(context, text));
     await lab.run(lab.compact());
-    const steps = told(lab.client().context, 4, first);
+    const steps = received(lab.client().context, 4, first);
     await lab.advance(10);
-    await lab.run(say(context, "d"));
+    await lab.run(send(context, "d"));
     expect(await lab.run(steps)).toEqual(["reset", "b", "c", "d"]);
   });
 
   test.each([
     [999, []],
     [1_050, ["reset"]],
-  ])("that catches up is told if events between two pages are missing: the first %d are deleted", async (deleted, between) => {
+  ])("that catches up gets a reset if events between two pages are missing: the first %d are deleted", async (deleted, between) => {
     const { context } = lab.client();
     const numbers: number[] = [];
-    for (let n = 0; n < 1_100; n++) numbers.push(await lab.run(say(context, String(n))));
+    for (let n = 0; n < 1_100; n++) numbers.push(await lab.run(send(context, String(n))));
     const steps = subscribe(context, "news", { after: 0 });
     const next = async (): Promise<string> =>
       ((step) => (step.kind === "event" ? step.value : "reset"))((await lab.run(steps.next())).value!);
@@ -76,9 +76,9 @@ describe("a subscriber", () => {
 
   test("misses nothing if the history is compacted while it waits", async () => {
     const { context } = lab.client();
-    const steps = told(lab.client().context, 6, 0);
+    const steps = received(lab.client().context, 6, 0);
     for (let n = 0; n < 6; n++) {
-      await lab.run(say(context, String(n)));
+      await lab.run(send(context, String(n)));
       await lab.run(lab.compact());
     }
     expect((await lab.run(steps)).filter((step) => step !== "reset")).toEqual(["0", "1", "2", "3", "4", "5"]);
@@ -90,8 +90,8 @@ describe("publishing", () => {
     const { runs } = await withEachFault(
       async (one, { context }) => {
         const numbers = [
-          await one.run(say(context, "a", { idempotencyKey: "k" })),
-          await one.run(say(context, "a", { idempotencyKey: "k" })),
+          await one.run(send(context, "a", { idempotencyKey: "k" })),
+          await one.run(send(context, "a", { idempotencyKey: "k" })),
         ];
         const { events } = await one.run(readEvents(context, "news"));
         return { same: numbers[0] === numbers[1], events: events.map(({ value }) => value), number: events[0]?.revision === numbers[0] };
@@ -104,7 +104,7 @@ describe("publishing", () => {
   test("deletes events that are too old or too many", async () => {
     const { context } = lab.client();
     await lab.run(setRetention(context, "news", { maxAgeMs: 60_000, maxCount: 3 }));
-    for (let n = 0; n < 8; n++) await lab.run(say(context, String(n)));
+    for (let n = 0; n < 8; n++) await lab.run(send(context, String(n)));
     const kept = async (): Promise<string[]> => (await lab.run(readEvents(context, "news"))).events.map(({ value }) => value as string);
     expect(await kept()).toEqual(["5", "6", "7"]);
     await lab.advance(60_000);
@@ -115,9 +115,9 @@ describe("publishing", () => {
 
   test("applies a retention that another client has just set", async () => {
     const [a, b] = [lab.client().context, lab.client().context];
-    await lab.run(say(a, "1"));
+    await lab.run(send(a, "1"));
     await lab.run(setRetention(b, "news", { maxAgeMs: 3_600_000, maxCount: 1 }));
-    for (let n = 2; n < 5; n++) await lab.run(say(a, String(n)));
+    for (let n = 2; n < 5; n++) await lab.run(send(a, String(n)));
     expect((await lab.run(readEvents(a, "news"))).events.map(({ value }) => value)).toEqual(["4"]);
     expect((await lab.run(readRetention(a, "news"))).retention).toEqual({ maxAgeMs: 3_600_000, maxCount: 1 });
   });
@@ -132,7 +132,7 @@ describe("publishing", () => {
 
 test("a page of events says whether there are more", async () => {
   const { context } = lab.client();
-  for (const text of ["a", "b", "c"]) await lab.run(say(context, text));
+  for (const text of ["a", "b", "c"]) await lab.run(send(context, text));
   const first = await lab.run(readEvents(context, "news", { limit: 2 }));
   expect([first.events.map(({ value }) => value), first.more]).toEqual([["a", "b"], true]);
   const rest = await lab.run(readEvents(context, "news", { after: first.events[1]!.revision }));
@@ -158,10 +158,10 @@ test("moving a cursor is retried safely if the response is lost", async () => {
   );
 });
 
-test("a retry does not succeed if another process has moved the cursor to the same place", async () => {
+test("a retry does not succeed if another process has moved the cursor to the same position", async () => {
   const [a, b] = [lab.client(), lab.client()];
   a.fault = ({ number }) => (number === 1 ? "lose-request" : "none");
   const moves = [a, b].map(({ context }) => moveCursor(context, "news", "mail", 7, { modRevision: 0 }));
-  const told = (await lab.run(Promise.allSettled(moves))).map(({ status }) => status);
-  expect(told).toEqual(["rejected", "fulfilled"]);
+  const received = (await lab.run(Promise.allSettled(moves))).map(({ status }) => status);
+  expect(received).toEqual(["rejected", "fulfilled"]);
 });

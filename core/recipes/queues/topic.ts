@@ -34,7 +34,7 @@ const TRIM_MAX = 100;
 export const EVENTS_DEFAULT = 1_000;
 
 export interface Retention {
-  /** Events are kept for at least this time. They are gone after a little more than twice as long. */
+  /** Minimum retention of events. They are deleted after at most a little more than twice this time. */
   readonly maxAgeMs: number;
   /** Maximum number of events. When new ones are published, the oldest are deleted. null: no maximum. */
   readonly maxCount: number | null;
@@ -87,9 +87,9 @@ export async function publish(context: RecipeContext, name: string, value: Bytes
       const after = [rangeOp(keysUnder(eventsOf(name)), { keysOnly: true, limit: TRIM_MAX, countOnly: retention.maxCount === null })];
       const write = async (lease: string) => {
         const writes = [...trimming(seen), appendOp(eventsOf(name), ascii(""), value, lease), ...parts.note(), ...after];
-        const act = () => context.store.txn(txnOf(compare, writes, parts.look), { signal });
-        // Without a note, it is not safe to retry when the outcome is unknown.
-        return idempotencyKey === undefined ? act() : repeat(context, act, { signal });
+        const attempt = () => context.store.txn(txnOf(compare, writes, parts.look), { signal });
+        // Without a dedup record, retrying after an unknown outcome is unsafe.
+        return idempotencyKey === undefined ? attempt() : repeat(context, attempt, { signal });
       };
       const result = await withSharedLease(context, leasesFor(retention), write, { signal });
       if (result.succeeded) {
@@ -132,9 +132,9 @@ export async function readRetention(
 /** @throws QuorateError `conflict` if the key holds something else */
 function retentionIn(kv: KeyValue): Retention {
   const what = "the retention of a topic";
-  const said = storedIn<Retention>(kv, what, ["maxAgeMs"]);
-  if (said.maxCount !== null && !Number.isSafeInteger(said.maxCount)) throw errForeignValue(kv, what);
-  return said;
+  const stored = storedIn<Retention>(kv, what, ["maxAgeMs"]);
+  if (stored.maxCount !== null && !Number.isSafeInteger(stored.maxCount)) throw errForeignValue(kv, what);
+  return stored;
 }
 
 /** Sets how long and how many events are kept. It applies to events published from now on. @throws QuorateError `badField` */
@@ -159,12 +159,12 @@ export interface Page extends AsOf {
 
 /** Which events to read. */
 export interface EventsOptions extends ReadOptions {
-  /** The cursor. Default 0: all events that are kept. */
+  /** The cursor. Default 0: all retained events. */
   readonly after?: number;
   readonly limit?: number;
 }
 
-/** Reads the events after a cursor, in order. Says `reset` unless the keys show that none is missing. */
+/** Reads the events after a cursor, in order. Sets `reset` unless the keys prove that none is missing. */
 export async function readEvents(context: RecipeContext, name: string, options: EventsOptions = {}): Promise<Page> {
   const { after = 0, limit = EVENTS_DEFAULT, ...rest } = options;
   if (after === 0) return readKeptEvents(context, name, options);
@@ -190,8 +190,8 @@ export function gapReads(name: string, after: number): Operation[] {
 }
 
 /**
- * Whether events after a cursor may be deleted. The oldest go first, so none is while the event at the cursor exists, unless later events
- * were published with another retention.
+ * Whether events after a cursor may have been deleted. The oldest are deleted first, so there is no gap while the event at the cursor
+ * exists, unless later events were published with another retention.
  * @param result of a transaction that begins with `gapReads`
  */
 export function mayHaveGap(result: TxnResult & AsOf, after: number): boolean {
@@ -262,11 +262,11 @@ export interface Cursor {
 /** Reads the cursor of a consumer. */
 export async function readCursor(context: RecipeContext, name: string, consumer: string, options: ReadOptions = {}): Promise<Cursor> {
   const { kvs } = await readKeys(context, readOf(oneKey(cursorKey(name, consumer))), options);
-  return { after: placeIn(kvs[0]), modRevision: kvs[0]?.modRevision ?? 0 };
+  return { after: positionIn(kvs[0]), modRevision: kvs[0]?.modRevision ?? 0 };
 }
 
 /** @param kv of a cursor; undefined: there is none */
-function placeIn(kv: KeyValue | undefined): number {
+function positionIn(kv: KeyValue | undefined): number {
   return Number.parseInt(kv?.value ?? "0", 10);
 }
 
@@ -284,29 +284,29 @@ export async function moveCursor(
   options: CallOptions = {},
 ): Promise<Cursor> {
   if (!Number.isSafeInteger(after) || after < 0) throw errBadField("after", "after: must be the number of an event");
-  // The random ID shows a retry whether it was this call or another one that moved the cursor to the same place.
+  // The random ID shows a retry whether this call or another one moved the cursor to the same position.
   const value = `${after} ${context.host.randomBytes(8).join()}` as Bytes;
   const put = await putOwnAt(context, cursorKey(name, consumer), value, from.modRevision, options);
-  if (!put.done) throw errConflict("another process has moved the cursor", { after: placeIn(put.now) });
+  if (!put.done) throw errConflict("another process has moved the cursor", { after: positionIn(put.now) });
   return { after, modRevision: put.revision };
 }
 
-/** How far a consumer is. */
+/** A consumer's position and lag. */
 export interface Progress extends Cursor {
   readonly consumer: string;
-  /** Number of events after the cursor that are still kept, and the first of them. */
+  /** Number of retained events after the cursor, and the first of them. */
   readonly behind: number;
   readonly next: number | undefined;
 }
 
 const CURSORS_AT_ONCE = 200;
 
-/** Reads how far each consumer of a topic is that has a cursor. */
+/** Reads the position and lag of each consumer that has a cursor. */
 export async function topicProgress(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<readonly Progress[]> {
   const cursors = keyOf(name, "c/");
   const { kvs } = await readKeys(context, readOf(keysUnder(cursors)), options);
   const progressOf = async (kv: KeyValue): Promise<Progress> => {
-    const after = placeIn(kv) || 0; // written by hand, it may be no number
+    const after = positionIn(kv) || 0; // a hand-written cursor may not be a number
     const left = readOf(eventsAfter(name, after), { limit: 1, keysOnly: true });
     const { kvs: events, count } = await readKeys(context, left, options);
     const next = events[0] && revisionAt(events[0].key, eventsOf(name).length);
@@ -314,7 +314,7 @@ export async function topicProgress(context: RecipeContext, name: string, option
   };
   const all: Progress[] = [];
   for (let from = 0; from < kvs.length; from += CURSORS_AT_ONCE) {
-    // On a member, these reads wait for nothing, so others get their turn when they begin.
+    // On a member these reads never wait, so they are started in time slices to let other requests run.
     const some = converted(kvs.slice(from, from + CURSORS_AT_ONCE), progressOf);
     all.push(...(await Promise.all(await inSlices(context.host, kvs.length, some))));
   }

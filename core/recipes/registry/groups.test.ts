@@ -112,7 +112,7 @@ test("a member that was killed and joins again at once is a new incarnation", as
   expect(runs).toBeGreaterThan(10);
 });
 
-test("of two members with the same ID, the earlier one gives up", async () => {
+test("of two members with the same ID, the earlier one loses it", async () => {
   const first = await join("a");
   const steps = watching();
   const second = await join("a");

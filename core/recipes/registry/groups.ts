@@ -1,6 +1,6 @@
 /**
  * Groups: which members are alive, and since which incarnation. A view is the whole group as of one revision, so that two observers of the
- * same revision have the same view. Members that leave are told apart from members that fail.
+ * same revision have the same view. A graceful leave is distinguished from a failure.
  *
  *     /quorate/groups/<name>/<member>   {data, since, owner}; see registry.ts. The create revision is the incarnation.
  */
@@ -30,7 +30,7 @@ export interface Member {
 }
 
 export interface GroupChange {
-  /** `leave`: the member left by itself. `fail`: its lease expired, or another client deleted its key. */
+  /** `leave`: the member left gracefully. `fail`: its lease expired, or another client deleted its key. */
   readonly type: Happened;
   readonly member: Member;
 }
@@ -63,14 +63,11 @@ export function groupPrefix(name: string): Bytes {
 
 /** Reads who is in a group. */
 export async function readGroup(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<View> {
-  const roster = await readRoster(context, groupPrefix(name), options);
-  return inSlices(context.host, roster.entries.size, membersIn(roster));
+  const registry = await readRoster(context, groupPrefix(name), options);
+  return inSlices(context.host, registry.entries.size, membersIn(registry));
 }
 
-/**
- * Yields the group, now and after each change. While the store does not answer, it yields nothing. Ends without an error when the signal
- * fires.
- */
+/** Yields the group, now and after each change, and nothing during an outage. Ends without an error when the signal fires. */
 export async function* watchGroup(
   context: RecipeContext,
   name: string,
@@ -93,10 +90,10 @@ export async function* rawViews(
   options: FollowOptions,
   first?: KeysAsOf,
 ): AsyncGenerator<ViewStep, void, void> {
-  for await (const roster of watchRoster(context, groupPrefix(name), options, first)) {
-    const changes = roster.changes?.map(({ type, entry }) => ({ type, member: memberOf(entry) })) ?? null;
+  for await (const registry of watchRoster(context, groupPrefix(name), options, first)) {
+    const changes = registry.changes?.map(({ type, entry }) => ({ type, member: memberOf(entry) })) ?? null;
     if (changes === null || changes.length > 0)
-      yield { ...(await inSlices(context.host, roster.entries.size, membersIn(roster))), changes };
+      yield { ...(await inSlices(context.host, registry.entries.size, membersIn(registry))), changes };
   }
 }
 
@@ -213,7 +210,7 @@ export function assign(keys: Iterable<string>, { members }: Pick<View, "members"
 }
 
 /** @internal */
-export const viewOf = (roster: Roster): View => unsliced(membersIn(roster));
+export const viewOf = (registry: Roster): View => unsliced(membersIn(registry));
 
 function* membersIn({ entries, revision }: Roster): Sliced<View> {
   const members = (yield* converted(entries.values(), memberOf)).sort(byId);
@@ -224,7 +221,7 @@ function byId(a: Member, b: Member): number {
   return a.id < b.id ? -1 : 1;
 }
 
-/** Noted in the entry, as in services.ts. */
+/** Cached on the entry, as in services.ts. */
 function memberOf(entry: Entry & { member?: Member }): Member {
   const { id, value, incarnation, revision } = entry;
   const since = typeof value["since"] === "number" ? value["since"] : null;

@@ -1,4 +1,4 @@
-/** JSON with very many entries is stored and answered as any other, but never parsed, listed or written in one go. */
+/** JSON with very many entries is stored and returned as usual, but never parsed, enumerated or serialized without yielding. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { LocalMember } from "../../../test/helpers/local-member.ts";
 import { localServices } from "../../../test/helpers/local-services.ts";
@@ -26,13 +26,13 @@ beforeEach(() => {
 afterEach(() => void vi.restoreAllMocks());
 
 /** Fails if the engine is given the whole of `SENT`, as text or as a value. */
-async function ask(method: string, target: string, sent = ""): Promise<{ readonly status: number; readonly text: string }> {
+async function send(method: string, target: string, sent = ""): Promise<{ readonly status: number; readonly text: string }> {
   const [path, query = ""] = target.split("?");
   const [parse, write, keys] = [vi.spyOn(JSON, "parse"), vi.spyOn(JSON, "stringify"), vi.spyOn(Object, "keys")];
   const header = (name: string): string | undefined => (name === "quorate-secret" ? "secret" : undefined);
   const { body, status } = await handle({ method, path, query, body: sent, header } as unknown as ApiRequest);
   let text = "";
-  for await (const piece of typeof body === "string" ? [body] : (body as AsyncIterable<string>)) text += piece;
+  for await (const chunk of typeof body === "string" ? [body] : (body as AsyncIterable<string>)) text += chunk;
   const handled = [
     ...parse.mock.calls.map(([one]) => one),
     ...[...write.mock.results, ...keys.mock.results].map(({ value }) => value as string),
@@ -45,14 +45,14 @@ async function ask(method: string, target: string, sent = ""): Promise<{ readonl
 const put = (key: string, value: string) => member.propose({ kind: "txn", ...txnOf([], [putOp(ascii(key), ascii(value))]) });
 
 test("as the value of a transaction", async () => {
-  await ask("POST", "/v1/txn", `{"success":[{"op":"put","key":"a","value":{"json":${SENT}}}]}`);
+  await send("POST", "/v1/txn", `{"success":[{"op":"put","key":"a","value":{"json":${SENT}}}]}`);
   expect(member.store.range(readOf(oneKey(ascii("a")))).kvs[0]?.value).toBe(WRITTEN);
-  const { text } = await ask("POST", "/v1/txn", `{"success":[{"op":"put","key":"a","value":{"json":{${FIELDS},"z":1e999}}}]}`);
+  const { text } = await send("POST", "/v1/txn", `{"success":[{"op":"put","key":"a","value":{"json":{${FIELDS},"z":1e999}}}]}`);
   expect(text).toContain("bad_field");
 });
 
-test("in the place of an operation, it is refused by its number of fields", async () => {
-  const { text } = await ask("POST", "/v1/txn", `{"success":[${SENT}]}`);
+test("in place of an operation, it is rejected for its number of fields", async () => {
+  const { text } = await send("POST", "/v1/txn", `{"success":[${SENT}]}`);
   expect(text).toContain("success.0: must have at most 10000 entries");
 });
 
@@ -60,28 +60,28 @@ test.each([
   ["groups/g", SENT, `"data":${WRITTEN},`],
   ["services/s", `{"address":"a","meta":{"all":${SENT}}}`, `"meta":{"all":${WRITTEN}}`],
 ])("in an entry of %s", async (name, sent, listed) => {
-  expect((await ask("PUT", `/v1/${name}/one`, sent)).status).toBe(201);
-  expect((await ask("PUT", `/v1/${name}/one`, sent)).status).toBe(200);
-  expect((await ask("GET", `/v1/${name}`)).text.includes(listed)).toBe(true);
+  expect((await send("PUT", `/v1/${name}/one`, sent)).status).toBe(201);
+  expect((await send("PUT", `/v1/${name}/one`, sent)).status).toBe(200);
+  expect((await send("GET", `/v1/${name}`)).text.includes(listed)).toBe(true);
 });
 
 test("as the labels for Prometheus, and in the timeline", async () => {
   await put("/quorate/services/s/one", `{"address":"a","meta":{"a-b":1,${FIELDS},"a.b":2}}`);
-  const { text } = await ask("GET", "/v1/services?format=prometheus");
+  const { text } = await send("GET", "/v1/services?format=prometheus");
   expect(text.includes('"passing","__meta_quorate_meta_a_b":"2","__meta_quorate_meta_k0":"1",')).toBe(true);
   expect(Object.keys((JSON.parse(text) as [{ labels: object }])[0].labels)).toHaveLength(20_004);
   await put("/quorate/services/s/one", `{"address":"a","status":"warning","meta":${SENT}}`);
-  expect((await ask("GET", "/v1/timeline?since=1")).text).toContain("reports one as warning");
+  expect((await send("GET", "/v1/timeline?since=1")).text).toContain("reports one as warning");
 });
 
-test("a long value that is no object is no entry", async () => {
+test("a long value that is not an object is not an entry", async () => {
   const values = [`[${SENT}]`, `${SENT}}`, `\u000b${SENT}`, `{"data":${"[".repeat(500)}${SENT}${"]".repeat(500)}}`, ` {"data":${SENT}}`];
   for (const [at, value] of values.entries()) await put(PREFIX + at, value);
   const { kvs } = member.store.range(readOf(keysUnder(PREFIX)));
   expect(unsliced(parsedKeys(kvs)).map((kv) => entryIn(PREFIX, kv))).toEqual(kvs.map((kv) => entryIn(PREFIX, kv)));
 });
 
-test("followers of a roster share one parsed value", async () => {
+test("watchers of a registry share one parsed value", async () => {
   const services = v1Services(localServices(member));
   const { revision } = await put(`${PREFIX}one`, `{"data":${SENT}}`);
   const follow = async (): Promise<unknown> => {

@@ -1,7 +1,7 @@
 /**
- * The store for the recipes of rosters, whose entries carry JSON of users. Recipes parse an entry without a break, and clients have no room for
- * code that does it otherwise. So long entries are parsed here, in steps, before a recipe gets them. Those of lists and events
- * are shared among their readers (shared-entries.ts).
+ * A store wrapper for registry recipes, whose entries contain user JSON. Recipes parse synchronously, because an incremental parser would
+ * bloat the client. So long entries are parsed here, in steps, before a recipe gets them. Entries of lists and events are shared among
+ * their readers (shared-entries.ts).
  */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { utf8Decode } from "../../bytes/utf8.ts";
@@ -14,23 +14,23 @@ import { type Sliced, converted, inSlices } from "../slices.ts";
 import type { KeyValue, OperationResult } from "../../store/command.ts";
 import { faultOf, parseInRuns, shapeOf } from "../../json/dense-json.ts";
 
-/** A shorter value is parsed within a few milliseconds, whatever it has. */
+/** Any shorter value is parsed within a few milliseconds. */
 const LONG_BYTES = 32 * 1024;
 
 /** Whether a key should go through `parsedKeys`. */
 export const isLongEntry = ({ value }: KeyValue): boolean => value.length > LONG_BYTES;
 
-/** The parsing of a value, which everybody who needs it helps to do. */
+/** A parse in progress, which all of its readers advance. */
 interface Parsing {
   readonly value: Bytes;
   readonly steps: Sliced<Value | undefined>;
   done?: { readonly said: Value | undefined };
 }
 
-/** All followers of a roster get the same value at about the same time. Only one is kept, since it takes twenty times its size. */
+/** All watchers of a registry get the same value at about the same time. Only one is cached, since it takes twenty times its size. */
 let last: Parsing | undefined;
 
-/** The same keys, of which the long ones have their objects, or no value if it is not one. */
+/** Returns the keys with their long values parsed. A long value that is not an object is dropped. */
 export function* parsedKeys(kvs: readonly KeyValue[]): Sliced<EntryKey[]> {
   const all: EntryKey[] = [...kvs];
   for (const [at, kv] of kvs.entries()) if (isLongEntry(kv)) all[at] = yield* parsedKey(kv);
@@ -61,9 +61,9 @@ function* objectInSteps(value: Bytes): Sliced<Value | undefined> {
 
 /** Each store has a host of its own. */
 const sharedByHost = new WeakMap<Host, SharedKeys>();
-/** Finding so many takes about a millisecond. A reader that had to wait for that would keep its own copies meanwhile. */
+/** Looking up this many keys takes about a millisecond. A reader that had to queue for it would retain its own copies meanwhile. */
 const SHARED_AT_ONCE = 2_000;
-/** Longer lists are not shared, because the weak references to their keys would lengthen the pauses for garbage. */
+/** Longer lists are not shared, because weak references to their keys would lengthen GC pauses. */
 const SHARED_MAX = 10_000;
 
 const isUnparsed = (kv: SharedKey): boolean => isLongEntry(kv) && !kv.isParsed;
@@ -76,7 +76,7 @@ function* parseLong(kvs: readonly SharedKey[]): Sliced<void> {
   }
 }
 
-/** The same keys as objects that are shared. @param parses whether the long ones are parsed */
+/** Replaces the keys with their shared objects. @param parses whether long values are parsed */
 async function sharedKeys(host: Host, kvs: readonly KeyValue[], parses: boolean): Promise<readonly EntryKey[]> {
   if (kvs.length > SHARED_MAX) return parses && kvs.some(isLongEntry) ? inSlices(host, Infinity, parsedKeys(kvs)) : kvs;
   const shared = sharedByHost.get(host) ?? new SharedKeys();
@@ -94,7 +94,7 @@ export const parsedStore = (store: Store, host: Host): Store => sharingStore(sto
 export const sharedStore = (store: Store, host: Host): Store => sharingStore(store, host, false);
 
 function sharingStore(store: Store, host: Host, parses: boolean): Store {
-  // A single short key is mostly read for a heartbeat, which keeps nothing.
+  // A single short key is mostly read for a heartbeat, which does not retain it.
   const withKeys = async <R extends { readonly kvs: readonly KeyValue[] }>(found: R): Promise<R> =>
     found.kvs.length > 1 || found.kvs.some(isLongEntry) ? { ...found, kvs: await sharedKeys(host, found.kvs, parses) } : found;
   const withEvents = async (batch: WatchBatch): Promise<WatchBatch> => {

@@ -31,7 +31,7 @@ export interface PickOptions {
 }
 
 /** What this client knows about a node. */
-interface Known {
+interface NodeStats {
   inflight: number;
   failures: number;
   ejections: number;
@@ -50,7 +50,7 @@ export class Picker {
   readonly #host: Host;
   readonly #strategy: Strategy;
   readonly #zone: string | undefined;
-  readonly #known = new Map<string, Known>();
+  readonly #known = new Map<string, NodeStats>();
   /** Usual capacity of the caller's zone. */
   #usual = 0;
   #usualAtMs = 0;
@@ -64,7 +64,7 @@ export class Picker {
   /** Chooses a node. @param key for `hash`; without one, it works like `p2c` @returns undefined if there is no node to choose */
   pick<T extends Candidate>(nodes: readonly T[], key?: string): T | undefined {
     const able = nodes.filter(({ capacity, weight }) => capacity > 0 && weight > 0);
-    const aside = this.#aside(able);
+    const aside = this.#ejected(able);
     const healthy = able.filter(({ id }) => !aside.has(id));
     if (this.#strategy === "hash" && key !== undefined) return highest(key, healthy, ({ weight }) => weight);
     if (this.#strategy === "weighted") return this.#weighted(healthy, ({ weight }) => weight);
@@ -96,14 +96,14 @@ export class Picker {
     for (const [id, { inflight }] of this.#known) if (!ids.has(id) && inflight === 0) this.#known.delete(id);
   }
 
-  #of(id: string): Known {
+  #of(id: string): NodeStats {
     let known = this.#known.get(id);
     if (known === undefined) this.#known.set(id, (known = { inflight: 0, failures: 0, ejections: 0, backMs: 0 }));
     return known;
   }
 
-  /** Nodes to avoid: at most half of all, beginning with those that are to be avoided longest. */
-  #aside(nodes: readonly Candidate[]): ReadonlySet<string> {
+  /** Ejected nodes: at most half of all, longest ejection first. */
+  #ejected(nodes: readonly Candidate[]): ReadonlySet<string> {
     const now = this.#host.monotonicMs();
     const ejected = nodes.flatMap(({ id }) => {
       const backMs = this.#known.get(id)?.backMs ?? 0;

@@ -140,7 +140,7 @@ describe("a pool", () => {
     pool.close();
   });
 
-  test("keeps its nodes while the store does not answer", async () => {
+  test("keeps its nodes during an outage", async () => {
     await join("a");
     const client = lab.client();
     const pool = await lab.run(Pool.open(client.context, "web"));

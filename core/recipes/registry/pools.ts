@@ -62,17 +62,14 @@ export function checkNode(status: NodeStatus): Value {
 
 /** Reads the nodes of a pool. */
 export async function readPool(context: RecipeContext, pool: string, options: ReadOptions = {}): Promise<PoolState> {
-  const roster = await readRoster(context, poolPrefix(pool), options);
-  return inSlices(context.host, roster.entries.size, stateOf(roster));
+  const registry = await readRoster(context, poolPrefix(pool), options);
+  return inSlices(context.host, registry.entries.size, stateOf(registry));
 }
 
-/**
- * Yields the nodes, now and after each change. While the store does not answer, it yields nothing. Ends without an error when the signal
- * fires.
- */
+/** Yields the nodes, now and after each change, and nothing during an outage. Ends without an error when the signal fires. */
 export async function* watchPool(context: RecipeContext, pool: string, options: FollowOptions = {}): AsyncGenerator<PoolState, void, void> {
-  for await (const roster of watchRoster(context, poolPrefix(pool), options))
-    yield await inSlices(context.host, roster.entries.size, stateOf(roster));
+  for await (const registry of watchRoster(context, poolPrefix(pool), options))
+    yield await inSlices(context.host, registry.entries.size, stateOf(registry));
 }
 
 export interface PickNodeOptions extends PickOptions, ReadOptions {
@@ -96,7 +93,7 @@ export interface Picked {
   done(result: { readonly ok: boolean }): void;
 }
 
-/** A pool, as the callers of its nodes see it. */
+/** A client-side load balancer over the nodes of a pool. */
 export class Pool {
   readonly #picker: Picker;
   readonly #following: Lasting;
@@ -108,9 +105,9 @@ export class Pool {
     this.#picker = new Picker(context.host, options);
     this.#nodes = unsliced(stateOf(unsliced(rosterIn(prefix, read)))).nodes;
     this.#following = new Lasting(context.host, (attempt) => {
-      const rosters = watchRoster(context, prefix, attempt, first);
-      first = undefined; // if it begins again, it reads again
-      return this.#follow(rosters, attempt.signal);
+      const registries = watchRoster(context, prefix, attempt, first);
+      first = undefined; // a restart reads again
+      return this.#follow(registries, attempt.signal);
     });
     this.#following.arrived();
   }
@@ -121,8 +118,8 @@ export class Pool {
   }
 
   /**
-   * Resolves when the nodes are current. That is at once, unless the host has ended the watch, as a Worker does at the end of a request. It
-   * then waits for the current state, but at most a second. Rejects while the store refuses the watch.
+   * Resolves when the nodes are current: at once, unless the host has stopped the watch, as a Worker does at the end of a request. It then
+   * waits up to a second for the current state. Rejects while the store refuses the watch.
    */
   get ready(): Promise<void> {
     return this.#following.untilShown(() => {
@@ -131,7 +128,7 @@ export class Pool {
     });
   }
 
-  /** Whether the nodes may be outdated. The pool does not follow the store then, and tries to by itself unless it is closed. */
+  /** Whether the nodes may be outdated because the watch is interrupted. It reconnects automatically until the pool is closed. */
   get stale(): boolean {
     return !this.#following.isCurrent;
   }
@@ -155,15 +152,15 @@ export class Pool {
     return { node, done };
   }
 
-  /** Stops following the pool. */
+  /** Stops watching the pool. */
   close(): void {
     this.#following.end();
   }
 
-  async #follow(rosters: AsyncIterable<Roster>, signal: AbortSignal): Promise<void> {
-    for await (const roster of rosters) {
+  async #follow(registries: AsyncIterable<Roster>, signal: AbortSignal): Promise<void> {
+    for await (const registry of registries) {
       if (signal.aborted) return;
-      this.#nodes = unsliced(stateOf(roster)).nodes;
+      this.#nodes = unsliced(stateOf(registry)).nodes;
       this.#picker.keep(new Set(this.#nodes.map((node) => node.id)));
       this.#following.arrived();
     }
@@ -171,7 +168,7 @@ export class Pool {
 }
 
 function* stateOf({ entries, revision }: Roster): Sliced<PoolState> {
-  // Noted in the entry, as in services.ts.
+  // Cached on the entry, as in services.ts.
   const nodes = yield* converted(entries.values(), (entry: Entry & { node?: PoolNode }) => {
     try {
       return (entry.node ??= {

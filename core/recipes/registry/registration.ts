@@ -1,6 +1,6 @@
 /**
- * Registers a program on a roster (registry.ts) as a whole: opens or continues its session, and puts its entry. client/operations/registration.ts keeps
- * a registration alive with this act. The program chooses the ID of its lease, so repeating the act has no further effect.
+ * Registration in a registry (registry.ts) as one operation: opens or resumes a session, and puts the entry. The caller chooses the lease
+ * ID, so it is idempotent. client/operations/registration.ts uses it to keep a registration alive.
  */
 import type { LeaseId } from "../../store/command.ts";
 import type { CallOptions, RecipeContext } from "../client-port.ts";
@@ -15,15 +15,15 @@ import { Session, type SessionOptions } from "../session/session.ts";
 
 export type RosterKind = "services" | "groups" | "pools";
 
-const PLACES: Readonly<Record<RosterKind, (name: string) => Omit<RosterPlace, "id" | "secret">>> = {
+const TARGETS: Readonly<Record<RosterKind, (name: string) => Omit<RosterPlace, "id" | "secret">>> = {
   services: (name: string) => ({ prefix: servicePrefix(name), merge: keepVerdict }),
   groups: (name: string) => ({ prefix: groupPrefix(name), anew: true }),
   pools: (name: string) => ({ prefix: poolPrefix(name) }),
 };
 
-export const ROSTER_KINDS = Object.keys(PLACES) as [RosterKind, ...RosterKind[]];
+export const ROSTER_KINDS = Object.keys(TARGETS) as [RosterKind, ...RosterKind[]];
 
-/** An ID on the roster of a service, a group or a pool. */
+/** Identifies an entry in the registry of a service, a group or a pool. */
 export interface Seat {
   readonly kind: RosterKind;
   readonly name: string;
@@ -55,28 +55,28 @@ export async function register(
   options: RegisterOptions,
 ): Promise<Registered> {
   const { former, replaces = false } = options;
-  const place = { ...PLACES[kind](name), id, secret };
+  const target = { ...TARGETS[kind](name), id, secret };
   const session = options.session ?? (await Session.open(context, options));
   try {
     const onlyOn = former === undefined ? {} : { onlyOn: [session.id, former] };
-    return { session, entry: await enroll(context, place, value, session, { replaces, ...onlyOn }) };
+    return { session, entry: await enroll(context, target, value, session, { replaces, ...onlyOn }) };
   } catch (error) {
     if (options.session === undefined) {
       session.detach();
-      // A refusal should not cost a lease. After other errors, the act may be repeated with the same one.
+      // A conflict should not leave a lease behind. After other errors, a retry may reuse the lease.
       if (isReason(error, "conflict")) await session.end();
     }
     throw error;
   }
 }
 
-/** Removes an entry if it is on this lease, records that it left by itself, and ends the lease. */
+/** Removes an entry if it is on this lease, records a graceful leave, and revokes the lease. */
 export async function unregister(
   context: RecipeContext,
   { kind, name, id }: Seat,
   lease: LeaseId,
   options: CallOptions = {},
 ): Promise<void> {
-  await withdraw(context, { ...PLACES[kind](name), id }, lease, options);
+  await withdraw(context, { ...TARGETS[kind](name), id }, lease, options);
   await repeat(context, () => context.store.revoke(lease, options), options);
 }

@@ -1,14 +1,14 @@
 /**
- * Rosters: lists of what is alive, such as the instances of a service or the members of a group. Each entry has its own key under a common
- * prefix, on a lease that its owner renews, so that it disappears after the TTL if the owner dies. The owner has a secret, whose hash is part
- * of the value, so that nobody else changes the entry.
+ * Registries: lists of live entries, such as the instances of a service or the members of a group. Each entry has its own key under a
+ * common prefix, on a lease that its owner renews, so that it expires if the owner dies. The value contains the hash of the owner's secret,
+ * which prevents other clients from changing it.
  *
- * An owner that was killed and starts again should get its place back at once. It has the same secret as before, or it gave none: such an
- * entry is replaced by the next client that registers the ID without a secret. If the former owner is in fact still alive, because two
- * clients have the same ID by mistake, it notices this and gives up.
+ * A restarted owner should get its entry back at once. Either it has the same secret as before, or it gave none: such an entry is replaced
+ * by the next client that registers the ID without a secret. If the former owner is still alive, because two clients have the same ID by
+ * mistake, it detects the takeover and stops.
  *
  *     <prefix><id>     a JSON object, with `owner`: the hash of the secret, and `replaceable`: true if the owner gave none
- *     <prefix>.left    the last entry that left by itself; written by the transaction that deletes the key, so that leaving differs from failing
+ *     <prefix>.left    the last entry that left gracefully; written together with the deletion, to distinguish leaving from failing
  */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { hexOf, sha256 } from "../../bytes/digest.ts";
@@ -29,7 +29,7 @@ import { putForSession } from "../locks/acquisition.ts";
 
 export type Value = Readonly<Record<string, unknown>>;
 
-/** An entry of a roster. */
+/** An entry of a registry. */
 export interface Entry {
   readonly id: string;
   readonly value: Value;
@@ -40,7 +40,7 @@ export interface Entry {
   readonly revision: number;
 }
 
-/** `leave`: it left by itself. `fail`: its lease expired, or another client deleted its key. */
+/** `leave`: it left gracefully. `fail`: its lease expired, or another client deleted its key. */
 export type Happened = "join" | "update" | "leave" | "fail";
 
 export interface RosterChange {
@@ -49,30 +49,30 @@ export interface RosterChange {
   readonly entry: Entry;
 }
 
-/** A whole roster as of one revision. */
+/** A whole registry as of one revision. */
 export interface Roster {
   readonly entries: ReadonlyMap<string, Entry>;
   readonly revision: number;
   /**
-   * Changes of this revision; null: the roster was read again, because earlier revisions are unknown or compacted. Empty: the caller
+   * Changes of this revision; null: the registry was reloaded, because earlier revisions are unknown or compacted. Empty: the caller
    * already knew this state.
    */
   readonly changes: readonly RosterChange[] | null;
 }
 
-/** A place on a roster. */
+/** The entry to write, and how to write it. */
 export interface RosterPlace {
   readonly prefix: Bytes;
   readonly id: string;
-  /** Whoever has the secret owns the place. */
+  /** Proves ownership of the entry. */
   readonly secret: string;
   /** Combines the owner's new value with the current one. Default: the new value. */
-  readonly merge?: ((value: Value, there: Value) => Value) | undefined;
+  readonly merge?: ((value: Value, current: Value) => Value) | undefined;
   /** Whether an entry that replaces another one has a new incarnation, so that others see that the former owner has failed. */
   readonly anew?: boolean | undefined;
 }
 
-/** Which existing entries a client may continue. */
+/** Which existing entries a client may take over. */
 export interface EnrollOptions {
   /** Also one that is replaceable. For the first registration of a client without a secret. */
   readonly replaces?: boolean;
@@ -85,10 +85,10 @@ export interface Enrolled extends Entry {
   readonly asOf: number;
 }
 
-/** Name of the key that says which entry has left by itself. */
+/** Name of the key that records the last graceful leave. */
 export const LEFT = ".left";
 
-/** A key of a roster. */
+/** A key of a registry. */
 export interface EntryKey extends KeyValue {
   /** Its value, if the store has parsed it already. A member does so in steps for long ones. */
   readonly said?: Value | undefined;
@@ -112,28 +112,28 @@ export function rosterKey(prefix: Bytes, id: string): Bytes {
   return ascii(prefix + segmentOf(id, "id").replace(/^\./, "%2E"));
 }
 
-/** Returns what an entry says about its owner: the hash of his secret. */
+/** Returns the `owner` field for a secret: its hash. */
 export function ownerOf(secret: string): Promise<string> {
   return sha256(secret);
 }
 
-/** How the secret of an owner begins that has given none. */
+/** Prefix of a secret that was generated because the owner gave none. */
 const REPLACEABLE = "replaceable-";
 
-/** A secret for an owner that has given none: 128 random bits. Whoever writes the entry with it keeps it replaceable. */
+/** Generates a secret of 128 random bits for an owner that gave none. An entry written with it stays replaceable. */
 export function randomSecret({ host }: RecipeContext): string {
   return REPLACEABLE + hexOf(host.randomBytes(16));
 }
 
 /**
- * Like `randomSecret`, but the same for the same declaration, so that repeating it is a renewal. It need not be hard to guess: anybody who may
+ * Like `randomSecret`, but deterministic, so that repeating a declaration is a renewal. It need not be hard to guess: any client that may
  * register can replace such an entry.
  */
 export async function derivedSecret({ prefix, id }: Pick<RosterPlace, "prefix" | "id">, declaration: string): Promise<string> {
   return REPLACEABLE + (await sha256(`${rosterKey(prefix, id)} ${declaration}`)).slice(0, 32);
 }
 
-/** What an entry says about itself, without what the roster adds. */
+/** An entry's value without the fields that the registry adds. */
 export function saidBy({ owner: _, replaceable: __, ...said }: Value): Value {
   return said;
 }
@@ -144,33 +144,33 @@ export function saidBy({ owner: _, replaceable: __, ...said }: Value): Value {
  */
 export async function enroll(
   context: RecipeContext,
-  place: RosterPlace,
+  target: RosterPlace,
   value: Value,
   session: Session,
   { replaces = false, onlyOn }: EnrollOptions = {},
 ): Promise<Enrolled> {
-  const { prefix, id, secret, merge = (said: Value) => said, anew = false } = place;
+  const { prefix, id, secret, merge = (said: Value) => said, anew = false } = target;
   const key = rosterKey(prefix, id);
   const owner = await ownerOf(secret);
   const mark = secret.startsWith(REPLACEABLE) ? { owner, replaceable: true } : { owner };
   const textOf = (said: Value): Bytes => utf8Encode(stringify({ ...said, ...mark }));
-  const look = rangeOp(oneKey(key));
-  let there: KeyValue | undefined;
+  const read = rangeOp(oneKey(key));
+  let current: KeyValue | undefined;
   let bytes = textOf(value);
   let former: number | undefined; // incarnation of the owner that is replaced
   for (;;) {
-    const compare = there === undefined ? createdAt(key, 0) : modifiedAt(key, there.modRevision);
-    const result = await putForSession(context, session, txnOf([compare], [putOp(key, bytes, session.id), look], [look]));
+    const compare = current === undefined ? createdAt(key, 0) : modifiedAt(key, current.modRevision);
+    const result = await putForSession(context, session, txnOf([compare], [putOp(key, bytes, session.id), read], [read]));
     const [kv] = foundAt(result, result.succeeded ? 1 : 0);
     const entry = kv && entryIn(prefix, kv);
     const present = entry?.value;
     const isOwn = present?.["owner"] === owner;
-    there = kv;
+    current = kv;
     if (kv === undefined) {
       bytes = textOf(value); // deleted in the meantime
     } else if (isOwn && anew && kv.createRevision === former) {
       await commit(context, txnOf([createdAt(key, kv.createRevision)], [deleteOp(oneKey(key))]));
-      there = undefined;
+      current = undefined;
       bytes = textOf(value);
     } else if (isOwn && (onlyOn === undefined || onlyOn.includes(kv.lease))) {
       if (!result.succeeded) bytes = textOf(merge(value, present));
@@ -196,8 +196,8 @@ export async function withdraw(
 ): Promise<void> {
   const key = rosterKey(prefix, id);
   // On the same lease, so that it is deleted with it: only watchers of this event need it.
-  const note = putOp(ascii(prefix + LEFT), key.slice(prefix.length) as Bytes, lease);
-  const request = txnOf([isAt("lease", oneKey(key), lease as Bytes)], [note, deleteOp(oneKey(key))]);
+  const marker = putOp(ascii(prefix + LEFT), key.slice(prefix.length) as Bytes, lease);
+  const request = txnOf([isAt("lease", oneKey(key), lease as Bytes)], [marker, deleteOp(oneKey(key))]);
   try {
     await commit(context, request, options);
   } catch (error) {
@@ -229,14 +229,14 @@ export async function ownEntry(
  */
 export async function revise(
   context: RecipeContext,
-  place: RosterPlace,
+  target: RosterPlace,
   change: (value: Value, entry: Entry) => Value,
   options: CallOptions = {},
 ): Promise<Entry> {
-  const key = rosterKey(place.prefix, place.id);
-  const owner = await ownerOf(place.secret);
+  const key = rosterKey(target.prefix, target.id);
+  const owner = await ownerOf(target.secret);
   for (;;) {
-    const entry = await ownEntry(context, place, owner, options);
+    const entry = await ownEntry(context, target, owner, options);
     const value = { ...change(entry.value, entry), owner };
     const request = txnOf([modifiedAt(key, entry.revision)], [putOp(key, utf8Encode(stringify(value)), entry.lease)]);
     const { succeeded, revision } = await commit(context, request, options);
@@ -244,13 +244,13 @@ export async function revise(
   }
 }
 
-/** Reads a roster. */
+/** Reads a registry. */
 export async function readRoster(context: RecipeContext, prefix: Bytes, options: ReadOptions = {}): Promise<Roster> {
   const read = await readUnder(context, prefix, options);
   return inSlices(context.host, read.kvs.length, rosterIn(prefix, read));
 }
 
-/** The roster whose keys were read. */
+/** Builds a registry from its keys. */
 export function* rosterIn(prefix: Bytes, { kvs, revision }: KeysAsOf): Sliced<Roster> {
   const entries = new Map<string, Entry>();
   for (const kv of kvs) {
@@ -262,8 +262,8 @@ export function* rosterIn(prefix: Bytes, { kvs, revision }: KeysAsOf): Sliced<Ro
 }
 
 /**
- * Yields a roster, now and after each revision that changes it, in order. Temporary errors are retried: an unreachable store never looks
- * like an empty roster. Ends without an error when the signal fires.
+ * Yields a registry, now and after each revision that changes it, in order. Transient errors are retried: an unreachable store never looks
+ * like an empty registry. Ends without an error when the signal fires.
  * @param first the current keys, if the caller has just read them
  */
 export async function* watchRoster(

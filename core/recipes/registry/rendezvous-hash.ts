@@ -14,7 +14,7 @@ export function highest<T extends { readonly id: string }>(
   for (const node of nodes) {
     const weighs = weight(node);
     if (!(weighs > 0)) continue;
-    const score = weighs / -Math.log(drawn(`${node.id}\n${key}`));
+    const score = weighs / -Math.log(unitHash(`${node.id}\n${key}`));
     // With equal scores, the result does not depend on the order of the nodes.
     if (score > most || (score === most && node.id < best!.id)) [best, most] = [node, score];
   }
@@ -25,7 +25,7 @@ export function highest<T extends { readonly id: string }>(
  * Returns a number above 0 and below 1 that depends only on the text: FNV-1a, followed by the last mixing step of MurmurHash3, because the
  * high bits of FNV alone vary too little.
  */
-function drawn(text: string): number {
+function unitHash(text: string): number {
   let hash = 0x811c9dc5;
   for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);

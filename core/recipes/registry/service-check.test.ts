@@ -9,11 +9,11 @@ import { listServices } from "./services.ts";
 
 /** The URLs that are checked, and the results; null is healthy. */
 let fault: string | null = null;
-let asked: string[] = [];
+let probed: string[] = [];
 let store: TestStore;
 beforeEach(async () => {
-  [fault, asked] = [null, []];
-  store = await TestStore.start({ probe: (url) => (asked.push(url), fault) });
+  [fault, probed] = [null, []];
+  store = await TestStore.start({ probe: (url) => (probed.push(url), fault) });
 });
 afterEach(() => store[Symbol.asyncDispose]());
 
@@ -28,8 +28,8 @@ describe("an instance with a check", () => {
     await register("a");
     const registered = store.revision;
     await store.advance(20_000);
-    expect(asked.length).toBeGreaterThanOrEqual(8);
-    expect(asked.length).toBeLessThanOrEqual(11);
+    expect(probed.length).toBeGreaterThanOrEqual(8);
+    expect(probed.length).toBeLessThanOrEqual(11);
     expect(await statuses()).toEqual(["a passing passing: "]);
     expect(store.revision).toBe(registered + 1);
     fault = "HTTP 503";
@@ -54,9 +54,9 @@ describe("an instance with a check", () => {
     expect(await statuses()).toEqual(["a critical critical: ECONNREFUSED"]);
     fault = null;
     await store.run(registration.leave());
-    const gone = asked.length;
+    const gone = probed.length;
     await store.advance(60_000);
-    expect([await statuses(), asked.length - gone <= 1]).toEqual([[], true]);
+    expect([await statuses(), probed.length - gone <= 1]).toEqual([[], true]);
   });
 
   test("keeps the result when its data changes, and loses it when the check changes", async () => {
@@ -78,7 +78,7 @@ describe("an instance with a check", () => {
     await store.run(store.client().q.kv.put("/quorate/services/api/b", '{"address":"x","check":{"url":7}}'));
     await store.run(store.client().q.kv.put("/quorate/services/api/c", "no JSON"));
     await store.advance(60_000);
-    expect(asked).toEqual([]);
+    expect(probed).toEqual([]);
   });
 
   test("shows that its check is refused", async () => {
@@ -140,7 +140,7 @@ test.each([
     checks.see({ key: ascii(`${n}`), value: ascii(JSON.stringify({ check, checked: { status: "passing", output: "" } })) });
   }
   for (let ms = 0; ms < 16_000; ms += 200) {
-    if (ms === 6_000) counts.clear(); // by now it is known which ones do not answer
+    if (ms === 6_000) counts.clear(); // by now the unresponsive ones are known
     checks.tick(() => expect.unreachable());
     await lab.advance(200);
   }

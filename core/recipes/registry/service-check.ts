@@ -22,7 +22,7 @@ import { objectIn } from "../stored.ts";
 
 /** How to check the health of an instance. */
 export interface ServiceCheck {
-  /** `http://…` and `https://…` must answer with 2xx; `tcp://host:port` must accept a connection. */
+  /** `http://…` and `https://…` must respond with 2xx; `tcp://host:port` must accept a connection. */
   readonly url: string;
   /** Time between two checks, from 1 s to 1 h. Default 10 s. */
   readonly interval?: Duration | undefined;
@@ -45,7 +45,7 @@ export interface Verdict {
 export interface Prober {
   /** Whether checks of this address are allowed. Clients choose the address, and the server may be able to reach more than they can. */
   allows(url: URL): boolean;
-  /** Sends one check. Never throws. @returns null if the instance is healthy; otherwise what is wrong */
+  /** Sends one check. Never throws. @returns null if the instance is healthy; otherwise the error message */
   probe(url: URL, timeoutMs: number): Promise<string | null>;
 }
 
@@ -79,11 +79,11 @@ export function termsOf({ url: text, interval = "10s", timeout, failAfter = 3 }:
 }
 
 /** Keeps the result of the check when an instance is changed or registered again, as long as the same URL is checked. */
-export function keepVerdict(value: Value, there: Value): Value {
+export function keepVerdict(value: Value, current: Value): Value {
   const { checked: _, ...said } = value;
-  const [url, former] = [said, there].map(({ check }) => (check as Partial<ServiceCheck> | null | undefined)?.url);
+  const [url, former] = [said, current].map(({ check }) => (check as Partial<ServiceCheck> | null | undefined)?.url);
   const isSame = url !== undefined && url === former;
-  return isSame && there["checked"] !== undefined ? { ...said, checked: there["checked"] } : said;
+  return isSame && current["checked"] !== undefined ? { ...said, checked: current["checked"] } : said;
 }
 
 /** Combines the status that an instance reports with the result of its check, which can only make it worse. */
@@ -100,26 +100,26 @@ interface Watched {
   readonly text: string;
   /** Revision at which the instance was registered. */
   readonly createRevision: number | undefined;
-  /** What the instance says about the last result. */
+  /** The last result, as stored in the instance. */
   verdict: Partial<Verdict> | undefined;
   failures: number;
   nextAtMs: number;
-  /** Whether its check is due and waits for its turn, or has begun. */
+  /** Whether its check is queued or running. */
   isAsking: boolean;
   /** The lease that a check has renewed last, and when one renews it again. */
   renewed: { readonly lease: LeaseId; readonly againAtMs: number } | undefined;
 }
 
-/** Maximum number of checks at the same time. Others have to wait. */
-const ASKING_MAX = 64;
-/** The same for instances that have failed last time, whose checks often last until their timeout, and for the others. */
-const ASKING_MAX_OF = { usual: 56, failing: 48 };
-/** Between two ticks. Checks that need no network would otherwise follow each other without a break. */
+/** Maximum number of concurrent checks. Further ones are queued. */
+const PROBES_MAX = 64;
+/** Separate limits for healthy instances and for failing ones, whose checks often run until their timeout. */
+const PROBES_MAX_OF = { usual: 56, failing: 48 };
+/** Checks started per tick. Checks that need no network would otherwise run back to back without yielding. */
 const STARTS_MAX = 1_000;
 /** Attempts to write a result while the instance keeps changing. After that, the next check does it. */
 const WRITE_ATTEMPTS = 3;
-/** A lease is renewed after this part of its TTL, because each renewal of a long one is an entry of the log. */
-const RENEW_PART = 0.1;
+/** A lease is renewed after this fraction of its TTL, because each renewal of a long one is a log entry. */
+const RENEW_FRACTION = 0.1;
 
 export interface ServiceChecksOptions {
   /** undefined: there are no checks, and all are refused. */
@@ -127,7 +127,7 @@ export interface ServiceChecksOptions {
   /** The lease of an instance in the state of this member; undefined if the instance is gone. */
   readonly leaseOf: (key: Bytes) => LeaseId | undefined;
   /**
-   * Whether nothing else is on this lease. Whoever registers an instance chooses its lease, and a check must not keep alive what others hold,
+   * Whether nothing else is on this lease. The registering client chooses the lease, and a check must not keep other clients' keys alive,
    * such as their locks.
    */
   readonly isOwnLease: (lease: LeaseId) => boolean;
@@ -138,9 +138,9 @@ export class ServiceChecks {
   readonly #context: RecipeContext;
   readonly #options: ServiceChecksOptions;
   readonly #watched = new Map<Bytes, Watched>();
-  /** The checks that are due, in the order in which they became so. */
+  /** Due checks, oldest first. */
   readonly #due = { usual: new Map<Bytes, Watched>(), failing: new Map<Bytes, Watched>() };
-  readonly #asking = { usual: 0, failing: 0 };
+  readonly #probing = { usual: 0, failing: 0 };
   #startsLeft = 0;
 
   constructor(context: RecipeContext, options: ServiceChecksOptions) {
@@ -166,7 +166,7 @@ export class ServiceChecks {
     }
     try {
       const terms = termsOf(check as ServiceCheck);
-      // New and changed checks run at once. Those that a new leader takes over are spread over the interval.
+      // New and changed checks run at once. Checks that a new leader takes over are spread over the interval.
       const isNew = verdict === undefined || before !== undefined;
       const spread = isNew ? 0 : (this.#context.host.randomBytes(1)[0]! / 256) * Math.min(terms.intervalMs, 10_000);
       const nextAtMs = this.#context.host.monotonicMs() + spread;
@@ -190,40 +190,40 @@ export class ServiceChecks {
   }
 
   #startDue(onError: (error: unknown) => void): void {
-    const asking = this.#asking;
+    const probing = this.#probing;
     for (const kind of ["usual", "failing"] as const) {
       for (const [key, one] of this.#due[kind]) {
-        if (asking.usual + asking.failing >= ASKING_MAX || asking[kind] >= ASKING_MAX_OF[kind]) break;
+        if (probing.usual + probing.failing >= PROBES_MAX || probing[kind] >= PROBES_MAX_OF[kind]) break;
         if (this.#startsLeft-- <= 0) return;
         this.#due[kind].delete(key);
         if (this.#options.leaseOf(key) === undefined) this.#watched.delete(key);
         if (this.#watched.get(key) !== one) continue;
         one.nextAtMs = this.#context.host.monotonicMs() + one.terms.intervalMs;
-        asking[kind]++;
-        this.#ask(key, one)
+        probing[kind]++;
+        this.#probe(key, one)
           .catch(onError)
           .finally(() => {
             one.isAsking = false;
-            asking[kind]--;
+            probing[kind]--;
             this.#startDue(onError);
           });
       }
     }
   }
 
-  async #ask(key: Bytes, one: Watched): Promise<void> {
+  async #probe(key: Bytes, one: Watched): Promise<void> {
     const { url, timeoutMs, failAfter } = one.terms;
     const { prober } = this.#options;
     if (prober?.allows(url) !== true) {
-      return this.#tell(key, one, { status: "refused", output: `checks of ${url.host} are not allowed by --service-check-hosts` });
+      return this.#writeVerdict(key, one, { status: "refused", output: `checks of ${url.host} are not allowed by --service-check-hosts` });
     }
     const fault = await prober.probe(url, timeoutMs);
     one.failures = fault === null ? 0 : one.failures + 1;
     if (fault === null) {
       if (one.renews) await this.#renew(key, one);
-      return this.#tell(key, one, { status: "passing", output: "" });
+      return this.#writeVerdict(key, one, { status: "passing", output: "" });
     }
-    if (one.failures >= failAfter) await this.#tell(key, one, { status: "critical", output: fault });
+    if (one.failures >= failAfter) await this.#writeVerdict(key, one, { status: "critical", output: fault });
   }
 
   async #renew(key: Bytes, one: Watched): Promise<void> {
@@ -233,10 +233,10 @@ export class ServiceChecks {
     if (lease === undefined || (one.renewed?.lease === lease && one.renewed.againAtMs > now)) return;
     if (!this.#options.isOwnLease(lease)) return;
     const ttlSeconds = await store.keepAlive(lease);
-    one.renewed = { lease, againAtMs: now + ttlSeconds * 1_000 * RENEW_PART };
+    one.renewed = { lease, againAtMs: now + ttlSeconds * 1_000 * RENEW_FRACTION };
   }
 
-  async #tell(key: Bytes, one: Watched, verdict: Verdict, attempts = WRITE_ATTEMPTS): Promise<void> {
+  async #writeVerdict(key: Bytes, one: Watched, verdict: Verdict, attempts = WRITE_ATTEMPTS): Promise<void> {
     const isKnown = one.verdict?.status === verdict.status && one.verdict.output === verdict.output;
     if (isKnown || this.#watched.get(key) !== one) return;
     const { store } = this.#context;
@@ -248,6 +248,6 @@ export class ServiceChecks {
     const same = [modifiedAt(key, kv.modRevision), isAt("lease", oneKey(key), kv.lease as Bytes)];
     const { succeeded } = await store.txn(txnOf(same, [putOp(key, value, kv.lease)], []));
     if (succeeded) one.verdict = verdict;
-    else if (attempts > 1) await this.#tell(key, one, verdict, attempts - 1);
+    else if (attempts > 1) await this.#writeVerdict(key, one, verdict, attempts - 1);
   }
 }

@@ -139,7 +139,7 @@ describe("an instance", () => {
     expect([await list(), lab.leases()]).toEqual([[], []]);
   });
 
-  test("disappears after its TTL if it left while the store did not answer", async () => {
+  test("expires after its TTL if it left during an outage", async () => {
     const client = lab.client();
     const one = await register("a", {}, { ttl: "30s" }, client);
     client.cutOff();
@@ -151,7 +151,7 @@ describe("an instance", () => {
     expect([await list(), lab.leases()]).toEqual([[], []]);
   });
 
-  test("gives up its ID if another client has taken it in the meantime", async () => {
+  test("loses its ID if another client has taken it in the meantime", async () => {
     const client = lab.client();
     const one = await register("a", {}, {}, client);
     client.cutOff();
@@ -247,7 +247,7 @@ describe("a watch", () => {
     expect(told(steps)).toEqual(["= ", "up a", "down a changed", "up a"]);
   });
 
-  test("yields nothing while the store does not answer, and the current state afterwards", async () => {
+  test("yields nothing during an outage, and the current state afterwards", async () => {
     await register("a");
     const client = lab.client();
     const steps = watching({}, client);

@@ -135,11 +135,11 @@ export async function listServices(
   filter: ServiceFilter = {},
   options: ReadOptions = {},
 ): Promise<ServiceList> {
-  const roster = await readRoster(context, servicePrefix(name), options);
-  return inSlices(context.host, roster.entries.size, listOf(roster, filter));
+  const registry = await readRoster(context, servicePrefix(name), options);
+  return inSlices(context.host, registry.entries.size, listOf(registry, filter));
 }
 
-/** The last catalogue of each store. Programs ask for all instances every few seconds, and reading their JSON is most of the work. */
+/** The last catalogue of each store. Clients poll all instances every few seconds, and parsing their JSON is most of the work. */
 const catalogues = new WeakMap<Host, { readonly state: string; readonly services: ReadonlyMap<string, readonly Instance[]> }>();
 
 /** Reads the instances of all services. A failure is always an error, and never an empty list. */
@@ -181,8 +181,8 @@ export function* servicesIn(kvs: readonly KeyValue[]): Sliced<ReadonlyMap<string
 }
 
 /**
- * Reads the instances of a service and chooses one for one call. Unless you ask for another status, it is a passing one, or one with a warning
- * if no other is left.
+ * Reads the instances of a service and chooses one for one call. Without a `status` filter, it is a passing one, or one with a warning if
+ * none is passing.
  * @returns undefined if there is none
  */
 export async function pickInstance(
@@ -210,8 +210,8 @@ export function pickFrom(host: Host, { instances }: ServiceList, { key, status }
 const candidateOf = (instance: Instance) => ({ id: instance.id, weight: instance.weight, capacity: 1, inflight: 0, instance });
 
 /**
- * Yields the instances of a service, now and after each change. While the store does not answer, it yields nothing: keep using the last
- * list. Ends without an error when the signal fires.
+ * Yields the instances of a service, now and after each change. During an outage it yields nothing: keep using the last list. Ends without
+ * an error when the signal fires.
  */
 export async function* watchServices(
   context: RecipeContext,
@@ -221,11 +221,11 @@ export async function* watchServices(
 ): AsyncGenerator<ServiceStep, void, void> {
   const shown = (entry: Entry | undefined): Instance | undefined => chosen(filter, entry && instanceIn(entry));
   let before: Roster["entries"] = new Map();
-  for await (const roster of watchRoster(context, servicePrefix(name), options)) {
-    const list = await inSlices(context.host, roster.entries.size, listOf(roster, filter));
-    const changeOf = ({ type, entry: { id } }: RosterChange) => changeBetween(shown(before.get(id)), shown(roster.entries.get(id)), type);
-    const changes = roster.changes && (await inSlices(context.host, roster.changes.length, converted(roster.changes, changeOf)));
-    before = roster.entries;
+  for await (const registry of watchRoster(context, servicePrefix(name), options)) {
+    const list = await inSlices(context.host, registry.entries.size, listOf(registry, filter));
+    const changeOf = ({ type, entry: { id } }: RosterChange) => changeBetween(shown(before.get(id)), shown(registry.entries.get(id)), type);
+    const changes = registry.changes && (await inSlices(context.host, registry.changes.length, converted(registry.changes, changeOf)));
+    before = registry.entries;
     if (changes === null || changes.length > 0) yield { ...list, changes };
   }
 }
@@ -236,8 +236,8 @@ function changeBetween(was: Instance | undefined, now: Instance | undefined, typ
 }
 
 /**
- * Notes the instance in its entry: of thousands, one changes at a time, and on a member all readers have the same ones. A `WeakMap` of that size
- * would lengthen the pauses for garbage.
+ * Caches the instance on its entry: only one of thousands changes at a time, and on a member all readers share the entries. A `WeakMap` of
+ * that size would lengthen GC pauses.
  */
 function instanceIn(entry: Entry & { instance?: Instance | undefined }): Instance | undefined {
   return (entry.instance ??= instanceOf(entry));
@@ -262,7 +262,7 @@ export function takes({ status, tag, zone }: ServiceFilter, one: Instance): bool
 const isText = (value: unknown): boolean => typeof value === "string";
 
 /** Other programs can write instances too, with any types. */
-const RIGHT_TYPES: Readonly<Record<string, (value: unknown) => boolean>> = {
+const TYPE_CHECKS: Readonly<Record<string, (value: unknown) => boolean>> = {
   scheme: isText,
   url: isText,
   zone: isText,
@@ -272,10 +272,10 @@ const RIGHT_TYPES: Readonly<Record<string, (value: unknown) => boolean>> = {
   meta: (value) => typeof value === "object" && value !== null && !Array.isArray(value),
 };
 
-/** undefined if the value is no instance. Fields that only describe it are left out if they have a wrong type, so that it can still be used. */
+/** undefined if the value is not an instance. Descriptive fields with a wrong type are omitted, so that the instance stays usable. */
 export function instanceOf({ id, value, revision, incarnation }: Entry): Instance | undefined {
   try {
-    const said = Object.entries(saidBy(value)).filter(([name, field]) => RIGHT_TYPES[name]?.(field) ?? true);
+    const said = Object.entries(saidBy(value)).filter(([name, field]) => TYPE_CHECKS[name]?.(field) ?? true);
     const instance = checkService(Object.fromEntries(said) as unknown as ServiceInfo) as unknown as Instance;
     return { ...instance, status: statusWith(instance.status, instance.checked), id, revision, incarnation };
   } catch {

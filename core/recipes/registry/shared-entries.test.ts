@@ -17,14 +17,14 @@ const kvOf = (id: string, more: Partial<KeyValue> = {}): KeyValue => ({
   ...more,
 });
 
-/** What a WeakRef was used for stays until the end of the turn. */
+/** The target of a WeakRef stays alive until the end of the current task. */
 const collected = (): Promise<void> => setImmediate().then(collectGarbage);
 
-test.each(["a", "a%20b", ".left", "a/b"])("the key %s gives the entry that it gives by itself", (id) => {
+test.each(["a", "a%20b", ".left", "a/b"])("the key %s yields the same entry as without sharing", (id) => {
   expect(entryIn(PREFIX, new SharedKeys().of(kvOf(id)))).toEqual(entryIn(PREFIX, kvOf(id)));
 });
 
-test("readers get the same entry for as long as one of them has it, also after a read of the past", async () => {
+test("readers share an entry while one of them references it, even after a historical read", async () => {
   const keys = new SharedKeys();
   const first = entryIn(PREFIX, keys.of(kvOf("a")));
   expect(keys.of(kvOf("a", { modRevision: 4 })).modRevision).toBe(4);
@@ -43,7 +43,7 @@ test.each<Partial<KeyValue>>([{ modRevision: 6 }, { value: ascii('{"a":2}') }, {
   },
 );
 
-test("the names of keys that nobody has do not add up", async () => {
+test("names of unreferenced keys do not accumulate", async () => {
   const keys = new SharedKeys();
   for (let round = 0; round < 6; round++) {
     for (let n = 0; n < 1_000; n++) keys.of(kvOf(`${round}-${n}`));

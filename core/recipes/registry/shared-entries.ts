@@ -1,16 +1,16 @@
 /**
- * Lets the readers of a roster on a member share its entries. A follower keeps the whole list for as long as it listens, so a thousand
- * followers of a few hundred instances would fill the heap with copies. An entry is shared while somebody has it, and no longer.
+ * Shares registry entries among the readers on a member. Each watcher retains the whole list, so a thousand watchers of a few hundred
+ * instances would fill the heap with copies. An entry is shared only while a reader references it.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import type { KeyValue, LeaseId } from "../../store/command.ts";
 import { type Entry, type EntryKey, type Value, entryIn } from "./registry.ts";
 import { objectIn } from "../stored.ts";
 
-/** Below so many names, those of keys that nobody has any more are not looked for. */
+/** Below this many names, collected keys are not swept. */
 const SWEPT_MIN = 1_024;
 
-/** Whoever has an entry keeps its key. */
+/** A reference to an entry keeps its key alive. */
 const keysOfEntries = new WeakMap<Entry, SharedKey>();
 
 /** A key whose value is parsed when the first reader needs it. */
@@ -21,8 +21,8 @@ export class SharedKey implements EntryKey {
   readonly version: number;
   readonly createRevision: number;
   readonly modRevision: number;
-  /** Both are null until then. */
-  #said: Value | undefined | null = null;
+  /** Both are null until the value is parsed. */
+  #data: Value | undefined | null = null;
   #entry: Entry | undefined | null = null;
 
   constructor(kv: KeyValue) {
@@ -35,16 +35,16 @@ export class SharedKey implements EntryKey {
   }
 
   get isParsed(): boolean {
-    return this.#said !== null;
+    return this.#data !== null;
   }
 
-  /** Takes the result of parsing it elsewhere. */
+  /** Adopts a value that was parsed elsewhere. */
   parsed({ value, said }: EntryKey): void {
-    [this.value, this.#said] = [value, said];
+    [this.value, this.#data] = [value, said];
   }
 
   get said(): Value | undefined {
-    return this.#said === null ? (this.#said = objectIn(this.value)) : this.#said;
+    return this.#data === null ? (this.#data = objectIn(this.value)) : this.#data;
   }
 
   get entry(): Entry | undefined {
@@ -57,7 +57,7 @@ export class SharedKey implements EntryKey {
   }
 }
 
-/** The keys of the rosters of one store that are in use, in their latest versions. */
+/** The latest versions of one store's registry keys that are in use. */
 export class SharedKeys {
   readonly #keys = new Map<Bytes, WeakRef<SharedKey>>();
   #sweptAt = SWEPT_MIN;
@@ -67,7 +67,7 @@ export class SharedKeys {
     return this.#keys.size;
   }
 
-  /** Returns the object that others have for this version of a key, or else a new one. */
+  /** Returns the shared object for this version of a key, or creates one. */
   of(kv: KeyValue): SharedKey {
     const known = this.#keys.get(kv.key)?.deref();
     // After a restore, the same revision can have another content.

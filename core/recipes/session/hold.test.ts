@@ -82,7 +82,7 @@ test("a client that may not watch its key learns from its session that the hold 
   expect(hold.signal.aborted).toBe(true);
 });
 
-test("a lock that becomes one for reading is not lost", async () => {
+test("a downgraded lock is not lost", async () => {
   const writer = await lab.run(acquireWrite(lab.client().context, "x"));
   expect(writer.signal.aborted).toBe(false);
   const reader = await lab.run(writer.downgrade());
@@ -103,7 +103,7 @@ test("several locks are lost with the first of them", async () => {
   await lab.run(held.release());
 });
 
-test("withLock() fails if the lock was taken away, although its work did not look", async () => {
+test("withLock() fails if the lock was broken, even if its work never checked", async () => {
   const { context } = lab.client();
   const work = async (): Promise<string> => {
     await breakLock(lab.client().context, "x");
@@ -113,7 +113,7 @@ test("withLock() fails if the lock was taken away, although its work did not loo
   expect(await lab.run(withLock(context, "x", async () => "done"))).toBe("done");
 });
 
-test("a hold that is never released ends when nobody has used it for a day, unless somebody has its signal or still works", async () => {
+test("an unreleased hold expires after a day without use, unless its signal was read or its work still runs", async () => {
   const { context } = lab.client();
   const options = { ttl: "1h" };
   const [forgotten, used, watched] = await lab.run(

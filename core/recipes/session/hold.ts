@@ -1,9 +1,9 @@
 /**
- * Something that a session holds: a key of its own, attached to the session's lease. Holders and waiting clients both have such a key; each
- * recipe decides whose turn it is.
+ * A hold: a granted wait-queue entry, whose key is attached to the session's lease. Waiters have such a key too; each recipe decides which
+ * entries are granted.
  *
- * `fence` increases from holder to holder of a name. Inside the store, `guard` makes writes of former holders fail. A resource outside can
- * do the same by rejecting every fence lower than the highest it has seen.
+ * `fence` increases from holder to holder of a name. Inside the store, `guard` makes writes of former holders fail. An external resource
+ * can do the same by rejecting every fence lower than the highest it has seen.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { errSessionLost } from "../../errors.ts";
@@ -15,8 +15,8 @@ import { openScope } from "../scope.ts";
 import { Session, finished } from "./session.ts";
 import { whenAborted } from "../when-aborted.ts";
 
-/** After this time without use, nobody knows of a hold any more: it was forgotten, or an error prevented its release. */
-const FORGOTTEN_MS = 86_400_000;
+/** A hold that is unused for this long counts as leaked: it was forgotten, or an error prevented its release. */
+const LEAKED_MS = 86_400_000;
 
 /** A session's key, which is granted or still waiting. */
 export interface Place {
@@ -24,11 +24,11 @@ export interface Place {
   /** Whether the session was opened only for this, and ends with it. */
   readonly ownSession: boolean;
   readonly key: Bytes;
-  /** Revision at which the key was created, which is its place in a line. */
+  /** The key's create revision, which determines its position in the wait queue. */
   readonly created: number;
   /** Further keys that are deleted together with it. */
   readonly beside: readonly Bytes[];
-  /** How to end it together with its session. Default: that of the store, if it has one. */
+  /** Removes the entry and revokes its lease in one request. Default: the store's method, if it has one. */
   readonly revokeWith?: NonNullable<Store["revokeWith"]>;
 }
 
@@ -48,7 +48,7 @@ export interface HoldJson {
   readonly beside: readonly string[];
 }
 
-/** What one client holds for a time, such as a lock. */
+/** An acquired lock, semaphore permit or leadership. */
 export class Hold {
   /** @internal */
   protected readonly context: RecipeContext;
@@ -56,22 +56,22 @@ export class Hold {
   readonly key: Bytes;
   /** Fencing token, which increases from holder to holder. */
   readonly fence: bigint;
-  readonly #place: Place;
+  readonly #entry: Place;
   readonly #lost = new AbortController();
-  /** Fires when its key is no longer watched. Undefined: nobody has asked for the signal yet. */
+  /** Fires when the key is no longer watched. Created on the first use of `signal`. */
   #watching: AbortController | undefined;
   #entered = 1;
   readonly #used: () => void;
 
   /** @internal @param fence default: the revision at which the key was created */
-  constructor(context: RecipeContext, place: Place, fence = place.created) {
+  constructor(context: RecipeContext, entry: Place, fence = entry.created) {
     this.context = context;
-    this.#place = place;
-    this.session = place.session;
-    this.key = place.key;
+    this.#entry = entry;
+    this.session = entry.session;
+    this.key = entry.key;
     this.fence = BigInt(fence);
     this.session.heldKeys.add(this.key);
-    this.#used = place.ownSession ? endIfForgotten(context, place.session) : () => {};
+    this.#used = entry.ownSession ? endIfForgotten(context, entry.session) : () => {};
   }
 
   get lease(): LeaseId {
@@ -88,20 +88,20 @@ export class Hold {
     return this.#lost.signal;
   }
 
-  /** Until then no other client can hold it. In milliseconds on the host's monotonic clock. */
+  /** Time until which the hold is guaranteed, in milliseconds on the host's monotonic clock. */
   get validUntil(): number {
     return this.session.validUntil;
   }
 
   /** Value for the `Quorate-Guard` header. It is the key, percent-encoded, and the revision at which it was created. */
   get guardHeader(): string {
-    return guardOf(this.key, this.#place.created);
+    return guardOf(this.key, this.#entry.created);
   }
 
   /** Makes a transaction depend on this hold. @throws QuorateError `sessionLost` */
   guard(txn: TxnRequest): TxnRequest {
     this.#check();
-    return { ...txn, compare: [...txn.compare, createdAt(this.key, this.#place.created)] };
+    return { ...txn, compare: [...txn.compare, createdAt(this.key, this.#entry.created)] };
   }
 
   /** Renews the session now. It is also renewed automatically. @throws QuorateError `sessionLost` */
@@ -110,7 +110,7 @@ export class Hold {
     await this.session.renew();
   }
 
-  /** Enters once more as the same holder. The hold then ends only after as many releases. @throws QuorateError `sessionLost` */
+  /** Acquires the hold reentrantly. Each call needs a matching `release`. @throws QuorateError `sessionLost` */
   reenter(): this {
     this.#check();
     this.#entered++;
@@ -118,15 +118,15 @@ export class Hold {
   }
 
   /**
-   * Releases the hold. Has no effect if it was already released or lost. If the store does not answer, the hold ends with its TTL; one that
-   * shares a session is released as soon as the store answers again.
+   * Releases the hold. Has no effect if it was already released or lost. If the store does not respond, the hold expires after its TTL; one
+   * that shares a session is released as soon as the store recovers.
    */
   async release(): Promise<void> {
     if (this.#entered === 0 || --this.#entered > 0) return;
     this.session.heldKeys.delete(this.key);
     this.unwatch();
     const wasOver = this.session.over.aborted;
-    const wasThere = await leave(this.context, this.#place);
+    const wasThere = await leave(this.context, this.#entry);
     if (!wasThere && !wasOver) this.#lose();
   }
 
@@ -138,7 +138,7 @@ export class Hold {
 
   /** What another process needs for `resumeHold`. */
   toJSON(): HoldJson {
-    const { created, beside } = this.#place;
+    const { created, beside } = this.#entry;
     return { key: this.key, created, fence: this.fence.toString(), beside, ...this.session.toJSON() };
   }
 
@@ -148,7 +148,7 @@ export class Hold {
     this.session.heldKeys.delete(this.key);
   }
 
-  /** @internal No longer watches the key, before it is deleted on purpose. The next use of `signal` begins again. */
+  /** @internal Stops watching the key before it is deleted on purpose. The next use of `signal` restarts the watch. */
   protected unwatch(): void {
     this.#watching?.abort();
     this.#watching = undefined;
@@ -156,7 +156,7 @@ export class Hold {
 
   #watch(): void {
     const end = (this.#watching = new AbortController());
-    this.session.beforeRenewal = undefined; // whoever has the signal learns of the end, and so has not forgotten the hold
+    this.session.beforeRenewal = undefined; // a hold whose signal is in use is not leaked
     const { signal } = this.session;
     const unlink = whenAborted(signal, () => this.#lost.abort(signal.reason));
     if (signal.aborted) return;
@@ -167,17 +167,17 @@ export class Hold {
   async #untilDeleted(end: AbortSignal): Promise<void> {
     const { host } = this.context;
     const { signal, close } = openScope(host, [end, this.session.over]);
-    for (let revision = this.#place.created; !signal.aborted;) {
+    for (let revision = this.#entry.created; !signal.aborted;) {
       try {
         const request = { ...oneKey(this.key), noPut: true, startRevision: revision + 1, signal };
-        // Not known: the key is read first.
+        // If the revision is unknown, the key is read first.
         if (revision > 0) for await (const _ of this.context.store.watch(request)) break;
         const seen = await readKeys(this.context, readOf(oneKey(this.key)), { signal });
         revision = seen.revision;
-        if (seen.kvs[0]?.createRevision !== this.#place.created && !signal.aborted) this.#lose();
+        if (seen.kvs[0]?.createRevision !== this.#entry.created && !signal.aborted) this.#lose();
       } catch (error) {
         revision = 0;
-        // The store does not answer, or the client may no longer read the key. The session tells in time if the hold is lost.
+        // The store is unavailable, or the client may no longer read the key. The session still reports a lost hold in time.
         if (!isCompacted(error)) await host.sleep(REFUSED_MS, signal).catch(() => {});
       }
     }
@@ -189,7 +189,7 @@ export class Hold {
     this.session.heldKeys.delete(this.key);
     this.unwatch();
     const why = "its key was deleted";
-    if (this.#place.ownSession) this.session.lose(why);
+    if (this.#entry.ownSession) this.session.lose(why);
     this.#lost.abort(errSessionLost(why, { lease: this.lease }));
   }
 
@@ -201,11 +201,11 @@ export class Hold {
   }
 }
 
-/** Loses a session that was opened for a hold if nobody uses that for a day. @returns a function to call with each use */
+/** Marks a hold's own session as lost if the hold is unused for a day. @returns a function to call with each use */
 export function endIfForgotten({ host }: RecipeContext, session: Session): () => void {
   let usedMs = host.monotonicMs();
   session.beforeRenewal = () => {
-    if (host.monotonicMs() - usedMs > FORGOTTEN_MS) session.lose("nobody has used it for a day");
+    if (host.monotonicMs() - usedMs > LEAKED_MS) session.lose("nobody has used it for a day");
   };
   return () => void (usedMs = host.monotonicMs());
 }
@@ -230,18 +230,18 @@ export async function whileHeld<T>(hold: Hold, work: (hold: Hold) => Promise<T>)
   }
 }
 
-/** Takes over the place of a hold from another process, and renews it. @throws QuorateError `sessionLost` */
+/** Takes over the entry of a hold from another process, and renews it. @throws QuorateError `sessionLost` */
 export async function resumePlace(context: RecipeContext, { key, created, lease, beside }: HoldJson, signal?: AbortSignal): Promise<Place> {
   const session = await Session.resume(context, lease, signal);
-  const place = { session, ownSession: true, key: key as Bytes, created, beside: beside as readonly Bytes[] };
+  const entry = { session, ownSession: true, key: key as Bytes, created, beside: beside as readonly Bytes[] };
   try {
-    const own = await ownKey(context, place.key, signal);
+    const own = await ownKey(context, entry.key, signal);
     if (own?.createRevision !== created) throw errSessionLost("its key has been deleted", { lease });
   } catch (error) {
     session.detach();
     throw error;
   }
-  return place;
+  return entry;
 }
 
 /** Reads a key; undefined if it does not exist. */
@@ -251,30 +251,30 @@ export async function ownKey(context: RecipeContext, key: Bytes, signal?: AbortS
 }
 
 /**
- * Gives up a place. If the store does not answer, the place ends with the session.
- * @returns false if the place had been taken away before
+ * Removes an entry. If the store does not respond, the entry expires with the session.
+ * @returns false if the entry had already been removed by force
  */
-async function leave(context: RecipeContext, place: Place): Promise<boolean> {
-  const { session, ownSession } = place;
+async function leave(context: RecipeContext, entry: Place): Promise<boolean> {
+  const { session, ownSession } = entry;
   if (ownSession) session.detach();
   try {
-    if (ownSession && (await revokeWith(context, place))) return true;
-    // After a forced release, the same lease may hold a newer place, and must not be revoked.
-    const { wasThere, isNewer } = await removePlace(context, place);
+    if (ownSession && (await revokeWith(context, entry))) return true;
+    // After a forced release, the same lease may have a newer entry, and must not be revoked.
+    const { wasThere, isNewer } = await removePlace(context, entry);
     if (!isNewer && ownSession) await session.end();
     return wasThere;
   } catch (error) {
     if (!isPassing(error)) throw error;
     const untilGone = { signal: session.over, until: Infinity };
-    if (!ownSession) context.host.background(repeat(context, () => removePlace(context, place), untilGone).catch(() => {}));
+    if (!ownSession) context.host.background(repeat(context, () => removePlace(context, entry), untilGone).catch(() => {}));
     return true;
   }
 }
 
 /** Ends a hold and its session at once, if the store can do that. */
-async function revokeWith(context: RecipeContext, place: Place): Promise<boolean> {
-  const { session, key, created } = place;
-  const revoke = place.revokeWith ?? context.store.revokeWith?.bind(context.store);
+async function revokeWith(context: RecipeContext, entry: Place): Promise<boolean> {
+  const { session, key, created } = entry;
+  const revoke = entry.revokeWith ?? context.store.revokeWith?.bind(context.store);
   if (revoke === undefined) return false;
   return repeat(context, async (isAgain) => (await revoke(session.id, key, created)) || isAgain);
 }
@@ -286,7 +286,7 @@ interface Removed {
   readonly isNewer: boolean;
 }
 
-/** Deletes a key and those that belong to it, unless the key has been created again since. */
+/** Deletes an entry's keys, unless its main key has been created again since. */
 export async function removePlace(context: RecipeContext, { key, created, beside }: Place): Promise<Removed> {
   const all = [key, ...beside].map((one) => deleteOp(oneKey(one)));
   const request = txnOf([createdAt(key, created)], all, [rangeOp(oneKey(key))]);

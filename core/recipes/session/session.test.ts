@@ -90,7 +90,7 @@ describe("Session", () => {
     expect(session.validUntil).toBe(1_500);
   });
 
-  test("is given up before the store ends it, even if the client's clock is slow", async () => {
+  test("counts as lost before the store expires it, even if the client's clock is slow", async () => {
     const client = lab.client();
     client.clockRate = 0.92;
     const session = await lab.run(Session.open(client.context, { ttl: "15s" }));
@@ -124,7 +124,7 @@ describe("Session", () => {
     expect(lab.leases()).toEqual([]); // it is not granted again
   });
 
-  test("the first call after a suspension notices that the time is over, whatever the server would respond", async () => {
+  test("the first call after a suspension detects the expiry, whatever the server would respond", async () => {
     const client = lab.client();
     const session = await lab.run(Session.open(client.context, { ttl: "15s" }));
     client.pause();
@@ -150,7 +150,7 @@ describe("Session", () => {
     await expect(lab.run(Session.resume(one.context, lease))).rejects.toMatchObject({ reason: "sessionLost" });
   });
 
-  test("ends after its TTL if the store does not answer", async () => {
+  test("expires after its TTL if the store does not respond", async () => {
     const client = lab.client();
     const session = await lab.run(Session.open(client.context, { ttl: "10s" }));
     client.fault = () => "lose-request";

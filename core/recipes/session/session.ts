@@ -1,10 +1,10 @@
 /**
- * A session: a lease that is kept alive, and the time until which its owner can rely on it. The client chooses the ID of the lease, so that
- * granting it is safe to repeat.
+ * A session: a lease that is kept alive, and the time until which its owner can rely on it. The client chooses the lease ID, so that
+ * granting it is idempotent.
  *
- * `validUntil` is counted from before the last renewal was sent, and ends somewhat before the TTL. The server starts counting later than
- * that, so the client gives up first, as long as the speeds of the two clocks differ by less than a tenth. No network is needed to notice
- * that the session is over. A lost session never comes back.
+ * `validUntil` is counted from before the last renewal was sent, and ends somewhat before the TTL. The server starts counting later, so the
+ * session expires in the client first, as long as clock drift is below 10 %. Detecting this needs no network. A lost session never comes
+ * back.
  *
  * If the process is suspended, `validUntil` can pass unnoticed. A lease therefore does not make actions outside the store safe; fencing
  * tokens do.
@@ -15,14 +15,14 @@ import type { CallOptions, RecipeContext } from "../client-port.ts";
 import { type Duration, type LongestTtl, holdTtlSeconds } from "../durations.ts";
 import { isPassing, jittered, repeat } from "../repeat.ts";
 
-const MARGIN_PART = 0.1;
+const MARGIN_FRACTION = 0.1;
 const MARGIN_MS_MIN = 500;
-/** What should be left of the TTL at a renewal, so that some attempts can fail. */
+/** TTL that should remain at a renewal, so that some attempts can fail. */
 const LEFT_MS = 15_000;
-/** The part of the time between renewals that varies: by up to half of itself, in both directions. */
-const VARIES = 0.2;
-/** Time between attempts of a failed renewal, as a part of the TTL, and its maximum. */
-const RETRY_PART = 0.05;
+/** Jitter: this fraction of the renewal interval varies by ±50 %. */
+const JITTER = 0.2;
+/** Retry interval of a failed renewal, as a fraction of the TTL, and its maximum. */
+const RETRY_FRACTION = 0.05;
 const RETRY_MS_MAX = 1_000;
 
 export interface SessionOptions extends CallOptions {
@@ -44,7 +44,7 @@ export interface SessionJson {
 export class Session {
   readonly id: LeaseId;
   readonly ttlSeconds: number;
-  /** @internal Called before each renewal, so that the owner of the session can lose it instead. */
+  /** @internal Called before each renewal, so that the owner can mark the session as lost instead. */
   beforeRenewal: (() => void) | undefined;
   /** @internal Keys of the holds of this session that have not been released or lost. */
   readonly heldKeys = new Set<string>();
@@ -103,7 +103,7 @@ export class Session {
     return this.#over.signal;
   }
 
-  /** Until then it is valid, on the host's monotonic clock in ms. */
+  /** Time until which the session is valid, in milliseconds on the host's monotonic clock. */
   get validUntil(): number {
     return this.#validUntil;
   }
@@ -132,12 +132,12 @@ export class Session {
     this.#over.abort();
   }
 
-  /** Stops renewing the session. It continues until its TTL is over or another process takes it over. */
+  /** Stops renewing the session. It expires after its TTL unless another process takes it over. */
   detach(): void {
     this.#over.abort();
   }
 
-  /** Ends the session and deletes its keys. If the store does not answer, they end with its TTL. */
+  /** Revokes the session's lease and deletes its keys. If the store does not respond, they expire after the TTL. */
   async end(): Promise<void> {
     this.detach();
     try {
@@ -147,7 +147,7 @@ export class Session {
     }
   }
 
-  /** Like `end`, unless it is over or was handed on. Does not wait if the host finishes background work. */
+  /** Like `end`, unless the session has ended or was detached. Does not wait if the host finishes background work. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (!this.#over.signal.aborted) await finished(this.#context, this.end());
   }
@@ -160,7 +160,7 @@ export class Session {
   /** Time after a renewal in which its owner relies on it. */
   get #usableMs(): number {
     const ttlMs = this.ttlSeconds * 1_000;
-    return ttlMs - Math.max(ttlMs * MARGIN_PART, MARGIN_MS_MIN);
+    return ttlMs - Math.max(ttlMs * MARGIN_FRACTION, MARGIN_MS_MIN);
   }
 
   #renewed(sentMs: number): void {
@@ -192,17 +192,17 @@ export class Session {
   async #keepAlive(): Promise<void> {
     const ttlMs = this.ttlSeconds * 1_000;
     const usual = renewalMs(ttlMs);
-    const retry = Math.min(ttlMs * RETRY_PART, RETRY_MS_MAX);
+    const retry = Math.min(ttlMs * RETRY_FRACTION, RETRY_MS_MAX);
     // Counted from the last renewal and not from its response, so that a slow response leaves as much time for a failover.
     const due = (): number => Math.max(retry, this.renewedAt + usual - this.#context.host.monotonicMs());
-    for (let pause = due(); await this.#sleep(jittered(this.#context.host, pause * VARIES) + pause * (1 - VARIES));) {
+    for (let delayMs = due(); await this.#sleep(jittered(this.#context.host, delayMs * JITTER) + delayMs * (1 - JITTER));) {
       this.beforeRenewal?.();
       try {
         await this.#renew();
-        pause = due();
+        delayMs = due();
       } catch {
         // Retried after any error, as long as the session is valid. If it is lost, the signal fires.
-        pause = retry;
+        delayMs = retry;
       }
     }
   }
@@ -210,7 +210,7 @@ export class Session {
   /** @returns false if the session is no longer kept alive */
   #sleep(ms: number): Promise<boolean> {
     const { signal } = this.#over;
-    const slept = this.#context.host.sleep(ms, signal).catch(() => {}); // it is over
+    const slept = this.#context.host.sleep(ms, signal).catch(() => {}); // aborted
     return slept.then(() => !signal.aborted);
   }
 }
@@ -241,13 +241,13 @@ function isGone(error: unknown): boolean {
   return isReason(error, "leaseNotFound");
 }
 
-/** Waits for the end of something that ends with its TTL otherwise, unless the host finishes background work. */
+/** Awaits a release, unless the host finishes background work. If the release fails, the lease expires. */
 export async function finished({ host }: RecipeContext, end: Promise<void>): Promise<void> {
   if (!host.carriesOn) return end;
   host.background(end.catch(() => {}));
 }
 
-/** Returns a random lease ID: a decimal number of 62 bits, and so below those of shared leases, which everybody may renew. */
+/** Returns a random decimal lease ID of 62 bits. That is below the IDs of shared leases, which any client may renew. */
 export function randomLease({ host }: RecipeContext): LeaseId {
   let id = 0n;
   for (const byte of host.randomBytes(8)) id = (id << 8n) | BigInt(byte);

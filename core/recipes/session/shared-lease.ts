@@ -18,50 +18,49 @@ export interface SharedLease {
   readonly keepMs: number;
 }
 
-/** Lifetimes that are not a recipe's own use the families from this number on: one for each, in powers of two. */
+/** First family for caller-chosen lifetimes: one for each power of two. */
 const FAMILIES = 256;
 const SLICE_SECONDS_MIN = 16;
 
-/** Returns the lease of keys that are needed for this long. They are deleted later, after four times as long at most, but not within 16 s. */
+/** Returns the lease for keys that are needed for this long. They are deleted after at most four times as long, but not within 16 s. */
 export function sharedLeaseFor(neededMs: number): SharedLease {
   const power = Math.ceil(Math.log2(Math.max(neededMs / 1_000, SLICE_SECONDS_MIN)));
   const ms = 2 ** power * 1_000;
   return { family: FAMILIES + power, sliceMs: ms, keepMs: ms };
 }
 
-/** A slice can last longer than it should, because the time of the store is slowed by a tenth while it is ahead of the clocks. */
+/** Margin for a slice that lasts longer, because the store's time runs 10 % slower while it is ahead of the clocks. */
 const SLOWEST = 1.2;
-/** Added to a family: the first release grants leases without this allowance, and a lease has one lifetime for all. */
-const WITH_ALLOWANCE = 0x8000n;
+/** Added to a family: the first release grants leases without this margin, and all users of a lease must agree on its TTL. */
+const WITH_MARGIN = 0x8000n;
 
 /** The slices whose leases are known to exist, by host and family. */
 const granted = new WeakMap<Host, Map<number, number>>();
 
 /**
- * Calls `act` with the lease of the current slice. If the lease has ended early, because a client revoked it, it is granted again and `act`
- * is called again.
- * @throws what `act` throws; the signal's reason
+ * Calls `use` with the lease of the current slice. If a client has revoked that lease, grants it again and retries.
+ * @throws what `use` throws; the signal's reason
  */
 export async function withSharedLease<T>(
   context: RecipeContext,
   shared: SharedLease,
-  act: (lease: LeaseId) => Promise<T>,
+  use: (lease: LeaseId) => Promise<T>,
   options: CallOptions = {},
 ): Promise<T> {
   const lease = await leaseOf(context, shared, options);
   try {
-    return await act(lease);
+    return await use(lease);
   } catch (error) {
     if (!isReason(error, "leaseNotFound")) throw error;
     granted.get(context.host)?.delete(shared.family);
-    return act(await leaseOf(context, shared, options));
+    return use(await leaseOf(context, shared, options));
   }
 }
 
 async function leaseOf(context: RecipeContext, { family, sliceMs, keepMs }: SharedLease, { signal }: CallOptions): Promise<LeaseId> {
   const { store, host } = context;
   const slice = Math.floor(host.clockMs() / sliceMs);
-  const id = (SHARED_LEASES_FROM | ((BigInt(family) | WITH_ALLOWANCE) << 32n) | BigInt.asUintN(32, BigInt(slice))).toString();
+  const id = (SHARED_LEASES_FROM | ((BigInt(family) | WITH_MARGIN) << 32n) | BigInt.asUintN(32, BigInt(slice))).toString();
   let known = granted.get(host);
   if (known === undefined) granted.set(host, (known = new Map()));
   if (known.get(family) === slice) return id;
