@@ -1,8 +1,7 @@
 /** Implements the methods of a store on a `Wire` that describes one request per call. */
 import { isReason } from "../core/errors.ts";
-import { type ActingStore, unless } from "./operations/operation.ts";
-import type { ClientStore } from "./http-store.ts";
-import type { HttpWire } from "./wire.ts";
+import { unless } from "./operations/operation.ts";
+import type { HttpWire, ActingStore, ClientStore } from "./wire.ts";
 
 /** @param store sends the requests */
 export function callMethods(wire: HttpWire, store: ActingStore): Omit<ClientStore, "watch"> {

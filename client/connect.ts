@@ -9,22 +9,14 @@ import type { Host, RecipeContext } from "../core/recipes/client-port.ts";
 import { type ObjectBinding, throughBinding } from "./binding.ts";
 import { endpointsOf } from "./endpoints.ts";
 import { type Platform, platform } from "./host.ts";
-import {
-  type ClientStore,
-  type Fetch,
-  type HttpStore,
-  type HttpStoreOptions,
-  type RetryOptions,
-  type Token,
-  httpStore,
-} from "./http-store.ts";
+import { type Fetch, type HttpStore, type HttpStoreOptions, type RetryOptions, type Token, httpStore } from "./http-store.ts";
 import { Keys } from "./keys.ts";
 import { socketBody } from "./socket-body.ts";
 import { storeClock } from "./store-clock.ts";
 import { Txn } from "./txn.ts";
 import { type Codec, text } from "./values.ts";
 import { v1Wire } from "./v1.ts";
-import type { HttpWire, Wire } from "./wire.ts";
+import type { HttpWire, Wire, ClientStore } from "./wire.ts";
 
 export interface ConnectOptions {
   /** URL of the store. For a cluster, list the URLs of its members in `endpoints` instead. */

@@ -7,18 +7,17 @@
  * With several endpoints, a write that has a request ID is safe to repeat too, and continues at another member.
  */
 import { type QuorateError, errConnectionLost, errNoAnswer, errUnreachable, isQuorateError, isReason } from "../core/errors.ts";
-import type { AsOf, CallOptions, Host, Store, WatchRequest } from "../core/recipes/client-port.ts";
+import type { AsOf, Host, WatchRequest } from "../core/recipes/client-port.ts";
 import { isPassing, isUnknown, jittered, requestsFor } from "../core/recipes/repeat.ts";
 import { openScope, unlessAborted } from "../core/recipes/scope.ts";
-import type { TxnRequest, TxnResult } from "../core/store/command.ts";
-import { type ActingStore, callOf } from "./operations/operation.ts";
+import { callOf } from "./operations/operation.ts";
 import { callMethods } from "./call-methods.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
 import { OVERDUE_MS, healthChecks } from "./health-checks.ts";
 import { resumedCall } from "./resumed-call.ts";
 import type { StoreClock } from "./store-clock.ts";
 import { type Watched, watchIterator } from "./watch-iterator.ts";
-import type { Call, HttpRequest, HttpWire } from "./wire.ts";
+import type { Call, HttpRequest, HttpWire, ActingStore, ClientStore } from "./wire.ts";
 
 export interface RetryOptions {
   /**
@@ -38,19 +37,6 @@ export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
  * means no token.
  */
 export type Token = string | (() => string | Promise<string>);
-
-export interface TxnOptions extends CallOptions {
-  /**
-   * Retries with the same key within an hour apply the transaction once and return the first result. This lets the client retry after an
-   * unknown outcome. A different transaction with the same key is rejected (`keyReused`).
-   */
-  readonly idempotencyKey?: string | undefined;
-}
-
-/** `Store`, with additional client-side options. */
-export interface ClientStore extends Store {
-  txn(request: TxnRequest, options?: TxnOptions): Promise<TxnResult & AsOf>;
-}
 
 export interface HttpStoreOptions {
   readonly wire: HttpWire;

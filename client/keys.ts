@@ -2,8 +2,7 @@
  * Keys under a prefix, with values of one type: read, write under conditions, list and watch. Each entry has the revision of its last
  * change; a write that gives this revision succeeds only if the key has not changed since.
  */
-import type { Bytes } from "../core/bytes/bytes.ts";
-import { prefixEnd, successor, toUint8Array } from "../core/bytes/bytes.ts";
+import { type Bytes, prefixEnd, successor, toUint8Array } from "../core/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../core/bytes/utf8.ts";
 import { type QuorateError, errBadField, errConflict, isReason } from "../core/errors.ts";
 import type { AsOf, CallOptions, ReadOptions, RecipeContext, WatchRequest } from "../core/recipes/client-port.ts";
@@ -13,10 +12,10 @@ import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readO
 import { randomLease } from "../core/recipes/session/session.ts";
 import type { KeyRange, KeyValue, LeaseId, Operation } from "../core/store/command.ts";
 import type { WatchEvent } from "../core/store/watch/watcher.ts";
-import { type ActingStore, actingStore, callOf } from "./operations/operation.ts";
+import { actingStore, callOf } from "./operations/operation.ts";
 import { keyOrRequestId } from "./operations/request-id.ts";
-import type { ClientStore, TxnOptions } from "./http-store.ts";
 import type { Codec } from "./values.ts";
+import type { ActingStore, TxnOptions, ClientStore } from "./wire.ts";
 
 /** A key with its value. */
 export interface Entry<T> {

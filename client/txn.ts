@@ -6,9 +6,9 @@ import { type Bytes, toUint8Array } from "../core/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../core/bytes/utf8.ts";
 import { type QuorateError, errReceiptExpired, errStaleHolder } from "../core/errors.ts";
 import { appendOp, createdAt, deleteOp, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp } from "../core/recipes/requests.ts";
-import type { ClientStore, TxnOptions } from "./http-store.ts";
 import { bytes } from "./values.ts";
 import type { Compare, KeyValue, LeaseId, Operation, OperationResult, TxnRequest } from "../core/store/command.ts";
+import type { TxnOptions, ClientStore } from "./wire.ts";
 
 /** Text is encoded as UTF-8. */
 export type Data = string | Uint8Array;

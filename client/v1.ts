@@ -7,13 +7,12 @@ import type { AsOf, Host, ReadOptions } from "../core/recipes/client-port.ts";
 import { isPassing, isUnknown } from "../core/recipes/repeat.ts";
 import { unlessAborted } from "../core/recipes/scope.ts";
 import type { RangeResult, TxnRequest, TxnResult } from "../core/store/command.ts";
-import { type ActingStore, answerIn, callOf, minRevisionOf, pathWith } from "./operations/operation.ts";
+import { answerIn, callOf, minRevisionOf, pathWith } from "./operations/operation.ts";
 import { keyOrRequestId, requestId } from "./operations/request-id.ts";
 import { batched } from "./batcher.ts";
-import type { TxnOptions } from "./http-store.ts";
 import { type TxnMessage, messageJson, txnMessage, txnResultOf } from "./v1-messages.ts";
 import { watchCall } from "./v1-watch.ts";
-import type { Call, HttpWire } from "./wire.ts";
+import type { Call, HttpWire, ActingStore, TxnOptions } from "./wire.ts";
 
 /** The codes that can be derived from an HTTP status. Callers distinguish errors by their reason. */
 const CODES: Readonly<Record<number, ErrorCode>> = {

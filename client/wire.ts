@@ -4,10 +4,8 @@
  */
 import type { Bytes } from "../core/bytes/bytes.ts";
 import type { QuorateError } from "../core/errors.ts";
-import type { AsOf, Host, WatchBatch, WatchRequest } from "../core/recipes/client-port.ts";
+import type { AsOf, Host, WatchBatch, WatchRequest, CallOptions, Store } from "../core/recipes/client-port.ts";
 import type { LeaseId, RangeRequest, RangeResult, TxnRequest, TxnResult } from "../core/store/command.ts";
-import type { ActingStore } from "./operations/operation.ts";
-import type { ClientStore } from "./http-store.ts";
 
 export interface HttpRequest {
   readonly method: string;
@@ -99,6 +97,26 @@ export interface BatchWire {
 /** Like `StreamCall`, but a batch of changes needs no `kind`. */
 export interface WatchCall extends Omit<StreamCall, "read"> {
   readonly read: (line: string) => WatchBatch | StreamStep | undefined;
+}
+
+/** A store that supports server-side operations. */
+export interface ActingStore {
+  /** Newest revision in any response so far. */
+  seen: number;
+  call<T>(call: Call<T>, signal?: AbortSignal): Promise<T>;
+}
+
+export interface TxnOptions extends CallOptions {
+  /**
+   * Retries with the same key within an hour apply the transaction once and return the first result. This lets the client retry after an
+   * unknown outcome. A different transaction with the same key is rejected (`keyReused`).
+   */
+  readonly idempotencyKey?: string | undefined;
+}
+
+/** `Store`, with additional client-side options. */
+export interface ClientStore extends Store {
+  txn(request: TxnRequest, options?: TxnOptions): Promise<TxnResult & AsOf>;
 }
 
 /** The client's internal view of a wire. If its requests do not map one-to-one to `Store`, it implements `methods`. */

@@ -9,7 +9,7 @@ import { WebSocket } from "ws";
 import { connect } from "../client/client.ts";
 import { ascii } from "../core/bytes/bytes.ts";
 import { oneKey, readOf } from "../core/recipes/requests.ts";
-import type { Namespace } from "../core/replica/namespace.ts";
+import type { Keyspace } from "../core/replica/keyspace.ts";
 import { SEAL_BYTES_MIN, sealedBytes } from "../core/store/snapshot/snapshot-seal.ts";
 import { StateMachine } from "../core/store/state-machine.ts";
 import { RANGE_REQUEST, RANGE_RESPONSE } from "../core/api/v3/codec/messages.ts";
@@ -173,7 +173,7 @@ test("cannot be created without end by requests for names that do not exist", ()
   const found = { stop: () => {} } as ServedNamespace;
   const namespaces = new ServedNamespaces({
     ...{ names: null, hostSuffix: null, max: 2 },
-    replica: { namespaces: () => [{ name: "there" } as Namespace], forgetNamespace: () => expect.unreachable() },
+    replica: { namespaces: () => [{ name: "there" } as Keyspace], forgetNamespace: () => expect.unreachable() },
     open: () => ({ tick: () => {}, serve: () => found, isUnused: () => false, retire: () => {} }),
   });
   const of = (name: string) => namespaces.of({ url: `/ns/${name}/v1`, rawHeaders: [] as string[] } as IncomingMessage);

@@ -1,35 +1,19 @@
 /** Administration of one namespace: status, quota and snapshots. worker.ts has already checked the permission. */
 import { createHash } from "node:crypto";
-import type { AuditRecord } from "../core/api/auth/audited-member.ts";
 import { readChunks } from "../core/api/http/exchange-fetch.ts";
 import { utf8Decode } from "../core/bytes/utf8.ts";
 import { fromUint8Array } from "../core/bytes/bytes.ts";
 import { isQuorateError } from "../core/errors.ts";
 import { sealed } from "../core/store/snapshot/snapshot-seal.ts";
 import { replaceState } from "./replace-state.ts";
-import type { NamespaceMember } from "./namespace-member.ts";
 import { QUOTA_BYTES_MAX } from "./settings.ts";
 import { refusal } from "./refusal.ts";
+import type { Administered } from "./administered.ts";
 
 /** Maximum size of the JSON body of a `PUT`. */
 const BODY_BYTES_MAX = 1024;
 /** The same as for `quorate snapshot restore`: probably more than the number of writes since the backup. */
 const BUMP_DEFAULT = 1_000_000;
-
-/** The namespace to administer. */
-export interface Administered {
-  readonly member: NamespaceMember;
-  readonly storage: DurableObjectStorage;
-  /** Called before the state is replaced. From then on, this instance must not serve requests. */
-  readonly onReplacing: () => void;
-  /** Called when the new state is durable, or has failed to become so. A new instance has to take over. */
-  readonly onReplaced: () => void;
-  /** Called for each change, and for each copy of all data. */
-  readonly audit: (done: AuditedAct) => void;
-}
-
-/** What was done, for the audit log. */
-export type AuditedAct = Pick<AuditRecord, "operation" | "subject" | "revision" | "error">;
 
 const NO_BACKUPS = "there are no backups, because no bucket is bound to this Worker as BACKUPS";
 

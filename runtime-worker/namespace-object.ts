@@ -10,7 +10,7 @@ import { TIME } from "../core/api/v1/framework/reply.ts";
 import { directoryOf } from "./directory-object.ts";
 import { isOwnersUrl } from "../core/owner-address.ts";
 import { ROOT } from "../core/store/auth/auth-store.ts";
-import { type AuditedAct, administer, administerBackups, administerSnapshot } from "./administration.ts";
+import { administer, administerBackups, administerSnapshot } from "./administration.ts";
 import { noNamespace, noRightToAdminister, refusal } from "./refusal.ts";
 import { HibernatingSockets } from "./hibernating-sockets.ts";
 import { NamespaceMember } from "./namespace-member.ts";
@@ -21,6 +21,7 @@ import { ADMIN_PATH, MOUNT, namespaceOf } from "./namespaces.ts";
 import { mayAdminister, ownersRequest } from "./owner.ts";
 import { type Env, type Settings, settingsOf } from "./settings.ts";
 import { VERSION } from "./version.ts";
+import type { AuditedAct } from "./administered.ts";
 
 const CLOSED =
   "this store has no users yet, so it answers only its owner: send the variable ADMIN_TOKEN as a bearer token, and create users; " +

@@ -4,11 +4,11 @@ import { expect, test } from "vitest";
 import { sealed } from "../core/store/snapshot/snapshot-seal.ts";
 import { putOf } from "../test/helpers/sample-backup.ts";
 import { sqliteStorage } from "../test/helpers/sqlite-storage.ts";
-import type { Administered } from "./administration.ts";
 import type { Bucket } from "./bucket.ts";
 import { NamespaceMember } from "./namespace-member.ts";
 import { replaceState } from "./replace-state.ts";
 import { type Env, settingsOf } from "./settings.ts";
+import type { Administered } from "./administered.ts";
 
 /** The storage of an object whose alarm never rings. */
 const objectStorage = () => Object.assign(sqliteStorage(), { getAlarm: async () => null, setAlarm: async () => {} });

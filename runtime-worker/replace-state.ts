@@ -11,13 +11,12 @@ import { RestoredVersions, adoptRestored, dropRestored } from "../adapters/durab
 import { SqlLeaseDeadlines } from "../adapters/durable-object-storage/sql-lease-deadlines.ts";
 import { SqlStateStorage } from "../adapters/durable-object-storage/sql-state-storage.ts";
 import { errTooManyRequests, errUnsupported } from "../core/errors.ts";
-import type { SinkMaker } from "../core/store/snapshot/snapshot-reader.ts";
-import { readSnapshotInto } from "../core/store/snapshot/snapshot-reader.ts";
+import { type SinkMaker, readSnapshotInto } from "../core/store/snapshot/snapshot-reader.ts";
 import { unsealing } from "../core/store/snapshot/snapshot-seal.ts";
 import { StateMachine } from "../core/store/state-machine.ts";
-import type { Administered } from "./administration.ts";
 import { forgetLastBackup } from "./backups.ts";
 import { clock } from "./host.ts";
+import type { Administered } from "./administered.ts";
 
 export interface Replaced {
   /** Revision in the snapshot. */

@@ -4,15 +4,8 @@ import { errLeaseExists, errLeaseNotFound, errLeaseTtlTooLarge } from "../../cor
 import { assert } from "../../core/invariant.ts";
 import { type LeaseId, NO_LEASE } from "../../core/store/command.ts";
 import { leaseHash } from "../../core/store/hash.ts";
-import {
-  LEASE_TTL_SECONDS_MAX,
-  type Lease,
-  type LeaseListener,
-  type MemoryLeaseTable,
-  OWN_IDS_FROM,
-  type V2Expiry,
-} from "../../core/store/lease/lease-table.ts";
-import type { LeaseTable } from "../../core/store/state-storage-port.ts";
+import { LEASE_TTL_SECONDS_MAX, OWN_IDS_FROM } from "../../core/store/lease/lease-table.ts";
+import type { LeaseTable, V2Expiry, Lease, LeaseListener } from "../../core/store/state-storage-port.ts";
 import { blob, bytesOf } from "./revision-records.ts";
 import type { SqlDatabase, SqlValue } from "./sql-database.ts";
 
@@ -157,7 +150,7 @@ export class SqlLeaseTable implements LeaseTable {
     return Number(this.#sql.exec("SELECT count(*) AS keys FROM lease_keys WHERE lease = ?", id).toArray()[0]!["keys"]);
   }
 
-  adopt(read: MemoryLeaseTable): void {
+  adopt(read: LeaseTable): void {
     this.#sql.exec("DELETE FROM leases");
     this.#sql.exec("DELETE FROM lease_keys");
     this.setTotals(NO_LEASES);

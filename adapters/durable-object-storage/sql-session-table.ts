@@ -1,23 +1,20 @@
 /** Results of exactly-once commands in a SQLite table. Results and hashes are the same as in MemorySessionTable. */
 import { assert } from "../../core/invariant.ts";
 import {
-  type CommandSession,
-  type KeptOutcome,
-  type MemorySessionTable,
   ONE_REQUEST,
   REQUESTS_MAX,
   REQUEST_MS_MAX,
   SESSIONS_MAX,
   SESSION_ALL_RESULTS_CHARS_MAX,
   SESSION_IDLE_MS_MAX,
-  type SessionRow,
   formatOutcome,
   isRequestSession,
   outcomeOf,
   sessionHash,
 } from "../../core/store/sessions.ts";
-import type { SessionTable } from "../../core/store/state-storage-port.ts";
+import type { SessionTable, SessionRow } from "../../core/store/state-storage-port.ts";
 import type { SqlDatabase, SqlValue } from "./sql-database.ts";
+import type { CommandSession, Outcome } from "../../core/store/command.ts";
 
 export interface SessionTotals {
   readonly count: number;
@@ -105,12 +102,12 @@ export class SqlSessionTable implements SessionTable {
     return row === undefined ? undefined : rowOf(row);
   }
 
-  repeated({ client, sequence }: CommandSession): KeptOutcome | undefined {
+  repeated({ client, sequence }: CommandSession): Outcome | undefined {
     const row = this.#row(client);
     return row === undefined ? undefined : outcomeOf(row, sequence);
   }
 
-  keep({ client, sequence }: CommandSession, outcome: KeptOutcome, now: number, separatesRequests = false): void {
+  keep({ client, sequence }: CommandSession, outcome: Outcome, now: number, separatesRequests = false): void {
     this.#add({ client, sequence, usedAt: now, revision: outcome.revision, outcome: formatOutcome(outcome) });
     if (separatesRequests) this.#expireRequests(now);
     for (;;) {
@@ -170,7 +167,7 @@ export class SqlSessionTable implements SessionTable {
     this.#hash = (this.#hash - sessionHash(row)) >>> 0;
   }
 
-  adopt(read: MemorySessionTable): void {
+  adopt(read: SessionTable): void {
     this.#sql.exec("DELETE FROM sessions");
     this.setTotals(NO_SESSIONS);
     for (const row of read.rows()) this.#add(row);

@@ -11,18 +11,11 @@ import { milliseconds } from "../../core/recipes/durations.ts";
 import { within } from "../../core/recipes/scope.ts";
 import type { WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type * as recipes from "../recipes-here.ts";
-import type { Call } from "../wire.ts";
+import type { Call, ActingStore } from "../wire.ts";
 import { recipesFromFile } from "./recipes-file.ts";
 
 type LocalRecipes = typeof recipes;
 type ResultOf<Name extends keyof LocalRecipes> = Awaited<ReturnType<LocalRecipes[Name]>>;
-
-/** A store that supports server-side operations. */
-export interface ActingStore {
-  /** Newest revision in any response so far. */
-  seen: number;
-  call<T>(call: Call<T>, signal?: AbortSignal): Promise<T>;
-}
 
 /** Optional extensions of `Store`. */
 interface StoreExtensions extends Partial<ActingStore> {

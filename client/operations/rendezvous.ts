@@ -8,9 +8,10 @@ import { within } from "../../core/recipes/scope.ts";
 import { Session, checkLease, leaseFor } from "../../core/recipes/session/session.ts";
 import type { TurnOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
-import { type ActingStore, act, actingStore, answerIn, callOf, inTime, pathWith } from "./operation.ts";
+import { act, actingStore, answerIn, callOf, inTime, pathWith } from "./operation.ts";
 import { requestId } from "./request-id.ts";
 import { type Waited, poll, waitedIn } from "./polls.ts";
+import type { ActingStore } from "../wire.ts";
 
 /** One party of a complete round. */
 export class Rendezvous implements RendezvousTicket {

@@ -2,8 +2,9 @@
 import { isReason } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Place, guardOf } from "../../core/recipes/session/hold.ts";
-import { type ActingStore, callOf } from "./operation.ts";
+import { callOf } from "./operation.ts";
 import { requestId } from "./request-id.ts";
+import type { ActingStore } from "../wire.ts";
 
 /** Returns the `revokeWith` method for a wait-queue entry. */
 export function endingAtOnce({ host }: RecipeContext, store: ActingStore): Required<Pick<Place, "revokeWith">> {

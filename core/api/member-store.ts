@@ -5,8 +5,17 @@
 import { errCompacted, errFutureRevision, errLeaseExists, errLeaseTtlTooLarge, isQuorateError } from "../errors.ts";
 import type { AsOf, CallOptions, ReadOptions, Store, WatchBatch, WatchRequest } from "../recipes/client-port.ts";
 import type { Member } from "../replica/member.ts";
-import type { KeyValue, LeaseId, OperationResult, RangeRequest, RangeResult, Steps, TxnRequest, TxnResult } from "../store/command.ts";
-import type { CommandSession } from "../store/sessions.ts";
+import type {
+  KeyValue,
+  LeaseId,
+  OperationResult,
+  RangeRequest,
+  RangeResult,
+  Steps,
+  TxnRequest,
+  TxnResult,
+  CommandSession,
+} from "../store/command.ts";
 import { LEASE_TTL_SECONDS_MAX } from "../store/lease/lease-table.ts";
 import { KeptKeys, LOOKS_AT_ONCE, LongRange } from "../store/mvcc/long-range.ts";
 import { ReadBudget } from "../store/mvcc/read-budget.ts";

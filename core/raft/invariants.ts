@@ -10,8 +10,8 @@ import { assert } from "../invariant.ts";
 import { compareIds, isJoint, membersOf } from "./config-change.ts";
 import { entryBytes } from "./log.ts";
 import type { Progress } from "./progress.ts";
-import { type ConfigAt, type RaftState, type Role, durableOf } from "./state.ts";
-import type { Config, Entry, Index, NodeId, Term } from "./types.ts";
+import { type ConfigAt, type RaftState, durableOf } from "./state.ts";
+import type { Config, Entry, Index, NodeId, Term, Role } from "./types.ts";
 
 /** What is remembered of the state after the previous step. */
 export interface Remembered {

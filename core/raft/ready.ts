@@ -13,8 +13,8 @@ import { ENTRY_OVERHEAD, entryBytes } from "./log.ts";
 import type { Message } from "./messages.ts";
 import { isAround } from "./progress.ts";
 import { feedAll } from "./replication.ts";
-import { type RaftState, type ReadFailure, type Role, configAt, currentConfig, currentConfigIndex, pruneConfigs } from "./state.ts";
-import type { Config, Entry, HardState, Index, NodeId, SnapshotMeta, Term } from "./types.ts";
+import { type RaftState, type ReadFailure, configAt, currentConfig, currentConfigIndex, pruneConfigs } from "./state.ts";
+import type { Config, Entry, HardState, Index, NodeId, SnapshotMeta, Term, Role } from "./types.ts";
 
 /** Work for the host. docs/raft.md lists its duties. */
 export interface Ready {

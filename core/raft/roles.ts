@@ -3,8 +3,8 @@
  * leadership transfer) survives into the next.
  */
 import { assert } from "../invariant.ts";
-import { type ReadFailure, type RaftState, type Role, drawTimeout, send } from "./state.ts";
-import type { NodeId, Term } from "./types.ts";
+import { type ReadFailure, type RaftState, drawTimeout, send } from "./state.ts";
+import type { NodeId, Term, Role } from "./types.ts";
 
 /** Fails all pending reads at once, so that their callers need not wait for a timeout. */
 export function failReads(state: RaftState, why: ReadFailure["why"]): void {

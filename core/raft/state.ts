@@ -19,9 +19,7 @@ import type { Message } from "./messages.ts";
 import { type Progress, cloneProgress } from "./progress.ts";
 import type { Prng } from "./prng.ts";
 import type { TraceEvent } from "./trace.ts";
-import type { Config, Entry, HardState, Index, NodeId, SnapshotMeta, Term } from "./types.ts";
-
-export type Role = "follower" | "preCandidate" | "candidate" | "leader";
+import type { Config, Entry, HardState, Index, NodeId, SnapshotMeta, Term, Role } from "./types.ts";
 
 /** Configuration of a node. */
 export interface Options {

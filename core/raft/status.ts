@@ -1,8 +1,8 @@
 /** A copy of a member's state for metrics, the API and tests. */
 import { isCaughtUp } from "./leader.ts";
 import { isAround, isFull } from "./progress.ts";
-import { type Contradiction, type RaftState, type Role, currentConfig, currentConfigIndex, sortedKeys } from "./state.ts";
-import type { Config, Index, NodeId, Term } from "./types.ts";
+import { type Contradiction, type RaftState, currentConfig, currentConfigIndex, sortedKeys } from "./state.ts";
+import type { Config, Index, NodeId, Term, Role } from "./types.ts";
 
 /** The leader's view of a peer. See `Progress`. */
 export interface PeerStatus {

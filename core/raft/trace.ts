@@ -2,8 +2,7 @@
  * Trace events for every state transition, for replay in a viewer and for validation against a specification. Each event is a plain object,
  * which a host can write as a line of JSON. The order of events and fields depends only on the inputs of the node.
  */
-import type { Role } from "./state.ts";
-import type { Index, NodeId, Term } from "./types.ts";
+import type { Index, NodeId, Term, Role } from "./types.ts";
 
 export type TraceEvent = { readonly node: NodeId; readonly term: Term } & (
   | { readonly event: "role"; readonly role: Role; readonly leader: NodeId | null }

@@ -9,6 +9,8 @@ export type Index = number;
 /** Logical clock of elections (§3.3). Each term has at most one leader. */
 export type Term = number;
 
+export type Role = "follower" | "preCandidate" | "candidate" | "leader";
+
 /** One entry of the replicated log. */
 export interface Entry {
   readonly term: Term;

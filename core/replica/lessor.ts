@@ -7,9 +7,8 @@
 import { errLeaseNotFound, errTooManyLeases, isQuorateError } from "../errors.ts";
 import type { Term } from "../raft/types.ts";
 import type { CommandBody, LeaseId, StoreCommand } from "../store/command.ts";
-import type { Lease } from "../store/lease/lease-table.ts";
 import { isSharedLease, ownLeaseId } from "../store/lease/shared-lease-ids.ts";
-import type { LeaseTable } from "../store/state-storage-port.ts";
+import type { LeaseTable, Lease } from "../store/state-storage-port.ts";
 import type { V2TreeView } from "../store/v2-tree/v2-tree-view.ts";
 import type { Clock } from "./clock-port.ts";
 import type { LeaseDeadlines } from "./lease-deadlines-port.ts";

@@ -1,9 +1,8 @@
 /** The interface of a member for the APIs: propose commands, read, and manage the cluster. See `Replica` and `Keyspace`. */
 import type { Bytes } from "../bytes/bytes.ts";
-import type { Applied, CommandBody, LeaseId, ResultOf } from "../store/command.ts";
+import type { Applied, CommandBody, LeaseId, ResultOf, CommandSession } from "../store/command.ts";
 import type { CommandAuth } from "../store/auth/auth-change.ts";
 import type { StateWriter } from "../store/snapshot/snapshot.ts";
-import type { CommandSession } from "../store/sessions.ts";
 import type { StoreView } from "../store/store-view.ts";
 import type { StoreTime } from "./store-clock.ts";
 

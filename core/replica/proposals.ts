@@ -5,10 +5,9 @@
 import { type QuorateError, errLeaderChanged, errNotLeader, errStopped, errTimeout, errTooManyRequests } from "../errors.ts";
 import { assert } from "../invariant.ts";
 import type { Entry, Index, Term } from "../raft/types.ts";
-import type { Alarm, Applied, Command, CommandBody, StoreCommand } from "../store/command.ts";
+import type { Alarm, Applied, Command, CommandBody, StoreCommand, Outcome } from "../store/command.ts";
 import { decodeCommand, encodeCommand } from "../store/command-codec.ts";
 import { isLong, isUnread, listsOf, mayBeLong, prepareAll } from "../store/long-result.ts";
-import type { Outcome } from "../store/state-machine.ts";
 import { isStoreFull } from "./capacity.ts";
 import type { Clock } from "./clock-port.ts";
 import type { Consensus } from "./consensus-port.ts";

@@ -8,11 +8,11 @@ import { hexId } from "../bytes/hex-id.ts";
 import { InvariantError, assert } from "../invariant.ts";
 import { type QuorateError, errBadField, errLeaderChanged, errNotLeader, errNotUpgraded, errStopped } from "../errors.ts";
 import type { Entry, Index, SnapshotMeta, Term } from "../raft/types.ts";
-import type { Applied, CommandBody, LeaseId, ResultOf } from "../store/command.ts";
+import type { Applied, CommandBody, LeaseId, ResultOf, Outcome } from "../store/command.ts";
 import { AUTHOR_RULES, FIRST_RULES, GENERAL_RULES, NAMESPACE_RULES } from "../store/state-machine-version.ts";
-import { type SessionRow, checkSession } from "../store/sessions.ts";
+import { checkSession } from "../store/sessions.ts";
 import type { StateWriter } from "../store/snapshot/snapshot.ts";
-import { type Outcome, StateMachine } from "../store/state-machine.ts";
+import { StateMachine } from "../store/state-machine.ts";
 import type { StoreView } from "../store/store-view.ts";
 import { FLUSH_SLICES } from "../store/watch/watch-hub.ts";
 import { AuthLimit } from "./auth-limit.ts";
@@ -30,6 +30,7 @@ import type { StoreTime } from "./store-clock.ts";
 import { TimeKeeper } from "./time-keeper.ts";
 import { Keyspace, type KeyspaceHost } from "./keyspace.ts";
 import { ReplicaStats } from "./stats.ts";
+import type { SessionRow } from "../store/state-storage-port.ts";
 
 /** After entries that took so long to apply, other writes are waiting already, and come before the watchers. */
 const LONG_BATCH_MS = 20;

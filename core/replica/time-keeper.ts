@@ -8,8 +8,8 @@
  */
 import { errNotLeader } from "../errors.ts";
 import type { Term } from "../raft/types.ts";
-import type { Command, CommandBody } from "../store/command.ts";
-import { type CommandSession, SESSION_IDLE_MS_MAX, isRequestSession } from "../store/sessions.ts";
+import type { Command, CommandBody, CommandSession } from "../store/command.ts";
+import { SESSION_IDLE_MS_MAX, isRequestSession } from "../store/sessions.ts";
 import type { StateMachine } from "../store/state-machine.ts";
 import type { Clock } from "./clock-port.ts";
 import { StoreClock, type StoreTime } from "./store-clock.ts";

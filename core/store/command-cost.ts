@@ -1,11 +1,10 @@
 /** Admission policy of a proposer. None of this is replicated behaviour, so it may differ between members and releases. */
 import { isQuorateError, errTooManyRequests } from "../errors.ts";
-import type { StoreCommand } from "./command.ts";
+import type { StoreCommand, CommandSession } from "./command.ts";
 import { deletionEffort, deletionsOf } from "./deletions.ts";
 import { writableBy } from "./invariants.ts";
 import { checkEffort, effortOf } from "./mvcc/txn-cost.ts";
 import { checkOldValues, oldValuesEffort } from "./old-values.ts";
-import type { CommandSession } from "./sessions.ts";
 import type { StoreState } from "./store-state.ts";
 
 /** Estimates and limits the work that a command causes in one store. */

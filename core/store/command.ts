@@ -4,8 +4,8 @@
  */
 import type { Bytes } from "../bytes/bytes.ts";
 import type { AuthChange, CommandAuth } from "./auth/auth-change.ts";
-import type { CommandSession } from "./sessions.ts";
 import type { V2Command, V2Result } from "./v2-tree/v2-command.ts";
+import type { QuorateError } from "../errors.ts";
 
 /** A signed 64-bit number in decimal, as in etcd's JSON API. Negative ids are allowed. */
 export type LeaseId = string;
@@ -178,6 +178,14 @@ export interface NamespaceCommand {
 /** A command without its timestamp and attributes. */
 export type CommandBody = StoreCommand | NamespaceCommand;
 
+/** Identifies a command of a client. */
+export interface CommandSession {
+  /** Chosen by the client at random: 1 to 64 printable ASCII characters. See also `ONE_COMMAND`. */
+  readonly client: string;
+  /** Starts at 1 and increases with each command. A retry uses the number of the first attempt. */
+  readonly sequence: number;
+}
+
 /** A command as stored in the log. */
 export type Command = CommandBody & {
   /** The store's clock in milliseconds since 1970, set by the leader. Never goes back. */
@@ -314,3 +322,8 @@ export interface Applied<R extends Result = Result> {
   readonly revision: number;
   readonly result: R;
 }
+
+/** The outcome of a command, and the revision of the store afterwards. */
+export type Outcome =
+  | { readonly ok: true; readonly revision: number; readonly result: Result }
+  | { readonly ok: false; readonly revision: number; readonly error: QuorateError };

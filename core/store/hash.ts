@@ -7,9 +7,9 @@
  */
 import { type AuthState, hashAuth } from "./auth/auth-state.ts";
 import type { Alarm } from "./command.ts";
-import type { Lease } from "./lease/lease-table.ts";
 import { FIRST_RULES } from "./state-machine-version.ts";
 import { finishHash, hashBytes, hashNumber } from "./mvcc/version.ts";
+import type { Lease } from "./state-storage-port.ts";
 
 /** Number of leases that are hashed at once. Takes about a millisecond. */
 const SLICE_LEASES = 10_000;

@@ -6,8 +6,7 @@
  */
 import { errNoSpace, errTooManyLeases } from "../errors.ts";
 import { unreachable } from "../invariant.ts";
-import type { RequestCommand, RequestResult } from "./command.ts";
-import type { CommandSession, KeptOutcome } from "./sessions.ts";
+import type { RequestCommand, RequestResult, CommandSession, Outcome } from "./command.ts";
 import type { SessionTable } from "./state-storage-port.ts";
 
 /**
@@ -20,9 +19,9 @@ export function applyRequest(
   session: CommandSession,
   sessions: SessionTable,
   { revision, clockMs }: { readonly revision: number; readonly clockMs: number },
-): KeptOutcome {
-  const outcomeIn = (state: RequestResult["state"]): KeptOutcome => ({ ok: true, revision, result: { op: "request", state, text } });
-  const keep = (outcome: KeptOutcome): KeptOutcome => {
+): Outcome {
+  const outcomeIn = (state: RequestResult["state"]): Outcome => ({ ok: true, revision, result: { op: "request", state, text } });
+  const keep = (outcome: Outcome): Outcome => {
     sessions.keep(session, outcome, clockMs, true);
     return outcome;
   };

@@ -14,12 +14,12 @@ import {
   errResultNotKept,
   errSequencePassed,
 } from "../errors.ts";
-import { assert, must, verify } from "../invariant.ts";
-import type { Result } from "./command.ts";
+import { assert, must, verify, InvariantError } from "../invariant.ts";
+import type { Result, CommandSession, Outcome } from "./command.ts";
 import { isLong, listsOf } from "./long-result.ts";
 import { isSameContent } from "./same-content.ts";
 import { finishHash, hashBytes, hashNumber } from "./mvcc/version.ts";
-import type { SessionTable } from "./state-storage-port.ts";
+import type { SessionTable, SessionRow } from "./state-storage-port.ts";
 
 /** Idle time after which a session expires, in milliseconds of the store's clock. */
 export const SESSION_IDLE_MS_MAX = 3_600_000;
@@ -53,30 +53,6 @@ export const REQUESTS_MAX = 50_000;
 /** Whether a session stands for a request ID. */
 export function isRequestSession(client: string): boolean {
   return client.startsWith(ONE_REQUEST);
-}
-
-/** Identifies a command of a client. */
-export interface CommandSession {
-  /** Chosen by the client at random: 1 to 64 printable ASCII characters. See also `ONE_COMMAND`. */
-  readonly client: string;
-  /** Starts at 1 and increases with each command. A retry uses the number of the first attempt. */
-  readonly sequence: number;
-}
-
-/** The stored outcome of a command. */
-export type KeptOutcome =
-  | { readonly ok: true; readonly revision: number; readonly result: Result }
-  | { readonly ok: false; readonly revision: number; readonly error: QuorateError };
-
-/** A session as stored in snapshots. */
-export interface SessionRow {
-  readonly client: string;
-  readonly sequence: number;
-  /** Time of the last use, in milliseconds of the store's clock. */
-  readonly usedAt: number;
-  readonly revision: number;
-  /** The result as JSON, or the error with its code. null if the result, or all results together, exceeded the limit. */
-  readonly outcome: string | null;
 }
 
 /** Validates a session from a client. @throws QuorateError badField */
@@ -134,7 +110,7 @@ export class MemorySessionTable implements SessionTable {
    * Returns the stored outcome if the command was already executed; undefined if it is new.
    * @throws QuorateError sequencePassed, keyReused, resultNotKept
    */
-  repeated({ client, sequence }: CommandSession): KeptOutcome | undefined {
+  repeated({ client, sequence }: CommandSession): Outcome | undefined {
     const row = this.#places.get(client)?.row;
     return row === undefined ? undefined : outcomeOf(row, sequence);
   }
@@ -145,7 +121,7 @@ export class MemorySessionTable implements SessionTable {
    * @param now the store's clock
    * @param separatesRequests see `SessionTable.keep`
    */
-  keep({ client, sequence }: CommandSession, outcome: KeptOutcome, now: number, separatesRequests = false): void {
+  keep({ client, sequence }: CommandSession, outcome: Outcome, now: number, separatesRequests = false): void {
     verify(() => {
       const [newest, known] = [this.#newest?.row, this.#places.get(client)?.row];
       assert(newest === undefined || newest.usedAt <= now, () => `a session is used at ${now}, after one at ${newest?.usedAt}`);
@@ -239,7 +215,8 @@ export class MemorySessionTable implements SessionTable {
   }
 
   /** Takes over the content of another table, which must not be used afterwards. */
-  adopt(other: MemorySessionTable): void {
+  adopt(other: SessionTable): void {
+    if (!(other instanceof MemorySessionTable)) throw new InvariantError("snapshots are read into in-memory tables");
     this.#places = other.#places;
     this.#oldest = other.#oldest;
     this.#newest = other.#newest;
@@ -287,7 +264,7 @@ export function fitResults(all: readonly SessionTable[], charsMax: number): void
  * Returns the stored outcome if the command was already executed; undefined if it is new.
  * @throws QuorateError sequencePassed, keyReused, resultNotKept
  */
-export function outcomeOf(row: SessionRow, sequence: number): KeptOutcome | undefined {
+export function outcomeOf(row: SessionRow, sequence: number): Outcome | undefined {
   if (row.client.startsWith(ONE_COMMAND) && row.sequence !== sequence) throw errKeyReused();
   if (row.sequence < sequence) return undefined;
   if (row.sequence > sequence) throw errSequencePassed(sequence, row.sequence);
@@ -305,7 +282,7 @@ interface KeptError {
 }
 
 /** Converts an outcome to JSON. Byte strings have one character per byte, which JSON preserves. @returns null if it exceeds the limit */
-export function formatOutcome(outcome: KeptOutcome): string | null {
+export function formatOutcome(outcome: Outcome): string | null {
   if (outcome.ok && isLong(listsOf(outcome.result))) return null; // always exceeds it
   const kept = outcome.ok ? { result: outcome.result } : ({ error: errorOf(outcome.error) } satisfies KeptError);
   // Estimate the size first. Reads in a transaction can repeat a large value many times without using more memory, but as text they could
@@ -336,7 +313,7 @@ function leftAfter(chars: number, value: unknown): number {
   return left;
 }
 
-function parseOutcome(text: string, revision: number): KeptOutcome {
+function parseOutcome(text: string, revision: number): Outcome {
   const kept = JSON.parse(text) as { result: Result } | KeptError;
   if ("result" in kept) return { ok: true, revision, result: kept.result };
   const { code, reason, message, details } = kept.error;

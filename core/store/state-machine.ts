@@ -10,7 +10,7 @@
  * Invariants: between two calls the version store has no pending writes, and the lease of every key exists.
  */
 import { EMPTY } from "../bytes/bytes.ts";
-import { isQuorateError, type QuorateError, errCorrupt, errLeaseNotFound, errUnsupported } from "../errors.ts";
+import { isQuorateError, errCorrupt, errLeaseNotFound, errUnsupported } from "../errors.ts";
 import { assert, unreachable, verify } from "../invariant.ts";
 import {
   type Command,
@@ -22,6 +22,7 @@ import {
   type OwnCommand,
   type Result,
   commandWithin,
+  type Outcome,
 } from "./command.ts";
 import { WholeCheck, checkRevision, checkWritable, writableBy } from "./invariants.ts";
 import { fewKeysOf, writerOf } from "./lease/lease-keys.ts";
@@ -46,11 +47,6 @@ export interface LogPlace {
   readonly index: number;
   readonly term: number;
 }
-
-/** The outcome of a command, and the revision of the store afterwards. */
-export type Outcome =
-  | { readonly ok: true; readonly revision: number; readonly result: Result }
-  | { readonly ok: false; readonly revision: number; readonly error: QuorateError };
 
 const DONE: Done = { op: "done" };
 const NO_HASH: HashResult = { op: "hash", index: 0, hash: 0 };

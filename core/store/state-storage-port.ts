@@ -6,13 +6,11 @@
  * hashes, and the same rows in snapshots.
  */
 import type { Bytes } from "../bytes/bytes.ts";
-import type { KeyRange, Alarm, LeaseId } from "./command.ts";
+import type { KeyRange, Alarm, LeaseId, CommandSession, Outcome } from "./command.ts";
 import type { Right } from "./lease/key-set.ts";
-import type { Lease, LeaseListener, MemoryLeaseTable, V2Expiry } from "./lease/lease-table.ts";
 import type { FrozenVersions } from "./mvcc/frozen-versions.ts";
 import type { RangeUnion } from "./mvcc/range-union.ts";
 import type { LoadedVersions } from "./mvcc/store-parts.ts";
-import type { CommandSession, KeptOutcome, MemorySessionTable, SessionRow } from "./sessions.ts";
 import type { Reclaimable, VersionStore } from "./version-store-port.ts";
 
 /** The version store, with the methods that snapshots and the space quota need. */
@@ -31,6 +29,36 @@ export interface StateVersions extends VersionStore {
   freeze(): FrozenVersions;
   /** Replaces all content with that of a snapshot. `loaded` must not be used afterwards. */
   adopt(loaded: LoadedVersions): void;
+}
+
+/** The expiry of a v2 TTL. */
+export interface V2Expiry {
+  /** Path of the node to delete, absolute and normalised. */
+  readonly path: Bytes;
+  /** Milliseconds since 1970, by the store's clock. */
+  readonly expiresAt: number;
+}
+
+/** The replicated part of a lease. */
+export interface Lease {
+  readonly id: LeaseId;
+  /** The TTL with which the lease was granted. */
+  readonly ttlSeconds: number;
+  /** Remaining time at the last checkpoint, with which a new leader continues; null for the full TTL. */
+  readonly remainingMs: number | null;
+  /** null for an ordinary lease. */
+  readonly v2: V2Expiry | null;
+}
+
+/** Called after every change, to maintain the leader's deadlines. Must not modify the table. */
+export interface LeaseListener {
+  granted(id: LeaseId, ttlSeconds: number): void;
+  revoked(id: LeaseId): void;
+  /** If defined, called instead of `revoked` for all TTLs of a deleted directory. */
+  revokedAll?(ids: readonly LeaseId[]): void;
+  checkpointed(id: LeaseId, remainingMs: number): void;
+  /** The whole table was replaced, by a snapshot. All leases must be read again. */
+  reset(): void;
 }
 
 /**
@@ -83,10 +111,21 @@ export interface LeaseTable {
   keyBytes?(id: LeaseId): number;
   isAttached(id: LeaseId, key: Bytes): boolean;
   keyCount(id: LeaseId): number;
-  /** Replaces all content with that of a snapshot, and notifies the listener. `read` must not be used afterwards. */
-  adopt(read: MemoryLeaseTable): void;
+  /** Replaces all content with that of a snapshot, and notifies the listener. `read` is an in-memory table, which this consumes. */
+  adopt(read: LeaseTable): void;
   /** Recomputes all incremental values. O(n). @throws InvariantError */
   check(): void;
+}
+
+/** A session as stored in snapshots. */
+export interface SessionRow {
+  readonly client: string;
+  readonly sequence: number;
+  /** Time of the last use, in milliseconds of the store's clock. */
+  readonly usedAt: number;
+  readonly revision: number;
+  /** The result as JSON, or the error with its code. null if the result, or all results together, exceeded the limit. */
+  readonly outcome: string | null;
 }
 
 /** The outcomes of exactly-once commands, in order of use. See sessions.ts. */
@@ -100,18 +139,18 @@ export interface SessionTable {
    * Returns the stored outcome if the command was already executed; undefined if it is new.
    * @throws QuorateError sequencePassed, keyReused, resultNotKept
    */
-  repeated(session: CommandSession): KeptOutcome | undefined;
+  repeated(session: CommandSession): Outcome | undefined;
   /**
    * Stores the outcome of a command, and deletes expired sessions. Each session is deleted only once, so the average cost does not depend
    * on their number.
    * @param now the store's clock
    * @param separatesRequests whether the sessions of request IDs have limits of their own, as they do since rules 6
    */
-  keep(session: CommandSession, outcome: KeptOutcome, now: number, separatesRequests?: boolean): void;
+  keep(session: CommandSession, outcome: Outcome, now: number, separatesRequests?: boolean): void;
   /** Deletes a session, if it exists. */
   delete(client: string): void;
-  /** Replaces all content with that of a snapshot. `read` must not be used afterwards. */
-  adopt(read: MemorySessionTable): void;
+  /** Replaces all content with that of a snapshot. `read` is an in-memory table, which this consumes. */
+  adopt(read: SessionTable): void;
   /** Recomputes all incremental values. O(n). @throws InvariantError */
   check(): void;
 }

@@ -1,7 +1,7 @@
 /** Reads a store. Nothing here changes replicated state. */
 import { assert } from "../invariant.ts";
 import { parseAuthor } from "./author.ts";
-import type { Alarm, LeaseId, RangeRequest, RangeResult, Steps, TxnRequest, TxnResult } from "./command.ts";
+import type { Alarm, LeaseId, RangeRequest, RangeResult, Steps, TxnRequest, TxnResult, CommandSession, Outcome } from "./command.ts";
 import type { FrozenHash } from "./hash.ts";
 import { viewOfLease } from "./lease/lease-keys.ts";
 import { type LeaseList, idsOf, listLeases } from "./lease/lease-list.ts";
@@ -11,9 +11,8 @@ import type { ReadBudget } from "./mvcc/read-budget.ts";
 import { type LongTxn, executeTxn, isReadOnly, openTxn } from "./mvcc/transaction.ts";
 import { checkEffort, isLight } from "./mvcc/txn-cost.ts";
 import { REQUEST_RULES } from "./state-machine-version.ts";
-import type { CommandSession, SessionRow, KeptOutcome } from "./sessions.ts";
 import type { AuthStore } from "./auth/auth-store.ts";
-import type { LeaseTable } from "./state-storage-port.ts";
+import type { LeaseTable, SessionRow } from "./state-storage-port.ts";
 import type { LeaseView, RevisionOrigin, StoreView } from "./store-view.ts";
 import type { V2Tree } from "./v2-tree/v2-tree-reader.ts";
 import type { Reclaimable } from "./version-store-port.ts";
@@ -79,7 +78,7 @@ export class StoreReader implements StoreView {
     return this.state.versions.range(request, budget);
   }
 
-  recorded(session: CommandSession): KeptOutcome | undefined {
+  recorded(session: CommandSession): Outcome | undefined {
     return this.state.sessions.repeated(session);
   }
 

@@ -4,14 +4,24 @@
  */
 import type { AuthView } from "./auth/auth-store.ts";
 import type { Author } from "./author.ts";
-import type { Alarm, KeyValue, LeaseId, RangeRequest, RangeResult, Steps, TxnRequest, TxnResult } from "./command.ts";
+import type {
+  Alarm,
+  KeyValue,
+  LeaseId,
+  RangeRequest,
+  RangeResult,
+  Steps,
+  TxnRequest,
+  TxnResult,
+  CommandSession,
+  Outcome,
+} from "./command.ts";
 import type { FrozenHash } from "./hash.ts";
 import type { LeaseList } from "./lease/lease-list.ts";
 import type { ReadBudget } from "./mvcc/read-budget.ts";
 import type { LongRange } from "./mvcc/long-range.ts";
 import type { FrozenVersions } from "./mvcc/frozen-versions.ts";
 import type { LongTxn } from "./mvcc/transaction.ts";
-import type { CommandSession, KeptOutcome } from "./sessions.ts";
 import type { V2TreeView } from "./v2-tree/v2-tree-view.ts";
 import type { WatchCount } from "./watch/watch-count.ts";
 import type { WatchOptions, Watcher } from "./watch/watcher.ts";
@@ -65,7 +75,7 @@ export interface StoreView {
   /** All versions in a view that does not change. Compacted data is not freed until it is released. */
   freezeVersions(): FrozenVersions;
   /** The outcome of a command, if it was executed. Checks no permission. @throws QuorateError sequencePassed, keyReused, resultNotKept */
-  recorded?(session: CommandSession): KeptOutcome | undefined;
+  recorded?(session: CommandSession): Outcome | undefined;
   lease(id: LeaseId): LeaseView | undefined;
   /** When a revision was written, and by whom. @throws QuorateError compacted, futureRevision */
   origin(revision: number): RevisionOrigin;

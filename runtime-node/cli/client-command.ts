@@ -8,10 +8,9 @@ import { ConfigError } from "../config/config-error.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
 import { tell } from "../visible-text.ts";
 import { type ClientSettings, type GivenSettings, readClientSettings } from "./connection/client-settings.ts";
-import { Cluster } from "./commands/cluster/cluster.ts";
+import { Cluster, type StatusReply } from "./commands/cluster/cluster.ts";
 import { contextValues } from "./connection/contexts.ts";
 import { askEach } from "./connection/each-endpoint.ts";
-import type { StatusReply } from "./commands/cluster/endpoint.ts";
 import { CommandError, EXIT, runnerExit } from "./exit-codes.ts";
 import { Printer } from "./output/printer.ts";
 

@@ -5,7 +5,6 @@
 import { afterAll, describe, expect, test } from "vitest";
 import { type Client, bytes, connect, isUnknown } from "../../client/client.ts";
 import { etcdWire } from "../../client/etcd.ts";
-import type { ClientStore } from "../../client/http-store.ts";
 import { utf8Decode, utf8Encode } from "../../core/bytes/utf8.ts";
 import { ZERO } from "../../core/bytes/bytes.ts";
 import { deleteOp, oneKey, putOp, readOf, txnOf } from "../../core/recipes/requests.ts";
@@ -18,6 +17,7 @@ import { etcdVersion, startEtcd } from "../helpers/start-etcd.ts";
 import { startQuorateWorker, workerd } from "../helpers/start-quorate-worker.ts";
 import { QUORATE_SCRIPT, startQuorate } from "../helpers/start-quorate.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
+import type { ClientStore } from "../../client/wire.ts";
 
 interface Running {
   readonly urls: readonly string[];

@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { writeEtcdSnapshot } from "../../core/api/etcd-file/etcd-snapshot.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
-import type { Command, CommandBody, Result } from "../../core/store/command.ts";
+import type { Command, CommandBody, Result, Outcome } from "../../core/store/command.ts";
 import { LEASE_TTL_SECONDS_MAX, MemoryLeaseTable } from "../../core/store/lease/lease-table.ts";
 import {
   MemorySessionTable,
@@ -16,7 +16,7 @@ import {
 } from "../../core/store/sessions.ts";
 import type { StateWriter } from "../../core/store/snapshot/snapshot.ts";
 import type { LeaseTable, SessionTable, StateStorage } from "../../core/store/state-storage-port.ts";
-import { type Outcome, StateMachine } from "../../core/store/state-machine.ts";
+import { StateMachine } from "../../core/store/state-machine.ts";
 import { likelyCommand } from "../helpers/likely-command.ts";
 import { rangeOf } from "./version-store-port.ts";
 

@@ -6,8 +6,8 @@
 import type { Message } from "../../core/raft/messages.ts";
 import { RaftNode } from "../../core/raft/node.ts";
 import type { Ready } from "../../core/raft/ready.ts";
-import type { Options, Role } from "../../core/raft/state.ts";
-import type { Config, Entry, Index, NodeId, SnapshotMeta, Term } from "../../core/raft/types.ts";
+import type { Options } from "../../core/raft/state.ts";
+import type { Config, Entry, Index, NodeId, SnapshotMeta, Term, Role } from "../../core/raft/types.ts";
 import type { Disk } from "./disk.ts";
 import { applyHash } from "./ledger.ts";
 import { demand } from "./violation.ts";

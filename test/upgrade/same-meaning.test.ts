@@ -13,9 +13,9 @@ import { pathToFileURL } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { describe, expect, test } from "vitest";
 import * as codec from "../../core/store/command-codec.ts";
-import type { Command, OwnCommand } from "../../core/store/command.ts";
+import type { Command, OwnCommand, Outcome } from "../../core/store/command.ts";
 import { FIRST_RULES, NAMESPACE_RULES, RULES } from "../../core/store/state-machine-version.ts";
-import { type Outcome, StateMachine } from "../../core/store/state-machine.ts";
+import { StateMachine } from "../../core/store/state-machine.ts";
 import { FIRST_RELEASE, NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";
 import { RandomLog } from "./random-log.ts";
 

@@ -36,7 +36,7 @@ const linearizableRead: Check = async (member) => {
 };
 
 const dataCorruption: Check = (member) => {
-  if (member.store.alarms().some(({ alarm }) => alarm === "corrupt")) throw new Error("alarm activated: CORRUPT");
+  if (member.store.effectiveAlarms().some(({ alarm }) => alarm === "corrupt")) throw new Error("alarm activated: CORRUPT");
 };
 
 const nonLearner: Check = (member) => {
@@ -129,7 +129,7 @@ async function health(member: Member, request: ApiRequest, counts: HealthCounts,
 }
 
 async function unhealthyBecause(member: Member, excluded: readonly string[], serializable: boolean): Promise<string | undefined> {
-  for (const { alarm } of member.store.alarms()) {
+  for (const { alarm } of member.store.effectiveAlarms()) {
     const name = alarm.toUpperCase();
     if (!excluded.includes(name)) return `ALARM ${name}`;
   }

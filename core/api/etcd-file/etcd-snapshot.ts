@@ -9,7 +9,6 @@
 import { type Bytes, ascii, fromUint8Array } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import type { Role, User } from "../../store/auth/auth-state.ts";
-import type { Lease } from "../../store/lease/lease-table.ts";
 import type { FrozenVersions } from "../../store/mvcc/frozen-versions.ts";
 import { KeySlices } from "../../store/mvcc/read-budget.ts";
 import { sortInSlices, sortPositions } from "../../store/mvcc/sliced-sort.ts";
@@ -22,6 +21,7 @@ import { BucketBuilder, type BoltElement, PageCounter, PageWriter, type Pages, e
 import { STORED_LEASE, STORED_ROLE, STORED_USER, type StoredLease, type StoredRole, type StoredUser } from "./etcd-schema.ts";
 import { OWN_BUCKET, ownPartOf } from "./own-part.ts";
 import { RevisionName, VersionMessage } from "./stored-version.ts";
+import type { Lease } from "../../store/state-storage-port.ts";
 
 /** Stands for a pause. */
 const PAUSE = new Uint8Array(0);

@@ -7,11 +7,11 @@
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { errLeaseExists, errLeaseNotFound, errLeaseTtlTooLarge } from "../../errors.ts";
-import { assert, must } from "../../invariant.ts";
+import { assert, must, InvariantError } from "../../invariant.ts";
 import { type KeyRange, type LeaseId, NO_LEASE } from "../command.ts";
 import { leaseHash } from "../hash.ts";
 import type { RangeUnion } from "../mvcc/range-union.ts";
-import type { LeaseTable } from "../state-storage-port.ts";
+import type { LeaseTable, V2Expiry, Lease, LeaseListener } from "../state-storage-port.ts";
 import { type Attached, DeletedRanges, detachWithin } from "./deleted-ranges.ts";
 import { KeySet, type Right } from "./key-set.ts";
 import { LeaseMap } from "./lease-map.ts";
@@ -25,36 +25,6 @@ export const OWN_IDS_FROM = 0x4000_0000_0000_0000n;
 
 /** Up to this many keys per lease, repeating an access check is as cheap as caching it. */
 const CHECKED_EACH_TIME = 8;
-
-/** The expiry of a v2 TTL. */
-export interface V2Expiry {
-  /** Path of the node to delete, absolute and normalised. */
-  readonly path: Bytes;
-  /** Milliseconds since 1970, by the store's clock. */
-  readonly expiresAt: number;
-}
-
-/** The replicated part of a lease. */
-export interface Lease {
-  readonly id: LeaseId;
-  /** The TTL with which the lease was granted. */
-  readonly ttlSeconds: number;
-  /** Remaining time at the last checkpoint, with which a new leader continues; null for the full TTL. */
-  readonly remainingMs: number | null;
-  /** null for an ordinary lease. */
-  readonly v2: V2Expiry | null;
-}
-
-/** Called after every change, to maintain the leader's deadlines. Must not modify the table. */
-export interface LeaseListener {
-  granted(id: LeaseId, ttlSeconds: number): void;
-  revoked(id: LeaseId): void;
-  /** If defined, called instead of `revoked` for all TTLs of a deleted directory. */
-  revokedAll?(ids: readonly LeaseId[]): void;
-  checkpointed(id: LeaseId, remainingMs: number): void;
-  /** The whole table was replaced, by a snapshot. All leases must be read again. */
-  reset(): void;
-}
 
 /** The `Lease` fields are immutable, because a snapshot in progress shares the row. */
 interface Row extends Lease, Attached {
@@ -306,7 +276,8 @@ export class MemoryLeaseTable implements LeaseTable {
     assert(hash === this.#hash, () => `the hash of the leases is ${hash}, but the table has ${this.#hash}`);
   }
 
-  adopt(other: MemoryLeaseTable): void {
+  adopt(other: LeaseTable): void {
+    if (!(other instanceof MemoryLeaseTable)) throw new InvariantError("snapshots are read into in-memory tables");
     other.sweepStep(Infinity);
     [this.#deleted, this.#dropped, this.#sweeping] = [other.#deleted, [], null];
     this.#rows = other.#rows;

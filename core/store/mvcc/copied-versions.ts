@@ -21,7 +21,6 @@ import {
   typeLengthAt,
 } from "./version-block.ts";
 import { VersionRow } from "./version-row.ts";
-import type { VersionSink } from "./version-loader.ts";
 
 /** Byte offset of a version's two links. */
 export const LINKS_AT = 24;
@@ -64,7 +63,7 @@ export function readCopy(block: Block, word: number, end: number, row: VersionRo
  * Passes copies one by one to a sink that does not store versions in blocks.
  * @returns their number, or an error description
  */
-export function takeEach(copies: Uint8Array, sink: VersionSink<unknown>): number | string {
+export function takeEach(copies: Uint8Array, sink: { version(row: VersionRow): string | null }): number | string {
   const block = new Block(copies.length);
   block.bytes.set(copies);
   const row = new VersionRow();

@@ -7,7 +7,6 @@ import { assert, verify } from "../../invariant.ts";
 import { type AuthState, authPieces } from "../auth/auth-state.ts";
 import type { KeyValue } from "../command.ts";
 import { hashInSlices } from "../hash.ts";
-import type { Lease } from "../lease/lease-table.ts";
 import type { Deletion } from "../mvcc/compacted-deletions.ts";
 import { writesCopies } from "../mvcc/copied-versions.ts";
 import type { FrozenRecord, SnapshotVersions } from "../mvcc/frozen-versions.ts";
@@ -20,7 +19,6 @@ import { numberOf } from "../numbered-names.ts";
 import { PackedCopies } from "../packed-copies.ts";
 import { type PackedVersion, writeLease, writeNumbers, writePacked } from "../packed-version.ts";
 import { COMPACTED_DELETE_RULES, FIRST_RULES } from "../state-machine-version.ts";
-import type { SessionRow } from "../sessions.ts";
 import {
   ALARMS,
   ALARM_NAMES,
@@ -46,6 +44,7 @@ import {
   SNAPSHOT_CHUNK_BYTES,
   type SnapshotContent,
 } from "./snapshot.ts";
+import type { SessionRow, Lease } from "../state-storage-port.ts";
 
 /** Size at which a frame is completed, in bytes. A single large value can exceed it. */
 const FRAME_BYTES = 128 * 1024;

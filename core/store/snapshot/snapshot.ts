@@ -13,11 +13,12 @@ import { ascii } from "../../bytes/bytes.ts";
 import type { Alarm } from "../command.ts";
 import type { AuthState } from "../auth/auth-state.ts";
 import type { FrozenHash } from "../hash.ts";
-import type { Lease, MemoryLeaseTable } from "../lease/lease-table.ts";
+import type { MemoryLeaseTable } from "../lease/lease-table.ts";
 import type { FrozenVersions, SnapshotVersions } from "../mvcc/frozen-versions.ts";
 import type { LoadedVersions } from "../mvcc/store-parts.ts";
 import type { VersionStream } from "../mvcc/version-stream.ts";
-import type { MemorySessionTable, SessionRow } from "../sessions.ts";
+import type { MemorySessionTable } from "../sessions.ts";
+import type { SessionRow, Lease } from "../state-storage-port.ts";
 
 export const SNAPSHOT_FORMAT = 1;
 /** Supports sessions, users and roles. */

@@ -4,12 +4,12 @@
  */
 import { EMPTY } from "../../bytes/bytes.ts";
 import type { KeyValue, LeaseId, Steps } from "../command.ts";
-import type { Lease } from "../lease/lease-table.ts";
 import { foundAgain } from "../mvcc/long-range.ts";
 import type { HeldRevision } from "../version-store-port.ts";
 import type { V2Node } from "./v2-command.ts";
 import { errV2ListingTooDeep } from "./v2-errors.ts";
 import { type ListedSource, type NodeSource, fileNode, readChildren } from "./v2-nodes.ts";
+import type { Lease } from "../state-storage-port.ts";
 
 /** Keys per slice, which takes about a millisecond, and the number of bytes that count as one more key. */
 const SLICE_KEYS = 1_000;

@@ -15,7 +15,6 @@
 import { type Bytes, EMPTY, prefixEnd } from "../../bytes/bytes.ts";
 import { assert, verify } from "../../invariant.ts";
 import { type KeyValue, type LeaseId, NO_LEASE } from "../command.ts";
-import type { Lease } from "../lease/lease-table.ts";
 import { dropUnusedTtl } from "../lease/leased-keys.ts";
 import { type V2Action, type V2Command, type V2Node, type V2Note, type V2Result, isRemoval } from "./v2-command.ts";
 import type { V2Context } from "./v2-context.ts";
@@ -29,6 +28,7 @@ import {
 } from "./v2-errors.ts";
 import { findNode, hasChildren, nonDirectoriesAbove, whyNotFound } from "./v2-nodes.ts";
 import { ROOT, afterFaulty, directoryKey, parentPath } from "./v2-path.ts";
+import type { Lease } from "../state-storage-port.ts";
 
 /** Length of the name of a key created by `post`. */
 const IN_ORDER_DIGITS = 20;

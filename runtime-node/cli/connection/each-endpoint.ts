@@ -3,8 +3,7 @@
 /** Description of the flag --cluster. */
 export const CLUSTER = "use all members of the cluster instead of only --endpoints";
 import { isQuorateError } from "../../../core/errors.ts";
-import type { Cluster } from "../commands/cluster/cluster.ts";
-import type { MembersReply } from "../commands/cluster/member.ts";
+import type { Cluster, MembersReply } from "../commands/cluster/cluster.ts";
 
 export type Asked<T> = { readonly endpoint: string; readonly tookMs: number } & ({ readonly reply: T } | { readonly error: string });
 

@@ -1,5 +1,4 @@
 /** The source or destination of a mirror, with the requests that a mirror needs. */
-import type { ClientStore } from "../../../client/http-store.ts";
 import { isQuorateError } from "../../../core/errors.ts";
 import { repeat } from "../../../core/recipes/repeat.ts";
 import { type Bytes, ZERO, ascii } from "../../../core/bytes/bytes.ts";
@@ -7,6 +6,7 @@ import type { KeyRange, KeyValue, LeaseId, RangeRequest, RangeResult, TxnRequest
 import { createdAt, foundAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../../../core/recipes/requests.ts";
 import type { AsOf, RecipeContext } from "../../../core/recipes/client-port.ts";
 import type { Cluster, Header } from "../commands/cluster/cluster.ts";
+import type { ClientStore } from "../../../client/wire.ts";
 
 /** Prefix of the mirrors' own records, which are never mirrored. */
 export const RECORDS = ascii("/quorate/mirror/");

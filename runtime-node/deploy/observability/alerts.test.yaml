@@ -98,6 +98,29 @@ tests:
               summary: Alarm nospace of member 2a
               description: Writes are refused until it is disarmed.
               runbook: The store is full
+  - name: space and alarms of namespaces
+    interval: 1m
+    input_series:
+      - { series: 'quorate_namespace_size_in_use_bytes{job="quorate",namespace="shop"}', values: "90x20" }
+      - { series: 'quorate_namespace_quota_bytes{job="quorate",namespace="shop"}', values: "100x20" }
+      - { series: 'quorate_namespace_alarm{job="quorate",namespace="prod",exported_namespace="shop",alarm="nospace"}', values: "1x20" }
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: QuorateNamespaceSpaceLow
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate, namespace: shop }
+            exp_annotations:
+              summary: Namespace shop has used 90% of its quota
+              description: Compact its history, delete keys, or raise --namespace-quota-bytes.
+              runbook: The store is full
+      - eval_time: 10m
+        alertname: QuorateNamespaceAlarm
+        exp_alerts:
+          - exp_labels: { severity: critical, job: quorate, namespace: prod, exported_namespace: shop, alarm: nospace }
+            exp_annotations:
+              summary: Alarm nospace in namespace shop
+              description: Writes to this namespace are refused until it is disarmed.
+              runbook: The store is full
   - name: a slow disk
     interval: 1m
     input_series:

@@ -117,6 +117,22 @@ groups:
           summary: "Alarm {{ $labels.alarm }} of member {{ $labels.member }}"
           description: Writes are refused until it is disarmed.
           runbook: The store is full
+      # Prometheus renames the label to exported_namespace if the target has a namespace label, as is usual in Kubernetes.
+      - alert: QuorateNamespaceSpaceLow
+        expr: quorate_namespace_size_in_use_bytes{job="quorate"} / quorate_namespace_quota_bytes{job="quorate"} > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Namespace {{ or $labels.exported_namespace $labels.namespace }} has used {{ $value | humanizePercentage }} of its quota"
+          description: Compact its history, delete keys, or raise --namespace-quota-bytes.
+          runbook: The store is full
+      - alert: QuorateNamespaceAlarm
+        expr: max by (job, namespace, exported_namespace, alarm) (quorate_namespace_alarm{job="quorate"}) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "Alarm {{ $labels.alarm }} in namespace {{ or $labels.exported_namespace $labels.namespace }}"
+          description: Writes to this namespace are refused until it is disarmed.
+          runbook: The store is full
       - alert: QuorateAmnesia
         expr: increase(quorate_raft_amnesia_total{job="quorate"}[1h]) > 0
         labels: { severity: critical }

@@ -6,9 +6,8 @@
  *
  * It knows only the commands that the simulation uses. Sources: etcd's API guarantees; for sessions, Raft dissertation §6.3.
  */
-import type { Command, CommandBody, Compare, Operation, TxnRequest } from "../../../core/store/command.ts";
+import type { Command, CommandBody, Compare, Operation, TxnRequest, CommandSession } from "../../../core/store/command.ts";
 import type { KeyValue, Response, SingleRequest } from "../../history/history.ts";
-import type { CommandSession } from "../../../core/store/sessions.ts";
 import { State, apply, endLease, inRange } from "../../history/model.ts";
 
 export type ModelOutcome =

@@ -14,10 +14,11 @@ import type {
   OperationResult,
   RangeRequest,
   Result,
+  CommandSession,
+  Outcome,
 } from "../../../core/store/command.ts";
 import { formatAuthor } from "../../../core/store/author.ts";
-import type { CommandSession } from "../../../core/store/sessions.ts";
-import type { Outcome, StateMachine } from "../../../core/store/state-machine.ts";
+import type { StateMachine } from "../../../core/store/state-machine.ts";
 import type { WatchEvent } from "../../../core/store/watch/watcher.ts";
 import type { KeyValue as ModelKeyValue, Operation as Untold, Response, SingleResult } from "../../history/history.ts";
 import { demand } from "../violation.ts";

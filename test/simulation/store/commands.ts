@@ -8,9 +8,9 @@ import type {
   PutRequest,
   StoreCommand,
   TxnRequest,
+  CommandSession,
 } from "../../../core/store/command.ts";
 import { checkTxn } from "../../../core/store/mvcc/transaction.ts";
-import type { CommandSession } from "../../../core/store/sessions.ts";
 import { isQuorateError } from "../../../core/errors.ts";
 import type { Chance } from "../../helpers/chance.ts";
 import { putOf, rangeOf } from "../s2/clients.ts";

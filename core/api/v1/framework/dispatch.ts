@@ -15,7 +15,6 @@ import {
 import { NOTES } from "../../../recipes/dedup.ts";
 import { keysUnder } from "../../../recipes/requests.ts";
 import type { Member } from "../../../replica/member.ts";
-import type { CommandSession } from "../../../store/sessions.ts";
 import { type Caller, nameOf } from "../../auth/caller.ts";
 import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
 import { NAMESPACE_HEADER } from "../../http/choose-namespace.ts";
@@ -51,6 +50,7 @@ import { wantsEvents } from "./waiting.ts";
 import { RequestCredentials } from "./request-credentials.ts";
 import { REVISION, TIME } from "./reply.ts";
 import type { V1Services } from "./services.ts";
+import type { CommandSession } from "../../../store/command.ts";
 
 /** An operation, with everything that can be prepared before a request arrives. */
 export interface Entry {

@@ -26,13 +26,13 @@ import type { Bytes } from "../../../bytes/bytes.ts";
 import type { RecipeContext } from "../../../recipes/client-port.ts";
 import type { Member } from "../../../replica/member.ts";
 import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
-import type { CommandSession } from "../../../store/sessions.ts";
 import type { MemberStore } from "../../member-store.ts";
 import type { Sliced } from "../../../recipes/slices.ts";
 import { wantsEvents } from "./waiting.ts";
 import type { ClientInput, ClientOutput, RouteTypes } from "./hono-schema.ts";
 import { requireLeader } from "./require-leader.ts";
 import type { V1Services } from "./services.ts";
+import type { CommandSession } from "../../../store/command.ts";
 
 export type Method = "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
 

@@ -13,11 +13,20 @@ import { NamedLines } from "../../named-lines.ts";
 import { workInTurns } from "../../work-in-turns.ts";
 import type { DenseBodies } from "./dense-bodies.ts";
 import type { Note } from "../history/cluster-event-log.ts";
-import type { DutyRefusal } from "../jobs/job-context.ts";
 import type { SchemaHost } from "../operations/config/schema-checks.ts";
 import type { ReplyMemory } from "../../reply-memory.ts";
 import type { MemberStoreOptions } from "../../member-store.ts";
 import { EventShare } from "./event-share.ts";
+
+/** Background work that was refused for lack of rights. */
+export interface DutyRefusal {
+  readonly duty: "schedule" | "check";
+  /** Name of the schedule. */
+  readonly subject?: string | undefined;
+  /** User in whose name it would have run. */
+  readonly user?: string | undefined;
+  readonly error: Error;
+}
 
 export interface V1Deps extends MemberStoreOptions {
   readonly member: Member;

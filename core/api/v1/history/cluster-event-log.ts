@@ -25,10 +25,13 @@ export interface Note {
   /** What it did, to be read after its name. */
   readonly text: string;
   readonly tone?: Tone;
+  /** Set for an alarm of a namespace. Only that namespace shows the event. */
+  readonly namespace?: string;
 }
 
 export interface ChronicleOptions {
   readonly member: Pick<Member, "memberId" | "status" | "members"> & { readonly store: Pick<Member["store"], "alarms"> };
+  readonly namespaces?: () => readonly { readonly name: string; readonly store: Pick<Member["store"], "alarms"> }[];
   /** The connections to the other members. */
   readonly links: () => readonly Pick<TransportStats, "peer" | "connected" | "problem" | "changedAt">[];
   readonly wallMs: () => number;
@@ -44,8 +47,10 @@ interface Seen {
   readonly leaderId: string;
   readonly term: number;
   readonly members: readonly PeerInfo[];
-  readonly alarms: readonly Alarm[];
+  readonly alarms: readonly KeyspaceAlarm[];
 }
+
+type KeyspaceAlarm = Alarm & Pick<Note, "namespace">;
 
 const ALARMS: Readonly<Record<Alarm["alarm"], string>> = {
   nospace: "is full: the alarm NOSPACE was raised",
@@ -82,7 +87,9 @@ export class Chronicle {
   look(): void {
     const { member } = this.#options;
     const { leaderId, term, leaderSince, startedAt } = member.status();
-    const now: Seen = { leaderId, term, members: member.members(), alarms: member.store.alarms() };
+    const namespaces = this.#options.namespaces?.() ?? [];
+    const namespaceAlarms = namespaces.flatMap(({ name, store }) => store.alarms().map((alarm) => ({ ...alarm, namespace: name })));
+    const now: Seen = { leaderId, term, members: member.members(), alarms: [...member.store.alarms(), ...namespaceAlarms] };
     const before = this.#seen;
     this.#seen = now;
     if (before === undefined) this.#note({ time: startedAt, kind: "member", name: this.#nameOf(member.memberId), text: this.#started });
@@ -123,12 +130,12 @@ export class Chronicle {
     for (const one of before) if (!now.some(({ id }) => id === one.id)) note(one, "was removed from the cluster");
   }
 
-  #alarms(before: readonly Alarm[], now: readonly Alarm[]): void {
+  #alarms(before: readonly KeyspaceAlarm[], now: readonly KeyspaceAlarm[]): void {
     const time = this.#options.wallMs();
-    const isIn = (all: readonly Alarm[], { alarm, memberId }: Alarm): boolean =>
-      all.some((one) => one.alarm === alarm && one.memberId === memberId);
-    const note = ({ memberId }: Alarm, text: string, tone: Tone): void =>
-      this.#note({ time, kind: "alarm", name: this.#nameOf(memberId), text, tone });
+    const isIn = (all: readonly KeyspaceAlarm[], { alarm, memberId, namespace }: KeyspaceAlarm): boolean =>
+      all.some((one) => one.alarm === alarm && one.memberId === memberId && one.namespace === namespace);
+    const note = ({ memberId, namespace }: KeyspaceAlarm, text: string, tone: Tone): void =>
+      this.#note({ time, kind: "alarm", name: this.#nameOf(memberId), text, tone, ...(namespace === undefined ? {} : { namespace }) });
     for (const one of now) if (!isIn(before, one)) note(one, ALARMS[one.alarm], "bad");
     for (const one of before) if (!isIn(now, one)) note(one, `no longer has the alarm ${one.alarm.toUpperCase()}`, "good");
   }

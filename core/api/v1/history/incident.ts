@@ -76,7 +76,7 @@ const incident = operation({
     const askedMs = services.wallMs();
     const asked = members.map(async ({ id }) => [id, await services.factsOf?.(id)] as const);
     const said = (await Promise.all(asked)).flatMap(([id, facts]) => (facts === undefined ? [] : [[id, facts] as const]));
-    const alarms = member.store.alarms();
+    const alarms = member.store.effectiveAlarms();
     const alarmed = members.filter(({ id }) => alarms.some(({ memberId }) => memberId === id)).map(({ name }) => name);
     const report = incidentReport({
       memberId: member.memberId,

@@ -10,8 +10,7 @@ import { errBadField, errCompacted, errConflict, errResultNotKept, isQuorateErro
 import { isPlain } from "../../../recipes/names.ts";
 import { isCompacted } from "../../../recipes/repeat.ts";
 import { deleteOp, modifiedAt, oneKey, putOp, txnOf } from "../../../recipes/requests.ts";
-import { type KeyRange, NO_LEASE, type Operation as StoreOperation, type TxnResult } from "../../../store/command.ts";
-import type { CommandSession } from "../../../store/sessions.ts";
+import { type KeyRange, NO_LEASE, type Operation as StoreOperation, type TxnResult, type CommandSession } from "../../../store/command.ts";
 import { MemberStore } from "../../member-store.ts";
 import { beginningOf, revisionOfStep, stepOf } from "../idempotency/start-revision.ts";
 import { type ConditionHeaders, conditionHeaders, conditionsOf } from "../framework/conditions.ts";

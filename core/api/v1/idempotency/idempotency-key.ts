@@ -3,10 +3,10 @@ import { type Bytes, fromUint8Array, toUint8Array } from "../../../bytes/bytes.t
 import { utf8Encode } from "../../../bytes/utf8.ts";
 import { errBadField } from "../../../errors.ts";
 import { REQUEST_ID_PREFIX } from "../../../recipes/request-id.ts";
-import type { LeaseId } from "../../../store/command.ts";
+import type { LeaseId, CommandSession } from "../../../store/command.ts";
 import { ownLeaseId } from "../../../store/lease/shared-lease-ids.ts";
 import { finishHash, hashBytes } from "../../../store/mvcc/version.ts";
-import { type CommandSession, ONE_COMMAND, ONE_REQUEST, isRequestSession } from "../../../store/sessions.ts";
+import { ONE_COMMAND, ONE_REQUEST, isRequestSession } from "../../../store/sessions.ts";
 import type { Caller } from "../../auth/caller.ts";
 import type { ApiRequest } from "../../http/exchange.ts";
 import { queryOfRest } from "../framework/request-credentials.ts";

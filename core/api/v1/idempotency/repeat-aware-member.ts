@@ -5,8 +5,8 @@
 import { type QuorateError, errLeaseExists, isReason } from "../../../errors.ts";
 import { isStoreFull, refusalCommand } from "../../../replica/capacity.ts";
 import type { Member, ProposalAttributes } from "../../../replica/member.ts";
-import type { Applied, CommandBody, Operation, ResultOf, TxnRequest, TxnResult } from "../../../store/command.ts";
-import { type CommandSession, isRequestSession } from "../../../store/sessions.ts";
+import type { Applied, CommandBody, Operation, ResultOf, TxnRequest, TxnResult, CommandSession } from "../../../store/command.ts";
+import { isRequestSession } from "../../../store/sessions.ts";
 import { ForwardingMember } from "../../../replica/forwarding.ts";
 
 export class RepeatAwareMember extends ForwardingMember {

@@ -12,8 +12,8 @@ import { errSessionLost, errTimeout, isQuorateError, isReason } from "../../../e
 import { isPassing, isUnknown } from "../../../recipes/repeat.ts";
 import { oneKey, readOf, txnOf } from "../../../recipes/requests.ts";
 import { isStoreFull } from "../../../replica/capacity.ts";
-import type { RequestResult } from "../../../store/command.ts";
-import { type CommandSession, formatOutcome, isRequestSession } from "../../../store/sessions.ts";
+import type { RequestResult, CommandSession } from "../../../store/command.ts";
+import { formatOutcome, isRequestSession } from "../../../store/sessions.ts";
 import type { ApiReply } from "../../http/exchange.ts";
 import type { Call, RepeatPolicy } from "../framework/operation.ts";
 import { withBodies, withoutBodies } from "./queue-replies.ts";

@@ -4,8 +4,7 @@
  */
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { deleteOp, isAt, oneKey, txnOf } from "../../../recipes/requests.ts";
-import type { Operation, TxnResult } from "../../../store/command.ts";
-import type { CommandSession } from "../../../store/sessions.ts";
+import type { Operation, TxnResult, CommandSession } from "../../../store/command.ts";
 import type { MemberStore } from "../../member-store.ts";
 
 export interface Beginning {

@@ -4,16 +4,6 @@ import { AuthorisedMember } from "../../auth/authorised-member.ts";
 import { MemberStore } from "../../member-store.ts";
 import type { V1Services } from "../framework/services.ts";
 
-/** Background work that was refused for lack of rights. */
-export interface DutyRefusal {
-  readonly duty: "schedule" | "check";
-  /** Name of the schedule. */
-  readonly subject?: string | undefined;
-  /** User in whose name it would have run. */
-  readonly user?: string | undefined;
-  readonly error: Error;
-}
-
 export function contextAs(services: V1Services, user: string): RecipeContext {
   return { store: new MemberStore(new AuthorisedMember(services.member, { user }), services), host: services.host };
 }

@@ -13,9 +13,9 @@ import { LOOKS_AT_ONCE } from "../../../store/mvcc/long-range.ts";
 import { Scope } from "../../../tokens/scope.ts";
 import { AuthorisedMember } from "../../auth/authorised-member.ts";
 import { CheckDuty } from "./health-check-job.ts";
-import { type DutyRefusal, contextAs } from "./job-context.ts";
+import { contextAs } from "./job-context.ts";
 import { LATE_TIMER_TOLERANCE_MS, ScheduleDuty } from "./schedule-job.ts";
-import type { V1Services } from "../framework/services.ts";
+import type { V1Services, DutyRefusal } from "../framework/services.ts";
 
 const EVERY: Schedule = { everyMs: 1_000, queue: "q", body: "tick", catchUp: "one" };
 const SCHEDULE = "/quorate/schedules/s" as Bytes;

@@ -237,3 +237,30 @@ export async function tlsOf({ cacert, cert, key, insecureSkipTlsVerify }: Client
   const { options } = readTlsFiles({ ca: file("cacert", cacert), cert: file("cert", cert), key: file("key", key) }, {}, Date.now());
   return { ...options, ...trust };
 }
+
+export interface MemberMessage {
+  readonly ID?: string;
+  readonly name?: string;
+  readonly peerURLs?: readonly string[];
+  readonly clientURLs?: readonly string[];
+  readonly isLearner?: boolean;
+}
+
+export interface MembersReply {
+  readonly header?: Header;
+  readonly member?: MemberMessage;
+  readonly members?: readonly MemberMessage[];
+}
+
+export interface StatusReply {
+  readonly header?: Header;
+  readonly version?: string;
+  readonly dbSize?: string;
+  readonly dbSizeInUse?: string;
+  readonly leader?: string;
+  readonly raftIndex?: string;
+  readonly raftTerm?: string;
+  readonly raftAppliedIndex?: string;
+  readonly errors?: readonly string[];
+  readonly isLearner?: boolean;
+}

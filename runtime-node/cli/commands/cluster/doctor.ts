@@ -13,11 +13,10 @@ import type { Finding } from "../../doctor/finding.ts";
 import { readTlsFiles } from "../../../tls/tls-files.ts";
 import { newCommand, onCluster, type Run } from "../../client-command.ts";
 import { type Asked, askEach } from "../../connection/each-endpoint.ts";
-import type { StatusReply } from "./endpoint.ts";
 import { type Incident, incidentLines, lineText } from "../../../../client/incident.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { CommandError } from "../../exit-codes.ts";
-import type { MembersReply } from "./member.ts";
+import type { MembersReply, StatusReply } from "./cluster.ts";
 
 const SYNCS = 50;
 /** etcd's recommended limit for the 99th percentile. Source: https://etcd.io/docs/v3.4/faq/ */

@@ -5,24 +5,11 @@ import { parseDuration } from "../../../../core/recipes/durations.ts";
 import { humanBytes } from "../../../snapshot/status.ts";
 import { tell } from "../../../visible-text.ts";
 import { hexOf, newCommand, onCluster, wholeOf } from "../../client-command.ts";
-import type { Cluster, Header } from "./cluster.ts";
+import type { Cluster, Header, StatusReply } from "./cluster.ts";
 import { type Asked, CLUSTER, askEach, endpointsOf } from "../../connection/each-endpoint.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { headerFields } from "../../connection/messages.ts";
 import { type FieldLine, base64Of } from "../../output/printer.ts";
-
-export interface StatusReply {
-  readonly header?: Header;
-  readonly version?: string;
-  readonly dbSize?: string;
-  readonly dbSizeInUse?: string;
-  readonly leader?: string;
-  readonly raftIndex?: string;
-  readonly raftTerm?: string;
-  readonly raftAppliedIndex?: string;
-  readonly errors?: readonly string[];
-  readonly isLearner?: boolean;
-}
 
 interface HashReply {
   readonly header?: Header;

@@ -2,25 +2,11 @@
 import type { Command } from "commander";
 import { tell } from "../../../visible-text.ts";
 import { hexOf, idOf, newCommand, onCluster } from "../../client-command.ts";
-import type { Cluster, Header } from "./cluster.ts";
+import type { Cluster, MemberMessage, MembersReply } from "./cluster.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { headerFields } from "../../connection/messages.ts";
 import type { FieldLine, Shown } from "../../output/printer.ts";
 import { startAdvice, startCommand } from "../../start-command.ts";
-
-export interface MemberMessage {
-  readonly ID?: string;
-  readonly name?: string;
-  readonly peerURLs?: readonly string[];
-  readonly clientURLs?: readonly string[];
-  readonly isLearner?: boolean;
-}
-
-export interface MembersReply {
-  readonly header?: Header;
-  readonly member?: MemberMessage;
-  readonly members?: readonly MemberMessage[];
-}
 
 /** Description of the argument `<id>`. */
 const MEMBER = "hexadecimal ID or name of the member";

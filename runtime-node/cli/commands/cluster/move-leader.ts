@@ -2,9 +2,9 @@
 import type { Command } from "commander";
 import { hexOf, newCommand, onCluster } from "../../client-command.ts";
 import { askEach } from "../../connection/each-endpoint.ts";
-import type { StatusReply } from "./endpoint.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { memberId } from "./member.ts";
+import type { StatusReply } from "./cluster.ts";
 
 export function command(): Command {
   const command = newCommand("move-leader", "transfer leadership to another member", [

@@ -4,10 +4,10 @@ import { type Command, Option } from "commander";
 import { humanBytes } from "../../../snapshot/status.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
 import { type Asked, CLUSTER, askEach, endpointsOf } from "../../connection/each-endpoint.ts";
-import type { StatusReply } from "./endpoint.ts";
 import { untilTold } from "../recipes/hold-command.ts";
 import type { Table } from "../../output/printer.ts";
 import { tableOf } from "../../output/table.ts";
+import type { StatusReply } from "./cluster.ts";
 
 const EVERY_MS = 1_000;
 const HEADS = ["ENDPOINT", "ROLE", "APPLIED", "LAG", "WRITES/S", "SIZE", "TOOK"];

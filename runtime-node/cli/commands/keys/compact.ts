@@ -1,8 +1,8 @@
 /** `quorate compact`: deletes the history before a revision. */
 import type { Command } from "commander";
 import { newCommand, onCluster } from "../../client-command.ts";
-import type { StatusReply } from "../cluster/endpoint.ts";
 import { CommandError } from "../../exit-codes.ts";
+import type { StatusReply } from "../cluster/cluster.ts";
 
 export function command(): Command {
   const command = newCommand("compact", "delete the history before a revision", ["compact 1000", "compact --physical"]);
