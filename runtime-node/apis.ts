@@ -39,7 +39,7 @@ import { validateAside } from "./process/schema-thread.ts";
 import { onBeat } from "./process/ticker.ts";
 import { timeBudget } from "./process/time-budget.ts";
 import { serviceProber } from "./service-prober.ts";
-import { after, clock, every, pause, randomBytes } from "./timing.ts";
+import { after, clock, every, randomBytes } from "./timing.ts";
 
 export type Apis = Readonly<ReturnType<typeof buildApis>>;
 
@@ -182,7 +182,7 @@ function sharedV1Deps(local: LocalMember, cleanup: CleanupStack): SharedV1Deps {
     maxTxnOps: settings["max-txn-ops"],
     maxRequestBytes: settings["max-request-bytes"],
     minLeaseTtlSeconds: minLeaseTtlSeconds(settings),
-    pause,
+    pause: local.scheduler.pause,
     after,
     randomBytes,
     wallMs: () => clock.wallMs(),

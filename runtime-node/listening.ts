@@ -16,6 +16,7 @@ import { throttleLog, throttleRefusals, type Refusal } from "./observability/log
 import type { LocalMember } from "./open-member.ts";
 import { clock, every } from "./timing.ts";
 import type { ListenerTls } from "./tls/listener-tls.ts";
+import type { Scheduler } from "../core/flow/scheduler.ts";
 
 export interface Listeners {
   readonly http: readonly HttpListener[];
@@ -28,7 +29,7 @@ export interface Listeners {
 
 /** Starts to accept connections, and advertises the client URLs to the cluster. */
 export async function openListeners(local: LocalMember, apis: Apis, cleanup: CleanupStack): Promise<Listeners> {
-  const { settings, limits, onNotice, room, buffers, tls } = local;
+  const { settings, limits, onNotice, room, buffers, tls, scheduler } = local;
   const {
     main: { served, sockets },
     namespaces,
@@ -38,7 +39,7 @@ export async function openListeners(local: LocalMember, apis: Apis, cleanup: Cle
   const grpc = grpcServer(local, apis);
   local.shedders.push(grpc, { shed: () => listeners.reduce((ended, listener) => ended + listener.shed(), 0) });
   cleanup.defer(() => Promise.all([grpc.close(), ...listeners.map((listener) => listener.close())]));
-  const webSockets = new WebSockets({ sockets, access: served.access, buffers, every, onError: shared.onError, namespaces });
+  const webSockets = new WebSockets({ scheduler, sockets, access: served.access, buffers, every, onError: shared.onError, namespaces });
   cleanup.defer(() => webSockets.close());
   const onRefused = throttleRefusals(
     (refusal) => onNotice("warn", "refused a client connection", { ...refusal }),
@@ -48,7 +49,7 @@ export async function openListeners(local: LocalMember, apis: Apis, cleanup: Cle
     (reason, connections) => onNotice("warn", "closed new client connections at once", { connections, reason }),
     () => clock.monotonicMs(),
   );
-  const common = { connectionsMax: limits.max.connections, room, buffers, shared, listeners, onRefused, onDropped, tls };
+  const common = { scheduler, connectionsMax: limits.max.connections, room, buffers, shared, listeners, onRefused, onDropped, tls };
   const forClients = { ...common, served, webSockets, namespaces };
   const onHttp2 = servesGrpc(hostOf(process.versions)) ? grpc.accept : undefined;
   const clientUrls = await listenOn({ ...forClients, urls: settings["listen-client-urls"], onHttp2 });
@@ -69,6 +70,7 @@ interface ListenOptions {
   /** For all together. */
   readonly room: HttpListenerOptions["room"];
   readonly buffers: HttpListenerOptions["buffers"];
+  readonly scheduler: Scheduler;
   readonly shared: Pick<AppDeps, "bodyBytesMax" | "onError">;
   /** New listeners are added to it. */
   readonly listeners: HttpListener[];
@@ -86,6 +88,7 @@ async function listenOn(options: ListenOptions) {
   const fallback = fetchFallback(served, shared.onError, tls);
   const listenerOf = (more: Pick<HttpListenerOptions, "tls" | "onTls">): HttpListener =>
     new HttpListener({
+      scheduler: options.scheduler,
       table: served.table,
       access: served.access,
       bodyBytesMax: shared.bodyBytesMax,
@@ -120,9 +123,13 @@ async function listenOn(options: ListenOptions) {
   return bound;
 }
 
-function grpcServer({ settings, limits, logger, tls, buffers }: LocalMember, { member, main, namespaces, http: shared }: Apis): GrpcServer {
+function grpcServer(
+  { settings, limits, logger, tls, buffers, scheduler }: LocalMember,
+  { member, main, namespaces, http: shared }: Apis,
+): GrpcServer {
   const { served } = main;
   return new GrpcServer({
+    scheduler,
     member,
     ...main.grpc,
     maxRequestBytes: settings["max-request-bytes"],

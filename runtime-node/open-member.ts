@@ -35,7 +35,7 @@ import { pressureOn } from "./process/memory.ts";
 import { BEAT_MS, onBeat } from "./process/ticker.ts";
 import { refuseInterrupted } from "./snapshot/directory-swap.ts";
 import { finishNewCluster, forceNewCluster } from "./snapshot/force-new-cluster.ts";
-import { clock, every, pause, randomBytes } from "./timing.ts";
+import { clock, every, randomBytes, nodeScheduler } from "./timing.ts";
 import { clientTls, memberTls } from "./tls/tls-settings.ts";
 
 const DAY_MS = 86_400_000;
@@ -71,11 +71,12 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
   const version = packageVersion();
   const facts = (): Promise<MemberFacts> =>
     ownFacts({ clock, version, directory, slowestWriteMs: () => measures.slowestWrite.value * 1_000, status: () => replica.status() });
+  const scheduler = nodeScheduler();
   const replica: Replica = new Replica({
     consensus: new MeasuredConsensus(tracing.consensus(consensus), measures),
     clock,
     randomBytes,
-    pause: () => pause("member"), // expiry, notification and compaction do not wait behind readers
+    pause: () => scheduler.yield("system"),
     ...replicaSettings(settings, limits),
     attributes: () =>
       clientUrls === null ? null : { name: settings.name, clientUrls, peerUrls: settings["initial-advertise-peer-urls"], rules: RULES },
@@ -111,6 +112,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     version,
     measures,
     pauses,
+    scheduler,
     tracing,
     consensus,
     transport,

@@ -1,46 +1,21 @@
 /** What the core needs from its host, on Node: clocks, timers, random numbers, and yielding to the event loop. */
 import { randomFillSync, webcrypto } from "node:crypto";
+import { performance } from "node:perf_hooks";
 import * as timers from "node:timers";
-import { type Line, Lines } from "../core/api/lines.ts";
 import type { Clock } from "../core/replica/clock-port.ts";
+import { Scheduler } from "../core/flow/scheduler.ts";
 
 export const clock: Clock = {
   wallMs: () => Date.now(),
-  monotonicMs: () => performance.now(),
+  monotonicMs: () => globalThis.performance.now(),
 };
 
-/** Those who wait for their next slice of work. */
-const waiting = new Lines<() => void>();
-/** Whether the next turn is planned. */
-let hasTurns = false;
-/** A write needs several rounds of the event loop. After a slice that took so long, as with the garbage collector, it gets the time for all. */
-const LONG_SLICE_MS = 8;
-const REST_MS = 4;
-
-/**
- * Yields until the event loop has handled sockets and timers, and nobody else who works in slices has an earlier turn. There is one slice in
- * each round of the event loop, so that others wait for one slice at most, however many long tasks there are.
- * @param line lines are served in rotation
- */
-export function pause(line: Line = ""): Promise<void> {
-  return new Promise((resolve) => {
-    waiting.join(line, resolve);
-    if (!hasTurns) planTurn();
-    hasTurns = true;
-  });
-}
-
-function planTurn(): void {
-  let beganMs = 0;
-  setImmediate(() => {
-    beganMs = performance.now();
-    waiting.next()!();
-  });
-  // Runs in the same round, when the slice has ended.
-  setImmediate(() => {
-    if (waiting.size === 0) hasTurns = false;
-    else if (performance.now() - beganMs < LONG_SLICE_MS) planTurn();
-    else timers.setTimeout(planTurn, REST_MS); // not the global one, which tests of programs stop
+/** Creates the scheduler of a member. It avoids the global timers, which the tests of a host program may have faked. */
+export function nodeScheduler(): Scheduler {
+  return new Scheduler({
+    monotonicMs: () => performance.now(),
+    defer: timers.setImmediate,
+    after: (ms, call) => timers.setTimeout(call, ms),
   });
 }
 

@@ -7,7 +7,6 @@ import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
 import type { OnInternalError } from "../../core/api/http/error-table.ts";
 import { asQuorateError } from "../../core/api/http/error-table.ts";
 import { type Credentials, REQUEST_ID, type ReplySink, type RequestSource, traceIdOf } from "../../core/api/http/exchange.ts";
-import type { FairShare } from "../../core/api/fair-share.ts";
 import type { Asker } from "../../core/api/read-turns.ts";
 import type { Room } from "../../core/api/room.ts";
 import { grpcMessage, grpcPrefix, wholeLengthAt } from "../../core/api/v3/codec/grpc-message.ts";
@@ -24,6 +23,7 @@ import { type Packer, claimedSize, unpack, unpackUpTo } from "./compression.ts";
 import { type GrpcStatus, OK, encodeMessage, statusOf } from "./grpc-status.ts";
 import { type Message, MessageReader, type Messages } from "./message-reader.ts";
 import type { Turns } from "./turns.ts";
+import { type Scheduler, BATCH_ITEMS } from "../../core/flow/scheduler.ts";
 
 /** Bytes of messages since the start, including their prefixes. */
 export interface Traffic {
@@ -52,8 +52,7 @@ export interface CallHost {
   readonly largeRequests: LargeRequests;
   readonly packer: Packer;
   readonly http2: Pick<Http2Connection, "countHeld" | "countUnsent" | "socket" | "unsent">;
-  /** For the messages of all its streams. */
-  readonly share: FairShare;
+  readonly scheduler: Scheduler;
   readonly traffic: Traffic;
   /** See `Asker`. */
   whenReading(call: GrpcCall): Promise<void> | undefined;
@@ -167,7 +166,7 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
       this.#reader ??= new MessageReader(this.#host.messageBytesMax, this.header("grpc-encoding") ?? "", this.#host.heldBytes);
       const messages = this.#reader.read(chunk);
       if (this.#messages !== null) this.#messages.received += messages.length;
-      if (messages.length === 1 && (this.#messages === null || this.#host.share.take())) {
+      if (messages.length === 1 && (this.#messages === null || this.#host.scheduler.tryRun("message"))) {
         const [message] = messages;
         const wait = this.#handle(message!);
         if (wait !== undefined) this.#pause(wait);
@@ -178,9 +177,12 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
   }
 
   async #deliver(messages: Messages): Promise<void> {
-    const { share } = this.#host;
+    const { scheduler } = this.#host;
+    let index = 0;
     for (const message of messages) {
-      if (!share.take()) await share.wait();
+      // Admitted in batches: beside a flood, a stream would otherwise get only one message per iteration.
+      const batch = Math.min(BATCH_ITEMS, messages.length - index);
+      if (index++ % BATCH_ITEMS === 0 && !scheduler.tryRun("message", batch)) await scheduler.yield("message", this.#host, batch);
       if (this.#over) return;
       const wait = this.#handle(message);
       if (wait !== undefined) await wait;

@@ -4,13 +4,11 @@ import { performance } from "node:perf_hooks";
 import type { TLSSocket } from "node:tls";
 import type { OnInternalError } from "../../core/api/http/error-table.ts";
 import { addressOf } from "../../core/api/http/exchange.ts";
-import { FairShare, SHARE_MESSAGES } from "../../core/api/fair-share.ts";
 import { CODE } from "../http2/frames.ts";
 import { HeldBytes } from "../http2/held-bytes.ts";
-import { type ConnectionHost, Http2Connection, type NewConnections } from "../http2/http2-connection.ts";
+import { type ConnectionHost, Http2Connection } from "../http2/http2-connection.ts";
 import type { Http2Stream } from "../http2/http2-stream.ts";
 import type { LargeRequests } from "../node-turns/large-requests.ts";
-import type { RequestTurns } from "../node-turns/request-turns.ts";
 import { CallList } from "./call-list.ts";
 import type { Packer } from "./compression.ts";
 import type { CallHost, GrpcCall, Traffic } from "./grpc-call.ts";
@@ -19,9 +17,11 @@ import { PingPolicy } from "./ping-policy.ts";
 import type { ServedMethod } from "./served-method.ts";
 import { Turns } from "./turns.ts";
 import { UnreadLine } from "./unread-line.ts";
+import type { Scheduler } from "../../core/flow/scheduler.ts";
 
 /** The settings of each connection. */
 export interface ConnectionOptions extends Pick<MethodDeps, "maxRequestBytes" | "onInternalError"> {
+  readonly scheduler: Scheduler;
   readonly keepAlive: KeepAliveTimes;
   /**
    * Maximum number of concurrent calls of a connection; etcd's flag `--max-concurrent-streams`. A Go client uses one connection for all its
@@ -61,17 +61,11 @@ const LONG_REPLIES_AT_ONCE = 16;
 /** Time limit for a new connection to send its HTTP/2 settings. */
 const GREETING_MS = 10_000;
 
-/** Resolves when the event loop has had a turn. */
-export const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-
 /** What a connection shares with the others, and tells its server. */
 interface CallOwner {
-  readonly arrivals: NewConnections | undefined;
   /** Limits for all connections together. */
   readonly allHeldBytes: HeldBytes;
   readonly allUnsentBytes: HeldBytes;
-  readonly turns: RequestTurns;
-  readonly allShare: FairShare;
   readonly largeRequests: LargeRequests;
   readonly packer: Packer;
   readonly traffic: Traffic;
@@ -94,7 +88,7 @@ export class Connection implements CallHost, ConnectionHost {
   readonly longReplies = new Turns(LONG_REPLIES_AT_ONCE);
   readonly largeRequests: LargeRequests;
   readonly packer: Packer;
-  readonly share: FairShare;
+  readonly scheduler: Scheduler;
   /** Resolves when the socket is closed and all streams are over. */
   readonly untilClosed: Promise<void>;
   #tellClosed!: () => void;
@@ -111,7 +105,7 @@ export class Connection implements CallHost, ConnectionHost {
     this.traffic = owner.traffic;
     this.largeRequests = owner.largeRequests;
     this.packer = owner.packer;
-    this.share = new FairShare(nextTurn, SHARE_MESSAGES, owner.allShare);
+    this.scheduler = options.scheduler;
     this.messageBytesMax = options.maxRequestBytes + ENVELOPE_BYTES;
     this.onInternalError = options.onInternalError;
     this.certificateName = options.certificateNameOf?.(socket);
@@ -125,14 +119,13 @@ export class Connection implements CallHost, ConnectionHost {
     this.http2 = new Http2Connection(socket, this, {
       streamsMax: options.streamsMax,
       greetingMs: GREETING_MS,
-      arrivals: owner.arrivals,
-      turns: owner.turns,
+      scheduler: options.scheduler,
       unsentBytes,
       heldBytes,
     });
     this.#line = new UnreadLine(this.http2, AHEAD_BYTES_MAX);
     this.otherLine = new UnreadLine(this.http2, OTHER_AHEAD_PART * unsentBytes.bytesMax, (streams) =>
-      owner.turns.each(socket, "ends", streams, (stream) => stream.reset(CODE.enhanceYourCalm)),
+      this.scheduler.forEach("request", `${socket.remoteAddress} ends`, streams, (stream) => stream.reset(CODE.enhanceYourCalm)),
     );
     this.#pinging = setInterval(() => this.#ping(), options.keepAlive.intervalMs).unref();
   }

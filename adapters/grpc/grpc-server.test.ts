@@ -8,7 +8,6 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { grpcMessage } from "../../core/api/v3/codec/grpc-message.ts";
 import { SNAPSHOT_RESPONSE } from "../../core/api/v3/codec/cluster-messages.ts";
-import { SHARE_MESSAGES } from "../../core/api/fair-share.ts";
 import * as m from "../../core/api/v3/codec/messages.ts";
 import { protobufDecoder, protobufEncoder } from "../../core/api/v3/codec/protobuf-codec.ts";
 import { type Bytes, EMPTY, ascii } from "../../core/bytes/bytes.ts";
@@ -40,6 +39,8 @@ import { Packer } from "./compression.ts";
 import { BODY_WEIGHT } from "./call-count.ts";
 import { GrpcServer, type GrpcServerOptions } from "./grpc-server.ts";
 import { Turns } from "./turns.ts";
+import { WORK_CLASSES } from "../../core/flow/scheduler.ts";
+import { nodeScheduler } from "../../runtime-node/timing.ts";
 
 const KEEP_ALIVE = { minTimeMs: 5_000, intervalMs: 7_200_000, timeoutMs: 20_000 };
 const RANGE = { request: m.RANGE_REQUEST, reply: m.RANGE_RESPONSE };
@@ -79,6 +80,7 @@ async function start(options: Partial<GrpcServerOptions> = {}): Promise<void> {
   bugs = [];
   others = [];
   grpc = new GrpcServer({
+    scheduler: nodeScheduler(),
     member,
     services: v3.services,
     watch: v3.watch,
@@ -427,7 +429,7 @@ describe("deadlines and cancellation", () => {
       call.end();
     }
     for (const call of calls) expect(await call.outcome).toMatchObject({ status: 0, messages: { length: 4_000 / streams } });
-    expect(turns.most).toBeLessThanOrEqual(2 * SHARE_MESSAGES);
+    expect(turns.most).toBeLessThanOrEqual(2 * WORK_CLASSES.message.tasksMax);
   });
 
   test("a result that arrives after the end of its call is ignored", async () => {

@@ -11,9 +11,7 @@ import { performance } from "node:perf_hooks";
 import type { Service } from "../../core/api/v3/services/services.ts";
 import { type QuorateError, errNoLeader, errTooManyRequests, isQuorateError } from "../../core/errors.ts";
 import type { ApiReply } from "../../core/api/http/exchange.ts";
-import { FairShare, SHARE_MESSAGES } from "../../core/api/fair-share.ts";
 import { LargeRequests } from "../node-turns/large-requests.ts";
-import { RequestTurns } from "../node-turns/request-turns.ts";
 import type { PageRequest } from "../../core/api/http/page-guard.ts";
 import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
 import type { Member } from "../../core/replica/member.ts";
@@ -21,12 +19,12 @@ import { CODE } from "../http2/frames.ts";
 import { headerBlock } from "../http2/header-encoder.ts";
 import type { RequestHead } from "../http2/header-field.ts";
 import { HeldBytes } from "../http2/held-bytes.ts";
-import type { Http2Connection, NewConnections } from "../http2/http2-connection.ts";
+import type { Http2Connection } from "../http2/http2-connection.ts";
 import type { Http2Stream } from "../http2/http2-stream.ts";
 import { BODY_WEIGHT, CallCount, OTHER_WEIGHT } from "./call-count.ts";
 import { Packer } from "./compression.ts";
 import { GrpcCall, type Traffic } from "./grpc-call.ts";
-import { Connection, type ConnectionOptions, nextTurn } from "./grpc-connection.ts";
+import { Connection, type ConnectionOptions } from "./grpc-connection.ts";
 import { type CallStarter, type MethodDeps, starterOf } from "./grpc-methods.ts";
 import { type GrpcStatus, statusOf, timeoutMs } from "./grpc-status.ts";
 import { type OtherOptions, OtherRequests } from "./other-requests.ts";
@@ -80,9 +78,6 @@ export class GrpcServer {
   /** Methods of the other stores, by path. */
   readonly #elsewhere = new WeakMap<GrpcStore, Map<string, CallStarter>>();
   readonly #serviceNames: ReadonlySet<string>;
-  /** For the messages of all streams. */
-  readonly #share = new FairShare(nextTurn, 4 * SHARE_MESSAGES);
-  readonly #turns = new RequestTurns();
   readonly #largeRequests = new LargeRequests();
   readonly #packer: Packer;
   readonly #others: OtherRequests;
@@ -119,17 +114,14 @@ export class GrpcServer {
   }
 
   /** Serves a connection that uses HTTP/2 from the start. @returns undefined if it is closed */
-  readonly accept = (socket: Socket, arrivals?: NewConnections): Pick<Http2Connection, "keptBytes"> | undefined => {
+  readonly accept = (socket: Socket): Pick<Http2Connection, "keptBytes"> | undefined => {
     if (socket.destroyed) return undefined;
     const connection = new Connection(socket, this.#options, {
       allHeldBytes: this.#heldBytes,
       allUnsentBytes: this.#unsentBytes,
-      allShare: this.#share,
       largeRequests: this.#largeRequests,
       packer: this.#packer,
       traffic: this.traffic,
-      arrivals,
-      turns: this.#turns,
       onOver: (stream) => this.#count.end(stream),
       onRequest: (stream) => this.#request(stream, connection),
       onClosed: () => void this.#connections.delete(connection),
@@ -323,7 +315,7 @@ export class GrpcServer {
       const due = calls.all().filter(isDue);
       // So that the next search does not find them again.
       for (const call of due) [call.deadlineMs, call.needsLeader] = [Infinity, false];
-      this.#turns.each(http2.socket, "ends", due, (call) => call.finish(status));
+      this.#options.scheduler.forEach("request", `${http2.socket.remoteAddress} ends`, due, (call) => call.finish(status));
     }
   }
 

@@ -27,13 +27,14 @@ import { CODE } from "../http2/frames.ts";
 import { headerBlock as replyHeaders } from "../http2/header-encoder.ts";
 import { SENT_AT_ONCE } from "../http2/http2-connection.ts";
 import { Http2Stream } from "../http2/http2-stream.ts";
-import { GROUP_ITEMS, TURN_REQUESTS } from "../node-turns/request-turns.ts";
 import { BODY_WEIGHT, OTHER_WEIGHT } from "./call-count.ts";
 import { GrpcServer } from "./grpc-server.ts";
+import { BATCH_ITEMS, WORK_CLASSES } from "../../core/flow/scheduler.ts";
+import { nodeScheduler } from "../../runtime-node/timing.ts";
 
 const WATCH = "/etcdserverpb.Watch/Watch";
 const LOCK = "/v3lockpb.Lock/Lock";
-const IN_A_TURN = GROUP_ITEMS * TURN_REQUESTS;
+const IN_A_TURN = BATCH_ITEMS * WORK_CLASSES.request.tasksMax;
 const MANY = 3 * IN_A_TURN;
 
 type Headers = Readonly<Record<string, string>>;
@@ -48,6 +49,7 @@ async function connected(callsMax = Infinity, bufferedBytesMax = Infinity) {
   const member = new LocalMember();
   const { services, watch: watches } = localV3(member);
   const grpc = new GrpcServer({
+    scheduler: nodeScheduler(),
     member,
     services,
     watch: watches,

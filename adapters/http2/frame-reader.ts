@@ -2,15 +2,15 @@
 import { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
-import { BEGINNING_MS, type RequestTurns } from "../node-turns/request-turns.ts";
 import { CODE, type Code, FRAME_BYTES_MAX, FRAME_HEAD_BYTES, INT31_MAX, PREFACE } from "./frames.ts";
+import { type Scheduler, BUDGET_MS } from "../../core/flow/scheduler.ts";
 
 /** Number of frames that are read without a break at first. Much of their work follows an `await`, where no clock is read. */
 export const FRAMES_AT_ONCE = 128;
 /** More follow if the whole turn was short, so that more writes share a wait for the disk. So many count as a turn. */
 export const TURN_FRAMES = 512;
 /** A turn has the time to begin requests, and as much to complete earlier ones. */
-const TURN_MS = 2 * BEGINNING_MS;
+const TURN_MS = 2 * BUDGET_MS;
 /** Fewer if they take a whole turn, as all do before their code is optimized. The clock is read after each group. */
 const FRAMES_IN_GROUP = 32;
 /** A connection with no more to be read has only a few calls, which do not wait behind crowds from the same address. */
@@ -33,7 +33,7 @@ export interface FrameTaker {
 /** Reads the client's preface, and then its frames in order. */
 export class FrameReader {
   readonly #taker: FrameTaker;
-  readonly #turns: RequestTurns;
+  readonly #scheduler: Scheduler;
   /** Bytes of an incomplete frame, or of all that wait. */
   #rest: Buffer | null = null;
   #willRead = false;
@@ -41,9 +41,9 @@ export class FrameReader {
   #framesLeft = 0;
   #hasPreface = false;
 
-  constructor(taker: FrameTaker, turns: RequestTurns) {
+  constructor(taker: FrameTaker, scheduler: Scheduler) {
     this.#taker = taker;
-    this.#turns = turns;
+    this.#scheduler = scheduler;
   }
 
   /** Number of bytes that have arrived, and were not read yet. */
@@ -75,7 +75,7 @@ export class FrameReader {
   arrived(chunk: Buffer): void {
     if (this.#taker.isOver) return;
     const bytes = this.#rest === null ? chunk : Buffer.concat([this.#rest, chunk]);
-    if (!this.#willRead && this.#turns.take()) this.#read(bytes);
+    if (!this.#willRead && this.#scheduler.tryRun("request")) this.#read(bytes);
     else this.#readLater(bytes);
   }
 
@@ -91,9 +91,9 @@ export class FrameReader {
     const beganMs = performance.now();
     this.#framesLeft = most;
     for (let frames = 0; this.#hasPreface && bytes.length - at >= FRAME_HEAD_BYTES; frames++) {
-      const isLate = frames > 0 && frames % FRAMES_IN_GROUP === 0 && performance.now() - beganMs >= BEGINNING_MS;
+      const isLate = frames > 0 && frames % FRAMES_IN_GROUP === 0 && performance.now() - beganMs >= BUDGET_MS;
       if (isLate || this.#framesLeft-- <= 0) {
-        this.#turns.spend(isLate ? BEGINNING_MS : (BEGINNING_MS * most) / TURN_FRAMES);
+        this.#scheduler.charge("request", isLate ? BUDGET_MS : (BUDGET_MS * most) / TURN_FRAMES);
         return this.#readLater(bytes.subarray(at), () => fitting(frames, performance.now() - beganMs));
       }
       const length = bytes.readUIntBE(at, 3);
@@ -116,7 +116,7 @@ export class FrameReader {
     this.#willRead = true;
     const { socket } = this.#taker;
     socket.pause();
-    this.#turns.wait(socket, rest.length > FEW_BYTES ? "many" : "few", () => {
+    this.#scheduler.enqueue("request", `${socket.remoteAddress} ${rest.length > FEW_BYTES ? "many" : "few"}`, () => {
       this.#willRead = false;
       socket.resume(); // takes effect only after this function
       if (!this.#taker.isOver) this.#read(this.#rest!, most());

@@ -18,17 +18,18 @@ import { TurnCounter } from "../../test/helpers/turn-counter.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
 import { headerBlock as replyHeaders } from "./header-encoder.ts";
 import { HeldBytes } from "./held-bytes.ts";
-import { RequestTurns } from "../node-turns/request-turns.ts";
 import { FRAMES_AT_ONCE, TURN_FRAMES } from "./frame-reader.ts";
-import { Http2Connection, type NewConnections } from "./http2-connection.ts";
+import { Http2Connection } from "./http2-connection.ts";
 import type { Http2Stream, StreamHandler } from "./http2-stream.ts";
+import type { Scheduler } from "../../core/flow/scheduler.ts";
+import { nodeScheduler } from "../../runtime-node/timing.ts";
 
 let server: Server;
 let connection: Http2Connection;
 let writes: number;
 let streamsMax: number;
 let heldBytes: HeldBytes;
-let arrivals: NewConnections | undefined;
+let scheduler: Scheduler;
 /** Handles requests. Tests replace it. */
 let handle: (stream: Http2Stream) => void;
 
@@ -101,16 +102,15 @@ beforeEach(async () => {
   streamsMax = 100;
   writes = 0;
   handle = echo;
-  arrivals = undefined;
   heldBytes = new HeldBytes(Infinity);
-  const turns = new RequestTurns();
+  scheduler = nodeScheduler();
   server = createServer({ allowHalfOpen: true }, (socket) => {
     const write = socket.write.bind(socket);
     socket.write = ((...given: Parameters<typeof write>) => {
       writes++;
       return write(...given);
     }) as typeof socket.write;
-    const limits = { streamsMax, turns, greetingMs: 60_000, unsentBytes: new HeldBytes(Infinity), heldBytes, arrivals };
+    const limits = { streamsMax, scheduler, greetingMs: 60_000, unsentBytes: new HeldBytes(Infinity), heldBytes };
     connection = new Http2Connection(
       socket,
       { request: (stream) => handle(stream), pinged: () => {}, sent: () => {}, closed: () => {} },
@@ -413,7 +413,8 @@ describe("the end of a connection", () => {
 
   test("waits for requests that were held back for new connections", async () => {
     const held: (() => void)[] = [];
-    arrivals = { areComing: true, holdBack: (work) => void held.push(work) };
+    vi.spyOn(scheduler, "tryRun").mockReturnValue(false);
+    vi.spyOn(scheduler, "enqueue").mockImplementation((_kind, _flow, task) => void held.push(task));
     const paths: string[] = [];
     handle = (stream) => void paths.push(stream.head.path);
     const client = open();

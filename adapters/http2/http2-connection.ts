@@ -10,7 +10,6 @@ import { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import type { Bytes } from "../../core/bytes/bytes.ts";
-import type { RequestTurns } from "../node-turns/request-turns.ts";
 import { Allowance } from "./token-bucket.ts";
 import { FRAMES_AT_ONCE, FrameReader, type FrameTaker } from "./frame-reader.ts";
 import {
@@ -32,6 +31,7 @@ import { type Field, KIND, RequestHead } from "./header-field.ts";
 import type { HeldBytes } from "./held-bytes.ts";
 import { Http2Stream, STREAM_WINDOW, type StreamOwner } from "./http2-stream.ts";
 import { StreamTable } from "./stream-table.ts";
+import type { Scheduler } from "../../core/flow/scheduler.ts";
 
 /** Handles what happens on a connection. */
 export interface ConnectionHost {
@@ -57,16 +57,7 @@ export interface ConnectionLimits {
   /** Time for the client's first settings. */
   readonly greetingMs: number;
   /** Shared by all connections. */
-  readonly turns: RequestTurns;
-  /** Default: what arrives is read at once. */
-  readonly arrivals?: NewConnections | undefined;
-}
-
-/** Says when requests wait for new connections. See runtime-node/connections/arrivals.ts. */
-export interface NewConnections {
-  readonly areComing: boolean;
-  /** Does work later, in the order of the calls, and before `areComing` is false for anybody else. */
-  holdBack(work: () => void): void;
+  readonly scheduler: Scheduler;
 }
 
 /** Maximum size of a request's headers, with 32 bytes for each field. */
@@ -160,7 +151,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
     this.socket = socket;
     this.#host = host;
     this.#limits = limits;
-    const frames = (this.#frames = new FrameReader(this, limits.turns));
+    const frames = (this.#frames = new FrameReader(this, limits.scheduler));
     this.#greeting = setTimeout(() => socket.destroy(), limits.greetingMs).unref();
     this.put(
       settingsFrame([
@@ -170,8 +161,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
       ]),
     );
     this.#allow(CONNECTION_WINDOW - FIRST_WINDOW);
-    const { arrivals } = limits;
-    socket.on("data", (chunk: Buffer) => (arrivals?.areComing ? arrivals.holdBack(() => frames.arrived(chunk)) : frames.arrived(chunk)));
+    socket.on("data", (chunk: Buffer) => frames.arrived(chunk));
     socket.on("drain", () => {
       this.#isBlocked = false;
       this.#sendWaiting();
@@ -179,7 +169,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
     // A client that has closed its side can neither open windows nor acknowledge, so its connection is over, as in Go's servers.
     // What it has sent is read first.
     const end = (): void => void (frames.willRead ? setImmediate(end) : socket.destroy());
-    socket.once("end", () => (arrivals?.areComing ? arrivals.holdBack(end) : end()));
+    socket.once("end", end);
     socket.on("error", () => {}); // `close` follows
     socket.once("close", () => this.#closed());
   }
@@ -242,7 +232,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
   #abandonAll(done?: () => void): void {
     const all = this.#streams.all();
     const ordered = all.filter((stream) => !stream.hasResponded).concat(all.filter((stream) => stream.hasResponded));
-    this.#limits.turns.each(this.socket, "ends", ordered, (stream) => stream.abandon(), done);
+    this.#limits.scheduler.forEach("request", `${this.socket.remoteAddress} ends`, ordered, (stream) => stream.abandon(), done);
   }
 
   /** Asks whether the client is still there. @param answered called with the answer, if one comes */
@@ -316,7 +306,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
 
   /** One frame of the client can make room for all streams, whose handlers then go on. */
   #sendLater(): void {
-    this.#limits.turns.wait(this.socket, "sends", () => {
+    this.#limits.scheduler.enqueue("request", `${this.socket.remoteAddress} sends`, () => {
       this.#sendsLeft = SENT_AT_ONCE;
       this.#sendWaiting();
     });

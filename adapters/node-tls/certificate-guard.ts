@@ -9,15 +9,9 @@
  * would be accepted otherwise, never the reverse.
  */
 import { X509Certificate } from "node:crypto";
-import {
-  type DetailedPeerCertificate,
-  type SecureContext,
-  type SecureContextOptions,
-  type Server,
-  type TLSSocket,
-  createSecureContext,
-} from "node:tls";
+import type { DetailedPeerCertificate, SecureContextOptions, Server, TLSSocket } from "node:tls";
 import { isClientOf } from "./certificate-path.ts";
+import { trustPartialChains, deferVerification, isVerificationDeferred } from "../node-internals/node-internals.ts";
 
 export interface GuardedTls {
   /** Settings for the next connection. Returns the same object until the certificates change. */
@@ -36,14 +30,14 @@ export interface GuardedTls {
  */
 export function guardCertificates(server: Server, tls: GuardedTls, onRefused: (socket: TLSSocket, reason: string) => void): void {
   let used = tls.current();
-  trustPartialPaths(server, used);
+  trustPartialChains(server, used);
   server.prependListener("connection", () => {
     const now = tls.current();
     if (now === used) return;
     server.setSecureContext((used = now));
-    trustPartialPaths(server, used);
+    trustPartialChains(server, used);
   });
-  if (tls.requiresCertificate) server.on("keylog", decideLater);
+  if (tls.requiresCertificate) deferVerification(server);
   const takers = server.listeners("secureConnection") as ((socket: TLSSocket) => void)[];
   server.removeAllListeners("secureConnection");
   server.on("secureConnection", (socket) => {
@@ -53,26 +47,9 @@ export function guardCertificates(server: Server, tls: GuardedTls, onRefused: (s
   });
 }
 
-/** `setSecureContext` ignores `allowPartialTrustChain`, so the context that it has made is replaced. */
-function trustPartialPaths(server: Server, options: SecureContextOptions): void {
-  const inner = server as Server & { _sharedCreds?: SecureContext; readonly sessionIdContext?: string };
-  if (inner._sharedCreds === undefined || options.allowPartialTrustChain !== true) return;
-  inner._sharedCreds = createSecureContext({ ...options, sessionIdContext: inner.sessionIdContext });
-}
-
-/**
- * Makes Node hand over a connection whose certificate has a problem, instead of closing it. This event is the first one that comes with the
- * socket, and still before the decision. Clients without a certificate are refused by OpenSSL all the same.
- */
-function decideLater(_: Buffer, socket: DecidingSocket): void {
-  socket._rejectUnauthorized = false;
-}
-
-type DecidingSocket = TLSSocket & { _rejectUnauthorized?: boolean };
-
 /** @returns the problem of the client's certificate, as OpenSSL names it; null if it is accepted */
-function problemOf(socket: DecidingSocket, options: SecureContextOptions): string | null {
-  if (socket.authorized || socket._rejectUnauthorized !== false) return null; // otherwise Node has decided
+function problemOf(socket: TLSSocket, options: SecureContextOptions): string | null {
+  if (socket.authorized || !isVerificationDeferred(socket)) return null; // otherwise Node has decided
   const problem = String(socket.authorizationError);
   return problem === "INVALID_PURPOSE" && isAccepted(socket, options) ? null : problem;
 }

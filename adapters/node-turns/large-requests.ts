@@ -3,7 +3,9 @@
  * it in the log. So only about a megabyte is on their way at a time, and small requests pass the rest. Each address has a line of its own.
  */
 import { Lines } from "../../core/api/lines.ts";
-import type { Sender } from "./request-turns.ts";
+import type { Socket } from "node:net";
+
+type Sender = Partial<Pick<Socket, "remoteAddress">>;
 
 /** A request up to this size does not wait because of its size. */
 export const SMALL_REQUEST_BYTES = 4 * 1024;

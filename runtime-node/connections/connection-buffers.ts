@@ -8,8 +8,9 @@
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { FREE_BYTES } from "../../core/api/room.ts";
-import { pushInTurns } from "./end-in-turns.ts";
-import { TlsWrites } from "./tls-writes.ts";
+import { observeBuffers, writeProgressOf, limitTlsWrites } from "../../adapters/node-internals/node-internals.ts";
+import { MemoryBudget } from "../../core/flow/memory-budget.ts";
+import { noteEnd } from "../http/half-closed.ts";
 
 /** A connection on which nothing has moved for so long is the first to be closed. */
 export const STALL_MS = 3_000;
@@ -55,8 +56,10 @@ export interface ConnectionBuffersOptions {
 export class ConnectionBuffers {
   /** Number of connections that were closed at the limit. */
   closed = 0;
-  /** They may take half as much again. */
-  readonly tlsWrites: TlsWrites;
+  /** For encryption buffers, which may take half of the limit in addition. */
+  readonly tlsBudget: MemoryBudget;
+  /** Applies that budget to a TLS socket. */
+  readonly watchTls: (socket: Socket) => void;
   readonly #options: ConnectionBuffersOptions;
   readonly #nowMs: () => number;
   readonly #pressure: () => number;
@@ -67,12 +70,11 @@ export class ConnectionBuffers {
   #bytes = 0;
   /** There was enough memory for up to so many. */
   #allowedBytes = 0;
-  /** Replace those of the sockets. They are shared, since closures would take memory for each connection. */
-  readonly #methods = noticing(this);
 
   constructor(options: ConnectionBuffersOptions) {
     this.#options = options;
-    this.tlsWrites = new TlsWrites(options.bytesMax / 2);
+    this.tlsBudget = new MemoryBudget(options.bytesMax / 2);
+    this.watchTls = limitTlsWrites(this.tlsBudget);
     this.#pressure = options.pressure ?? (() => 1);
     this.#nowMs = options.nowMs ?? (() => performance.now());
   }
@@ -83,10 +85,15 @@ export class ConnectionBuffers {
     return this.#bytes;
   }
 
-  /** Counts the buffers of a socket from now on. It must end in turns. */
-  watch(socket: Socket): void {
-    Object.assign(socket, this.#methods);
-  }
+  /** Counts the buffers of a socket from now on. */
+  readonly watch: (socket: Socket) => void = observeBuffers({
+    received: (socket) => this.grew(socket),
+    wrote: (socket) => void (socket.writableLength > FREE_BYTES && this.grew(socket)),
+    ended: (socket) => {
+      noteEnd(socket);
+      this.ended(socket);
+    },
+  });
 
   /** Counts what a keeper has, instead of the socket's earlier one. Call `grew` if it gets more while nothing arrives. */
   keptBy(socket: Socket, keeper: Keeper | undefined): void {
@@ -209,30 +216,6 @@ export class ConnectionBuffers {
   }
 }
 
-/** Methods for sockets that tell `buffers` when theirs grow. */
-function noticing(buffers: ConnectionBuffers): Pick<Socket, "push" | "write"> {
-  return {
-    push(this: Socket, chunk: unknown, encoding?: BufferEncoding): boolean {
-      const wantsMore = pushInTurns.call(this, chunk, encoding);
-      if (chunk === null) buffers.ended(this);
-      else buffers.grew(this);
-      return wantsMore;
-    },
-    write(this: Socket, chunk: string | Uint8Array, encoding?: unknown, done?: (error?: Error | null) => void): boolean {
-      const hasRoom = (Object.getPrototypeOf(this) as Socket).write.call(this, chunk, encoding as BufferEncoding, done);
-      if (this.writableLength > FREE_BYTES) buffers.grew(this);
-      return hasRoom;
-    },
-  };
-}
-
-/** What Node keeps to itself. Only the handle knows how much is left of a write that has begun; with TLS, that of the socket below. */
-interface Inside {
-  readonly _parent?: Inside | null;
-  readonly _handle?: { readonly writeQueueSize?: number; readonly bytesWritten?: number } | null;
-}
-
 function markOf(socket: Socket): string {
-  const handle = ((socket as Inside)._parent ?? (socket as Inside))._handle;
-  return `${socket.bytesRead} ${socket.readableLength} ${socket.writableLength} ${handle?.bytesWritten} ${handle?.writeQueueSize}`;
+  return `${socket.bytesRead} ${socket.readableLength} ${socket.writableLength} ${writeProgressOf(socket)}`;
 }

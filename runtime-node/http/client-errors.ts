@@ -1,9 +1,6 @@
 /** Answers a request that Node's parser has refused, and ends its connection. */
-import type { ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-
-/** Node gives a connection to one reply at a time, in the order of the requests. */
-type Served = Socket & { readonly _httpMessage?: ServerResponse | null };
+import { currentResponseOf } from "../../adapters/node-internals/node-internals.ts";
 
 const STATUS: Readonly<Record<string, string>> = {
   HPE_HEADER_OVERFLOW: "431 Request Header Fields Too Large",
@@ -23,9 +20,9 @@ export function refuseRequest({ code = "" }: NodeJS.ErrnoException, socket: Sock
 }
 
 /** Earlier requests get their replies first. The client would take the refusal for that of a write which was stored. */
-function answerInOrder(socket: Served, status: string): void {
+function answerInOrder(socket: Socket, status: string): void {
   if (!socket.writable) return;
-  const reply = socket._httpMessage;
+  const reply = currentResponseOf(socket);
   if (reply?.req.complete === true) return void reply.once("finish", () => answerInOrder(socket, status));
   // A reply that has begun is only cut off, since the text would become a part of it.
   if (reply?.headersSent !== true)

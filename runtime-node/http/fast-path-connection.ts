@@ -8,8 +8,7 @@ import { Buffer } from "node:buffer";
 
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
-import { type LargeRequests, SMALL_REQUEST_BYTES, TURN_REQUEST_BYTES } from "../../adapters/node-turns/large-requests.ts";
-import type { RequestTurns } from "../../adapters/node-turns/request-turns.ts";
+import { type LargeRequests, SMALL_REQUEST_BYTES } from "../../adapters/node-turns/large-requests.ts";
 import {
   type ApiReply,
   type ApiRequest,
@@ -21,11 +20,10 @@ import {
 } from "../../core/api/http/exchange.ts";
 import { internalErrorReply } from "../../core/api/http/pages.ts";
 import { Begun, type Room } from "../../core/api/room.ts";
-import { type TableRoute, countReply, isWait } from "../../core/api/http/route-table.ts";
+import { type TableRoute, countReply } from "../../core/api/http/route-table.ts";
 import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
 import { freeMemory } from "../../core/bytes/free-memory.ts";
 import { isQuorateError } from "../../core/errors.ts";
-import type { Arrivals } from "../connections/arrivals.ts";
 import type { Keeper } from "../connections/connection-buffers.ts";
 import { deadPeers } from "../connections/dead-peers.ts";
 import { KEEP_ALIVE } from "../limits.ts";
@@ -33,6 +31,7 @@ import { STATUS_CODES } from "./node-http.ts";
 import { hasLeft } from "./half-closed.ts";
 import { type RegularRequest, readRegular, withLineEnds } from "./fast-path-request.ts";
 import { httpDate } from "./reply-headers.ts";
+import type { Scheduler } from "../../core/flow/scheduler.ts";
 
 /** Longer heads are left to Node, which has limits and timeouts for them. */
 const HEAD_BYTES_MAX = 16 * 1024;
@@ -42,8 +41,6 @@ const SMALL_BYTES = 4 * 1024;
 const BYTES_PER_MS = 128 * 1024;
 /** More is handed to the socket at once, to learn whether the client reads it. */
 const OUT_BYTES_MAX = 64 * 1024;
-/** A request that is prepared to wait counts as so large while it begins, since thousands come at once after a restart. */
-const WAIT_BYTES = TURN_REQUEST_BYTES / 64;
 /** The begin of a request that may become a regular one. Others are not waited for, since they may never have an end. */
 const BEGIN = /^(?:(?:GET|PUT|POST|DELETE) |[A-Z]{0,6}$)/;
 const END_OF_HEAD = "\r\n\r\n";
@@ -58,12 +55,9 @@ export interface RegularHost {
   headersOf(reply: ApiReply, path: string): string;
   certificateNameOf(socket: Socket): string | undefined;
   onError(error: unknown, request: Pick<ApiRequest, "method" | "path" | "source">): void;
-  readonly arrivals: Arrivals;
   readonly room: Room;
-  readonly turns: RequestTurns;
+  readonly scheduler: Scheduler;
   readonly largeRequests: LargeRequests;
-  /** For small requests that are prepared to wait, which must not stand behind large ones. */
-  readonly waits: LargeRequests;
   /** Longer bodies are left to Node. */
   readonly bodyBytesMax: number;
   /** Whether the connection has to end after the next reply. */
@@ -147,14 +141,14 @@ export class RegularConnection implements Keeper {
   /** Whether it is the turn of a large piece. Otherwise it is put back, and arrives again. */
   #mayTake(chunk: Buffer): boolean {
     const { socket } = this;
-    const { turns } = this.#host;
+    const { scheduler } = this.#host;
     if (this.#piece === "due") this.#piece = "none";
-    else if (this.#isBusy || this.#isBlocked || turns.take()) turns.spend(chunk.length / BYTES_PER_MS);
+    else if (this.#isBusy || this.#isBlocked || scheduler.tryRun("request")) scheduler.charge("request", chunk.length / BYTES_PER_MS);
     else {
       this.#piece = "waiting";
       socket.pause().unshift(chunk);
-      turns.wait(socket, "large", () => {
-        turns.spend(chunk.length / BYTES_PER_MS);
+      scheduler.enqueue("request", `${socket.remoteAddress} large`, () => {
+        scheduler.charge("request", chunk.length / BYTES_PER_MS);
         this.#piece = "due";
         socket.resume();
       });
@@ -222,34 +216,27 @@ export class RegularConnection implements Keeper {
 
   /** Handles a request, now or in its turn. */
   #begin(exchange: RegularExchange, route: TableRoute): void {
-    const { arrivals, turns } = this.#host;
-    const isLast = this.#text === "";
-    if (exchange.body.length > SMALL_REQUEST_BYTES || (isLast && isWait(route, exchange))) this.#inTurn(exchange, route);
-    else if (!turns.take()) this.#later(exchange, route, (work) => turns.wait(this.socket, exchange.method + route.path, work));
-    else if (arrivals.areComing && isLast) this.#later(exchange, route, (work) => arrivals.holdBack(work));
-    else this.#handle(exchange, route);
+    if (exchange.body.length > SMALL_REQUEST_BYTES) this.#beginLarge(exchange, route);
+    else if (this.#host.scheduler.tryRun("request")) this.#handle(exchange, route);
+    else this.#enqueue(exchange, route);
   }
 
-  /** For a large request, or one that is prepared to wait. */
-  #inTurn(exchange: RegularExchange, route: TableRoute): void {
+  #beginLarge(exchange: RegularExchange, route: TableRoute): void {
     let hasWaited = false;
     this.#isBusy = true;
-    const { length } = exchange.body;
-    const isLarge = length > SMALL_REQUEST_BYTES;
-    (isLarge ? this.#host.largeRequests : this.#host.waits).run(this.socket, isLarge ? length : WAIT_BYTES, (end) => {
-      if (isLarge) this.#endTurn = end;
-      else end();
+    this.#host.largeRequests.run(this.socket, exchange.body.length, (end) => {
+      this.#endTurn = end;
       this.#handle(exchange, route);
       if (hasWaited) this.#next();
     });
     hasWaited = true;
   }
 
-  #later(exchange: RegularExchange, route: TableRoute, defer: (work: () => void) => void): void {
+  #enqueue(exchange: RegularExchange, route: TableRoute): void {
     const { socket } = this;
     this.#isBusy = this.#isPostponed = true;
     if (this.#text !== "") this.#hideEnd();
-    defer(() => {
+    this.#host.scheduler.enqueue("request", `${socket.remoteAddress} ${exchange.method}${route.path}`, () => {
       this.#isPostponed = false;
       if (socket.isPaused() && !this.#isBlocked) socket.resume();
       this.#handle(exchange, route);

@@ -1,21 +1,19 @@
 /** All connections of a listener that Node's server does not serve, or not yet: see fast-path-connection.ts. */
 import type { Socket } from "node:net";
-import { LargeRequests } from "../../adapters/node-turns/large-requests.ts";
 import type { Access } from "../../core/api/http/access.ts";
 import type { ApiReply, ReplySink } from "../../core/api/http/exchange.ts";
 import type { RouteTable, TableRoute } from "../../core/api/http/route-table.ts";
 import type { ConnectionBuffers } from "../connections/connection-buffers.ts";
-import { withEachInTurns } from "../connections/end-in-turns.ts";
 import { casedAs } from "./header-case.ts";
 import type { ServedNamespaces } from "../namespaces.ts";
-import { readInTurns } from "../connections/read-in-turns.ts";
 import { RegularConnection, type RegularHost } from "./fast-path-connection.ts";
 import type { RegularRequest } from "./fast-path-request.ts";
 import { checkedValue } from "./reply-headers.ts";
+import { throttleReads } from "../../adapters/node-internals/node-internals.ts";
 
 export interface RegularServerOptions extends Pick<
   RegularHost,
-  "arrivals" | "room" | "turns" | "largeRequests" | "certificateNameOf" | "onError" | "streams"
+  "room" | "scheduler" | "largeRequests" | "certificateNameOf" | "onError" | "streams"
 > {
   readonly table: RouteTable;
   readonly access: Access;
@@ -40,11 +38,9 @@ export class RegularServer implements RegularHost {
   isClosing = false;
   readonly bodyBytesMax: number;
   readonly onError: RegularHost["onError"];
-  readonly arrivals: RegularHost["arrivals"];
   readonly room: RegularHost["room"];
-  readonly turns: RegularHost["turns"];
+  readonly scheduler: RegularHost["scheduler"];
   readonly largeRequests: RegularHost["largeRequests"];
-  readonly waits = new LargeRequests();
   readonly #options: RegularServerOptions;
   readonly #connections = new Set<RegularConnection>();
   /** Lines of headers that do not change, which many replies share. */
@@ -56,9 +52,8 @@ export class RegularServer implements RegularHost {
   constructor(options: RegularServerOptions) {
     this.#options = options;
     this.onError = options.onError;
-    this.arrivals = options.arrivals;
     this.room = options.room;
-    this.turns = options.turns;
+    this.scheduler = options.scheduler;
     this.largeRequests = options.largeRequests;
     this.bodyBytesMax = Math.min(BODY_BYTES_MAX, options.bodyBytesMax);
     const added = (path: string): string =>
@@ -71,7 +66,7 @@ export class RegularServer implements RegularHost {
     const connection = new RegularConnection(socket, this, (left) => {
       this.#connections.delete(connection);
       toServer(left);
-      readInTurns(left, this.turns);
+      throttleReads(left, this.scheduler);
     });
     connection.checked = this.#checks;
     this.#options.buffers.keptBy(socket, connection);
@@ -135,7 +130,12 @@ export class RegularServer implements RegularHost {
         if (checks > this.#options.idleChecks) unused.push(connection);
       } else if (checks > 1) connection.leave();
     }
-    withEachInTurns(unused, ({ hasMoved, isIdle, socket }) => void (isIdle && !hasMoved && socket.destroySoon()));
+    this.scheduler.forEach(
+      "connection",
+      "sweep",
+      unused,
+      ({ hasMoved, isIdle, socket }) => void (isIdle && !hasMoved && socket.destroySoon()),
+    );
   }
 
   /** Ends idle connections. Others end with their next reply. */

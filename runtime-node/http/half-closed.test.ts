@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import { Socket } from "node:net";
 import { expect, test } from "vitest";
-import { endInTurns } from "../connections/end-in-turns.ts";
 import { hasLeft } from "./half-closed.ts";
+import { ConnectionBuffers } from "../connections/connection-buffers.ts";
 
 test("a client that has closed its side has left a second after that was noticed", () => {
   const socket = { readableEnded: false, destroyed: false, bytesWritten: 0 };
@@ -16,7 +16,8 @@ test("a client that has closed its side has left a second after that was noticed
 });
 
 test("the second counts from the arrival of the end, however late somebody asks", async () => {
-  const socket = endInTurns(new Socket({ allowHalfOpen: true }));
+  const socket = new Socket({ allowHalfOpen: true });
+  new ConnectionBuffers({ bytesMax: Infinity }).watch(socket);
   socket.push(null);
   await once(socket.resume(), "end");
   expect([socket.destroyed, hasLeft(socket, performance.now() + 1_001)]).toEqual([false, true]);

@@ -28,6 +28,7 @@ import type { DirectPath } from "./http-listener.ts";
 import { LINGER_MS } from "../limits.ts";
 import { hasLeft } from "./half-closed.ts";
 import { isCondition } from "./fast-path-request.ts";
+import { overrideClose } from "../../adapters/node-internals/node-internals.ts";
 
 export class HttpExchange implements ApiRequest {
   readonly method: string;
@@ -280,11 +281,11 @@ function roomIn(response: ServerResponse): Promise<void> {
  * system would reset it, and a client that is still sending would often see an error instead of the reply.
  */
 function lingerAtEnd(socket: Socket): void {
-  socket.destroySoon = () => {
+  overrideClose(socket, () => {
     socket.end();
     const cut = setTimeout(() => socket.destroy(), LINGER_MS);
     socket.once("close", () => clearTimeout(cut));
-  };
+  });
 }
 
 /** Finds a header in the raw list, which is cheaper than having Node build an object of all headers. @param name in lower case */

@@ -4,8 +4,8 @@ import { text as textOf } from "node:stream/consumers";
 import { setImmediate as turnOfLoop } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import { afterEach, expect, test } from "vitest";
-import { TURN_REQUESTS } from "../../adapters/node-turns/request-turns.ts";
 import { type Client, Fixture, HEAD, UNUSUAL } from "../../test/helpers/listener-fixture.ts";
+import { WORK_CLASSES } from "../../core/flow/scheduler.ts";
 
 let fixture = new Fixture();
 const open = (): Client => fixture.open();
@@ -38,7 +38,7 @@ test.each(["", UNUSUAL])("a client that half-closes the connection after a reque
 });
 
 test("greetings that arrive together are answered in turns", async () => {
-  const count = 3 * TURN_REQUESTS;
+  const count = 3 * WORK_CLASSES.connection.tasksMax;
   await fixture.startTls({ connectionsMax: count });
   const hello = await new Promise<Buffer>((resolve) => connectTls({ socket: new Duplex({ read: () => {}, write: resolve }) }));
   const crowd = Array.from({ length: count }, open);
@@ -46,7 +46,7 @@ test("greetings that arrive together are answered in turns", async () => {
   const answers = crowd.map(({ socket }) => once(socket, "data").then(() => fixture.turns.count()));
   for (const { socket } of crowd) socket.write(hello);
   await Promise.all(answers);
-  expect(fixture.turns.most).toBeLessThanOrEqual(2 * TURN_REQUESTS);
+  expect(fixture.turns.most).toBeLessThanOrEqual(2 * WORK_CLASSES.connection.tasksMax);
 });
 
 test("handshakes count as connections, and close() does not wait for them", async () => {

@@ -3,12 +3,12 @@ import { setImmediate as turnOfLoop } from "node:timers/promises";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { HeldBytes } from "../../adapters/http2/held-bytes.ts";
 import { TURN_REQUEST_BYTES } from "../../adapters/node-turns/large-requests.ts";
-import { TURN_REQUESTS } from "../../adapters/node-turns/request-turns.ts";
 import { Access } from "../../core/api/http/access.ts";
 import { BODY_MAX, type Client, Fixture, HEAD, UNUSUAL } from "../../test/helpers/listener-fixture.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
 import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
 import { HEADER_BYTES_MAX, HEADER_LINES_MAX, PIPELINED_MAX } from "../limits.ts";
+import { WORK_CLASSES } from "../../core/flow/scheduler.ts";
 
 let fixture = new Fixture();
 const open = (): Client => fixture.open();
@@ -379,7 +379,7 @@ describe("bounds", () => {
       while (!crowd.every(({ received }) => received.endsWith("0\r\n\r\n"))) await turnOfLoop();
       await askAll("wait=1s");
       expect(seen()).toHaveLength(crowd.length);
-      expect(fixture.turns.most).toBeLessThanOrEqual(2 * 64); // the second share begins at the end of the first turn
+      expect(fixture.turns.most).toBeLessThanOrEqual(2 * WORK_CLASSES.request.tasksMax);
       fixture.release[0]!();
     });
 
@@ -426,7 +426,7 @@ describe("bounds", () => {
     const client = open().send(numbers.map((n) => `GET /echo?${n} HTTP/1.1\r\n${HEAD}\r\n`).join(""));
     await client.receive("GET 4999 ");
     expect(client.received.match(/(?<=GET )\d+/g)?.map(Number)).toEqual(numbers);
-    expect(fixture.turns.most).toBeLessThanOrEqual(3 * TURN_REQUESTS);
+    expect(fixture.turns.most).toBeLessThanOrEqual(3 * WORK_CLASSES.request.tasksMax);
   });
 
   test.each([
@@ -442,7 +442,7 @@ describe("bounds", () => {
     await Promise.all(crowd.map((client, at) => client.send(requests(at)).receive(`PUT ${at} 29 `)));
     const handled = crowd.map((__, at) => fixture.seen.filter(({ query }) => query === String(at)).map(({ body }) => Number(body)));
     expect(handled).toEqual(crowd.map(() => numbers));
-    expect(fixture.turns.most).toBeLessThanOrEqual(3 * TURN_REQUESTS);
+    expect(fixture.turns.most).toBeLessThanOrEqual(3 * WORK_CLASSES.request.tasksMax);
   });
 
   test("a body in chunks of one byte arrives whole, on each of many connections", async () => {
@@ -458,13 +458,15 @@ describe("bounds", () => {
   test("a request of another kind is answered behind a crowd, also if the client has closed its side", async () => {
     await fixture.start();
     const client = open();
-    client.socket.end(`${`GET /echo HTTP/1.1\r\n${HEAD}\r\n`.repeat(5 * TURN_REQUESTS)}GET /echo?last HTTP/1.1\r\n${HEAD}${UNUSUAL}\r\n`);
+    client.socket.end(
+      `${`GET /echo HTTP/1.1\r\n${HEAD}\r\n`.repeat(5 * WORK_CLASSES.request.tasksMax)}GET /echo?last HTTP/1.1\r\n${HEAD}${UNUSUAL}\r\n`,
+    );
     await client.untilEnded();
     expect(client.received).toMatch(/GET last $/);
   });
 
   test("streams end whose clients have closed their side before they had their turn", async () => {
-    const count = 3 * TURN_REQUESTS;
+    const count = 3 * WORK_CLASSES.request.tasksMax;
     await fixture.start({ connectionsMax: count });
     const crowd = Array.from({ length: count }, open);
     await Promise.all(crowd.map((client) => client.send(`GET /echo HTTP/1.1\r\n${HEAD}${UNUSUAL}\r\n`).receive("GET")));
@@ -567,12 +569,12 @@ test("an incomplete body for which there is no room is refused at once, and one 
 });
 
 test("the streams of hundreds of clients that leave together end in turns", async () => {
-  const count = 3 * TURN_REQUESTS;
+  const count = 3 * WORK_CLASSES.request.tasksMax;
   await fixture.start({ connectionsMax: count });
   const crowd = Array.from({ length: count }, () => open().send(`GET /watch HTTP/1.1\r\n${HEAD}\r\n`));
   await untilTrue(() => fixture.sinks.length === count, { what: () => "all streams" });
   const ends = fixture.sinks.map((sink) => new Promise((resolve) => sink.onClose(() => resolve(fixture.turns.count()))));
   for (const { socket } of crowd) socket.destroy();
   await Promise.all(ends);
-  expect(fixture.turns.most).toBeLessThanOrEqual(2 * TURN_REQUESTS);
+  expect(fixture.turns.most).toBeLessThanOrEqual(2 * WORK_CLASSES.request.tasksMax);
 });

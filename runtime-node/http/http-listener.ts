@@ -8,18 +8,14 @@ import type { ListenOptions, Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { guardCertificates } from "../../adapters/node-tls/certificate-guard.ts";
 import { LargeRequests } from "../../adapters/node-turns/large-requests.ts";
-import { RequestTurns } from "../../adapters/node-turns/request-turns.ts";
 import type { Access } from "../../core/api/http/access.ts";
 import type { ApiReply, ApiRequest, ReplySink } from "../../core/api/http/exchange.ts";
 import { noRoomReply, stoppingReply } from "../../core/api/http/pages.ts";
 import { Begun, FREE_BYTES, type Room } from "../../core/api/room.ts";
 import type { RouteTable } from "../../core/api/http/route-table.ts";
 import { casedAs } from "./header-case.ts";
-import { Arrivals } from "../connections/arrivals.ts";
 import { refuseRequest } from "./client-errors.ts";
 import type { ConnectionBuffers, Keeper } from "../connections/connection-buffers.ts";
-import { endInTurns, withEachInTurns } from "../connections/end-in-turns.ts";
-import { handshakesInTurns } from "../connections/handshakes-in-turns.ts";
 import { hostOf, sharesPorts } from "../host.ts";
 import { HttpExchange, type ResponseSink, headerOf, pageRequestOf } from "./http-exchange.ts";
 import {
@@ -48,8 +44,11 @@ import { removeAbandoned } from "../connections/socket-file.ts";
 import { type WebSockets, refuseSocket } from "./web-sockets.ts";
 import type { ListenerTls } from "../tls/listener-tls.ts";
 import { loadHttps } from "../../adapters/node-tls/late-modules.ts";
+import type { Scheduler } from "../../core/flow/scheduler.ts";
+import { throttleClose, throttleHandshakes, tcpSocketOf, allowHalfOpenRequests } from "../../adapters/node-internals/node-internals.ts";
 
 export interface HttpListenerOptions {
+  readonly scheduler: Scheduler;
   readonly table: RouteTable;
   readonly access: Access;
   readonly bodyBytesMax: number;
@@ -62,7 +61,7 @@ export interface HttpListenerOptions {
   /** Called with errors that handlers throw. */
   readonly onError: (error: unknown, request: Pick<ApiRequest, "method" | "path" | "source">) => void;
   /** Handles HTTP/2 connections. Default: HTTP/2 is not supported. */
-  readonly onHttp2?: (socket: Socket, arrivals: Arrivals) => Keeper | undefined;
+  readonly onHttp2?: (socket: Socket) => Keeper | undefined;
   /** Handles TLS connections to a plain port; see {@link HttpListener.take}. Default: they are refused. */
   readonly onTls?: (socket: Socket) => void;
   /** Handles requests for WebSockets. Default: WebSockets are not supported. */
@@ -138,7 +137,6 @@ export class HttpListener implements DirectPath {
   readonly counts: ListenerCounts = { connectionsDropped: 0, clientErrors: 0, openStreams: 0 };
   readonly largeRequests = new LargeRequests();
   readonly pipelines = new PipelineOrder();
-  readonly #turns = new RequestTurns();
   readonly #options: HttpListenerOptions;
   readonly #times: ListenerTimes;
   readonly #server: HttpServer | HttpsServer;
@@ -171,12 +169,10 @@ export class HttpListener implements DirectPath {
     this.buffers = options.buffers;
     this.onError = options.onError;
     const { table, access, tls } = options;
-    const arrivals = new Arrivals(() => performance.now());
     this.#regular = new RegularServer({
-      arrivals,
       room: options.room,
       buffers: options.buffers,
-      turns: this.#turns,
+      scheduler: options.scheduler,
       largeRequests: this.largeRequests,
       table,
       access,
@@ -190,20 +186,23 @@ export class HttpListener implements DirectPath {
     });
     const server = this.#createServer(options.tls);
     server.maxConnections = options.connectionsMax;
-    // A client that half-closes the connection after a request still gets its reply.
-    (server as HttpServer & { httpAllowHalfOpen: boolean }).httpAllowHalfOpen = true;
+    allowHalfOpenRequests(server);
     server.on("drop", () => this.#dropped("too many connections are open"));
     server.on("clientError", (error: NodeJS.ErrnoException, socket: Socket) => {
       if (refuseRequest(error, socket)) this.counts.clientErrors++;
     });
     const host = hostOf(process.versions);
     if (tls !== undefined && host.name === "Node")
-      handshakesInTurns(server, { timeoutMs: this.#times.handshake, onFailed: (socket, why) => this.#refused(socket, `TLS: ${why}`) });
+      throttleHandshakes(server, {
+        scheduler: options.scheduler,
+        timeoutMs: this.#times.handshake,
+        onFailed: (socket, why) => this.#refused(socket, `TLS: ${why}`),
+      });
     // Bun handles all requests itself, and would do so in addition.
     if (sharesPorts(host)) {
       this.#closeUnknown = splitProtocols(server, options.tls !== undefined, {
         onHttp1: (socket, toServer) => this.#regular.serve(socket, () => this.#handOver(socket, toServer)),
-        ...(options.onHttp2 === undefined ? {} : { onHttp2: (socket) => this.buffers.keptBy(socket, options.onHttp2!(socket, arrivals)) }),
+        ...(options.onHttp2 === undefined ? {} : { onHttp2: (socket) => this.buffers.keptBy(socket, options.onHttp2!(socket)) }),
         ...(options.onTls === undefined ? {} : { onTls: options.onTls }),
         firstBytesTimeoutMs: this.#times.idle,
         onSilent: () => void this.counts.clientErrors++,
@@ -225,15 +224,15 @@ export class HttpListener implements DirectPath {
       });
     }
     server.prependListener("connection", (socket: Socket) => {
-      arrivals.arrived();
-      if (sharesPorts(host)) this.buffers.watch(endInTurns(socket));
+      options.scheduler.connectionAccepted();
+      if (sharesPorts(host)) this.buffers.watch(throttleClose(socket, options.scheduler));
       this.#incoming.add(socket);
       socket.once("close", () => this.#incoming.delete(socket));
     });
     server.prependListener("secureConnection", (socket: Socket) => {
-      this.#secure.add(endInTurns(socket));
+      this.#secure.add(throttleClose(socket, options.scheduler));
       if (sharesPorts(host)) this.buffers.watch(socket);
-      if (host.name === "Node") this.buffers.tlsWrites.watch(socket);
+      if (host.name === "Node") this.buffers.watchTls(socket);
       socket.once("close", () => this.#secure.delete(socket));
     });
     this.#server = server;
@@ -282,9 +281,9 @@ export class HttpListener implements DirectPath {
   }
 
   /** Reports the most specific reason: the problem with the certificate, then OpenSSL's reason, then the error message. */
-  #tlsError(error: Error & { readonly reason?: string; readonly code?: string }, socket: TLSSocket & { readonly _parent?: Socket }): void {
+  #tlsError(error: Error & { readonly reason?: string; readonly code?: string }, socket: TLSSocket): void {
     // Only this mistake can be answered over HTTP. The text is that of Go's servers.
-    if (error.code === "ERR_SSL_HTTP_REQUEST") socket._parent?.write(HTTPS_WANTED);
+    if (error.code === "ERR_SSL_HTTP_REQUEST") tcpSocketOf(socket)?.write(HTTPS_WANTED);
     this.#refused(socket, `TLS: ${socket.authorizationError ?? error.reason ?? error.message}`);
   }
 
@@ -395,11 +394,12 @@ export class HttpListener implements DirectPath {
   }
 
   #inTurn(request: IncomingMessage, response: ServerResponse): void {
-    if (this.#turns.take()) return this.#route(request, response);
+    if (this.#options.scheduler.tryRun("request")) return this.#route(request, response);
     const { socket, method = "", url = "" } = request;
     const route = this.#options.table.find(method, url.split("?", 1)[0]!);
     const begin = (): void => void (socket.destroyed || this.#route(request, response));
-    this.#turns.wait(socket, route === undefined ? "other" : method + route.path, this.pipelines.postpone(socket, begin));
+    const flow = `${socket.remoteAddress} ${route === undefined ? "other" : method + route.path}`;
+    this.#options.scheduler.enqueue("request", flow, this.pipelines.postpone(socket, begin));
   }
 
   #route(request: IncomingMessage, response: ServerResponse): void {
@@ -501,7 +501,7 @@ export class HttpListener implements DirectPath {
     this.#regular.check();
     this.#lookForSlowBodies();
     this.buffers.check();
-    withEachInTurns(this.buffers.deaf(this.#times.deaf), (socket) => socket.destroy());
+    this.#options.scheduler.forEach("connection", "sweep", this.buffers.deaf(this.#times.deaf), (socket) => socket.destroy());
   }
 
   #lookForSlowBodies(): void {
@@ -536,8 +536,8 @@ export class HttpListener implements DirectPath {
 }
 
 /** The client's address. A TLS socket that Node has closed no longer knows it, but the plain socket below has cached it. */
-function remoteOf(socket: Socket & { readonly _parent?: Socket }): string {
-  return socket.remoteAddress ?? socket._parent?.remoteAddress ?? "?";
+function remoteOf(socket: Socket): string {
+  return socket.remoteAddress ?? tcpSocketOf(socket)?.remoteAddress ?? "?";
 }
 
 function flat(headers: Readonly<Record<string, string>>, path: string): string[] {

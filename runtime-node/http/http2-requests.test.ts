@@ -9,7 +9,6 @@ import { headerBlock } from "../../adapters/http2/header-encoder.ts";
 import { HeldBytes } from "../../adapters/http2/held-bytes.ts";
 import { Http2Connection } from "../../adapters/http2/http2-connection.ts";
 import { type Http2Stream, STREAM_WINDOW } from "../../adapters/http2/http2-stream.ts";
-import { RequestTurns } from "../../adapters/node-turns/request-turns.ts";
 import { Access } from "../../core/api/http/access.ts";
 import type { ApiReply, Handler } from "../../core/api/http/exchange.ts";
 import { RouteTable } from "../../core/api/http/route-table.ts";
@@ -18,6 +17,7 @@ import { type Bytes, EMPTY, ascii, fromUint8Array } from "../../core/bytes/bytes
 import { errWaitCanceled } from "../../core/errors.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
 import { answerHttp2 } from "./http2-requests.ts";
+import { nodeScheduler } from "../timing.ts";
 
 let server: Server;
 let session: ClientHttp2Session;
@@ -50,7 +50,7 @@ beforeEach(async () => {
   });
   const neverReads = { whenReading: () => new Promise<void>(() => {}) };
   server = createServer((socket) => {
-    const limits = { streamsMax: 100, turns: new RequestTurns(), greetingMs: 60_000, unsentBytes, heldBytes: new HeldBytes(Infinity) };
+    const limits = { streamsMax: 100, scheduler: nodeScheduler(), greetingMs: 60_000, unsentBytes, heldBytes: new HeldBytes(Infinity) };
     const host = { request: (stream: Http2Stream) => take(stream, socket, neverReads), pinged: () => {}, sent: () => {}, closed: () => {} };
     void new Http2Connection(socket, host, limits);
   });

@@ -9,7 +9,7 @@ import type { Server } from "node:net";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { PREFACE } from "../../adapters/http2/frames.ts";
-import { TLS_HANDSHAKE } from "../connections/handshakes-in-turns.ts";
+import { TLS_HANDSHAKE } from "../../adapters/node-internals/node-internals.ts";
 
 /** Number of bytes after which the preface differs from every method of HTTP/1.1. */
 const TELLING_BYTES = 3;

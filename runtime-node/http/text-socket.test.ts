@@ -2,12 +2,12 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
-import { FairShare } from "../../core/api/fair-share.ts";
-import { settle } from "../../test/helpers/stream-call.ts";
 import { TurnCounter } from "../../test/helpers/turn-counter.ts";
 import { NodeTextSocket } from "./text-socket.ts";
+import { WORK_CLASSES } from "../../core/flow/scheduler.ts";
+import { nodeScheduler } from "../timing.ts";
 
-const SHARE = 10;
+const PER_ITERATION = WORK_CLASSES.message.tasksMax / 2;
 
 async function connected(): Promise<{ client: WebSocket; socket: NodeTextSocket }> {
   const server = new WebSocketServer({ host: "127.0.0.1", port: 0 });
@@ -18,7 +18,7 @@ async function connected(): Promise<{ client: WebSocket; socket: NodeTextSocket 
     client.terminate();
     server.close();
   });
-  return { client, socket: new NodeTextSocket(accepted as WebSocket, new FairShare(settle, SHARE)) };
+  return { client, socket: new NodeTextSocket(accepted as WebSocket, nodeScheduler()) };
 }
 
 test("a message that is sent between the parts of another one comes after it", async () => {
@@ -46,9 +46,9 @@ test("messages that come at once take turns, in their order and before the end",
   const { client, socket } = await connected();
   const [turns, received] = [new TurnCounter(), [] as string[]];
   socket.onMessage((text) => (turns.count(), received.push(text)));
-  const sent = Array.from({ length: 30 * SHARE }, (_, n) => String(n));
+  const sent = Array.from({ length: 6 * PER_ITERATION }, (_, n) => String(n));
   for (const text of sent) client.send(text);
   client.terminate();
   expect(await new Promise((resolve) => socket.onClose(() => resolve([...received])))).toEqual(sent);
-  expect(turns.most).toBeLessThanOrEqual(2 * SHARE);
+  expect(turns.most).toBeLessThanOrEqual(2 * PER_ITERATION);
 });

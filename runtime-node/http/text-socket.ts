@@ -1,24 +1,26 @@
 /** An open WebSocket of the library `ws`: sends only as fast as its client reads, and lets messages that come in crowds take turns. */
 import type { RawData, WebSocket } from "ws";
-import type { FairShare } from "../../core/api/fair-share.ts";
 import type { TextSocket } from "../../core/api/v1/operations/watch-socket.ts";
+import type { Scheduler } from "../../core/flow/scheduler.ts";
 
 /** With more unsent bytes than this, nothing is written until the client has read. */
 const BUFFERED_BYTES_MAX = 256 * 1024;
 
+/** What the scheduler is charged per message. Opening a v1 watch costs more than a gRPC message. */
+const MESSAGE_TASKS = 2;
+
 export class NodeTextSocket implements TextSocket {
   readonly #socket: WebSocket;
-  readonly #share: FairShare;
+  readonly #scheduler: Scheduler;
   /** The messages that wait for the last part of another one; null if there is no such. */
   #behind: (() => void)[] | null = null;
   /** Tells the listeners what has arrived and waits for its turn; null if nothing does. */
   #arrived: (() => void)[] | null = null;
   #isHeld = false;
 
-  /** @param share of all sockets */
-  constructor(socket: WebSocket, share: FairShare) {
+  constructor(socket: WebSocket, scheduler: Scheduler) {
     this.#socket = socket;
-    this.#share = share;
+    this.#scheduler = scheduler;
     socket.once("close", () => this.#sendBehind());
   }
 
@@ -75,7 +77,7 @@ export class NodeTextSocket implements TextSocket {
 
   #inTurn(tell: () => void): void {
     if (this.#arrived !== null) this.#arrived.push(tell);
-    else if (this.#share.take()) tell();
+    else if (this.#scheduler.tryRun("message", MESSAGE_TASKS)) tell();
     else void this.#tellLater((this.#arrived = [tell]));
   }
 
@@ -83,7 +85,7 @@ export class NodeTextSocket implements TextSocket {
   async #tellLater(arrived: readonly (() => void)[]): Promise<void> {
     this.#readOrNot();
     for (const tell of arrived) {
-      if (!this.#share.take()) await this.#share.wait();
+      if (!this.#scheduler.tryRun("message", MESSAGE_TASKS)) await this.#scheduler.yield("message", this, MESSAGE_TASKS);
       tell();
     }
     this.#arrived = null;

@@ -4,21 +4,18 @@ import type { Duplex } from "node:stream";
 import type { WebSocket, WebSocketServer } from "ws";
 import type { Access } from "../../core/api/http/access.ts";
 import type { ApiReply, ApiRequest } from "../../core/api/http/exchange.ts";
-import { FairShare } from "../../core/api/fair-share.ts";
 import type { TextSocket } from "../../core/api/v1/operations/watch-socket.ts";
 import { EMPTY } from "../../core/bytes/bytes.ts";
 import { InvariantError } from "../../core/invariant.ts";
 import type { ConnectionBuffers, Keeper } from "../connections/connection-buffers.ts";
 import type { ServedNamespaces } from "../namespaces.ts";
-import { withEachInTurns } from "../connections/end-in-turns.ts";
 import { headerOf, pageRequestOf } from "./http-exchange.ts";
 import { STATUS_CODES } from "./node-http.ts";
 import { NodeTextSocket } from "./text-socket.ts";
+import type { Scheduler } from "../../core/flow/scheduler.ts";
 
 /** Maximum size of a client's message. */
 const MESSAGE_BYTES_MAX = 64 * 1024;
-/** Number of messages of all sockets that are handled without a break. Each may open a watch. */
-const MESSAGES_AT_ONCE = 128;
 /** Interval of pings. A client that has not answered by the next ping is disconnected. */
 const PING_MS = 30_000;
 /** Source: RFC 6455 section 7.4.1. */
@@ -35,6 +32,7 @@ interface Sockets {
 const NO_SOCKETS: Sockets = { isAt: () => false, open: () => Promise.reject(new InvariantError("no WebSocket is served here")) };
 
 export interface WebSocketsOptions {
+  readonly scheduler: Scheduler;
   readonly sockets: Sockets;
   readonly access: Access;
   readonly buffers: Pick<ConnectionBuffers, "keptBy">;
@@ -49,7 +47,6 @@ export class WebSockets {
   #server: Promise<WebSocketServer> | null = null;
   /** Open sockets, and whether each has answered the last ping. */
   readonly #open = new Map<WebSocket, boolean>();
-  readonly #share = new FairShare(() => new Promise((resolve) => setImmediate(resolve)), MESSAGES_AT_ONCE);
   readonly #endPings: () => void;
 
   constructor(options: WebSocketsOptions) {
@@ -94,12 +91,12 @@ export class WebSockets {
       made.on("pong", () => this.#open.set(made, true));
       made.on("close", () => this.#open.delete(made));
       made.on("error", () => {}); // `ws` closes the socket itself, and first tells the client the code, such as 1009 for a large message
-      opened(new NodeTextSocket(made, this.#share));
+      opened(new NodeTextSocket(made, this.#options.scheduler));
     });
   }
 
   #ping(): void {
-    withEachInTurns([...this.#open.keys()], (socket) => {
+    this.#options.scheduler.forEach("connection", "sweep", [...this.#open.keys()], (socket) => {
       const answered = this.#open.get(socket);
       if (answered === false) socket.terminate();
       if (answered !== true) return;

@@ -6,7 +6,7 @@ import type { Apis } from "../apis.ts";
 import type { HttpListener } from "../http/http-listener.ts";
 import type { Listeners } from "../listening.ts";
 import type { LocalMember } from "../open-member.ts";
-import { pause, restAfterLoading } from "../timing.ts";
+import { restAfterLoading } from "../timing.ts";
 import type { MetricsSources } from "../../adapters/prometheus/metrics-sources.ts";
 
 /** Content type of Prometheus' text format, as in etcd. */
@@ -27,7 +27,7 @@ export function lazyMetrics(sources: () => Promise<MetricsSources>): Metrics {
     contentType: METRICS_CONTENT_TYPE,
     render: async () => {
       const metrics = await (loading ??= load());
-      await pause("metrics"); // a page takes milliseconds, and hundreds may be asked for at once
+      await local.scheduler.pause("metrics"); // a page takes milliseconds, and hundreds may be asked for at once
       return metrics.render();
     },
   };

@@ -17,6 +17,7 @@ import { TlsSource } from "../../runtime-node/tls/tls-source.ts";
 import { tempDir } from "./temp-dir.ts";
 import { TurnCounter } from "./turn-counter.ts";
 import { untilTrue } from "./until-ready.ts";
+import { nodeScheduler } from "../../runtime-node/timing.ts";
 
 /** Makes a request one that Node's server handles; see fast-path-request.ts. */
 export const UNUSUAL = "Trailer: a\r\n";
@@ -81,6 +82,7 @@ export class Fixture {
       ),
     ]);
     this.listener = new HttpListener({
+      scheduler: nodeScheduler(),
       table,
       access: new Access({ corsOrigins: ["*"], hosts: ["*"] }),
       bodyBytesMax: BODY_MAX,

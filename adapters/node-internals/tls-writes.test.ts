@@ -2,8 +2,8 @@ import { Socket } from "node:net";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { Fixture, HEAD, UNUSUAL } from "../../test/helpers/listener-fixture.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
-import { ConnectionBuffers } from "./connection-buffers.ts";
-import { SLICE_BYTES } from "./tls-writes.ts";
+import { ConnectionBuffers } from "../../runtime-node/connections/connection-buffers.ts";
+import { TLS_CHUNK_BYTES } from "./node-internals.ts";
 
 let fixture: Fixture;
 afterEach(() => fixture.close());
@@ -26,8 +26,8 @@ test.each(["", UNUSUAL])("connections that have had a large reply keep no more t
     expect(client.received.includes(BODY)).toBe(true);
   }
   const written = [...single.mock.calls.map(([chunk]) => chunk), ...several.mock.calls.flatMap(([all]) => all.map(({ chunk }) => chunk))];
-  expect(written.filter(({ length }: { length: number }) => length > SLICE_BYTES)).toHaveLength(2);
-  expect(Math.floor(buffers.tlsWrites.bytes / BODY.length)).toBe(2);
+  expect(written.filter(({ length }: { length: number }) => length > TLS_CHUNK_BYTES)).toHaveLength(2);
+  expect(Math.floor(buffers.tlsBudget.used / BODY.length)).toBe(2);
   for (const { socket } of clients) socket.destroy();
-  await untilTrue(() => buffers.tlsWrites.bytes === 0, { what: () => "the end of the connections" });
+  await untilTrue(() => buffers.tlsBudget.used === 0, { what: () => "the end of the connections" });
 });

@@ -1,10 +1,11 @@
 import { once } from "node:events";
 import { type AddressInfo, type Socket, connect, createServer } from "node:net";
-import { setImmediate as turnOfLoop } from "node:timers/promises";
+import { setImmediate as nextIteration } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
-import { BEGINNING_MS, RequestTurns } from "../../adapters/node-turns/request-turns.ts";
 import { TurnCounter } from "../../test/helpers/turn-counter.ts";
-import { PIECE_BYTES, readInTurns } from "./read-in-turns.ts";
+import { type Scheduler, BUDGET_MS } from "../../core/flow/scheduler.ts";
+import { nodeScheduler } from "../../runtime-node/timing.ts";
+import { throttleReads, READ_CHUNK_BYTES } from "./node-internals.ts";
 
 const SENT = Array.from({ length: 50_000 }, (_, n) => n).join();
 
@@ -21,41 +22,41 @@ async function accepted(count: number): Promise<Socket[]> {
   return sockets;
 }
 
-async function textOf(socket: Socket, turns: RequestTurns, onPiece: (piece: Buffer) => void): Promise<string> {
+async function textOf(socket: Socket, scheduler: Scheduler, onChunk: (chunk: Buffer) => void): Promise<string> {
   let text = "";
-  socket.on("data", (piece: Buffer) => onPiece(piece)).on("data", (piece: Buffer) => (text += piece.toString()));
-  readInTurns(socket, turns);
+  socket.on("data", (chunk: Buffer) => onChunk(chunk)).on("data", (chunk: Buffer) => (text += chunk.toString()));
+  throttleReads(socket, scheduler);
   await once(socket, "end");
   return text;
 }
 
-test("readers that take long get one small piece in a turn, and everything before the end", async () => {
-  const [turns, counter] = [new RequestTurns(), new TurnCounter()];
+test("readers that take long get one small chunk per iteration, and everything before the end", async () => {
+  const [scheduler, counter] = [nodeScheduler(), new TurnCounter()];
   let longest = 0;
   const read = ({ length }: Buffer): void => {
     longest = Math.max(longest, length);
     counter.count();
-    turns.spend(BEGINNING_MS);
+    scheduler.charge("request", BUDGET_MS);
   };
-  const texts = await Promise.all((await accepted(10)).map((socket) => textOf(socket, turns, read)));
+  const texts = await Promise.all((await accepted(10)).map((socket) => textOf(socket, scheduler, read)));
   expect(texts.map((text) => text === SENT)).not.toContain(false);
-  expect(longest).toBe(PIECE_BYTES);
+  expect(longest).toBe(READ_CHUNK_BYTES);
   expect(counter.most).toBeLessThanOrEqual(2);
 });
 
 test("a reader that has paused its socket gets nothing until it resumes", async () => {
-  const turns = new RequestTurns();
+  const scheduler = nodeScheduler();
   const [socket] = (await accepted(1)) as [Socket];
   let [isPaused, unwanted] = [false, 0];
   const rest = async (): Promise<void> => {
     if (isPaused) unwanted++;
     isPaused = true;
     socket.pause();
-    for (let turn = 0; turn < 3; turn++) await turnOfLoop();
+    for (let n = 0; n < 3; n++) await nextIteration();
     isPaused = false;
-    turns.spend(BEGINNING_MS);
+    scheduler.charge("request", BUDGET_MS);
     socket.resume();
   };
-  expect((await textOf(socket, turns, () => void rest())) === SENT).toBe(true);
+  expect((await textOf(socket, scheduler, () => void rest())) === SENT).toBe(true);
   expect(unwanted).toBe(0);
 });
