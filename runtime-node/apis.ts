@@ -81,6 +81,7 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
     const { tick, serve } = openStore(local, shared, {
       member: keyspace,
       authenticator: own,
+      namespace: name,
       quotaBytes: limits.namespaceQuota,
       onNotice: (level, message, details) => onNotice(level, message, { namespace: name, ...details }),
     });
@@ -114,17 +115,20 @@ function serveNamespaces({ settings, replica, limits }: LocalMember, open: (name
 
 /** What differs between the stores of a member. */
 interface StoreOptions extends Pick<V1Deps, "member" | "authenticator"> {
+  /** Omitted for the default store. */
+  readonly namespace?: string;
   readonly quotaBytes: number;
   readonly onNotice: LocalMember["onNotice"];
 }
 
 /** Creates the background jobs of a store. Its APIs take far more memory, so they are only built by `serve`. */
-function openStore(local: LocalMember, shared: SharedV1Deps, { member, authenticator, quotaBytes, onNotice }: StoreOptions) {
+function openStore(local: LocalMember, shared: SharedV1Deps, { member, authenticator, namespace, quotaBytes, onNotice }: StoreOptions) {
   const { settings, measures, tracing } = local;
   const v1: V1Deps = {
     ...shared,
     member,
     authenticator,
+    chronicle: () => (shared.chronicle?.() ?? []).filter((event) => (event.namespace ?? namespace) === namespace),
     onInternalError: (error, source) => onNotice("error", "a request of the v1 API failed", { ...source, error }),
     onDutyRefused: ({ duty, subject, user, error }) => {
       measures.dutiesRefused[duty]++;
@@ -170,6 +174,7 @@ function sharedV1Deps(local: LocalMember, cleanup: CleanupStack): SharedV1Deps {
   const notes = new NotesFile(directory);
   const chronicle: Chronicle = new Chronicle({
     member: replica,
+    namespaces: () => replica.namespaces(),
     links,
     wallMs: () => clock.wallMs(),
     version,
