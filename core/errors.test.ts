@@ -8,7 +8,7 @@ const ROOT = join(import.meta.dirname, "..");
 const FOLDERS = ["adapters", "client", "core", "runtime-browser", "runtime-node", "runtime-worker", "testing"];
 
 /** Matches the reason wherever an error is created: constructor calls, error pages and Worker refusals. */
-const MADE = [/\bnew QuorateError\(\s*[^,()]+,\s*"(\w+)"/g, /reason: "(\w+)", message/g, /\brefusal\(\d+, "(\w+)"/g];
+const REASON_PATTERNS = [/\bnew QuorateError\(\s*[^,()]+,\s*"(\w+)"/g, /reason: "(\w+)", message/g, /\brefusal\(\d+, "(\w+)"/g];
 
 test("every reason of an error is in its type", () => {
   const known = new Set<string>(readFileSync(join(ROOT, "core", "error-reasons.ts"), "utf8").match(/(?<=\| ")\w+/g));
@@ -19,7 +19,7 @@ test("every reason of an error is in its type", () => {
   );
   const made = files.flatMap((file) => {
     const source = readFileSync(file, "utf8");
-    return MADE.flatMap((pattern) => [...source.matchAll(pattern)].map(([, reason]) => reason!));
+    return REASON_PATTERNS.flatMap((pattern) => [...source.matchAll(pattern)].map(([, reason]) => reason!));
   });
   expect(made.length).toBeGreaterThan(50);
   const inCamelCase = made.map((reason) => reason.replace(/_([a-z])/g, (_, letter: string) => letter.toUpperCase()));

@@ -339,7 +339,7 @@ export function errMessageTooLarge(bytes: number, bytesMax: number): QuorateErro
 /** etcd has no such limit and blocks all clients instead. @param withRanges whether ranges count as well as comparisons */
 export function errTooManyKeys(keys: number, keysMax: number, withRanges: boolean): QuorateError {
   const advice = withRanges ? "read them in a transaction that does not write" : "compare fewer";
-  const message = `etcdserver: the ranges and comparisons of the transaction look at ${keys} keys, but at most ${keysMax} are allowed; ${advice}`;
+  const message = `etcdserver: the ranges and comparisons of the transaction scan ${keys} keys, but at most ${keysMax} are allowed; ${advice}`;
   return new QuorateError("invalidArgument", "tooManyKeys", message, { keys, keysMax });
 }
 

@@ -16,7 +16,7 @@ import { RestoredVersions, adoptRestored } from "./restored-versions.ts";
 import { SqlStateStorage } from "./sql-state-storage.ts";
 
 const quotaBytes = 1e9;
-const PLACE = { clusterId: "7", index: 9, term: 2 };
+const POSITION = { clusterId: "7", index: 9, term: 2 };
 const COMPACTED = 3;
 const inMemory = (): StateMachine => new StateMachine({ quotaBytes });
 const inTables = (): StateMachine => new StateMachine({ quotaBytes, storage: new SqlStateStorage(sqliteStorage()) });
@@ -55,7 +55,7 @@ function watched(state: StateMachine, { range = keysUnder(ascii("k/")), between 
 }
 
 function snapshotOf(state: StateMachine): Uint8Array[] {
-  const frozen = state.freeze(PLACE);
+  const frozen = state.freeze(POSITION);
   const chunks = [...frozen.chunks()];
   frozen.release();
   return chunks;
@@ -113,7 +113,7 @@ test("a namespace keeps its deletions through the restore of a backup", async ()
   const events = fill(state, { name: "shop" });
   const chunks = snapshotOf(state);
   const totals = await readSnapshotInto(chunks, (options) => new VersionTotaller(options));
-  const other = await restored(writeSnapshot(renewedSnapshot(totals, new SnapshotCursor(chunks), PLACE, 0), true), inMemory());
+  const other = await restored(writeSnapshot(renewedSnapshot(totals, new SnapshotCursor(chunks), POSITION, 0), true), inMemory());
   expect(watched(other.namespaces()[0]![1])).toEqual(events);
 });
 

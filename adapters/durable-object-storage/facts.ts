@@ -3,11 +3,11 @@ import { type SqlDatabase, TEXT_PIECE_CHARS } from "./sql-database.ts";
 
 /** @returns all values by name */
 export function readFacts(sql: SqlDatabase): Map<string, string> {
-  const facts = new Map<string, string>();
+  const metadata = new Map<string, string>();
   for (const { name, body } of sql.exec("SELECT name, body FROM facts ORDER BY name, piece").toArray()) {
-    facts.set(String(name), (facts.get(String(name)) ?? "") + String(body));
+    metadata.set(String(name), (metadata.get(String(name)) ?? "") + String(body));
   }
-  return facts;
+  return metadata;
 }
 
 export function readFact(sql: SqlDatabase, name: string): string | undefined {
@@ -17,21 +17,21 @@ export function readFact(sql: SqlDatabase, name: string): string | undefined {
 
 /** Writes a value that always fits into one chunk. */
 export function writeShortFact(sql: SqlDatabase, name: string, text: string): void {
-  writePiece(sql, name, 0, text);
+  writeChunk(sql, name, 0, text);
 }
 
-function writePiece(sql: SqlDatabase, name: string, piece: number, body: string): void {
+function writeChunk(sql: SqlDatabase, name: string, chunk: number, body: string): void {
   const query = "INSERT INTO facts (name, piece, body) VALUES (?, ?, ?) ON CONFLICT (name, piece) DO UPDATE SET body = excluded.body";
-  sql.exec(query, name, piece, body);
+  sql.exec(query, name, chunk, body);
 }
 
 export function writeFact(sql: SqlDatabase, name: string, text: string): void {
-  let piece = 0;
+  let chunk = 0;
   for (let at = 0; at === 0 || at < text.length; at += TEXT_PIECE_CHARS) {
-    writePiece(sql, name, piece++, text.slice(at, at + TEXT_PIECE_CHARS));
+    writeChunk(sql, name, chunk++, text.slice(at, at + TEXT_PIECE_CHARS));
   }
   // Delete the surplus chunks of a longer previous value.
-  sql.exec("DELETE FROM facts WHERE name = ? AND piece >= ?", name, piece);
+  sql.exec("DELETE FROM facts WHERE name = ? AND piece >= ?", name, chunk);
 }
 
 export function removeFact(sql: SqlDatabase, name: string): void {

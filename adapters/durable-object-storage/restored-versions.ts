@@ -23,7 +23,7 @@ const PREFIX = "restored_";
 const CHANGES = "restored_changes";
 
 /** A view of the database in which table names refer to the staging tables. */
-function beside(sql: SqlDatabase): SqlDatabase {
+function staging(sql: SqlDatabase): SqlDatabase {
   const known = new Map<string, string>();
   return {
     exec: (query, ...bindings) => {
@@ -68,7 +68,7 @@ export class RestoredVersions implements VersionSink<VersionTotals> {
   /** @param hasHistory false stores only the newest version of each key, as if all history was compacted */
   constructor(sql: SqlDatabase, options: VersionLoaderOptions, hasHistory: boolean) {
     this.#checked = new VersionTotaller(options);
-    this.#sql = beside(sql);
+    this.#sql = staging(sql);
     this.#options = options;
     this.#hasHistory = hasHistory;
     this.#nextRevision = options.firstRecord;
@@ -80,8 +80,8 @@ export class RestoredVersions implements VersionSink<VersionTotals> {
   }
 
   version(row: VersionRow): string | null {
-    const wrong = this.#checked.version(row);
-    if (wrong !== null) return wrong;
+    const problem = this.#checked.version(row);
+    if (problem !== null) return problem;
     const last = this.#last;
     const kv = row.read(row.key ?? last!.key);
     if (!row.hasSameKey) this.#closeKey();
@@ -116,11 +116,11 @@ export class RestoredVersions implements VersionSink<VersionTotals> {
     const revision = this.#nextRevision++;
     if (!this.#hasHistory) return;
     const rows = this.#sql.exec(`SELECT key, freed FROM ${CHANGES} WHERE mod = ? ORDER BY key`, revision).toArray();
-    const places = order ?? [0];
-    if (rows.length !== places.length)
-      throw errMalformed(`revision ${revision} has ${rows.length} keys, but an order for ${places.length}`);
+    const positions = order ?? [0];
+    if (rows.length !== positions.length)
+      throw errMalformed(`revision ${revision} has ${rows.length} keys, but an order for ${positions.length}`);
     const keys: Bytes[] = [];
-    for (const [at, { key }] of rows.entries()) keys[places[at]!] = bytesOf(key);
+    for (const [at, { key }] of rows.entries()) keys[positions[at]!] = bytesOf(key);
     const freed = rows.reduce((sum, row) => sum + Number(row["freed"]), 0);
     const record = { revision, time, keys, note, author };
     if (revision === this.#options.compactedRevision) this.#compacted = record;

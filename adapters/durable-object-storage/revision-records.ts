@@ -25,11 +25,11 @@ export const bytesOf = (value: SqlValue | undefined): Bytes => fromUint8Array(ne
 /** @param freed number of bytes that a compaction at this revision frees */
 export function writeRevision(sql: SqlDatabase, { revision, time, keys, note, author }: StoredRevision, freed: number): void {
   const body = encode(keys, note, author);
-  for (let at = 0, piece = 0; at === 0 || at < body.length; at += PIECE_BYTES, piece++) {
+  for (let at = 0, chunk = 0; at === 0 || at < body.length; at += PIECE_BYTES, chunk++) {
     const part = body.slice(at, at + PIECE_BYTES);
     sql.exec(
       "INSERT INTO revisions (revision, piece, time, freed, body) VALUES (?, ?, ?, ?, ?)",
-      ...[revision, piece, time, freed],
+      ...[revision, chunk, time, freed],
       part.buffer,
     );
   }
@@ -50,9 +50,9 @@ export function decodeRevisions(rows: readonly Record<string, SqlValue>[]): Stor
   const found: StoredRevision[] = [];
   for (let at = 0; at < rows.length;) {
     const { revision, time } = rows[at]!;
-    const pieces: Bytes[] = [];
-    while (at < rows.length && rows[at]!["revision"] === revision) pieces.push(bytesOf(rows[at++]!["body"]));
-    const reader = new MsgpackReader(toUint8Array(pieces.join("") as Bytes));
+    const chunks: Bytes[] = [];
+    while (at < rows.length && rows[at]!["revision"] === revision) chunks.push(bytesOf(rows[at++]!["body"]));
+    const reader = new MsgpackReader(toUint8Array(chunks.join("") as Bytes));
     const keys: Bytes[] = [];
     for (let left = reader.array(); left > 0; left--) keys.push(reader.bytes());
     const note = reader.isNil() ? null : readNote(reader);

@@ -12,7 +12,7 @@ import type { SqlDatabase } from "./sql-database.ts";
 /** Version of the tables below. */
 const FORMAT = "1";
 /** The same tables with a state-machine version above 1, so that releases that support only version 1 refuse them explicitly. */
-const FORMAT_WITH_RULES = "2";
+const FORMAT_VERSIONED = "2";
 
 const TABLES = [
   // All retained versions. Version 0 is a tombstone. The last row of a key is its newest version. `type` is the content type.
@@ -48,8 +48,8 @@ export function createTables(sql: SqlDatabase, names: readonly string[]): void {
 }
 
 /** Updates the table format to record whether the state-machine version is above 1. */
-export function markRules(sql: SqlDatabase, rules: number): void {
-  sql.exec("UPDATE facts SET body = ? WHERE name = 'format'", rules === FIRST_RULES ? FORMAT : FORMAT_WITH_RULES);
+export function markRules(sql: SqlDatabase, version: number): void {
+  sql.exec("UPDATE facts SET body = ? WHERE name = 'format'", version === FIRST_RULES ? FORMAT : FORMAT_VERSIONED);
 }
 
 /** Whether there are tables, so that there can be data. */
@@ -65,7 +65,7 @@ export function prepareTables(sql: SqlDatabase): void {
     return;
   }
   const format = String(sql.exec("SELECT body FROM facts WHERE name = 'format'").toArray()[0]?.["body"]);
-  if (format !== FORMAT && format !== FORMAT_WITH_RULES) {
+  if (format !== FORMAT && format !== FORMAT_VERSIONED) {
     throw new QuorateError("unimplemented", "unknownTables", `the tables have format ${format}: a newer release has written them`, {
       format,
     });
@@ -73,8 +73,13 @@ export function prepareTables(sql: SqlDatabase): void {
 }
 
 /** The state has a state-machine version that only a newer release supports. */
-export function errUnknownRules(rules: number): QuorateError {
-  return new QuorateError("unimplemented", "unknownTables", `unsupported state-machine version ${rules}: a newer release has written it`, {
-    rules,
-  });
+export function errUnknownRules(version: number): QuorateError {
+  return new QuorateError(
+    "unimplemented",
+    "unknownTables",
+    `unsupported state-machine version ${version}: a newer release has written it`,
+    {
+      rules: version,
+    },
+  );
 }

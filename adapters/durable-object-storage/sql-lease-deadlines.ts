@@ -11,7 +11,7 @@ import type { LeaseId } from "../../core/store/command.ts";
 import type { SqlTransactions } from "./sql-database.ts";
 
 /** Maximum padding of a stored deadline, as a fraction of the remaining time. Clients renew after a third of the TTL. */
-const RESERVE_PART = 0.5;
+const PADDING_RATIO = 0.5;
 
 export class SqlLeaseDeadlines implements LeaseDeadlines {
   readonly areStored = true;
@@ -35,9 +35,9 @@ export class SqlLeaseDeadlines implements LeaseDeadlines {
     const deadline = Math.ceil(exactly);
     this.#taken.delete(id);
     const stored = this.#stored(id);
-    const reserve = Math.max(0, Math.floor((deadline - this.#now()) * RESERVE_PART));
-    const isCovered = stored !== undefined && stored >= deadline && stored <= deadline + reserve;
-    const at = isCovered ? stored : stored !== undefined && stored < deadline ? deadline + reserve : deadline;
+    const padding = Math.max(0, Math.floor((deadline - this.#now()) * PADDING_RATIO));
+    const isCovered = stored !== undefined && stored >= deadline && stored <= deadline + padding;
+    const at = isCovered ? stored : stored !== undefined && stored < deadline ? deadline + padding : deadline;
     if (at > deadline) this.#exact.set(id, deadline);
     else this.#exact.delete(id);
     if (isCovered) return;

@@ -37,8 +37,8 @@ const COLUMNS = "client, place, sequence, used, revision, outcome";
 const IS_REQUEST = `substr(client, 1, ${ONE_REQUEST.length}) = '${ONE_REQUEST}'`;
 
 function rowOf({ client, sequence, used, revision, outcome }: Record<string, SqlValue>): SessionRow {
-  const kept = outcome === null ? null : String(outcome);
-  return { client: String(client), sequence: Number(sequence), usedAt: Number(used), revision: Number(revision), outcome: kept };
+  const stored = outcome === null ? null : String(outcome);
+  return { client: String(client), sequence: Number(sequence), usedAt: Number(used), revision: Number(revision), outcome: stored };
 }
 
 export class SqlSessionTable implements SessionTable {

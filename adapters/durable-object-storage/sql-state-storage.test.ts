@@ -39,7 +39,7 @@ test("a state with an unsupported state-machine version is not opened", () => {
   storage.save({ ...storage.load(), rules: RULES });
   expect(new SqlStateStorage(db).load().rules).toBe(RULES);
   storage.save({ ...storage.load(), rules: RULES + 1 });
-  expect(() => new SqlStateStorage(db).load()).toThrow(`rules ${RULES + 1}: a newer release has written it`);
+  expect(() => new SqlStateStorage(db).load()).toThrow(`version ${RULES + 1}: a newer release has written it`);
 });
 
 const b = (text: string) => text as Bytes;

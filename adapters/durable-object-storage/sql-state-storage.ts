@@ -21,28 +21,28 @@ interface Totals {
   /** The state-machine version (core/store/state-machine-version.ts). Absent for version 1. */
   readonly rules?: number;
   /** The highest version that the writing release supports, and since when. Earlier releases drop the field, revealing a downgrade. */
-  readonly known?: KnownRules;
+  readonly known?: SupportedVersion;
 }
 
-interface KnownRules {
+interface SupportedVersion {
   readonly rules: number;
   /** Milliseconds since 1970. */
   readonly since: number;
 }
 
-const NOTHING: Totals = { appliedIndex: 0, clockMs: 0, versions: NO_VERSIONS, leases: NO_LEASES, sessions: NO_SESSIONS };
+const EMPTY_TOTALS: Totals = { appliedIndex: 0, clockMs: 0, versions: NO_VERSIONS, leases: NO_LEASES, sessions: NO_SESSIONS };
 
 export class SqlStateStorage implements StateStorage {
   readonly #db: SqlTransactions;
   readonly versions: SqlVersionStore;
   readonly leases: SqlLeaseTable;
   readonly sessions: SqlSessionTable;
-  #place = { appliedIndex: 0, clockMs: 0 };
+  #position = { appliedIndex: 0, clockMs: 0 };
   /** Alarms and users in their stored form. */
   #alarms = "[]";
   #auth: string | null = null;
-  #rules = FIRST_RULES;
-  #known: KnownRules | undefined;
+  #version = FIRST_RULES;
+  #supported: SupportedVersion | undefined;
 
   /** @throws QuorateError unimplemented if a newer release has written the tables */
   constructor(db: SqlTransactions) {
@@ -54,19 +54,19 @@ export class SqlStateStorage implements StateStorage {
   }
 
   load(): StateFacts {
-    const facts = readFacts(this.#db.sql);
-    const text = facts.get("totals");
-    const totals = text === undefined ? NOTHING : (JSON.parse(text) as Totals);
+    const metadata = readFacts(this.#db.sql);
+    const text = metadata.get("totals");
+    const totals = text === undefined ? EMPTY_TOTALS : (JSON.parse(text) as Totals);
     const { appliedIndex, clockMs, versions, leases, sessions, rules = FIRST_RULES, known } = totals;
     if (rules > RULES) throw errUnknownRules(rules);
     this.versions.setTotals(versions);
     this.leases.setTotals(leases);
     this.sessions.setTotals(sessions);
-    this.#place = { appliedIndex, clockMs };
-    this.#rules = rules;
-    this.#known = known?.rules === RULES ? known : undefined;
-    this.#alarms = facts.get("alarms") ?? "[]";
-    this.#auth = facts.get("auth") ?? null;
+    this.#position = { appliedIndex, clockMs };
+    this.#version = rules;
+    this.#supported = known?.rules === RULES ? known : undefined;
+    this.#alarms = metadata.get("alarms") ?? "[]";
+    this.#auth = metadata.get("auth") ?? null;
     return { appliedIndex, clockMs, alarms: JSON.parse(this.#alarms) as Alarm[], auth: this.#auth, rules };
   }
 
@@ -75,13 +75,13 @@ export class SqlStateStorage implements StateStorage {
    * @param now used if no time is recorded yet. Stored with the next write
    */
   rulesSince(now: number): number {
-    this.#known ??= { rules: RULES, since: now };
-    return this.#known.since;
+    this.#supported ??= { rules: RULES, since: now };
+    return this.#supported.since;
   }
 
   save({ appliedIndex, clockMs, alarms, auth, rules }: StateFacts): void {
-    this.#place = { appliedIndex, clockMs };
-    if (rules !== this.#rules) markRules(this.#db.sql, (this.#rules = rules));
+    this.#position = { appliedIndex, clockMs };
+    if (rules !== this.#version) markRules(this.#db.sql, (this.#version = rules));
     this.#saveTotals();
     const raised = JSON.stringify(alarms);
     if (raised !== this.#alarms) writeFact(this.#db.sql, "alarms", (this.#alarms = raised));
@@ -93,12 +93,12 @@ export class SqlStateStorage implements StateStorage {
 
   #saveTotals(): void {
     const totals: Totals = {
-      ...this.#place,
+      ...this.#position,
       versions: this.versions.totals(),
       leases: this.leases.totals(),
       sessions: this.sessions.totals(),
-      ...(this.#rules === FIRST_RULES ? {} : { rules: this.#rules }),
-      ...(this.#known === undefined ? {} : { known: this.#known }),
+      ...(this.#version === FIRST_RULES ? {} : { rules: this.#version }),
+      ...(this.#supported === undefined ? {} : { known: this.#supported }),
     };
     writeShortFact(this.#db.sql, "totals", JSON.stringify(totals));
   }

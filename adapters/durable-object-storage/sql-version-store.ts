@@ -1,7 +1,7 @@
 /**
  * The version store in SQLite tables. Only totals are kept in memory, so waking up takes the same time however large the data is.
  *
- * The rows follow the model in version-store-port.ts. `versions` has all kept versions, ordered by key and revision, so that reading the
+ * The rows follow the model in version-store-port.ts. `versions` has all retained versions, ordered by key and revision, so that reading the
  * newest version, the version at a revision or the history of a key takes one seek. `live` has the existing keys, for scans and counts.
  * `revisions` has the changes of each revision. Pending writes are rows of the open revision: only readers of the newest state see them.
  *
@@ -27,10 +27,10 @@ import type { LoadedVersions } from "../../core/store/mvcc/store-parts.ts";
 import { KnownCounts } from "../../core/store/mvcc/known-counts.ts";
 import { type RangeSource, answerRange, answerSingle, restOf } from "../../core/store/mvcc/range-request.ts";
 import type { ReadBudget } from "../../core/store/mvcc/read-budget.ts";
-import { noteOf, placesOf } from "../../core/store/mvcc/logged-revision.ts";
+import { noteOf, refsOf } from "../../core/store/mvcc/logged-revision.ts";
 import { type ReadVersion, isLive, makeTombstone, makeVersion, versionBytes, versionHash } from "../../core/store/mvcc/version.ts";
 import { inMemory } from "../../core/store/mvcc/version-in-block.ts";
-import { NOWHERE } from "../../core/store/mvcc/version-block.ts";
+import { NO_REF } from "../../core/store/mvcc/version-block.ts";
 import type { StateVersions } from "../../core/store/state-storage-port.ts";
 import type { V2Note } from "../../core/store/v2-tree/v2-command.ts";
 import type {
@@ -231,7 +231,7 @@ export class SqlVersionStore implements StateVersions {
   *#scan(bounds: KeyBounds, reverse = false): Generator<KeyValue, void, void> {
     let { from, to } = bounds;
     for (let limit = FIRST_PAGE_KEYS; to === null || from < to; limit = PAGE_KEYS) {
-      const rows = this.#places({ from, to }, reverse, limit);
+      const rows = this.#liveRows({ from, to }, reverse, limit);
       for (const { key, mod } of rows) yield this.#version(key as ArrayBuffer, Number(mod))!;
       if (rows.length < limit) return;
       const last = bytesOf(rows.at(-1)!["key"]);
@@ -241,7 +241,7 @@ export class SqlVersionStore implements StateVersions {
   }
 
   /** Existing keys with their revisions. */
-  #places({ from, to }: KeyBounds, reverse: boolean, limit: number): Row[] {
+  #liveRows({ from, to }: KeyBounds, reverse: boolean, limit: number): Row[] {
     const query = `SELECT key, mod FROM live WHERE key >= ?${to === null ? "" : " AND key < ?"} ORDER BY key ${orderOf(reverse)} LIMIT ?`;
     return this.#sql.exec(query, blob(from), ...(to === null ? [] : [blob(to)]), limit).toArray();
   }
@@ -250,19 +250,19 @@ export class SqlVersionStore implements StateVersions {
   *#scanPast(bounds: KeyBounds, past: number, options: ScanOptions, budget?: ReadBudget): Generator<KeyValue, void, void> {
     const { reverse = false, looksMax = Infinity } = options;
     let { from, to } = bounds;
-    let looks = 0;
+    let scanned = 0;
     for (let limit = FIRST_PAGE_VERSIONS; to === null || from < to; limit = PAGE_VERSIONS) {
       let [left, last] = [limit, EMPTY];
-      for (const { key, mod, version, versions } of this.#placesPast({ from, to }, past, reverse, limit)) {
+      for (const { key, mod, version, versions } of this.#rowsPast({ from, to }, past, reverse, limit)) {
         if (budget?.look() === false) return;
         last = bytesOf(key);
         left -= Number(versions);
         let kv: KeyValue | undefined;
         if (left === 0) kv = this.#newestAt(last, past); // the page may end among the versions of this key
         else if (mod !== null && version !== 0) kv = this.#version(key as ArrayBuffer, Number(mod));
-        looks++;
+        scanned++;
         if (kv !== undefined && isLive(kv)) yield kv;
-        else if (looks >= looksMax) yield makeTombstone(last, past);
+        else if (scanned >= looksMax) yield makeTombstone(last, past);
       }
       if (left > 0) return;
       if (reverse) to = last;
@@ -271,7 +271,7 @@ export class SqlVersionStore implements StateVersions {
   }
 
   /** The keys of the first versions in a range, with the revision and the version that each had at `past`. */
-  #placesPast({ from, to }: KeyBounds, past: number, reverse: boolean, limit: number): Row[] {
+  #rowsPast({ from, to }: KeyBounds, past: number, reverse: boolean, limit: number): Row[] {
     const order = orderOf(reverse);
     const range = `key >= ?${to === null ? "" : " AND key < ?"}`;
     const query = `SELECT key, max(CASE WHEN mod <= ? THEN mod END) AS mod, version, count(*) AS versions
@@ -290,10 +290,10 @@ export class SqlVersionStore implements StateVersions {
   #firstPast({ from, to }: KeyBounds, past: number, max: number, budget: ReadBudget | undefined): KeyValue[] {
     if (budget === undefined) return this.#first({ from, to }, past, max);
     const found: KeyValue[] = [];
-    for (let [next, looks] = [from, FIRST_PAGE_VERSIONS]; to === null || next < to; looks = PAGE_VERSIONS) {
-      const last = this.#keyAfter({ from: next, to }, looks);
+    for (let [next, scanned] = [from, FIRST_PAGE_VERSIONS]; to === null || next < to; scanned = PAGE_VERSIONS) {
+      const last = this.#keyAfter({ from: next, to }, scanned);
       found.push(...this.#first({ from: next, to: last === null ? to : successor(last) }, past, max - found.length));
-      if (last === null || found.length >= max || !budget.look(looks)) break;
+      if (last === null || found.length >= max || !budget.look(scanned)) break;
       next = successor(last);
     }
     return found;
@@ -426,8 +426,8 @@ export class SqlVersionStore implements StateVersions {
     const key = blob(kv.key);
     this.#found = null;
     if (is) {
-      const place = was ? "UPDATE live SET mod = ?2 WHERE key = ?1" : "INSERT INTO live (key, mod) VALUES (?1, ?2)";
-      if (!was || !again) this.#sql.exec(place, key, kv.modRevision);
+      const query = was ? "UPDATE live SET mod = ?2 WHERE key = ?1" : "INSERT INTO live (key, mod) VALUES (?1, ?2)";
+      if (!was || !again) this.#sql.exec(query, key, kv.modRevision);
     } else if (was) this.#sql.exec("DELETE FROM live WHERE key = ?", key);
     insertVersion(this.#sql, kv, key);
     this.#keys += (is ? 1 : 0) - (was ? 1 : 0);
@@ -610,13 +610,13 @@ export class SqlVersionStore implements StateVersions {
     return {
       revision,
       compactedRevision,
-      versionsFrom: (key, after) => this.#keptFrom(key, after, compactedRevision, revision),
+      versionsFrom: (key, after) => this.#retainedFrom(key, after, compactedRevision, revision),
       history: () => inMemory(this.#history(compactedRevision, revision)),
       record: (at) => {
         const stored = this.#stored(at, at)[0]!;
         const { note, time, kvs: all } = this.#record(stored, compactedRevision);
         const kvs = at > compactedRevision ? all : all.filter(isLive);
-        return { note, time, author: stored.author, length: kvs.length, key: (place) => kvs[place]!.key };
+        return { note, time, author: stored.author, length: kvs.length, key: (index) => kvs[index]!.key };
       },
       deletions: () => (lacksDeletions ? undefined : this.#deletionsOf(compactedRevision)),
       firstRecord: Math.max(compactedRevision, Number(oldest?.["revision"] ?? revision + 1)),
@@ -645,7 +645,7 @@ export class SqlVersionStore implements StateVersions {
   }
 
   /** As in MemoryVersionStore: the versions visible at `compacted`, and all later ones up to `revision`. */
-  *#keptFrom(key: Bytes, after: number, compacted: number, revision: number): Generator<KeyValue, void, void> {
+  *#retainedFrom(key: Bytes, after: number, compacted: number, revision: number): Generator<KeyValue, void, void> {
     const query = `SELECT key, mod FROM versions v WHERE (key, mod) > (?1, ?2) AND mod <= ?4
       AND (mod > ?3 OR (version > 0 AND mod = (SELECT max(mod) FROM versions b WHERE b.key = v.key AND b.mod <= ?3)))
       ORDER BY key, mod LIMIT ?5`;
@@ -666,14 +666,14 @@ export class SqlVersionStore implements StateVersions {
     for (const last of newest) {
       const name = blocks.key(last);
       const key = blob(name);
-      for (let place = last; place !== NOWHERE; place = blocks.previous(place)) insertVersion(this.#sql, blocks.read(place, name), key);
+      for (let ref = last; ref !== NO_REF; ref = blocks.previous(ref)) insertVersion(this.#sql, blocks.read(ref, name), key);
       if (!blocks.isLive(last)) continue;
       live++;
       this.#sql.exec("INSERT INTO live (key, mod) VALUES (?, ?)", key, blocks.modRevision(last));
     }
     for (let at = log.first; at < log.end; at++) {
       const entry = log.entry(at);
-      const written = placesOf(entry).map((place) => blocks.key(place));
+      const written = refsOf(entry).map((ref) => blocks.key(ref));
       const keys = at === compactedRevision && deletions !== undefined ? deletions.mergedWith(written) : written;
       const record = { revision: at, time: log.time(at), keys, note: noteOf(entry, blocks), author: log.author(at) };
       writeRevision(this.#sql, record, log.freedBetween(at, at));

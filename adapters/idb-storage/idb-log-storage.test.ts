@@ -35,12 +35,12 @@ function device(more: Partial<ConstructorParameters<typeof IdbLogStorage>[0]> = 
 logStorageContract("IndexedDB", device);
 
 /** The content of the database, as the next opening would find it. */
-function raw<T>(database: string, mode: IDBTransactionMode, act: (store: IDBObjectStore) => IDBRequest<T>): Promise<T> {
+function raw<T>(database: string, mode: IDBTransactionMode, action: (store: IDBObjectStore) => IDBRequest<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     const opening = indexedDB.open(database);
     opening.addEventListener("success", () => {
       const transaction = opening.result.transaction("log", mode);
-      const request = act(transaction.objectStore("log"));
+      const request = action(transaction.objectStore("log"));
       transaction.addEventListener("complete", () => {
         opening.result.close();
         resolve(request.result);
@@ -68,9 +68,9 @@ describe("IdbLogStorage", () => {
     await storage.append({ entries: entriesOf(1, 3) }, true);
     await storage.close();
     const key = "l/0000000000000002";
-    const kept = (await raw(at.database, "readonly", (store) => store.get(key))) as { data: Uint8Array };
-    kept.data[0]! ^= 1;
-    await raw(at.database, "readwrite", (store) => store.put(kept, key));
+    const stored = (await raw(at.database, "readonly", (store) => store.get(key))) as { data: Uint8Array };
+    stored.data[0]! ^= 1;
+    await raw(at.database, "readwrite", (store) => store.put(stored, key));
     await expect(at.make().open()).rejects.toMatchObject({ reason: "damaged", details: { offset: key } });
     await raw(at.database, "readwrite", (store) => store.delete(key) as IDBRequest<unknown>);
     await expect(at.make().open()).rejects.toMatchObject({ reason: "damaged", details: { offset: key } });
@@ -122,15 +122,15 @@ describe("IdbLogStorage", () => {
   });
 
   test("reports that its database was deleted, and acknowledges nothing after that", async () => {
-    const told: unknown[] = [];
-    const at = device({ onGone: (error) => void told.push(error.reason) });
+    const reported: unknown[] = [];
+    const at = device({ onGone: (error) => void reported.push(error.reason) });
     const { storage } = await opened(at);
     await new Promise<void>((resolve, reject) => {
       const request = indexedDB.deleteDatabase(at.database);
       request.addEventListener("success", () => resolve());
       request.addEventListener("error", () => reject(request.error!));
     });
-    expect(told).toEqual(["storageFailed"]);
+    expect(reported).toEqual(["storageFailed"]);
     await expect(storage.append({ entries: [entryOf(1)] }, true)).rejects.toMatchObject({ reason: "storageFailed" });
   });
 

@@ -44,17 +44,17 @@ export interface IdbLogStorageOptions {
   readonly onGone?: (error: QuorateError) => void;
 }
 
-interface KeptEntry extends Omit<Entry, "index"> {
+interface StoredEntry extends Omit<Entry, "index"> {
   readonly crc: number;
 }
 
-interface KeptChunk {
+interface StoredChunk {
   readonly data: Uint8Array;
   readonly crc: number;
 }
 
 /** Free space below which new writes are refused, in bytes. */
-const ROOM_MIN = 16 * 1024 * 1024;
+const FREE_BYTES_MIN = 16 * 1024 * 1024;
 /** Interval between checks of the free space. */
 const ESTIMATE_MS = 5_000;
 const SNAPSHOTS_KEPT = 2;
@@ -78,13 +78,13 @@ export class IdbLogStorage implements LogStorage {
   #hasIdentity = false;
   #first: Index = 1;
   #last: Index = 0;
-  readonly #kept = new Map<Index, { readonly term: number; readonly size: number }>();
+  readonly #stored = new Map<Index, { readonly term: number; readonly size: number }>();
   #snapshots: SnapshotMeta[] = [];
   #bytes = 0;
   /** Resolves when all previous writes have taken effect. Never rejects. */
   #tail: Promise<void> = Promise.resolve();
-  #room: "ok" | "low" = "ok";
-  #askedAtMs = -Infinity;
+  #freeSpace: "ok" | "low" = "ok";
+  #estimatedAtMs = -Infinity;
 
   constructor(options: IdbLogStorageOptions) {
     this.#options = options;
@@ -119,13 +119,13 @@ export class IdbLogStorage implements LogStorage {
     const entries: Entry[] = [];
     for (const key of under("l/")) {
       const index = Number(key.slice(2));
-      const { term, kind, data, crc } = found.get(key) as KeptEntry;
+      const { term, kind, data, crc } = found.get(key) as StoredEntry;
       if (crc32(data) !== crc) throw damaged(this.#options.database, key);
       this.#keep(index, term, data.length);
       if (index > after) entries.push({ term, index, kind, data });
     }
-    [this.#first = after + 1] = this.#kept.keys();
-    this.#last = [...this.#kept.keys()].at(-1) ?? after;
+    [this.#first = after + 1] = this.#stored.keys();
+    this.#last = [...this.#stored.keys()].at(-1) ?? after;
     const missing = entries.findIndex(({ index }, at) => index !== after + 1 + at);
     if (missing >= 0) throw damaged(this.#options.database, entryKey(after + 1 + missing));
     // Delete the chunks of unfinished snapshots.
@@ -153,7 +153,7 @@ export class IdbLogStorage implements LogStorage {
       assert(first >= this.#first && first <= this.#last + 1, () => `append: ${first} leaves a gap after ${this.#last}`);
     }
     // Encoded and copied before the transaction, because the caller may reuse the bytes.
-    const kept = entries.map(({ index, term, kind, data }) => ({ index, value: { term, kind, data: data.slice(), crc: crc32(data) } }));
+    const stored = entries.map(({ index, term, kind, data }) => ({ index, value: { term, kind, data: data.slice(), crc: crc32(data) } }));
     const replaced = first !== undefined && first <= this.#last ? IDBKeyRange.bound(entryKey(first), entryKey(this.#last)) : null;
     if (first !== undefined) {
       for (let index = first; index <= this.#last; index++) this.#forget(index);
@@ -162,7 +162,7 @@ export class IdbLogStorage implements LogStorage {
     }
     await this.#write("appending", (at) => {
       if (replaced !== null) at.delete(replaced);
-      for (const { index, value } of kept) at.put(value, entryKey(index));
+      for (const { index, value } of stored) at.put(value, entryKey(index));
       if (hard !== undefined) at.put({ ...hard }, "hard");
     });
   }
@@ -181,9 +181,9 @@ export class IdbLogStorage implements LogStorage {
         this.#check();
         assert(!isDone, () => "snapshot: write after commit or abort");
         size += chunk.length;
-        const kept: KeptChunk = { data: chunk, crc: crc32(chunk) };
+        const stored: StoredChunk = { data: chunk, crc: crc32(chunk) };
         const key = chunkKey(meta.id, count++);
-        await this.#write("writing a snapshot", (at) => void at.put(kept, key), { mayLackRoom: true });
+        await this.#write("writing a snapshot", (at) => void at.put(stored, key), { mayLackSpace: true });
       },
       commit: async () => {
         assert(!isDone, () => "snapshot: commit after commit or abort");
@@ -201,9 +201,9 @@ export class IdbLogStorage implements LogStorage {
   }
 
   async #mark(meta: SnapshotMeta): Promise<void> {
-    const contradicts = this.#kept.get(meta.index)?.term !== meta.term;
+    const contradicts = this.#stored.get(meta.index)?.term !== meta.term;
     if (contradicts) {
-      for (const index of this.#kept.keys()) this.#forget(index);
+      for (const index of this.#stored.keys()) this.#forget(index);
       [this.#first, this.#last] = [meta.index + 1, meta.index];
     }
     const old = this.#snapshots.slice(0, 1 - SNAPSHOTS_KEPT);
@@ -219,7 +219,7 @@ export class IdbLogStorage implements LogStorage {
           at.delete(under(`c/${id}`));
         }
       },
-      { mayLackRoom: true },
+      { mayLackSpace: true },
     );
   }
 
@@ -230,7 +230,7 @@ export class IdbLogStorage implements LogStorage {
     await this.#tail;
     for (let n = 0; ; n++) {
       const key = chunkKey(id, n);
-      const chunk = (await this.#store!.use("readonly", (at) => promisifyRequest(at.get(key)))) as KeptChunk | undefined;
+      const chunk = (await this.#store!.use("readonly", (at) => promisifyRequest(at.get(key)))) as StoredChunk | undefined;
       if (chunk === undefined) return;
       if (crc32(chunk.data) !== chunk.crc) throw damaged(this.#options.database, key);
       yield chunk.data;
@@ -252,14 +252,14 @@ export class IdbLogStorage implements LogStorage {
   reserve(): "ok" | "low" {
     const { estimate } = this.#options;
     const now = performance.now();
-    if (estimate !== undefined && now - this.#askedAtMs >= ESTIMATE_MS) {
-      this.#askedAtMs = now;
+    if (estimate !== undefined && now - this.#estimatedAtMs >= ESTIMATE_MS) {
+      this.#estimatedAtMs = now;
       estimate().then(
-        (found) => void (this.#room = found !== null && found.quota - found.usage < ROOM_MIN ? "low" : "ok"),
-        () => void (this.#room = "ok"), // the browser does not report it
+        (found) => void (this.#freeSpace = found !== null && found.quota - found.usage < FREE_BYTES_MIN ? "low" : "ok"),
+        () => void (this.#freeSpace = "ok"), // the browser does not report it
       );
     }
-    return this.#room;
+    return this.#freeSpace;
   }
 
   sizeBytes(): number {
@@ -275,13 +275,13 @@ export class IdbLogStorage implements LogStorage {
   }
 
   #keep(index: Index, term: number, size: number): void {
-    this.#kept.set(index, { term, size });
+    this.#stored.set(index, { term, size });
     this.#bytes += size;
   }
 
   #forget(index: Index): void {
-    this.#bytes -= this.#kept.get(index)?.size ?? 0;
-    this.#kept.delete(index);
+    this.#bytes -= this.#stored.get(index)?.size ?? 0;
+    this.#stored.delete(index);
   }
 
   #gone(why: string): void {
@@ -296,10 +296,10 @@ export class IdbLogStorage implements LogStorage {
   }
 
   /** Runs all changes in one transaction. */
-  async #write(action: string, effect: (at: IDBObjectStore) => void, { mayLackRoom = false } = {}): Promise<void> {
+  async #write(action: string, effect: (at: IDBObjectStore) => void, { mayLackSpace = false } = {}): Promise<void> {
     this.#check();
     const done = this.#store!.use("readwrite", effect).catch((cause: unknown) => {
-      if (mayLackRoom && (cause as DOMException).name === "QuotaExceededError") throw errNoSpace();
+      if (mayLackSpace && (cause as DOMException).name === "QuotaExceededError") throw errNoSpace();
       throw (this.#failure ??= errStorageFailed(this.#options.database, action, cause));
     });
     const before = this.#tail;

@@ -12,15 +12,15 @@ const BYTES_MAX = 256 * 1024;
 export type ReadText = (path: string) => Promise<string>;
 
 /** @param location path or URL of the keys; undefined to use the issuer's discovery document */
-export function keySource(issuer: string, place: string | undefined, readText: ReadText): () => Promise<unknown> {
-  if (place === undefined) return async () => getJson(await keysUrlOf(issuer));
-  if (/^https?:/i.test(place)) return () => getJson(place);
+export function keySource(issuer: string, location: string | undefined, readText: ReadText): () => Promise<unknown> {
+  if (location === undefined) return async () => getJson(await keysUrlOf(issuer));
+  if (/^https?:/i.test(location)) return () => getJson(location);
   return async () => {
-    const text = await readText(place);
+    const text = await readText(location);
     try {
       return JSON.parse(text) as unknown;
     } catch (error) {
-      throw new Error(`${place} is not valid JSON: ${(error as Error).message}`, { cause: error });
+      throw new Error(`${location} is not valid JSON: ${(error as Error).message}`, { cause: error });
     }
   };
 }

@@ -82,9 +82,9 @@ describe("a token is refused", () => {
     ["without an audience", { aud: undefined }, '"aud"'],
     ["before its time", { nbf: later }, '"nbf"'],
     ["that never expires", { exp: undefined }, '"exp"'],
-  ])("%s", async (_, claims, told) => {
+  ])("%s", async (_, claims, reported) => {
     expect(await open().verify(await issuer.token({ ...SHOP, ...claims }))).toBeNull();
-    expect(refused).toEqual([expect.stringContaining(told)]);
+    expect(refused).toEqual([expect.stringContaining(reported)]);
   });
 
   test("if it is unsigned or signed with another key", async () => {
@@ -149,10 +149,10 @@ describe("the keys of an issuer", () => {
     ["no set of keys", 200, "{}", "malformed"],
     ["too much", 200, " ".repeat(300_000), "more than"],
     ["a redirect", 302, "", "fetch failed"],
-  ])("are unavailable if it responds with %s", async (_, status, body, told) => {
+  ])("are unavailable if it responds with %s", async (_, status, body, reported) => {
     issuer.answer = { status, body };
     await expect(open().verify(await issuer.token(SHOP))).rejects.toMatchObject({ code: "unavailable" });
-    expect(away).toEqual([expect.stringContaining(told)]);
+    expect(away).toEqual([expect.stringContaining(reported)]);
   });
 
   test("can be in a file", async () => {

@@ -44,7 +44,7 @@ export interface PlatformTokensOptions {
 /** Only asymmetric algorithms: with a shared secret, any verifier could also issue tokens. */
 const ALGORITHMS = ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"];
 /** Tolerated clock skew between an issuer and this machine. */
-const CLOCK_SECONDS = 30;
+const CLOCK_SKEW_SECONDS = 30;
 /** Tokens of platforms have up to 2,000 characters. */
 const CHARS_MAX = 8_192;
 
@@ -105,14 +105,14 @@ export class PlatformTokens implements PlatformIdentities {
         audience,
         algorithms: ALGORITHMS,
         requiredClaims: ["exp"],
-        clockTolerance: CLOCK_SECONDS,
+        clockTolerance: CLOCK_SKEW_SECONDS,
         currentDate: new Date(this.wallMs()),
       });
       const subject = String(payload.sub ?? "");
       const rule = rules.find(({ claims }) => Object.entries(claims).every(([name, wanted]) => hasValue(payload[name], wanted)));
       if (rule === undefined) return refuse(`no rule applies to ${JSON.stringify(subject)}`);
       const { user, allow } = rule;
-      return { user, allow, scope: scopes.get(rule), subject, expiresAtMs: (payload.exp! + CLOCK_SECONDS) * 1000 };
+      return { user, allow, scope: scopes.get(rule), subject, expiresAtMs: (payload.exp! + CLOCK_SKEW_SECONDS) * 1000 };
     } catch (error) {
       if (error instanceof errors.JOSEError) return refuse(error.message);
       throw error;

@@ -8,9 +8,9 @@ import { errIssuerAway } from "../../core/errors.ts";
 /** Age at which keys are refreshed in the background. */
 const FRESH_MS = 10 * 60_000;
 /** Age at which cached keys expire. */
-const USED_MS_MAX = 24 * 3_600_000;
+const STALE_MS_MAX = 24 * 3_600_000;
 /** Minimum interval between loads. Otherwise, every token with an unknown key would cause a request to the issuer. */
-const BETWEEN_MS = 10_000;
+const LOAD_INTERVAL_MS = 10_000;
 
 export interface PublishedKeysOptions {
   /** For messages. */
@@ -36,7 +36,7 @@ export class PublishedKeys {
   /** Finds the key of a token, in the form that `jwtVerify` expects. @throws QuorateError issuerAway, JWKSNoMatchingKey */
   readonly keyFor: JWTVerifyGetKey = async (header, token) => {
     const age = this.#options.monotonicMs() - this.#loadedAtMs;
-    if (age > USED_MS_MAX) await this.#load();
+    if (age > STALE_MS_MAX) await this.#load();
     else if (age > FRESH_MS) void this.#load().catch(() => {}); // reported by the attempt
     const known = this.#keys!;
     try {
@@ -52,7 +52,7 @@ export class PublishedKeys {
   /** Loads the keys, or reuses the outcome of a recent attempt. @throws QuorateError issuerAway */
   #load(): Promise<void> {
     const atMs = this.#options.monotonicMs();
-    if (this.#attempt === null || atMs - this.#attempt.atMs >= BETWEEN_MS) this.#attempt = { atMs, done: this.#try(atMs) };
+    if (this.#attempt === null || atMs - this.#attempt.atMs >= LOAD_INTERVAL_MS) this.#attempt = { atMs, done: this.#try(atMs) };
     return this.#attempt.done;
   }
 

@@ -16,7 +16,7 @@ test("MemoryLogStorage: nothing takes effect before the gate resolves", async ()
   await storage.open();
   let durable = false;
   const append = storage.append({ entries: entriesOf(1, 2) }, true).then(() => (durable = true));
-  for (let turn = 0; turn < 10; turn++) await Promise.resolve();
+  for (let tick = 0; tick < 10; tick++) await Promise.resolve();
   expect([durable, disk.entries.length]).toEqual([false, 0]);
   release();
   await append;

@@ -15,7 +15,7 @@ import type { Batch, Identity, LogStorage, Recovered, SnapshotWriter } from "../
 /** Called before a write takes effect. Resolve to let it take effect, or reject to simulate a device failure. */
 export type Gate = (action: "append" | "snapshot" | "compact" | "identity") => Promise<void>;
 
-interface KeptSnapshot {
+interface StoredSnapshot {
   readonly meta: SnapshotMeta;
   readonly chunks: readonly Uint8Array[];
 }
@@ -29,7 +29,7 @@ export class MemoryLogDisk {
   boot = 0;
   hard: HardState = { term: 0, vote: null, commit: 0 };
   /** In ascending order of index. */
-  snapshots: KeptSnapshot[] = [];
+  snapshots: StoredSnapshot[] = [];
   /** In ascending order, without gaps. */
   entries: Entry[] = [];
   /** Counts crashes and openings. A storage from an earlier epoch can no longer write. */
@@ -133,7 +133,7 @@ export class MemoryLogStorage implements LogStorage {
     };
   }
 
-  #mark(snapshot: KeptSnapshot): void {
+  #mark(snapshot: StoredSnapshot): void {
     const disk = this.#disk;
     const { index, term } = snapshot.meta;
     if (disk.entries.find((entry) => entry.index === index)?.term !== term) disk.entries = [];

@@ -47,12 +47,12 @@ export class MemoryNetwork {
   }
 
   /** @returns false if the message is certainly lost */
-  deliver(from: NodeId, to: NodeId, act: (target: MemoryTransport) => void): boolean {
+  deliver(from: NodeId, to: NodeId, action: (target: MemoryTransport) => void): boolean {
     const target = this.reachable(from, to);
     if (target === undefined) return false;
     this.#schedule(
       () => {
-        if (this.reachable(from, to) === target) act(target);
+        if (this.reachable(from, to) === target) action(target);
       },
       from,
       to,
@@ -61,16 +61,16 @@ export class MemoryNetwork {
   }
 }
 
-interface Waiting {
+interface PendingCall {
   readonly to: NodeId;
-  readonly resolve: (answer: unknown) => void;
+  readonly resolve: (response: unknown) => void;
   readonly reject: (error: QuorateError) => void;
 }
 
 export class MemoryTransport implements Transport {
   readonly #id: NodeId;
   readonly #network: MemoryNetwork;
-  readonly #waiting = new Map<number, Waiting>();
+  readonly #waiting = new Map<number, PendingCall>();
   #host: TransportHost | null = null;
   #peers: readonly PeerAddress[] = [];
   #calls = 0;
@@ -112,7 +112,7 @@ export class MemoryTransport implements Transport {
     const bytes = encode(request, { ignoreUndefined: true });
     const from = this.#id;
     return new Promise((resolve, reject) => {
-      const sent = this.#isPeer(to) && this.#network.deliver(from, to, (target) => target.#answer(from, number, decode(bytes)));
+      const sent = this.#isPeer(to) && this.#network.deliver(from, to, (target) => target.#respond(from, number, decode(bytes)));
       if (sent) this.#waiting.set(number, { to, resolve, reject });
       else reject(new QuorateError("unavailable", "notSent", `member ${to} cannot be reached`, { peer: to }));
     });
@@ -127,18 +127,18 @@ export class MemoryTransport implements Transport {
     }
   }
 
-  #answer(from: NodeId, number: number, request: unknown): void {
-    const reply = (act: (waiting: Waiting) => void) => {
-      this.#network.deliver(this.#id, from, (asker) => {
-        const waiting = asker.#waiting.get(number);
-        asker.#waiting.delete(number);
-        if (waiting !== undefined) act(waiting);
+  #respond(from: NodeId, number: number, request: unknown): void {
+    const reply = (action: (waiting: PendingCall) => void) => {
+      this.#network.deliver(this.#id, from, (requester) => {
+        const waiting = requester.#waiting.get(number);
+        requester.#waiting.delete(number);
+        if (waiting !== undefined) action(waiting);
       });
     };
     if (this.#host === null) return;
     this.#host.call(from, request).then(
-      (answer) => {
-        const bytes = encode(answer, { ignoreUndefined: true });
+      (response) => {
+        const bytes = encode(response, { ignoreUndefined: true });
         reply((waiting) => waiting.resolve(decode(bytes)));
       },
       (error: unknown) => {

@@ -5,9 +5,9 @@ import { matchesBcrypt } from "./bcrypt-thread.ts";
 const HASH = "$2a$04$dgxAQm77k1/wNey0DG2CxePF07M1ROqemmuJpae4ad6s7iW6i7nHu";
 
 test("a password is checked against an etcd hash without blocking the event loop", async () => {
-  let turns = 0;
-  const counting = setInterval(() => turns++, 1);
+  let ticks = 0;
+  const counting = setInterval(() => ticks++, 1);
   expect(await Promise.all(["geheim ü", "geheim", ""].map((password) => matchesBcrypt(password, HASH)))).toEqual([true, false, false]);
   clearInterval(counting);
-  expect(turns).toBeGreaterThan(1);
+  expect(ticks).toBeGreaterThan(1);
 });

@@ -43,34 +43,34 @@ export interface Collector {
   close(): Promise<void>;
 }
 
-const NOTICE_MS = 10 * 60_000;
+const LOG_INTERVAL_MS = 10 * 60_000;
 /** Time limit for the last export. */
 const CLOSE_MS = 5_000;
 
 export function openCollector(options: CollectorOptions): Collector {
   const { url, serviceName, instanceId, instanceName, version, samplingRatio, onNotice } = options;
   const exporter = new OTLPTraceExporter(url === undefined ? {} : { url: `${url.replace(/\/$/, "")}/v1/traces` });
-  const noticing = new NoticingExporter(exporter, onNotice);
+  const logging = new LoggingExporter(exporter, onNotice);
   const provider = new TracerProvider({
     resource: defaultResource()
       .merge(resourceFromAttributes({ "service.name": "quorate", "service.version": version, "service.instance.id": instanceName }))
       .merge(detectResources({ detectors: [resourceAttributesEnvDetector, serviceNameEnvDetector] }))
       .merge(resourceFromAttributes({ "service.name": serviceName, "service.instance.id": instanceId })),
     sampler: new ParentBasedSampler({ root: new TraceIdRatioBasedSampler(samplingRatio) }),
-    spanProcessors: [new BatchSpanProcessor({ exporter: noticing })],
+    spanProcessors: [new BatchSpanProcessor({ exporter: logging })],
   });
   return {
     spans: provider.getTracer("quorate", version),
     close: async () => {
       const closed = provider.shutdown().catch(() => {}); // reported by the exporter
       // If the collector did not respond before, do not delay the restart of the member for it.
-      if (noticing.lastSucceeded) await Promise.race([closed, new Promise((resolve) => setTimeout(resolve, CLOSE_MS).unref())]);
+      if (logging.lastSucceeded) await Promise.race([closed, new Promise((resolve) => setTimeout(resolve, CLOSE_MS).unref())]);
     },
   };
 }
 
 /** Logs when spans are lost, at most once per interval, and when the collector accepts them again. */
-class NoticingExporter implements SpanExporter {
+class LoggingExporter implements SpanExporter {
   readonly #exporter: SpanExporter;
   readonly #onNotice: CollectorOptions["onNotice"];
   /** Whether the last export succeeded. */
@@ -103,7 +103,7 @@ class NoticingExporter implements SpanExporter {
   #failed(spans: number, error: Error | undefined): void {
     this.#lost += spans;
     const now = performance.now();
-    if (now - this.#reportedMs < NOTICE_MS) return;
+    if (now - this.#reportedMs < LOG_INTERVAL_MS) return;
     this.#isReported = true;
     this.#reportedMs = now;
     this.#onNotice("warn", "the collector does not accept traces, so they are lost", { error: error?.message, lost: this.#lost });

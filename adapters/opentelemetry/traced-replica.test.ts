@@ -15,16 +15,16 @@ async function begin() {
   const tracer = new Tracer(provider.getTracer("test"));
   const log = new TracedLog(tracer);
   let host: ConsensusHost | undefined;
-  const asked: unknown[] = [];
+  const requested: unknown[] = [];
   const consensus = log.consensus({
     start: (given: ConsensusHost) => Promise.resolve(void (host = given)),
     propose: () => ({ ok: true, term: 1, index: 5 }),
-    askLeader: (request: unknown) => Promise.resolve(asked.push(request)).then(() => ({ index: 5 })),
+    askLeader: (request: unknown) => Promise.resolve(requested.push(request)).then(() => ({ index: 5 })),
   } as unknown as Consensus);
   const storage = log.storage({ append: () => Promise.resolve() } as unknown as LogStorage);
   await consensus.start({ apply: () => {}, leadershipChanged: () => {} } as unknown as ConsensusHost);
   const names = (): string[] => exporter.getFinishedSpans().map(({ name }) => name);
-  return { tracer, consensus, storage, host: host!, asked, names };
+  return { tracer, consensus, storage, host: host!, asked: requested, names };
 }
 
 test("an entry proposed by this member has spans from the queue to the store", async () => {
@@ -38,14 +38,14 @@ test("an entry proposed by this member has spans from the queue to the store", a
 });
 
 test("a follower waits for an entry that the leader has proposed, even if the response arrives before the entry", async () => {
-  const { tracer, consensus, storage, host, asked, names } = await begin();
+  const { tracer, consensus, storage, host, asked: requested, names } = await begin();
   await tracer.span("request", { headers: () => undefined }, async () => {
     await consensus.askLeader({ propose: 1 }, 1_000);
     await storage.append({ entries: [entry(5)] }, true);
     host.apply([entry(5)]);
   });
   expect(names()).toEqual(["ask leader", "catch up", "request"]);
-  expect(asked).toEqual([{ propose: 1, trace: { traceparent: expect.stringMatching(/^00-\w{32}-\w{16}-01$/) } }]);
+  expect(requested).toEqual([{ propose: 1, trace: { traceparent: expect.stringMatching(/^00-\w{32}-\w{16}-01$/) } }]);
 });
 
 test("proposals of a leader that loses leadership are dropped, whatever takes their index", async () => {
@@ -59,11 +59,11 @@ test("proposals of a leader that loses leadership are dropped, whatever takes th
 });
 
 test("outside of a traced request, a request to the leader is sent unchanged", async () => {
-  const { consensus, host, asked, names } = await begin();
+  const { consensus, host, asked: requested, names } = await begin();
   const question = { propose: 1 };
   await consensus.askLeader(question, 1_000);
   consensus.propose(new Uint8Array());
   host.apply([entry(5)]);
-  expect(asked[0]).toBe(question);
+  expect(requested[0]).toBe(question);
   expect(names()).toEqual([]);
 });

@@ -85,11 +85,11 @@ export class TracedLog {
       },
       askLeader: async (request, timeoutMs) => {
         if (tracer.place === undefined) return consensus.askLeader(request, timeoutMs);
-        const ask = (): Promise<unknown> => consensus.askLeader({ ...(request as object), trace: tracer.headers() }, timeoutMs);
-        const answer = await tracer.span("ask leader", { kind: SpanKind.CLIENT }, ask);
-        const { index } = (answer ?? {}) as { readonly index?: unknown };
+        const send = (): Promise<unknown> => consensus.askLeader({ ...(request as object), trace: tracer.headers() }, timeoutMs);
+        const response = await tracer.span("ask leader", { kind: SpanKind.CLIENT }, send);
+        const { index } = (response ?? {}) as { readonly index?: unknown };
         if (typeof index === "number" && index > this.#applied) this.#await(index, {});
-        return answer;
+        return response;
       },
     });
   }
@@ -98,20 +98,20 @@ export class TracedLog {
     return {
       ...host,
       apply: (entries) => {
-        const beganMs = performance.now();
+        const startMs = performance.now();
         host.apply(entries);
         this.#applied = entries.at(-1)!.index;
         if (this.#awaited.size === 0) return;
-        const endedMs = performance.now();
-        for (const { index } of entries) this.#tell(index, beganMs, endedMs);
+        const endMs = performance.now();
+        for (const { index } of entries) this.#recordSpans(index, startMs, endMs);
       },
       // Entries not applied by now fail or arrive in a snapshot, so their time is unknown.
       leadershipChanged: (leading, term, leader) => {
         this.#awaited.clear();
         host.leadershipChanged(leading, term, leader);
       },
-      restore: async (meta, chunks, isOwn) => {
-        await host.restore(meta, chunks, isOwn);
+      restore: async (meta, chunks, isLocal) => {
+        await host.restore(meta, chunks, isLocal);
         this.#awaited.clear();
         this.#applied = meta.index;
       },
@@ -133,16 +133,16 @@ export class TracedLog {
     this.#awaited.set(index, { place, sinceMs: performance.now(), ...how });
   }
 
-  #tell(index: Index, beganMs: number, endedMs: number): void {
+  #recordSpans(index: Index, startMs: number, endMs: number): void {
     const awaited = this.#awaited.get(index);
     if (awaited === undefined) return;
     this.#awaited.delete(index);
     const { place, sinceMs, log } = awaited;
     const past = (name: string, fromMs: number, untilMs: number): void => this.#tracer.past(place, name, fromMs, untilMs);
-    if (log === undefined) return past("catch up", sinceMs, endedMs);
+    if (log === undefined) return past("catch up", sinceMs, endMs);
     past("queue", sinceMs, log.takenMs);
     past("write log", log.takenMs, log.writtenMs);
-    past("commit", log.takenMs, beganMs);
-    past("apply", beganMs, endedMs);
+    past("commit", log.takenMs, startMs);
+    past("apply", startMs, endMs);
   }
 }

@@ -61,7 +61,7 @@ function tracedMethod(service: string, method: Method, tracer: Tracer): Method {
     const mapped = method.kind === "waiting" ? waitingError(error) : error;
     const code = isQuorateError(mapped) ? mapped.code : "internal";
     const status = code.replace(/[A-Z]/g, "_$&").toUpperCase();
-    return { attributes: { "rpc.status_code": status, "error.type": status }, isError: SERVERS_FAULT.has(code) };
+    return { attributes: { "rpc.status_code": status, "error.type": status }, isError: SERVER_ERRORS.has(code) };
   };
   const spanOf = <T>({ credentials }: { readonly credentials: Credentials }, work: () => T): T => {
     const headers = (key: string): string | undefined => credentials.header(key);
@@ -74,7 +74,7 @@ function tracedMethod(service: string, method: Method, tracer: Tracer): Method {
 }
 
 /** Codes that mark a server span as failed. Other codes are errors of the client. */
-const SERVERS_FAULT: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+const SERVER_ERRORS: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   "unknown",
   "deadlineExceeded",
   "unimplemented",

@@ -53,7 +53,7 @@ const HEADERS = {
 export class Tracer {
   readonly #spans: SpanMaker;
   readonly #propagator = new W3CTraceContextPropagator();
-  readonly #places = new AsyncLocalStorage<Place>();
+  readonly #activeSpans = new AsyncLocalStorage<Place>();
 
   constructor(spans: SpanMaker) {
     this.#spans = spans;
@@ -61,7 +61,7 @@ export class Tracer {
 
   /** The current span. undefined: nothing is being recorded. */
   get place(): Place | undefined {
-    const place = this.#places.getStore();
+    const place = this.#activeSpans.getStore();
     return place !== undefined && trace.getSpan(place.context)?.isRecording() === true ? place : undefined;
   }
 
@@ -96,7 +96,7 @@ export class Tracer {
       end((options.failed ?? failure)(error));
       throw error;
     };
-    return this.#places.run({ context: trace.setSpan(parent, span), originMs }, () => {
+    return this.#activeSpans.run({ context: trace.setSpan(parent, span), originMs }, () => {
       let result: T;
       try {
         result = work();
@@ -108,8 +108,8 @@ export class Tracer {
   }
 
   /** Records a span that has already ended. Times are from `performance.now`. */
-  past({ context, originMs }: Place, name: string, beganMs: number, endedMs: number, attributes: Attributes = {}): void {
-    this.#spans.startSpan(name, { startTime: originMs + beganMs, attributes }, context).end(originMs + endedMs);
+  past({ context, originMs }: Place, name: string, startMs: number, endMs: number, attributes: Attributes = {}): void {
+    this.#spans.startSpan(name, { startTime: originMs + startMs, attributes }, context).end(originMs + endMs);
   }
 }
 

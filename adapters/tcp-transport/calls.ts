@@ -5,8 +5,8 @@ import { CODES, type ErrorCode, QuorateError, isQuorateError } from "../../core/
 /** Maximum number of pending calls on one link. Further calls fail immediately. */
 export const CALLS_MAX = 20_000;
 
-interface Waiting {
-  readonly resolve: (answer: unknown) => void;
+interface PendingCall {
+  readonly resolve: (response: unknown) => void;
   readonly reject: (error: QuorateError) => void;
   readonly timer: NodeJS.Timeout;
 }
@@ -31,7 +31,7 @@ export function encodeError(error: unknown): NonNullable<Answer["error"]> {
 
 export class Calls {
   readonly #peer: string;
-  readonly #waiting = new Map<number, Waiting>();
+  readonly #waiting = new Map<number, PendingCall>();
   #number = 0;
 
   constructor(peer: string) {
@@ -51,12 +51,12 @@ export class Calls {
     });
   }
 
-  answered(answer: Answer): void {
-    const waiting = this.#settle(answer.re);
+  answered(response: Answer): void {
+    const waiting = this.#settle(response.re);
     if (waiting === undefined) return; // the call has timed out
-    if (answer.error === undefined) waiting.resolve(answer.ok);
+    if (response.error === undefined) waiting.resolve(response.ok);
     else {
-      const { code, reason, message, details } = answer.error;
+      const { code, reason, message, details } = response.error;
       waiting.reject(new QuorateError(code in CODES ? (code as ErrorCode) : "unknown", reason, message, details ?? {}));
     }
   }
@@ -66,7 +66,7 @@ export class Calls {
     for (const number of [...this.#waiting.keys()]) this.#settle(number)?.reject(errUnknown(this.#peer, "the connection was lost"));
   }
 
-  #settle(number: number): Waiting | undefined {
+  #settle(number: number): PendingCall | undefined {
     const waiting = this.#waiting.get(number);
     if (waiting === undefined) return undefined;
     this.#waiting.delete(number);

@@ -41,7 +41,7 @@ export type Purpose = Pick<Hello, "purpose" | "snapshot" | "offset">;
 export const ANYBODY: NodeId = "0";
 
 /** Identity of a process that does not belong to a cluster yet. */
-const NOBODY: Self = { clusterId: "0", from: "0", boot: 0, diskId: "0", rules: RULES };
+const NON_MEMBER: Self = { clusterId: "0", from: "0", boot: 0, diskId: "0", rules: RULES };
 
 /** All addresses of a member refuse connections: its host is up, but the process is not running. */
 export class NobodyListens extends Error {
@@ -114,7 +114,7 @@ export class Dialler {
     onWelcome?: (welcome: Welcome) => void,
   ): Promise<Link> {
     const { self, urls, admit, onTurnedAway, onRefused } = this.#options;
-    const who = to === ANYBODY ? NOBODY : { ...self(), urls: [...urls()] };
+    const identity = to === ANYBODY ? NON_MEMBER : { ...self(), urls: [...urls()] };
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => link.close(new Error(`${NO_ANSWER}: no handshake within ${HANDSHAKE_MS_MAX} ms`)), HANDSHAKE_MS_MAX);
       const link = new Link(socket, {
@@ -142,7 +142,7 @@ export class Dialler {
             ),
           );
           if (refusal.success && refusal.data.kind !== undefined) {
-            onTurnedAway(to, { kind: refusal.data.kind, message: refusal.data.refused }, who.starts?.length ?? 0);
+            onTurnedAway(to, { kind: refusal.data.kind, message: refusal.data.refused }, identity.starts?.length ?? 0);
           }
         },
         closed: (error) => {
@@ -150,7 +150,7 @@ export class Dialler {
           reject(error ?? new Error("connection closed during the handshake"));
         },
       });
-      link.send({ hello: 1, ...who, to, ...purpose } satisfies Hello);
+      link.send({ hello: 1, ...identity, to, ...purpose } satisfies Hello);
     });
   }
 }

@@ -39,9 +39,9 @@ export class FrameReader {
   }
 
   /** @returns the values completed by this chunk, in order @throws FrameError if length, CRC, version or encoding are invalid */
-  push(piece: Buffer): unknown[] {
-    this.#parts.push(piece);
-    this.#bytes += piece.length;
+  push(chunk: Buffer): unknown[] {
+    this.#parts.push(chunk);
+    this.#bytes += chunk.length;
     const values: unknown[] = [];
     while (this.#bytes >= FRAME_HEADER_BYTES) {
       const head = this.#peek(FRAME_HEADER_BYTES);

@@ -43,9 +43,9 @@ export class Link {
   #events: LinkEvents;
   readonly #reader: FrameReader;
   #waiting: Buffer[] = [];
-  #flushPlanned = false;
+  #flushScheduled = false;
   #closed = false;
-  #heardAt = performance.now();
+  #receivedAt = performance.now();
   #pingedAt = performance.now();
   readonly #watchdog: NodeJS.Timeout;
   #traffic = noTraffic();
@@ -56,7 +56,7 @@ export class Link {
     this.#events = events;
     this.#reader = new FrameReader(frameBytesMax);
     socket.setNoDelay(true);
-    socket.on("data", (piece: Buffer) => this.#take(piece));
+    socket.on("data", (chunk: Buffer) => this.#take(chunk));
     socket.on("error", (error) => this.close(error));
     socket.on("close", () => this.close(undefined));
     this.#watchdog = setInterval(() => this.#watch(), PING_AFTER_MS / 2);
@@ -70,8 +70,8 @@ export class Link {
     this.#traffic.sentBytes += frame.length;
     this.#traffic.sentFrames++;
     this.#waiting.push(frame);
-    if (!this.#flushPlanned) {
-      this.#flushPlanned = true;
+    if (!this.#flushScheduled) {
+      this.#flushScheduled = true;
       setImmediate(() => this.#flush()); // batch all frames of one event-loop iteration into one write
     }
     return true;
@@ -104,7 +104,7 @@ export class Link {
 
   /** Milliseconds since something was received. */
   get silentMs(): number {
-    return performance.now() - this.#heardAt;
+    return performance.now() - this.#receivedAt;
   }
 
   get isClosed(): boolean {
@@ -140,19 +140,19 @@ export class Link {
   }
 
   #flush(): void {
-    this.#flushPlanned = false;
+    this.#flushScheduled = false;
     if (this.#closed || this.#waiting.length === 0) return;
     const frames = this.#waiting;
     this.#waiting = [];
     this.socket.write(frames.length === 1 ? frames[0]! : Buffer.concat(frames));
   }
 
-  #take(piece: Buffer): void {
+  #take(chunk: Buffer): void {
     if (this.#closed) return;
-    this.#heardAt = performance.now();
-    this.#traffic.receivedBytes += piece.length;
+    this.#receivedAt = performance.now();
+    this.#traffic.receivedBytes += chunk.length;
     try {
-      for (const value of this.#reader.push(piece)) {
+      for (const value of this.#reader.push(chunk)) {
         if (!this.#control(value)) this.#events.value(value);
         if (this.#closed) return;
       }
@@ -173,7 +173,7 @@ export class Link {
   }
 
   #watch(): void {
-    if (this.socket.isPaused()) this.#heardAt = performance.now(); // this side has stopped reading, so silence is expected
+    if (this.socket.isPaused()) this.#receivedAt = performance.now(); // this side has stopped reading, so silence is expected
     const silent = this.silentMs;
     if (silent > SILENT_MS_MAX) this.close(new Error(`no data received for ${Math.round(silent)} ms`));
     else if (silent > PING_AFTER_MS || performance.now() - this.#pingedAt > MEASURE_MS) {

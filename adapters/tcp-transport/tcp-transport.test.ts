@@ -140,10 +140,10 @@ describe("TcpTransport", () => {
     onTestFinished(() => void socket.destroy());
     socket.write(encodeFrame(hello));
     await once(socket, "data"); // the welcome
-    const asked = one.transport.call("2", "anything", 60_000);
+    const requested = one.transport.call("2", "anything", 60_000);
     await once(socket, "data");
     socket.write(encodeFrame({ re: 1, error: null }));
-    await expect(asked).rejects.toMatchObject({ reason: "timeout" });
+    await expect(requested).rejects.toMatchObject({ reason: "timeout" });
     expect(one.refused).toEqual(["frame is neither a message nor a call"]);
   });
 
@@ -164,9 +164,9 @@ describe("TcpTransport", () => {
     expect([one.host.ended, one.host.lost.length]).toEqual([[], attempts]);
     // When the peer stops, the connection closes, and pending calls on it fail immediately.
     two.host.answer = () => new Promise(() => {});
-    const asked = one.transport.call("2", "never answered", 60_000);
+    const requested = one.transport.call("2", "never answered", 60_000);
     await two.transport.stop();
-    await expect(asked).rejects.toMatchObject({ reason: "timeout" });
+    await expect(requested).rejects.toMatchObject({ reason: "timeout" });
     await one.host.until(() => one.host.ended.includes("2"));
   });
 
@@ -212,20 +212,20 @@ describe("TcpTransport", () => {
   });
 
   test("the log reports each change of a connection once, with the reason", async () => {
-    const said: (string | null)[] = [];
-    const one = await start("1", { onPeer: (peer, problem) => said.push(peer.id === "2" ? problem : "who?") });
+    const logged: (string | null)[] = [];
+    const one = await start("1", { onPeer: (peer, problem) => logged.push(peer.id === "2" ? problem : "who?") });
     const two = await start("2");
     const address = two.address();
     await two.transport.stop();
     one.transport.setPeers([address]);
     await one.host.until(() => one.host.lost.length > 3);
-    expect(said).toEqual([expect.stringContaining("ECONNREFUSED")]);
+    expect(logged).toEqual([expect.stringContaining("ECONNREFUSED")]);
     const again = await start("2", { addresses: [{ host: "127.0.0.1", port: Number(new URL(address.urls[0]!).port), secure: false }] });
-    await expect.poll(() => said.length).toBe(2);
-    expect(said[1]).toBeNull();
+    await expect.poll(() => logged.length).toBe(2);
+    expect(logged[1]).toBeNull();
     await again.transport.stop();
-    await expect.poll(() => said.length).toBeGreaterThanOrEqual(3);
-    expect(said[2]).toMatch(/closed|ECONNRE/);
+    await expect.poll(() => logged.length).toBeGreaterThanOrEqual(3);
+    expect(logged[2]).toMatch(/closed|ECONNRE/);
   });
 
   test("a failed TLS handshake is reported with the address, even if the connection is already closed", async () => {
@@ -314,13 +314,13 @@ describe("TcpTransport", () => {
 
   test("after a member list request, no further messages are accepted", async () => {
     const one = await start("1");
-    const asked: unknown[] = [];
-    one.host.answer = async (_from, request) => asked.push(request);
+    const requested: unknown[] = [];
+    one.host.answer = async (_from, request) => requested.push(request);
     const question = encodeFrame({ hello: 1, purpose: "greeting", clusterId: "0", from: "0", to: "0", boot: 0 });
     const orders = [encodeFrame({ q: 1, call: { membership: { op: "remove", id: "2" } } }), encodeFrame({ m: "append" })];
     const answers = new FrameReader().push(await raw(one.transport.ports()[0]!, Buffer.concat([question, ...orders])));
     expect(answers).toMatchObject([{ welcome: 1, clusterId: "7" }]);
-    expect(asked).toEqual([]);
+    expect(requested).toEqual([]);
     expect(one.host.messages).toEqual([]);
   });
 
@@ -329,8 +329,8 @@ describe("TcpTransport", () => {
     ["https://127.0.0.1:443", ":443"],
   ])("%s is dialled at its port", async (url, port) => {
     const stranger = make("0", { clusterId: () => "0" });
-    const told = await stranger.transport.greet(url).catch(String);
-    if (String(told).includes("ECONN")) expect(told).toContain(`127.0.0.1${port}`); // unless another program listens there
+    const reported = await stranger.transport.greet(url).catch(String);
+    if (String(reported).includes("ECONN")) expect(reported).toContain(`127.0.0.1${port}`); // unless another program listens there
   });
 
   test("rejections are counted by kind, so that peers cannot create any number of labels", async () => {

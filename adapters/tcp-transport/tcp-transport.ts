@@ -235,7 +235,7 @@ export class TcpTransport implements Transport {
       { id: ANYBODY, urls: [url] },
       { purpose: "greeting" },
       () => ({ value: () => {}, closed: () => {} }),
-      (answer) => (welcome = answer),
+      (response) => (welcome = response),
     );
     link.close(undefined);
     return { clusterId: welcome!.clusterId, members: welcome!.members ?? [], configIndex: welcome!.configIndex ?? 0 };
@@ -274,7 +274,7 @@ export class TcpTransport implements Transport {
 
   async #keepConnected(peer: Peer): Promise<void> {
     const first = this.#options.reconnectMs ?? RECONNECT_MS_MIN;
-    let pause = first;
+    let backoff = first;
     while (!peer.stopped) {
       let connectedAt: number | null = null;
       let claim: PeerClaim | null = null;
@@ -319,7 +319,7 @@ export class TcpTransport implements Transport {
         peer.problem = error instanceof Error ? error.message : String(error);
         if (error instanceof NobodyListens && !this.#callers.has(peer.address.id)) this.#host?.gone(peer.address.id);
       }
-      if (connectedAt !== null && performance.now() - connectedAt > RECONNECT_MS_MAX) pause = first;
+      if (connectedAt !== null && performance.now() - connectedAt > RECONNECT_MS_MAX) backoff = first;
       const broke = peer.link !== null;
       if (peer.link !== null) {
         const { silentMs } = peer.link;
@@ -335,8 +335,8 @@ export class TcpTransport implements Transport {
       const news = new AbortController();
       peer.retry = () => news.abort();
       const signal = AbortSignal.any([this.#stopping.signal, news.signal]);
-      await delay(pause, undefined, { ref: false, signal }).catch(() => undefined);
-      pause = news.signal.aborted ? first : Math.min(RECONNECT_MS_MAX, pause * 2);
+      await delay(backoff, undefined, { ref: false, signal }).catch(() => undefined);
+      backoff = news.signal.aborted ? first : Math.min(RECONNECT_MS_MAX, backoff * 2);
     }
   }
 
@@ -411,7 +411,7 @@ export class TcpTransport implements Transport {
   }
 
   #admit(claim: PeerClaim): PeerRefusal | null {
-    if (claim.amnesiac === true && this.#hasRival(claim)) {
+    if (claim.amnesiac === true && this.#hasDuplicate(claim)) {
       return {
         kind: "stranger",
         message: `another process is running as member ${hexId(claim.id)}, from the disk of which this one is a copy`,
@@ -421,7 +421,7 @@ export class TcpTransport implements Transport {
   }
 
   /** Whether another process is connected as the same member. */
-  #hasRival({ id, boot }: PeerClaim): boolean {
+  #hasDuplicate({ id, boot }: PeerClaim): boolean {
     const connected = [...this.#accepted.values(), this.#peers.get(id)?.claim ?? null];
     return connected.some((other) => other !== null && other.id === id && other.boot !== boot);
   }

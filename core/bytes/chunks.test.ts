@@ -3,16 +3,16 @@ import { type Bytes, ascii } from "./bytes.ts";
 import { addPiece, joinBytes } from "./chunks.ts";
 
 function collected(sent: readonly string[]): Bytes[] {
-  const pieces: Bytes[] = [];
-  for (const one of sent) addPiece(pieces, ascii(one), joinBytes);
-  return pieces;
+  const chunks: Bytes[] = [];
+  for (const one of sent) addPiece(chunks, ascii(one), joinBytes);
+  return chunks;
 }
 
 test("a message that is sent byte by byte is coalesced into few chunks", () => {
   const sent = Array.from({ length: 10_000 }, (_, at) => String(at % 7));
-  const pieces = collected(sent);
-  expect(joinBytes(pieces)).toBe(sent.join(""));
-  expect(pieces).toHaveLength(10);
+  const chunks = collected(sent);
+  expect(joinBytes(chunks)).toBe(sent.join(""));
+  expect(chunks).toHaveLength(10);
 });
 
 test("large chunks stay unchanged and in order", () => {

@@ -8,10 +8,10 @@ import type { Bytes } from "./bytes.ts";
 const JOINED_BYTES = 1_024;
 
 /** Appends a chunk. @param join must copy */
-export function addPiece<Piece extends { readonly length: number }>(pieces: Piece[], piece: Piece, join: (all: Piece[]) => Piece): void {
-  const last = pieces.at(-1);
-  if (last === undefined || last.length + piece.length > JOINED_BYTES) pieces.push(piece);
-  else pieces[pieces.length - 1] = join([last, piece]);
+export function addPiece<Chunk extends { readonly length: number }>(chunks: Chunk[], chunk: Chunk, join: (all: Chunk[]) => Chunk): void {
+  const last = chunks.at(-1);
+  if (last === undefined || last.length + chunk.length > JOINED_BYTES) chunks.push(chunk);
+  else chunks[chunks.length - 1] = join([last, chunk]);
 }
 
 /** Joins by copying. The operator `+` would only link the chunks. */

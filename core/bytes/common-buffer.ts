@@ -6,15 +6,15 @@
  */
 import { viewOf } from "./bytes.ts";
 
-const BUFFER_BYTES = 64 * 1024;
+const SLAB_BYTES = 64 * 1024;
 
 export class CommonBuffer {
   #free = viewOf(new ArrayBuffer(0)) as Uint8Array<ArrayBuffer>;
 
   /** Returns free space of at least `bytes`, or undefined if an array of this size should have a buffer of its own. */
   room(bytes: number): Uint8Array<ArrayBuffer> | undefined {
-    if (bytes > BUFFER_BYTES / 8) return undefined;
-    if (bytes > this.#free.length) this.#free = viewOf(new ArrayBuffer(BUFFER_BYTES)) as Uint8Array<ArrayBuffer>;
+    if (bytes > SLAB_BYTES / 8) return undefined;
+    if (bytes > this.#free.length) this.#free = viewOf(new ArrayBuffer(SLAB_BYTES)) as Uint8Array<ArrayBuffer>;
     return this.#free;
   }
 

@@ -28,11 +28,11 @@ export type HostCrc32 = (data: Uint8Array, previous: number) => number;
 
 /** From this length on, a native call is faster than the tables. */
 const LONG = 256;
-let ofHost: HostCrc32 | undefined;
+let native: HostCrc32 | undefined;
 
 /** Installs a native CRC-32 for long data, which can be ten times faster. Called when a runtime starts. */
 export function useCrc32(faster: HostCrc32 | undefined): void {
-  ofHost = faster;
+  native = faster;
 }
 
 /**
@@ -41,8 +41,8 @@ export function useCrc32(faster: HostCrc32 | undefined): void {
  * @returns an unsigned 32-bit number
  */
 export function crc32(data: Uint8Array, previous = 0, from = 0, to = data.length): number {
-  if (ofHost === undefined || to - from < LONG) return crcWith(TABLES, data, previous, from, to);
-  return ofHost(from === 0 && to === data.length ? data : data.subarray(from, to), previous);
+  if (native === undefined || to - from < LONG) return crcWith(TABLES, data, previous, from, to);
+  return native(from === 0 && to === data.length ? data : data.subarray(from, to), previous);
 }
 
 /** Like `crc32`, with the polynomial of Castagnoli. */

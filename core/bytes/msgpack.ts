@@ -30,7 +30,7 @@ export class MsgpackWriter {
   #data: Uint8Array<ArrayBuffer>;
   #length = 0;
   /** Contains `#data`; null if that has a buffer of its own. */
-  #common: CommonBuffer | null = null;
+  #slabs: CommonBuffer | null = null;
   /** View of `#data`, created lazily. */
   #view: DataView | null = null;
 
@@ -38,10 +38,10 @@ export class MsgpackWriter {
    * @param capacity estimated size in bytes; the buffer grows if necessary
    * @param slabs allocator for small results
    */
-  constructor(capacity: number, common?: CommonBuffer) {
-    const room = common?.room(capacity);
-    if (room !== undefined) this.#common = common!;
-    this.#data = room ?? memoryOf(capacity);
+  constructor(capacity: number, slabs?: CommonBuffer) {
+    const space = slabs?.room(capacity);
+    if (space !== undefined) this.#slabs = slabs!;
+    this.#data = space ?? memoryOf(capacity);
   }
 
   get length(): number {
@@ -51,7 +51,7 @@ export class MsgpackWriter {
   /** Returns the written data. The writer must not be used afterwards. */
   finish(): Uint8Array<ArrayBuffer> {
     const [data, length] = [this.#data, this.#length];
-    if (this.#common !== null) return this.#common.take(length);
+    if (this.#slabs !== null) return this.#slabs.take(length);
     // The log holds its entries in memory, and a view retains its whole buffer.
     const isWasteful = data.length - length > WASTE_BYTES + length * WASTE_PART;
     const written = new Uint8Array(data.buffer, data.byteOffset, length); // a plain array, even if `data` is a Buffer
@@ -61,9 +61,9 @@ export class MsgpackWriter {
   #reserve(bytes: number): void {
     if (this.#length + bytes <= this.#data.length) return;
     const capacity = Math.max(this.#length * 2, this.#length + bytes);
-    const room = this.#common?.room(capacity);
-    if (room === undefined) this.#common = null;
-    const larger = room ?? memoryOf(capacity);
+    const space = this.#slabs?.room(capacity);
+    if (space === undefined) this.#slabs = null;
+    const larger = space ?? memoryOf(capacity);
     larger.set(this.#data.subarray(0, this.#length));
     this.#data = larger;
     this.#view = null;

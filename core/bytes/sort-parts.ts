@@ -3,12 +3,12 @@ import { assert } from "../invariant.ts";
 import { compareParts } from "./compare-parts.ts";
 
 /** Number of bytes that are compared at once. */
-const AT_ONCE = 5;
+const KEY_BYTES = 5;
 /** Bits of a part's index, which is sorted together with its bytes. */
 const NUMBER_BITS = 21;
 const NUMBER_MASK = 2 ** NUMBER_BITS - 1;
 /** Up to this number of parts, insertion sort is faster. */
-const FEW = 12;
+const INSERTION_SORT_MAX = 12;
 /** Indexes of the 32-bit halves of a 64-bit word in native byte order. */
 const [LOW, HIGH] = new Uint8Array(Uint16Array.of(1).buffer)[0] === 1 ? [0, 1] : [1, 0];
 
@@ -34,8 +34,8 @@ export function sortParts(order: Uint32Array, bytes: Uint8Array, starts: Uint32A
   const ranges = [0, order.length, commonBytes(order, bytes, starts, ends)];
   while (ranges.length > 0) {
     const [depth, to, from] = [ranges.pop()!, ranges.pop()!, ranges.pop()!];
-    if (to - from <= FEW) {
-      sortFew(order.subarray(from, to), depth, parts);
+    if (to - from <= INSERTION_SORT_MAX) {
+      insertionSort(order.subarray(from, to), depth, parts);
       continue;
     }
     for (let at = from; at < to; at++) setWord(halves, at, order[at]!, depth, parts);
@@ -47,7 +47,7 @@ export function sortParts(order: Uint32Array, bytes: Uint8Array, starts: Uint32A
       const first = at++;
       while (at < to && halves[2 * at + HIGH] === high && halves[2 * at + LOW]! >>> NUMBER_BITS === low) at++;
       // Parts without further bytes are equal.
-      if (at - first > 1 && (low & 7) === AT_ONCE) ranges.push(first, at, depth + AT_ONCE);
+      if (at - first > 1 && (low & 7) === KEY_BYTES) ranges.push(first, at, depth + KEY_BYTES);
     }
   }
 }
@@ -59,16 +59,16 @@ function setWord(halves: Uint32Array, at: number, part: number, depth: number, {
   const left = ends[part]! - from;
   let high = 0;
   let last = 0;
-  if (left >= AT_ONCE) {
+  if (left >= KEY_BYTES) {
     high = bytes.getUint32(from);
     last = bytes.getUint8(from + 4);
   } else for (let byte = 0; byte < left; byte++) high |= bytes.getUint8(from + byte) << (24 - 8 * byte);
   halves[2 * at + HIGH] = high;
-  halves[2 * at + LOW] = (((last << 3) | Math.min(left, AT_ONCE)) << NUMBER_BITS) | part;
+  halves[2 * at + LOW] = (((last << 3) | Math.min(left, KEY_BYTES)) << NUMBER_BITS) | part;
 }
 
 /** Sorts by insertion. */
-function sortFew(order: Uint32Array, depth: number, parts: Parts): void {
+function insertionSort(order: Uint32Array, depth: number, parts: Parts): void {
   for (let next = 1; next < order.length; next++) {
     const part = order[next]!;
     let at = next;

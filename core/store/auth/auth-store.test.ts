@@ -10,9 +10,9 @@ import { AuthStore } from "./auth-store.ts";
 import { type Permission, RangeSet } from "./permissions.ts";
 
 const none = () => [];
-const reasonOf = (act: () => unknown): string => {
+const reasonOf = (action: () => unknown): string => {
   try {
-    act();
+    action();
     return "none";
   } catch (error) {
     return (error as { reason?: string }).reason ?? String(error);
@@ -156,14 +156,14 @@ describe("AuthStore", () => {
 
   test("revokes tokens when the password changes, the user is deleted or authentication is disabled", () => {
     const auth = store();
-    const heard: string[] = [];
-    auth.listen({ token: (token, user) => heard.push(`${token} ${user}`), voided: (user) => heard.push(`void ${user}`) });
+    const received: string[] = [];
+    auth.listen({ token: (token, user) => received.push(`${token} ${user}`), voided: (user) => received.push(`void ${user}`) });
     auth.apply({ op: "token", name: "u", token: "t", hash: "h" });
     expect(reasonOf(() => auth.apply({ op: "token", name: "u", token: "t", hash: "old" }))).toBe("authFailed");
     auth.apply({ op: "userPassword", name: "u", hash: "new" });
     auth.apply({ op: "userDelete", name: "u" });
     auth.apply({ op: "disable" });
-    expect(heard).toEqual(["t u", "void u", "void u", "void null"]);
+    expect(received).toEqual(["t u", "void u", "void u", "void null"]);
   });
 
   test("is part of snapshots; without users, snapshots and hashes are the same as before", async () => {
@@ -220,8 +220,8 @@ test("changes that scan all users, or all permissions of a role, report their co
   const changes: AuthChange[] = [{ op: "roleAdd", name: "r" }, grant("read", "a"), grant("read", "b")];
   for (const name of ["u", "v", "w"]) changes.push({ op: "userAdd", name, hash: null });
   for (const change of changes) state.auth.apply(change);
-  const asked: AuthChange[] = [{ op: "roleDelete", name: "r" }, grant("read", "c"), { op: "userDelete", name: "u" }];
-  expect(asked.map((change) => state.cost.estimate({ kind: "auth", change }))).toEqual([3, 2 + 16, 0]); // 16 for the size of the permission;
+  const requested: AuthChange[] = [{ op: "roleDelete", name: "r" }, grant("read", "c"), { op: "userDelete", name: "u" }];
+  expect(requested.map((change) => state.cost.estimate({ kind: "auth", change }))).toEqual([3, 2 + 16, 0]); // 16 for the size of the permission;
 });
 
 test("large additions have a cost too, so that few are in flight when the limit is reached", () => {

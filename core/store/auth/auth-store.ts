@@ -40,7 +40,7 @@ export type { Role, User };
 export const ROOT = "root";
 
 /** Added bytes that cost as much as scanning a key. This throttles large changes, so that few are in flight when the limit is reached. */
-const BYTES_PER_LOOK = 4;
+const BYTES_PER_COST = 4;
 
 /** Read access to users and roles, and permission checks. */
 export interface AuthView {
@@ -83,7 +83,7 @@ export class AuthStore implements AuthView {
   #tokenKey: TokenKey | null = null;
   #listener: AuthListener | null = null;
   #bytes = 0;
-  readonly #rights: MergedRights = new MergedRights(this);
+  readonly #permissions: MergedRights = new MergedRights(this);
 
   listen(listener: AuthListener): void {
     this.#listener = listener;
@@ -126,26 +126,26 @@ export class AuthStore implements AuthView {
 
   /** Applies a change, or changes nothing and throws. @throws QuorateError the same errors as etcd */
   apply(change: AuthChange): void {
-    const rights = (): string => JSON.stringify([this.#users.all(), this.#roles.all()]);
+    const grants = (): string => JSON.stringify([this.#users.all(), this.#roles.all()]);
     let before = "";
-    verify(() => void (before = rights()));
+    verify(() => void (before = grants()));
     const added = this.bytesAddedBy(change);
     if (this.#execute(change)) {
       this.#revision++;
       this.#bytes += added;
-      if (change.op === "roleDelete" || change.op === "roleGrant" || change.op === "roleRevoke") this.#rights.forget(change.name);
+      if (change.op === "roleDelete" || change.op === "roleGrant" || change.op === "roleRevoke") this.#permissions.forget(change.name);
     } else {
       // Without a new revision, commands authorised before the change would still be executed.
-      verify(() => assert(rights() === before, () => `the change ${change.op} of users or roles has no revision`));
+      verify(() => assert(grants() === before, () => `the change ${change.op} of users or roles has no revision`));
     }
   }
 
   /** The cost of a change: roughly the number of users and permissions that it scans. */
   effortOf(change: AuthChange): number {
     if (change.op === "roleDelete") return this.#users.size;
-    const looks = Math.floor(this.bytesAddedBy(change) / BYTES_PER_LOOK);
-    if (change.op !== "roleGrant" && change.op !== "roleRevoke") return looks;
-    return looks + this.#rights.size + (this.#roles.get(change.name)?.permissions.length ?? 0);
+    const cost = Math.floor(this.bytesAddedBy(change) / BYTES_PER_COST);
+    if (change.op !== "roleGrant" && change.op !== "roleRevoke") return cost;
+    return cost + this.#permissions.size + (this.#roles.get(change.name)?.permissions.length ?? 0);
   }
 
   /** How much a change would add to `bytes`, ignoring any bytes that it frees. */
@@ -155,7 +155,7 @@ export class AuthStore implements AuthView {
     if (change.op === "userGrant") return this.#users.get(change.name)?.roles.includes(change.role) === false ? grantBytes(change.role) : 0;
     if (change.op !== "roleGrant") return 0;
     const role = this.#roles.get(change.name);
-    return role === undefined || placeOf(role, change.permission).isTaken ? 0 : permissionBytes(change.permission);
+    return role === undefined || positionOf(role, change.permission).isTaken ? 0 : permissionBytes(change.permission);
   }
 
   /** @returns whether the change increases the revision. As in etcd, enabling authentication does not. */
@@ -255,7 +255,7 @@ export class AuthStore implements AuthView {
 
   #grantPermission(name: string, permission: Permission): boolean {
     const role = this.#requireRole(name);
-    const { at, isTaken } = placeOf(role, permission);
+    const { at, isTaken } = positionOf(role, permission);
     const permissions = role.permissions.toSpliced(at, isTaken ? 1 : 0, permission);
     this.#roles.put({ ...role, permissions });
     return true;
@@ -263,7 +263,7 @@ export class AuthStore implements AuthView {
 
   #revokePermission(name: string, key: Bytes, end: Bytes): boolean {
     const role = this.#requireRole(name);
-    const { at, isTaken } = placeOf(role, { key, end });
+    const { at, isTaken } = positionOf(role, { key, end });
     if (!isTaken) throw errPermissionNotGranted();
     this.#roles.put({ ...role, permissions: role.permissions.toSpliced(at, 1) });
     this.#bytes -= permissionBytes({ key, end });
@@ -299,7 +299,7 @@ export class AuthStore implements AuthView {
     const known = user === "" ? undefined : this.#users.get(user);
     if (known === undefined) return false;
     if (known.roles.includes(ROOT)) return true;
-    const isAllowed = this.#rights.of(known.roles)[need].covers(key, end);
+    const isAllowed = this.#permissions.of(known.roles)[need].covers(key, end);
     verify(() => end === EMPTY && this.#checkVerdict(known, need, key, isAllowed));
     return isAllowed;
   }
@@ -347,7 +347,7 @@ export class AuthStore implements AuthView {
       const isOrdered = permissions.every(({ key }, at) => at === 0 || permissions[at - 1]!.key <= key);
       assert(isOrdered, () => `the permissions of role ${name} are not in the order of their keys`);
     }
-    this.#rights.check();
+    this.#permissions.check();
     const copy = new AuthStore();
     copy.load(this.dump());
     assert(copy.hash() === this.hash(), () => "not everything about users and roles is saved");
@@ -395,13 +395,13 @@ export class AuthStore implements AuthView {
     this.#roles = new ByName(state.roles);
     this.#bytes = state.users.reduce((sum, user) => sum + userBytes(user), 0) + state.roles.reduce((sum, role) => sum + roleBytes(role), 0);
     this.#tokenKey = state.tokenKey ?? null;
-    this.#rights.clear();
+    this.#permissions.clear();
     this.#listener?.voided(null);
   }
 }
 
 /** Index of a role's permission for a range, or its insertion point: after permissions with the same key, as in etcd. */
-function placeOf({ permissions }: Role, { key, end }: KeyRange): { readonly at: number; readonly isTaken: boolean } {
+function positionOf({ permissions }: Role, { key, end }: KeyRange): { readonly at: number; readonly isTaken: boolean } {
   let at = firstIndex(permissions.length, (one) => permissions[one]!.key < key);
   for (; permissions[at]?.key === key; at++) if (permissions[at]!.end === end) return { at, isTaken: true };
   return { at, isTaken: false };

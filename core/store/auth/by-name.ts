@@ -26,14 +26,14 @@ export class ByName<T extends { readonly name: string }> {
 
   /** Adds an item, or replaces the one with the same name. */
   put(one: T): void {
-    const at = this.#placeOf(one.name);
+    const at = this.#indexOf(one.name);
     if (this.#map.has(one.name)) this.#sorted[at] = one;
     else this.#sorted.splice(at, 0, one);
     this.#map.set(one.name, one);
   }
 
   delete(name: string): void {
-    if (this.#map.delete(name)) this.#sorted.splice(this.#placeOf(name), 1);
+    if (this.#map.delete(name)) this.#sorted.splice(this.#indexOf(name), 1);
   }
 
   /** A copy of the items, sorted by name. */
@@ -41,7 +41,7 @@ export class ByName<T extends { readonly name: string }> {
     return this.#sorted.slice();
   }
 
-  #placeOf(name: string): number {
+  #indexOf(name: string): number {
     return firstIndex(this.#sorted.length, (at) => this.#sorted[at]!.name < name);
   }
 }

@@ -7,9 +7,9 @@ import type { Role, User } from "./auth-state.ts";
 import { type Permission, RangeSet, byKey } from "./permissions.ts";
 
 /** Minimum capacity, in permissions. Each takes two references. */
-const KEPT_MIN = 50_000;
+const CAPACITY_MIN = 50_000;
 /** The capacity grows by one per this many bytes of users and roles: enough to cache every permission several times. */
-const BYTES_PER_KEPT = 16;
+const BYTES_PER_SLOT = 16;
 
 /** The merged permissions of a set of roles. */
 export type Rights = Readonly<Record<"read" | "write", RangeSet>>;
@@ -24,7 +24,7 @@ interface Source {
 export class MergedRights {
   readonly #source: Source;
   /** Keyed by the role names as JSON. */
-  readonly #known = new Map<string, { readonly roles: readonly string[]; readonly rights: Rights; readonly count: number }>();
+  readonly #entries = new Map<string, { readonly roles: readonly string[]; readonly merged: Rights; readonly count: number }>();
   /** Memoised cache keys: serialising the names would take longer than the permission check. */
   readonly #keys = new WeakMap<User["roles"], string>();
   #count = 0;
@@ -35,43 +35,43 @@ export class MergedRights {
 
   /** Number of cached role combinations. */
   get size(): number {
-    return this.#known.size;
+    return this.#entries.size;
   }
 
   /** The permissions of a user with these roles. */
   of(roles: User["roles"]): Rights {
     let key = this.#keys.get(roles);
     if (key === undefined) this.#keys.set(roles, (key = JSON.stringify(roles)));
-    const known = this.#known.get(key);
-    if (known !== undefined) return known.rights;
+    const cached = this.#entries.get(key);
+    if (cached !== undefined) return cached.merged;
     const all = this.#permissionsOf(roles);
-    const count = roles.length + all.length + Math.floor(key.length / BYTES_PER_KEPT);
-    if (this.#count + count > KEPT_MIN + this.#source.bytes / BYTES_PER_KEPT) this.clear();
-    const rights = rightsOf(all);
-    this.#known.set(key, { roles, rights, count });
+    const count = roles.length + all.length + Math.floor(key.length / BYTES_PER_SLOT);
+    if (this.#count + count > CAPACITY_MIN + this.#source.bytes / BYTES_PER_SLOT) this.clear();
+    const merged = merge(all);
+    this.#entries.set(key, { roles, merged, count });
     this.#count += count;
-    return rights;
+    return merged;
   }
 
   /** Invalidates all entries that include a role. */
   forget(role: string): void {
-    for (const [key, { roles, count }] of this.#known) {
+    for (const [key, { roles, count }] of this.#entries) {
       if (!roles.includes(role)) continue;
-      this.#known.delete(key);
+      this.#entries.delete(key);
       this.#count -= count;
     }
   }
 
   clear(): void {
-    this.#known.clear();
+    this.#entries.clear();
     this.#count = 0;
   }
 
   /** Checks that nothing is out of date. @throws InvariantError */
   check(): void {
-    for (const { roles, rights } of this.#known.values()) {
-      const { read, write } = rightsOf(this.#permissionsOf(roles));
-      assert(rights.read.equals(read) && rights.write.equals(write), () => `the permissions of ${roles.join()} have changed`);
+    for (const { roles, merged } of this.#entries.values()) {
+      const { read, write } = merge(this.#permissionsOf(roles));
+      assert(merged.read.equals(read) && merged.write.equals(write), () => `the permissions of ${roles.join()} have changed`);
     }
   }
 
@@ -83,7 +83,7 @@ export class MergedRights {
   }
 }
 
-function rightsOf(all: readonly Permission[]): Rights {
+function merge(all: readonly Permission[]): Rights {
   const read = new RangeSet(all.filter(({ type }) => type !== "write"));
   const isSame = all.every(({ type }) => type === "readwrite");
   return { read, write: isSame ? read : new RangeSet(all.filter(({ type }) => type !== "read")) };

@@ -14,12 +14,12 @@ export interface Right {
 const VERDICTS_MAX = 16;
 
 interface Verdict {
-  readonly right: Right;
+  readonly access: Right;
   /** A denied key, which may have been detached since; undefined if all keys are allowed. */
   refused: Bytes | undefined;
 }
 
-const refuses = (right: Right, key: Bytes): boolean => !right.covers({ key, end: EMPTY });
+const refuses = (access: Right, key: Bytes): boolean => !access.covers({ key, end: EMPTY });
 
 export class KeySet {
   /** Lower and upper bound of all keys. */
@@ -51,7 +51,7 @@ export class KeySet {
     if (key.length <= HASHED_MAX) this.#short.add(key);
     else (this.#long ??= new KeyMap()).set(key, null);
     if (this.#verdicts !== null)
-      for (const one of this.#verdicts) if (one.refused === undefined && refuses(one.right, key)) one.refused = key;
+      for (const one of this.#verdicts) if (one.refused === undefined && refuses(one.access, key)) one.refused = key;
     return this;
   }
 
@@ -85,13 +85,13 @@ export class KeySet {
   }
 
   /** Returns any key to which access is denied. Scans the keys only on a cache miss, and only if no single permission covers them. */
-  refusedTo(right: Right): Bytes | undefined {
-    if (right.covers({ key: this.first, end: successor(this.last) })) return undefined;
+  refusedTo(access: Right): Bytes | undefined {
+    if (access.covers({ key: this.first, end: successor(this.last) })) return undefined;
     const verdicts = this.#verdicts ?? [];
-    const known = verdicts.find((one) => one.right.name === right.name);
+    const known = verdicts.find((one) => one.access.name === access.name);
     if (known !== undefined && (known.refused === undefined || this.has(known.refused))) return known.refused;
-    const refused = this.list().find((key) => refuses(right, key));
-    this.#verdicts = [...verdicts.filter((one) => one !== known), { right, refused }].slice(-VERDICTS_MAX);
+    const refused = this.list().find((key) => refuses(access, key));
+    this.#verdicts = [...verdicts.filter((one) => one !== known), { access, refused }].slice(-VERDICTS_MAX);
     return refused;
   }
 }

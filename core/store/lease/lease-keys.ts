@@ -23,7 +23,8 @@ export function viewOfLease(table: LeaseTable, id: LeaseId): LeaseView | undefin
 }
 
 /** See `LeaseTable.keysToCheck`. */
-export const fewKeysOf = (table: LeaseTable, id: LeaseId, right: Right): Bytes[] => table.keysToCheck?.(id, right) ?? table.keys(id, false);
+export const fewKeysOf = (table: LeaseTable, id: LeaseId, access: Right): Bytes[] =>
+  table.keysToCheck?.(id, access) ?? table.keys(id, false);
 
 /** A lease whose keys are listed on demand. */
 export class LateLease implements LeaseView {
@@ -51,8 +52,8 @@ export class LateLease implements LeaseView {
   }
 
   /** See `LeaseTable.keysToCheck`. */
-  toCheck(right: Right): readonly Bytes[] {
-    return this.#isShown === undefined ? fewKeysOf(this.#table, this.id, right) : this.some();
+  toCheck(access: Right): readonly Bytes[] {
+    return this.#isShown === undefined ? fewKeysOf(this.#table, this.id, access) : this.some();
   }
 
   /** Up to `max` of the keys in any order, which is much quicker. */
@@ -100,8 +101,8 @@ export const someKeysOf = (lease: LeaseView | undefined, max: number): readonly 
   lease instanceof LateLease ? lease.some(max) : (lease?.keys.slice(0, max) ?? []);
 
 /** The keys whose check decides access to all keys of a lease; none if the lease does not exist. */
-export const keysToCheck = (lease: LeaseView | undefined, right: Right): readonly Bytes[] =>
-  lease instanceof LateLease ? lease.toCheck(right) : (lease?.keys ?? []);
+export const keysToCheck = (lease: LeaseView | undefined, access: Right): readonly Bytes[] =>
+  lease instanceof LateLease ? lease.toCheck(access) : (lease?.keys ?? []);
 
 /** The write access of a user, valid until users or roles change. */
 export const writerOf = (auth: AuthView, user: string): Right => ({

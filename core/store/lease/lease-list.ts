@@ -3,7 +3,7 @@ import type { LeaseId, Steps } from "../command.ts";
 import type { LeaseTable } from "../state-storage-port.ts";
 
 /** Number of leases scanned and keys checked per step. */
-const STEP_LOOKS = 2_000;
+const STEP_COST = 2_000;
 /** Memory for a lease while it is listed. */
 const LISTED_BYTES = 24;
 
@@ -16,15 +16,15 @@ export interface LeaseList {
 
 /** See `StoreView.listLeases`. */
 export function* listLeases(table: LeaseTable, isShown?: (id: LeaseId) => boolean): Steps<LeaseList> {
-  if (table.size > STEP_LOOKS) yield table.size * LISTED_BYTES;
+  if (table.size > STEP_COST) yield table.size * LISTED_BYTES;
   const ids: LeaseId[] = [];
-  let [looks, isPartial] = [0, false];
+  let [cost, isPartial] = [0, false];
   for (const { id, v2 } of table.all()) {
-    if (looks >= STEP_LOOKS) {
+    if (cost >= STEP_COST) {
       yield;
-      looks = 0;
+      cost = 0;
     }
-    looks += isShown === undefined ? 1 : 1 + table.keyCount(id);
+    cost += isShown === undefined ? 1 : 1 + table.keyCount(id);
     if (v2 !== null) continue;
     if (isShown?.(id) === false) isPartial = true;
     else ids.push(id);

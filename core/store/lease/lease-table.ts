@@ -233,10 +233,10 @@ export class MemoryLeaseTable implements LeaseTable {
     return isSorted ? keys.list().sort() : keys.list();
   }
 
-  keysToCheck(id: LeaseId, right: Right): Bytes[] {
+  keysToCheck(id: LeaseId, access: Right): Bytes[] {
     const keys = this.#withKeys(id)?.keys;
     if (!(keys instanceof KeySet) || keys.size <= CHECKED_EACH_TIME) return this.keys(id, false);
-    const refused = keys.refusedTo(right);
+    const refused = keys.refusedTo(access);
     return refused === undefined ? [] : [refused];
   }
 

@@ -14,7 +14,7 @@ const MANY_KEYS = 1_000;
 const OTHERS_MAX = 8;
 
 /** Up to this ratio of all keys and leases to deleted keys, scanning all leases is faster than looking up each key's lease. */
-const LARGE_PART = 32;
+const FULL_SCAN_RATIO = 32;
 
 const areMany = (keys: number, bytes: number): boolean => keys + looksFor(bytes) >= MANY_KEYS;
 
@@ -129,7 +129,7 @@ export class LeasedKeys {
   #countIfLarge(ranges: readonly KeyRange[]): number | null {
     const [store, leases] = [this.#store, this.#leases];
     const count = leases.detachRanges === undefined ? 0 : ranges.reduce((sum, range) => sum + store.count(range), 0);
-    return count < MANY_KEYS || store.keyCount + leases.size > LARGE_PART * count ? null : count;
+    return count < MANY_KEYS || store.keyCount + leases.size > FULL_SCAN_RATIO * count ? null : count;
   }
 
   /** Detaches in bulk the keys of large leases that lose all of them, which is much faster than one by one. @returns these leases */
@@ -154,8 +154,8 @@ export class LeasedKeys {
     const range = areMany(keys.length, bytes) ? rangeAround(keys) : null;
     const found = range === null ? Infinity : this.#store.count(range);
     if (range !== null && found <= keys.length * (1 + OTHERS_MAX)) {
-      let own: ReadonlySet<Bytes> | undefined;
-      const includes = (key: Bytes): boolean => (own ??= new Set(keys)).has(key);
+      let attached: ReadonlySet<Bytes> | undefined;
+      const includes = (key: Bytes): boolean => (attached ??= new Set(keys)).has(key);
       const which = found === keys.length ? {} : { includes, ofLease: lease }; // usually all keys of the range belong to the lease
       const { count } = this.#store.deleteRange(range, { ...which, wantsLeased: false });
       assert(count === keys.length, () => `lease ${lease} has ${keys.length} keys, but ${count} were deleted`);

@@ -3,7 +3,7 @@ import type { KeyRange } from "../command.ts";
 import { boundsOf } from "./key-range.ts";
 import type { ReadBudget } from "./read-budget.ts";
 import type { StoreParts } from "./store-parts.ts";
-import { NOWHERE } from "./version-block.ts";
+import { NO_REF } from "./version-block.ts";
 
 /** Above this, sorting the revisions for each batch is slower than scanning the whole history. */
 const REVISIONS_MAX = 4_000;
@@ -17,8 +17,8 @@ export function changedRevisions(range: KeyRange, since: number, { blocks, tree 
   const cursor = tree.seek(from);
   for (let newest = cursor.step(false); newest !== undefined && (to === null || cursor.key < to); newest = cursor.step(false)) {
     if (!budget.look(1 + (cursor.key.length >>> 9))) return undefined;
-    for (let place = newest; place !== NOWHERE && blocks.modRevision(place) >= since; place = blocks.previous(place)) {
-      if (!budget.look() || found.add(blocks.modRevision(place)).size > REVISIONS_MAX) return undefined;
+    for (let ref = newest; ref !== NO_REF && blocks.modRevision(ref) >= since; ref = blocks.previous(ref)) {
+      if (!budget.look() || found.add(blocks.modRevision(ref)).size > REVISIONS_MAX) return undefined;
     }
   }
   return [...found].toSorted((a, b) => a - b);

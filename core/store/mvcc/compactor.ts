@@ -7,11 +7,11 @@
 import { assert } from "../../invariant.ts";
 import type { RecordParts } from "../version-store-port.ts";
 import { CompactedDeletions, type Deletion } from "./compacted-deletions.ts";
-import { LoggedRevision, placesOf } from "./logged-revision.ts";
+import { LoggedRevision, refsOf } from "./logged-revision.ts";
 import { looksFor } from "./read-budget.ts";
 import type { StoreParts } from "./store-parts.ts";
 import { makeTombstone } from "./version.ts";
-import { NOWHERE, type Place } from "./version-block.ts";
+import { NO_REF, type VersionRef } from "./version-block.ts";
 
 /** Returning this many bytes to the operating system costs as much as freeing a small version. */
 const FREED_BYTES = 16 * 1024;
@@ -22,9 +22,9 @@ export interface CompactorHost {
   readonly revision: () => number;
   readonly compactedRevision: () => number;
   /** The versions of the open revision. They are replaced in this list when they move. */
-  readonly pending: () => Place[];
+  readonly pending: () => VersionRef[];
   /** Called for each version before it is freed. */
-  readonly onFree: (place: Place) => void;
+  readonly onFree: (ref: VersionRef) => void;
 }
 
 /** All changes of the compacted revision. Valid until the next compaction, however much is freed meanwhile. */
@@ -40,8 +40,8 @@ export class Compactor {
   /** Number of versions of the revision after `#freedTo` that were processed already. */
   #freedPart = 0;
   /** The processed versions, split into values and tombstones. The log refers to both until the whole revision is processed. */
-  #kept: Place[] = [];
-  readonly #dead: Place[] = [];
+  #live: VersionRef[] = [];
+  readonly #dead: VersionRef[] = [];
   /** The keys of the tombstones that were freed while their revision was the compacted one. */
   #deleted: { readonly revision: number; readonly keys: CompactedDeletions } | undefined;
 
@@ -64,20 +64,20 @@ export class Compactor {
     if (this.#freedTo >= revision && freed() === undefined) return undefined;
     // Once the whole revision is processed, the log lists only its puts.
     const unlistedBefore = (at: number): number => (this.#freedTo < revision ? 0 : freed()!.countBefore(at));
-    const placeAt = (at: number): Place => placesOf(log.entry(revision))[at - unlistedBefore(at)]!;
-    const length = placesOf(log.entry(revision)).length + unlistedBefore(Infinity);
+    const refAt = (at: number): VersionRef => refsOf(log.entry(revision))[at - unlistedBefore(at)]!;
+    const length = refsOf(log.entry(revision)).length + unlistedBefore(Infinity);
     return {
       length,
       isSorted: false,
-      key: (at) => freed()?.keyAt(at) ?? blocks.key(placeAt(at)),
+      key: (at) => freed()?.keyAt(at) ?? blocks.key(refAt(at)),
       kv: (at) => {
         const key = freed()?.keyAt(at);
-        return key === undefined ? blocks.read(placeAt(at)) : makeTombstone(key, revision);
+        return key === undefined ? blocks.read(refAt(at)) : makeTombstone(key, revision);
       },
       before: () => undefined,
       *deletions() {
         for (let at = 0; at < length; at++) {
-          const key = freed()?.keyAt(at) ?? (blocks.isLive(placeAt(at)) ? undefined : blocks.key(placeAt(at)));
+          const key = freed()?.keyAt(at) ?? (blocks.isLive(refAt(at)) ? undefined : blocks.key(refAt(at)));
           if (key !== undefined) yield [at, key];
         }
       },
@@ -96,18 +96,18 @@ export class Compactor {
       }
       if (this.#freedTo >= to) break;
       const revision = this.#freedTo + 1;
-      const places = placesOf(log.entry(revision));
+      const refs = refsOf(log.entry(revision));
       if (this.#freedPart === 0)
         this.#deleted = revision === this.#host.compactedRevision() ? { revision, keys: new CompactedDeletions() } : undefined;
-      for (; this.#freedPart < places.length; this.#freedPart++) {
+      for (; this.#freedPart < refs.length; this.#freedPart++) {
         if (left <= 0) return false;
-        const place = places[this.#freedPart]!;
-        const written = blocks.modRevision(place);
+        const ref = refs[this.#freedPart]!;
+        const written = blocks.modRevision(ref);
         // Freeing the predecessors of a later version would destroy readable history.
         assert(written === revision, () => `a version of revision ${written} is compacted with revision ${revision}`);
-        if (!blocks.isLive(place)) this.#deleted?.keys.add(this.#freedPart, blocks.key(place));
-        left -= this.#free(place);
-        (blocks.isLive(place) ? this.#kept : this.#dead).push(place);
+        if (!blocks.isLive(ref)) this.#deleted?.keys.add(this.#freedPart, blocks.key(ref));
+        left -= this.#free(ref);
+        (blocks.isLive(ref) ? this.#live : this.#dead).push(ref);
       }
       this.#freedPart = 0;
       this.#freedTo = revision;
@@ -120,57 +120,57 @@ export class Compactor {
    * Frees the versions that a compacted version makes unreachable: all its predecessors, and itself if it is a tombstone.
    * @returns the cost, in small versions
    */
-  #free(place: Place): number {
+  #free(ref: VersionRef): number {
     const { blocks, tree, histories } = this.#parts;
-    histories.freeing(blocks.modRevision(place));
+    histories.freeing(blocks.modRevision(ref));
     let cost = 1;
     // A tombstone borrows the key of its predecessor, and the index may not have loaded that key yet.
-    const lastKey = blocks.isLive(place) || blocks.next(place) !== NOWHERE ? null : blocks.key(place);
+    const lastKey = blocks.isLive(ref) || blocks.next(ref) !== NO_REF ? null : blocks.key(ref);
     if (lastKey !== null) {
       const newest = tree.find(lastKey);
-      assert(newest === place, () => `the index has another version of ${JSON.stringify(lastKey)} than its last one`);
+      assert(newest === ref, () => `the index has another version of ${JSON.stringify(lastKey)} than its last one`);
       tree.removeFound();
     }
-    for (let old = blocks.previous(place); old !== NOWHERE; old = blocks.previous(place)) {
+    for (let old = blocks.previous(ref); old !== NO_REF; old = blocks.previous(ref)) {
       cost += this.#costOfFreeing(old);
       this.#host.onFree(old);
       blocks.unlink(old);
       blocks.remove(old);
     }
-    if (blocks.isLive(place)) return cost;
-    this.#host.onFree(place);
-    blocks.unlink(place); // `#removeDead` frees it, because the log still refers to it
-    return cost + looksFor(blocks.keyBytes(place));
+    if (blocks.isLive(ref)) return cost;
+    this.#host.onFree(ref);
+    blocks.unlink(ref); // `#removeDead` frees it, because the log still refers to it
+    return cost + looksFor(blocks.keyBytes(ref));
   }
 
-  #costOfFreeing(place: Place): number {
-    return Math.floor(this.#parts.blocks.bytes(place) / FREED_BYTES);
+  #costOfFreeing(ref: VersionRef): number {
+    return Math.floor(this.#parts.blocks.bytes(ref) / FREED_BYTES);
   }
 
   /** Drops the revisions before this one, whose remaining versions stay readable. */
   #forget(revision: number): void {
     const { log } = this.#parts;
     log.dropBefore(revision);
-    if (this.#dead.length === 0) return void (this.#kept.length = 0);
-    log.replace(revision, new LoggedRevision(this.#kept, null, false));
-    this.#kept = [];
+    if (this.#dead.length === 0) return void (this.#live.length = 0);
+    log.replace(revision, new LoggedRevision(this.#live, null, false));
+    this.#live = [];
   }
 
   /** Frees tombstones to which the log no longer refers. @returns the remaining budget */
   #removeDead(budget: number): number {
     let left = budget;
     while (left > 0 && this.#dead.length > 0) {
-      const place = this.#dead.pop()!;
-      left -= 1 + this.#costOfFreeing(place);
-      this.#parts.blocks.remove(place);
+      const ref = this.#dead.pop()!;
+      left -= 1 + this.#costOfFreeing(ref);
+      this.#parts.blocks.remove(ref);
     }
     return left;
   }
 
   /** Updates all references to a moved version. */
-  #moved(from: Place, to: Place): void {
+  #moved(from: VersionRef, to: VersionRef): void {
     const { blocks, tree, histories, log } = this.#parts;
-    if (blocks.next(to) === NOWHERE) {
+    if (blocks.next(to) === NO_REF) {
       const key = blocks.key(to);
       const isListed = tree.find(key) === from;
       // A tombstone that is about to be freed is no longer in the index.

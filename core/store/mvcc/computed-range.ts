@@ -49,13 +49,13 @@ class ComputedKeys implements HeldRevision {
   }
 
   *scan(range: KeyRange, { reverse = false } = {}): Generator<KeyValue, void, void> {
-    const [first, end] = this.#placesOf(range);
+    const [first, end] = this.#indexesOf(range);
     for (let n = 0; n < end - first; n++) yield this.#kvs[reverse ? end - 1 - n : first + n]!;
   }
 
   *count(range: KeyRange): Generator<void, number, void> {
     yield;
-    const [first, end] = this.#placesOf(range);
+    const [first, end] = this.#indexesOf(range);
     return Math.max(0, end - first);
   }
 
@@ -65,7 +65,7 @@ class ComputedKeys implements HeldRevision {
     this.#computation.release();
   }
 
-  #placesOf(range: KeyRange): [first: number, end: number] {
+  #indexesOf(range: KeyRange): [first: number, end: number] {
     const { from, to } = boundsOf(range);
     return [this.#countBefore(from), to === null ? this.#kvs.length : this.#countBefore(to)];
   }

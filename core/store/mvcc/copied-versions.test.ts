@@ -41,13 +41,13 @@ function written(state: StateMachine, write?: typeof writeForMembers): Uint8Arra
   return data;
 }
 
-async function* inPieces(data: Uint8Array, size = 1000): AsyncIterable<Uint8Array> {
+async function* inChunks(data: Uint8Array, size = 1000): AsyncIterable<Uint8Array> {
   for (let at = 0; at < data.length; at += size) yield data.subarray(at, at + size);
 }
 
-async function read(data: Uint8Array, isOwn: boolean, size?: number): Promise<StateMachine> {
+async function read(data: Uint8Array, isLocal: boolean, size?: number): Promise<StateMachine> {
   const state = new StateMachine({ quotaBytes: 1e9 });
-  await state.restore(inPieces(data, size), undefined, isOwn);
+  await state.restore(inChunks(data, size), undefined, isLocal);
   return state;
 }
 
@@ -84,12 +84,12 @@ describe("a snapshot with raw copies of versions", () => {
         fc.array(likelyCommand, { maxLength: 40 }),
         fc.boolean(),
         fc.integer({ min: 1, max: 3000 }),
-        async (log, isOwn, size) => {
+        async (log, isLocal, size) => {
           const state = run(log);
           const data = written(state, writeForMembers);
           const tags = framesOf(data).map(([tag]) => tag);
           expect([tags.includes(VERSIONS), tags.includes(ROWS)]).toEqual([false, state.keyCount() > 0 || tags.includes(ROWS)]);
-          const other = await read(data, isOwn, size);
+          const other = await read(data, isLocal, size);
           other.check();
           expect(written(other)).toEqual(written(state));
           expect(written(other, writeForMembers)).toEqual(data);
@@ -106,7 +106,7 @@ describe("a snapshot with raw copies of versions", () => {
     const text = { contentType: "text/plain" as Bytes };
     const state = run([put("a", "1"), put("a", "\xff".repeat(300_000), text), put("b", ""), put("c", "3"), { kind: "delete", key: "b" as Bytes, end: "" as Bytes, prevKv: false }]); // prettier-ignore
     const totals = async (write?: typeof writeForMembers) =>
-      (await readSnapshotInto(inPieces(written(state, write)), (options) => new VersionTotaller(options))).versions;
+      (await readSnapshotInto(inChunks(written(state, write)), (options) => new VersionTotaller(options))).versions;
     expect(await totals(writeForMembers)).toEqual(await totals());
     expect((await totals()).keyCount).toBe(2);
   });
@@ -133,8 +133,8 @@ describe("a snapshot with raw copies of versions", () => {
     };
     const size = 48; // of each copy
     await expect(changed(36, 1)).resolves.toBeInstanceOf(StateMachine); // unchanged
-    await expect(changed(2 * size + 36, 8)).rejects.toThrow("version that is not whole");
-    await expect(changed(2 * size + 35, 0x80)).rejects.toThrow("version that is not whole");
+    await expect(changed(2 * size + 36, 8)).rejects.toThrow("truncated version");
+    await expect(changed(2 * size + 35, 0x80)).rejects.toThrow("truncated version");
     await expect(changed(41, 0x39)).rejects.toThrow("version with a wrong hash");
     await expect(changed(size + 24, 0)).rejects.toThrow("key out of order");
     await expect(changed(2 * size + 24, 1)).rejects.toThrow("key that is not that of the version before");

@@ -47,10 +47,10 @@ export function readCopy(block: Block, word: number, end: number, row: VersionRo
   const [high, higher, marks] = [words[word + 3]!, words[word + 4]!, words[word + 8]!];
   const isTyped = (marks & TYPED) !== 0;
   let bytes = HEAD_BYTES + (marks & KEY_LENGTH_MASK) + words[word + 9]! + (high >>> HIGH_BITS);
-  const room = (end - word) * 4;
-  if ((marks & REMOVED) !== 0 || bytes + (isTyped ? TYPE_LENGTH_BYTES : 0) > room) return 0;
+  const available = (end - word) * 4;
+  if ((marks & REMOVED) !== 0 || bytes + (isTyped ? TYPE_LENGTH_BYTES : 0) > available) return 0;
   if (isTyped) bytes += TYPE_LENGTH_BYTES + typeLengthAt(block, word);
-  if (bytes > room) return 0;
+  if (bytes > available) return 0;
   row.hasSameKey = words[word + SAME_KEY_WORD] !== 0;
   row.modRevision = (high & HIGH_MASK) * WORD + words[word]!;
   row.createRevision = (higher & HIGH_MASK) * WORD + words[word + 1]!;
@@ -86,4 +86,4 @@ export function takeEach(copies: Uint8Array, sink: { version(row: VersionRow): s
 }
 
 /** The error description for a copy that extends beyond its frame. */
-export const NOT_WHOLE = "version that is not whole";
+export const NOT_WHOLE = "truncated version";

@@ -70,15 +70,15 @@ describe("CountedTree", () => {
       fc.property(fc.array(stretch, { minLength: 1, maxLength: 12 }), (stretches) => {
         const tree = newTree();
         const model = new Map<number, boolean>();
-        for (const { from, length, step, act } of stretches) {
+        for (const { from, length, step, act: action } of stretches) {
           for (let n = 0; n < length; n++) {
             const at = (from + n * step + 3000) % 3000;
-            if (act === "remove") {
+            if (action === "remove") {
               remove(tree, at);
               model.delete(at);
             } else {
-              set(tree, at, act === "count");
-              model.set(at, act === "count");
+              set(tree, at, action === "count");
+              model.set(at, action === "count");
             }
           }
         }

@@ -9,7 +9,7 @@
  * neighbour if the result is at most three quarters full. A full node is split in half, except that a key after the last one starts a new
  * leaf, so that keys inserted in order leave full leaves behind.
  *
- * A tree that is built in bulk has the keys of a leaf only once somebody needs one of them. A start then makes few strings, although there are
+ * A bulk-loaded tree reads the keys of a leaf on first access. Startup therefore creates few strings, although there are
  * millions of keys.
  *
  * Sources: Bayer and McCreight, 1972; Comer, "The Ubiquitous B-Tree", 1979; Cormen et al. on augmenting trees.
@@ -84,7 +84,7 @@ class Inner<E> {
 type Node<E> = Leaf<E> | Inner<E>;
 
 /** The depth of a node and the bounds of its keys. */
-interface NodePlace {
+interface NodeBounds {
   readonly depth: number;
   readonly from: Bytes | null;
   readonly to: Bytes | null;
@@ -174,7 +174,7 @@ export class Cursor<E> {
     for (let leaf = this.#leaf; leaf !== null;) {
       if (this.#reverse ? this.#at > 0 : this.#at < leaf.entries.length) {
         if (countedOnly && leaf.counted === 0) {
-          leaf = this.#leap(leaf);
+          leaf = this.#skipUncounted(leaf);
           continue;
         }
         const at = this.#reverse ? --this.#at : this.#at++;
@@ -197,7 +197,7 @@ export class Cursor<E> {
    * Moves from a leaf without counted entries to the nearest one that has some: a single step if that is the neighbour, otherwise two
    * descents.
    */
-  #leap(leaf: Leaf<E>): Leaf<E> | null {
+  #skipUncounted(leaf: Leaf<E>): Leaf<E> | null {
     const neighbour = this.#reverse ? leaf.previous : leaf.next;
     const rank = neighbour === null || neighbour.counted > 0 ? 0 : this.#tree.rank(leaf.keys[0]!);
     const to = neighbour === null || neighbour.counted > 0 ? neighbour : this.#tree.leafOfRank(this.#reverse ? rank - 1 : rank);
@@ -222,7 +222,7 @@ export class CountedTree<E> {
 
   // The path of the last `find`: the inner nodes from the root, the child taken in each, the leaf, and the position in it.
   readonly #path: Inner<E>[] = [];
-  readonly #turns: number[] = [];
+  readonly #slots: number[] = [];
   #leaf: Leaf<E>;
   #at = 0;
   #found = false;
@@ -260,10 +260,10 @@ export class CountedTree<E> {
     let node = this.#root;
     for (let level = 0; level < this.#height; level++) {
       const inner = node as Inner<E>;
-      const turn = childFor(inner.mins, key);
+      const slot = childFor(inner.mins, key);
       this.#path[level] = inner;
-      this.#turns[level] = turn;
-      node = inner.children[turn]!;
+      this.#slots[level] = slot;
+      node = inner.children[slot]!;
     }
     this.#leaf = node as Leaf<E>;
     this.#at = lowerBound(this.#leaf.keys, key);
@@ -296,7 +296,7 @@ export class CountedTree<E> {
     this.#counted += change;
     this.#leaf.counted += change;
     assertCount(this.#leaf);
-    for (let level = 0; level < this.#height; level++) this.#path[level]!.counts[this.#turns[level]!]! += change;
+    for (let level = 0; level < this.#height; level++) this.#path[level]!.counts[this.#slots[level]!]! += change;
   }
 
   #countedIn(entries: readonly E[]): number {
@@ -331,14 +331,14 @@ export class CountedTree<E> {
       return;
     }
     const inner = this.#path[level]!;
-    const turn = this.#turns[level]!;
-    inner.counts[turn] = leftCounted;
-    insertAt(inner.mins, turn + 1, min);
-    insertAt(inner.children, turn + 1, right);
-    insertAt(inner.counts, turn + 1, rightCounted);
+    const slot = this.#slots[level]!;
+    inner.counts[slot] = leftCounted;
+    insertAt(inner.mins, slot + 1, min);
+    insertAt(inner.children, slot + 1, right);
+    insertAt(inner.counts, slot + 1, rightCounted);
     const size = inner.children.length;
     if (size <= NODE_MAX) return;
-    const cut = turn + 1 === size - 1 ? size - 2 : size >>> 1;
+    const cut = slot + 1 === size - 1 ? size - 2 : size >>> 1;
     const half = new Inner<E>(inner.mins.slice(cut), inner.children.slice(cut), inner.counts.slice(cut));
     inner.mins = inner.mins.slice(0, cut);
     inner.children = inner.children.slice(0, cut);
@@ -378,11 +378,11 @@ export class CountedTree<E> {
     }
     const last = to === null ? node.children.length - 1 : childFor(node.mins, to);
     const first = from === null ? 0 : childFor(node.mins, from);
-    for (let turn = first; turn <= last; turn++) {
-      if (node.counts[turn] === 0) continue;
-      const replaced = this.#uncountIn(node.children[turn]!, turn === first ? from : null, turn === last ? to : null, replace, replaceAll);
-      node.counts[turn]! -= replaced;
-      assert(node.counts[turn]! >= 0, () => `${replaced} entries were replaced in a part of the tree that counts fewer`);
+    for (let slot = first; slot <= last; slot++) {
+      if (node.counts[slot] === 0) continue;
+      const replaced = this.#uncountIn(node.children[slot]!, slot === first ? from : null, slot === last ? to : null, replace, replaceAll);
+      node.counts[slot]! -= replaced;
+      assert(node.counts[slot]! >= 0, () => `${replaced} entries were replaced in a part of the tree that counts fewer`);
       total += replaced;
     }
     return total;
@@ -408,15 +408,15 @@ export class CountedTree<E> {
    */
   #shrink(level: number): void {
     const inner = this.#path[level]!;
-    const turn = this.#turns[level]!;
+    const slot = this.#slots[level]!;
     const size = (at: number): number => {
       const child = inner.children[at];
       return child === undefined ? Infinity : child instanceof Leaf ? child.entries.length : child.children.length;
     };
-    const own = size(turn);
-    if (size(turn + 1) + own <= MERGED_MAX) this.#merge(inner, turn);
-    else if (size(turn - 1) + own <= MERGED_MAX) this.#merge(inner, turn - 1);
-    else if (own <= NODE_STARVED) return this.#share(inner, size(turn + 1) === Infinity ? turn - 1 : turn);
+    const own = size(slot);
+    if (size(slot + 1) + own <= MERGED_MAX) this.#merge(inner, slot);
+    else if (size(slot - 1) + own <= MERGED_MAX) this.#merge(inner, slot - 1);
+    else if (own <= NODE_STARVED) return this.#rebalance(inner, size(slot + 1) === Infinity ? slot - 1 : slot);
     else return;
     if (level > 0) {
       if (inner.children.length < NODE_MIN) this.#shrink(level - 1);
@@ -451,7 +451,7 @@ export class CountedTree<E> {
   }
 
   /** Distributes the elements of children `at` and `at + 1` evenly between them. */
-  #share(parent: Inner<E>, at: number): void {
+  #rebalance(parent: Inner<E>, at: number): void {
     const left = must(parent.children[at], () => "a nearly empty node has no neighbour");
     const right = must(parent.children[at + 1], () => "a nearly empty node has no neighbour");
     if (left instanceof Leaf) {
@@ -485,15 +485,15 @@ export class CountedTree<E> {
     let before = 0;
     for (let level = this.#height; level > 0; level--) {
       const inner = node as Inner<E>;
-      const turn = childFor(inner.mins, key);
-      for (let at = 0; at < turn; at++) before += inner.counts[at]!;
-      node = inner.children[turn]!;
+      const slot = childFor(inner.mins, key);
+      for (let at = 0; at < slot; at++) before += inner.counts[at]!;
+      node = inner.children[slot]!;
     }
     const leaf = node as Leaf<E>;
     const at = lowerBound(leaf.keys, key);
     if (leaf.counted === leaf.keys.length) return before + at;
     this.visited += at;
-    for (let place = 0; place < at; place++) if (this.#isCounted(leaf.entries[place]!)) before++;
+    for (let position = 0; position < at; position++) if (this.#isCounted(leaf.entries[position]!)) before++;
     return before;
   }
 
@@ -504,9 +504,9 @@ export class CountedTree<E> {
     let left = rank;
     for (let level = this.#height; level > 0; level--) {
       const inner = node as Inner<E>;
-      let turn = 0;
-      while (left >= inner.counts[turn]!) left -= inner.counts[turn++]!;
-      node = must(inner.children[turn], () => `the counts of an inner node are too low for rank ${rank} of ${this.#counted}`);
+      let slot = 0;
+      while (left >= inner.counts[slot]!) left -= inner.counts[slot++]!;
+      node = must(inner.children[slot], () => `the counts of an inner node are too low for rank ${rank} of ${this.#counted}`);
     }
     return node as Leaf<E>;
   }
@@ -532,9 +532,9 @@ export class CountedTree<E> {
       const first = low === null ? 0 : childFor(node.mins, low);
       const last = high === null ? node.children.length - 1 : childFor(node.mins, high);
       for (let step = 0; step <= last - first; step++) {
-        const turn = reverse ? last - step : first + step;
-        const isWanted = withUncounted || node.counts[turn]! > 0;
-        if (isWanted && !below(node.children[turn]!, turn === first ? low : null, turn === last ? high : null)) return false;
+        const slot = reverse ? last - step : first + step;
+        const isWanted = withUncounted || node.counts[slot]! > 0;
+        if (isWanted && !below(node.children[slot]!, slot === first ? low : null, slot === last ? high : null)) return false;
       }
       return true;
     };
@@ -628,15 +628,15 @@ export class CountedTree<E> {
       const isLinked = next === (leaves[at + 1] ?? null) && previous === (leaves[at - 1] ?? null);
       assert(isLinked, () => "leaves are linked in the wrong order");
     }
-    if (this.#sought !== null) this.#checkPlace(this.#sought);
+    if (this.#sought !== null) this.#checkPosition(this.#sought);
   }
 
   /** @param leaves collects the leaves below the node, in order @returns the number of counted entries below it */
-  #checkBelow(node: Node<E>, place: NodePlace, leaves: Leaf<E>[]): number {
-    const { depth, from, to } = place;
+  #checkBelow(node: Node<E>, position: NodeBounds, leaves: Leaf<E>[]): number {
+    const { depth, from, to } = position;
     if (node instanceof Leaf) {
       leaves.push(node);
-      return this.#checkLeaf(node, place);
+      return this.#checkLeaf(node, position);
     }
     const { length } = node.children;
     assert(length >= 2 && length <= NODE_MAX, () => `an inner node with ${length} children`);
@@ -652,7 +652,7 @@ export class CountedTree<E> {
     return total;
   }
 
-  #checkLeaf({ keys, entries, counted }: Leaf<E>, { depth, from, to }: NodePlace): number {
+  #checkLeaf({ keys, entries, counted }: Leaf<E>, { depth, from, to }: NodeBounds): number {
     assert(depth === this.#height, () => `a leaf at depth ${depth} in a tree of height ${this.#height}`);
     assert(keys.length === entries.length, () => `a leaf with ${keys.length} keys and ${entries.length} entries`);
     assert(keys.length <= NODE_MAX && (keys.length > 0 || depth === 0), () => `a leaf with ${keys.length} keys`);
@@ -666,12 +666,12 @@ export class CountedTree<E> {
   }
 
   /** Checks the cached position of a key, which a write uses without searching again. */
-  #checkPlace(key: Bytes): void {
+  #checkPosition(key: Bytes): void {
     const above = this.#path[this.#height - 1];
-    const leaf = this.#height === 0 ? this.#root : above?.children[this.#turns[this.#height - 1]!];
+    const leaf = this.#height === 0 ? this.#root : above?.children[this.#slots[this.#height - 1]!];
     assert(leaf === this.#leaf, () => `the cached position of ${JSON.stringify(key)} is in a leaf that is no longer in the tree`);
-    const isPlace = lowerBound(this.#leaf.keys, key) === this.#at && (this.#leaf.keys[this.#at] === key) === this.#found;
-    assert(isPlace, () => `the cached position of ${JSON.stringify(key)} belongs to another key`);
+    const isPosition = lowerBound(this.#leaf.keys, key) === this.#at && (this.#leaf.keys[this.#at] === key) === this.#found;
+    assert(isPosition, () => `the cached position of ${JSON.stringify(key)} belongs to another key`);
   }
 }
 

@@ -4,10 +4,10 @@ import { assert } from "../../invariant.ts";
 import type { KeyValue } from "../command.ts";
 import type { V2Note } from "../v2-tree/v2-command.ts";
 import type { Deletion } from "./compacted-deletions.ts";
-import { noteOf, placesOf } from "./logged-revision.ts";
+import { noteOf, refsOf } from "./logged-revision.ts";
 import { sortInSlices } from "./sliced-sort.ts";
 import type { StoreParts } from "./store-parts.ts";
-import { NOWHERE, type Place } from "./version-block.ts";
+import { NO_REF, type VersionRef } from "./version-block.ts";
 import { type HistoryBounds, VersionCopier } from "./version-copier.ts";
 import { type HistoryVersion, VersionInBlock } from "./version-in-block.ts";
 
@@ -97,23 +97,23 @@ export function* versionsFrom(
   const cursor = tree.seek(start.key);
   for (let newest = cursor.step(false); newest !== undefined; newest = cursor.step(false)) {
     const from = cursor.key === start.key ? start.after : -1;
-    let place = histories.after(cursor.key, newest, Math.max(from, compacted));
-    const base = place === NOWHERE ? newest : blocks.previous(place);
-    if (from < compacted && base !== NOWHERE && blocks.modRevision(base) > from && blocks.isLive(base)) yield blocks.read(base, cursor.key);
-    for (; place !== NOWHERE && blocks.modRevision(place) <= revision; place = blocks.next(place)) yield blocks.read(place, cursor.key);
+    let ref = histories.after(cursor.key, newest, Math.max(from, compacted));
+    const base = ref === NO_REF ? newest : blocks.previous(ref);
+    if (from < compacted && base !== NO_REF && blocks.modRevision(base) > from && blocks.isLive(base)) yield blocks.read(base, cursor.key);
+    for (; ref !== NO_REF && blocks.modRevision(ref) <= revision; ref = blocks.next(ref)) yield blocks.read(ref, cursor.key);
   }
 }
 
 function recordOf({ blocks, log }: StoreParts, revision: number, compacted: number): FrozenRecord {
   const entry = log.entry(revision);
   const all = revision > compacted;
-  const places = all ? placesOf(entry) : placesOf(entry).filter((place) => blocks.isLive(place));
+  const refs = all ? refsOf(entry) : refsOf(entry).filter((ref) => blocks.isLive(ref));
   return {
     note: all ? noteOf(entry, blocks) : null,
     time: log.time(revision),
     author: log.author(revision),
-    length: places.length,
-    key: (at) => blocks.key(places[at]!),
+    length: refs.length,
+    key: (at) => blocks.key(refs[at]!),
   };
 }
 
@@ -121,22 +121,22 @@ function recordOf({ blocks, log }: StoreParts, revision: number, compacted: numb
 function* historyOf(parts: StoreParts, { revision, compactedRevision }: HistoryBounds): Generator<VersionInBlock | undefined, void, void> {
   const { blocks, log } = parts;
   const version = new VersionInBlock();
-  for (const place of yield* visibleAt(parts, compactedRevision)) {
-    version.read(blocks.blockAt(place), place);
+  for (const ref of yield* visibleAt(parts, compactedRevision)) {
+    version.read(blocks.blockAt(ref), ref);
     yield version;
   }
   for (let at = Math.max(compactedRevision + 1, log.first); at <= revision; at++) {
-    for (const place of placesOf(log.entry(at))) {
-      const written = blocks.modRevision(place);
+    for (const ref of refsOf(log.entry(at))) {
+      const written = blocks.modRevision(ref);
       assert(written === at, () => `the history has a version of revision ${written} at revision ${at}`);
-      const withKey = blocks.withKey(place);
+      const withKey = blocks.withKey(ref);
       version.read(blocks.blockAt(withKey), withKey);
-      if (withKey !== place) version.delete(at);
-      const replaced = version.version === 1 ? blocks.previous(place) : NOWHERE;
-      if (replaced !== NOWHERE && blocks.isLive(replaced)) {
+      if (withKey !== ref) version.delete(at);
+      const replaced = version.version === 1 ? blocks.previous(ref) : NO_REF;
+      if (replaced !== NO_REF && blocks.isLive(replaced)) {
         version.delete();
         yield version;
-        version.read(blocks.blockAt(place), place);
+        version.read(blocks.blockAt(ref), ref);
       }
       yield version;
     }
@@ -144,16 +144,16 @@ function* historyOf(parts: StoreParts, { revision, compactedRevision }: HistoryB
 }
 
 /** The versions that were visible at a revision, in the order of their revisions. */
-function* visibleAt({ blocks, tree, histories }: StoreParts, revision: number): Generator<undefined, readonly Place[], void> {
-  const found: Place[] = [];
+function* visibleAt({ blocks, tree, histories }: StoreParts, revision: number): Generator<undefined, readonly VersionRef[], void> {
+  const found: VersionRef[] = [];
   // Writes invalidate a cursor, so every slice opens a new one.
   for (let from: Bytes | null = revision < 2 ? null : EMPTY; from !== null;) {
     const cursor = tree.seek(from);
     from = null;
     let left = SLICE_KEYS;
     for (let newest = cursor.step(false); newest !== undefined && from === null; newest = cursor.step(false)) {
-      const place = histories.at(cursor.key, newest, revision);
-      if (place !== NOWHERE && blocks.isLive(place)) found.push(place);
+      const ref = histories.at(cursor.key, newest, revision);
+      if (ref !== NO_REF && blocks.isLive(ref)) found.push(ref);
       if (--left === 0) from = successor(cursor.key);
     }
     yield undefined;

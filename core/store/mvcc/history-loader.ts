@@ -11,7 +11,7 @@ import type { LoadedVersions } from "./store-parts.ts";
 import { entryOf } from "./logged-revision.ts";
 import { RevisionLog } from "./revision-log.ts";
 import { type ReadVersion, isLive, versionBytes } from "./version.ts";
-import { NOWHERE, type Place, VERSION_MAX } from "./version-block.ts";
+import { NO_REF, type VersionRef, VERSION_MAX } from "./version-block.ts";
 import { VersionBlocks } from "./version-blocks.ts";
 
 /** Call `add` for all versions, then `finish`. */
@@ -20,12 +20,12 @@ export class HistoryLoader {
   readonly #leases: MemoryLeaseTable;
   readonly #blocks = new VersionBlocks();
   /** The newest version of each key. */
-  readonly #newest = new Map<Bytes, Place>();
+  readonly #newest = new Map<Bytes, VersionRef>();
   readonly #log: RevisionLog;
   #bytes = 0;
   /** The revision of the last version, and the data for its log entry. */
   #open = 0;
-  #written: Place[] = [];
+  #written: VersionRef[] = [];
   #freed = 0;
   #twice = false;
 
@@ -57,9 +57,9 @@ export class HistoryLoader {
       this.#logBefore(modRevision);
       this.#open = modRevision;
     }
-    const before = this.#newest.get(key) ?? NOWHERE;
+    const before = this.#newest.get(key) ?? NO_REF;
     if (modRevision <= this.#compacted) this.#addCompacted(kv, before);
-    else if (before !== NOWHERE && this.#blocks.modRevision(before) === modRevision) this.#addAgain(kv, before);
+    else if (before !== NO_REF && this.#blocks.modRevision(before) === modRevision) this.#addAgain(kv, before);
     else this.#addReadable(kv, before);
     return null;
   }
@@ -76,8 +76,8 @@ export class HistoryLoader {
     [this.#written, this.#freed, this.#twice] = [[], 0, false];
   }
 
-  #addReadable(kv: ReadVersion, before: Place): void {
-    const replaced = before !== NOWHERE && this.#blocks.isLive(before);
+  #addReadable(kv: ReadVersion, before: VersionRef): void {
+    const replaced = before !== NO_REF && this.#blocks.isLive(before);
     if (replaced) this.#freed += this.#blocks.bytes(before);
     if (!isLive(kv)) this.#freed += versionBytes(kv);
     this.#twice ||= isLive(kv) ? kv.version === 1 && replaced : !replaced;
@@ -85,7 +85,7 @@ export class HistoryLoader {
   }
 
   /** A transaction can put a key and delete it, or the reverse. Only the last version remains, as in our own store. */
-  #addAgain(kv: ReadVersion, before: Place): void {
+  #addAgain(kv: ReadVersion, before: VersionRef): void {
     if (!this.#blocks.isLive(before)) this.#freed -= this.#blocks.bytes(before);
     if (!isLive(kv)) this.#freed += versionBytes(kv);
     this.#twice = true;
@@ -97,26 +97,26 @@ export class HistoryLoader {
   }
 
   /** A store whose compaction was interrupted still has unreachable versions. */
-  #addCompacted(kv: ReadVersion, before: Place): void {
-    if (before !== NOWHERE) {
-      this.#written = this.#written.filter((place) => place !== before);
+  #addCompacted(kv: ReadVersion, before: VersionRef): void {
+    if (before !== NO_REF) {
+      this.#written = this.#written.filter((ref) => ref !== before);
       this.#remove(before);
     }
     if (!isLive(kv)) return void this.#newest.delete(kv.key);
-    const place = this.#store(kv, NOWHERE);
-    if (kv.modRevision >= this.#log.first) this.#written.push(place);
+    const ref = this.#store(kv, NO_REF);
+    if (kv.modRevision >= this.#log.first) this.#written.push(ref);
   }
 
-  #store(kv: ReadVersion, before: Place): Place {
-    const place = this.#blocks.add(kv, before);
-    this.#newest.set(kv.key, place);
+  #store(kv: ReadVersion, before: VersionRef): VersionRef {
+    const ref = this.#blocks.add(kv, before);
+    this.#newest.set(kv.key, ref);
     this.#bytes += versionBytes(kv);
-    return place;
+    return ref;
   }
 
-  #remove(place: Place): void {
-    this.#bytes -= this.#blocks.bytes(place);
-    this.#blocks.remove(place);
+  #remove(ref: VersionRef): void {
+    this.#bytes -= this.#blocks.bytes(ref);
+    this.#blocks.remove(ref);
   }
 
   /** Returns the result. */
@@ -126,9 +126,9 @@ export class HistoryLoader {
     const keys = [...this.#newest.keys()].sort();
     let hash = 0;
     const newest = keys.map((key) => {
-      const place = this.#attach(key, this.#newest.get(key)!);
-      if (this.#blocks.isLive(place)) hash = (hash + this.#blocks.hash(place)) | 0;
-      return place;
+      const ref = this.#attach(key, this.#newest.get(key)!);
+      if (this.#blocks.isLive(ref)) hash = (hash + this.#blocks.hash(ref)) | 0;
+      return ref;
     });
     this.#newest.clear();
     const [blocks, log, bytes] = [this.#blocks, this.#log, this.#bytes];
@@ -139,18 +139,18 @@ export class HistoryLoader {
    * Attaches a key to the lease of its newest version. If that lease does not exist, it could never expire, so the key's lease is cleared.
    * @returns the ref of the newest version
    */
-  #attach(key: Bytes, place: Place): Place {
+  #attach(key: Bytes, ref: VersionRef): VersionRef {
     const blocks = this.#blocks;
-    const lease = blocks.isLive(place) ? blocks.lease(place) : NO_LEASE;
-    if (lease === NO_LEASE) return place;
+    const lease = blocks.isLive(ref) ? blocks.lease(ref) : NO_LEASE;
+    if (lease === NO_LEASE) return ref;
     if (this.#leases.get(lease) !== undefined) {
       this.#leases.attach(lease, key);
-      return place;
+      return ref;
     }
-    const kv: ReadVersion = { ...blocks.read(place, key), lease: NO_LEASE };
-    const changed = blocks.add(kv, blocks.previous(place));
-    if (kv.modRevision >= this.#log.first) this.#log.moved(kv.modRevision, place, changed);
-    blocks.remove(place);
+    const kv: ReadVersion = { ...blocks.read(ref, key), lease: NO_LEASE };
+    const changed = blocks.add(kv, blocks.previous(ref));
+    if (kv.modRevision >= this.#log.first) this.#log.moved(kv.modRevision, ref, changed);
+    blocks.remove(ref);
     return changed;
   }
 }

@@ -5,7 +5,7 @@ import { boundsOf } from "./key-range.ts";
 import { leaseOrder } from "./comparison.ts";
 import type { ReadBudget } from "./read-budget.ts";
 import type { StoreParts } from "./store-parts.ts";
-import { POSITION_MASK, type Place, compareFieldAt } from "./version-block.ts";
+import { POSITION_MASK, type VersionRef, compareFieldAt } from "./version-block.ts";
 import type { VersionBlocks } from "./version-blocks.ts";
 
 /** See `VersionStore.allPass`. */
@@ -17,8 +17,8 @@ export function allPass(
 ): boolean | undefined {
   const orderAt = orderIn(blocks, compare);
   if (compare.end === EMPTY) {
-    const place = tree.find(compare.key); // a write of the same key often follows
-    return place !== undefined && blocks.isLive(place) ? test(orderAt(place)) : undefined;
+    const ref = tree.find(compare.key); // a write of the same key often follows
+    return ref !== undefined && blocks.isLive(ref) ? test(orderAt(ref)) : undefined;
   }
   let [found, passes] = [0, true];
   tree.everyRun(boundsOf(compare), (run) => {
@@ -28,22 +28,22 @@ export function allPass(
   return found > 0 ? passes : undefined;
 }
 
-function orderIn(blocks: VersionBlocks, { target, value }: Compare): (place: Place) => number {
+function orderIn(blocks: VersionBlocks, { target, value }: Compare): (ref: VersionRef) => number {
   const number = target === "value" ? 0 : Number(value);
   switch (target) {
     case "version":
-      return (place) => blocks.version(place) - number;
+      return (ref) => blocks.version(ref) - number;
     case "create":
-      return (place) => blocks.createRevision(place) - number;
+      return (ref) => blocks.createRevision(ref) - number;
     case "mod":
-      return (place) => blocks.modRevision(place) - number;
+      return (ref) => blocks.modRevision(ref) - number;
     case "value":
-      return (place) => compareFieldAt(blocks.blockAt(place), (place & POSITION_MASK) << 1, target, String(value) as Bytes);
+      return (ref) => compareFieldAt(blocks.blockAt(ref), (ref & POSITION_MASK) << 1, target, String(value) as Bytes);
     case "lease": {
       // Neighbours mostly have the same lease.
       let [last, order] = [NO_LEASE, leaseOrder(NO_LEASE, String(value))];
-      return (place) => {
-        const lease = blocks.lease(place, last);
+      return (ref) => {
+        const lease = blocks.lease(ref, last);
         if (lease !== last) [last, order] = [lease, leaseOrder(lease, String(value))];
         return order;
       };
@@ -54,16 +54,16 @@ function orderIn(blocks: VersionBlocks, { target, value }: Compare): (place: Pla
 }
 
 /** See `VersionStore.valueBytes`. */
-export function valueBytesIn(range: KeyRange, { blocks, tree }: StoreParts, looks?: ReadBudget): number {
+export function valueBytesIn(range: KeyRange, { blocks, tree }: StoreParts, budget?: ReadBudget): number {
   if (range.end === EMPTY) {
-    const place = tree.get(range.key);
-    return place === undefined ? 0 : blocks.valueBytes(place);
+    const ref = tree.get(range.key);
+    return ref === undefined ? 0 : blocks.valueBytes(ref);
   }
   let bytes = 0;
   tree.everyRun(boundsOf(range), (run) => {
-    for (const place of run) {
-      if (looks?.look() === false) return false;
-      bytes += blocks.valueBytes(place);
+    for (const ref of run) {
+      if (budget?.look() === false) return false;
+      bytes += blocks.valueBytes(ref);
     }
     return true;
   });

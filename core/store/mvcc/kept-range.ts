@@ -7,11 +7,11 @@ import { keptResult } from "../long-result.ts";
 import type { LazyKeys } from "./counted-tree.ts";
 import { boundsOf } from "./key-range.ts";
 import { lineEnd, wantsLineEnd } from "./wait-queue-end.ts";
-import { PlaceRuns, type Places } from "./place-runs.ts";
+import { RefRuns, type VersionRefs } from "./place-runs.ts";
 import { isFiltered, limitOf, passesAt, planOf, withoutValue } from "./range-request.ts";
 import type { ReadBudget } from "./read-budget.ts";
 import type { StoreParts } from "./store-parts.ts";
-import { NOWHERE, type Place } from "./version-block.ts";
+import { NO_REF, type VersionRef } from "./version-block.ts";
 
 /** The store at the revision of a request. */
 export interface KeptSource extends Pick<StoreParts, "blocks" | "tree" | "histories"> {
@@ -21,62 +21,62 @@ export interface KeptSource extends Pick<StoreParts, "blocks" | "tree" | "histor
 }
 
 /** See `VersionStore.keepRange`. Not for count-only requests. */
-export function keptRange(request: RangeRequest, source: KeptSource, atOnce: ReadBudget): RangeResult {
+export function keptRange(request: RangeRequest, source: KeptSource, budget: ReadBudget): RangeResult {
   const { blocks } = source;
   const { keysOnly, sortTarget, sortOrder } = request;
-  const isLineEnd = source.past === null && wantsLineEnd(request);
-  const order = isLineEnd ? null : planOf(request).order;
+  const isQueueEnd = source.past === null && wantsLineEnd(request);
+  const order = isQueueEnd ? null : planOf(request).order;
   const limit = limitOf(request);
-  const found = isLineEnd ? lineEnd(source, request) : placesFor(request, source);
+  const found = isQueueEnd ? lineEnd(source, request) : refsFor(request, source);
   const more = found.length > limit;
   const count = limit === Infinity && !isFiltered(request) ? found.length : source.count();
-  const places = more && order === null ? found.slice(0, limit) : found;
+  const refs = more && order === null ? found.slice(0, limit) : found;
   const sorted = order === null ? {} : { sorting: { sortTarget, sortOrder, limit } };
   // This many keys are a long list regardless of their size.
-  if (!Array.isArray(places)) return keptResult(blocks.keep(places, { keysOnly, ...sorted }), more, count);
+  if (!Array.isArray(refs)) return keptResult(blocks.keep(refs, { keysOnly, ...sorted }), more, count);
   let [keyBytes, valueBytes] = [0, 0];
   // Skip measuring if the sort has yet to select the result from many keys.
-  for (const place of places.length > Math.max(limit, atOnce.looksLeft) ? [] : places) {
-    keyBytes += blocks.keyBytes(place);
-    valueBytes += blocks.valueBytes(place);
+  for (const ref of refs.length > Math.max(limit, budget.looksLeft) ? [] : refs) {
+    keyBytes += blocks.keyBytes(ref);
+    valueBytes += blocks.valueBytes(ref);
   }
-  if (places.length === 0 || atOnce.takeAll(places.length, keyBytes + valueBytes)) {
-    const kvs = places.map((place) => blocks.read(place));
+  if (refs.length === 0 || budget.takeAll(refs.length, keyBytes + valueBytes)) {
+    const kvs = refs.map((ref) => blocks.read(ref));
     if (order !== null) kvs.sort(order).splice(limit);
     return { kvs: keysOnly ? kvs.map(withoutValue) : kvs, more, count };
   }
   // Omit a size that understates the cost. The list would otherwise count as short and be sorted without yielding.
   const sortsUnseen = keysOnly && order !== null && sortTarget === "value";
-  const bytes = places.length > limit || sortsUnseen ? undefined : keyBytes + (keysOnly ? 0 : valueBytes);
-  return keptResult(blocks.keep(places, { keysOnly, bytes, ...sorted }), more, count);
+  const bytes = refs.length > limit || sortsUnseen ? undefined : keyBytes + (keysOnly ? 0 : valueBytes);
+  return keptResult(blocks.keep(refs, { keysOnly, bytes, ...sorted }), more, count);
 }
 
 /** The versions that pass the filters, in scan order, up to the number needed. @param budget limits the keys scanned */
-export function placesFor(
+export function refsFor(
   request: RangeRequest,
   { blocks, tree, histories, past }: Omit<KeptSource, "count">,
   budget?: ReadBudget,
-): Places {
+): VersionRefs {
   const { reverse, wanted } = planOf(request);
   const hasFilter = isFiltered(request);
-  const runs = new PlaceRuns();
+  const runs = new RefRuns();
   const takesAll = past === null && !hasFilter && budget === undefined;
-  const visit = (run: readonly Place[], leaf: LazyKeys<Place>): boolean => {
+  const visit = (run: readonly VersionRef[], leaf: LazyKeys<VersionRef>): boolean => {
     const left = wanted - runs.length;
     runs.add(takesAll && run.length <= left ? run : chosen(run, leaf, left));
     return runs.length < wanted && budget?.isTooLong !== true;
   };
-  const chosen = (run: readonly Place[], leaf: LazyKeys<Place>, max: number): readonly Place[] => {
-    const places: Place[] = [];
+  const chosen = (run: readonly VersionRef[], leaf: LazyKeys<VersionRef>, max: number): readonly VersionRef[] => {
+    const refs: VersionRef[] = [];
     let same = 0;
-    for (let at = 0; at < run.length && places.length < max && budget?.look() !== false; at++) {
-      const place = past === null ? run[at]! : histories.atOf(leaf, run[at]!, past);
-      if (place === NOWHERE || !blocks.isLive(place)) continue;
-      if (hasFilter && !passesAt(blocks.createRevision(place), blocks.modRevision(place), request)) continue;
-      places.push(place);
-      if (place === run[at]) same++;
+    for (let at = 0; at < run.length && refs.length < max && budget?.look() !== false; at++) {
+      const ref = past === null ? run[at]! : histories.atOf(leaf, run[at]!, past);
+      if (ref === NO_REF || !blocks.isLive(ref)) continue;
+      if (hasFilter && !passesAt(blocks.createRevision(ref), blocks.modRevision(ref), request)) continue;
+      refs.push(ref);
+      if (ref === run[at]) same++;
     }
-    return same === run.length ? run : places; // the garbage collector would have to move a copy
+    return same === run.length ? run : refs; // the garbage collector would have to move a copy
   };
   tree.everyRun(boundsOf(request), visit, { reverse, withUncounted: past !== null });
   return runs.joined();

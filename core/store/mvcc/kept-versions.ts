@@ -5,10 +5,10 @@
 import { assert } from "../../invariant.ts";
 import type { KeyList, KeyValue, Steps } from "../command.ts";
 import type { WithoutValues } from "../version-store-port.ts";
-import type { Places } from "./place-runs.ts";
+import type { VersionRefs } from "./place-runs.ts";
 import { withoutValue } from "./range-request.ts";
 import { type Rank, type Ranked, type Sorting, firstInOrder } from "./sorted-keys.ts";
-import { type Block, PLACE_BITS, POSITION_MASK, type Place, compareFieldAt, fieldAt, versionAt } from "./version-block.ts";
+import { type Block, POSITION_BITS, POSITION_MASK, type VersionRef, compareFieldAt, fieldAt, versionAt } from "./version-block.ts";
 
 /** How the versions are listed. */
 export interface KeptForm {
@@ -26,16 +26,16 @@ const STEP_BYTES = 2 * 1024 * 1024;
 export class KeptVersions implements KeyList {
   readonly length: number;
   readonly bytes: number | undefined;
-  #places: Places;
+  #refs: VersionRefs;
   readonly #blocks: ReadonlyMap<number, Block>;
   readonly #keysOnly: boolean;
   #sorting: KeptForm["sorting"];
 
   /** @param refs not copied @param blocks the blocks of these refs, by number */
-  constructor(places: Places, blocks: ReadonlyMap<number, Block>, { keysOnly = false, bytes, sorting }: KeptForm = {}) {
-    this.length = Math.min(places.length, sorting?.limit ?? Infinity);
+  constructor(refs: VersionRefs, blocks: ReadonlyMap<number, Block>, { keysOnly = false, bytes, sorting }: KeptForm = {}) {
+    this.length = Math.min(refs.length, sorting?.limit ?? Infinity);
     this.bytes = bytes;
-    this.#places = places;
+    this.#refs = refs;
     this.#blocks = blocks;
     this.#keysOnly = keysOnly;
     this.#sorting = sorting;
@@ -44,37 +44,37 @@ export class KeptVersions implements KeyList {
   *prepare(): Steps {
     const sorting = this.#sorting;
     if (sorting === undefined) return;
-    let bar: Rank | undefined;
-    this.#places = yield* firstInOrder(
-      this.#slices(sorting, () => bar),
+    let cutoff: Rank | undefined;
+    this.#refs = yield* firstInOrder(
+      this.#slices(sorting, () => cutoff),
       sorting,
-      (rank) => (bar = rank),
+      (rank) => (cutoff = rank),
     );
     this.#sorting = undefined;
   }
 
   /** Decodes only the sort field, and only of versions that sort before the cutoff. */
-  *#slices(sorting: Sorting, barOf: () => Rank | undefined): Generator<Ranked<Place>[], void, void> {
-    const places = this.#places;
-    for (let at = 0; at < places.length;) {
-      const slice: Ranked<Place>[] = [];
-      at = this.#rank(places, at, sorting, barOf(), slice);
+  *#slices(sorting: Sorting, cutoffOf: () => Rank | undefined): Generator<Ranked<VersionRef>[], void, void> {
+    const refs = this.#refs;
+    for (let at = 0; at < refs.length;) {
+      const slice: Ranked<VersionRef>[] = [];
+      at = this.#rank(refs, at, sorting, cutoffOf(), slice);
       yield slice;
     }
   }
 
   /** @returns where the next slice begins */
-  #rank(places: Places, from: number, { sortTarget, sortOrder }: Sorting, bar: Rank | undefined, into: Ranked<Place>[]): number {
+  #rank(refs: VersionRefs, from: number, { sortTarget, sortOrder }: Sorting, cutoff: Rank | undefined, into: Ranked<VersionRef>[]): number {
     const sign = sortOrder === "descend" ? -1 : 1;
-    const end = Math.min(from + STEP_KEYS, places.length);
+    const end = Math.min(from + STEP_KEYS, refs.length);
     let [at, bytes] = [from, 0];
     for (; at < end && bytes < STEP_BYTES; at++) {
-      const place = places[at]!;
-      const block = this.#blockOf(place);
-      const word = (place & POSITION_MASK) << 1;
+      const ref = refs[at]!;
+      const block = this.#blockOf(ref);
+      const word = (ref & POSITION_MASK) << 1;
       if (sortTarget === "value") bytes += block.words[word + 9]!;
-      if (bar === undefined || sign * compareFieldAt(block, word, sortTarget, bar) < 0)
-        into.push({ rank: fieldAt(block, word, sortTarget), item: place });
+      if (cutoff === undefined || sign * compareFieldAt(block, word, sortTarget, cutoff) < 0)
+        into.push({ rank: fieldAt(block, word, sortTarget), item: ref });
     }
     return at;
   }
@@ -89,14 +89,14 @@ export class KeptVersions implements KeyList {
 
   *#read(keysOnly: WithoutValues): Generator<KeyValue, void, void> {
     for (const _ of this.prepare());
-    for (const place of this.#places) {
-      const kv = versionAt(this.#blockOf(place), (place & POSITION_MASK) << 1, undefined, keysOnly);
+    for (const ref of this.#refs) {
+      const kv = versionAt(this.#blockOf(ref), (ref & POSITION_MASK) << 1, undefined, keysOnly);
       yield keysOnly === true ? withoutValue(kv) : kv;
     }
   }
 
-  #blockOf(place: Place): Block {
-    const block = this.#blocks.get(place >>> PLACE_BITS)!;
+  #blockOf(ref: VersionRef): Block {
+    const block = this.#blocks.get(ref >>> POSITION_BITS)!;
     assert(block.words.length > 0, () => "the memory of versions was freed that an answer still needs");
     return block;
   }

@@ -47,8 +47,8 @@ function filledStore(blocks = new VersionBlocks()): MemoryVersionStore {
 function mostRead(steps: Iterable<unknown>): number {
   const { key } = VersionBlocks.prototype;
   let [most, read] = [0, 0];
-  vi.spyOn(VersionBlocks.prototype, "key").mockImplementation(function (this: VersionBlocks, place) {
-    const found = key.call(this, this.withKey(place));
+  vi.spyOn(VersionBlocks.prototype, "key").mockImplementation(function (this: VersionBlocks, ref) {
+    const found = key.call(this, this.withKey(ref));
     read += found.length;
     return found;
   });

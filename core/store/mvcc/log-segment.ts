@@ -6,7 +6,7 @@ import { Authors } from "./authors.ts";
 import { CloseNumbers } from "./close-numbers.ts";
 import { PlainNote, plainNote } from "./logged-note.ts";
 import { type LogEntry, LoggedRevision } from "./logged-revision.ts";
-import type { Place } from "./version-block.ts";
+import type { VersionRef } from "./version-block.ts";
 
 /** Number of revisions per segment. */
 export const SEGMENT = 4_096;
@@ -22,14 +22,14 @@ const ACTION = 0x1f;
 const ACTIONS: readonly V2Action[] = ["set", "create", "update", "delete", "compareAndSwap", "compareAndDelete", "expire"];
 
 /** The kind byte of a revision with a single version and at most a plain note; `LISTED` for all others. */
-function kindOf({ places, note, twice }: LoggedRevision): number {
-  if (places.length !== 1 || !(note === null || note instanceof PlainNote)) return LISTED;
+function kindOf({ refs, note, twice }: LoggedRevision): number {
+  if (refs.length !== 1 || !(note === null || note instanceof PlainNote)) return LISTED;
   return (twice ? TWICE : 0) | (note === null ? 0 : ACTIONS.indexOf(note.action) + 1) | (note?.hasPrev ? HAS_PREV : 0);
 }
 
 export class LogSegment {
   /** The version that each revision has written; if it is `LISTED`, its number in `#listed`. */
-  readonly #places = new Uint32Array(SEGMENT);
+  readonly #refs = new Uint32Array(SEGMENT);
   readonly #kinds = new Uint8Array(SEGMENT);
   /** Revisions of kind `LISTED`; null after `forget`. */
   readonly #listed: (LoggedRevision | null)[] = [];
@@ -63,35 +63,35 @@ export class LogSegment {
   }
 
   entry(at: number): LogEntry {
-    const [place, kind] = [this.#places[at]!, this.#kinds[at]!];
-    if (kind === 0) return place;
-    if (kind === LISTED) return this.#listed[place]!;
+    const [ref, kind] = [this.#refs[at]!, this.#kinds[at]!];
+    if (kind === 0) return ref;
+    if (kind === LISTED) return this.#listed[ref]!;
     const action = ACTIONS[(kind & ACTION) - 1];
-    return new LoggedRevision([place], action === undefined ? null : plainNote(action, (kind & HAS_PREV) !== 0), (kind & TWICE) !== 0);
+    return new LoggedRevision([ref], action === undefined ? null : plainNote(action, (kind & HAS_PREV) !== 0), (kind & TWICE) !== 0);
   }
 
   replace(at: number, entry: LogEntry): void {
     this.forget(at);
     const kind = entry instanceof LoggedRevision ? kindOf(entry) : 0;
     this.#kinds[at] = kind;
-    if (kind === LISTED) this.#places[at] = this.#listed.push(entry as LoggedRevision) - 1;
-    else this.#places[at] = entry instanceof LoggedRevision ? entry.places[0]! : entry;
+    if (kind === LISTED) this.#refs[at] = this.#listed.push(entry as LoggedRevision) - 1;
+    else this.#refs[at] = entry instanceof LoggedRevision ? entry.refs[0]! : entry;
   }
 
   /** Frees the refs of a revision that is no longer read. A transaction can have very many, and the segment may be long-lived. */
   forget(at: number): void {
-    if (this.#kinds[at] === LISTED) this.#listed[this.#places[at]!] = null;
+    if (this.#kinds[at] === LISTED) this.#listed[this.#refs[at]!] = null;
   }
 
   /** The mutable refs of a revision, to update when a version moves; null if it has a single version, see `moveRef`. */
-  listedPlaces(at: number): Place[] | null {
-    return this.#kinds[at] === LISTED ? this.#listed[this.#places[at]!]!.places : null;
+  listedRefs(at: number): VersionRef[] | null {
+    return this.#kinds[at] === LISTED ? this.#listed[this.#refs[at]!]!.refs : null;
   }
 
   /** Updates the ref of a revision's only version. @returns the old ref */
-  movePlace(at: number, to: Place): Place {
-    const from = this.#places[at]!;
-    this.#places[at] = to;
+  moveRef(at: number, to: VersionRef): VersionRef {
+    const from = this.#refs[at]!;
+    this.#refs[at] = to;
     return from;
   }
 

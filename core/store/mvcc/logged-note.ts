@@ -5,17 +5,17 @@
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { must } from "../../invariant.ts";
 import { type V2Action, type V2Node, type V2Note, isRemoval } from "../v2-tree/v2-command.ts";
-import { NOWHERE, type Place } from "./version-block.ts";
+import { NO_REF, type VersionRef } from "./version-block.ts";
 import type { VersionBlocks } from "./version-blocks.ts";
 
 /** Reads the note of an uncompacted revision. `refs` are the versions that the revision has written. */
 export interface LoggedNote {
-  read(places: readonly Place[], blocks: VersionBlocks): V2Note;
+  read(refs: readonly VersionRef[], blocks: VersionBlocks): V2Note;
 }
 
 /** @param refs the versions that the revision has written */
-export function loggedNote(note: V2Note, places: readonly Place[], blocks: VersionBlocks): LoggedNote {
-  return isPlain(note, places, blocks) ? plainNote(note.action, note.prev !== null) : new OtherNote(note, places, blocks);
+export function loggedNote(note: V2Note, refs: readonly VersionRef[], blocks: VersionBlocks): LoggedNote {
+  return isPlain(note, refs, blocks) ? plainNote(note.action, note.prev !== null) : new OtherNote(note, refs, blocks);
 }
 
 /** The note of a write of one file without a TTL. Everything else follows from its versions. */
@@ -29,10 +29,10 @@ export class PlainNote implements LoggedNote {
     this.hasPrev = hasPrev;
   }
 
-  read([place]: readonly Place[], blocks: VersionBlocks): V2Note {
+  read([ref]: readonly VersionRef[], blocks: VersionBlocks): V2Note {
     const { action } = this;
-    const { key: path, value, createRevision, modRevision } = blocks.read(place!);
-    const prev = this.hasPrev ? nodeAt(blocks.previous(place!), blocks) : null;
+    const { key: path, value, createRevision, modRevision } = blocks.read(ref!);
+    const prev = this.hasPrev ? nodeAt(blocks.previous(ref!), blocks) : null;
     const removed = isRemoval(action);
     const createdIndex = removed ? must(prev, () => `what was removed at ${path} is gone`).createdIndex : createRevision;
     const node = { path, value: removed ? null : value, createdIndex, modifiedIndex: modRevision, expiresAt: null };
@@ -50,17 +50,17 @@ export function plainNote(action: V2Action, hasPrev: boolean): PlainNote {
   return notes[hasPrev ? 1 : 0];
 }
 
-function nodeAt(place: Place, blocks: VersionBlocks): V2Node {
-  const kv = blocks.read(must(place === NOWHERE ? undefined : place, () => "the version before a note is gone"));
+function nodeAt(ref: VersionRef, blocks: VersionBlocks): V2Node {
+  const kv = blocks.read(must(ref === NO_REF ? undefined : ref, () => "the version before a note is gone"));
   return { path: kv.key, value: kv.value, createdIndex: kv.createRevision, modifiedIndex: kv.modRevision, expiresAt: null };
 }
 
-function isPlain(note: V2Note, places: readonly Place[], blocks: VersionBlocks): boolean {
+function isPlain(note: V2Note, refs: readonly VersionRef[], blocks: VersionBlocks): boolean {
   const { action, path, silent, node, prev } = note;
-  const place = places[0]!;
-  if (silent || places.length > 1 || (prev === null && isRemoval(action)) || blocks.key(place) !== path) return false;
-  if (prev !== null && blocks.previous(place) === NOWHERE) return false;
-  const plain = plainNote(action, prev !== null).read(places, blocks);
+  const ref = refs[0]!;
+  if (silent || refs.length > 1 || (prev === null && isRemoval(action)) || blocks.key(ref) !== path) return false;
+  if (prev !== null && blocks.previous(ref) === NO_REF) return false;
+  const plain = plainNote(action, prev !== null).read(refs, blocks);
   return isSame(plain.node, node) && (prev === null || isSame(plain.prev!, prev));
 }
 
@@ -76,9 +76,9 @@ class OtherNote implements LoggedNote {
   /** Whether the values of the node and of the previous node were omitted. */
   readonly #lacks: readonly [node: boolean, prev: boolean];
 
-  constructor(note: V2Note, places: readonly Place[], blocks: VersionBlocks) {
+  constructor(note: V2Note, refs: readonly VersionRef[], blocks: VersionBlocks) {
     const { node, prev } = note;
-    const [written, replaced] = valuesOf(note, places, blocks);
+    const [written, replaced] = valuesOf(note, refs, blocks);
     this.#lacks = [node.value !== null && node.value === written, prev !== null && prev.value !== null && prev.value === replaced];
     this.#note = {
       ...note,
@@ -87,11 +87,11 @@ class OtherNote implements LoggedNote {
     };
   }
 
-  read(places: readonly Place[], blocks: VersionBlocks): V2Note {
+  read(refs: readonly VersionRef[], blocks: VersionBlocks): V2Note {
     const note = this.#note;
     const [lacksNode, lacksPrev] = this.#lacks;
     if (!lacksNode && !lacksPrev) return note;
-    const [written, replaced] = valuesOf(note, places, blocks);
+    const [written, replaced] = valuesOf(note, refs, blocks);
     return {
       ...note,
       node: lacksNode
@@ -115,14 +115,15 @@ function withValue({ path, createdIndex, modifiedIndex, expiresAt }: V2Node, val
 }
 
 /** The values of the note's key after the revision and before it, as far as the note has such values. */
-function valuesOf({ path, node, prev }: V2Note, places: readonly Place[], blocks: VersionBlocks): [Bytes | undefined, Bytes | undefined] {
+function valuesOf(
+  { path, node, prev }: V2Note,
+  refs: readonly VersionRef[],
+  blocks: VersionBlocks,
+): [Bytes | undefined, Bytes | undefined] {
   const hasPrev = prev !== null && prev.value !== null;
   if (node.value === null && !hasPrev) return [undefined, undefined];
-  const place = places.find((one) => blocks.key(one) === path);
-  if (place === undefined) return [undefined, undefined];
-  const before = hasPrev ? blocks.previous(place) : NOWHERE;
-  return [
-    node.value === null ? undefined : blocks.read(place, path).value,
-    before === NOWHERE ? undefined : blocks.read(before, path).value,
-  ];
+  const ref = refs.find((one) => blocks.key(one) === path);
+  if (ref === undefined) return [undefined, undefined];
+  const before = hasPrev ? blocks.previous(ref) : NO_REF;
+  return [node.value === null ? undefined : blocks.read(ref, path).value, before === NO_REF ? undefined : blocks.read(before, path).value];
 }

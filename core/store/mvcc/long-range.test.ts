@@ -46,30 +46,35 @@ function write(store: MemoryVersionStore, changes: readonly (readonly [Bytes, By
 describe("a long range", () => {
   test("gives the same result as an ordinary one, whatever is written and compacted between its slices", () => {
     fc.assert(
-      fc.property(fc.array(writes, { maxLength: 8 }), fc.array(writes, { minLength: 1, maxLength: 5 }), request, (before, after, asked) => {
-        const store = new MemoryVersionStore();
-        for (const changes of before) write(store, changes);
-        fc.pre(asked.revision <= store.revision);
-        const expected = store.range(asked);
-        const long = new LongRange(store, asked, { keys: 2, bytes: 3, looks: 3, bytesSeen: 4 });
-        let turn = 0;
-        const othersWork = (): void => {
-          write(store, after[turn++ % after.length]!);
-          if (store.compactedRevision < store.revision) store.compact(store.revision);
-          store.compactStep(3);
-        };
-        for (const _ of long.prepare(sizeOf)) othersWork();
-        const kvs: KeyValue[] = [];
-        for (const slice of long.slices()) {
-          kvs.push(...slice);
-          othersWork();
-        }
-        long.release();
-        expect({ kvs, more: long.more, count: long.count }).toEqual(expected);
-        expect(long.size).toBe(kvs.reduce((sum, kv) => sum + sizeOf(kv), 0));
-        while (!store.compactStep(100));
-        expect(store.sizeBytes()).toBe(store.sizeInUseBytes());
-      }),
+      fc.property(
+        fc.array(writes, { maxLength: 8 }),
+        fc.array(writes, { minLength: 1, maxLength: 5 }),
+        request,
+        (before, after, requested) => {
+          const store = new MemoryVersionStore();
+          for (const changes of before) write(store, changes);
+          fc.pre(requested.revision <= store.revision);
+          const expected = store.range(requested);
+          const long = new LongRange(store, requested, { keys: 2, bytes: 3, looks: 3, bytesSeen: 4 });
+          let round = 0;
+          const othersWork = (): void => {
+            write(store, after[round++ % after.length]!);
+            if (store.compactedRevision < store.revision) store.compact(store.revision);
+            store.compactStep(3);
+          };
+          for (const _ of long.prepare(sizeOf)) othersWork();
+          const kvs: KeyValue[] = [];
+          for (const slice of long.slices()) {
+            kvs.push(...slice);
+            othersWork();
+          }
+          long.release();
+          expect({ kvs, more: long.more, count: long.count }).toEqual(expected);
+          expect(long.size).toBe(kvs.reduce((sum, kv) => sum + sizeOf(kv), 0));
+          while (!store.compactStep(100));
+          expect(store.sizeBytes()).toBe(store.sizeInUseBytes());
+        },
+      ),
       { numRuns: scaled(1_000) },
     );
   });
@@ -83,13 +88,13 @@ describe("a long range", () => {
       fc.nat(3),
     );
     fc.assert(
-      fc.property(cases, ([before, pending, after, asked, keysAtOnce]) => {
+      fc.property(cases, ([before, pending, after, requested, keysAtOnce]) => {
         const store = new MemoryVersionStore();
         for (const changes of before) write(store, changes);
-        fc.pre(asked.revision <= store.revision);
+        fc.pre(requested.revision <= store.revision);
         for (const [name, value] of pending) store.put(name, value ?? name, "0");
-        const expected = store.range(asked);
-        const found = store.keepRange(asked, new ReadBudget(100, keysAtOnce));
+        const expected = store.range(requested);
+        const found = store.keepRange(requested, new ReadBudget(100, keysAtOnce));
         for (const changes of after) write(store, changes);
         store.compact(store.revision);
         while (!store.compactStep(100));

@@ -7,12 +7,12 @@ import { putOp, txnOf } from "../../recipes/requests.ts";
 import type { Command, CommandBody, RangeRequest } from "../command.ts";
 import { readSnapshot } from "../snapshot/snapshot-reader.ts";
 import { StateMachine } from "../state-machine.ts";
-import { MANY_PLACES } from "./place-runs.ts";
+import { MANY_REFS } from "./place-runs.ts";
 import { VersionBlocks } from "./version-blocks.ts";
 
 afterEach(() => void vi.restoreAllMocks());
 
-const KEYS = MANY_PLACES + 2_000;
+const KEYS = MANY_REFS + 2_000;
 const ALL = { key: ascii("k"), end: ascii("l") };
 const keyOf = (n: number) => ascii(`k${String(n).padStart(5, "0")}`);
 
@@ -55,7 +55,7 @@ test.each<Partial<RangeRequest>>([
   { revision: 2 },
   { revision: 2, countOnly: true },
   { maxModRevision: 2 },
-  { sortOrder: "descend", limit: MANY_PLACES + 1 },
+  { sortOrder: "descend", limit: MANY_REFS + 1 },
   { sortTarget: "mod", sortOrder: "descend", limit: 1 },
   { sortTarget: "value", sortOrder: "descend", limit: 3_000 },
 ])("a range over all keys returns the same in a write transaction as in a read: %j", async (options) => {

@@ -113,7 +113,7 @@ test("numbers above 32 bits, long leases and content types are kept", () => {
   const high = 2 ** 52 + 12_345;
   const numbers = { createRevision: high - 1, modRevision: high, version: 2 ** 40 + 7 };
   const kv = { key: KEY, value: "\xff\0" as Bytes, ...numbers, lease: "18446744073709551615", contentType: "text/plain" as Bytes };
-  const place = blocks.add(kv, 0);
-  expect(blocks.read(place)).toEqual(kv);
+  const ref = blocks.add(kv, 0);
+  expect(blocks.read(ref)).toEqual(kv);
   blocks.check();
 });

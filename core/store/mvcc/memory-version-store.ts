@@ -1,7 +1,7 @@
 /**
  * The version store in memory: a counted B+tree from keys to their newest versions, and the revision log. The versions themselves are bytes
- * outside the JavaScript heap (version-blocks.ts); tree and log only have their places. A version becomes a KeyValue each time that somebody
- * reads it.
+ * outside the JavaScript heap (version-blocks.ts); tree and log only have their refs. A version becomes a KeyValue each time it is
+ * read.
  *
  * The versions in memory are at any time those of a store that is compacted at `freedTo` (see compactor.ts), at or before
  * `compactedRevision`:
@@ -45,20 +45,20 @@ import type { CompactedDeletions } from "./compacted-deletions.ts";
 import { type CompactedChanges, Compactor } from "./compactor.ts";
 import { CountedTree, type LazyKeys } from "./counted-tree.ts";
 import { type FrozenVersions, freezeParts, versionsFrom } from "./frozen-versions.ts";
-import { keptRange, placesFor } from "./kept-range.ts";
+import { keptRange, refsFor } from "./kept-range.ts";
 import { KeyHistories } from "./key-histories.ts";
 import { allPass, valueBytesIn } from "./in-place.ts";
 import { type KeyBounds, boundsOf } from "./key-range.ts";
-import { PastCounts, type PendingPlaces } from "./past-counts.ts";
+import { PastCounts, type PendingRefs } from "./past-counts.ts";
 import { PendingPositions } from "./pending-positions.ts";
-import { PlaceRuns } from "./place-runs.ts";
+import { RefRuns } from "./place-runs.ts";
 import { readLineEnd, wantsLineEnd } from "./wait-queue-end.ts";
 import { type RangeSource, answerRange, answerSingle, isFiltered, passesAt, restOf } from "./range-request.ts";
-import { LoggedRevision, entryOf, noteOf, placesOf } from "./logged-revision.ts";
+import { LoggedRevision, entryOf, noteOf, refsOf } from "./logged-revision.ts";
 import { RevisionLog } from "./revision-log.ts";
 import type { LoadedVersions, StoreParts } from "./store-parts.ts";
 import { VERSION_OVERHEAD_BYTES, isLive, makeTombstone, makeVersion, versionBytes, versionHash } from "./version.ts";
-import { HEAD_BYTES, NOWHERE, type Place } from "./version-block.ts";
+import { HEAD_BYTES, NO_REF, type VersionRef } from "./version-block.ts";
 import { VersionBlocks } from "./version-blocks.ts";
 
 /** A revision with more keys can be read in parts. Below that, it takes a millisecond or two. */
@@ -72,16 +72,16 @@ type KeyOnly = WithoutValues | RangeRequest;
 type OwnScanOptions = ScanOptions & { readonly request?: RangeRequest };
 
 /** Adds a lazily read `kvs` property to a revision record. */
-function readLater<R extends Omit<RevisionRecord, "kvs">>(record: R, read: () => readonly KeyValue[]): R & RevisionRecord {
+function withLazyKvs<R extends Omit<RevisionRecord, "kvs">>(record: R, read: () => readonly KeyValue[]): R & RevisionRecord {
   let kvs: readonly KeyValue[] | null = null;
   return Object.defineProperty(record, "kvs", { enumerable: true, get: () => (kvs ??= read()) }) as R & RevisionRecord;
 }
 
 /** Creates the parts of a store with these versions and an empty index. */
 function partsWith(blocks: VersionBlocks, log: RevisionLog): StoreParts {
-  const tree = new CountedTree<Place>(
-    (place) => blocks.isLive(place),
-    (place) => blocks.key(place),
+  const tree = new CountedTree<VersionRef>(
+    (ref) => blocks.isLive(ref),
+    (ref) => blocks.key(ref),
   );
   return { blocks, tree, histories: new KeyHistories(blocks), log };
 }
@@ -99,7 +99,7 @@ export class MemoryVersionStore implements StateVersions {
   #unreachable = 0;
   /** Sum of the hashes of all existing keys, modulo 2^32. */
   #hash = 0;
-  #pendingPlaces: Place[] = [];
+  #pendingRefs: VersionRef[] = [];
   /** The decoded versions of `#pendingRefs`. Has holes for range deletions, which are decoded on demand. */
   #pending: (KeyValue | undefined)[] = [];
   #pendingFreed = 0;
@@ -124,9 +124,9 @@ export class MemoryVersionStore implements StateVersions {
       freedTo,
       {
         revision: () => this.#revision,
-        pending: () => this.#pendingPlaces,
+        pending: () => this.#pendingRefs,
         compactedRevision: () => this.#compacted,
-        onFree: (place) => this.#freed(place),
+        onFree: (ref) => this.#freed(ref),
       },
       deletions,
     );
@@ -149,7 +149,7 @@ export class MemoryVersionStore implements StateVersions {
   }
 
   get hasPending(): boolean {
-    return this.#pendingPlaces.length > 0;
+    return this.#pendingRefs.length > 0;
   }
 
   /** Number of entries of the index and the log examined by scans and counts since the start, for tests of efficiency. */
@@ -165,8 +165,8 @@ export class MemoryVersionStore implements StateVersions {
 
   head(key: Bytes): VersionHead | undefined {
     const { blocks, tree } = this.#parts;
-    const place = tree.find(key);
-    return place !== undefined && blocks.isLive(place) ? blocks.head(place) : undefined;
+    const ref = tree.find(key);
+    return ref !== undefined && blocks.isLive(ref) ? blocks.head(ref) : undefined;
   }
 
   #newestOrAt(key: Bytes, past: number | null, keyOnly?: KeyOnly): KeyValue | undefined {
@@ -175,15 +175,15 @@ export class MemoryVersionStore implements StateVersions {
   }
 
   /** The version of a key at revision `past`, or the newest one if that is null. */
-  #read(key: Bytes, newest: Place, past: number | null, keyOnly: KeyOnly = false): KeyValue | undefined {
+  #read(key: Bytes, newest: VersionRef, past: number | null, keyOnly: KeyOnly = false): KeyValue | undefined {
     const { blocks, histories } = this.#parts;
-    const place = past === null ? newest : histories.at(key, newest, past);
-    if (place === NOWHERE) return undefined;
+    const ref = past === null ? newest : histories.at(key, newest, past);
+    if (ref === NO_REF) return undefined;
     const isLeftOut =
       typeof keyOnly !== "object"
         ? keyOnly
-        : keyOnly.countOnly || (isFiltered(keyOnly) && !passesAt(blocks.createRevision(place), blocks.modRevision(place), keyOnly));
-    const kv = blocks.read(place, key, isLeftOut);
+        : keyOnly.countOnly || (isFiltered(keyOnly) && !passesAt(blocks.createRevision(ref), blocks.modRevision(ref), keyOnly));
+    const kv = blocks.read(ref, key, isLeftOut);
     return isLive(kv) ? kv : undefined;
   }
 
@@ -191,7 +191,7 @@ export class MemoryVersionStore implements StateVersions {
   #past(revision: number): number | null {
     if (revision > this.#revision) throw errFutureRevision({ wanted: revision, revision: this.#revision });
     if (revision < this.#compacted) throw errCompacted({ wanted: revision, compactRevision: this.#compacted });
-    return revision === this.#revision && this.#pendingPlaces.length === 0 ? null : revision;
+    return revision === this.#revision && this.#pendingRefs.length === 0 ? null : revision;
   }
 
   scan(range: KeyRange, options: ScanOptions = {}): Iterable<KeyValue> {
@@ -203,14 +203,14 @@ export class MemoryVersionStore implements StateVersions {
     const { reverse = false, looksMax = Infinity, keysOnly, request } = options;
     if (to !== null && to <= from) return;
     const cursor = reverse ? this.#parts.tree.seekBefore(to) : this.#parts.tree.seek(from);
-    let looks = 0;
+    let scanned = 0;
     for (let entry = cursor.step(past === null); entry !== undefined; entry = cursor.step(past === null)) {
       if (reverse ? cursor.key < from : to !== null && cursor.key >= to) return;
       if (past !== null && budget?.look() === false) return;
       const kv = this.#read(cursor.key, entry, past, request ?? keysOnly);
-      looks++;
+      scanned++;
       if (kv !== undefined) yield kv;
-      else if (looks >= looksMax) yield makeTombstone(cursor.key, past ?? this.#revision);
+      else if (scanned >= looksMax) yield makeTombstone(cursor.key, past ?? this.#revision);
     }
   }
 
@@ -218,8 +218,8 @@ export class MemoryVersionStore implements StateVersions {
     return allPass(compare, this.#parts, test, keysMax);
   }
 
-  valueBytes(range: KeyRange, looks?: ReadBudget): number {
-    return valueBytesIn(range, this.#parts, looks);
+  valueBytes(range: KeyRange, scanned?: ReadBudget): number {
+    return valueBytesIn(range, this.#parts, scanned);
   }
 
   /** Like `scan` in ascending order, but returns an array of up to `max` keys. This is the most frequent case. */
@@ -239,13 +239,13 @@ export class MemoryVersionStore implements StateVersions {
 
   keep(range: KeyRange, atOnce = fewEnough()): KeyList {
     const { blocks, tree } = this.#parts;
-    const runs = new PlaceRuns();
+    const runs = new RefRuns();
     tree.everyRun(boundsOf(range), (run) => (runs.add(run), true));
-    const places = runs.joined();
-    if (!Array.isArray(places)) return blocks.keep(places);
-    const size = (): number => places.reduce((bytes, place) => bytes + blocks.bytes(place) - VERSION_OVERHEAD_BYTES, 0);
-    const areFew = places.length === 0 || (places.length <= atOnce.looksLeft && atOnce.takeAll(places.length, size()));
-    return areFew ? places.map((place) => blocks.read(place)) : blocks.keep(places);
+    const refs = runs.joined();
+    if (!Array.isArray(refs)) return blocks.keep(refs);
+    const size = (): number => refs.reduce((bytes, ref) => bytes + blocks.bytes(ref) - VERSION_OVERHEAD_BYTES, 0);
+    const areFew = refs.length === 0 || (refs.length <= atOnce.looksLeft && atOnce.takeAll(refs.length, size()));
+    return areFew ? refs.map((ref) => blocks.read(ref)) : blocks.keep(refs);
   }
 
   count(range: KeyRange, revision?: number): number {
@@ -265,8 +265,8 @@ export class MemoryVersionStore implements StateVersions {
     return yield* this.#counts.inSteps(range, past, this.#revision, this.#pendingWrites);
   }
 
-  get #pendingWrites(): PendingPlaces {
-    return { places: this.#pendingPlaces, twice: this.#rewritten !== null };
+  get #pendingWrites(): PendingRefs {
+    return { refs: this.#pendingRefs, twice: this.#rewritten !== null };
   }
 
   range(request: RangeRequest, budget?: ReadBudget): RangeResult {
@@ -294,7 +294,7 @@ export class MemoryVersionStore implements StateVersions {
 
   lookFor(request: RangeRequest, budget: ReadBudget): void {
     const past = request.revision > 0 ? this.#past(request.revision) : null;
-    if (!request.countOnly) placesFor(request, { ...this.#parts, past }, budget);
+    if (!request.countOnly) refsFor(request, { ...this.#parts, past }, budget);
     if (past !== null && (request.countOnly || request.limit > 0 || isFiltered(request))) this.#count(request, past, budget);
   }
 
@@ -330,23 +330,23 @@ export class MemoryVersionStore implements StateVersions {
     const leased: { key: Bytes; lease: LeaseId }[] = [];
     let lease = NO_LEASE;
     const before = tree.counted;
-    const pending = this.#pendingPlaces;
+    const pending = this.#pendingRefs;
     let end = pending.length;
     this.#pendingSorted = end === 0;
     pending.length += tree.countBetween(from, to); // preallocate: growing to a million takes longer than the deletion
-    const buryOne = (old: Place, leaf: LazyKeys<Place>, at: number): Place => {
+    const deleteOne = (old: VersionRef, leaf: LazyKeys<VersionRef>, at: number): VersionRef => {
       if (ofLease === undefined ? includes?.(leaf.keys[at]!) === false : blocks.lease(old, ofLease) !== ofLease) return old;
       if (wantsLeased && blocks.hasLease(old)) leased.push({ key: leaf.keys[at]!, lease: (lease = blocks.lease(old, lease)) });
-      return blocks.modRevision(old) > this.#revision ? this.#bury(old) : (pending[end++] = this.#bury(old));
+      return blocks.modRevision(old) > this.#revision ? this.#addTombstone(old) : (pending[end++] = this.#addTombstone(old));
     };
-    const buryAll = (places: Place[], leaf: LazyKeys<Place>): boolean => {
-      if (ofLease !== undefined || (includes !== undefined && !leaf.keys.every(includes)) || !this.#buryAll(places, !wantsLeased))
+    const deleteRun = (refs: VersionRef[], leaf: LazyKeys<VersionRef>): boolean => {
+      if (ofLease !== undefined || (includes !== undefined && !leaf.keys.every(includes)) || !this.#addTombstones(refs, !wantsLeased))
         return false;
-      for (let at = 0; at < places.length; at++) pending[end + at] = places[at]!;
-      end += places.length;
+      for (let at = 0; at < refs.length; at++) pending[end + at] = refs[at]!;
+      end += refs.length;
       return true;
     };
-    tree.uncount(from, to, buryOne, buryAll);
+    tree.uncount(from, to, deleteOne, deleteRun);
     pending.length = end;
     return { count: before - tree.counted, leased };
   }
@@ -356,8 +356,8 @@ export class MemoryVersionStore implements StateVersions {
   }
 
   /** Bulk form of `#addTombstone`. See `VersionBlocks.addTombstones`. */
-  #buryAll(places: Place[], withLeased: boolean): boolean {
-    const sums = this.#parts.blocks.addTombstones(places, this.#revision + 1, withLeased);
+  #addTombstones(refs: VersionRef[], withLeased: boolean): boolean {
+    const sums = this.#parts.blocks.addTombstones(refs, this.#revision + 1, withLeased);
     if (sums === null) return false;
     this.#hash = (this.#hash - sums.hash) | 0;
     this.#bytes += sums.ownBytes;
@@ -369,36 +369,36 @@ export class MemoryVersionStore implements StateVersions {
    * Like `#write` of a tombstone after a live version, but without updating the tree. The caller adds it to `#pendingRefs`, unless it
    * replaces one.
    */
-  #bury(old: Place): Place {
+  #addTombstone(old: VersionRef): VersionRef {
     const { blocks } = this.#parts;
     const open = this.#revision + 1;
     const again = blocks.modRevision(old) === open;
-    const place = again ? blocks.add(makeTombstone(blocks.key(old), open), blocks.previous(old)) : blocks.addTombstone(old, open);
+    const ref = again ? blocks.add(makeTombstone(blocks.key(old), open), blocks.previous(old)) : blocks.addTombstone(old, open);
     const bytes = blocks.bytes(old);
-    const ownBytes = blocks.bytes(place);
+    const ownBytes = blocks.bytes(ref);
     this.#hash = (this.#hash - blocks.hash(old)) | 0;
     this.#bytes += ownBytes;
     this.#pendingFreed += ownBytes;
     if (again) {
       this.#bytes -= bytes;
-      this.#replacePending(old, place, undefined);
-      return place;
+      this.#replacePending(old, ref, undefined);
+      return ref;
     }
     this.#pendingFreed += bytes;
-    return place;
+    return ref;
   }
 
   /**
    * Adds `kv` after `old`, or replaces `old` if both belong to the pending revision. The key must be the one passed to the tree's last
    * `find`.
    */
-  #write(old: Place | undefined, kv: KeyValue): void {
+  #write(old: VersionRef | undefined, kv: KeyValue): void {
     const { blocks, tree } = this.#parts;
     this.#pendingSorted = false;
     const again = old !== undefined && blocks.modRevision(old) === kv.modRevision;
-    const previous = old === undefined ? NOWHERE : again ? blocks.previous(old) : old;
-    const place = isLive(kv) || again ? blocks.add(kv, previous) : blocks.addTombstone(previous, kv.modRevision);
-    tree.setFound(kv.key, place);
+    const previous = old === undefined ? NO_REF : again ? blocks.previous(old) : old;
+    const ref = isLive(kv) || again ? blocks.add(kv, previous) : blocks.addTombstone(previous, kv.modRevision);
+    tree.setFound(kv.key, ref);
     if (old !== undefined) {
       const [wasLive, bytes] = [blocks.isLive(old), blocks.bytes(old)];
       if (wasLive) this.#hash = (this.#hash - blocks.hash(old)) | 0;
@@ -407,30 +407,30 @@ export class MemoryVersionStore implements StateVersions {
         if (!wasLive) this.#pendingFreed -= bytes;
       } else if (wasLive) this.#pendingFreed += bytes;
     }
-    if (again) this.#replacePending(old, place, kv);
-    else this.#pending[this.#pendingPlaces.push(place) - 1] = kv;
+    if (again) this.#replacePending(old, ref, kv);
+    else this.#pending[this.#pendingRefs.push(ref) - 1] = kv;
     const bytes = versionBytes(kv);
     this.#bytes += bytes;
-    if (isLive(kv)) this.#hash = (this.#hash + blocks.hash(place)) | 0;
+    if (isLive(kv)) this.#hash = (this.#hash + blocks.hash(ref)) | 0;
     else this.#pendingFreed += bytes;
   }
 
-  #replacePending(old: Place, place: Place, kv: KeyValue | undefined): void {
-    this.#rewritten ??= new PendingPositions(this.#pendingPlaces);
-    this.#pending[this.#rewritten.replace(old, place)] = kv;
+  #replacePending(old: VersionRef, ref: VersionRef, kv: KeyValue | undefined): void {
+    this.#rewritten ??= new PendingPositions(this.#pendingRefs);
+    this.#pending[this.#rewritten.replace(old, ref)] = kv;
     this.#parts.blocks.remove(old);
   }
 
   commit(note: V2Note | null, time: number, author = EMPTY): CommittedRecord | null {
-    const [kvs, places] = [this.#pending, this.#pendingPlaces];
-    if (places.length === 0) return null;
-    assert(kvs.length <= places.length, () => `${kvs.length} writes of a revision are in ${places.length} places`);
+    const [kvs, refs] = [this.#pending, this.#pendingRefs];
+    if (refs.length === 0) return null;
+    assert(kvs.length <= refs.length, () => `${kvs.length} writes of a revision have ${refs.length} refs`);
     const { blocks, log } = this.#parts;
     const revision = ++this.#revision;
     assert(log.end === revision, () => `revision ${revision} is committed, but the log continues with ${log.end}`);
-    log.append(entryOf(places, note, this.#rewritten !== null, blocks), time, this.#pendingFreed, author);
+    log.append(entryOf(refs, note, this.#rewritten !== null, blocks), time, this.#pendingFreed, author);
     this.#pending = [];
-    this.#pendingPlaces = [];
+    this.#pendingRefs = [];
     this.#pendingFreed = 0;
     this.#rewritten = null;
     let [known, puts] = [0, 0];
@@ -440,35 +440,33 @@ export class MemoryVersionStore implements StateVersions {
       known++;
       if (isLive(kv)) puts++;
     }
-    const deletes = places.length - puts;
-    if (known === places.length) return { revision, kvs: kvs as KeyValue[], note, time, puts, deletes };
-    const parts = this.#isShort(places, revision) ? {} : { parts: this.#partsOf(places, this.#pendingSorted) };
-    return readLater({ revision, note, time, puts, deletes, ...parts }, () => places.map((place, at) => kvs[at] ?? blocks.read(place)));
+    const deletes = refs.length - puts;
+    if (known === refs.length) return { revision, kvs: kvs as KeyValue[], note, time, puts, deletes };
+    const parts = this.#isShort(refs, revision) ? {} : { parts: this.#partsOf(refs, this.#pendingSorted) };
+    return withLazyKvs({ revision, note, time, puts, deletes, ...parts }, () => refs.map((ref, at) => kvs[at] ?? blocks.read(ref)));
   }
 
   /** Whether all changes of a revision can be read at once. */
-  #isShort(places: readonly Place[], revision: number): boolean {
-    return (
-      places.length === 1 || (places.length <= this.#keysAtOnce && this.#parts.log.freedBetween(revision, revision) <= REPLACED_AT_ONCE)
-    );
+  #isShort(refs: readonly VersionRef[], revision: number): boolean {
+    return refs.length === 1 || (refs.length <= this.#keysAtOnce && this.#parts.log.freedBetween(revision, revision) <= REPLACED_AT_ONCE);
   }
 
   /** See `RevisionRecord.parts`. @param refs the log's array, which is updated when versions move */
-  #partsOf(places: readonly Place[], isSorted: boolean): RecordParts {
+  #partsOf(refs: readonly VersionRef[], isSorted: boolean): RecordParts {
     const { blocks } = this.#parts; // stay readable if the whole state is replaced
     verify(() => {
-      const wrong = isSorted ? places.findIndex((place, at) => at > 0 && blocks.key(places[at - 1]!) >= blocks.key(place)) : -1;
+      const wrong = isSorted ? refs.findIndex((ref, at) => at > 0 && blocks.key(refs[at - 1]!) >= blocks.key(ref)) : -1;
       // Watches use binary search, and would miss keys.
       assert(wrong < 0, () => `a revision counts as sorted, but key ${wrong} belongs before the previous one`);
     });
     return {
-      length: places.length,
+      length: refs.length,
       isSorted,
-      key: (at) => blocks.key(places[at]!),
-      kv: (at) => blocks.read(places[at]!),
+      key: (at) => blocks.key(refs[at]!),
+      kv: (at) => blocks.read(refs[at]!),
       before: (at, { key }) => {
-        const old = blocks.previous(places[at]!);
-        return old !== NOWHERE && blocks.isLive(old) ? blocks.read(old, key) : undefined;
+        const old = blocks.previous(refs[at]!);
+        return old !== NO_REF && blocks.isLive(old) ? blocks.read(old, key) : undefined;
       },
     };
   }
@@ -522,8 +520,8 @@ export class MemoryVersionStore implements StateVersions {
   outline(revision: number): RevisionOutline {
     const { blocks, log } = this.#parts;
     const entry = log.entry(revision);
-    const places = placesOf(entry);
-    return { length: places.length, key: (at) => blocks.key(places[at]!), hasNote: entry instanceof LoggedRevision && entry.note !== null };
+    const refs = refsOf(entry);
+    return { length: refs.length, key: (at) => blocks.key(refs[at]!), hasNote: entry instanceof LoggedRevision && entry.note !== null };
   }
 
   /** @param compacted the revision whose note and previous versions are gone */
@@ -536,35 +534,35 @@ export class MemoryVersionStore implements StateVersions {
     if (parts !== undefined) {
       const readAll = (): KeyValue[] => Array.from({ length: parts.length }, (_, at) => parts.kv(at));
       const head = { revision, note: null, time };
-      return parts.length <= this.#keysAtOnce ? { ...head, kvs: readAll() } : readLater({ ...head, parts }, readAll);
+      return parts.length <= this.#keysAtOnce ? { ...head, kvs: readAll() } : withLazyKvs({ ...head, parts }, readAll);
     }
-    const places = placesOf(entry);
+    const refs = refsOf(entry);
     const note = all ? noteOf(entry, blocks) : null;
     const read = (): KeyValue[] => {
       const kvs: KeyValue[] = [];
-      for (const place of places) if (all || blocks.isLive(place)) kvs.push(blocks.read(place));
+      for (const ref of refs) if (all || blocks.isLive(ref)) kvs.push(blocks.read(ref));
       return kvs;
     };
-    if (!all || this.#isShort(places, revision)) return { revision, kvs: read(), note, time };
-    return readLater({ revision, note, time, parts: this.#partsOf(places, false) }, read);
+    if (!all || this.#isShort(refs, revision)) return { revision, kvs: read(), note, time };
+    return withLazyKvs({ revision, note, time, parts: this.#partsOf(refs, false) }, read);
   }
 
   before(kv: KeyValue): KeyValue | undefined {
     // Only versions that were visible at the compacted revision still exist for readers, and not those that it has replaced.
     if (kv.modRevision <= this.#compacted) return undefined;
     const { blocks } = this.#parts;
-    const place = this.#placeOf(kv);
-    const old = place === NOWHERE ? NOWHERE : blocks.previous(place);
-    return old !== NOWHERE && blocks.isLive(old) ? blocks.read(old, kv.key) : undefined;
+    const ref = this.#refOf(kv);
+    const old = ref === NO_REF ? NO_REF : blocks.previous(ref);
+    return old !== NO_REF && blocks.isLive(old) ? blocks.read(old, kv.key) : undefined;
   }
 
   /** Finds a version that is not compacted. */
-  #placeOf(kv: KeyValue): Place {
+  #refOf(kv: KeyValue): VersionRef {
     const { tree, histories, log } = this.#parts;
-    const entry = kv.modRevision > this.#revision ? NOWHERE : log.entry(kv.modRevision);
-    if (entry !== NOWHERE && !(entry instanceof LoggedRevision)) return entry;
+    const entry = kv.modRevision > this.#revision ? NO_REF : log.entry(kv.modRevision);
+    if (entry !== NO_REF && !(entry instanceof LoggedRevision)) return entry;
     const newest = tree.get(kv.key);
-    return newest === undefined ? NOWHERE : histories.at(kv.key, newest, kv.modRevision);
+    return newest === undefined ? NO_REF : histories.at(kv.key, newest, kv.modRevision);
   }
 
   // ---- compaction
@@ -594,8 +592,8 @@ export class MemoryVersionStore implements StateVersions {
     return isDone;
   }
 
-  #freed(place: Place): void {
-    const bytes = this.#parts.blocks.bytes(place);
+  #freed(ref: VersionRef): void {
+    const bytes = this.#parts.blocks.bytes(ref);
     this.#bytes -= bytes;
     this.#unreachable -= bytes;
     verify(() => assert(this.#unreachable >= 0, () => `a version of ${bytes} bytes was freed, although a reader could still reach it`));
@@ -612,7 +610,7 @@ export class MemoryVersionStore implements StateVersions {
 
   hold(revision: number): HeldRevision {
     this.#past(revision);
-    const isNewest = (): boolean => revision === this.#revision && this.#pendingPlaces.length === 0;
+    const isNewest = (): boolean => revision === this.#revision && this.#pendingRefs.length === 0;
     const held: HeldRevision = {
       revision,
       scan: (range, options) => {
@@ -634,7 +632,7 @@ export class MemoryVersionStore implements StateVersions {
 
   /** See `StateVersions.freeze`. */
   freeze(): FrozenVersions {
-    assert(this.#pendingPlaces.length === 0, () => "cannot freeze the store while writes are pending");
+    assert(this.#pendingRefs.length === 0, () => "cannot freeze the store while writes are pending");
     const frozen = freezeParts(this.#parts, { revision: this.#revision, compactedRevision: this.#compacted }, this.pin());
     const changes = this.#compactedChanges();
     return { ...frozen, deletions: () => changes?.deletions() };
@@ -654,7 +652,7 @@ export class MemoryVersionStore implements StateVersions {
     this.#unreachable = 0;
     this.#hash = loaded.hash;
     this.#pending = [];
-    this.#pendingPlaces = [];
+    this.#pendingRefs = [];
     this.#pendingFreed = 0;
     this.#rewritten = null;
     this.#held.clear();
@@ -662,7 +660,7 @@ export class MemoryVersionStore implements StateVersions {
 
   raiseRevision(revision: number): void {
     assert(
-      this.#pendingPlaces.length === 0 && this.#pins + this.#held.size === 0,
+      this.#pendingRefs.length === 0 && this.#pins + this.#held.size === 0,
       () => "cannot raise the revision while writes are pending or history is pinned",
     );
     assert(revision >= this.#revision, () => `cannot lower the revision from ${this.#revision} to ${revision}`);
@@ -715,8 +713,8 @@ export class MemoryVersionStore implements StateVersions {
 
   #checkLogged(kv: KeyValue): void {
     const { tree, histories, log } = this.#parts;
-    const places = kv.modRevision > this.#revision ? this.#pendingPlaces : placesOf(log.entry(kv.modRevision));
-    const isLogged = places.includes(histories.at(kv.key, tree.get(kv.key)!, kv.modRevision));
+    const refs = kv.modRevision > this.#revision ? this.#pendingRefs : refsOf(log.entry(kv.modRevision));
+    const isLogged = refs.includes(histories.at(kv.key, tree.get(kv.key)!, kv.modRevision));
     assert(isLogged, () => `version ${kv.modRevision} of ${JSON.stringify(kv.key)} is not in the log`);
   }
 }

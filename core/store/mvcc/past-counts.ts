@@ -7,29 +7,29 @@ import { assert, verify } from "../../invariant.ts";
 import type { KeyRange } from "../command.ts";
 import type { LazyKeys } from "./counted-tree.ts";
 import { type KeyBounds, boundsOf, isInRange } from "./key-range.ts";
-import { LoggedRevision, placesOf } from "./logged-revision.ts";
+import { LoggedRevision, refsOf } from "./logged-revision.ts";
 import type { StoreParts } from "./store-parts.ts";
 import { KnownCounts } from "./known-counts.ts";
 import { ReadBudget, looksFor } from "./read-budget.ts";
-import { NOWHERE, type Place } from "./version-block.ts";
+import { NO_REF, type VersionRef } from "./version-block.ts";
 
 /** Number of keys that are counted in one step. It takes less than a millisecond. */
-const STEP_LOOKS = 5_000;
+const STEP_KEYS = 5_000;
 /** The log is used if it has at most this many changes per key of the range. */
 const CHANGES_PER_KEY = 2;
 /** Cost of a logged change, in index keys scanned. Only used for many changes without a budget, which charges both equally. */
-const CHANGE_LOOKS = 5;
+const CHANGE_COST = 5;
 
 /** The writes of the open revision. */
-export interface PendingPlaces {
-  readonly places: readonly Place[];
+export interface PendingRefs {
+  readonly refs: readonly VersionRef[];
   /** Whether a key was written twice. */
   readonly twice: boolean;
 }
 
 export class PastCounts {
   readonly #parts: StoreParts;
-  readonly #known = new KnownCounts();
+  readonly #cache = new KnownCounts();
   /** Number of entries of the log examined since the start, for tests of efficiency. */
   visited = 0;
 
@@ -42,9 +42,9 @@ export class PastCounts {
    * @param revision the latest one
    * @returns null if the budget does not suffice
    */
-  count(range: KeyRange, past: number, revision: number, pending: PendingPlaces, budget?: ReadBudget): number | null {
-    const known = this.#known.find(range, past);
-    if (known !== undefined) return known;
+  count(range: KeyRange, past: number, revision: number, pending: PendingRefs, budget?: ReadBudget): number | null {
+    const cached = this.#cache.find(range, past);
+    if (cached !== undefined) return cached;
     const bounds = boundsOf(range);
     const present = this.#parts.tree.countBetween(bounds.from, bounds.to);
     let count: number;
@@ -60,14 +60,14 @@ export class PastCounts {
   }
 
   /** Like `count`, in steps. The store may change between steps, as long as the revision is retained. */
-  *inSteps(range: KeyRange, past: number, revision: number, pending: PendingPlaces): Generator<void, number, void> {
-    const soon = this.count(range, past, revision, pending, new ReadBudget(0, STEP_LOOKS));
+  *inSteps(range: KeyRange, past: number, revision: number, pending: PendingRefs): Generator<void, number, void> {
+    const soon = this.count(range, past, revision, pending, new ReadBudget(0, STEP_KEYS));
     if (soon !== null) return soon;
     yield;
     const { from, to } = boundsOf(range);
     let total = 0;
     for (let next: Bytes | null = from; next !== null;) {
-      const { count, rest } = this.#countAt({ from: next, to }, past, new ReadBudget(0, STEP_LOOKS));
+      const { count, rest } = this.#countAt({ from: next, to }, past, new ReadBudget(0, STEP_KEYS));
       total += count;
       next = rest;
       yield;
@@ -77,7 +77,7 @@ export class PastCounts {
   }
 
   remember(range: KeyRange, revision: number, count: number): void {
-    this.#known.add(range, revision, count);
+    this.#cache.add(range, revision, count);
   }
 
   /** Counts the keys of a range by scanning. @returns the count, and the first key beyond the budget or null */
@@ -85,13 +85,13 @@ export class PastCounts {
     const { blocks, tree, histories } = this.#parts;
     let count = 0;
     let rest: Bytes | null = null;
-    const visit = (leaf: LazyKeys<Place>, newest: Place): boolean => {
+    const visit = (leaf: LazyKeys<VersionRef>, newest: VersionRef): boolean => {
       if (budget?.look() === false) {
         rest = leaf.keyFor(newest);
         return false;
       }
-      const place = histories.atOf(leaf, newest, past);
-      if (place !== NOWHERE && blocks.isLive(place)) count++;
+      const ref = histories.atOf(leaf, newest, past);
+      if (ref !== NO_REF && blocks.isLive(ref)) count++;
       return true;
     };
     tree.everyRun(bounds, (run, leaf) => run.every((newest) => visit(leaf, newest)), { withUncounted: true });
@@ -100,45 +100,45 @@ export class PastCounts {
 
   /** Whether the log is the quicker way. A few revisions can have changed all keys of the store. */
   #hasFewChanges(past: number, revision: number, present: number, budget?: ReadBudget): boolean {
-    const asWholeIndex = budget === undefined ? Math.max(STEP_LOOKS, this.#parts.tree.size / CHANGE_LOOKS) : Infinity;
+    const asWholeIndex = budget === undefined ? Math.max(STEP_KEYS, this.#parts.tree.size / CHANGE_COST) : Infinity;
     const most = Math.min(CHANGES_PER_KEY * present, asWholeIndex);
     if (budget !== undefined && revision - past > budget.looksLeft) return true; // both methods exceed the budget
     let changes = 0;
-    for (let at = past + 1; at <= revision && changes <= most; at++) changes += placesOf(this.#parts.log.entry(at)).length;
+    for (let at = past + 1; at <= revision && changes <= most; at++) changes += refsOf(this.#parts.log.entry(at)).length;
     return changes <= most;
   }
 
   /** The number of keys by which a range has grown since revision `past`. Meaningless if the budget does not suffice. */
-  #changeSince(past: number, range: KeyRange, revision: number, pending: PendingPlaces, budget?: ReadBudget): number {
+  #changeSince(past: number, range: KeyRange, revision: number, pending: PendingRefs, budget?: ReadBudget): number {
     const { blocks, log } = this.#parts;
     // A prefix of this length decides how a key compares with the bounds.
-    const decisive = Math.max(range.key.length, range.end.length) + 1;
+    const prefixBytes = Math.max(range.key.length, range.end.length) + 1;
     let change = 0;
-    const add = (places: readonly Place[], twice: boolean) => {
-      if (budget?.look(places.length) === false) return;
-      this.visited += places.length;
-      for (const place of places) {
-        const version = blocks.version(place);
+    const add = (refs: readonly VersionRef[], twice: boolean) => {
+      if (budget?.look(refs.length) === false) return;
+      this.visited += refs.length;
+      for (const ref of refs) {
+        const version = blocks.version(ref);
         if (version > 1) continue;
-        const key = blocks.key(place, decisive);
+        const key = blocks.key(ref, prefixBytes);
         if (budget?.look(looksFor(key.length)) === false) return;
         if (!isInRange(key, range)) continue;
-        const previous = twice ? blocks.previous(place) : NOWHERE;
+        const previous = twice ? blocks.previous(ref) : NO_REF;
         if (!twice) change += version === 1 ? 1 : -1;
-        else change += (version > 0 ? 1 : 0) - (previous !== NOWHERE && blocks.isLive(previous) ? 1 : 0);
+        else change += (version > 0 ? 1 : 0) - (previous !== NO_REF && blocks.isLive(previous) ? 1 : 0);
       }
     };
     for (let at = past + 1; at <= revision && budget?.isTooLong !== true; at++) {
       const entry = log.entry(at);
-      add(placesOf(entry), entry instanceof LoggedRevision && entry.twice);
+      add(refsOf(entry), entry instanceof LoggedRevision && entry.twice);
     }
-    add(pending.places, pending.twice);
+    add(pending.refs, pending.twice);
     return change;
   }
 
   /** Verifies the cached counts. O(n). @param compacted counts before this revision are not used @throws InvariantError */
   check(compacted: number): void {
-    for (const { key, end, revision, count } of this.#known.all) {
+    for (const { key, end, revision, count } of this.#cache.all) {
       const found = revision < compacted ? count : this.#countAt(boundsOf({ key, end }), revision).count;
       assert(found === count, () => `a range had ${found} keys at revision ${revision}, but ${count} are remembered`);
     }

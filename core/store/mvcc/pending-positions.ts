@@ -5,47 +5,47 @@
  * So would a map of all writes. But tombstones are mostly contiguous in memory, so a sparse index suffices.
  */
 import { assert } from "../../invariant.ts";
-import { HEAD_BYTES, type Place, UNIT_BITS } from "./version-block.ts";
+import { HEAD_BYTES, type VersionRef, UNIT_BITS } from "./version-block.ts";
 
 /** Distance between the refs of adjacent tombstones. */
-const MARK_UNITS = HEAD_BYTES >>> UNIT_BITS;
-const NOTED_EVERY = 64;
+const TOMBSTONE_UNITS = HEAD_BYTES >>> UNIT_BITS;
+const STRIDE = 64;
 
 /** A sparse index of the positions in a list of refs that grows at its end. */
 export class PendingPositions {
-  readonly #places: Place[];
-  readonly #noted = new Map<Place, number>();
-  #notedTo = 0;
+  readonly #refs: VersionRef[];
+  readonly #index = new Map<VersionRef, number>();
+  #indexedTo = 0;
 
   /** @param refs not copied. May end with holes, which are filled later */
-  constructor(places: Place[]) {
-    this.#places = places;
+  constructor(refs: VersionRef[]) {
+    this.#refs = refs;
   }
 
   /** Replaces a ref in the list. @returns its position */
-  replace(old: Place, place: Place): number {
-    this.#noteNew();
+  replace(old: VersionRef, ref: VersionRef): number {
+    this.#indexNew();
     const at = this.#find(old);
     assert(at >= 0, () => "a version of the open revision is not among its writes");
-    this.#places[at] = place;
-    this.#noted.set(place, at);
+    this.#refs[at] = ref;
+    this.#index.set(ref, at);
     return at;
   }
 
-  #noteNew(): void {
-    const places = this.#places;
-    let at = this.#notedTo;
-    for (; at < places.length && places[at] !== undefined; at++) {
-      if (at % NOTED_EVERY === 0 || places[at] !== places[at - 1]! + MARK_UNITS) this.#noted.set(places[at]!, at);
+  #indexNew(): void {
+    const refs = this.#refs;
+    let at = this.#indexedTo;
+    for (; at < refs.length && refs[at] !== undefined; at++) {
+      if (at % STRIDE === 0 || refs[at] !== refs[at - 1]! + TOMBSTONE_UNITS) this.#index.set(refs[at]!, at);
     }
-    this.#notedTo = at;
+    this.#indexedTo = at;
   }
 
-  #find(place: Place): number {
-    for (let back = 0; back < NOTED_EVERY; back++) {
-      const at = this.#noted.get(place - back * MARK_UNITS);
-      if (at !== undefined && this.#places[at + back] === place) return at + back;
+  #find(ref: VersionRef): number {
+    for (let back = 0; back < STRIDE; back++) {
+      const at = this.#index.get(ref - back * TOMBSTONE_UNITS);
+      if (at !== undefined && this.#refs[at + back] === ref) return at + back;
     }
-    return this.#places.indexOf(place); // compaction has moved it
+    return this.#refs.indexOf(ref); // compaction has moved it
   }
 }

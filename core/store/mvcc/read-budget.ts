@@ -4,7 +4,7 @@
  */
 export class ReadBudget {
   #bytesLeft: number;
-  #looksLeft: number;
+  #scanLeft: number;
   #isFirst = true;
   /** Whether the read had to end before all of its keys were found. */
   isSpent = false;
@@ -12,9 +12,9 @@ export class ReadBudget {
   isTooLong = false;
 
   /** @param bytes size of the keys and values @param scanMax number of keys and changes to scan */
-  constructor(bytes: number, looks = Infinity) {
+  constructor(bytes: number, scanMax = Infinity) {
     this.#bytesLeft = bytes;
-    this.#looksLeft = looks;
+    this.#scanLeft = scanMax;
   }
 
   /** Charges one value. The first always fits. @returns false if it exceeds the remaining budget */
@@ -30,21 +30,21 @@ export class ReadBudget {
 
   /** Charges several values together. @returns false, without charging anything, if they do not fit */
   takeAll(keys: number, bytes: number): boolean {
-    if (keys > this.#looksLeft || bytes > this.#bytesLeft) return false;
-    this.#looksLeft -= keys;
+    if (keys > this.#scanLeft || bytes > this.#bytesLeft) return false;
+    this.#scanLeft -= keys;
     this.#bytesLeft -= bytes;
     return true;
   }
 
   /** Number of keys that may still be scanned. Negative once the budget is exceeded. */
   get looksLeft(): number {
-    return this.#looksLeft;
+    return this.#scanLeft;
   }
 
   /** Charges scanned keys. @returns false if they exceed the remaining budget */
   look(keys = 1): boolean {
-    this.#looksLeft -= keys;
-    if (this.#looksLeft < 0) this.isSpent = this.isTooLong = true;
+    this.#scanLeft -= keys;
+    if (this.#scanLeft < 0) this.isSpent = this.isTooLong = true;
     return !this.isTooLong;
   }
 }
@@ -55,24 +55,24 @@ export const FEW_BYTES = 32 * 1024;
 export const fewKeys = (): ReadBudget => new ReadBudget(FEW_BYTES, FEW_KEYS);
 
 /** Reading this many bytes costs as much as scanning a key. */
-const LOOK_BYTES = 512;
+const BYTES_PER_COST = 512;
 /** The cost of reading bytes, in keys scanned. */
-export const looksFor = (bytes: number): number => Math.floor(bytes / LOOK_BYTES);
+export const looksFor = (bytes: number): number => Math.floor(bytes / BYTES_PER_COST);
 
 /** Cuts work on keys into slices, in which a long key counts as several. */
 export class KeySlices {
-  readonly #looks: number;
+  readonly #costMax: number;
   #spent = 0;
 
   /** @param costMax number of short keys in a slice */
-  constructor(looks: number) {
-    this.#looks = looks;
+  constructor(costMax: number) {
+    this.#costMax = costMax;
   }
 
   /** Counts a key of this length. @returns whether the slice ends with it */
   endsWith(bytes: number): boolean {
     this.#spent += 1 + looksFor(bytes);
-    if (this.#spent < this.#looks) return false;
+    if (this.#spent < this.#costMax) return false;
     this.#spent = 0;
     return true;
   }

@@ -186,10 +186,10 @@ test("deleting a range skips keys that are already deleted", () => {
   const store = filled(20_000);
   store.deleteRange({ key: name(1), end: name(19_999) });
   store.commit(null, 1);
-  const looks = vi.spyOn(VersionBlocks.prototype, "isLive");
+  const scanned = vi.spyOn(VersionBlocks.prototype, "isLive");
   expect([...store.keep(ALL)].map(({ key }) => key)).toEqual([name(0), name(19_999)]);
   expect(store.deleteRange(ALL).count).toBe(2);
-  expect(looks.mock.calls.length).toBeLessThan(500);
+  expect(scanned.mock.calls.length).toBeLessThan(500);
   vi.restoreAllMocks();
 });
 

@@ -10,9 +10,9 @@ test("compaction releases the versions of a large transaction, even if the log i
   const collect = runInNewContext("gc") as () => void;
   const log = new RevisionLog(2);
   const large = (): WeakRef<object> => {
-    const places = Array.from({ length: 1_000 }, (_, at) => at);
-    log.append(new LoggedRevision(places, null, false), 0, 0);
-    return new WeakRef(places);
+    const refs = Array.from({ length: 1_000 }, (_, at) => at);
+    log.append(new LoggedRevision(refs, null, false), 0, 0);
+    return new WeakRef(refs);
   };
   const lists = [large(), large(), large()];
   log.replace(3, new LoggedRevision([7], null, false));
@@ -20,5 +20,5 @@ test("compaction releases the versions of a large transaction, even if the log i
   await setImmediate(); // a WeakRef retains its target until the current task ends
   collect();
   expect(lists.map((list) => list.deref() !== undefined)).toEqual([false, false, true]);
-  expect(log.entry(4)).toHaveProperty("places.length", 1_000);
+  expect(log.entry(4)).toHaveProperty("refs.length", 1_000);
 });

@@ -8,7 +8,7 @@ import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { assert, verify } from "../../invariant.ts";
 import { LogSegment, SEGMENT } from "./log-segment.ts";
 import type { LogEntry } from "./logged-revision.ts";
-import type { Place } from "./version-block.ts";
+import type { VersionRef } from "./version-block.ts";
 
 /** The history of the store. */
 export class RevisionLog {
@@ -35,8 +35,8 @@ export class RevisionLog {
 
   append(entry: LogEntry, time: number, freedBytes: number, author = EMPTY): void {
     verify(() => assert(freedBytes >= 0, () => `revision ${this.#end} makes ${freedBytes} bytes unreachable`));
-    const place = (this.#end - this.#base) % SEGMENT;
-    if (place === 0) this.#segments.push(new LogSegment(time));
+    const ref = (this.#end - this.#base) % SEGMENT;
+    if (ref === 0) this.#segments.push(new LogSegment(time));
     this.#segments[this.#segments.length - 1]!.append(entry, time, freedBytes, author);
     this.#end++;
   }
@@ -56,18 +56,18 @@ export class RevisionLog {
   }
 
   /** Must be called when a version of a revision has moved. */
-  moved(revision: number, from: Place, to: Place): void {
+  moved(revision: number, from: VersionRef, to: VersionRef): void {
     const segment = this.#segment(revision);
     const at = (revision - this.#base) % SEGMENT;
-    const places = segment.listedPlaces(at);
-    if (places === null) {
-      const known = segment.movePlace(at, to);
+    const refs = segment.listedRefs(at);
+    if (refs === null) {
+      const known = segment.moveRef(at, to);
       return assert(known === from, () => `revision ${revision} refers to another version than the one that has moved`);
     }
     // Versions mostly move in the order in which they were written.
-    if (places[this.#movedAt] !== from) this.#movedAt = places.indexOf(from);
+    if (refs[this.#movedAt] !== from) this.#movedAt = refs.indexOf(from);
     assert(this.#movedAt >= 0, () => `revision ${revision} lacks a version that has moved`);
-    places[this.#movedAt++] = to;
+    refs[this.#movedAt++] = to;
   }
 
   time(revision: number): number {
@@ -83,12 +83,12 @@ export class RevisionLog {
     let total = 0;
     for (let revision = from; revision <= to;) {
       const segment = this.#segment(revision);
-      const place = (revision - this.#base) % SEGMENT;
-      if (place === 0 && revision + SEGMENT - 1 <= to) {
+      const ref = (revision - this.#base) % SEGMENT;
+      if (ref === 0 && revision + SEGMENT - 1 <= to) {
         total += segment.freedTotal;
         revision += SEGMENT;
       } else {
-        total += segment.freed(place);
+        total += segment.freed(ref);
         revision++;
       }
     }
@@ -100,12 +100,12 @@ export class RevisionLog {
     let total = 0;
     for (let revision = from; revision <= to;) {
       const segment = this.#segment(revision);
-      const place = (revision - this.#base) % SEGMENT;
-      if (place === 0 && revision + SEGMENT - 1 <= to && total + segment.freedTotal < bytes) {
+      const ref = (revision - this.#base) % SEGMENT;
+      if (ref === 0 && revision + SEGMENT - 1 <= to && total + segment.freedTotal < bytes) {
         total += segment.freedTotal;
         revision += SEGMENT;
       } else {
-        total += segment.freed(place);
+        total += segment.freed(ref);
         if (total >= bytes) return { revision, bytes: total };
         revision++;
       }

@@ -67,21 +67,21 @@ const compare = (a: Rank, b: Rank): number => (a < b ? -1 : a > b ? 1 : 0);
 export function* firstInOrder<T>(
   slices: Iterable<readonly Ranked<T>[]>,
   { sortOrder, limit }: Omit<Sorting, "sortTarget">,
-  onBar?: (rank: Rank) => void,
+  onCutoff?: (rank: Rank) => void,
 ): Steps<T[]> {
   const sign = sortOrder === "descend" ? -1 : 1;
-  const keptMax = limit <= FEW ? limit : 2 * limit;
+  const candidatesMax = limit <= FEW ? limit : 2 * limit;
   let candidates = new Candidates<T>();
-  let bar: Rank | undefined;
+  let cutoff: Rank | undefined;
   for (const slice of slices) {
     const before = candidates.bytes;
-    for (const { rank, item } of slice) if (bar === undefined || sign * compare(rank, bar) < 0) candidates.add(rank, item);
-    if (candidates.items.length > keptMax) {
+    for (const { rank, item } of slice) if (cutoff === undefined || sign * compare(rank, cutoff) < 0) candidates.add(rank, item);
+    if (candidates.items.length > candidatesMax) {
       const best = new Candidates<T>();
       yield* candidates.first(limit, sign, (rank, item) => best.add(rank, item));
       candidates = best;
-      bar = best.ranks.at(-1)!;
-      onBar?.(bar);
+      cutoff = best.ranks.at(-1)!;
+      onCutoff?.(cutoff);
     }
     yield candidates.bytes - before;
   }

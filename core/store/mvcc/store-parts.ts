@@ -3,14 +3,14 @@ import type { CompactedDeletions } from "./compacted-deletions.ts";
 import type { CountedTree } from "./counted-tree.ts";
 import type { KeyHistories } from "./key-histories.ts";
 import type { RevisionLog } from "./revision-log.ts";
-import type { Place } from "./version-block.ts";
+import type { VersionRef } from "./version-block.ts";
 import type { VersionBlocks } from "./version-blocks.ts";
 
 /** The versions, and the three ways to find them: by key, by key and revision, and by revision. */
 export interface StoreParts {
   readonly blocks: VersionBlocks;
   /** The newest version of each key. The keys that exist are counted. */
-  readonly tree: CountedTree<Place>;
+  readonly tree: CountedTree<VersionRef>;
   readonly histories: KeyHistories;
   readonly log: RevisionLog;
 }
@@ -20,7 +20,7 @@ export interface LoadedVersions {
   readonly revision: number;
   readonly compactedRevision: number;
   /** The newest version of each key, in the order of the keys. */
-  readonly newest: readonly Place[];
+  readonly newest: readonly VersionRef[];
   readonly blocks: VersionBlocks;
   readonly log: RevisionLog;
   readonly bytes: number;

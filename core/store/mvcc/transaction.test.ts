@@ -14,9 +14,9 @@ const del = (key: string, end = ""): Operation => ({ op: "delete", key: b(key), 
 const range = (key: string): Operation => ({ op: "range", ...rangeOf(key) });
 const txn = (success: Operation[], failure: Operation[] = []): Operation & TxnRequest => ({ op: "txn", compare: [], success, failure });
 
-function refusal(act: () => void): string {
+function refusal(action: () => void): string {
   try {
-    act();
+    action();
   } catch (error) {
     if (isQuorateError(error)) return error.reason;
     throw error;

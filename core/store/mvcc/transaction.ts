@@ -164,8 +164,8 @@ export function executeAppend(request: AppendRequest, context: TransactionContex
 /** @param earlier number of appends before this one in the same transaction */
 function writeAppend(request: AppendRequest, earlier: number, { store, keys }: TransactionContext): AppendResult {
   const number = String(store.openRevision).padStart(20, "0");
-  const place = earlier === 0 ? "" : `.${String(earlier).padStart(4, "0")}`;
-  const key = (request.prefix + ascii(number + place) + request.suffix) as Bytes;
+  const ordinal = earlier === 0 ? "" : `.${String(earlier).padStart(4, "0")}`;
+  const key = (request.prefix + ascii(number + ordinal) + request.suffix) as Bytes;
   keys.put(key, request.value, request.lease, request.contentType);
   return { op: "append", key };
 }
@@ -222,16 +222,16 @@ export interface LongRangeOp {
 /** Executes a transaction that only reads, unless its ranges take long. @throws QuorateError futureRevision, compacted */
 export function openTxn(request: TxnRequest, context: TransactionContext): TxnResult | LongTxn {
   const plan = checkedPlan(request, context);
-  if (looksOfPlan(plan, context.store) > LOOKS_AT_ONCE) return openPlan(plan, context.store);
+  if (costOfPlan(plan, context.store) > LOOKS_AT_ONCE) return openPlan(plan, context.store);
   const budget = atOnce();
   const result = runPlan(plan, { context, appends: 0, few: null, budget });
   return budget.isSpent ? openPlan(plan, context.store) : result;
 }
 
-function looksOfPlan({ operations, nested }: Plan, store: VersionStore): number {
-  let looks = nested.reduce((sum, plan) => sum + looksOfPlan(plan, store), 0);
-  for (const operation of operations) if (operation.op === "range") looks += looksOf(operation, store);
-  return looks;
+function costOfPlan({ operations, nested }: Plan, store: VersionStore): number {
+  let cost = nested.reduce((sum, plan) => sum + costOfPlan(plan, store), 0);
+  for (const operation of operations) if (operation.op === "range") cost += looksOf(operation, store);
+  return cost;
 }
 
 function openPlan({ succeeded, operations, nested }: Plan, store: VersionStore): LongTxn {

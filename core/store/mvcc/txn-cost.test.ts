@@ -21,18 +21,18 @@ test("the keys that a transaction scans are limited, unless it scans each only o
     }
   };
   const many = <T>(count: number, one: T): T[] => Array.from({ length: count }, () => one);
-  const effort = (request: Partial<TxnRequest>): number => effortOf({ compare: [], success: [], failure: [], ...request }, store);
-  expect(effort({ compare: [compare], success: [all], failure: [{ ...all, limit: 100 }] })).toBe(120_000);
-  expect(effort({ success: many(3, { ...all, limit: 100 }) })).toBe(303);
-  expect(effort({ success: [{ ...all, end: "k10" as Bytes, limit: 1_000 }] })).toBe(2);
-  expect(effort({ success: [{ ...all, limit: 1, minModRevision: 9 }] })).toBe(60_000);
-  expect(effort({ compare: [{ ...compare, operator: "equal" }] })).toBe(1);
-  expect(effort({ compare: [{ ...compare, end: "k10" as Bytes }] })).toBe(2);
+  const cost = (request: Partial<TxnRequest>): number => effortOf({ compare: [], success: [], failure: [], ...request }, store);
+  expect(cost({ compare: [compare], success: [all], failure: [{ ...all, limit: 100 }] })).toBe(120_000);
+  expect(cost({ success: many(3, { ...all, limit: 100 }) })).toBe(303);
+  expect(cost({ success: [{ ...all, end: "k10" as Bytes, limit: 1_000 }] })).toBe(2);
+  expect(cost({ success: [{ ...all, limit: 1, minModRevision: 9 }] })).toBe(60_000);
+  expect(cost({ compare: [{ ...compare, operator: "equal" }] })).toBe(1);
+  expect(cost({ compare: [{ ...compare, end: "k10" as Bytes }] })).toBe(2);
   // A limit does not bound a filtered or historical scan.
   expect(refused({ success: many(9, { ...all, limit: 1, minModRevision: 9 }) })).toBe("tooManyKeys");
   expect(refused({ success: many(9, { ...all, limit: 1, revision: 1 }) })).toBe("tooManyKeys");
-  expect(effort({ success: [{ ...all, limit: 1, revision: 1 }] })).toBe(60_000);
-  expect(effort({ success: [{ ...all, key: "k100" as Bytes, end: "k101" as Bytes, revision: 1 }] })).toBe(111);
+  expect(cost({ success: [{ ...all, limit: 1, revision: 1 }] })).toBe(60_000);
+  expect(cost({ success: [{ ...all, key: "k100" as Bytes, end: "k101" as Bytes, revision: 1 }] })).toBe(111);
   expect(refused({ success: many(9, { ...all, limit: 1, minModRevision: 1 }) })).toBe("none");
   expect(refused({ success: many(8, all) })).toBe("none");
   expect(refused({ success: many(9, all) })).toBe("tooManyKeys");

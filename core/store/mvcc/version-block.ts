@@ -1,5 +1,5 @@
 /**
- * How versions are written in a block of memory. See version-blocks.ts.
+ * The layout of versions in a block. See version-blocks.ts.
  *
  *     word 0   modification revision, low 32 bits             word 5   hash of the version, see `versionHash`
  *          1   creation revision, low 32 bits                      6   previous version of the key, or 0
@@ -8,9 +8,9 @@
  *          4   high bits of word 1 and 2                           9   length of the value
  *     then the key, the value, the lease, and the content type after its length
  *
- * Snapshots of members contain versions in this form too (copied-versions.ts), so it cannot change without a new one there.
+ * Snapshots of members contain versions in this form too (copied-versions.ts), so it cannot change without a new snapshot format.
  *
- * One command can delete all keys, and copying their names would take seconds. So in memory, but never in a snapshot, the mark of a deletion
+ * One command can delete all keys, and copying their names would take seconds. So in memory, but never in a snapshot, a tombstone
  * may *borrow* the key of the previous version, which compaction frees together with it. Its own key is then empty, and word 5 has the length.
  */
 import { type Bytes, EMPTY, bytesFrom, viewOf, writeBytes } from "../../bytes/bytes.ts";
@@ -23,23 +23,23 @@ import { SHARED_VALUE_BYTES, type ValueMemory, sharedValue } from "./shared-valu
 import { HASH_SEED, type VersionNumbers, finishHash, hashNumber, hashPart, makeTombstone, makeVersion } from "./version.ts";
 
 /** A reference to a version: the number of its block, and its offset there in units of eight bytes. Never 0. */
-export type Place = number;
+export type VersionRef = number;
 
 /** The null reference. */
-export const NOWHERE: Place = 0;
+export const NO_REF: VersionRef = 0;
 
 /** Positions are multiples of this. */
 export const UNIT_BITS = 3;
 export const UNIT_BYTES = 1 << UNIT_BITS;
 /** The largest block has this number of positions. */
-export const PLACE_BITS = 22;
-export const POSITIONS = 2 ** PLACE_BITS;
+export const POSITION_BITS = 22;
+export const POSITIONS = 2 ** POSITION_BITS;
 export const POSITION_MASK = POSITIONS - 1;
 /**
  * Blocks of this size go back to the system as soon as they are freed. Smaller ones often do not, because the C library keeps their memory
  * (glibc, for everything below 32 MiB).
  */
-export const BLOCK_BYTES_MAX = 1 << (PLACE_BITS + UNIT_BITS);
+export const BLOCK_BYTES_MAX = 1 << (POSITION_BITS + UNIT_BITS);
 
 export const HEAD_WORDS = 10;
 export const HEAD_BYTES = HEAD_WORDS * 4;
@@ -59,7 +59,7 @@ export const BORROWED_LENGTH = 5;
 
 /** Beyond this many equal bytes, comparing strings is faster. */
 const COMPARED_BYTES_MAX = 16;
-const PIECE_BYTES = 32 * 1024;
+const CHUNK_BYTES = 32 * 1024;
 
 let blocksMade = 0;
 
@@ -156,11 +156,11 @@ export function versionAt(block: Block, word: number, known?: Bytes, keyOnly: Wi
 }
 
 /** Copying a shorter value is as fast as creating a placeholder. */
-const STAND_IN_BYTES = 1_024;
+const PLACEHOLDER_BYTES = 1_024;
 
 function valueIn(block: Block, from: number, to: number, keyOnly: false | "sized"): Bytes {
   // Engines represent a repeated string as a small rope, and flatten it only when it is read.
-  if (keyOnly === "sized" && to - from >= STAND_IN_BYTES) return " ".repeat(to - from) as Bytes;
+  if (keyOnly === "sized" && to - from >= PLACEHOLDER_BYTES) return " ".repeat(to - from) as Bytes;
   return to - from < SHARED_VALUE_BYTES ? bytesFrom(block.bytes, from, to) : sharedValue(block, from, to);
 }
 
@@ -185,8 +185,8 @@ export function compareFieldAt(block: Block, word: number, field: SortTarget, ot
     if (length < COMPARED_BYTES_MAX) return words[word + 9]! - other.length;
     // Compare in chunks, because large strings need fresh memory.
     const common = Math.min(words[word + 9]!, other.length);
-    for (let at = 0; at < common; at += PIECE_BYTES) {
-      const end = Math.min(at + PIECE_BYTES, common);
+    for (let at = 0; at < common; at += CHUNK_BYTES) {
+      const end = Math.min(at + CHUNK_BYTES, common);
       const order = textOrder(bytesFrom(bytes, from + at, from + end), other.slice(at, end) as Bytes);
       if (order !== 0) return order;
     }

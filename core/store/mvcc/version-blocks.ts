@@ -2,7 +2,7 @@
  * The versions of all keys as bytes, in blocks outside the JavaScript heap. A million versions are a few hundred blocks for the garbage
  * collector, instead of a million objects that it has to visit again and again.
  *
- * A version is written once, at the end of the newest block. Its place, a 32-bit number, stands for it everywhere else. Versions of the same
+ * A version is written once, at the end of the newest block. Its ref, a 32-bit number, identifies it everywhere else. Versions of the same
  * key are linked in both directions:
  *
  *     index: key ──> newest ──previous──> older ──previous──> oldest
@@ -18,7 +18,7 @@ import type { VersionHead, WithoutValues } from "../version-store-port.ts";
 import { isSameContent } from "../same-content.ts";
 import { readCopy } from "./copied-versions.ts";
 import { type KeptForm, KeptVersions } from "./kept-versions.ts";
-import type { Places } from "./place-runs.ts";
+import type { VersionRefs } from "./place-runs.ts";
 import { looksFor } from "./read-budget.ts";
 import { HASH_SEED, type ReadVersion, VERSION_OVERHEAD_BYTES, hashPart } from "./version.ts";
 import type { VersionRow } from "./version-row.ts";
@@ -31,11 +31,11 @@ import {
   HIGH_BITS,
   HIGH_MASK,
   KEY_LENGTH_MASK,
-  NOWHERE,
-  PLACE_BITS,
+  NO_REF,
+  POSITION_BITS,
   POSITIONS,
   POSITION_MASK,
-  type Place,
+  type VersionRef,
   REMOVED,
   UNIT_BITS,
   UNIT_BYTES,
@@ -55,7 +55,7 @@ import {
 
 /** A small store has small blocks: each new one is as large as all before it together, within these limits. */
 const BLOCK_BYTES_MIN = 1 << 20;
-const BLOCKS_MAX = 2 ** (32 - PLACE_BITS);
+const BLOCKS_MAX = 2 ** (32 - POSITION_BITS);
 /** A version larger than this fraction of a block gets its own block, so that little space is wasted at the end of blocks. */
 const SHARED_PART = 0.25;
 
@@ -65,10 +65,10 @@ const GAPS_BLOCKS_MIN = 4;
 const GAPS_PART = 0.25;
 
 const PAGE_BYTES = 4_096;
-const TOUCHED_AT_ONCE = 64 * PAGE_BYTES;
+const PREFAULT_STEP = 64 * PAGE_BYTES;
 
 /** Called when a version moves. The old ref is still readable. */
-export type Moved = (from: Place, to: Place) => void;
+export type Moved = (from: VersionRef, to: VersionRef) => void;
 
 export class VersionBlocks {
   /** By number. Numbers of freed blocks are reused. There is no block 0, so ref 0 is never valid. */
@@ -90,7 +90,7 @@ export class VersionBlocks {
   /** @param bytesMin size of the smallest block, a multiple of 8 @param bytesMax size of the largest one */
   constructor(bytesMin = BLOCK_BYTES_MIN, bytesMax = BLOCK_BYTES_MAX) {
     // A higher offset would overflow into the block number.
-    assert(bytesMax <= 2 ** (PLACE_BITS + UNIT_BITS), () => `refs cannot address a block of ${bytesMax} bytes`);
+    assert(bytesMax <= 2 ** (POSITION_BITS + UNIT_BITS), () => `refs cannot address a block of ${bytesMax} bytes`);
     this.#bytesMin = bytesMin;
     this.#bytesMax = bytesMax;
   }
@@ -105,73 +105,73 @@ export class VersionBlocks {
     return this.#used;
   }
 
-  #blockOf(place: Place): Block {
-    return this.#blocks[place >>> PLACE_BITS]!;
+  #blockOf(ref: VersionRef): Block {
+    return this.#blocks[ref >>> POSITION_BITS]!;
   }
 
   /** The block of a version, for bulk readers. */
-  blockAt(place: Place): Block {
-    return this.#blockOf(place);
+  blockAt(ref: VersionRef): Block {
+    return this.#blockOf(ref);
   }
 
   /**
    * Adds a version.
-   * @param previous the version before it of the same key, or `NOWHERE`
+   * @param previous the version before it of the same key, or `NO_REF`
    */
-  add(kv: ReadVersion, previous: Place): Place {
+  add(kv: ReadVersion, previous: VersionRef): VersionRef {
     const { key, value } = kv;
-    const place = this.#begin(kv, key.length, value.length, previous);
-    const { bytes } = this.#blockOf(place);
-    const keyAt = ((place & POSITION_MASK) << UNIT_BITS) + HEAD_BYTES;
+    const ref = this.#begin(kv, key.length, value.length, previous);
+    const { bytes } = this.#blockOf(ref);
+    const keyAt = ((ref & POSITION_MASK) << UNIT_BITS) + HEAD_BYTES;
     writeBytes(key, bytes, keyAt);
     const at = keyAt + key.length;
     if (typeof value === "string") writeBytes(value, bytes, at);
     else bytes.set(value, at);
-    if (kv.version > 0) this.setHash(place);
-    return place;
+    if (kv.version > 0) this.setHash(ref);
+    return ref;
   }
 
   /** Like `add`, for a snapshot row. A row without a key has the key of the previous version. */
-  addRow(row: VersionRow, previous: Place): Place {
+  addRow(row: VersionRow, previous: VersionRef): VersionRef {
     const { view, hasSameKey, valueAt, valueEnd } = row;
     const source = hasSameKey ? this.#blockOf(previous).view : view;
     const from = hasSameKey ? this.#keyAt(previous) : row.keyAt;
     const length = hasSameKey ? this.#keyLength(previous) : row.keyEnd - from;
-    const place = this.#begin(row, length, valueEnd - valueAt, previous);
-    const block = this.#blockOf(place);
-    const at = this.#keyAt(place);
+    const ref = this.#begin(row, length, valueEnd - valueAt, previous);
+    const block = this.#blockOf(ref);
+    const at = this.#keyAt(ref);
     let hash = hashPart(HASH_SEED, source, from, from + length, block.view, at);
     hash = hashPart(hash, view, valueAt, valueEnd, block.view, at + length);
-    const word = (place & POSITION_MASK) << 1;
+    const word = (ref & POSITION_MASK) << 1;
     if (row.version > 0) block.words[word + 5] = hashAfter(hash, block, word);
-    return place;
+    return ref;
   }
 
   /** Appends raw, unlinked versions from a snapshot (copied-versions.ts). @returns the ref of the first */
-  addCopies(copies: Uint8Array): Place {
-    const place = this.#reserve(copies.length);
-    this.#blockOf(place).bytes.set(copies, (place & POSITION_MASK) << UNIT_BITS);
-    return place;
+  addCopies(copies: Uint8Array): VersionRef {
+    const ref = this.#reserve(copies.length);
+    this.#blockOf(ref).bytes.set(copies, (ref & POSITION_MASK) << UNIT_BITS);
+    return ref;
   }
 
   /** See `readCopy`. @param available number of copied bytes from this ref on */
-  readCopy(place: Place, room: number, row: VersionRow): number {
-    const word = (place & POSITION_MASK) << 1;
-    return readCopy(this.#blockOf(place), word, word + (room >>> 2), row);
+  readCopy(ref: VersionRef, available: number, row: VersionRow): number {
+    const word = (ref & POSITION_MASK) << 1;
+    return readCopy(this.#blockOf(ref), word, word + (available >>> 2), row);
   }
 
   /** Links a copy. */
-  linkCopy(place: Place, previous: Place): void {
-    this.#setPrevious(place, previous);
-    this.#setNext(place, NOWHERE);
-    if (previous !== NOWHERE) this.#follow(previous, place);
+  linkCopy(ref: VersionRef, previous: VersionRef): void {
+    this.#setPrevious(ref, previous);
+    this.#setNext(ref, NO_REF);
+    if (previous !== NO_REF) this.#follow(previous, ref);
   }
 
   /** Compares the keys of two versions. @returns a number below, above or equal to 0 */
-  compareKeys(place: Place, other: Place): number {
-    const [bytes, otherBytes] = [this.#blockOf(place).bytes, this.#blockOf(other).bytes];
-    const [from, otherFrom] = [this.#keyAt(place), this.#keyAt(other)];
-    const [length, otherLength] = [this.#keyLength(place), this.#keyLength(other)];
+  compareKeys(ref: VersionRef, other: VersionRef): number {
+    const [bytes, otherBytes] = [this.#blockOf(ref).bytes, this.#blockOf(other).bytes];
+    const [from, otherFrom] = [this.#keyAt(ref), this.#keyAt(other)];
+    const [length, otherLength] = [this.#keyLength(ref), this.#keyLength(other)];
     for (let at = 0; at < length && at < otherLength; at++) {
       const difference = bytes[from + at]! - otherBytes[otherFrom + at]!;
       if (difference !== 0) return difference;
@@ -179,19 +179,19 @@ export class VersionBlocks {
     return length - otherLength;
   }
 
-  #keyAt(place: Place): number {
-    return ((place & POSITION_MASK) << UNIT_BITS) + HEAD_BYTES;
+  #keyAt(ref: VersionRef): number {
+    return ((ref & POSITION_MASK) << UNIT_BITS) + HEAD_BYTES;
   }
 
-  #keyLength(place: Place): number {
-    return this.#blockOf(place).words[((place & POSITION_MASK) << 1) + 8]! & KEY_LENGTH_MASK;
+  #keyLength(ref: VersionRef): number {
+    return this.#blockOf(ref).words[((ref & POSITION_MASK) << 1) + 8]! & KEY_LENGTH_MASK;
   }
 
   /** Whether the key of a version sorts before the key of a row, which must have one. */
-  isBefore(place: Place, { view, keyAt, keyEnd }: VersionRow): boolean {
-    const own = this.#blockOf(place).view;
-    const from = this.#keyAt(place);
-    const [length, otherLength] = [this.#keyLength(place), keyEnd - keyAt];
+  isBefore(ref: VersionRef, { view, keyAt, keyEnd }: VersionRow): boolean {
+    const own = this.#blockOf(ref).view;
+    const from = this.#keyAt(ref);
+    const [length, otherLength] = [this.#keyLength(ref), keyEnd - keyAt];
     for (let at = 0; at < length && at < otherLength; at++) {
       const difference = own.getUint8(from + at) - view.getUint8(keyAt + at);
       if (difference !== 0) return difference < 0;
@@ -200,12 +200,12 @@ export class VersionBlocks {
   }
 
   /** Writes all fields of a version except key and value. */
-  #begin(kv: VersionRow | ReadVersion, keyLength: number, valueLength: number, previous: Place): Place {
-    const place = this.#reserve(sizeOf(kv, keyLength, valueLength));
-    writeVersionHead(this.#blockOf(place), (place & POSITION_MASK) << 1, kv, keyLength, valueLength);
-    this.#setPrevious(place, previous);
-    if (previous !== NOWHERE) this.#follow(previous, place);
-    return place;
+  #begin(kv: VersionRow | ReadVersion, keyLength: number, valueLength: number, previous: VersionRef): VersionRef {
+    const ref = this.#reserve(sizeOf(kv, keyLength, valueLength));
+    writeVersionHead(this.#blockOf(ref), (ref & POSITION_MASK) << 1, kv, keyLength, valueLength);
+    this.#setPrevious(ref, previous);
+    if (previous !== NO_REF) this.#follow(previous, ref);
+    return ref;
   }
 
   /**
@@ -214,76 +214,76 @@ export class VersionBlocks {
    * @param withLeased whether versions with a lease are allowed
    * @returns the sums of their hashes, their sizes and the tombstones' sizes; null, without any change, if one needs the general path
    */
-  addTombstones(places: Place[], modRevision: number, withLeased: boolean): { hash: number; bytes: number; ownBytes: number } | null {
+  addTombstones(refs: VersionRef[], modRevision: number, withLeased: boolean): { hash: number; bytes: number; ownBytes: number } | null {
     const blocks = this.#blocks;
     const low = modRevision >>> 0;
     let [hash, keyBytes, valueBytes] = [0, 0, 0];
-    for (let at = 0; at < places.length; at++) {
-      const { words } = blocks[places[at]! >>> PLACE_BITS]!;
-      const word = (places[at]! & POSITION_MASK) << 1;
+    for (let at = 0; at < refs.length; at++) {
+      const { words } = blocks[refs[at]! >>> POSITION_BITS]!;
+      const word = (refs[at]! & POSITION_MASK) << 1;
       const keyLength = words[word + 8]!;
       if (keyLength > KEY_LENGTH_MASK || words[word] === low || (!withLeased && words[word + 3]! >>> HIGH_BITS > 0)) return null;
       hash = (hash + words[word + 5]!) | 0;
       keyBytes += keyLength;
       valueBytes += words[word + 9]!;
     }
-    const size = places.length * HEAD_BYTES;
+    const size = refs.length * HEAD_BYTES;
     const block = blocks[this.#newest];
     if (block === undefined || block.end + size > block.bytes.length) return null;
     const high = Math.floor(modRevision / WORD);
     const { words } = block;
-    for (let at = 0, place = this.#take(this.#newest, size); at < places.length; at++) {
-      const from = blocks[places[at]! >>> PLACE_BITS]!.words;
-      const fromWord = (places[at]! & POSITION_MASK) << 1;
-      const word = (place & POSITION_MASK) << 1;
+    for (let at = 0, ref = this.#take(this.#newest, size); at < refs.length; at++) {
+      const from = blocks[refs[at]! >>> POSITION_BITS]!.words;
+      const fromWord = (refs[at]! & POSITION_MASK) << 1;
+      const word = (ref & POSITION_MASK) << 1;
       words[word] = low;
       words[word + 3] = high;
       words[word + BORROWED_LENGTH] = from[fromWord + 8]!;
-      words[word + 6] = places[at]!;
-      places[at] = from[fromWord + 7] = place;
-      place += HEAD_BYTES >>> UNIT_BITS;
+      words[word + 6] = refs[at]!;
+      refs[at] = from[fromWord + 7] = ref;
+      ref += HEAD_BYTES >>> UNIT_BITS;
     }
-    const ownBytes = keyBytes + places.length * VERSION_OVERHEAD_BYTES;
+    const ownBytes = keyBytes + refs.length * VERSION_OVERHEAD_BYTES;
     return { hash, bytes: ownBytes + valueBytes, ownBytes };
   }
 
   /** Adds a tombstone after a version, at a later revision. It borrows the version's key: see version-block.ts. */
-  addTombstone(of: Place, modRevision: number): Place {
+  addTombstone(of: VersionRef, modRevision: number): VersionRef {
     assert(this.isLive(of), () => "a key is deleted twice");
-    const place = this.#reserve(HEAD_BYTES);
-    const { words } = this.#blockOf(place);
-    const word = (place & POSITION_MASK) << 1;
+    const ref = this.#reserve(HEAD_BYTES);
+    const { words } = this.#blockOf(ref);
+    const word = (ref & POSITION_MASK) << 1;
     // All other words are 0, because no part of a block is written twice.
     words[word] = modRevision;
     words[word + 3] = Math.floor(modRevision / WORD);
     words[word + BORROWED_LENGTH] = this.#keyLength(of);
     words[word + 6] = of;
-    this.#follow(of, place);
-    return place;
+    this.#follow(of, ref);
+    return ref;
   }
 
   /** The version that stores this version's key: itself, unless the key is borrowed. */
-  withKey(place: Place): Place {
-    if (borrowedAt(this.#blockOf(place), (place & POSITION_MASK) << 1) === 0) return place;
-    const previous = this.previous(place);
-    assert(previous !== NOWHERE, () => `the key that revision ${this.modRevision(place)} has deleted is read after it was freed`);
+  withKey(ref: VersionRef): VersionRef {
+    if (borrowedAt(this.#blockOf(ref), (ref & POSITION_MASK) << 1) === 0) return ref;
+    const previous = this.previous(ref);
+    assert(previous !== NO_REF, () => `the key that revision ${this.modRevision(ref)} has deleted is read after it was freed`);
     return previous;
   }
 
   /** Links a new version to the one before it. */
-  #follow(previous: Place, place: Place): void {
-    const [before, after] = [this.modRevision(previous), this.modRevision(place)];
+  #follow(previous: VersionRef, ref: VersionRef): void {
+    const [before, after] = [this.modRevision(previous), this.modRevision(ref)];
     assert(before < after, () => `a version of revision ${after} follows one of revision ${before}`);
     assert(!this.#isRemoved(previous), () => `the version before that of revision ${after} was removed`);
-    this.#setNext(previous, place);
+    this.#setNext(previous, ref);
   }
 
-  #isRemoved(place: Place): boolean {
-    return (this.#blockOf(place).words[((place & POSITION_MASK) << 1) + 8]! & REMOVED) !== 0;
+  #isRemoved(ref: VersionRef): boolean {
+    return (this.#blockOf(ref).words[((ref & POSITION_MASK) << 1) + 8]! & REMOVED) !== 0;
   }
 
   /** Allocates space at the end of the newest block, or in a new one. */
-  #reserve(bytes: number): Place {
+  #reserve(bytes: number): VersionRef {
     const size = (bytes + UNIT_BYTES - 1) & -UNIT_BYTES;
     const newest = this.#blocks[this.#newest];
     if (newest !== undefined && newest.end + size <= newest.bytes.length) return this.#take(this.#newest, size);
@@ -313,16 +313,16 @@ export class VersionBlocks {
         if (this.#spare?.bytes.length !== this.#nextBytes) this.#spare = new Block(this.#nextBytes);
         this.#spare.bytes[beyond] = 0;
       }
-      if (ahead % TOUCHED_AT_ONCE === 0) yield;
+      if (ahead % PREFAULT_STEP === 0) yield;
     }
   }
 
-  #take(number: number, size: number): Place {
+  #take(number: number, size: number): VersionRef {
     const block = this.#blocks[number]!;
     const position = block.end >>> UNIT_BITS;
     block.end += size;
     block.used += size;
-    assertRoom(block);
+    assertInBounds(block);
     this.#written += size;
     this.#used += size;
     return number * POSITIONS + position;
@@ -354,139 +354,139 @@ export class VersionBlocks {
   // ---- reading
 
   /** Whether this version is a value and not a tombstone. */
-  isLive(place: Place): boolean {
-    const { words } = this.#blockOf(place);
-    const word = (place & POSITION_MASK) << 1;
+  isLive(ref: VersionRef): boolean {
+    const { words } = this.#blockOf(ref);
+    const word = (ref & POSITION_MASK) << 1;
     return words[word + 2] !== 0 || words[word + 4]! >>> HIGH_BITS !== 0;
   }
 
-  modRevision(place: Place): number {
-    const { words } = this.#blockOf(place);
-    const word = (place & POSITION_MASK) << 1;
+  modRevision(ref: VersionRef): number {
+    const { words } = this.#blockOf(ref);
+    const word = (ref & POSITION_MASK) << 1;
     return (words[word + 3]! & HIGH_MASK) * WORD + words[word]!;
   }
 
-  createRevision(place: Place): number {
-    const { words } = this.#blockOf(place);
-    const word = (place & POSITION_MASK) << 1;
+  createRevision(ref: VersionRef): number {
+    const { words } = this.#blockOf(ref);
+    const word = (ref & POSITION_MASK) << 1;
     return (words[word + 4]! & HIGH_MASK) * WORD + words[word + 1]!;
   }
 
-  version(place: Place): number {
-    const { words } = this.#blockOf(place);
-    const word = (place & POSITION_MASK) << 1;
+  version(ref: VersionRef): number {
+    const { words } = this.#blockOf(ref);
+    const word = (ref & POSITION_MASK) << 1;
     return (words[word + 4]! >>> HIGH_BITS) * WORD + words[word + 2]!;
   }
 
   /** The stored `versionHash`. Only valid for the newest version of an existing key. */
-  hash(place: Place): number {
-    return this.#blockOf(place).words[((place & POSITION_MASK) << 1) + 5]!;
+  hash(ref: VersionRef): number {
+    return this.#blockOf(ref).words[((ref & POSITION_MASK) << 1) + 5]!;
   }
 
   /** Computes the hash of a version. */
-  setHash(place: Place): number {
-    const block = this.#blockOf(place);
-    const word = (place & POSITION_MASK) << 1;
+  setHash(ref: VersionRef): number {
+    const block = this.#blockOf(ref);
+    const word = (ref & POSITION_MASK) << 1;
     return (block.words[word + 5] = hashAt(block, word));
   }
 
-  previous(place: Place): Place {
-    return this.#blockOf(place).words[((place & POSITION_MASK) << 1) + 6]!;
+  previous(ref: VersionRef): VersionRef {
+    return this.#blockOf(ref).words[((ref & POSITION_MASK) << 1) + 6]!;
   }
 
-  next(place: Place): Place {
-    return this.#blockOf(place).words[((place & POSITION_MASK) << 1) + 7]!;
+  next(ref: VersionRef): VersionRef {
+    return this.#blockOf(ref).words[((ref & POSITION_MASK) << 1) + 7]!;
   }
 
   /** The same as `versionBytes` of the version. */
-  bytes(place: Place): number {
-    const block = this.#blockOf(place);
-    const word = (place & POSITION_MASK) << 1;
-    return this.keyBytes(place) + block.words[word + 9]! + typeLengthAt(block, word) + VERSION_OVERHEAD_BYTES;
+  bytes(ref: VersionRef): number {
+    const block = this.#blockOf(ref);
+    const word = (ref & POSITION_MASK) << 1;
+    return this.keyBytes(ref) + block.words[word + 9]! + typeLengthAt(block, word) + VERSION_OVERHEAD_BYTES;
   }
 
-  valueBytes(place: Place): number {
-    return this.#blockOf(place).words[((place & POSITION_MASK) << 1) + 9]!;
+  valueBytes(ref: VersionRef): number {
+    return this.#blockOf(ref).words[((ref & POSITION_MASK) << 1) + 9]!;
   }
 
-  keyBytes(place: Place): number {
-    return this.#keyLength(place) || borrowedAt(this.#blockOf(place), (place & POSITION_MASK) << 1);
+  keyBytes(ref: VersionRef): number {
+    return this.#keyLength(ref) || borrowedAt(this.#blockOf(ref), (ref & POSITION_MASK) << 1);
   }
 
   /** @param bytesMax truncates the key to this length */
-  key(place: Place, bytesMax = Infinity): Bytes {
-    const { words, bytes } = this.#blockOf(place);
-    const word = (place & POSITION_MASK) << 1;
+  key(ref: VersionRef, bytesMax = Infinity): Bytes {
+    const { words, bytes } = this.#blockOf(ref);
+    const word = (ref & POSITION_MASK) << 1;
     assert((words[word + 8]! & REMOVED) === 0, () => "the key of a version is read after it was removed");
     const [at, length] = [(word + HEAD_WORDS) << 2, words[word + 8]! & KEY_LENGTH_MASK];
-    return length === 0 && this.keyBytes(place) > 0
-      ? this.key(this.withKey(place), bytesMax)
+    return length === 0 && this.keyBytes(ref) > 0
+      ? this.key(this.withKey(ref), bytesMax)
       : bytesFrom(bytes, at, at + Math.min(length, bytesMax));
   }
 
-  hasLease(place: Place): boolean {
-    return this.#blockOf(place).words[((place & POSITION_MASK) << 1) + 3]! >>> HIGH_BITS > 0;
+  hasLease(ref: VersionRef): boolean {
+    return this.#blockOf(ref).words[((ref & POSITION_MASK) << 1) + 3]! >>> HIGH_BITS > 0;
   }
 
   /** @param likely returned if equal, to avoid allocating a string */
-  lease(place: Place, likely = NO_LEASE): LeaseId {
-    return leaseAt(this.#blockOf(place), (place & POSITION_MASK) << 1, likely);
+  lease(ref: VersionRef, likely = NO_LEASE): LeaseId {
+    return leaseAt(this.#blockOf(ref), (ref & POSITION_MASK) << 1, likely);
   }
 
-  head(place: Place, likelyLease = NO_LEASE): VersionHead {
-    const block = this.#blockOf(place);
-    const lease = leaseAt(block, (place & POSITION_MASK) << 1, likelyLease);
-    return { createRevision: this.createRevision(place), modRevision: this.modRevision(place), version: this.version(place), lease };
+  head(ref: VersionRef, likelyLease = NO_LEASE): VersionHead {
+    const block = this.#blockOf(ref);
+    const lease = leaseAt(block, (ref & POSITION_MASK) << 1, likelyLease);
+    return { createRevision: this.createRevision(ref), modRevision: this.modRevision(ref), version: this.version(ref), lease };
   }
 
   /** @param known the key, if the caller has it */
-  read(place: Place, known?: Bytes, keyOnly: WithoutValues = false): KeyValue {
-    const block = this.#blockOf(place);
-    const word = (place & POSITION_MASK) << 1;
+  read(ref: VersionRef, known?: Bytes, keyOnly: WithoutValues = false): KeyValue {
+    const block = this.#blockOf(ref);
+    const word = (ref & POSITION_MASK) << 1;
     assert((block.words[word + 8]! & REMOVED) === 0, () => "a version is read after it was removed");
-    return versionAt(block, word, known ?? (borrowedAt(block, word) > 0 ? this.key(place) : undefined), keyOnly);
+    return versionAt(block, word, known ?? (borrowedAt(block, word) > 0 ? this.key(ref) : undefined), keyOnly);
   }
 
   /** Returns a lazy list of versions that stays readable even after they are removed. */
-  keep(places: Places, form?: KeptForm): KeptVersions {
+  keep(refs: VersionRefs, form?: KeptForm): KeptVersions {
     const blocks = new Map<number, Block>();
     const isSeen = new Uint8Array(this.#blocks.length);
-    for (let at = 0; at < places.length; at++) isSeen[places[at]! >>> PLACE_BITS] = 1;
+    for (let at = 0; at < refs.length; at++) isSeen[refs[at]! >>> POSITION_BITS] = 1;
     for (const [number, block] of this.#blocks.entries()) {
       if (block === undefined || isSeen[number] === 0) continue;
       block.isKept = true;
       blocks.set(number, block);
     }
-    return new KeptVersions(places, blocks, form);
+    return new KeptVersions(refs, blocks, form);
   }
 
   // ---- removing
 
-  #setNext(place: Place, next: Place): void {
-    this.#blockOf(place).words[((place & POSITION_MASK) << 1) + 7] = next;
+  #setNext(ref: VersionRef, next: VersionRef): void {
+    this.#blockOf(ref).words[((ref & POSITION_MASK) << 1) + 7] = next;
   }
 
-  #setPrevious(place: Place, previous: Place): void {
-    this.#blockOf(place).words[((place & POSITION_MASK) << 1) + 6] = previous;
+  #setPrevious(ref: VersionRef, previous: VersionRef): void {
+    this.#blockOf(ref).words[((ref & POSITION_MASK) << 1) + 6] = previous;
   }
 
   /** Takes a version out of the history of its key. Its content stays readable until `remove`. */
-  unlink(place: Place): void {
-    const [previous, next] = [this.previous(place), this.next(place)];
-    if (previous !== NOWHERE && this.next(previous) === place) this.#setNext(previous, next);
-    if (next !== NOWHERE) this.#setPrevious(next, previous);
-    this.#setNext(place, NOWHERE);
-    this.#setPrevious(place, NOWHERE);
+  unlink(ref: VersionRef): void {
+    const [previous, next] = [this.previous(ref), this.next(ref)];
+    if (previous !== NO_REF && this.next(previous) === ref) this.#setNext(previous, next);
+    if (next !== NO_REF) this.#setPrevious(next, previous);
+    this.#setNext(ref, NO_REF);
+    this.#setPrevious(ref, NO_REF);
   }
 
   /** Frees the memory of a version that nothing refers to any more. */
-  remove(place: Place): void {
-    const number = place >>> PLACE_BITS;
+  remove(ref: VersionRef): void {
+    const number = ref >>> POSITION_BITS;
     const block = must(this.#blocks[number], () => `a version is removed from block ${number}, which was freed`);
-    const word = (place & POSITION_MASK) << 1;
+    const word = (ref & POSITION_MASK) << 1;
     // A double free would release a block that still has versions.
-    assert(!this.#isRemoved(place), () => `a version in block ${number} is removed twice`);
-    verify(() => this.#checkUnlinked(place));
+    assert(!this.#isRemoved(ref), () => `a version in block ${number} is removed twice`);
+    verify(() => this.#checkUnlinked(ref));
     const size = sizeAt(block, word);
     block.words[word + 8]! |= REMOVED;
     block.used -= size;
@@ -539,7 +539,7 @@ export class VersionBlocks {
     return visited;
   }
 
-  #move(from: Place, size: number, moved: Moved): void {
+  #move(from: VersionRef, size: number, moved: Moved): void {
     const source = this.#blockOf(from);
     const at = (from & POSITION_MASK) << UNIT_BITS;
     const to = this.#reserve(size);
@@ -549,8 +549,8 @@ export class VersionBlocks {
       assert(isSame, () => `version ${this.modRevision(from)} of ${JSON.stringify(this.key(from))} has changed while it moved`);
     });
     const [previous, next] = [this.previous(to), this.next(to)];
-    if (previous !== NOWHERE) this.#setNext(previous, to);
-    if (next !== NOWHERE) this.#setPrevious(next, to);
+    if (previous !== NO_REF) this.#setNext(previous, to);
+    if (next !== NO_REF) this.#setPrevious(next, to);
     moved(from, to);
     this.remove(from);
   }
@@ -573,27 +573,27 @@ export class VersionBlocks {
   }
 
   /** Checks that the next version is newer, has the same key, and links back to this one. */
-  #checkLinks(place: Place): void {
-    const [previous, next] = [this.previous(place), this.next(place)];
-    const name = (): string => `version ${this.modRevision(place)} of ${JSON.stringify(this.key(place))}`;
-    const isThere = (one: Place): boolean => this.#blocks[one >>> PLACE_BITS] !== undefined && !this.#isRemoved(one);
-    const areThere = [previous, next].every((one) => one === NOWHERE || isThere(one));
+  #checkLinks(ref: VersionRef): void {
+    const [previous, next] = [this.previous(ref), this.next(ref)];
+    const name = (): string => `version ${this.modRevision(ref)} of ${JSON.stringify(this.key(ref))}`;
+    const isThere = (one: VersionRef): boolean => this.#blocks[one >>> POSITION_BITS] !== undefined && !this.#isRemoved(one);
+    const areThere = [previous, next].every((one) => one === NO_REF || isThere(one));
     assert(areThere, () => `${name()} is linked with a version that was removed`);
-    if (next === NOWHERE) return;
-    assert(this.keyBytes(next) === this.keyBytes(place), () => `${name()} is followed by a version with a key of another length`);
-    assert(this.previous(next) === place, () => `${name()} is followed by one that follows another one`);
-    assert(this.key(next) === this.key(place), () => `${name()} is followed by a version of another key`);
+    if (next === NO_REF) return;
+    assert(this.keyBytes(next) === this.keyBytes(ref), () => `${name()} is followed by a version with a key of another length`);
+    assert(this.previous(next) === ref, () => `${name()} is followed by one that follows another one`);
+    assert(this.key(next) === this.key(ref), () => `${name()} is followed by a version of another key`);
   }
 
   /** Checks that no neighbour links to a removed version. Such a link would dangle. */
-  #checkUnlinked(place: Place): void {
-    const [previous, next] = [this.previous(place), this.next(place)];
-    const isLinked = (previous !== NOWHERE && this.next(previous) === place) || (next !== NOWHERE && this.previous(next) === place);
-    assert(!isLinked, () => `version ${this.modRevision(place)} of ${JSON.stringify(this.key(place))} is removed, but others refer to it`);
+  #checkUnlinked(ref: VersionRef): void {
+    const [previous, next] = [this.previous(ref), this.next(ref)];
+    const isLinked = (previous !== NO_REF && this.next(previous) === ref) || (next !== NO_REF && this.previous(next) === ref);
+    assert(!isLinked, () => `version ${this.modRevision(ref)} of ${JSON.stringify(this.key(ref))} is removed, but others refer to it`);
   }
 }
 
 /** Typed arrays silently ignore out-of-bounds writes. */
-function assertRoom({ bytes, end }: Block): void {
+function assertInBounds({ bytes, end }: Block): void {
   assert(end <= bytes.length, () => `a block has ${bytes.length} bytes, but versions up to ${end}`);
 }

@@ -12,9 +12,9 @@ import {
   type Block,
   HEAD_BYTES,
   KEY_LENGTH_MASK,
-  NOWHERE,
+  NO_REF,
   POSITION_MASK,
-  type Place,
+  type VersionRef,
   UNIT_BYTES,
   sizeAt,
 } from "./version-block.ts";
@@ -41,11 +41,11 @@ export class VersionCopier {
   readonly #parts: () => StoreParts;
   readonly #bounds: HistoryBounds;
   /** A version of each of the next keys, the last key first. */
-  #listed: Place[] = [];
+  #listed: VersionRef[] = [];
   /** The key at which the next batch of `#listed` starts. */
   #unlisted: Bytes = EMPTY;
   /** The next version of the current key; `NO_REF` between two keys. */
-  #place = NOWHERE;
+  #ref = NO_REF;
   /** Whether the copier is still walking back to the first version of the current key. */
   #isGoingBack = false;
   /** The revision of the last copy; -1 if that had another key. */
@@ -69,17 +69,17 @@ export class VersionCopier {
     const { revision, compactedRevision } = this.#bounds;
     let count = 0;
     for (let left = STEP_VERSIONS; left > 0 && frame.length < length; left--) {
-      if (this.#place === NOWHERE && !this.#nextKey(parts)) break;
-      const place = this.#place;
-      const modRevision = blocks.modRevision(place);
+      if (this.#ref === NO_REF && !this.#nextKey(parts)) break;
+      const ref = this.#ref;
+      const modRevision = blocks.modRevision(ref);
       const isHistory = modRevision > compactedRevision;
-      this.#isGoingBack &&= isHistory && blocks.previous(place) !== NOWHERE;
-      if (this.#isGoingBack) this.#place = blocks.previous(place);
-      else if (modRevision > revision) this.#place = NOWHERE;
+      this.#isGoingBack &&= isHistory && blocks.previous(ref) !== NO_REF;
+      if (this.#isGoingBack) this.#ref = blocks.previous(ref);
+      else if (modRevision > revision) this.#ref = NO_REF;
       else {
-        this.#place = blocks.next(place);
-        if (!isHistory && !blocks.isLive(place)) continue;
-        this.#copy(parts, place, frame);
+        this.#ref = blocks.next(ref);
+        if (!isHistory && !blocks.isLive(ref)) continue;
+        this.#copy(parts, ref, frame);
         count++;
       }
     }
@@ -94,21 +94,21 @@ export class VersionCopier {
       if (this.#isDone) return false;
       this.#unlisted = successor(blocks.key(this.#listed[0]!));
     }
-    this.#place = this.#listed.pop()!;
+    this.#ref = this.#listed.pop()!;
     this.#isGoingBack = true;
     this.#copied = -1;
     return true;
   }
 
-  #copy({ blocks }: StoreParts, place: Place, frame: MsgpackWriter): void {
-    const modRevision = blocks.modRevision(place);
+  #copy({ blocks }: StoreParts, ref: VersionRef, frame: MsgpackWriter): void {
+    const modRevision = blocks.modRevision(ref);
     assert(modRevision > this.#copied, () => `version ${modRevision} of a key follows version ${this.#copied} in a snapshot`);
-    const block = blocks.blockAt(place);
-    const word = (place & POSITION_MASK) << 1;
+    const block = blocks.blockAt(ref);
+    const word = (ref & POSITION_MASK) << 1;
     const at = frame.length;
     frame.copy(block.view, word << 2, (word << 2) + sizeAt(block, word));
-    const withKey = blocks.withKey(place);
-    if (withKey !== place) addKey(frame, at, blocks.blockAt(withKey), withKey);
+    const withKey = blocks.withKey(ref);
+    if (withKey !== ref) addKey(frame, at, blocks.blockAt(withKey), withKey);
     const { view } = frame;
     view.setUint32(at + LINKS_AT, this.#copied < 0 ? 0 : 1, true);
     view.setUint32(at + LINKS_AT + 4, 0);
@@ -117,8 +117,8 @@ export class VersionCopier {
 }
 
 /** Appends the borrowed key to the last copy in a frame. @param head offset of the copy */
-function addKey(frame: MsgpackWriter, head: number, block: Block, place: Place): void {
-  const word = (place & POSITION_MASK) << 1;
+function addKey(frame: MsgpackWriter, head: number, block: Block, ref: VersionRef): void {
+  const word = (ref & POSITION_MASK) << 1;
   const [keyAt, length] = [(word << 2) + HEAD_BYTES, block.words[word + 8]! & KEY_LENGTH_MASK];
   frame.copy(block.view, keyAt, keyAt + length);
   frame.copy(ZEROS, 0, -length & (UNIT_BYTES - 1));

@@ -10,7 +10,7 @@ import {
   HIGH_MASK,
   KEY_LENGTH_MASK,
   POSITION_MASK,
-  type Place,
+  type VersionRef,
   REMOVED,
   WORD,
   leaseAt,
@@ -43,9 +43,9 @@ export class VersionInBlock implements HistoryVersion {
   }
 
   /** @param block the block of `ref` */
-  read(block: Block, place: Place): void {
+  read(block: Block, ref: VersionRef): void {
     const { words } = block;
-    const word = (place & POSITION_MASK) << 1;
+    const word = (ref & POSITION_MASK) << 1;
     assert((words[word + 8]! & REMOVED) === 0, () => "a version is read after it was removed");
     this.view = block.view;
     this.keyAt = (word + HEAD_WORDS) << 2;

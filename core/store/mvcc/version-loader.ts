@@ -21,13 +21,13 @@ import {
   HIGH_MASK,
   KEY_LENGTH_MASK,
   LEASE_LENGTH_MAX,
-  NOWHERE,
+  NO_REF,
   POSITION_MASK,
   UNIT_BITS,
   UNIT_BYTES,
   VERSION_MAX,
   WORD,
-  type Place,
+  type VersionRef,
 } from "./version-block.ts";
 import { VersionBlocks } from "./version-blocks.ts";
 import { VersionRow } from "./version-row.ts";
@@ -54,7 +54,7 @@ export interface VersionSink<V> {
    * @param copies only valid during the call @param areLocal whether this member computed their hashes
    * @returns their number, or an error description
    */
-  copies?(copies: Uint8Array, areOwn: boolean): number | string;
+  copies?(copies: Uint8Array, areLocal: boolean): number | string;
   /**
    * Adds the next revision.
    * @param order null if the revision wrote one key; otherwise, for each of its keys in byte order, the position in which it was written
@@ -102,16 +102,16 @@ export class VersionLoader implements VersionSink<LoadedVersions> {
   readonly #options: VersionLoaderOptions;
   readonly #blocks = new VersionBlocks();
   /** The newest version of each key. */
-  readonly #newest: Place[] = [];
+  readonly #newest: VersionRef[] = [];
   /** The versions written by each revision, in order of their keys, starting with `firstRecord`. */
-  readonly #written: (Place | Place[] | undefined)[] = [];
+  readonly #written: (VersionRef | VersionRef[] | undefined)[] = [];
   /** The bytes that each revision has made unreachable, starting with `firstRecord`. See `RevisionLog`. */
   readonly #freed: number[] = [];
   /** Revisions in which a key was written twice, which shows when its version number does not match the previous version. */
   readonly #twice = new Set<number>();
   readonly #log: RevisionLog;
-  /** The version that was added last, or `NOWHERE`. */
-  #last = NOWHERE;
+  /** The version that was added last, or `NO_REF`. */
+  #last = NO_REF;
   #lastRevision = -1;
   #lastLease: LeaseId = NO_LEASE;
   /** Scratch row for the fields of a copy. */
@@ -127,42 +127,42 @@ export class VersionLoader implements VersionSink<LoadedVersions> {
 
   version(row: VersionRow): string | null {
     const last = this.#last;
-    const isNext = last === NOWHERE || row.hasSameKey || this.#blocks.isBefore(last, row);
+    const isNext = last === NO_REF || row.hasSameKey || this.#blocks.isBefore(last, row);
     const wrong = faultOf(row, this.#lastRevision, isNext, this.#options);
     if (wrong !== null) return wrong;
     const fault = row.hasSameKey ? null : this.#closeKey();
-    const before = row.hasSameKey ? this.#newest.pop()! : NOWHERE;
+    const before = row.hasSameKey ? this.#newest.pop()! : NO_REF;
     const added = this.#blocks.addRow(row, before);
     this.#checkAdded(added, before, row);
     this.#added(added, before, row);
     return fault;
   }
 
-  copies(copies: Uint8Array, areOwn: boolean): number | string {
+  copies(copies: Uint8Array, areLocal: boolean): number | string {
     const [blocks, row] = [this.#blocks, this.#copy];
-    let place = blocks.addCopies(copies);
+    let ref = blocks.addCopies(copies);
     let count = 0;
     for (let left = copies.length; left > 0; count++) {
-      if (areOwn && writesCopies) {
-        const [from, keys] = [place, this.#newest.length];
-        place = this.#addPlain(from, left);
+      if (areLocal && writesCopies) {
+        const [from, keys] = [ref, this.#newest.length];
+        ref = this.#addPlain(from, left);
         count += this.#newest.length - keys;
-        left -= (place - from) << UNIT_BITS;
+        left -= (ref - from) << UNIT_BITS;
         if (left === 0) break;
       }
-      const size = blocks.readCopy(place, left, row);
+      const size = blocks.readCopy(ref, left, row);
       if (size === 0) return NOT_WHOLE;
-      const order = this.#last === NOWHERE ? -1 : blocks.compareKeys(this.#last, place);
+      const order = this.#last === NO_REF ? -1 : blocks.compareKeys(this.#last, ref);
       const wrong = faultOf(row, this.#lastRevision, order < 0, this.#options);
       if (wrong !== null) return wrong;
       if (row.hasSameKey && order !== 0) return "key that is not that of the version before";
       const fault = row.hasSameKey ? null : this.#closeKey();
       if (fault !== null) return fault;
-      const before = row.hasSameKey ? this.#newest.pop()! : NOWHERE;
-      blocks.linkCopy(place, before);
-      if (!areOwn && row.version > 0 && blocks.hash(place) !== blocks.setHash(place)) return "version with a wrong hash";
-      this.#added(place, before, row);
-      place += size >>> UNIT_BITS;
+      const before = row.hasSameKey ? this.#newest.pop()! : NO_REF;
+      blocks.linkCopy(ref, before);
+      if (!areLocal && row.version > 0 && blocks.hash(ref) !== blocks.setHash(ref)) return "version with a wrong hash";
+      this.#added(ref, before, row);
+      ref += size >>> UNIT_BITS;
       left -= size;
     }
     return count;
@@ -174,12 +174,12 @@ export class VersionLoader implements VersionSink<LoadedVersions> {
    * @param available number of bytes from `from` to the end of the copies
    * @returns the ref of the first copy not added, which the caller validates
    */
-  #addPlain(from: Place, room: number): Place {
+  #addPlain(from: VersionRef, available: number): VersionRef {
     const { revision, firstRecord } = this.#options;
     const { words } = this.#blocks.blockAt(from);
     const begin = (from & POSITION_MASK) << 1;
-    const end = begin + (room >>> 2);
-    const placeOf = (word: number): Place => from + ((word - begin) >>> 1);
+    const end = begin + (available >>> 2);
+    const refOf = (word: number): VersionRef => from + ((word - begin) >>> 1);
     let [word, last, hash, bytes] = [begin, -1, 0, 0];
     while (word + HEAD_WORDS <= end) {
       const [keyLength, valueLength, high] = [words[word + 8]!, words[word + 9]!, words[word + 3]!];
@@ -190,22 +190,22 @@ export class VersionLoader implements VersionSink<LoadedVersions> {
       if (!isPlain || next > end || modRevision > revision || createRevision > modRevision) break;
       if (last >= 0) hash = (hash + words[last + 5]!) | 0;
       else if (this.#closeKey() !== null) break;
-      this.#newest.push(placeOf(word));
-      if (modRevision >= firstRecord) this.#addWritten(modRevision - firstRecord, placeOf(word));
+      this.#newest.push(refOf(word));
+      if (modRevision >= firstRecord) this.#addWritten(modRevision - firstRecord, refOf(word));
       bytes += keyLength + valueLength + VERSION_OVERHEAD_BYTES;
       this.#lastRevision = modRevision;
       last = word;
       word = next;
     }
     if (last < 0) return from;
-    this.#last = placeOf(last);
+    this.#last = refOf(last);
     this.#lastLease = NO_LEASE;
     this.#hash = (this.#hash + hash) | 0;
     this.#bytes += bytes;
-    return placeOf(word);
+    return refOf(word);
   }
 
-  #checkAdded(added: Place, before: Place, row: VersionRow): void {
+  #checkAdded(added: VersionRef, before: VersionRef, row: VersionRow): void {
     const blocks = this.#blocks;
     verify(() => {
       const key = row.key ?? blocks.key(before);
@@ -217,7 +217,7 @@ export class VersionLoader implements VersionSink<LoadedVersions> {
   }
 
   /** Counts a version that is in its block now. @param before the previous one of the same key */
-  #added(added: Place, before: Place, { modRevision, version, lease }: VersionRow): void {
+  #added(added: VersionRef, before: VersionRef, { modRevision, version, lease }: VersionRow): void {
     const blocks = this.#blocks;
     this.#last = added;
     this.#lastRevision = modRevision;
@@ -228,34 +228,34 @@ export class VersionLoader implements VersionSink<LoadedVersions> {
     const index = modRevision - this.#options.firstRecord;
     if (index < 0) return;
     this.#addWritten(index, added);
-    if (before === NOWHERE && version > 0) return; // the common case
-    const replaced = before !== NOWHERE && blocks.isLive(before);
+    if (before === NO_REF && version > 0) return; // the common case
+    const replaced = before !== NO_REF && blocks.isLive(before);
     this.#freed[index]! += (replaced ? blocks.bytes(before) : 0) + (version === 0 ? bytes : 0);
     if (modRevision > this.#options.compactedRevision && (version === 0 ? !replaced : version === 1 && replaced))
       this.#twice.add(modRevision);
   }
 
   /** Adds a key to a revision. */
-  #addWritten(index: number, place: Place): void {
+  #addWritten(index: number, ref: VersionRef): void {
     const written = this.#written[index];
-    if (written === undefined) this.#setWritten(index, place);
-    else if (typeof written !== "number") written.push(place);
-    else this.#written[index] = [written, place];
+    if (written === undefined) this.#setWritten(index, ref);
+    else if (typeof written !== "number") written.push(ref);
+    else this.#written[index] = [written, ref];
   }
 
   /** Adds the first key of a revision, and fills the gaps in the arrays. */
-  #setWritten(index: number, place: Place): void {
+  #setWritten(index: number, ref: VersionRef): void {
     while (this.#written.length <= index) {
       this.#written.push(undefined);
       this.#freed.push(0);
     }
-    this.#written[index] = place;
+    this.#written[index] = ref;
   }
 
   /** Completes the last key: its latest version is the current one. @returns a description of the error in it, or null */
   #closeKey(): string | null {
     const [newest, lease] = [this.#last, this.#lastLease];
-    if (newest === NOWHERE || !this.#blocks.isLive(newest)) return null;
+    if (newest === NO_REF || !this.#blocks.isLive(newest)) return null;
     this.#hash = (this.#hash + this.#blocks.hash(newest)) | 0;
     if (lease === NO_LEASE) return null;
     if (this.#options.leases.get(lease) === undefined) return `key with unknown lease ${lease}`;
@@ -271,10 +271,10 @@ export class VersionLoader implements VersionSink<LoadedVersions> {
     const freed = this.#freed[index] ?? 0;
     const twice = this.#twice.has(revision);
     this.#written[index] = undefined;
-    const places = order === null && sorted.length === 1 ? sorted : inOrder(sorted, order ?? [0]);
-    if (places === undefined) throw errMalformed(`revision ${revision} has ${sorted.length} keys, but an order for ${order?.length ?? 1}`);
-    if (places.length === 0 && revision > this.#options.compactedRevision) throw errMalformed(`revision ${revision} has no keys`);
-    this.#log.append(entryOf(places, note, twice, this.#blocks), time, freed, author);
+    const refs = order === null && sorted.length === 1 ? sorted : inOrder(sorted, order ?? [0]);
+    if (refs === undefined) throw errMalformed(`revision ${revision} has ${sorted.length} keys, but an order for ${order?.length ?? 1}`);
+    if (refs.length === 0 && revision > this.#options.compactedRevision) throw errMalformed(`revision ${revision} has no keys`);
+    this.#log.append(entryOf(refs, note, twice, this.#blocks), time, freed, author);
   }
 
   finish(deletions?: CompactedDeletions): LoadedVersions {
@@ -297,10 +297,10 @@ export class VersionLoader implements VersionSink<LoadedVersions> {
 }
 
 /** Sorts versions by the position of each. @returns undefined if the positions are not those of a permutation */
-function inOrder(places: readonly Place[], positions: readonly number[]): Place[] | undefined {
-  if (places.length !== positions.length) return undefined;
-  if (positions.every((position, index) => position === index)) return places.slice(); // without spare capacity
-  const ordered = places.map(() => NOWHERE);
-  for (const [index, position] of positions.entries()) if (position >= 0 && position < ordered.length) ordered[position] = places[index]!;
-  return ordered.includes(NOWHERE) ? undefined : ordered;
+function inOrder(refs: readonly VersionRef[], positions: readonly number[]): VersionRef[] | undefined {
+  if (refs.length !== positions.length) return undefined;
+  if (positions.every((position, index) => position === index)) return refs.slice(); // without spare capacity
+  const ordered = refs.map(() => NO_REF);
+  for (const [index, position] of positions.entries()) if (position >= 0 && position < ordered.length) ordered[position] = refs[index]!;
+  return ordered.includes(NO_REF) ? undefined : ordered;
 }

@@ -48,7 +48,7 @@ export class VersionTotaller implements VersionSink<VersionTotals> {
     if (wrong !== null) return wrong;
     const fault = key === null ? null : this.#closeKey();
     this.#last = row.read(key ?? last!.key);
-    if (row.modRevision >= this.#options.firstRecord) this.#written = (this.#written + markOf(row.modRevision)) | 0;
+    if (row.modRevision >= this.#options.firstRecord) this.#written = (this.#written + hashOf(row.modRevision)) | 0;
     return fault;
   }
 
@@ -66,9 +66,9 @@ export class VersionTotaller implements VersionSink<VersionTotals> {
     const revision = this.#nextRevision++;
     const keys = order === null ? 1 : order.length;
     if (keys === 0 && revision > this.#options.compactedRevision) throw errMalformed(`revision ${revision} has no keys`);
-    if (order !== null && (new Set(order).size < keys || order.some((place) => !(place >= 0 && place < keys))))
+    if (order !== null && (new Set(order).size < keys || order.some((position) => !(position >= 0 && position < keys))))
       throw errMalformed(`revision ${revision} has an invalid order`);
-    this.#logged = (this.#logged + Math.imul(keys, markOf(revision))) | 0;
+    this.#logged = (this.#logged + Math.imul(keys, hashOf(revision))) | 0;
   }
 
   finish(deletions?: CompactedDeletions): VersionTotals {
@@ -82,4 +82,4 @@ export class VersionTotaller implements VersionSink<VersionTotals> {
   }
 }
 
-const markOf = (revision: number): number => finishHash(hashNumber(0x3c6ef372, revision));
+const hashOf = (revision: number): number => finishHash(hashNumber(0x3c6ef372, revision));

@@ -3,7 +3,7 @@ import { BUFFER_COPIER } from "../../../runtime-node/process/buffer-copier.ts";
 import { type Bytes, PORTABLE_COPIER, toUint8Array, useCopier } from "../../bytes/bytes.ts";
 import type { KeyValue } from "../command.ts";
 import { hashBytes, makeVersion, versionHash } from "./version.ts";
-import { NOWHERE } from "./version-block.ts";
+import { NO_REF } from "./version-block.ts";
 import { VersionBlocks } from "./version-blocks.ts";
 import { VersionRow } from "./version-row.ts";
 
@@ -69,10 +69,10 @@ describe.each([
         for (const contentType of [undefined, "text/plain; charset=utf-8" as Bytes]) {
           if (/[^\0-\xff]/.test(value)) continue; // no byte string
           const kv = makeVersion(value.slice(0, 70) as Bytes, value, 2 ** 33 + 1, 2 ** 40 + 3, 2 ** 32 + 2, lease, contentType);
-          const place = blocks.add(kv, 0);
-          expect(blocks.hash(place)).toBe(versionHash(kv));
-          expect(versionHash(blocks.read(place))).toBe(versionHash(kv));
-          const copied = blocks.addRow(rowOf(kv), NOWHERE);
+          const ref = blocks.add(kv, 0);
+          expect(blocks.hash(ref)).toBe(versionHash(kv));
+          expect(versionHash(blocks.read(ref))).toBe(versionHash(kv));
+          const copied = blocks.addRow(rowOf(kv), NO_REF);
           expect(blocks.read(copied)).toEqual(kv);
           expect(blocks.hash(copied)).toBe(versionHash(kv));
         }

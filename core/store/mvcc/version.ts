@@ -70,13 +70,13 @@ const HIGH_BITS_OF_BYTES = 0x8080_8080;
 /** Initial value of a version's hash. */
 export const HASH_SEED = 0x51ed270b;
 /** Long strings are hashed in chunks of up to this many bytes, cut at character boundaries. Each chunk's length is part of the hash. */
-const PIECE_BYTES = 16 * 1024;
+const CHUNK_BYTES = 16 * 1024;
 // Scratch buffer, only used within a single call. Created lazily, because the runtime chooses its type (see `useCopier`).
 let scratch = new Uint8Array(0);
 let scratchView = new DataView(scratch.buffer);
 
 function makeScratch(): void {
-  scratch = viewOf(new ArrayBuffer(PIECE_BYTES * UTF8_BYTES_MAX)) as Uint8Array<ArrayBuffer>;
+  scratch = viewOf(new ArrayBuffer(CHUNK_BYTES * UTF8_BYTES_MAX)) as Uint8Array<ArrayBuffer>;
   scratchView = new DataView(scratch.buffer);
 }
 
@@ -104,9 +104,9 @@ function hashLong(hash: number, bytes: string): number {
   if (scratch.length === 0) makeScratch();
   let h = hash;
   for (let left = bytes; left.length > 0;) {
-    const next = left.length > PIECE_BYTES ? left.slice(0, PIECE_BYTES) : left;
+    const next = left.length > CHUNK_BYTES ? left.slice(0, CHUNK_BYTES) : left;
     const encoded = writeUtf8(next, scratch);
-    const end = encoded > PIECE_BYTES ? characterEnd(PIECE_BYTES) : encoded;
+    const end = encoded > CHUNK_BYTES ? characterEnd(CHUNK_BYTES) : encoded;
     let at = 0;
     for (; at + 3 < end; at += 4) h = mix(h, scratchView.getInt32(at, true));
     let rest = end;
@@ -222,23 +222,23 @@ const UTF8_OF_BYTES = Int32Array.from({ length: 256 }, (_, byte) =>
   byte < 128 ? byte : 0xc0 | (byte >>> 6) | ((0x80 | (byte & 0x3f)) << 8),
 );
 // Only used within a single call.
-const piece = new Uint8Array(PIECE_BYTES);
-const pieceWords = new Int32Array(piece.buffer);
-const isLowFirst = new Uint8Array(Int32Array.of(1).buffer)[0] === 1;
+const chunk = new Uint8Array(CHUNK_BYTES);
+const chunkWords = new Int32Array(chunk.buffer);
+const isLittleEndian = new Uint8Array(Int32Array.of(1).buffer)[0] === 1;
 
 /**
  * Hashes the bytes [from, to) as `hashLong` would hash their string. The UTF-8 is never materialised: bytes that do not fill a word are
  * carried over to the next step.
  */
 function hashAsUtf8(hash: number, bytes: DataView, from: number, to: number): number {
-  if (!isLowFirst) return hashLong(hash, fromUint8Array(new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from)));
+  if (!isLittleEndian) return hashLong(hash, fromUint8Array(new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from)));
   // No destructuring, which allocates arrays in unoptimised code.
   const utf8 = UTF8_OF_BYTES;
-  const given = piece;
-  const words = pieceWords;
+  const given = chunk;
+  const words = chunkWords;
   let h = hash;
   for (let at = from; at < to;) {
-    const length = Math.min(to - at, PIECE_BYTES);
+    const length = Math.min(to - at, CHUNK_BYTES);
     given.set(new Uint8Array(bytes.buffer, bytes.byteOffset + at, length));
     const end = length & ~3;
     let read = 0;
@@ -250,7 +250,7 @@ function hashAsUtf8(hash: number, bytes: DataView, from: number, to: number): nu
     let encoded = read;
     let carried = 0;
     let bits = 0;
-    for (; read < end && encoded <= PIECE_BYTES - 8; read += 4) {
+    for (; read < end && encoded <= CHUNK_BYTES - 8; read += 4) {
       const word = words[read >>> 2]!;
       if ((word & HIGH_BITS_OF_BYTES) === 0) {
         h = mix(h, carried | (word << bits));
@@ -283,7 +283,7 @@ function hashAsUtf8(hash: number, bytes: DataView, from: number, to: number): nu
     for (; read < length; read++) {
       const byte = given[read]!;
       const size = 1 + (byte >>> 7);
-      if (encoded + size > PIECE_BYTES) break;
+      if (encoded + size > CHUNK_BYTES) break;
       encoded += size;
       const one = utf8[byte]!;
       carried |= one << bits;

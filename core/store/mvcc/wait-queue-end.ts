@@ -7,7 +7,7 @@ import { boundsOf } from "./key-range.ts";
 import { passesAt } from "./range-request.ts";
 import type { ReadBudget } from "./read-budget.ts";
 import type { StoreParts } from "./store-parts.ts";
-import { NOWHERE, type Place } from "./version-block.ts";
+import { NO_REF, type VersionRef } from "./version-block.ts";
 
 /** Whether a request selects only the key that was created or modified first, or last. */
 export const wantsLineEnd = ({ limit, sortTarget, sortOrder }: RangeRequest): boolean =>
@@ -18,30 +18,30 @@ export const wantsLineEnd = ({ limit, sortTarget, sortOrder }: RangeRequest): bo
  * @param budget charged for each key that passes the filters, as if all were read
  * @returns that key, followed by one other matching key if there is any
  */
-export function lineEnd({ blocks, tree }: Pick<StoreParts, "blocks" | "tree">, request: RangeRequest, budget?: ReadBudget): Place[] {
+export function lineEnd({ blocks, tree }: Pick<StoreParts, "blocks" | "tree">, request: RangeRequest, budget?: ReadBudget): VersionRef[] {
   const sign = request.sortOrder === "descend" ? -1 : 1;
   const byCreation = request.sortTarget === "create";
-  let best: Place = NOWHERE;
-  let other: Place = NOWHERE;
+  let best: VersionRef = NO_REF;
+  let other: VersionRef = NO_REF;
   let bestRank = Infinity;
-  const visit = (place: Place): boolean => {
-    const created = blocks.createRevision(place);
-    const changed = blocks.modRevision(place);
+  const visit = (ref: VersionRef): boolean => {
+    const created = blocks.createRevision(ref);
+    const changed = blocks.modRevision(ref);
     if (!passesAt(created, changed, request)) return true;
-    if (budget?.take(blocks.keyBytes(place) + blocks.valueBytes(place)) === false) return false;
+    if (budget?.take(blocks.keyBytes(ref) + blocks.valueBytes(ref)) === false) return false;
     const rank = sign * (byCreation ? created : changed);
-    if (rank >= bestRank) other = place;
+    if (rank >= bestRank) other = ref;
     else {
       other = best;
-      best = place;
+      best = ref;
       bestRank = rank;
     }
     return true;
   };
   tree.everyRun(boundsOf(request), (run) => run.every(visit));
-  return [best, other].filter((place) => place !== NOWHERE);
+  return [best, other].filter((ref) => ref !== NO_REF);
 }
 
 /** Decodes the result of `waitQueueEnd`. The second key only signals `more`, and has no value. */
 export const readLineEnd = (parts: StoreParts, request: RangeRequest, budget: ReadBudget | undefined): KeyValue[] =>
-  lineEnd(parts, request, budget).map((place, at) => parts.blocks.read(place, undefined, at > 0));
+  lineEnd(parts, request, budget).map((ref, at) => parts.blocks.read(ref, undefined, at > 0));

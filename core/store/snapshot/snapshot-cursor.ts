@@ -45,10 +45,10 @@ export class SnapshotCursor implements SavedRows {
   }
 
   within(name: string): SnapshotCursor {
-    return new SnapshotCursor(this.#piecesOf(name));
+    return new SnapshotCursor(this.#chunksOf(name));
   }
 
-  *#piecesOf(name: string): Generator<Uint8Array, void, void> {
+  *#chunksOf(name: string): Generator<Uint8Array, void, void> {
     for (const reader of this.#content(NAMESPACE, (first) => (first.bytes() as string) === name)) yield toUint8Array(reader.bytes());
   }
 
@@ -57,15 +57,15 @@ export class SnapshotCursor implements SavedRows {
    * @param isWanted tests the start of a frame. Frames before the first match are skipped; the next mismatch ends the iteration
    */
   *#content(tag: number, isWanted: (reader: MsgpackReader) => boolean = () => true): Generator<MsgpackReader, void, void> {
-    const place = ORDER.indexOf(tag);
-    let hasBegun = false;
+    const order = ORDER.indexOf(tag);
+    let hasStarted = false;
     for (let frame = this.#peek(); frame !== undefined; frame = this.#peek()) {
       const isTag = frame.tag === tag;
       const reader = new MsgpackReader(frame.body);
       const isNext = isTag && isWanted(reader);
-      if (!isNext && (hasBegun || ORDER.indexOf(frame.tag) > place)) return;
+      if (!isNext && (hasStarted || ORDER.indexOf(frame.tag) > order)) return;
       this.#next = null;
-      hasBegun ||= isNext;
+      hasStarted ||= isNext;
       if (isNext) yield reader;
     }
   }

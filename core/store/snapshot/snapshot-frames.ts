@@ -34,38 +34,38 @@ export class FrameCutter {
       [this.#held, this.#from, this.#to] = [chunk, 0, chunk.length];
       return;
     }
-    if (this.#to + chunk.length > this.#buffer.length) this.#makeRoom(chunk.length);
+    if (this.#to + chunk.length > this.#buffer.length) this.#reserve(chunk.length);
     this.#buffer.set(chunk, this.#to);
     this.#to += chunk.length;
   }
 
   /** Copies the beginning of a frame out of the last chunk. @returns undefined */
-  #keepRest(): undefined {
+  #bufferTail(): undefined {
     if (this.#held === this.#buffer || this.rest === 0) return;
-    this.#makeRoom(0);
+    this.#reserve(0);
   }
 
-  #makeRoom(bytes: number): void {
-    const kept = this.#held.subarray(this.#from, this.#to);
-    const needed = kept.length + bytes;
+  #reserve(bytes: number): void {
+    const buffered = this.#held.subarray(this.#from, this.#to);
+    const needed = buffered.length + bytes;
     // Allocate at most twice the bytes received, whatever length a damaged frame claims.
     if (needed > this.#buffer.length) this.#buffer = viewOf(new ArrayBuffer(Math.max(needed, Math.min(this.#wanted + bytes, 2 * needed))));
-    this.#buffer.set(kept);
+    this.#buffer.set(buffered);
     this.#held = this.#buffer;
     this.#from = 0;
-    this.#to = kept.length;
+    this.#to = buffered.length;
   }
 
   /** The next frame, which is valid until the next call; undefined if it is not complete yet. */
   next(): Frame | undefined {
     this.#wanted = FRAME_HEAD_BYTES;
     const held = this.#held.subarray(this.#from, this.#to);
-    if (held.length < FRAME_HEAD_BYTES) return this.#keepRest();
+    if (held.length < FRAME_HEAD_BYTES) return this.#bufferTail();
     const view = new DataView(held.buffer, held.byteOffset, held.length);
     const length = view.getUint32(1);
     if (length > FRAME_BYTES_MAX) throw errMalformed(`a frame of ${length} bytes at byte ${this.position} of the snapshot`);
     this.#wanted = FRAME_HEAD_BYTES + length;
-    if (held.length < this.#wanted) return this.#keepRest();
+    if (held.length < this.#wanted) return this.#bufferTail();
     const frame = {
       tag: view.getUint8(0),
       body: held.subarray(FRAME_HEAD_BYTES, this.#wanted),

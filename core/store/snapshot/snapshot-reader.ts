@@ -47,7 +47,7 @@ export function errUnknownSnapshot(format: number): QuorateError {
   return new QuorateError("unimplemented", "unknownSnapshot", `snapshot format ${format}: written by a newer release`, { format });
 }
 
-function errUnknownRules(rules: number): QuorateError {
+function errUnknownVersion(rules: number): QuorateError {
   return new QuorateError("unimplemented", "unknownSnapshot", `snapshot with state-machine version ${rules}: written by a newer release`, {
     rules,
   });
@@ -61,8 +61,8 @@ export type SinkMaker<V> = (options: VersionLoaderOptions) => VersionSink<V>;
  * @param isLocal whether this member wrote it, so that its version hashes need not be recomputed
  * @throws QuorateError malformed, with the position; unknownSnapshot for a newer format
  */
-export function readSnapshot(chunks: AsyncIterable<Uint8Array>, isOwn = false): Promise<SnapshotState> {
-  return readSnapshotInto(chunks, intoMemory, isOwn);
+export function readSnapshot(chunks: AsyncIterable<Uint8Array>, isLocal = false): Promise<SnapshotState> {
+  return readSnapshotInto(chunks, intoMemory, isLocal);
 }
 
 const intoMemory: SinkMaker<LoadedVersions> = (options) => new VersionLoader(options);
@@ -74,9 +74,9 @@ const intoMemory: SinkMaker<LoadedVersions> = (options) => new VersionLoader(opt
 export async function readSnapshotInto<V extends { readonly hash: number }>(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   sinkOf: SinkMaker<V>,
-  isOwn = false,
+  isLocal = false,
 ): Promise<SnapshotState<V>> {
-  const reader = new SnapshotReader(sinkOf, isOwn);
+  const reader = new SnapshotReader(sinkOf, isLocal);
   for await (const chunk of chunks) reader.add(chunk);
   return reader.finish();
 }
@@ -140,8 +140,8 @@ class SnapshotReader<V extends { readonly hash: number }> {
   readonly #state: StateReader<V>;
   readonly #cutter = new FrameCutter();
 
-  constructor(sinkOf: SinkMaker<V>, isOwn: boolean) {
-    this.#state = new StateReader(sinkOf, isOwn);
+  constructor(sinkOf: SinkMaker<V>, isLocal: boolean) {
+    this.#state = new StateReader(sinkOf, isLocal);
   }
 
   add(chunk: Uint8Array): void {
@@ -172,20 +172,21 @@ class StateReader<V extends { readonly hash: number }> {
   readonly #sessions = new MemorySessionTable();
   #auth: string | null = null;
   readonly #namespaces = new Map<string, SnapshotReader<V>>();
-  readonly #isOwn: boolean;
+  readonly #isLocal: boolean;
 
-  constructor(sinkOf: SinkMaker<V>, isOwn: boolean) {
+  constructor(sinkOf: SinkMaker<V>, isLocal: boolean) {
     this.#sinkOf = sinkOf;
-    this.#isOwn = isOwn;
+    this.#isLocal = isLocal;
   }
 
   frame(frame: Frame): void {
     const fault = (what: string) => errMalformed(`${what} at byte ${frame.position} of the snapshot`);
     if (this.#ended) throw fault("unexpected data after the trailer");
-    const place = ORDER.indexOf(frame.tag);
-    if (place < 0) throw fault(`unknown frame ${frame.tag}`);
-    if ((this.#header === null) !== (frame.tag === HEADER) || place < this.#counts.place) throw fault(`frame ${frame.tag} is out of order`);
-    this.#counts.place = place;
+    const tagIndex = ORDER.indexOf(frame.tag);
+    if (tagIndex < 0) throw fault(`unknown frame ${frame.tag}`);
+    if ((this.#header === null) !== (frame.tag === HEADER) || tagIndex < this.#counts.place)
+      throw fault(`frame ${frame.tag} is out of order`);
+    this.#counts.place = tagIndex;
     const reader = new MsgpackReader(frame.tag === ROWS ? NOTHING : frame.body);
     switch (frame.tag) {
       case HEADER:
@@ -233,15 +234,15 @@ class StateReader<V extends { readonly hash: number }> {
     if (reader.bytes() !== MAGIC) throw errMalformed("not a snapshot: it does not begin with QSNP");
     const format = reader.number();
     if (![SNAPSHOT_FORMAT, SNAPSHOT_FORMAT_2, SNAPSHOT_FORMAT_3].includes(format)) throw errUnknownSnapshot(format);
-    const place = { clusterId: reader.bytes() as string, index: reader.number(), term: reader.number() };
+    const tagIndex = { clusterId: reader.bytes() as string, index: reader.number(), term: reader.number() };
     const revision = reader.number();
     const compactedRevision = reader.number();
     const firstRecord = reader.number();
     this.#versions = this.#sinkOf({ revision, compactedRevision, firstRecord, leases: this.#leases });
     const [clockMs, hash] = [reader.number(), reader.number()];
     const rules = format === SNAPSHOT_FORMAT_3 ? reader.number() : FIRST_RULES;
-    if (rules > RULES) throw errUnknownRules(rules);
-    this.#header = { ...place, revision, compactedRevision, clockMs, rules, hash };
+    if (rules > RULES) throw errUnknownVersion(rules);
+    this.#header = { ...tagIndex, revision, compactedRevision, clockMs, rules, hash };
   }
 
   #readLease(reader: MsgpackReader): void {
@@ -272,7 +273,7 @@ class StateReader<V extends { readonly hash: number }> {
   #readRows(body: Uint8Array, fault: (what: string) => QuorateError): void {
     const versions = this.#versions!;
     const isWhole = body.length % UNIT_BYTES === 0;
-    const taken = !isWhole ? NOT_WHOLE : (versions.copies?.(body, this.#isOwn) ?? takeEach(body, versions));
+    const taken = !isWhole ? NOT_WHOLE : (versions.copies?.(body, this.#isLocal) ?? takeEach(body, versions));
     if (typeof taken === "string") throw fault(taken);
     this.#counts.versions += taken;
   }
@@ -303,7 +304,7 @@ class StateReader<V extends { readonly hash: number }> {
   #readNamespace(reader: MsgpackReader): void {
     const name = reader.bytes() as string;
     let within = this.#namespaces.get(name);
-    if (within === undefined) this.#namespaces.set(name, (within = new SnapshotReader(this.#sinkOf, this.#isOwn)));
+    if (within === undefined) this.#namespaces.set(name, (within = new SnapshotReader(this.#sinkOf, this.#isLocal)));
     within.add(toUint8Array(reader.bytes()));
   }
 

@@ -9,7 +9,7 @@ import { assert } from "../../invariant.ts";
 
 /** An incremental hash function. */
 export interface Hasher {
-  update(piece: Uint8Array): unknown;
+  update(chunk: Uint8Array): unknown;
   /** 32 bytes. */
   digest(): Uint8Array;
 }

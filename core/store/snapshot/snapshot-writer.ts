@@ -59,7 +59,7 @@ const STEP_REVISIONS = 500;
 /** Leases per step. A frame can have 20,000. */
 const STEP_LEASES = 2_000;
 /** An empty chunk, at which the consumer yields before further slow work. */
-const PAUSE = new Uint8Array(0);
+const YIELD_POINT = new Uint8Array(0);
 
 /**
  * Encodes a snapshot lazily.
@@ -72,8 +72,8 @@ export function* writeSnapshot(source: SnapshotContent, withCopies = false): Gen
   let gathered: Uint8Array[] = [];
   let bytes = 0;
   for (const frame of frames(source, withCopies, counts)) {
-    if (frame === PAUSE) {
-      yield PAUSE;
+    if (frame === YIELD_POINT) {
+      yield YIELD_POINT;
       continue;
     }
     if (bytes + frame.length > SNAPSHOT_CHUNK_BYTES && bytes > 0) {
@@ -102,7 +102,7 @@ function joined(parts: readonly Uint8Array[], bytes: number): Uint8Array {
 }
 
 function* frames(source: SnapshotContent, withCopies: boolean, counts: Counts): Generator<Uint8Array, void, void> {
-  const stateHash = yield* withPauses(hashInSlices(source.hash));
+  const stateHash = yield* withYieldPoints(hashInSlices(source.hash));
   const header = startFrame();
   header.bytes(MAGIC);
   header.number(formatFor(source));
@@ -136,14 +136,14 @@ function* frames(source: SnapshotContent, withCopies: boolean, counts: Counts): 
   if (source.auth !== null) yield* authFrame(source.auth, counts);
   for (const [name, state] of source.namespaces) {
     for (const chunk of writeSnapshot(state, withCopies)) {
-      if (chunk === PAUSE) {
-        yield PAUSE;
+      if (chunk === YIELD_POINT) {
+        yield YIELD_POINT;
         continue;
       }
-      const piece = startFrame();
-      piece.bytes(ascii(name));
-      piece.bytes(fromUint8Array(chunk));
-      yield endFrame(NAMESPACE, piece, counts);
+      const part = startFrame();
+      part.bytes(ascii(name));
+      part.bytes(fromUint8Array(chunk));
+      yield endFrame(NAMESPACE, part, counts);
     }
   }
   const trailer = startFrame();
@@ -206,7 +206,7 @@ function* leaseFrames(leases: readonly Lease[], counts: Counts): Generator<Uint8
       frame.bytes(lease.v2.path);
       frame.number(lease.v2.expiresAt);
     }
-    if (++counts.leases % STEP_LEASES === 0) yield PAUSE;
+    if (++counts.leases % STEP_LEASES === 0) yield YIELD_POINT;
     if (frame.length >= FRAME_BYTES) {
       yield endFrame(LEASES, frame, counts);
       frame = startFrame();
@@ -221,7 +221,7 @@ function* deletionFrames(deletions: Iterable<Deletion>, counts: Counts): Generat
   const slices = new KeySlices(STEP_KEYS);
   for (const [position, key] of deletions) {
     if (frame.length >= FRAME_BYTES) yield takeFrame(DELETIONS, frame, counts);
-    if (slices.endsWith(key.length)) yield PAUSE;
+    if (slices.endsWith(key.length)) yield YIELD_POINT;
     frame.number(position);
     frame.bytes(key);
   }
@@ -247,17 +247,17 @@ function* sessionFrames(sessions: readonly SessionRow[], counts: Counts): Genera
 }
 
 function* authFrame(auth: AuthState, counts: Counts): Generator<Uint8Array, void, void> {
-  const pieces: DataView[] = [];
+  const parts: DataView[] = [];
   for (const text of authPieces(auth)) {
-    if (pieces.length > 0) yield PAUSE;
+    if (parts.length > 0) yield YIELD_POINT;
     const { buffer, byteOffset, length } = copyOf(utf8Encode(text));
-    pieces.push(new DataView(buffer, byteOffset, length));
+    parts.push(new DataView(buffer, byteOffset, length));
   }
   const frame = startFrame();
-  frame.bytesHead(pieces.reduce((bytes, { byteLength }) => bytes + byteLength, 0));
-  for (const [at, piece] of pieces.entries()) {
-    if (at > 0) yield PAUSE;
-    frame.copy(piece, 0, piece.byteLength);
+  frame.bytesHead(parts.reduce((bytes, { byteLength }) => bytes + byteLength, 0));
+  for (const [at, part] of parts.entries()) {
+    if (at > 0) yield YIELD_POINT;
+    frame.copy(part, 0, part.byteLength);
   }
   yield endFrame(AUTH, frame, counts);
 }
@@ -287,7 +287,7 @@ function* versionFrames(versions: SnapshotVersions, counts: Counts): Generator<U
       next = last.key;
       after = last.modRevision;
       yield endFrame(VERSIONS, frame, counts);
-      yield PAUSE;
+      yield YIELD_POINT;
     }
   }
 }
@@ -297,7 +297,7 @@ function* copyFrames(copier: VersionCopier, counts: Counts): Generator<Uint8Arra
   while (!copier.isDone) {
     counts.versions += copier.step(frame, FRAME_BYTES);
     const isComplete = frame.length >= FRAME_BYTES || (copier.isDone && frame.length > FRAME_HEAD_BYTES);
-    yield isComplete ? takeFrame(ROWS, frame, counts) : PAUSE;
+    yield isComplete ? takeFrame(ROWS, frame, counts) : YIELD_POINT;
   }
 }
 
@@ -318,14 +318,14 @@ function* packedFrames(versions: Iterable<PackedVersion>, counts: Counts): Gener
   for (const version of versions) {
     if (frame.length >= FRAME_BYTES) {
       yield takeFrame(VERSIONS, frame, counts);
-      yield PAUSE;
+      yield YIELD_POINT;
     }
     writePacked(frame, version);
     counts.versions++;
   }
   if (frame.length === FRAME_HEAD_BYTES) return;
   yield takeFrame(VERSIONS, frame, counts);
-  yield PAUSE;
+  yield YIELD_POINT;
 }
 
 function* packedCopyFrames(versions: Iterable<PackedVersion>, counts: Counts): Generator<Uint8Array, void, void> {
@@ -348,18 +348,18 @@ function* orderOf(record: FrozenRecord, slices: KeySlices): Generator<Uint8Array
   // Most revisions, including the largest deletions, are already sorted, and then no key has to be buffered.
   for (let at = 0, last = EMPTY; at < record.length; at++) {
     const key = record.key(at);
-    if (slices.endsWith(key.length)) yield PAUSE;
-    if (key <= last) return (yield* withPauses(sortKeysOf(record, slices))).order;
+    if (slices.endsWith(key.length)) yield YIELD_POINT;
+    if (key <= last) return (yield* withYieldPoints(sortKeysOf(record, slices))).order;
     last = key;
   }
   return null;
 }
 
 /** Runs sliced work, emitting a yield point after each slice. */
-function* withPauses<T>(slices: Generator<undefined, T, void>): Generator<Uint8Array, T, void> {
+function* withYieldPoints<T>(slices: Generator<undefined, T, void>): Generator<Uint8Array, T, void> {
   for (let step = slices.next(); ; step = slices.next()) {
     if (step.done === true) return step.value;
-    yield PAUSE;
+    yield YIELD_POINT;
   }
 }
 
@@ -370,11 +370,11 @@ function* revisionFrames(versions: SnapshotVersions | VersionStream, counts: Cou
   const frame = startFrame();
   for (let revision = versions.firstRecord; revision <= versions.revision;) {
     for (let left = FRAME_REVISIONS; left > 0 && revision <= versions.revision && frame.length < FRAME_BYTES; left--) {
-      if (counts.revisions % STEP_REVISIONS === STEP_REVISIONS - 1) yield PAUSE;
+      if (counts.revisions % STEP_REVISIONS === STEP_REVISIONS - 1) yield YIELD_POINT;
       const record = versions.record(revision);
       verify(() => {
-        const isKept = record.length > 0 || revision <= versions.compactedRevision;
-        assert(isKept, () => `the history of a snapshot has no changes of revision ${revision}`);
+        const isRetained = record.length > 0 || revision <= versions.compactedRevision;
+        assert(isRetained, () => `the history of a snapshot has no changes of revision ${revision}`);
       });
       revision++;
       counts.revisions++;
@@ -388,7 +388,7 @@ function* revisionFrames(versions: SnapshotVersions | VersionStream, counts: Cou
       const { length } = order ?? record;
       frame.array(length);
       for (let at = 0; at < length; at++) {
-        if (at % STEP_POSITIONS === STEP_POSITIONS - 1) yield PAUSE;
+        if (at % STEP_POSITIONS === STEP_POSITIONS - 1) yield YIELD_POINT;
         frame.number(order?.[at] ?? at);
       }
       if (record.note === null) frame.nil();

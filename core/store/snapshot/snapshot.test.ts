@@ -34,16 +34,16 @@ function write(state: StateMachine): Uint8Array {
   return new Uint8Array(Buffer.concat(chunks)); // a Buffer's slice would share its memory
 }
 
-async function* inPieces(data: Uint8Array, size: number): AsyncIterable<Uint8Array> {
+async function* inChunks(data: Uint8Array, size: number): AsyncIterable<Uint8Array> {
   for (let at = 0; at < data.length; at += size) yield data.subarray(at, at + size);
 }
 
 /** Like a file that is read into the same memory again and again. */
 async function* inOneMemory(data: Uint8Array, size: number): AsyncIterable<Uint8Array> {
   const memory = new Uint8Array(size);
-  for await (const piece of inPieces(data, size)) {
-    memory.fill(0).set(piece);
-    yield memory.subarray(0, piece.length);
+  for await (const chunk of inChunks(data, size)) {
+    memory.fill(0).set(chunk);
+    yield memory.subarray(0, chunk.length);
   }
 }
 
@@ -54,7 +54,7 @@ async function read(data: Uint8Array, size = 1000): Promise<StateMachine> {
 }
 
 /** Everything that a reader can see. */
-function look(state: StateMachine) {
+function observe(state: StateMachine) {
   const revisions = [];
   for (let revision = Math.max(1, state.compactedRevision); revision <= state.revision; revision++) {
     revisions.push(state.range(rangeOf("\0", "\0", { revision })), state.range(rangeOf("\0", "\0", { revision, countOnly: true })));
@@ -103,12 +103,12 @@ describe("a snapshot", () => {
           const data = write(state);
           const other = await read(data, size);
           other.check();
-          expect(look(other)).toEqual(look(state));
+          expect(observe(other)).toEqual(observe(state));
           expect(write(other)).toEqual(data);
           run(more, state);
           run(more, other);
           for (const one of [state, other]) while (!one.compactStep(3));
-          expect(look(other)).toEqual(look(state));
+          expect(observe(other)).toEqual(observe(state));
           expect(other.sizeBytes()).toBe(state.sizeBytes());
           other.check();
           state.check();
@@ -127,7 +127,7 @@ describe("a snapshot", () => {
       ...puts(1, 900),
       { kind: "compact", revision: 800 },
     ]);
-    const seen = look(state);
+    const seen = observe(state);
     const frozen = state.freeze({ clusterId: "1", index: state.appliedIndex, term: 2 });
     run([{ kind: "leaseCheckpoint", remainingMs: [["7", 1_000]], term: 0 }], state);
     const chunks: Uint8Array[] = [];
@@ -146,7 +146,7 @@ describe("a snapshot", () => {
     }
     frozen.release();
     expect(chunks.length).toBeGreaterThan(3);
-    expect(look(await read(Buffer.concat(chunks)))).toEqual(seen);
+    expect(observe(await read(Buffer.concat(chunks)))).toEqual(seen);
     const held = state.sizeBytes();
     state.compactStep(1e9);
     expect(state.sizeBytes()).toBeLessThan(held);
@@ -175,7 +175,7 @@ describe("a snapshot", () => {
     const frozen = state.freeze({ clusterId: "1", index: state.appliedIndex, term: 2 });
     const chunks = frozen.chunks()[Symbol.iterator]();
     expect(chunks.next().done).toBe(false);
-    await state.restore(inPieces(write(run([{ kind: "put", key: b("b"), value: b(""), ...PLAIN }])), 1_000));
+    await state.restore(inChunks(write(run([{ kind: "put", key: b("b"), value: b(""), ...PLAIN }])), 1_000));
     expect(() => chunks.next()).toThrow("newer state");
     frozen.release();
   });
@@ -199,7 +199,7 @@ describe("a snapshot", () => {
     const state = run([{ kind: "put", key: b("a"), value: b("1"), lease: "0", prevKv: false, ignoreValue: false, ignoreLease: false }]);
     state.raiseRevision(5000);
     const other = await read(write(state));
-    expect(look(other)).toEqual(look(state));
+    expect(observe(other)).toEqual(observe(state));
     other.check();
   });
 
@@ -207,8 +207,8 @@ describe("a snapshot", () => {
     const one = (key: string): CommandBody => ({ kind: "put", key: b(key), value: b("1"), lease: "0", prevKv: false, ignoreValue: false, ignoreLease: false }); // prettier-ignore
     const ahead = run([one("a"), one("b"), one("c")]);
     const behind = run([one("a")]);
-    const heard: string[] = [];
-    behind.leaseTable.listen({ granted: () => {}, revoked: () => {}, checkpointed: () => {}, reset: () => heard.push("reset") });
+    const received: string[] = [];
+    behind.leaseTable.listen({ granted: () => {}, revoked: () => {}, checkpointed: () => {}, reset: () => received.push("reset") });
     let ready = 0;
     const watcher = behind.watch({
       key: b("\0"),
@@ -219,9 +219,9 @@ describe("a snapshot", () => {
       prevKv: false,
       onReady: () => ready++,
     });
-    await behind.restore(inPieces(write(ahead), 100));
+    await behind.restore(inChunks(write(ahead), 100));
     behind.flush();
-    expect([behind.hash() === ahead.hash(), heard, ready]).toEqual([true, ["reset"], 1]);
+    expect([behind.hash() === ahead.hash(), received, ready]).toEqual([true, ["reset"], 1]);
     expect(watcher.take(1e6)).toMatchObject({ revision: 4, events: [{ kv: { key: "b" } }, { kv: { key: "c" } }] });
   });
 });
@@ -237,7 +237,7 @@ describe("a damaged snapshot", () => {
   const faultOf = async (data: Uint8Array): Promise<string> => {
     const fresh = new StateMachine(QUOTA);
     try {
-      await fresh.restore(inPieces(data, 64));
+      await fresh.restore(inChunks(data, 64));
     } catch (error) {
       if (!isQuorateError(error)) throw error;
       expect([fresh.revision, fresh.keyCount()]).toEqual([1, 0]); // nothing was restored

@@ -41,7 +41,7 @@ export interface V2Event {
  */
 export type V2Past = Generator<readonly V2Event[], readonly V2Event[], void>;
 
-interface PastWanted {
+interface HistoryQuery {
   readonly path: Bytes;
   readonly recursive: boolean;
   readonly since: number;
@@ -69,11 +69,11 @@ function outlineOf(record: RevisionRecord): RevisionOutline {
 }
 
 /** The number of events of a revision, capped at the history's capacity. @param cost accumulates the keys examined */
-function countEvents({ length, key, hasNote }: RevisionOutline, effort = { keys: 0 }): number {
+function countEvents({ length, key, hasNote }: RevisionOutline, cost = { keys: 0 }): number {
   let count = Number(hasNote);
-  for (let at = 0; !hasNote && at < length && count < V2_HISTORY_EVENTS && effort.keys < COUNTED_KEYS_MAX; at++) {
+  for (let at = 0; !hasNote && at < length && count < V2_HISTORY_EVENTS && cost.keys < COUNTED_KEYS_MAX; at++) {
     const name = key(at);
-    effort.keys += Math.max(1, name.length / EVENT_BYTES);
+    cost.keys += Math.max(1, name.length / EVENT_BYTES);
     if (inTree(name)) count++;
   }
   return count;
@@ -163,12 +163,12 @@ export class V2History {
   #countBack(): void {
     const { store } = this.#source;
     const newestFirst: number[] = [];
-    const effort = { keys: 0 };
+    const cost = { keys: 0 };
     let from = store.revision + 1;
     for (const outline of this.#outlinesBack(Math.max(store.compactedRevision + 1, 2))) {
       from--;
-      for (let left = countEvents(outline, effort); left > 0; left--) newestFirst.push(from);
-      if (newestFirst.length >= V2_HISTORY_EVENTS || effort.keys >= COUNTED_KEYS_MAX) break;
+      for (let left = countEvents(outline, cost); left > 0; left--) newestFirst.push(from);
+      if (newestFirst.length >= V2_HISTORY_EVENTS || cost.keys >= COUNTED_KEYS_MAX) break;
     }
     this.#ring = new Float64Array(V2_HISTORY_EVENTS);
     this.#next = 0;
@@ -210,21 +210,21 @@ export class V2History {
    * Returns the events that concern a path, from `since` up to now, oldest first.
    * @throws QuorateError eventIndexCleared
    */
-  read(wanted: PastWanted): V2Past {
+  read(wanted: HistoryQuery): V2Past {
     const { revision, compactedRevision } = this.#source.store;
     const start = wanted.resumeAt === undefined ? this.#start() : compactedRevision + 1;
     if (wanted.since < start) throw errCleared(start, wanted.since, revision);
     return this.#slices(wanted, revision);
   }
 
-  *#slices({ path, recursive, since, once, resumeAt }: PastWanted, last: number): V2Past {
+  *#slices({ path, recursive, since, once, resumeAt }: HistoryQuery, last: number): V2Past {
     const { store } = this.#source;
     let [found, left]: [V2Event[], number] = [[], SLICE_BYTES];
-    let hasBegun = resumeAt === undefined;
+    let hasStarted = resumeAt === undefined;
     const isWanted = ({ note, index }: V2Event): boolean => {
-      hasBegun ||= index > since || note.path === resumeAt;
+      hasStarted ||= index > since || note.path === resumeAt;
       return (
-        hasBegun && concerns(note, path, recursive) && (resumeAt === undefined || note.path === path || !isHiddenBelow(note.path, path))
+        hasStarted && concerns(note, path, recursive) && (resumeAt === undefined || note.path === path || !isHiddenBelow(note.path, path))
       );
     };
     for (const record of this.#records(since, last + 1)) {

@@ -9,7 +9,7 @@ import { findNode } from "./v2-nodes.ts";
 
 const FILES = 4_000;
 /** A few more than the keys of a slice, because each scan begins with a search. */
-const LOOKS_MAX = 1_500;
+const SCAN_MAX = 1_500;
 
 /** All nodes below a directory, depth first, with their values. */
 function contentOf(listing: V2Listing, directory: V2Node): string[] {
@@ -48,7 +48,7 @@ test("a long listing is read in slices, and shows one revision whatever is writt
   let [steps, before] = [0, store.visited];
   withoutVerify(() => {
     for (const _ of listing.prepare()) {
-      expect(store.visited - before).toBeLessThan(LOOKS_MAX);
+      expect(store.visited - before).toBeLessThan(SCAN_MAX);
       if (steps++ === 0) {
         store.deleteRange({ key: ascii("/"), end: ascii("0") });
         leases.detachAll("7");

@@ -13,7 +13,7 @@ import type { Lease } from "../state-storage-port.ts";
 
 /** Keys per slice, which takes about a millisecond, and the number of bytes that count as one more key. */
 const SLICE_KEYS = 1_000;
-const BYTES_LIKE_A_KEY = 1_024;
+const BYTES_PER_KEY = 1_024;
 /** Memory for a node without its value. */
 const NODE_BYTES = 120;
 /**
@@ -41,17 +41,17 @@ export function listNodes(source: NodeSource, top: V2Node, recursive: boolean): 
   return { children: (node) => children.get(node), withValue: (node) => node };
 }
 
-interface Asked {
+interface ListRequest {
   readonly top: V2Node;
   readonly recursive: boolean;
   readonly show: (kv: KeyValue) => V2Node;
 }
 
 /** Yields after each slice. @throws QuorateError replyTooLarge */
-function* collect(source: ListedSource, { top, recursive, show }: Asked, found: Children): Generator<void, void, void> {
+function* collect(source: ListedSource, { top, recursive, show }: ListRequest, found: Children): Generator<void, void, void> {
   let spent = 0;
   const spend = (kv: KeyValue): boolean => {
-    spent += 1 + (kv.key.length + kv.value.length) / BYTES_LIKE_A_KEY;
+    spent += 1 + (kv.key.length + kv.value.length) / BYTES_PER_KEY;
     if (spent < SLICE_KEYS) return false;
     spent = 0;
     return true;
@@ -72,7 +72,7 @@ function* collect(source: ListedSource, { top, recursive, show }: Asked, found: 
 export class LongListing implements V2Listing {
   readonly #held: HeldRevision;
   readonly #source: ListedSource;
-  readonly #asked: Asked;
+  readonly #request: ListRequest;
   readonly #children: Children = new Map();
 
   constructor({ store, leases }: NodeSource, top: V2Node, recursive: boolean) {
@@ -82,12 +82,12 @@ export class LongListing implements V2Listing {
     for (const lease of leases.all()) if (lease.v2 !== null) expiries.set(lease.id, lease);
     this.#held = held;
     this.#source = { store: { scan: (range, options) => held.scan(range, options) }, leases: { get: (id) => expiries.get(id) } };
-    this.#asked = { top, recursive, show: (kv) => ({ ...fileNode(this.#source, kv), value: EMPTY }) };
+    this.#request = { top, recursive, show: (kv) => ({ ...fileNode(this.#source, kv), value: EMPTY }) };
   }
 
   /** @throws QuorateError replyTooLarge */
   *prepare(): Steps {
-    for (const _ of collect(this.#source, this.#asked, this.#children)) yield SLICE_KEYS * NODE_BYTES;
+    for (const _ of collect(this.#source, this.#request, this.#children)) yield SLICE_KEYS * NODE_BYTES;
   }
 
   children(node: V2Node): readonly V2Node[] | undefined {

@@ -44,7 +44,7 @@ export interface Reading {
 }
 
 /** Maximum number of keys scanned per slice, including deleted ones. */
-const LOOKS_MAX = 5_000;
+const SCAN_MAX = 5_000;
 
 const ROOT_NODE: V2Node = { path: ROOT, value: null, createdIndex: 0, modifiedIndex: 0, expiresAt: null };
 const SLASH = 0x2f;
@@ -156,7 +156,7 @@ export function* readChildren(source: ListedSource, path: Bytes, { spend, show }
   for (let at: Bytes | undefined = successor(prefix); at !== undefined;) {
     let next: Bytes | undefined;
     let isSpent = false;
-    for (const kv of source.store.scan({ key: at, end }, { looksMax: LOOKS_MAX })) {
+    for (const kv of source.store.scan({ key: at, end }, { looksMax: SCAN_MAX })) {
       isSpent = !isLive(kv) || spend(kv);
       if (!isLive(kv)) {
         next = successor(kv.key); // the tombstone only reports the scan's progress
@@ -187,7 +187,7 @@ export function* readChildren(source: ListedSource, path: Bytes, { spend, show }
   // "/a-b/" sorts before "/a/", so the directories may not be in the order of their names.
   const all = merged(files, yield* sortInSlices(directories, (a, b) => (a.path < b.path ? -1 : 1)));
   verify(() => {
-    const wrong = all.find((node, place) => place > 0 && node.path <= all[place - 1]!.path);
+    const wrong = all.find((node, index) => index > 0 && node.path <= all[index - 1]!.path);
     assert(wrong === undefined, () => `${wrong?.path} is listed twice, or out of order`);
   });
   return all;

@@ -47,7 +47,7 @@ const put3 = (key: string, value = "1") =>
   apply({ kind: "put", key: ascii(key), value: ascii(value), lease: NO_LEASE, prevKv: false, ignoreValue: false, ignoreLease: false });
 const delete3 = (key: string, end = "") => apply({ kind: "delete", key: ascii(key), end: ascii(end), prevKv: false });
 
-interface Heard {
+interface Received {
   /** Each as "index action path". */
   readonly events: string[];
   /** Number of slices in which the history was read. */
@@ -55,7 +55,7 @@ interface Heard {
   close(): void;
 }
 
-function watch(path: string, options: { recursive?: boolean; since?: number; once?: boolean } = {}): Heard {
+function watch(path: string, options: { recursive?: boolean; since?: number; once?: boolean } = {}): Received {
   const events: string[] = [];
   const { recursive = false, since = 0, once = false } = options;
   const onEvent = (note: { action: string; path: string }, at: number) => void events.push(`${at} ${note.action} ${note.path}`);
@@ -173,9 +173,9 @@ describe("watch", () => {
     put("/d/a");
     put("/d/x/y");
     put3("/d/i/j");
-    const heard = ["/d/a", "/d/x", "/d/x/y", "/d/i", "/d/none"].map((path) => watch(path, { once: true }));
+    const received = ["/d/a", "/d/x", "/d/x/y", "/d/i", "/d/none"].map((path) => watch(path, { once: true }));
     v2("delete", "/d", { recursive: true });
-    expect(heard.map((one) => one.events)).toEqual([["5 delete /d"], ["5 delete /d"], ["5 delete /d"], ["5 delete /d"], []]);
+    expect(received.map((one) => one.events)).toEqual([["5 delete /d"], ["5 delete /d"], ["5 delete /d"], ["5 delete /d"], []]);
   });
 
   test("that is not once receives the removal of its own node twice, as in etcd", () => {
@@ -385,7 +385,7 @@ describe("below thousands of directories", () => {
   const DEEP = "/a".repeat(4_000);
 
   test("watches above a key are found without a lookup for each directory", () => {
-    const heard = ["/a", "/a".repeat(2_000), DEEP, "/a/b"].map((path) => watch(path, { recursive: true }));
+    const received = ["/a", "/a".repeat(2_000), DEEP, "/a/b"].map((path) => watch(path, { recursive: true }));
     const lookups = vi.spyOn(Map.prototype, "get");
     withoutVerify(() => {
       put3(`${DEEP}/k`);
@@ -393,7 +393,7 @@ describe("below thousands of directories", () => {
     });
     const { length: count } = lookups.mock.calls;
     lookups.mockRestore();
-    expect(heard.map(({ events }) => events.map((event) => event.split(" ")[1]).join())).toEqual([
+    expect(received.map(({ events }) => events.map((event) => event.split(" ")[1]).join())).toEqual([
       "set,delete",
       "set,delete",
       "set,delete",

@@ -30,9 +30,9 @@ import { ROOT, afterFaulty, directoryKey, isBelow, isHiddenBelow, pathOfKey } fr
 import type { V2TreeView, V2Watch, V2WatchOptions } from "./v2-tree-view.ts";
 
 /** Costs of creating an event and of sending it to a client, see `DispatchSteps`. */
-const EVENT_SIZE = 16;
-const DELIVERY_SIZE = 40;
-const BYTES_LIKE_A_STEP = 1_024;
+const EVENT_COST = 16;
+const DELIVERY_COST = 40;
+const BYTES_PER_COST = 1_024;
 
 interface Watch {
   readonly options: V2WatchOptions;
@@ -59,7 +59,7 @@ export class V2Tree implements V2TreeView {
   readonly #ofMember: WatchCount;
   #expired = 0;
   /** Committed revisions that watches were not notified of yet. Only filled while there are watches. */
-  #untold: { readonly told: ToldRevision; readonly release: () => void }[] = [];
+  #pending: { readonly pinned: ToldRevision; readonly release: () => void }[] = [];
   readonly #backlog: Backlog;
   /** The last revision that was passed to `committed`, or that existed before. */
   #known: number;
@@ -109,19 +109,19 @@ export class V2Tree implements V2TreeView {
     if (record.note?.action === "expire") this.#expired++;
     this.#history.add(record);
     if (this.#watchCount === 0) return;
-    const told = new ToldRevision(this.#context.store, record);
-    this.#untold.push({ told, release: told.keep() });
+    const pinned = new ToldRevision(this.#context.store, record);
+    this.#pending.push({ pinned, release: pinned.keep() });
   }
 
   /** Notifies watches of committed revisions for a few milliseconds. @returns whether it finished. If not, call it again soon */
   flushSlice(): boolean {
-    if (this.#untold.length === 0) return this.#backlog.work();
-    const untold = this.#untold;
-    this.#untold = [];
-    for (const { told, release } of untold) {
-      const isRare = told.record.parts !== undefined;
-      const wait = (): Waiting => ({ size: this.#sizeOf(told.record), bytes: told.bytes, isRare, release: told.keep() });
-      this.#backlog.add(this.#tellAll(told), wait);
+    if (this.#pending.length === 0) return this.#backlog.work();
+    const pending = this.#pending;
+    this.#pending = [];
+    for (const { pinned, release } of pending) {
+      const isRare = pinned.record.parts !== undefined;
+      const wait = (): Waiting => ({ size: this.#sizeOf(pinned.record), bytes: pinned.bytes, isRare, release: pinned.keep() });
+      this.#backlog.add(this.#notifyAll(pinned), wait);
       release();
     }
     return this.#backlog.work();
@@ -187,14 +187,14 @@ export class V2Tree implements V2TreeView {
     let watches = 0;
     for (const watched of this.#atAndAbove(path)) watches += watched.watches.size;
     const { length } = record.parts ?? record.kvs;
-    return EVENT_SIZE * length + DELIVERY_SIZE * watches * (record.note === null && record.parts === undefined ? length : 1);
+    return EVENT_COST * length + DELIVERY_COST * watches * (record.note === null && record.parts === undefined ? length : 1);
   }
 
-  *#tellAll({ record, before }: ToldRevision): Telling {
+  *#notifyAll({ record, before }: ToldRevision): Telling {
     for (const event of eventsOf(this.#context, record, before)) {
       if (this.#watchCount === 0) break;
-      if (typeof event !== "number" && !event.note.silent) yield* this.#tell(event, record);
-      yield EVENT_SIZE + (typeof event === "number" ? event : bytesOfNote(event.note)) / BYTES_LIKE_A_STEP;
+      if (typeof event !== "number" && !event.note.silent) yield* this.#notify(event, record);
+      yield EVENT_COST + (typeof event === "number" ? event : bytesOfNote(event.note)) / BYTES_PER_COST;
     }
   }
 
@@ -203,19 +203,19 @@ export class V2Tree implements V2TreeView {
     return this.#watches.containing(directoryKey(path));
   }
 
-  *#tell(event: V2Event, record: RevisionRecord): Telling {
+  *#notify(event: V2Event, record: RevisionRecord): Telling {
     const { note } = event;
-    if (isRemoval(note.action)) for (const watched of yield* this.#removed(event, record)) yield* this.#tellAt(watched, event, true);
-    for (const watched of this.#atAndAbove(note.path)) yield* this.#tellAt(watched, event, false);
+    if (isRemoval(note.action)) for (const watched of yield* this.#removed(event, record)) yield* this.#notifyAt(watched, event, true);
+    for (const watched of this.#atAndAbove(note.path)) yield* this.#notifyAt(watched, event, false);
   }
 
-  *#tellAt({ path, watches }: Watched, event: V2Event, removed: boolean): Telling {
+  *#notifyAt({ path, watches }: Watched, event: V2Event, removed: boolean): Telling {
     const own = path === event.note.path;
     if (own || !isHiddenBelow(event.note.path, path)) {
       for (const watch of watches) {
         if (event.index < watch.next || !(watch.options.recursive || own || removed)) continue;
         this.#deliver(watch, event);
-        yield DELIVERY_SIZE;
+        yield DELIVERY_COST;
       }
     }
     yield 1 + looksFor(event.note.path.length);

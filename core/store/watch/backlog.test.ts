@@ -3,7 +3,7 @@ import { Backlog, type Telling } from "./backlog.ts";
 
 const SLICE = 100;
 
-function line() {
+function queue() {
   const backlog = new Backlog(SLICE);
   const state = { steps: 0, done: [] as string[], released: [] as string[] };
   const job = function* (name: string, size: number): Telling {
@@ -20,7 +20,7 @@ function line() {
 }
 
 test("small jobs run inline, large jobs in slices, and all in order", async () => {
-  const { backlog, state, add } = line();
+  const { backlog, state, add } = queue();
   expect([add("small", 3), backlog.untilDone()]).toEqual([3, undefined]);
   expect([add("large", 1_000), add("next", 3)]).toEqual([10, 3]);
   const done = backlog.untilDone();
@@ -35,7 +35,7 @@ test.each([
   ["rare work", { isRare: true }, 850],
   ["rare work that keeps much memory", { isRare: true, bytes: 2 ** 20 }, 70],
 ])("if %s arrives faster than it is processed, writers process it inline", (_, kind, jobs) => {
-  const { add } = line();
+  const { add } = queue();
   const paid = Array.from({ length: jobs }, () => add("large", 1_000, kind));
   expect([paid[Math.floor(jobs * 0.7)], paid.at(-1)]).toEqual([10, 1_000]);
 });

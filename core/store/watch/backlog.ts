@@ -18,7 +18,7 @@ export interface Waiting {
 }
 
 /** Work that a write does inline before its response, in slices. */
-const OWN_SLICES = 0.1;
+const INLINE_SLICES = 0.1;
 /** Backlog at which watchers lag by about a second. As backpressure, each write then processes as much work as it adds. */
 const LATE_SLICES = 200;
 /** Above either of these limits, backpressure also applies to rare jobs. */
@@ -29,7 +29,7 @@ const JOB_BYTES = 1_024;
 interface Job extends Waiting {
   readonly steps: Telling;
   /** The job's remaining cost. */
-  owed: number;
+  remaining: number;
   next: Job | null;
   done?: Promise<void>;
   resolve?: () => void;
@@ -39,7 +39,7 @@ export class Backlog {
   readonly #slice: number;
   #first: Job | null = null;
   #last: Job | null = null;
-  #owed = 0;
+  #remaining = 0;
   #bytes = 0;
 
   /** @param slice cost of the work done without yielding */
@@ -59,30 +59,30 @@ export class Backlog {
 
   /** Runs a job after all earlier ones, inline if it is small. @param wait called only if the job is queued */
   add(steps: Telling, wait: () => Waiting): void {
-    const own = this.#slice * OWN_SLICES;
+    const inline = this.#slice * INLINE_SLICES;
     const isFirst = this.isEmpty;
-    if (isFirst && endsWithin(steps, own)) return;
+    if (isFirst && endsWithin(steps, inline)) return;
     const waiting = wait();
     this.addLater(steps, waiting);
     if (isFirst) return;
     const { size, isRare = false } = waiting;
     // A small job always processes as much work as it adds, or the backlog would grow under any steady load.
-    if (this.#owed > FULL_SLICES * this.#slice || this.#bytes > FULL_BYTES) this.work(Math.max(size, this.#slice));
-    else this.work(this.isLate() && !isRare ? size : Math.min(size, own));
+    if (this.#remaining > FULL_SLICES * this.#slice || this.#bytes > FULL_BYTES) this.work(Math.max(size, this.#slice));
+    else this.work(this.isLate() && !isRare ? size : Math.min(size, inline));
   }
 
   /** @param coming size of work that is about to be added */
   isLate(coming = 0): boolean {
-    return this.#owed + coming > LATE_SLICES * this.#slice;
+    return this.#remaining + coming > LATE_SLICES * this.#slice;
   }
 
   /** Queues a job without running any work. */
   addLater(steps: Telling, waiting: Waiting): void {
-    const job: Job = { ...waiting, steps, owed: waiting.size, next: null };
+    const job: Job = { ...waiting, steps, remaining: waiting.size, next: null };
     if (this.#last === null) this.#first = job;
     else this.#last.next = job;
     this.#last = job;
-    this.#owed += job.owed;
+    this.#remaining += job.remaining;
     this.#bytes += JOB_BYTES + (job.bytes ?? 0);
   }
 
@@ -90,9 +90,9 @@ export class Backlog {
   work(size = this.#slice): boolean {
     for (let left = size, job = this.#first; job !== null && left > 0; job = this.#first) {
       const step = job.steps.next();
-      const paid = step.done === true ? job.owed : Math.min(job.owed, step.value);
-      job.owed -= paid;
-      this.#owed -= paid;
+      const spent = step.done === true ? job.remaining : Math.min(job.remaining, step.value);
+      job.remaining -= spent;
+      this.#remaining -= spent;
       if (step.done === true) this.#end(job);
       else left -= step.value;
     }

@@ -43,10 +43,10 @@ describe.each<[string, (n: number) => KeyRange, (store: MemoryVersionStore) => u
     store.compact(store.revision);
     hub.compacted(store.revision);
     for (let isDone = false; !isDone;) {
-      const [told, queued] = [got.length, hub.stats().eventsQueued];
+      const [notified, queued] = [got.length, hub.stats().eventsQueued];
       store.compactStep(Infinity);
       isDone = withoutVerify(() => hub.flushSlice());
-      expect(Math.max(got.length - told, hub.stats().eventsQueued - queued)).toBeLessThan(SLICE);
+      expect(Math.max(got.length - notified, hub.stats().eventsQueued - queued)).toBeLessThan(SLICE);
     }
     expect(got.toSorted((a, b) => a - b)).toEqual([...watchers.keys()]);
     store.compactStep(Infinity);

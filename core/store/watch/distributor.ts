@@ -10,7 +10,7 @@ import { LongRevision, type SortedKeys, sortedKeysOf } from "./long-revision.ts"
 import type { RangeIndex } from "./range-index.ts";
 import { NO_DELETE, PREV_KV, RecordEvents } from "./record-events.ts";
 import { ToldRevision } from "./told-revision.ts";
-import type { Place, WatchGroup, WatchLimits } from "./watch-group.ts";
+import type { WatchPosition, WatchGroup, WatchLimits } from "./watch-group.ts";
 import type { WatchEvent } from "./watcher.ts";
 
 /**
@@ -19,16 +19,16 @@ import type { WatchEvent } from "./watcher.ts";
  */
 const RANGES_PER_KEY = 4;
 /** Limit for the (key, range) pairs that are queued eagerly: a multiple of `historyLooksMax`, plus `OVERLAP_USUAL` per key. */
-const PAIRS_PER_LOOK = 2;
+const PAIRS_FACTOR = 2;
 const OVERLAP_USUAL = 4;
 /** Maximum number of long revisions whose events have yet to be created. */
 const UNREAD_MAX = 32;
 /** The cost of a write is counted exactly up to this many slices per key, and estimated beyond that. */
 const COUNTED_SLICES = 0.2;
 /** Cost of a search in a long revision, in keys scanned. */
-const SEARCH_SIZE = 6;
+const SEARCH_COST = 6;
 
-export interface DistributorOptions<P extends Place> {
+export interface DistributorOptions<P extends WatchPosition> {
   /** The groups of each range, linked by `sibling`. */
   readonly ranges: RangeIndex<WatchGroup<P>>;
   readonly limits: WatchLimits;
@@ -36,7 +36,7 @@ export interface DistributorOptions<P extends Place> {
   readonly onQueued: (group: WatchGroup<P>, events: number) => void;
 }
 
-export class Distributor<P extends Place> {
+export class Distributor<P extends WatchPosition> {
   readonly #options: DistributorOptions<P>;
   readonly backlog: Backlog;
   readonly #slice: number;
@@ -56,17 +56,17 @@ export class Distributor<P extends Place> {
   /** Must be called right after the revision was committed. */
   add(record: RevisionRecord): void {
     const { parts, revision } = record;
-    const told = new ToldRevision(this.#options.store(), record);
-    const events = new RecordEvents(record, told.before, parts);
-    const steps = events.length === 1 ? this.#single(events) : this.#several(events, parts?.isSorted === true ? parts : null, told);
+    const pinned = new ToldRevision(this.#options.store(), record);
+    const events = new RecordEvents(record, pinned.before, parts);
+    const steps = events.length === 1 ? this.#single(events) : this.#several(events, parts?.isSorted === true ? parts : null, pinned);
     this.backlog.add(steps, () => {
-      const release = told.keep();
+      const release = pinned.keep();
       const size = parts === undefined ? this.#sizeOf(record.kvs) : this.#searchSize(parts.length);
       this.#admitted = Math.max(0, this.#admitted - size);
       this.#waiting.push(revision);
       // Large deletions must be preceded by many writes, and `admit` refuses bursts of writes that match many ranges.
       const isRare = parts !== undefined || Math.min(size, this.#options.ranges.overlapMax) > this.#slice;
-      return { size, bytes: told.bytes, isRare, release: () => (this.#waiting.shift(), release()) };
+      return { size, bytes: pinned.bytes, isRare, release: () => (this.#waiting.shift(), release()) };
     });
   }
 
@@ -102,7 +102,7 @@ export class Distributor<P extends Place> {
   }
 
   #searchSize(keys: number): number {
-    return keys + SEARCH_SIZE * this.#options.ranges.size;
+    return keys + SEARCH_COST * this.#options.ranges.size;
   }
 
   *#single(events: RecordEvents): Telling {
@@ -118,12 +118,13 @@ export class Distributor<P extends Place> {
   }
 
   /** @param deleted the keys, if the revision only deleted keys, in byte order */
-  *#several(events: RecordEvents, deleted: SortedKeys | null, told: ToldRevision): Telling {
+  *#several(events: RecordEvents, deleted: SortedKeys | null, pinned: ToldRevision): Telling {
     const { ranges, limits, onQueued } = this.#options;
     const { length, revision } = events;
     const isLong = deleted !== null && length > limits.historyLooksMax && ranges.size <= RANGES_PER_KEY * length;
     const lists = isLong ? null : yield* this.#listsOf(events);
-    if (lists === null) return yield* this.#long(events, deleted ?? (yield* sortedKeysOf(events)), deleted === null ? 0 : NO_DELETE, told);
+    if (lists === null)
+      return yield* this.#long(events, deleted ?? (yield* sortedKeysOf(events)), deleted === null ? 0 : NO_DELETE, pinned);
     for (const [group, list] of lists) {
       if (!group.needs(revision)) continue;
       group.push({ kind: "events", events: list, revision });
@@ -136,7 +137,7 @@ export class Distributor<P extends Place> {
   *#listsOf(events: RecordEvents): Generator<number, Map<WatchGroup<P>, WatchEvent[]> | null, void> {
     const { ranges, limits } = this.#options;
     const lists = new Map<WatchGroup<P>, WatchEvent[]>();
-    let pairsLeft = PAIRS_PER_LOOK * limits.historyLooksMax + OVERLAP_USUAL * events.length;
+    let pairsLeft = PAIRS_FACTOR * limits.historyLooksMax + OVERLAP_USUAL * events.length;
     for (let at = 0; at < events.length; at++) {
       let previousBytes = 0;
       const key = events.key(at);
@@ -158,8 +159,8 @@ export class Distributor<P extends Place> {
   }
 
   /** Finds the matching groups without creating their events. @param excluding groups with these flags are skipped */
-  *#long(record: RecordEvents, keys: SortedKeys, excluding: number, told: ToldRevision): Telling {
-    const long = new LongRevision(record, keys, told.keep());
+  *#long(record: RecordEvents, keys: SortedKeys, excluding: number, pinned: ToldRevision): Telling {
+    const long = new LongRevision(record, keys, pinned.keep());
     for (const first of this.#options.ranges.items()) {
       for (let group: WatchGroup<P> | null = first; group !== null; group = group.sibling) {
         const events = group.needs(long.revision) && (group.flags & excluding) === 0 ? long.eventsFor(group) : undefined;
@@ -168,7 +169,7 @@ export class Distributor<P extends Place> {
         group.pushLong(events);
         this.#options.onQueued(group, events.length);
       }
-      yield SEARCH_SIZE;
+      yield SEARCH_COST;
     }
     long.distributed();
     if (!long.isRead) this.#unread = [...this.#unread.filter((one) => !one.long.isRead), { long, isOld: false }];
@@ -179,7 +180,7 @@ export class Distributor<P extends Place> {
   *#limitUnread(): Telling {
     const readers = (): number => this.#unread.reduce((sum, { long }) => sum + long.readers, 0);
     while (this.#unread.length > UNREAD_MAX || (this.#unread.length > 1 && readers() > this.#options.limits.queuedEventsMax / 2))
-      yield* this.#giveUp(this.#unread.shift()!.long);
+      yield* this.#evict(this.#unread.shift()!.long);
   }
 
   /** A client that has not read a revision between two compactions must not keep the store from freeing it. */
@@ -189,10 +190,10 @@ export class Distributor<P extends Place> {
     const old = passed.filter(({ isOld }) => isOld);
     for (const one of passed) one.isOld = true;
     this.#unread = this.#unread.filter((one) => !one.long.isRead && !old.includes(one));
-    for (const { long } of old) this.backlog.add(this.#giveUp(long), () => ({ size: ranges.size, isRare: true }));
+    for (const { long } of old) this.backlog.add(this.#evict(long), () => ({ size: ranges.size, isRare: true }));
   }
 
-  *#giveUp({ revision }: LongRevision): Telling {
+  *#evict({ revision }: LongRevision): Telling {
     for (const first of this.#options.ranges.items()) {
       for (let group: WatchGroup<P> | null = first; group !== null; group = group.sibling) {
         if (group.isReading(revision)) group.dropUpTo(revision);

@@ -8,7 +8,7 @@ const change = fc.record({ from: key, to: fc.option(key, { nil: null }), remove:
 
 it("finds exactly the ranges that contain a key, after any sequence of changes", () => {
   fc.assert(
-    fc.property(fc.array(change, { maxLength: 60 }), fc.array(key, { minLength: 1, maxLength: 5 }), (changes, asked) => {
+    fc.property(fc.array(change, { maxLength: 60 }), fc.array(key, { minLength: 1, maxLength: 5 }), (changes, queried) => {
       const tree = new IntervalTree<string>();
       const ranges = new Map<string, { from: Bytes; to: Bytes | null }>();
       for (const { from, to, remove } of changes) {
@@ -24,7 +24,7 @@ it("finds exactly the ranges that contain a key, after any sequence of changes",
       }
       expect(tree.size).toBe(ranges.size);
       expect([...tree.items()].sort()).toEqual([...ranges.keys()].sort());
-      for (const one of asked) {
+      for (const one of queried) {
         const found = [...tree.items(one)];
         const holding = [...ranges].filter(([, { from, to }]) => one >= from && (to === null || one < to));
         expect(found.sort()).toEqual(holding.map(([name]) => name).sort());

@@ -32,7 +32,7 @@ const NARROW_KEYS_MAX = 16;
 const STEP_KEYS = 4_096;
 
 /** Extra cost of creating an event, including garbage collection, in keys scanned. */
-const EVENT_LOOKS = 7;
+const EVENT_COST = 7;
 
 /** Sorts in steps, each of which yields its cost. */
 export function* sortedKeysOf(record: RecordEvents): Generator<number, SortedKeys, void> {
@@ -41,11 +41,11 @@ export function* sortedKeysOf(record: RecordEvents): Generator<number, SortedKey
   for (; step.done !== true; step = sorting.next()) yield STEP_KEYS;
   const { keys, order } = step.value;
   const sorted = { length: order.length, key: (at: number) => keys[order[at]!]! };
-  if (order.every((place, at) => place === at)) return sorted;
+  if (order.every((position, at) => position === at)) return sorted;
   const partOf = (first: number, end: number): [number, number] => {
     if (end - first > NARROW_KEYS_MAX) return [0, order.length];
-    const places = order.slice(first, end);
-    return [Math.min(...places), Math.max(...places) + 1];
+    const positions = order.slice(first, end);
+    return [Math.min(...positions), Math.max(...positions) + 1];
   };
   return { ...sorted, partOf };
 }
@@ -83,9 +83,9 @@ export class LongEvents {
   }
 
   /** Creates further events. @param scanMax maximum number of keys to scan @returns whether the events are complete */
-  step(looks: number): boolean {
+  step(scanMax: number): boolean {
     const { flags } = this.#watched;
-    for (let left = looks; this.#next < this.#end && left-- > 0; this.#next++) {
+    for (let left = scanMax; this.#next < this.#end && left-- > 0; this.#next++) {
       const key = this.#record.key(this.#next);
       const event = isInRange(key, this.#watched) ? this.#record.event(this.#next, flags) : undefined;
       if (event === undefined) {
@@ -95,7 +95,7 @@ export class LongEvents {
       this.events.push(event);
       const bytes = eventBytes(event);
       this.bytes += bytes;
-      left -= EVENT_LOOKS + looksFor(bytes);
+      left -= EVENT_COST + looksFor(bytes);
     }
     if (this.isWhole) this.drop();
     return this.isWhole;

@@ -44,7 +44,7 @@ export const WATCH_LIMITS: WatchLimits = {
 };
 
 /** The position of a watcher in its group. */
-export interface Place {
+export interface WatchPosition {
   /** The next revision that the watcher needs. */
   next: number;
   /** Whether the watcher has not taken everything that was queued at the last flush. */
@@ -83,7 +83,7 @@ interface Merged {
 }
 
 /** All watchers with the same range and filters. */
-export class WatchGroup<P extends Place> implements KeyRange {
+export class WatchGroup<P extends WatchPosition> implements KeyRange {
   readonly key: Bytes;
   readonly end: Bytes;
   readonly flags: number;
@@ -91,7 +91,7 @@ export class WatchGroup<P extends Place> implements KeyRange {
   /** The next group with the same range but different filters. */
   sibling: WatchGroup<P> | null = null;
   /** Unordered. Never empty while the group is in use. */
-  readonly places: P[];
+  readonly watchers: P[];
   /** Whether events were queued since the last flush. */
   dirty = false;
   #from: number;
@@ -103,7 +103,7 @@ export class WatchGroup<P extends Place> implements KeyRange {
   /** @param from revision of the next commit */
   constructor(range: KeyRange, flags: number, from: number, first: P, tally: Tally) {
     this.#tally = tally;
-    this.places = [first]; // a literal, because push() would reserve capacity for more elements
+    this.watchers = [first]; // a literal, because push() would reserve capacity for more elements
     this.key = range.key;
     this.end = range.end;
     this.flags = flags;
@@ -123,31 +123,31 @@ export class WatchGroup<P extends Place> implements KeyRange {
     return this.#queue?.events ?? 0;
   }
 
-  add(place: P): void {
-    place.at = this.places.push(place) - 1;
+  add(watcher: P): void {
+    watcher.at = this.watchers.push(watcher) - 1;
   }
 
   /** Removes a watcher. If it was the last one, the group must not be used any more. */
-  remove(place: P): void {
-    assert(this.places[place.at] === place, () => `another watcher is at index ${place.at}, and would be removed`);
-    if (place.unread) this.#read(place);
-    if (this.places.length === 1) this.#forget();
-    const last = this.places.pop()!;
-    if (last === place) return;
-    this.places[place.at] = last;
-    last.at = place.at;
+  remove(watcher: P): void {
+    assert(this.watchers[watcher.at] === watcher, () => `another watcher is at index ${watcher.at}, and would be removed`);
+    if (watcher.unread) this.#read(watcher);
+    if (this.watchers.length === 1) this.#forget();
+    const last = this.watchers.pop()!;
+    if (last === watcher) return;
+    this.watchers[watcher.at] = last;
+    last.at = watcher.at;
   }
 
   /** Whether there may be events for this watcher in the queue or in the history. */
-  isBehind(place: P): boolean {
-    return place.next <= this.#lastRevision || place.next < this.#from;
+  isBehind(watcher: P): boolean {
+    return watcher.next <= this.#lastRevision || watcher.next < this.#from;
   }
 
   // ---- adding events
 
   /** Whether the group is in use, and was already when this revision was committed. */
   needs(revision: number): boolean {
-    return this.places.length > 0 && revision >= this.#from;
+    return this.watchers.length > 0 && revision >= this.#from;
   }
 
   /** Adds the events of a revision. @param batch may be shared, and is not modified */
@@ -192,7 +192,7 @@ export class WatchGroup<P extends Place> implements KeyRange {
   }
 
   /** The last long revision in the queue for which events have been created; 0 if there is none. */
-  get lastBegun(): number {
+  get lastStarted(): number {
     return this.#queue?.batches.findLast(({ long }) => long !== undefined && long.events.length > 0)?.revision ?? 0;
   }
 
@@ -223,8 +223,9 @@ export class WatchGroup<P extends Place> implements KeyRange {
    * before that revision would be mistaken for a loss of events.
    */
   #skipGaps({ batches }: Queue): void {
-    for (const place of this.places) {
-      if (place.next >= this.#from && place.next <= this.#lastRevision) place.next = batches[firstAtOrAfter(batches, place.next)]!.revision;
+    for (const watcher of this.watchers) {
+      if (watcher.next >= this.#from && watcher.next <= this.#lastRevision)
+        watcher.next = batches[firstAtOrAfter(batches, watcher.next)]!.revision;
     }
   }
 
@@ -238,7 +239,7 @@ export class WatchGroup<P extends Place> implements KeyRange {
       () => `the queue ends at ${this.#lastRevision}, ${known} is known, and ${from} follows`,
     );
     if (this.#queue !== null) this.#skipGaps(this.#queue);
-    for (const place of this.places) if (!this.isBehind(place)) place.next = Math.max(place.next, known + 1);
+    for (const watcher of this.watchers) if (!this.isBehind(watcher)) watcher.next = Math.max(watcher.next, known + 1);
     this.#forget();
     this.#from = from;
     this.#lastRevision = from - 1;
@@ -256,33 +257,36 @@ export class WatchGroup<P extends Place> implements KeyRange {
   // ---- taking events
 
   /** Marks a watcher as unread if there are events for it. Called at each flush. */
-  mark(place: P): boolean {
-    if (!place.unread && this.isBehind(place)) {
-      place.unread = true;
+  mark(watcher: P): boolean {
+    if (!watcher.unread && this.isBehind(watcher)) {
+      watcher.unread = true;
       this.#unreadBy++;
       this.#tally.unread++;
     }
-    return place.unread;
+    return watcher.unread;
   }
 
   /**
    * Returns the next batches for a watcher at or after `from`, merged into one; undefined if there are none. It is empty if more work is
    * needed for the next one.
    */
-  take(place: P, bytesMax: number): (EventBatch & { readonly isUnfinished?: true }) | undefined {
+  take(watcher: P, bytesMax: number): (EventBatch & { readonly isUnfinished?: true }) | undefined {
     const queue = this.#queue;
-    if (queue === null || place.next > this.#lastRevision) return undefined;
+    if (queue === null || watcher.next > this.#lastRevision) return undefined;
     const { batches } = queue;
-    const at = firstAtOrAfter(batches, place.next);
-    const isFirst = batches[at]!.revision >= place.next && (at === 0 || batches[at - 1]!.revision < place.next);
-    assert(isFirst, () => `a watcher that needs revision ${place.next} continues with ${batches[at]!.revision}`);
+    const at = firstAtOrAfter(batches, watcher.next);
+    const isFirst = batches[at]!.revision >= watcher.next && (at === 0 || batches[at - 1]!.revision < watcher.next);
+    assert(isFirst, () => `a watcher that needs revision ${watcher.next} continues with ${batches[at]!.revision}`);
     if (!isWhole(batches[at]!) && !this.#makeMore(queue, batches[at]!.long!)) {
-      return { kind: "events", events: [], revision: place.next - 1, isUnfinished: true };
+      return { kind: "events", events: [], revision: watcher.next - 1, isUnfinished: true };
     }
     const batch = this.#merge(batches, at, bytesMax);
-    assert(place.next >= this.#from, () => `a watcher that needs revision ${place.next} reads the queue, which begins at ${this.#from}`);
-    assert(batch.revision >= place.next, () => `a watcher that needs revision ${place.next} gets events up to ${batch.revision} again`);
-    place.next = batch.revision + 1;
+    assert(
+      watcher.next >= this.#from,
+      () => `a watcher that needs revision ${watcher.next} reads the queue, which begins at ${this.#from}`,
+    );
+    assert(batch.revision >= watcher.next, () => `a watcher that needs revision ${watcher.next} gets events up to ${batch.revision} again`);
+    watcher.next = batch.revision + 1;
     return batch;
   }
 
@@ -312,13 +316,13 @@ export class WatchGroup<P extends Place> implements KeyRange {
   }
 
   /** Must be called after a watcher's position has changed. Once it has taken everything, it no longer needs the queue. */
-  moved(place: P): void {
-    if (!place.unread || this.isBehind(place)) return;
-    this.#read(place);
+  moved(watcher: P): void {
+    if (!watcher.unread || this.isBehind(watcher)) return;
+    this.#read(watcher);
   }
 
-  #read(place: P): void {
-    place.unread = false;
+  #read(watcher: P): void {
+    watcher.unread = false;
     this.#unreadBy--;
     this.#tally.unread--;
     assert(this.#unreadBy >= 0, () => "a watcher has read its events twice");
@@ -334,10 +338,10 @@ export class WatchGroup<P extends Place> implements KeyRange {
 
   /** Checks the invariants of the group. O(n). @throws InvariantError */
   check(): void {
-    const unread = this.places.filter((place) => place.unread).length;
+    const unread = this.watchers.filter((watcher) => watcher.unread).length;
     assert(unread === this.#unreadBy, () => `${unread} watchers are behind, but ${this.#unreadBy} are counted`);
-    for (const [at, place] of this.places.entries())
-      assert(place.at === at, () => `the watcher at index ${at} has recorded index ${place.at}`);
+    for (const [at, watcher] of this.watchers.entries())
+      assert(watcher.at === at, () => `the watcher at index ${at} has recorded index ${watcher.at}`);
     const queue = this.#queue;
     if (queue === null) return;
     let [before, events, bytes] = [this.#from - 1, 0, 0];

@@ -35,7 +35,7 @@ interface Reader {
   /** It was opened with a start before the revision at that time. */
   readonly inPast: boolean;
   got: { events: readonly WatchEvent[]; revision: number; compactedThen: number }[];
-  told: number;
+  notified: number;
   /** The revision that a progress notification could have named. */
   syncedTo: number;
   /** The compacted revision when the reader first called `take`; null if it never did. */
@@ -214,7 +214,7 @@ class World {
       expect(this.flushing, "onReady is called from flush only").toBe(true);
       expect(reader.waits, "onReady is called once").toBe(true);
       expect(reader.end).toBe("open");
-      reader.told++;
+      reader.notified++;
       reader.waits = false;
       if (!reader.eager) return;
       while (this.take(reader, 10));
@@ -228,7 +228,7 @@ class World {
       eager,
       inPast: startRevision !== 0 && startRevision <= revision,
       got: [],
-      told: 0,
+      notified: 0,
       syncedTo: 0,
       compactedAtFirst: null,
       waits: true,
@@ -256,7 +256,7 @@ class World {
       reader.end = "compacted";
       expect(taken.compactRevision).toBe(this.store.compactedRevision);
       const next = this.next(reader) + (begins ? 1 : 0);
-      expect(next, "only a reader whose next revision is gone is told of a compaction").toBeLessThanOrEqual(taken.compactRevision);
+      expect(next, "only a reader whose next revision is gone is notified of a compaction").toBeLessThanOrEqual(taken.compactRevision);
       return false;
     }
     expect(taken.revision).toBeLessThanOrEqual(this.store.revision);

@@ -5,7 +5,7 @@ import { WATCH_LIMITS } from "./watch-group.ts";
 import { HISTORY_REVISIONS_MAX, HISTORY_SLICE_KEYS, WatchHub } from "./watch-hub.ts";
 import type { WatchOptions, Watcher } from "./watcher.ts";
 
-const { queueEventsMax: QUEUE_EVENTS_MAX, historyLooksMax: HISTORY_LOOKS_MAX } = WATCH_LIMITS;
+const { queueEventsMax: QUEUE_EVENTS_MAX, historyLooksMax: HISTORY_SCAN_MAX } = WATCH_LIMITS;
 const MUCH = Number.MAX_SAFE_INTEGER;
 
 let store: MemoryVersionStore;
@@ -118,7 +118,7 @@ describe("take()", () => {
 
   it("reads a history without matching events in several steps, so that it does not block other clients", () => {
     withoutSearch();
-    for (let n = 0; n < HISTORY_LOOKS_MAX * 2; n++) put("other");
+    for (let n = 0; n < HISTORY_SCAN_MAX * 2; n++) put("other");
     const revision = put("a");
     const watcher = open("a", { startRevision: 2 });
     const first = watcher.take(MUCH);
@@ -312,14 +312,14 @@ describe("a revision that matches many different ranges", () => {
 });
 
 describe("a deletion of many keys", () => {
-  const LOOKS = 10;
+  const SCAN_MAX = 10;
   let prefix: Watcher;
   let other: Watcher;
   let deleted: number;
 
   beforeEach(() => {
-    store = new MemoryVersionStore(undefined, LOOKS);
-    hub = new WatchHub(store, { ...WATCH_LIMITS, historyLooksMax: LOOKS });
+    store = new MemoryVersionStore(undefined, SCAN_MAX);
+    hub = new WatchHub(store, { ...WATCH_LIMITS, historyLooksMax: SCAN_MAX });
     put(...Array.from({ length: 35 }, (_, n) => `a${n}`), "b");
     [prefix, other] = [openPrefix("a", { prevKv: true }), open("c")];
     store.deleteRange({ key: ascii("a"), end: ascii("c") });
@@ -333,7 +333,7 @@ describe("a deletion of many keys", () => {
     store.compact(store.revision);
     hub.compacted(store.revision);
     hub.flush();
-    while (!store.compactStep(LOOKS));
+    while (!store.compactStep(SCAN_MAX));
   };
   const takeAll = (watcher: Watcher): number[] => {
     const sizes: number[] = [];
@@ -346,7 +346,7 @@ describe("a deletion of many keys", () => {
     put("a1");
     compact();
     expect([takeAll(prefix), takeAll(other)]).toEqual([[...Array<number>(16).fill(0), 36], []]);
-    while (!store.compactStep(LOOKS));
+    while (!store.compactStep(SCAN_MAX));
     expect(store.sizeBytes()).toBe(store.sizeInUseBytes());
   });
 

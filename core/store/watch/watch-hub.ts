@@ -23,7 +23,7 @@ import type { WatchEvent, WatchOptions, WatchTake, Watcher } from "./watcher.ts"
 /** Number of flush slices that fit into the budget of one `take`. */
 export const FLUSH_SLICES = 5;
 /** Cost of notifying a watcher, in keys scanned. */
-const LISTENER_SIZE = 20;
+const LISTENER_COST = 20;
 /** Following this many versions of a key costs as much as scanning one key in the history. */
 const SEARCH_STEPS = 4;
 /** A watcher is dense after this many events, with at least one per this many revisions. It then scans all revisions. */
@@ -189,14 +189,14 @@ export class WatchHub {
     let ended = 0;
     for (const first of this.#ranges.items()) {
       for (let group: WatchGroup<HubWatcher> | null = first; group !== null; group = group.sibling) {
-        const begun = group.lastBegun;
-        for (const watcher of group.places) {
-          const revision = Math.max(watcher.long?.revision ?? 0, watcher.next <= begun ? begun : 0);
+        const started = group.lastStarted;
+        for (const watcher of group.watchers) {
+          const revision = Math.max(watcher.long?.revision ?? 0, watcher.next <= started ? started : 0);
           if (revision === 0) continue;
           [watcher.lostBefore, watcher.long] = [revision + 1, null];
           ended++;
         }
-        if (begun > 0) group.dropUpTo(begun);
+        if (started > 0) group.dropUpTo(started);
       }
     }
     this.#distributor.forgetEvents();
@@ -236,30 +236,30 @@ export class WatchHub {
   /** Runs about a millisecond of `flush`. @returns whether it finished. If not, call it again soon */
   flushSlice(): boolean {
     if (this.#distributor.backlog.isEmpty) this.#distributor.forgetAdmitted();
-    if (this.#isTold) return true;
+    if (this.#isNotified) return true;
     const slice = Math.ceil(this.#tally.limits.historyLooksMax / FLUSH_SLICES);
     this.#distributor.backlog.work(slice / 2);
     for (const group of this.#dirty.splice(0, slice)) {
       group.dirty = false;
-      for (const place of group.places) {
-        if (!group.mark(place) || !place.waiting || place.isDue) continue;
-        place.isDue = true;
-        this.#due.push(place);
+      for (const watcher of group.watchers) {
+        if (!group.mark(watcher) || !watcher.waiting || watcher.isDue) continue;
+        watcher.isDue = true;
+        this.#due.push(watcher);
       }
       group.forgetRead();
       verify(() => group.check());
     }
     // Call the listeners last: they may open and close watchers and take events.
-    for (const watcher of this.#due.splice(0, Math.ceil(slice / LISTENER_SIZE))) {
+    for (const watcher of this.#due.splice(0, Math.ceil(slice / LISTENER_COST))) {
       watcher.isDue = false;
       if (!watcher.waiting || watcher.group?.isBehind(watcher) !== true) continue;
       watcher.waiting = false;
       watcher.onReady();
     }
-    return this.#isTold;
+    return this.#isNotified;
   }
 
-  get #isTold(): boolean {
+  get #isNotified(): boolean {
     return this.#distributor.backlog.isEmpty && this.#dirty.length === 0 && this.#due.length === 0;
   }
 
@@ -286,25 +286,25 @@ export class WatchHub {
     this.#ranges.check();
     let [watchers, groups, unread, queued] = [0, 0, 0, 0];
     for (const first of this.#ranges.items()) {
-      const isTold = [...this.#ranges.containing(first.key)].includes(first) || !isInRange(first.key, first);
-      assert(isTold, () => `watchers of ${JSON.stringify(first.key)} are not notified of that key`);
+      const isNotified = [...this.#ranges.containing(first.key)].includes(first) || !isInRange(first.key, first);
+      assert(isNotified, () => `watchers of ${JSON.stringify(first.key)} are not notified of that key`);
       const flags = new Set<number>();
       for (let group: WatchGroup<HubWatcher> | null = first; group !== null; group = group.sibling) {
         const name = `a group of watchers of ${JSON.stringify(group.key)}`;
         assert(this.#ranges.get(group) === first, () => `${name} is not found by its range`);
         assert(!flags.has(group.flags), () => `${name} exists twice`);
-        assert(group.places.length > 0, () => `${name} is empty`);
+        assert(group.watchers.length > 0, () => `${name} is empty`);
         assert(!group.dirty || this.#dirty.includes(group), () => `${name} has events, but the next flush passes it over`);
         assert(group.from <= this.#known + 1, () => `${name} begins at revision ${group.from}, but only ${this.#known} is known`);
-        for (const watcher of group.places) {
+        for (const watcher of group.watchers) {
           assert(watcher.group === group, () => `${name} contains a watcher of another one`);
-          const isTold = group.dirty || watcher.isDue || !watcher.waiting || watcher.start !== null || !group.isBehind(watcher);
-          assert(isTold, () => `${name} contains a watcher that was not notified of its events`);
+          const isNotified = group.dirty || watcher.isDue || !watcher.waiting || watcher.start !== null || !group.isBehind(watcher);
+          assert(isNotified, () => `${name} contains a watcher that was not notified of its events`);
         }
         group.check();
         flags.add(group.flags);
         groups++;
-        watchers += group.places.length;
+        watchers += group.watchers.length;
         unread += group.unreadBy;
         queued += group.queuedEvents;
       }
@@ -348,7 +348,7 @@ export class WatchHub {
     this.#watchers--;
     this.#count.closed(weightOf(group));
     group.remove(watcher);
-    if (group.places.length > 0) return;
+    if (group.watchers.length > 0) return;
     this.#groups--;
     const first = must(this.#ranges.get(group), () => "the range of a watcher is not in the index");
     if (first !== group) {
@@ -469,8 +469,8 @@ export class WatchHub {
 
   /** Returns a slice of the history that contains `revision`, which must not be after the store's. */
   #history(revision: number, bytesMax: number): HistorySlice {
-    const kept = this.#slice;
-    if (kept !== null && kept.from <= revision && revision < kept.end) return kept;
+    const cached = this.#slice;
+    if (cached !== null && cached.from <= revision && revision < cached.end) return cached;
     const records = this.#store
       .revisions(revision, bytesMax, HISTORY_SLICE_KEYS)
       .map((record) => new RecordEvents(record, this.#before, record.parts));

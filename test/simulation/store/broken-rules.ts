@@ -38,7 +38,7 @@ const MACHINE = "state-machine.ts";
 export const BROKEN_RULES: readonly BrokenRule[] = [
   // ---- index
   {
-    says: "is set at the place of another key",
+    says: "is set at the position of another key",
     file: VERSIONS,
     find: "find(key);\n    if (old === undefined ||",
     replace: "get(key);\n    if (old === undefined ||",
@@ -87,7 +87,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     replace: "this.#pendingPlaces.push(place)]",
   },
   {
-    says: "may have no place of its own",
+    says: "refs cannot address a block",
     file: "mvcc/version-block.ts",
     find: "BLOCK_BYTES_MAX = 1 << (PLACE_BITS + UNIT_BITS);",
     replace: "BLOCK_BYTES_MAX = 2 << (PLACE_BITS + UNIT_BITS);",
@@ -196,7 +196,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     replace: "count = present;",
   },
   {
-    says: "in the wrong place",
+    says: "out of order",
     file: "mvcc/range-request.ts",
     find: "return { reverse: descending, wanted",
     replace: "return { reverse: !descending, wanted",
@@ -274,7 +274,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   // ---- users
   { says: "are not merged with those before", file: PERMISSIONS, find: "end >= next;", replace: "end > next;" },
   {
-    says: "unlike the roles say",
+    says: "contrary to the roles",
     file: PERMISSIONS,
     find: "[at]!.key <= key);",
     replace: "[at]!.key < key);",
@@ -331,13 +331,13 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     replace: "watcher.next = revision;\n    return",
   },
   {
-    says: "was not told of its events",
+    says: "was not notified of its events",
     file: HUB,
     find: "|| place.isDue) continue;",
     replace: "|| place.isDue || place.at > 0) continue;",
   },
   {
-    says: "are not told of that key",
+    says: "are not notified of that key",
     file: "watch/range-index.ts",
     find: "if (length > key.length) break;",
     replace: "if (length >= key.length) break;",
@@ -375,7 +375,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     replace: ".filter(({ revision: at }) => at % 7 !== 0)\n      .map((record) => new",
   },
   { says: "the next flush passes it over", file: HUB, find: "this.#dirty.push(group);", replace: "" },
-  { says: "another watcher is at place", file: GROUP, find: "last.at = place.at;", replace: "", quick: true },
+  { says: "another watcher is at index", file: GROUP, find: "last.at = place.at;", replace: "", quick: true },
   {
     says: "prefixes have length",
     file: "watch/range-index.ts",
@@ -456,7 +456,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     replace: "next = kv.key.slice(0, slash) as Bytes;",
   },
   {
-    says: "v2 watches are told of revision",
+    says: "v2 watches are notified of revision",
     file: MACHINE,
     find: "this.v2.committed(record);",
     replace: "if (record.puts > 0) this.v2.committed(record);",
