@@ -1,8 +1,10 @@
 /** Leader elections, with one request per operation. See core/recipes/locks/election.ts. */
 import type { Bytes } from "../../core/bytes/bytes.ts";
+import { isReason } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
-import { type Candidature, Leadership, leadAgain } from "../../core/recipes/locks/election.ts";
+import { type Candidature, Leadership } from "../../core/recipes/locks/election.ts";
 import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
+import { isPassing } from "../../core/recipes/repeat.ts";
 import type { LeaveOptions, TurnOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import { act, callOf, inTime, pathWith } from "./operation.ts";
@@ -73,12 +75,46 @@ export function transferElection(context: RecipeContext, name: string, to: Lease
  * or the signal fires. `work` should stop when `leadership.signal` fires.
  * @throws what `work` throws while this client is the leader, and permanent errors of a campaign
  */
-export function runAsLeader(
+export async function runAsLeader(
   context: RecipeContext,
   name: string,
   value: Bytes,
   work: (leadership: Leadership) => Promise<void>,
   options: Pick<TurnOptions, "ttl" | "signal"> = {},
 ): Promise<void> {
-  return leadAgain(() => campaign(context, name, value, options), context, work, options);
+  const { host } = context;
+  const { signal } = options;
+  while (!signal?.aborted) {
+    const leadership = await undefinedIfAborted(campaign(context, name, value, options).catch(nullIfTransient), signal);
+    if (leadership === undefined) return;
+    if (leadership === null) {
+      await undefinedIfAborted(host.sleep(1_000 + 4 * host.randomBytes(1)[0]!, signal), signal);
+      continue;
+    }
+    leadership.session.beforeRenewal = undefined; // it is released after the work, however long that takes
+    try {
+      leadership.session.check();
+      await work(leadership);
+      if (!leadership.signal.aborted) return;
+    } catch (error) {
+      if (!leadership.signal.aborted) throw error;
+    } finally {
+      await leadership.resign();
+    }
+  }
+}
+
+function nullIfTransient(error: unknown): null {
+  if (isPassing(error) || isReason(error, "sessionLost")) return null;
+  throw error;
+}
+
+/** Returns the result, or undefined if the signal fired first. */
+async function undefinedIfAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T | undefined> {
+  try {
+    return await work;
+  } catch (error) {
+    if (signal?.aborted) return undefined;
+    throw error;
+  }
 }

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { runAsLeader } from "../../../client/operations/election.ts";
 import { withEachFault } from "../../../test/helpers/each-fault.ts";
 import { type LabClient, RecipeLab } from "../../../test/helpers/recipe-lab.ts";
 import { ascii } from "../../bytes/bytes.ts";
@@ -10,7 +11,6 @@ import {
   queueForElection,
   releaseCandidature,
   resumeCampaign,
-  runAsLeader,
   transferElection,
 } from "./election.ts";
 import { putOp, txnOf } from "../requests.ts";

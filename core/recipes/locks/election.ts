@@ -6,13 +6,13 @@
  * chooses the value of its key, for example an address.
  */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
-import { errConflict, errHeld, errSessionLost, isReason } from "../../errors.ts";
+import { errConflict, errHeld, errSessionLost } from "../../errors.ts";
 import type { KeyValue, LeaseId, TxnRequest } from "../../store/command.ts";
 import type { ReadOptions, RecipeContext } from "../client-port.ts";
 import { Hold } from "../session/hold.ts";
 import { firstOp, followFirst, leaseLine } from "./wait-queue.ts";
 import { prefixOf } from "../names.ts";
-import { commit, isPassing, readKeys } from "../repeat.ts";
+import { commit, readKeys } from "../repeat.ts";
 import { createdAt, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 import {
   type LeaveOptions,
@@ -200,65 +200,6 @@ export async function transferElection(context: RecipeContext, name: string, to:
   // A retry finds the result of an earlier attempt.
   if (response?.op === "range" && response.kvs[0]?.lease === to) return;
   throw errConflict("the line has changed in the meantime", { lease: to });
-}
-
-/**
- * Runs `work` while this client is the leader. If leadership is lost or transferred, campaigns again, until `work` finishes as the leader
- * or the signal fires. `work` should stop when `leadership.signal` fires.
- * @throws what `work` throws while this client is the leader, and permanent errors of a campaign
- */
-export function runAsLeader(
-  context: RecipeContext,
-  name: string,
-  value: Bytes,
-  work: (leadership: Leadership) => Promise<void>,
-  options: Pick<TurnOptions, "ttl" | "signal"> = {},
-): Promise<void> {
-  return leadAgain(() => campaign(context, name, value, options), context, work, options);
-}
-
-/** Like `runAsLeader`, with the function that campaigns. */
-export async function leadAgain(
-  apply: () => Promise<Leadership>,
-  context: RecipeContext,
-  work: (leadership: Leadership) => Promise<void>,
-  options: Pick<TurnOptions, "signal">,
-): Promise<void> {
-  const { host } = context;
-  const { signal } = options;
-  while (!signal?.aborted) {
-    const leadership = await undefinedIfAborted(apply().catch(nullIfTransient), signal);
-    if (leadership === undefined) return;
-    if (leadership === null) {
-      await undefinedIfAborted(host.sleep(1_000 + 4 * host.randomBytes(1)[0]!, signal), signal);
-      continue;
-    }
-    leadership.session.beforeRenewal = undefined; // it is released after the work, however long that takes
-    try {
-      leadership.session.check();
-      await work(leadership);
-      if (!leadership.signal.aborted) return;
-    } catch (error) {
-      if (!leadership.signal.aborted) throw error;
-    } finally {
-      await leadership.resign();
-    }
-  }
-}
-
-function nullIfTransient(error: unknown): null {
-  if (isPassing(error) || isReason(error, "sessionLost")) return null;
-  throw error;
-}
-
-/** Returns the result, or undefined if the signal fired first. */
-async function undefinedIfAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T | undefined> {
-  try {
-    return await work;
-  } catch (error) {
-    if (signal?.aborted) return undefined;
-    throw error;
-  }
 }
 
 function candidateIn({ key, value, createRevision, modRevision, lease }: KeyValue): Candidate {

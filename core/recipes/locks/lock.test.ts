@@ -4,7 +4,8 @@ import { RecipeLab } from "../../../test/helpers/recipe-lab.ts";
 import { ascii } from "../../bytes/bytes.ts";
 import { resumeHold } from "../../../client/operations/hold.ts";
 import type { Hold } from "../session/hold.ts";
-import { acquireLock, breakLock, lockState, queueForLock, releaseLock, resumeLock, tryLock, withLock } from "./lock.ts";
+import { acquireLock, breakLock, lockState, queueForLock, releaseLock, resumeLock, tryLock } from "./lock.ts";
+import { withLock } from "../../../client/operations/lock.ts";
 import { createdAt, deleteOp, oneKey, putOp, txnOf } from "../requests.ts";
 import { Session } from "../session/session.ts";
 

@@ -8,7 +8,7 @@ import type { Bytes } from "../../bytes/bytes.ts";
 import { errHeld } from "../../errors.ts";
 import type { KeyValue, LeaseId } from "../../store/command.ts";
 import type { ReadOptions, RecipeContext } from "../client-port.ts";
-import { Hold, whileHeld } from "../session/hold.ts";
+import { Hold } from "../session/hold.ts";
 import { firstOp, joinEmptyLine, leaseLine } from "./wait-queue.ts";
 import { prefixOf } from "../names.ts";
 import { commit, readKeys } from "../repeat.ts";
@@ -120,19 +120,6 @@ export async function lockState(context: RecipeContext, name: string, options: R
   const { kvs, revision } = await readKeys(context, request, options);
   const [holder = null, ...waiting] = await inSlices(context.host, kvs.length, converted(kvs, entryIn));
   return { holder, line: waiting, revision };
-}
-
-/**
- * Runs `work` with a lock, and releases it afterwards.
- * @throws QuorateError `sessionLost` if the lock was lost, whatever `work` did; otherwise as `acquireLock` does, and what `work` throws
- */
-export async function withLock<T>(
-  context: RecipeContext,
-  name: string,
-  work: (hold: Hold) => Promise<T>,
-  options: LockOptions = {},
-): Promise<T> {
-  return whileHeld(await acquireLock(context, name, options), work);
 }
 
 function waitQueueOf(context: RecipeContext, name: string, options?: LockOptions): Line {

@@ -7,7 +7,7 @@ import type { TxnRequest } from "../../store/command.ts";
 import type { RecipeContext } from "../client-port.ts";
 import { milliseconds } from "../durations.ts";
 import { Hold, endIfForgotten } from "../session/hold.ts";
-import { type LockOptions, acquireLock } from "./lock.ts";
+import type { LockOptions, acquireLock } from "./lock.ts";
 import { isEmpty, keyInLine } from "./wait-queue.ts";
 import { prefixOf, segmentOf } from "../names.ts";
 import { putOp, txnOf } from "../requests.ts";
@@ -64,14 +64,6 @@ export class Holds {
   }
 }
 
-/**
- * Waits for several locks and acquires all or none. `wait` is the total timeout.
- * @throws QuorateError `badField` if a name occurs twice; `held`, `sessionLost`
- */
-export function acquireLocks(context: RecipeContext, names: readonly string[], options: LockOptions = {}): Promise<Holds> {
-  return acquireAll(acquireLock, context, names, options);
-}
-
 /** Acquires locks with one transaction, if all are free. @returns undefined if one is not, or after a lost response */
 async function tryAll(
   context: RecipeContext,
@@ -87,7 +79,7 @@ async function tryAll(
   return succeeded ? keys.map((key) => new Hold(context, { session, ownSession: false, key, created, beside: [] })) : undefined;
 }
 
-/** Like `acquireLocks`, with the function that acquires one lock. */
+/** Implements the client's `acquireLocks`. @param acquire acquires one lock */
 export async function acquireAll(
   acquire: typeof acquireLock,
   context: RecipeContext,
