@@ -19,6 +19,7 @@ test("the page lists every client that is tested, and what was tested", () => {
     "h2spec.test.ts",
     "jetcd.test.ts",
     "metrics.test.ts",
+    "openapi.test.ts",
     "pypi.test.ts",
     "python.test.ts",
     "rust.test.ts",

@@ -36,6 +36,27 @@ await tryLock(q, "b", options).catch((error: unknown) => error instanceof Quorat
 // @ts-expect-error
 export const wrong: Client = hold;`;
 
+const HC_PROGRAM = `
+import { Hono } from "hono";
+import { hc } from "hono/client";
+import type { QuorateApp, RunningServer } from "quorate";
+import { type QuorateApp as WorkerApp, type StoreBindings, store } from "quorate/worker";
+
+const { v1 } = hc<QuorateApp>("/");
+const lock = await v1.locks[":name"].$post({ param: { name: "a" }, query: { ttl: "5s" } });
+if (lock.status === 201) {
+  const { fence } = await lock.json();
+  fence satisfies number;
+  // @ts-expect-error
+  fence satisfies string;
+}
+await hc<WorkerApp>("/").v1.txn.$post({ json: { success: [{ op: "put", key: "a", value: "1" }] } });
+// @ts-expect-error
+await hc<WorkerApp>("/").v1.txn.$post({ json: { success: [{ op: "put" }] } });
+export const untyped = (server: RunningServer): [Hono, Hono<{ Bindings: StoreBindings }>] => [server.app, store];
+const mounted = new Hono().route("/store", store);
+await hc<typeof mounted>("/").store.v1.members.$get();`;
+
 describe("both packages in a new project", () => {
   test("use the project's Hono", () => {
     for (const name of ["quorate", "quorate-client"]) {
@@ -58,9 +79,10 @@ describe("both packages in a new project", () => {
     expect(value).toContain("stored");
   });
 
-  test("have interchangeable types", { timeout: INSTALL_MS }, () => {
+  test("have interchangeable types, and types for Hono's client", { timeout: INSTALL_MS }, () => {
     writeFileSync(join(newProject(), "both.mts"), TYPED_PROGRAM);
-    const args = ["--noEmit", "--strict", "--skipLibCheck", "--target", "es2022", "--module", "nodenext", "both.mts"];
+    writeFileSync(join(newProject(), "hc.mts"), HC_PROGRAM);
+    const args = ["--noEmit", "--strict", "--skipLibCheck", "--target", "es2022", "--module", "nodenext", "both.mts", "hc.mts"];
     for (const at of [PROJECT_ROOT, toolsFolder()]) expectCompiles(newProject(), args, at);
   });
 

@@ -28,7 +28,7 @@ interface Operation {
   readonly tags: readonly string[];
   readonly summary: string;
   readonly parameters?: readonly Parameter[];
-  readonly requestBody?: { readonly content: Readonly<Record<string, { readonly schema: Schema }>> };
+  readonly requestBody?: { readonly description?: string; readonly content: Readonly<Record<string, { readonly schema: Schema }>> };
 }
 
 interface Document {
@@ -40,7 +40,7 @@ const HEAD = `# The v1 API
 
 <!-- Made from the operations in core/api/v1 by \`npm run docs:v1\`; a test compares them. -->
 
-Every operation of Quorate's own HTTP API, which [Choosing an API](../apis.md) introduces. [Recipes](../recipes/README.md) explain locks, queues and the others; \`GET /v1/openapi.json\` has replies and types.
+Every operation of Quorate's own HTTP API, which [Choosing an API](../apis.md) introduces. [Recipes](../recipes/README.md) explain locks, queues and the others; \`GET /v1/openapi.json\` has replies and types, also for [generated clients](../typed-clients.md).
 
 Brackets have the verb that a [scoped token](../tokens.md) needs, as in \`locks:NAME:acquire\`, or [who else may do it](access.md). Without brackets, it takes rights for the keys.
 
@@ -129,6 +129,7 @@ function line(name: string, operation: Operation, shared: ReadonlyMap<string, st
     `- \`${name}\`${needOf(name, operation.tags[0]!)}: ${name.startsWith("GET ") ? withoutReturns(gist(operation.summary)) : gist(operation.summary)}`,
     ...(body.length === 0 ? [] : [`\`{${[...new Set(body)].join(", ")}}\`.`]),
     ...own,
+    ...(operation.requestBody?.description === undefined ? [] : [operation.requestBody.description]),
     ...(asUsual.length === 0 ? [] : [`${asUsual.join(", ")}.`]),
   ].join(" ");
 }

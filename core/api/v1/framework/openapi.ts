@@ -53,7 +53,7 @@ const RECORDED = z.object({
 function operationOf(operation: Operation, shared: Json): Json {
   const { method, path, tag, summary, description, params, query, headers, body, replies } = operation;
   const headerFields = fieldsOf(headers, "header", shared);
-  // OpenAPI does not allow this header as a parameter. Generators that accept it send it twice.
+  // OpenAPI ignores a parameter with this name. Generators that keep it send the header twice.
   const contentType = headerFields.find(({ name }) => name === "content-type");
   const bodyNote = contentType && { description: `\`content-type\`: ${String(contentType["description"])}` };
   const parameters = [
@@ -90,8 +90,16 @@ function fieldsOf(schema: z.ZodObject | undefined, place: "path" | "query" | "he
   return Object.entries(schema?.shape ?? {}).map(([name, field]) => {
     const { description, const: only, ...rest } = schemaOf(field as z.ZodType, "input", shared);
     if (only !== undefined) rest["enum"] = [only]; // openapi-python-client rejects `const` in headers
-    const required = place === "path" || !(field as z.ZodType).safeParse(undefined).success;
-    return { name, in: place, required, schema: rest, ...(description === undefined ? {} : { description }) };
+    const omitted = (field as z.ZodType).safeParse(undefined);
+    const required = place === "path" || !omitted.success;
+    const isFlag = omitted.data === false; // its other spellings would become an enum in generated clients
+    return {
+      name,
+      in: place,
+      required,
+      schema: isFlag ? { type: "boolean" } : rest,
+      ...(description === undefined ? {} : { description }),
+    };
   });
 }
 

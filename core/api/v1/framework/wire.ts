@@ -234,16 +234,17 @@ export type OperationIn =
   | z.input<typeof deleteIn>
   | ({ readonly op: "txn" } & TxnIn);
 
-const txnShape = {
+/** Returns new schemas each time. If both levels shared them, the OpenAPI document would get an unnamed recursive component. */
+const txnShape = () => ({
   compare: z
     .array(compareIn)
     .default([])
     .describe("Comparisons, which must all be true for `success` to run. An empty list counts as true."),
   success: z.array(z.lazy((): z.ZodType<StoreOperation, OperationIn> => operationIn)).default([]),
   failure: z.array(z.lazy((): z.ZodType<StoreOperation, OperationIn> => operationIn)).default([]),
-};
+});
 const nestedIn = z
-  .strictObject({ op: z.literal("txn"), ...txnShape })
+  .strictObject({ op: z.literal("txn"), ...txnShape() })
   .meta({ id: "TxnOperation" })
   .transform((txn): StoreOperation => txn);
 
@@ -263,7 +264,7 @@ const nesting = z.refine<TxnRequest>(
   `must not nest transactions deeper than ${TXN_NESTING_MAX}`,
 );
 
-export const txnIn: z.ZodType<TxnRequest, TxnIn> = z.strictObject(txnShape).check(nesting);
+export const txnIn: z.ZodType<TxnRequest, TxnIn> = z.strictObject(txnShape()).check(nesting);
 /** What `txnIn` checks after the operations. */
 export const TXN_NESTING = z.custom<TxnRequest>().check(nesting);
 
