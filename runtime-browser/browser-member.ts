@@ -2,7 +2,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { nextTick } from "../adapters/cron/next-tick.ts";
 import { IdbLogStorage, type LockPort, storageEstimate } from "../adapters/idb-storage/idb-log-storage.ts";
-import { after, every, pause, randomBytes, randomId } from "../adapters/web-platform/host.ts";
+import { after, every, randomBytes, randomId } from "../adapters/web-platform/host.ts";
 import { Authenticator } from "../core/api/auth/authenticator.ts";
 import { createApp } from "../core/api/app/create-app.ts";
 import { storeApis } from "../core/api/app/store-apis.ts";
@@ -11,6 +11,7 @@ import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { Replica } from "../core/replica/replica.ts";
 import { Solo } from "../core/replica/solo.ts";
 import { passwords } from "./passwords.ts";
+import { Scheduler } from "../core/flow/scheduler.ts";
 
 const TICK_MS = 100;
 const SNAPSHOT_ENTRIES = 10_000;
@@ -56,6 +57,7 @@ export class BrowserMember {
   private constructor({ quotaBytes, version, onNotice, onFailed }: BrowserMemberOptions, storage: IdbLogStorage) {
     const wallMs = (): number => Date.now();
     const monotonicMs = (): number => performance.now();
+    const scheduler = new Scheduler({ monotonicMs, defer: deferByMessage(), after });
     this.replica = new Replica({
       consensus: new Solo({
         storage,
@@ -64,7 +66,7 @@ export class BrowserMember {
       }),
       clock: { wallMs, monotonicMs },
       randomBytes,
-      pause,
+      pause: () => scheduler.yield("system"),
       tickMs: TICK_MS,
       snapshotEntries: SNAPSHOT_ENTRIES,
       quotaBytes,
@@ -87,7 +89,8 @@ export class BrowserMember {
       maxTxnOps: MAX_TXN_OPS,
       maxRequestBytes: MAX_REQUEST_BYTES,
       minLeaseTtlSeconds: MIN_LEASE_TTL_SECONDS,
-      pause,
+      scheduler,
+      pause: scheduler.pause,
       after,
       randomBytes,
       wallMs,
@@ -115,4 +118,19 @@ export class BrowserMember {
     for (const end of this.#ends) end();
     await this.replica.stop();
   }
+}
+
+/** Defers calls through a message channel, because browsers throttle the timers of hidden pages to one wake-up per second or less. */
+function deferByMessage(): (call: () => void) => void {
+  const { port1, port2 } = new MessageChannel();
+  const calls: (() => void)[] = [];
+  const runNext = (): void => {
+    // A port with a listener would outlive the member.
+    if (calls.length === 1) port1.onmessage = null;
+    calls.shift()!();
+  };
+  return (call) => {
+    if (calls.push(call) === 1) port1.onmessage = runNext;
+    port2.postMessage(null);
+  };
 }

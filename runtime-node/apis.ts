@@ -187,6 +187,7 @@ function sharedV1Deps(local: LocalMember, cleanup: CleanupStack): SharedV1Deps {
     maxTxnOps: settings["max-txn-ops"],
     maxRequestBytes: settings["max-request-bytes"],
     minLeaseTtlSeconds: minLeaseTtlSeconds(settings),
+    scheduler: local.scheduler,
     pause: local.scheduler.pause,
     after,
     randomBytes,

@@ -7,4 +7,4 @@ import type { Clock } from "../core/replica/clock-port.ts";
  */
 export const clock: Clock = { wallMs: () => Date.now(), monotonicMs: () => Date.now() };
 
-export { after, every, pause, randomBytes, randomId } from "../adapters/web-platform/host.ts";
+export { after, every, randomBytes, randomId } from "../adapters/web-platform/host.ts";

@@ -30,8 +30,9 @@ import type { RevisionRecord } from "../core/store/version-store-port.ts";
 import { AlarmClock } from "./alarm-clock.ts";
 import { Backups } from "./backups.ts";
 import type { Bucket } from "./bucket.ts";
-import { after, clock, every, pause, randomBytes, randomId } from "./host.ts";
+import { after, clock, every, randomBytes, randomId } from "./host.ts";
 import type { Settings } from "./settings.ts";
+import { Scheduler } from "../core/flow/scheduler.ts";
 
 /** The same as in etcd with its default election timeout. */
 const MIN_LEASE_TTL_SECONDS = 2;
@@ -79,6 +80,7 @@ export class NamespaceMember {
   readonly backups: Backups | undefined;
   readonly #consensus: StoredSolo;
   readonly #schedules: ScheduleDuty;
+  readonly #scheduler = new Scheduler({ monotonicMs: () => clock.monotonicMs(), defer: (call) => after(0, call), after });
   readonly #alarm: AlarmClock;
   /** Whether the directory lists the namespace. */
   #isListed: boolean;
@@ -123,7 +125,7 @@ export class NamespaceMember {
       deadlines: new SqlLeaseDeadlines(tables, () => clock.monotonicMs()),
       clock,
       randomBytes,
-      pause,
+      pause: () => this.#scheduler.yield("system"),
       tickMs: 100,
       snapshotEntries: Infinity, // there is no log
       quotaBytes: Number(readFact(storage.sql, "quota") ?? settings.quotaBytes),
@@ -208,7 +210,8 @@ export class NamespaceMember {
       maxTxnOps: settings.maxTxnOps,
       maxRequestBytes: settings.maxRequestBytes,
       minLeaseTtlSeconds: MIN_LEASE_TTL_SECONDS,
-      pause,
+      scheduler: this.#scheduler,
+      pause: this.#scheduler.pause,
       after,
       randomBytes,
       wallMs: () => clock.wallMs(),
@@ -258,7 +261,7 @@ export class NamespaceMember {
       this.#schedules.lookAgain();
       await this.#schedules.tick();
       await this.#backUp();
-      while (this.replica.pendingProposals > 0) await pause();
+      while (this.replica.pendingProposals > 0) await this.#scheduler.pause();
     } finally {
       this.#alarm.rearm(clock.wallMs(), this.replica.nextDutyMs, this.#schedules.nextAtMs, this.backups?.dueMs);
     }

@@ -17,6 +17,7 @@ import type { LeaseId } from "../core/store/command.ts";
 import { MemoryMember, STARTED_AT, STORE_OPTIONS, randomBytes } from "./memory-member.ts";
 import { type Answer, TestNetwork } from "./test-network.ts";
 import { VirtualTime } from "./virtual-time.ts";
+import { instantScheduler } from "./instant-scheduler.ts";
 
 export { type Fault, TestNetwork, type TestRequest } from "./test-network.ts";
 export { VirtualTime } from "./virtual-time.ts";
@@ -63,6 +64,7 @@ export class TestStore implements AsyncDisposable {
     });
     const deps: V1Deps = {
       ...STORE_OPTIONS,
+      scheduler: instantScheduler(),
       member: member.replica,
       authenticator,
       wallMs,

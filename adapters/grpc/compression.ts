@@ -2,11 +2,11 @@
 import { Buffer } from "node:buffer";
 import { promisify } from "node:util";
 import { gunzipSync, gzip, gzipSync } from "node:zlib";
-import type { Asker } from "../../core/api/read-turns.ts";
 import { grpcMessage } from "../../core/api/v3/codec/grpc-message.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { QuorateError, errMessageTooLarge } from "../../core/errors.ts";
 import { Turns } from "./turns.ts";
+import type { Asker } from "../../core/api/requester.ts";
 
 /** Compressing shorter messages would make them longer. */
 const PACKED_BYTES_MIN = 1024;

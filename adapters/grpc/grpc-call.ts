@@ -7,7 +7,6 @@ import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
 import type { OnInternalError } from "../../core/api/http/error-table.ts";
 import { asQuorateError } from "../../core/api/http/error-table.ts";
 import { type Credentials, REQUEST_ID, type ReplySink, type RequestSource, traceIdOf } from "../../core/api/http/exchange.ts";
-import type { Asker } from "../../core/api/read-turns.ts";
 import type { Room } from "../../core/api/room.ts";
 import { grpcMessage, grpcPrefix, wholeLengthAt } from "../../core/api/v3/codec/grpc-message.ts";
 import type { MemoryReply } from "../../core/api/v3/services/memory-reply.ts";
@@ -24,6 +23,7 @@ import { type GrpcStatus, OK, encodeMessage, statusOf } from "./grpc-status.ts";
 import { type Message, MessageReader, type Messages } from "./message-reader.ts";
 import type { Turns } from "./turns.ts";
 import { type Scheduler, BATCH_ITEMS } from "../../core/flow/scheduler.ts";
+import type { Asker } from "../../core/api/requester.ts";
 
 /** Bytes of messages since the start, including their prefixes. */
 export interface Traffic {

@@ -1,5 +1,5 @@
 /**
- * Host functions that core needs, based on web platform APIs: random numbers, timers and yielding. Clocks differ between hosts and are not
+ * Host functions that core needs, based on web platform APIs: random numbers and timers. Clocks differ between hosts and are not
  * here.
  */
 
@@ -12,9 +12,6 @@ export function randomId(): string {
   const id = crypto.getRandomValues(new BigUint64Array(1))[0]!;
   return id === 0n ? randomId() : id.toString();
 }
-
-/** Yields to the event loop. */
-export const pause = (): Promise<void> => new Promise((resolve) => void setTimeout(resolve, 0));
 
 /** Calls a function after a delay. @returns a function that cancels it */
 export function after(ms: number, call: () => void): () => void {

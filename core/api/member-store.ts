@@ -20,15 +20,16 @@ import { LEASE_TTL_SECONDS_MAX } from "../store/lease/lease-table.ts";
 import { KeptKeys, LOOKS_AT_ONCE, LongRange } from "../store/mvcc/long-range.ts";
 import { ReadBudget } from "../store/mvcc/read-budget.ts";
 import { checkRange, checkTxn, isReadOnly } from "../store/mvcc/transaction.ts";
-import type { Pause } from "./lines.ts";
 import { UNTHROTTLED } from "./chunk-throttle.ts";
 import type { ListRead, ReplyMemory } from "./reply-memory.ts";
-import { type Asker, type ReadTurns, TURN_BYTES, inTurn, replyBytes } from "./read-turns.ts";
+import { replyBytes, scheduleRead, BUDGET_BYTES } from "./scheduled-reads.ts";
 import { isKnownToBeLong, isUnread, listsOf, prepareAll } from "../store/long-result.ts";
 import { checkPrevious } from "./auth/previous-values.ts";
 import { eventsBytes } from "../store/watch/record-events.ts";
 import { searchInSlices, unlimitedRanges } from "./sliced-search.ts";
 import { WatchReader } from "./watch-reader.ts";
+import type { Scheduler, Pause } from "../flow/scheduler.ts";
+import type { Asker } from "./requester.ts";
 
 export interface MemberStoreOptions {
   /** Maximum number of operations, and of comparisons, in a transaction. */
@@ -38,7 +39,7 @@ export interface MemberStoreOptions {
   /** Yields to the event loop of the host while a long history is read. */
   readonly pause: Pause;
   /** Where reads take turns. Default: they never wait. */
-  readonly turns?: ReadTurns | undefined;
+  readonly scheduler?: Scheduler | undefined;
   /** Default: any number of long lists are read at the same time. */
   readonly replyMemory?: ReplyMemory | undefined;
 }
@@ -115,7 +116,7 @@ export class MemberStore implements Store {
         ? this.#readInSlices(found, bytesMax ?? Infinity, signal).then((all) => ({ ...all, revision }))
         : { ...found, revision };
     };
-    const bytesOf = (found: ReturnType<typeof read>): number => (found instanceof Promise ? TURN_BYTES : replyBytes([found.kvs]));
+    const bytesOf = (found: ReturnType<typeof read>): number => (found instanceof Promise ? BUDGET_BYTES : replyBytes([found.kvs]));
     const inItsTurn = () => this.#inTurn(request, signal, read, bytesOf, asker) as ReturnType<typeof read>;
     return asker === undefined ? this.#asList(request, { signal, read: inItsTurn, entriesOf: ({ kvs }) => kvs.length }) : inItsTurn();
   }
@@ -129,7 +130,7 @@ export class MemberStore implements Store {
   ): T | Promise<T> {
     const isLight = (): boolean => this.#member.store.isLight?.(request) !== false;
     const unlessGone = (): T => (signal?.throwIfAborted(), read());
-    return inTurn(this.#options.turns, { read: unlessGone, isLight, bytesOf, asker, heedsBacklog: asker !== undefined });
+    return scheduleRead(this.#options, { read: unlessGone, isLight, bytesOf, asker, heedsBacklog: asker !== undefined });
   }
 
   /** Does a read at once, or as one of the few that may read a long list at a time. */
@@ -140,8 +141,8 @@ export class MemberStore implements Store {
 
   /** See `ReplyMemory.readList`. For callers that put a long list together from short ones. */
   readList<T>(read: ListRead<T>): T | Promise<T> {
-    const { replyMemory, pause, turns } = this.#options;
-    return replyMemory === undefined ? read.read() : replyMemory.readList(read, () => pause(turns));
+    const { replyMemory, pause } = this.#options;
+    return replyMemory === undefined ? read.read() : replyMemory.readList(read, () => pause("lists"));
   }
 
   /** A page takes long only at an earlier revision, at which many of the keys may not have existed. */
@@ -231,7 +232,7 @@ export class MemberStore implements Store {
     const { result, revision } = await unlessAborted(this.#member.propose({ kind: "txn", ...request }, session && { session }), signal);
     // The caller reads the keys and works with them, which takes as long as a read.
     if (isUnread(listsOf(result))) {
-      await inTurn(this.#options.turns, { read: () => {}, isLight: () => false, bytesOf: () => TURN_BYTES, isOfWrite: true });
+      await scheduleRead(this.#options, { read: () => {}, bytesOf: () => BUDGET_BYTES, isOfWrite: true });
     }
     return { ...result, revision };
   }

@@ -1,9 +1,10 @@
 import { expect, test, vi } from "vitest";
 import { settle } from "../../test/helpers/stream-call.ts";
 import { ascii } from "../bytes/bytes.ts";
-import { type Pause, lineOf } from "./lines.ts";
 import { ReplyMemory } from "./reply-memory.ts";
 import { SlicedReply } from "./sliced-reply.ts";
+import type { Pause } from "../flow/scheduler.ts";
+import { flowOf } from "./requester.ts";
 
 test("when the heap is nearly used up, replies are refused or broken off, however far they are", async () => {
   const replyMemory = new ReplyMemory(1);
@@ -39,6 +40,6 @@ test("a reply waits in the line of its client, both to begin and for each slice"
   const reply = new SlicedReply({ prepare, release: () => {} }, { pause, every: () => () => {}, replyMemory });
   await reply.prepare(() => true, { from: "10.0.0.1:5000" });
   await reply.pieces([ascii("a")]).next();
-  const line = lineOf({ from: "10.0.0.1:6000" });
+  const line = flowOf({ from: "10.0.0.1:6000" });
   expect([pause.mock.calls, open.mock.calls]).toEqual([[[line], [line]], [[line]]]);
 });

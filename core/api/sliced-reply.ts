@@ -4,10 +4,11 @@ import { QuorateError, errWaitCanceled } from "../errors.ts";
 import type { Steps } from "../store/command.ts";
 import type { ResponseReservation } from "../flow/memory-budget.ts";
 import type { RequestSource } from "./http/exchange.ts";
-import { type Line, type Pause, lineOf } from "./lines.ts";
 import { UNTHROTTLED } from "./chunk-throttle.ts";
-import type { ReadTurns } from "./read-turns.ts";
 import type { ReplyMemory } from "./reply-memory.ts";
+import type { Scheduler, Pause } from "../flow/scheduler.ts";
+import type { Flow } from "../flow/fair-queue.ts";
+import { flowOf } from "./requester.ts";
 
 /** How long history is kept for one reply. A client that reads more slowly gets the rest only if no compaction removes it. */
 export const HOLD_MS_MAX = 60_000;
@@ -30,7 +31,7 @@ export interface SlicingHost {
   /** Default: replies keep as much as they need. */
   readonly replyMemory?: ReplyMemory | undefined;
   /** For reads that are not cut into slices. Default: they never wait. */
-  readonly turns?: ReadTurns | undefined;
+  readonly scheduler?: Scheduler | undefined;
 }
 
 /** What a reply is made of. */
@@ -54,7 +55,7 @@ export class SlicedReply {
   readonly #letGo: () => void;
   readonly #closed: (() => void) | undefined;
   #reservation: ResponseReservation | undefined;
-  #line: Line | undefined;
+  #flow: Flow | undefined;
   #endWatching = (): void => {};
   /** Whether the client is being waited for, and whether it has taken a piece since the last look. */
   #isWaiting = false;
@@ -74,11 +75,11 @@ export class SlicedReply {
    */
   async prepare(isWanted: () => boolean, source?: RequestSource): Promise<void> {
     const { pause, replyMemory } = this.#host;
-    this.#line = lineOf(source, this.#content?.isOfWrite);
+    this.#flow = flowOf(source, this.#content?.isOfWrite);
     try {
       for (const bytes of this.#content?.prepare() ?? []) {
         if (typeof bytes === "number") await (this.#reservation ??= replyMemory?.budget.reserve(() => this.#breakOff()))?.grow(bytes);
-        await pause(this.#line);
+        await pause(this.#flow);
         if (!isWanted()) throw errWaitCanceled();
         if (this.#content === null) break;
       }
@@ -119,10 +120,10 @@ export class SlicedReply {
 
   async *#pieces(): AsyncGenerator<Bytes, void, void> {
     const { pause, replyMemory } = this.#host;
-    const throttle = replyMemory === undefined || this.#content?.isOfWrite === true ? UNTHROTTLED : replyMemory.throttleChunks(this.#line);
+    const throttle = replyMemory === undefined || this.#content?.isOfWrite === true ? UNTHROTTLED : replyMemory.throttleChunks(this.#flow);
     try {
       for (;;) {
-        await throttle.next(() => pause(this.#line));
+        await throttle.next(() => pause(this.#flow));
         const next = this.#encoded?.next();
         if (next === undefined) throw errBrokenOff();
         if (next.done === true) return;

@@ -11,6 +11,7 @@ import { TestNetwork } from "../../testing/test-network.ts";
 import { VirtualTime } from "../../testing/virtual-time.ts";
 import { IDS, type Id, LabCluster } from "../helpers/lab-cluster.ts";
 import { localAuthenticator } from "../helpers/local-authenticator.ts";
+import { instantScheduler } from "../../testing/instant-scheduler.ts";
 
 const BODY_BYTES_MAX = 1 << 20;
 
@@ -38,6 +39,7 @@ export async function threeMembers(options: { readonly quotaBytes?: number } = {
     const member = cluster.replica(id);
     const routes = v1Routes({
       ...STORE_OPTIONS,
+      scheduler: instantScheduler(),
       ...platform,
       member,
       authenticator: localAuthenticator(member),

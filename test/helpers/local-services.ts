@@ -3,6 +3,7 @@ import { nextTick } from "../../adapters/cron/next-tick.ts";
 import { type V1Deps, type V1Services, v1Services } from "../../core/api/v1/framework/services.ts";
 import { localAuthenticator } from "./local-authenticator.ts";
 import type { LocalMember } from "./local-member.ts";
+import { schedulerOn } from "./manual-loop.ts";
 
 /** Timers never fire. Random numbers are zero. */
 export function localServices(member: LocalMember, more: Partial<V1Deps> = {}): V1Services {
@@ -12,6 +13,7 @@ export function localServices(member: LocalMember, more: Partial<V1Deps> = {}): 
     maxTxnOps: 128,
     maxRequestBytes: 1e6,
     minLeaseTtlSeconds: 2,
+    scheduler: schedulerOn(more.pause ?? (() => Promise.resolve()), more.monotonicMs),
     pause: () => Promise.resolve(),
     after: () => () => {},
     randomBytes: (count) => new Uint8Array(count),

@@ -9,6 +9,7 @@ import { type Service, type ServiceDeps, v3Services } from "../../core/api/v3/se
 import { type WatchDeps, WatchService } from "../../core/api/v3/watch/watch.ts";
 import { localAuthenticator } from "./local-authenticator.ts";
 import type { LocalMember } from "./local-member.ts";
+import { schedulerOn } from "./manual-loop.ts";
 
 export const MAX_REQUEST_BYTES = 1.5 * 1024 * 1024;
 
@@ -50,7 +51,7 @@ export function localV3(member: LocalMember, options: LocalV3Options = {}): Loca
     services,
     watch,
     every,
-    pause,
+    scheduler: schedulerOn(pause),
     authenticator,
     maxRequestBytes,
     release,

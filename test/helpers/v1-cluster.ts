@@ -10,6 +10,7 @@ import { STARTED_AT, STORE_OPTIONS, randomBytes } from "../../testing/memory-mem
 import { VirtualTime } from "../../testing/virtual-time.ts";
 import { LabCluster } from "./lab-cluster.ts";
 import { localAuthenticator } from "./local-authenticator.ts";
+import { instantScheduler } from "../../testing/instant-scheduler.ts";
 
 const ORIGIN = "http://store.test";
 const BODY_BYTES_MAX = 2 * 1024 * 1024;
@@ -35,6 +36,7 @@ export class V1Cluster implements AsyncDisposable {
       const platform = this.#platform(`member ${member.memberId}`);
       const routes = v1Routes({
         ...STORE_OPTIONS,
+        scheduler: instantScheduler(),
         ...platform,
         member,
         authenticator: localAuthenticator(member, platform.wallMs),

@@ -2,7 +2,6 @@
 import type { OnInternalError } from "../http/error-table.ts";
 import { ETCD_VERSION } from "./create-app.ts";
 import type { Route } from "../http/exchange.ts";
-import { ReadTurns } from "../read-turns.ts";
 import { ReplyMemory } from "../reply-memory.ts";
 import { type V1Sockets, v1Routes, v1Sockets } from "../v1/routes.ts";
 import type { V1Deps } from "../v1/framework/services.ts";
@@ -40,10 +39,9 @@ export interface StoreApis {
 }
 
 export function storeApis({ every, sha256, quotaBytes, onNotice, release, ...options }: StoreApisOptions): StoreApis {
-  const turns = options.v1.turns ?? new ReadTurns(options.v1, options.v1.replyMemory?.backlog);
   const replyMemory = options.v1.replyMemory ?? new ReplyMemory();
-  const v1 = { ...options.v1, turns, replyMemory };
-  const { member, authenticator, maxRequestBytes, maxTxnOps, minLeaseTtlSeconds, pause } = v1;
+  const v1 = { ...options.v1, replyMemory };
+  const { member, authenticator, maxRequestBytes, maxTxnOps, minLeaseTtlSeconds, pause, scheduler } = v1;
   const { onInternalError = v1.onInternalError, watchProgressMs = WATCH_PROGRESS_MS, hasV2 = true } = options;
   const watch = new WatchService({ member, authenticator, maxRequestBytes, progressIntervalMs: watchProgressMs, every, pause });
   const limits = { maxTxnOps, maxRequestBytes };
@@ -57,17 +55,17 @@ export function storeApis({ every, sha256, quotaBytes, onNotice, release, ...opt
     minLeaseTtlSeconds,
     pause,
     every,
-    turns,
+    scheduler,
     replyMemory,
     sha256,
     onNotice,
   });
   const v2Counters = new StoreCounters();
   const routes = [
-    ...v3Routes({ services, watch, every, pause, authenticator, maxRequestBytes, onInternalError, release }),
+    ...v3Routes({ services, watch, every, scheduler, authenticator, maxRequestBytes, onInternalError, release }),
     ...v1Routes(v1),
     ...(hasV2
-      ? v2Routes({ member, authenticator, now: v1.wallMs, maxRequestBytes, pause, every, turns, replyMemory, counters: v2Counters })
+      ? v2Routes({ member, authenticator, now: v1.wallMs, maxRequestBytes, pause, every, scheduler, replyMemory, counters: v2Counters })
       : []),
   ];
   return { routes, services, watch, sockets: v1Sockets(v1), v2Counters };

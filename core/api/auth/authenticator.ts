@@ -12,7 +12,6 @@ import { utf8Decode } from "../../bytes/utf8.ts";
 import { errAuthFailed, errAuthNotEnabled } from "../../errors.ts";
 import type { Member } from "../../replica/member.ts";
 import type { Credentials } from "../http/exchange.ts";
-import type { Asker } from "../read-turns.ts";
 import { CacheBudget, TextCache } from "../text-cache.ts";
 import type { KeyRange } from "../../store/command.ts";
 import { ROOT } from "../../store/auth/auth-store.ts";
@@ -25,6 +24,7 @@ import type { PlatformIdentities, PlatformIdentity } from "./platform-identities
 import { isRevoked } from "./revoked-tokens.ts";
 import { ScopedTokenReader, bareTokenIn, scopedTokenIn } from "./scoped-tokens.ts";
 import { SignedTokenReader, type SignedToken, type SignedTokens } from "./signed-tokens.ts";
+import type { Asker } from "../requester.ts";
 
 /** Slow password hashing, off the event loop. */
 export interface Passwords {

@@ -1,7 +1,7 @@
 /** Lets passwords wait for their check, which is slow on purpose. Addresses take turns, so that one that guesses keeps no other out. */
 import { errTooManyRequests, errWaitCanceled } from "../../errors.ts";
 import { Lines, lineOf } from "../lines.ts";
-import { type Asker, hasLeft } from "../read-turns.ts";
+import { hasLeft, type Asker } from "../requester.ts";
 
 const AT_ONCE = 2;
 /** When so many wait, further ones are refused, except the first few of an address. */

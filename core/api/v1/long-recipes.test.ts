@@ -8,7 +8,6 @@ import { putOp, txnOf } from "../../recipes/requests.ts";
 import { encodeCommand } from "../../store/command-codec.ts";
 import type { Command } from "../../store/command.ts";
 import type { ApiRequest, Handler } from "../http/exchange.ts";
-import { ReadTurns } from "../read-turns.ts";
 import { ReplyMemory } from "../reply-memory.ts";
 import { PAGE_BYTES_MAX } from "./framework/fields.ts";
 import { v1Routes } from "./routes.ts";
@@ -26,10 +25,8 @@ beforeEach(() => {
   const pause = (): Promise<void> => new Promise((resolve) => (pauses.push(member.store.ranges), setImmediate(resolve)));
   // Time passes only for those who take turns, by a tenth of a millisecond with each look at the clock.
   const monotonicMs = (): number => (nowMs += 0.1);
-  const turns = new ReadTurns({ pause, after: (_, call) => setImmediate(call), monotonicMs });
-  handle = v1Routes(
-    localServices(member, { pause, turns, monotonicMs, replyMemory: new ReplyMemory(), maxRequestBytes: 2 * LARGE.length }),
-  )[0]!.handle;
+  handle = v1Routes(localServices(member, { pause, monotonicMs, replyMemory: new ReplyMemory(), maxRequestBytes: 2 * LARGE.length }))[0]!
+    .handle;
 });
 
 async function ask<T>(method: string, target: string, sent = ""): Promise<{ readonly json: T; readonly pieces: number }> {

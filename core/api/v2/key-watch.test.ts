@@ -3,16 +3,17 @@ import { LocalMember } from "../../../test/helpers/local-member.ts";
 import { settle } from "../../../test/helpers/stream-call.ts";
 import { ascii } from "../../bytes/bytes.ts";
 import { putOp, txnOf } from "../../recipes/requests.ts";
-import { ReadTurns, TURN_BYTES } from "../read-turns.ts";
 import { type WatchWanted, watchBody } from "./key-watch.ts";
 import { UnsentEvents } from "./unsent-events.ts";
+import { BUDGET_BYTES } from "../scheduled-reads.ts";
+import { schedulerOn } from "../../../test/helpers/manual-loop.ts";
 
 /** A member whose event loop the test moves on. */
 function watched() {
   const member = new LocalMember();
   const pauses: (() => void)[] = [];
   const pause = (): Promise<void> => new Promise((resolve) => pauses.push(resolve));
-  const host = { pause, every: () => () => {}, turns: new ReadTurns({ pause, after: () => {}, monotonicMs: () => 0 }) };
+  const host = { pause, every: () => () => {}, scheduler: schedulerOn(pause) };
   const unsent = new UnsentEvents();
   const put = (key: string, bytes: number) => member.propose({ kind: "txn", ...txnOf([], [putOp(ascii(key), ascii("v".repeat(bytes)))]) });
   const watch = (path: string, more: Partial<WatchWanted> = {}) => {
@@ -31,7 +32,7 @@ function watched() {
 test("a large event goes to its watchers in turns, and small ones pass", async () => {
   const { put, watch, idle } = watched();
   const clients = ["/large", "/large", "/large", "/small"].map((path) => watch(path));
-  await put("/large", TURN_BYTES);
+  await put("/large", BUDGET_BYTES);
   await put("/small", 1);
   await settle();
   expect(clients.map(({ events }) => events)).toEqual([1, 0, 0, 1]);
@@ -41,7 +42,7 @@ test("a large event goes to its watchers in turns, and small ones pass", async (
 
 test("the past ends with the right to read it", async () => {
   const { put, watch, idle } = watched();
-  for (let n = 0; n < 5; n++) await put("/a", TURN_BYTES);
+  for (let n = 0; n < 5; n++) await put("/a", BUDGET_BYTES);
   let isAllowed = true;
   const client = watch("/a", { sinceIndex: 2, isAllowed: () => isAllowed });
   isAllowed = false;

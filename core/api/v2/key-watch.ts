@@ -8,10 +8,10 @@ import { isQuorateError } from "../../errors.ts";
 import type { V2Event, V2Past } from "../../store/v2-tree/v2-history.ts";
 import type { V2TreeView, V2Watch, V2WatchOptions } from "../../store/v2-tree/v2-tree-view.ts";
 import type { ReplySink } from "../http/exchange.ts";
-import { inTurn } from "../read-turns.ts";
 import type { SlicingHost } from "../sliced-reply.ts";
 import { refusalReply } from "./replies.ts";
 import { UnsentEvent, type UnsentEvents } from "./unsent-events.ts";
+import { scheduleRead } from "../scheduled-reads.ts";
 
 /** Maximum number of new events that wait for a slow client. */
 const WAITING_EVENTS_MAX = 2000;
@@ -106,7 +106,7 @@ class WatchReply {
       return this.#hasEnded ? 0 : work();
     };
     this.#isHeld = true;
-    const done = inTurn(this.#host.turns, { read, isLight: () => false, bytesOf: (bytes) => bytes });
+    const done = scheduleRead(this.#host, { read, bytesOf: (bytes) => bytes });
     if (done instanceof Promise) void done.then(() => this.#goOn());
   }
 

@@ -17,7 +17,7 @@ import { hexId } from "../../bytes/hex-id.ts";
 import { NOTHING_OF } from "../auth/previous-values.ts";
 import { forgetful } from "../http/late-replies.ts";
 import { bodyTooLargeReply } from "../http/pages.ts";
-import { TURN_BYTES, hasLeft, inTurn } from "../read-turns.ts";
+import { hasLeft } from "../requester.ts";
 import { SlicedReply, type SlicingHost } from "../sliced-reply.ts";
 import { encodeEvent, encodeGet } from "./json.ts";
 import { type KeyRequest, checkKeyRequest, commandOf } from "./key-request.ts";
@@ -25,6 +25,7 @@ import { watchBody } from "./key-watch.ts";
 import { CORS, faultReply, methodNotAllowed, refusalReply, textReply } from "./replies.ts";
 import type { StoreCounters } from "./store-counters.ts";
 import type { UnsentEvents } from "./unsent-events.ts";
+import { scheduleRead, BUDGET_BYTES } from "../scheduled-reads.ts";
 
 const METHODS = "HEAD,GET,PUT,POST,DELETE";
 
@@ -53,7 +54,7 @@ interface Read {
   readonly reply: ApiReply | Promise<ApiReply>;
 }
 
-const sizeOf = ({ reply }: Read): number => (reply instanceof Promise || typeof reply.body !== "string" ? TURN_BYTES : reply.body.length);
+const sizeOf = ({ reply }: Read): number => (reply instanceof Promise || typeof reply.body !== "string" ? BUDGET_BYTES : reply.body.length);
 
 /** Maximum length of a path in bytes. It leaves room for the name of an in-order key and for the slash of a directory. */
 const PATH_BYTES_MAX = IN_TREE_BYTES_MAX - 32;
@@ -151,7 +152,7 @@ export class KeysHandler {
     const isLight = (): boolean =>
       this.#member.store.isLight?.(readOf({ key: asked.path, end: prefixEnd(directoryKey(asked.path)) })) !== false;
     const read = (): Read => ({ reply: this.#readAtOnce(asked, request) });
-    const done = inTurn(this.#host.turns, { read, isLight, bytesOf: sizeOf, asker: request, heedsBacklog: true });
+    const done = scheduleRead(this.#host, { read, isLight, bytesOf: sizeOf, asker: request, heedsBacklog: true });
     if (!(done instanceof Promise)) return done.reply;
     return done.then(
       ({ reply }) => (reply instanceof Promise ? reply : forgetful(reply)),

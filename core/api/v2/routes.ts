@@ -41,11 +41,11 @@ const AUTH = ["/v2/auth/enable", "/v2/auth/users", "/v2/auth/roles"];
 
 /** Returns the routes of the v2 API. All are `unary`: a watch has no request body, and its reply is a stream. */
 export function v2Routes(deps: V2Deps): Route[] {
-  const { now, authenticator, turns, replyMemory, maxRequestBytes = Number.POSITIVE_INFINITY } = deps;
+  const { now, authenticator, scheduler, replyMemory, maxRequestBytes = Number.POSITIVE_INFINITY } = deps;
   const host: SlicingHost = {
     pause: deps.pause ?? (() => Promise.resolve()),
     every: deps.every ?? (() => () => undefined),
-    turns,
+    scheduler,
     replyMemory,
   };
   const { counters = new StoreCounters() } = deps;

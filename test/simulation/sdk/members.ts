@@ -12,6 +12,7 @@ import { STARTED_AT, STORE_OPTIONS, randomBytes } from "../../../testing/memory-
 import type { Answer } from "../../../testing/test-network.ts";
 import type { Id } from "../../helpers/lab-cluster.ts";
 import type { Lab } from "./lab.ts";
+import { instantScheduler } from "../../../testing/instant-scheduler.ts";
 
 const BODY_BYTES_MAX = 2 * 1024 * 1024;
 const FACTS_TIMEOUT_MS = 1_000;
@@ -41,6 +42,7 @@ export function serveV1(lab: Lab, id: Id): Answer {
   const clocks = { wallMs: () => STARTED_AT + time.now, monotonicMs: () => time.now };
   const deps: V1Deps = {
     ...STORE_OPTIONS,
+    scheduler: instantScheduler(),
     ...clocks,
     member,
     authenticator: new Authenticator({

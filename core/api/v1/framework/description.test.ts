@@ -3,7 +3,6 @@ import { LocalMember } from "../../../../test/helpers/local-member.ts";
 import { localServices } from "../../../../test/helpers/local-services.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
 import type { ApiRequest } from "../../http/exchange.ts";
-import { ReadTurns } from "../../read-turns.ts";
 import { v1Document } from "./description.ts";
 import { v1Routes } from "../routes.ts";
 
@@ -11,10 +10,9 @@ test("the document is made in slices, once for all who ask at the same time or l
   const seen = { nowMs: 0, pauses: 0 };
   const pause = (): Promise<void> => new Promise((resolve) => (seen.pauses++, setImmediate(resolve)));
   const monotonicMs = (): number => seen.nowMs++;
-  const turns = new ReadTurns({ pause, monotonicMs, after: (_ms, call) => setImmediate(call) });
   const version = "0.0.0-slices";
   const ask = async (): Promise<unknown> => {
-    const { handle } = v1Routes({ ...localServices(new LocalMember(), { pause, monotonicMs, turns }), version })[0]!;
+    const { handle } = v1Routes({ ...localServices(new LocalMember(), { pause, monotonicMs }), version })[0]!;
     const request = { method: "GET", path: "/v1/openapi.json", query: "", body: "", header: () => undefined };
     return (await handle(request as unknown as ApiRequest)).body;
   };

@@ -22,8 +22,6 @@ import { Router } from "../../http/router.ts";
 import { SERIALIZABLE, readAsAsked } from "../../local-reads.ts";
 import { CheckedCall } from "./checked-call.ts";
 import type { Sliced } from "../../../recipes/slices.ts";
-import { ReadTurns } from "../../read-turns.ts";
-import { workInTurns } from "../../work-in-turns.ts";
 import { DenseBodies } from "./dense-bodies.ts";
 import { FIELD_MESSAGES, badField } from "./field-messages.ts";
 import { isDense, parseJson, parseJsonInSteps } from "./json-body.ts";
@@ -51,6 +49,7 @@ import { RequestCredentials } from "./request-credentials.ts";
 import { REVISION, TIME } from "./reply.ts";
 import type { V1Services } from "./services.ts";
 import type { CommandSession } from "../../../store/command.ts";
+import { scheduleSteps } from "../../scheduled-reads.ts";
 
 /** An operation, with everything that can be prepared before a request arrives. */
 export interface Entry {
@@ -75,8 +74,6 @@ interface Head {
 
 export class Dispatcher {
   readonly #services: V1Services;
-  /** With turns of its own, so that a write does not stand behind the long reads of others. */
-  readonly #checkInTurns: ReturnType<typeof workInTurns>;
   readonly #denseBodies: DenseBodies;
   readonly #repeatedRequests: RepeatedRequests;
   readonly #recipeOptions: MemberStoreOptions;
@@ -86,14 +83,13 @@ export class Dispatcher {
     this.#router = router;
     this.#services = services;
     this.#repeatedRequests = new RepeatedRequests(services);
-    const { maxTxnOps, minLeaseTtlSeconds, pause, turns } = services;
-    this.#checkInTurns = workInTurns(new ReadTurns(services), services.monotonicMs);
+    const { maxTxnOps, minLeaseTtlSeconds, pause, scheduler } = services;
     this.#denseBodies = services.denseBodies ?? new DenseBodies(services.after);
     this.#recipeOptions = {
       maxTxnOps: Math.max(maxTxnOps, RECIPE_OPS_MAX),
       minLeaseTtlSeconds,
       pause,
-      turns,
+      scheduler,
       replyMemory: services.replyMemory,
     };
   }
@@ -153,9 +149,11 @@ export class Dispatcher {
     const headers = check(operation.headers, headersOf(operation, request), "header");
     const head = { params, query, headers, request, member };
     if (!isLong) return await this.#call(entry, head, bodyOf(operation, request));
-    const read = (): Promise<unknown> => this.#checkInTurns(Infinity, this.#longBodyOf(operation, request));
+    const read = (): Promise<unknown> => scheduleSteps(this.#services.scheduler, Infinity, this.#longBodyOf(operation, request), true);
     const use = (body: unknown): Promise<ApiReply> => this.#call(entry, head, body);
-    return (await this.#checkInTurns(1, isDense(request.body))) ? this.#denseBodies.run(read, use) : use(await read());
+    return (await scheduleSteps(this.#services.scheduler, 1, isDense(request.body), true))
+      ? this.#denseBodies.run(read, use)
+      : use(await read());
   }
 
   async #call(entry: Entry, head: Head, body: unknown): Promise<ApiReply> {

@@ -4,10 +4,11 @@ import { utf8Encode } from "../../../bytes/utf8.ts";
 import { isNoted, stringify } from "../../../json/dense-values.ts";
 import type { Steps } from "../../../store/command.ts";
 import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
-import { hasLeft, inTurn } from "../../read-turns.ts";
+import { hasLeft } from "../../requester.ts";
 import { type HeldContent, SlicedReply } from "../../sliced-reply.ts";
 import { json } from "./reply.ts";
 import type { V1Services } from "./services.ts";
+import { scheduleRead } from "../../scheduled-reads.ts";
 
 /** Up to this length and size, a list is encoded at once. */
 const LONG = 1_000;
@@ -247,7 +248,7 @@ export function lazyJson(
   if (hasLong(value)) return longJson(call, { value: () => value }, revision, headers);
   const isLight = (): boolean => hasOnlyShortLists(value);
   const read = (): ApiReply => json(200, value, revision, headers);
-  return inTurn(call.services.turns, { read, isLight, bytesOf: () => 0, isOfWrite: mayWrite(call.request) });
+  return scheduleRead(call.services, { read, isLight, isOfWrite: mayWrite(call.request) });
 }
 
 /** Like `json` with status 200, or like `longJson` if the text turns out to be long. */
@@ -263,7 +264,7 @@ export async function listJson(
     return text;
   };
   const [asker, isOfWrite] = [call.request, mayWrite(call.request)];
-  const text = await inTurn(call.services.turns, { read, isLight: () => listing.isShort, bytesOf: () => 0, asker, isOfWrite });
+  const text = await scheduleRead(call.services, { read, isLight: () => listing.isShort, asker, isOfWrite });
   if (text === undefined) return longJson(call, { value: () => listing }, revision, headers);
   return { ...json(200, null, revision, headers), body: utf8Encode(`${text}\n`) };
 }

@@ -4,11 +4,11 @@ import { LocalMember } from "../../../../test/helpers/local-member.ts";
 import { localServices } from "../../../../test/helpers/local-services.ts";
 import { unsliced } from "../../../recipes/slices.ts";
 import type { ApiRequest } from "../../http/exchange.ts";
-import { ReadTurns } from "../../read-turns.ts";
 import { FIELD_MESSAGES, badField } from "./field-messages.ts";
 import { checkTxnsSize, txnInSteps } from "./long-txns.ts";
 import { v1Routes } from "../routes.ts";
 import { txnIn } from "./wire.ts";
+import { schedulerOn } from "../../../../test/helpers/manual-loop.ts";
 
 const GET = { op: "get", key: "a" };
 const many = <T>(count: number, one: T): T[] => Array.from({ length: count }, () => one);
@@ -94,8 +94,8 @@ test("the previous values that the puts of a batch return are sent in pieces", a
 test("a read of many keys does not see a later write of its batch, although it waits for its turn", async () => {
   const pause = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
   let nowMs = 0;
-  const turns = new ReadTurns({ pause, after: (_, call) => setImmediate(call), monotonicMs: () => (nowMs += 10) });
-  const { handle } = v1Routes(localServices(new LocalMember(), { pause, turns }))[0]!;
+  const scheduler = schedulerOn(pause, () => (nowMs += 10));
+  const { handle } = v1Routes(localServices(new LocalMember(), { pause, scheduler }))[0]!;
   const read = { success: many(70, GET), failure: many(70, GET) };
   const body = JSON.stringify({ txns: [read, read, { success: [{ op: "put", key: "a", value: "later" }] }] });
   const reply = await handle({ method: "POST", path: "/v1/batch", query: "", body, header: () => undefined } as unknown as ApiRequest);

@@ -7,16 +7,15 @@ import type { SeenFacts } from "../../../replica/member-facts.ts";
 import type { TransportStats } from "../../../replica/transport-port.ts";
 import type { Authenticator } from "../../auth/authenticator.ts";
 import type { OnInternalError } from "../../http/error-table.ts";
-import { FairShare } from "../../fair-share.ts";
 import type { HostWithLines } from "../../../recipes/in-line.ts";
 import { NamedLines } from "../../named-lines.ts";
-import { workInTurns } from "../../work-in-turns.ts";
 import type { DenseBodies } from "./dense-bodies.ts";
 import type { Note } from "../history/cluster-event-log.ts";
 import type { SchemaHost } from "../operations/config/schema-checks.ts";
 import type { ReplyMemory } from "../../reply-memory.ts";
 import type { MemberStoreOptions } from "../../member-store.ts";
-import { EventShare } from "./event-share.ts";
+import type { Scheduler } from "../../../flow/scheduler.ts";
+import { scheduleSteps } from "../../scheduled-reads.ts";
 
 /** Background work that was refused for lack of rights. */
 export interface DutyRefusal {
@@ -30,6 +29,7 @@ export interface DutyRefusal {
 
 export interface V1Deps extends MemberStoreOptions {
   readonly member: Member;
+  readonly scheduler: Scheduler;
   readonly authenticator: Authenticator;
   /** Maximum size of a request body; for transactions, of what it says. */
   readonly maxRequestBytes: number;
@@ -66,27 +66,15 @@ export interface V1Deps extends MemberStoreOptions {
 export interface V1Services extends V1Deps {
   /** Clock and random numbers for recipes on this member. */
   readonly host: Host;
-  /** For what begins or ends a wait, and for events: thousands of them can be due at once. */
-  readonly shares: { readonly waits: FairShare; readonly events: EventShare };
 }
-
-/** Waits that begin or end without a break. Each takes several writes. */
-const WAITS_AT_ONCE = 8;
 
 /** Duties have services of their own, and stand in the same lines as requests. */
 const linesOfMembers = new WeakMap<object, NamedLines>();
 
 export function v1Services(deps: V1Deps): V1Services {
-  const { member, monotonicMs, randomBytes, after, pause, turns } = deps;
+  const { member, monotonicMs, randomBytes, after, scheduler } = deps;
   const lines = linesOfMembers.get(member) ?? new NamedLines();
   linesOfMembers.set(member, lines);
-  // A pause lasts until all long work has had a slice, which is too long for these.
-  const nextTurn = (): Promise<void> =>
-    new Promise((resolve) => {
-      const end = after(1, resolve);
-      void pause().then(() => (end(), resolve()));
-    });
-  const shares = { waits: new FairShare(nextTurn, WAITS_AT_ONCE), events: new EventShare(nextTurn, deps.replyMemory) };
   const host: HostWithLines = {
     monotonicMs,
     clockMs: () => member.time().dueMs,
@@ -98,7 +86,7 @@ export function v1Services(deps: V1Deps): V1Services {
           signal?.removeEventListener("abort", stop);
           resolve();
         };
-        const end = after(ms, () => (shares.waits.take() ? wake() : void shares.waits.wait().then(wake)));
+        const end = after(ms, () => void scheduler.run("waiter", "wake", wake));
         const stop = (): void => {
           end();
           reject(signal!.reason as Error);
@@ -107,7 +95,7 @@ export function v1Services(deps: V1Deps): V1Services {
       }),
     background: () => {}, // a server keeps running anyway
     inLine: lines.run,
-    ...(turns && { inTurns: workInTurns(turns, monotonicMs) }),
+    inTurns: (entries, steps) => scheduleSteps(scheduler, entries, steps),
   };
-  return { ...deps, host, shares };
+  return { ...deps, host };
 }

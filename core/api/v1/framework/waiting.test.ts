@@ -3,17 +3,17 @@ import { settle as turnOfLoop } from "../../../../test/helpers/stream-call.ts";
 import { TurnCounter } from "../../../../test/helpers/turn-counter.ts";
 import type { Bytes } from "../../../bytes/bytes.ts";
 import type { ReplySink } from "../../http/exchange.ts";
-import { EventShare } from "./event-share.ts";
 import { eventStream } from "./waiting.ts";
 import type { V1Services } from "./services.ts";
+import { instantScheduler } from "../../../../testing/instant-scheduler.ts";
+import { schedulerOn } from "../../../../test/helpers/manual-loop.ts";
 
 test("sends a comment every 15 s on an idle stream, together with other streams, until the client disconnects", async () => {
   let now = 5_300;
   let due: { readonly ms: number; readonly act: () => void } | null = null;
-  const share = new EventShare(() => Promise.resolve());
   const services = {
     member: {},
-    shares: { events: share },
+    scheduler: instantScheduler(),
     after: (ms: number, act: () => void) => {
       due = { ms, act };
       return () => (due = null);
@@ -60,7 +60,7 @@ test("the comments of thousands of streams are written in turns, and none for a 
   const timers = new Set<() => void>();
   const services = {
     member: {},
-    shares: { events: new EventShare(turnOfLoop) },
+    scheduler: schedulerOn(turnOfLoop),
     after: (_ms: number, act: () => void) => (timers.add(act), () => timers.delete(act)),
     monotonicMs: () => 0,
   } as unknown as V1Services;
@@ -78,10 +78,7 @@ test("the comments of thousands of streams are written in turns, and none for a 
   timers.clear();
   for (const act of due) act();
   for (const hangUp of hangUps.slice(1_000, 1_500)) hangUp();
-  await services.shares.events.run(
-    () => {},
-    () => 0,
-  );
+  await services.scheduler.yield("watch", "pings");
   expect(timers.size).toBe(1_500);
   expect(turns.most).toBeLessThan(1_000);
 });

@@ -9,6 +9,7 @@ import { SinkWriter } from "../../http/sink-writer.ts";
 import { Listing, isLarge, jsonSteps } from "./long-json.ts";
 import { problemOf } from "./problem.ts";
 import type { V1Services } from "./services.ts";
+import { scheduleChunks } from "./scheduled-events.ts";
 
 /** Interval of comments on an idle stream, so that proxies do not close it. */
 const PING_MS = 15_000;
@@ -105,7 +106,7 @@ async function send(services: V1Services, sink: ReplySink, source: EventProducer
   let endPing = (): void => {};
   const ping = (): void => {
     const inMs = pingMs - Math.floor(services.monotonicMs() % PINGS_TOGETHER_MS);
-    endPing = services.after(inMs, () => void services.shares.events.run(pingNow, () => 0));
+    endPing = services.after(inMs, () => void services.scheduler.run("watch", "pings", pingNow));
   };
   const pingNow = (): void => {
     if (isOver) return;
@@ -113,7 +114,7 @@ async function send(services: V1Services, sink: ReplySink, source: EventProducer
     ping();
   };
   const write = async (event: ServerEvent): Promise<void> => {
-    const nextPiece = services.shares.events.pieces(formatEvent(event), event.isLarge ?? isLarge(event.data));
+    const nextPiece = scheduleChunks(services, formatEvent(event), event.isLarge ?? isLarge(event.data));
     for (let isLast = false; !isLast && !writer.isClosed;) {
       const next = await nextPiece();
       if (isOver) return;

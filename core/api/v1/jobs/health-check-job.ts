@@ -4,7 +4,6 @@
  */
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { isQuorateError } from "../../../errors.ts";
-import type { Host } from "../../../recipes/client-port.ts";
 import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
 import { ServiceChecks } from "../../../recipes/registry/service-check.ts";
 import { inSlices } from "../../../recipes/slices.ts";
@@ -12,8 +11,6 @@ import { ROOT } from "../../../store/auth/auth-store.ts";
 import type { KeyValue } from "../../../store/command.ts";
 import { someKeysOf } from "../../../store/lease/lease-keys.ts";
 import { LongRange } from "../../../store/mvcc/long-range.ts";
-import { ReadTurns } from "../../read-turns.ts";
-import { workInTurns } from "../../work-in-turns.ts";
 import { contextAs } from "./job-context.ts";
 import { isLongEntry, parsedKey, parsedStore } from "../../../recipes/registry/parsed-store.ts";
 import type { V1Services } from "../framework/services.ts";
@@ -22,7 +19,6 @@ const SERVICES = keysUnder("/quorate/services/" as Bytes);
 
 export class CheckDuty {
   readonly #services: V1Services;
-  readonly #host: Host;
   readonly #checks: ServiceChecks;
   /** Revision up to which all instances are known. */
   #seen = 0;
@@ -31,9 +27,7 @@ export class CheckDuty {
   constructor(services: V1Services) {
     this.#services = services;
     const { member, prober } = services;
-    // With turns of its own, since a duty does not share those of requests.
-    this.#host = { ...services.host, inTurns: workInTurns(new ReadTurns(services), services.monotonicMs) };
-    const context = { store: parsedStore(contextAs(services, ROOT).store, this.#host), host: this.#host };
+    const context = { store: parsedStore(contextAs(services, ROOT).store, services.host), host: services.host };
     this.#checks = new ServiceChecks(context, {
       prober,
       leaseOf: (key) => member.store.range(readOf(oneKey(key))).kvs[0]?.lease,
@@ -85,7 +79,7 @@ export class CheckDuty {
 
   async #see(kvs: readonly KeyValue[]): Promise<void> {
     for (const kv of kvs) {
-      const parsed = isLongEntry(kv) ? await inSlices(this.#host, Infinity, parsedKey(kv)) : kv;
+      const parsed = isLongEntry(kv) ? await inSlices(this.#services.host, Infinity, parsedKey(kv)) : kv;
       if (this.#seen !== 0) this.#checks.see(parsed);
     }
   }

@@ -12,8 +12,6 @@ import { isReadOnly, operationsIn } from "../../../store/mvcc/transaction.ts";
 import { hasRanges } from "../../../store/mvcc/txn-cost.ts";
 import { readsOldValues } from "../../../store/old-values.ts";
 import type { ApiReply } from "../../http/exchange.ts";
-import { WRITES } from "../../lines.ts";
-import { inTurn } from "../../read-turns.ts";
 import { type Conditions, conditionHeaders, conditionsOf, idempotencyKey } from "../framework/conditions.ts";
 import { flagParam } from "../framework/fields.ts";
 import { InParts, longJson } from "../framework/long-json.ts";
@@ -22,6 +20,8 @@ import { type Call, operation } from "../framework/operation.ts";
 import { problemOf, problemSchema } from "../framework/problem.ts";
 import { json } from "../framework/reply.ts";
 import { txnIn, txnOut, txnToJson } from "../framework/wire.ts";
+import { scheduleRead } from "../../scheduled-reads.ts";
+import { flowOf } from "../../requester.ts";
 
 /** Size of a batch from which its transactions begin in groups, between which other requests have their turn. */
 const GROUP_BYTES = 64 * 1024;
@@ -84,7 +84,7 @@ const batch = operation({
     const results: Promise<object>[] = [];
     const lists: KeyList[] = [];
     for (const [at, one] of body.txns.entries()) {
-      if (groups > 1 && at % perGroup === 0) await call.services.pause(WRITES);
+      if (groups > 1 && at % perGroup === 0) await call.services.pause(flowOf(call.request.source, true));
       const result = run(call, one, { session: session(at), lists }).catch(asProblem);
       result.catch(() => {}); // awaited below
       results.push(result);
@@ -151,7 +151,7 @@ function replyWith(
   const read = (): ApiReply => json(200, value, revision);
   if (!isUnread(lists)) return read();
   const bytesOf = ({ body }: ApiReply): number => (body as Bytes).length;
-  return inTurn(call.services.turns, { read, isLight: () => false, bytesOf, asker: call.request, isOfWrite: true });
+  return scheduleRead(call.services, { read, bytesOf, asker: call.request, isOfWrite: true });
 }
 
 function asProblem(error: unknown): { problem: z.infer<typeof problemSchema> } {

@@ -4,9 +4,9 @@ import { EMPTY } from "../../../bytes/bytes.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
 import type { Watching } from "./watch.ts";
 import { type TextSocket, WatchSocket } from "./watch-socket.ts";
-import { EventShare } from "../framework/event-share.ts";
+import { instantScheduler } from "../../../../testing/instant-scheduler.ts";
 
-const shares = { events: new EventShare(() => Promise.resolve()) };
+const scheduler = instantScheduler();
 
 test.each(["ping", "nonsense"])("a client that sends %s again and again without reading the answers is disconnected", async (text) => {
   const sent: string[] = [];
@@ -18,7 +18,7 @@ test.each(["ping", "nonsense"])("a client that sends %s again and again without 
       onMessage: (listener) => (say = listener),
       onClose: () => {},
     };
-    new WatchSocket(socket, { member: {} } as Watching, { shares, onInternalError: () => {}, pause: () => Promise.resolve() }).run(
+    new WatchSocket(socket, { member: {} } as Watching, { scheduler, onInternalError: () => {}, pause: () => Promise.resolve() }).run(
       undefined,
     );
   });
@@ -46,7 +46,9 @@ test("changes that the host's sockets cannot carry end the watch with an error",
     };
     const watching = { store, member: { store: { revision: 5 } } } as unknown as Watching;
     const asked = { prefix: EMPTY, after: 5, noPut: false, noDelete: false, prev: false };
-    new WatchSocket(socket, watching, { shares, onInternalError: () => {}, pause: () => Promise.resolve() }).resume([{ id: "x", asked }]);
+    new WatchSocket(socket, watching, { scheduler, onInternalError: () => {}, pause: () => Promise.resolve() }).resume([
+      { id: "x", asked },
+    ]);
   });
   await refused;
   expect(sent.map(({ event }) => event)).toEqual(["change", "error"]);
@@ -72,7 +74,7 @@ test("watches that read the history take no events for a client that does not re
   const watching = { store, member: { store: { revision: 100 } } } as unknown as Watching;
   const asked = { prefix: EMPTY, after: 1, noPut: false, noDelete: false, prev: false };
   const pause = (): Promise<void> => new Promise((resolve) => void settle().then(resolve));
-  new WatchSocket(socket, watching, { shares, onInternalError: () => {}, pause }).resume([..."abc"].map((id) => ({ id, asked })));
+  new WatchSocket(socket, watching, { scheduler, onInternalError: () => {}, pause }).resume([..."abc"].map((id) => ({ id, asked })));
   for (let count = 1; count <= 5; count++, read()) {
     while (sent.length < count) await settle();
     expect(taken).toBe(count);
@@ -103,7 +105,7 @@ test("a long message is sent in parts, as fast as the client reads", async () =>
   };
   const watching = { store, member: { store: { revision: 5 } } } as unknown as Watching;
   const asked = { prefix: EMPTY, after: 5, noPut: false, noDelete: false, prev: false };
-  new WatchSocket(socket, watching, { shares, onInternalError: () => {}, pause: () => Promise.resolve() }).resume([{ id: "x", asked }]);
+  new WatchSocket(socket, watching, { scheduler, onInternalError: () => {}, pause: () => Promise.resolve() }).resume([{ id: "x", asked }]);
   for (let count = 1; count <= 5; count++) {
     await settle();
     expect([parts.length, isWhole]).toEqual([count, count === 5]);

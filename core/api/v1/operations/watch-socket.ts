@@ -30,6 +30,7 @@ import { problemOf } from "../framework/problem.ts";
 import type { ServerEvent } from "../framework/waiting.ts";
 import { type WatchAsked, type Watching, changesOf, checkWatch, isLongAgo } from "./watch.ts";
 import { bytesField } from "../framework/wire.ts";
+import { scheduleChunks } from "../framework/scheduled-events.ts";
 
 /** A text WebSocket, as any host can provide it. */
 export interface TextSocket {
@@ -62,7 +63,7 @@ export interface KeptWatch {
   readonly asked: WatchAsked;
 }
 
-type SocketServices = Pick<V1Services, "onInternalError" | "pause"> & { readonly shares: Pick<V1Services["shares"], "events"> };
+type SocketServices = Pick<V1Services, "onInternalError" | "pause" | "scheduler" | "replyMemory">;
 
 interface OpenWatch {
   asked: WatchAsked;
@@ -294,7 +295,7 @@ export class WatchSocket {
     const socket = this.#socket;
     let text = `${JSON.stringify(message).slice(0, -1)},"data":`;
     let sent = 0;
-    const nextPiece = this.#services.shares.events.pieces(jsonSteps(data), isLarge(data));
+    const nextPiece = scheduleChunks(this.#services, jsonSteps(data), isLarge(data));
     for (let next = await nextPiece(); ; next = await nextPiece(() => this.#services.pause())) {
       if (this.#isClosed) return sent;
       text += next.value;

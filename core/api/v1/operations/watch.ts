@@ -16,6 +16,7 @@ import { empty, json } from "../framework/reply.ts";
 import { requireLeader } from "../framework/require-leader.ts";
 import { type ServerEvent, eventStream, heartbeatFor, lastEventId, wantsEvents, within } from "../framework/waiting.ts";
 import { type Keys, bytesOut, bytesToJson, isOne, keyValueOut, keyValueToJson, rangeIn } from "../framework/wire.ts";
+import { scheduleEvent } from "../framework/scheduled-events.ts";
 
 const changeOut = z.object({
   type: z.enum(["put", "delete"]),
@@ -179,7 +180,8 @@ async function poll(call: WatchCall): Promise<ApiReply> {
   const changes = changesToJson(batch);
   // Thousands may have waited for the same write.
   if (!changes.events.isLong)
-    return call.services.shares.events.run(
+    return scheduleEvent(
+      call.services.scheduler,
       () => json(200, changes, batch.revision),
       ({ body }) => (typeof body === "string" ? body.length : 0),
     );

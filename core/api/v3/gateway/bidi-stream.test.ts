@@ -3,7 +3,7 @@ import { LocalMember } from "../../../../test/helpers/local-member.ts";
 import { type LocalV3, localV3 } from "../../../../test/helpers/local-v3.ts";
 import { StreamCall, settle } from "../../../../test/helpers/stream-call.ts";
 import { errNoLeader } from "../../../errors.ts";
-import { SHARE_MESSAGES } from "../../fair-share.ts";
+import { WORK_CLASSES } from "../../../flow/scheduler.ts";
 
 let member: LocalMember;
 let v3: LocalV3;
@@ -36,7 +36,7 @@ it("answers each request, reports no TTL for an unknown lease, and ends with the
 it("lets others work between many requests that come at once", async () => {
   let pauses = 0;
   v3 = localV3(member, { pause: () => Promise.resolve(void pauses++) });
-  const count = 3 * SHARE_MESSAGES + 2;
+  const count = 3 * WORK_CLASSES.message.tasksMax + 2;
   expect(await open(`{"ID":7}`.repeat(count)).until(count)).toHaveLength(count);
   expect(pauses).toBe(3);
 });

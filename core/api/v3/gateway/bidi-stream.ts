@@ -10,15 +10,12 @@ import { SinkWriter } from "../../http/sink-writer.ts";
 import { StreamBody } from "./stream-body.ts";
 import { STREAM_HEADERS, refusedStream, streamError, streamMessage, unreadableStream } from "./stream.ts";
 import type { JsonOptions } from "./unary.ts";
+import type { Scheduler } from "../../../flow/scheduler.ts";
 
 /** Requests contain a single number, so this leaves plenty of room for spaces and unknown fields. */
 const MESSAGE_BYTES_MAX = 64 * 1024;
 
-export function inTurnHandler<Request, Reply>(
-  method: InTurnMethod<Request, Reply>,
-  options: JsonOptions,
-  pause: () => Promise<void>,
-): Handler {
+export function inTurnHandler<Request, Reply>(method: InTurnMethod<Request, Reply>, options: JsonOptions, scheduler: Scheduler): Handler {
   const { onInternalError, authenticator } = options;
   const decode = jsonDecoder(method.request);
   const encode = jsonEncoder(method.reply);
@@ -26,7 +23,7 @@ export function inTurnHandler<Request, Reply>(
 
   const sendRest = async (body: StreamBody<Request>, call: Call, writer: SinkWriter): Promise<void> => {
     try {
-      for await (const message of body.rest(pause)) {
+      for await (const message of body.rest(scheduler)) {
         if (writer.isClosed) return;
         await writer.write(await answer(message, call));
       }

@@ -19,13 +19,13 @@ import type { Method, Service } from "../services/services.ts";
 import { type JsonOptions, unaryHandler, waitingHandler } from "./unary.ts";
 import { watchHandler } from "../watch/watch-json.ts";
 import type { Every, WatchService } from "../watch/watch.ts";
+import type { Scheduler } from "../../../flow/scheduler.ts";
 
 export interface V3Deps extends JsonOptions {
   readonly services: readonly Service[];
   readonly watch: WatchService;
   readonly every: Every;
-  /** Resolves when others have had their turn. */
-  readonly pause: () => Promise<void>;
+  readonly scheduler: Scheduler;
 }
 
 /** The first one is the current one. */
@@ -40,7 +40,7 @@ const CERTIFICATE_IGNORED = textPage(
 /** Methods whose requests are read message by message as they arrive. */
 const READS_STREAM: ReadonlySet<Method["kind"]> = new Set<Method["kind"]>(["watch", "inTurn"]);
 
-export function v3Routes({ services, watch, every, pause, ...options }: V3Deps): Route[] {
+export function v3Routes({ services, watch, every, scheduler, ...options }: V3Deps): Route[] {
   const routes: Route[] = [];
   /** By path. */
   const whole = new Map<string, Handler>();
@@ -49,7 +49,7 @@ export function v3Routes({ services, watch, every, pause, ...options }: V3Deps):
   const waiting = new Set<string>();
   const { release = "3.4" } = options;
   for (const method of services.flatMap((service) => (release === "3.4" ? methodsOfGateway(service) : service.methods))) {
-    const handle = handlerOf(method, { watch, pause }, options);
+    const handle = handlerOf(method, { watch, scheduler }, options);
     for (const path of method.paths) {
       (READS_STREAM.has(method.kind) ? streamed : whole).set(path, handle);
       if (method.kind === "waiting") waiting.add(path);
@@ -82,7 +82,7 @@ function authenticated(handle: Handler, { authenticator, onInternalError }: Json
   };
 }
 
-function handlerOf(method: Method, { watch, pause }: Pick<V3Deps, "watch" | "pause">, options: JsonOptions): Handler {
+function handlerOf(method: Method, { watch, scheduler }: Pick<V3Deps, "watch" | "scheduler">, options: JsonOptions): Handler {
   switch (method.kind) {
     case "unary":
       return unaryHandler(method, options);
@@ -91,9 +91,9 @@ function handlerOf(method: Method, { watch, pause }: Pick<V3Deps, "watch" | "pau
     case "serverStream":
       return serverStreamHandler(method, options);
     case "inTurn":
-      return inTurnHandler(method, options, pause);
+      return inTurnHandler(method, options, scheduler);
     case "watch":
-      return watchHandler(watch, options.onInternalError, pause);
+      return watchHandler(watch, options.onInternalError, scheduler);
     default:
       return unreachable(method);
   }

@@ -4,9 +4,9 @@
  */
 import { isQuorateError, isReason } from "../../../errors.ts";
 import type { ApiRequest } from "../../http/exchange.ts";
-import { FairShare } from "../../fair-share.ts";
 import type { JsonDecoder } from "../codec/json-codec.ts";
 import { jsonMessages } from "./json-stream.ts";
+import type { Scheduler } from "../../../flow/scheduler.ts";
 
 export class StreamBody<T> {
   /** undefined if the request contains no message. */
@@ -27,14 +27,12 @@ export class StreamBody<T> {
 
   /**
    * The messages after the first one as they arrive, up to the end of the request or the first invalid message.
-   * @param pause lets others work when many have come
    * @throws errors of the connection, and QuorateError tooManyRequests, for which the message is not to blame
    */
-  async *rest(pause: () => Promise<void>): AsyncGenerator<T, void, void> {
-    const share = new FairShare(pause);
+  async *rest(scheduler: Scheduler): AsyncGenerator<T, void, void> {
     try {
       for await (const message of this.#rest) {
-        if (!share.take()) await share.wait();
+        if (!scheduler.tryRun("message")) await scheduler.yield("message", this);
         yield message;
       }
     } catch (error) {

@@ -7,7 +7,7 @@ import { type OnInternalError, v3Error } from "../../http/error-table.ts";
 import type { ApiReply, ApiRequest, Handler } from "../../http/exchange.ts";
 import { encodeLate, forgetful } from "../../http/late-replies.ts";
 import { readAsAsked } from "../../local-reads.ts";
-import { hasLeft } from "../../read-turns.ts";
+import { hasLeft } from "../../requester.ts";
 import { Cancellation } from "../services/cancellation.ts";
 import { type GatewayRelease, inRelease } from "./gateway-release.ts";
 import { type JsonEncoder, jsonDecoder, jsonEncoder } from "../codec/json-codec.ts";

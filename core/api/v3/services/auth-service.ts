@@ -6,7 +6,6 @@ import type { AuthChange } from "../../../store/auth/auth-change.ts";
 import type { Authenticator } from "../../auth/authenticator.ts";
 import { checkUnscoped } from "../../auth/authorised-member.ts";
 import { type Caller, nameOf } from "../../auth/caller.ts";
-import type { Asker } from "../../read-turns.ts";
 import type { SlicingHost } from "../../sliced-reply.ts";
 import { PERMISSION_TYPES, roleGetReply, roleListReply, userGetReply, userListReply } from "./auth-lists.ts";
 import type {
@@ -27,6 +26,7 @@ import type {
 import type { LongReply } from "./long-reply.ts";
 import type { HeaderOnly } from "../codec/messages.ts";
 import { headerOf } from "./response-header.ts";
+import type { Asker } from "../../requester.ts";
 
 /** A hash of bcrypt or scrypt, as stores have it. The cost of bcrypt is from 4 to 31. */
 const PASSWORD_HASH =

@@ -22,13 +22,13 @@ import {
   type TxnRequest,
   type TxnResult,
 } from "../../../store/command.ts";
-import { checkDelete, checkPut, checkRange, checkTxn, isReadOnly, operationsIn } from "../../../store/mvcc/transaction.ts";
+import { checkDelete, checkPut, checkRange, checkTxn, isReadOnly } from "../../../store/mvcc/transaction.ts";
 import { isLong, isUnread, listsOf, mayBeLong, replacedBy } from "../../../store/long-result.ts";
 import { LongRange } from "../../../store/mvcc/long-range.ts";
 import { isFiltered } from "../../../store/mvcc/range-request.ts";
 import { type LongMessage, LongReply, deletedKeys, executedTxn, foundKeys, longRange, longTxn } from "./long-reply.ts";
 import { checkPrevious } from "../../auth/previous-values.ts";
-import { type Asker, type ReadTurns, TURN_BYTES, inTurn, replyBytes } from "../../read-turns.ts";
+import { replyBytes, scheduleRead, BUDGET_BYTES } from "../../scheduled-reads.ts";
 import type { SlicingHost } from "../../sliced-reply.ts";
 import { rangeParts } from "./range-stream.ts";
 import { checkRequestSize } from "../codec/message-size.ts";
@@ -53,6 +53,7 @@ import {
   type TxnResponseMessage,
 } from "../codec/messages.ts";
 import { headerOf, innerHeader } from "./response-header.ts";
+import type { Asker } from "../../requester.ts";
 
 export interface RequestLimits {
   /** Maximum number of operations, and of comparisons, in a transaction. */
@@ -62,9 +63,6 @@ export interface RequestLimits {
 }
 
 type Answer<Reply> = Reply | LongReply | Promise<Reply | LongReply>;
-
-/** A transaction with more operations and comparisons lets others work between its steps. */
-const PARTS_AT_ONCE = 2_000;
 
 const SORT_ORDERS: readonly SortOrder[] = ["none", "ascend", "descend"];
 const SORT_TARGETS: readonly SortTarget[] = ["key", "version", "create", "mod", "value"];
@@ -92,10 +90,10 @@ export class KvService {
 
   #range(request: RangeRequest, asker: Asker | undefined): Answer<RangeResponseMessage> {
     const { store } = this.#member;
-    return inTurn(this.#host.turns, {
+    return scheduleRead(this.#host, {
       read: () => this.#rangeReply(store.openRange(request)),
       isLight: () => store.isLight?.(request) !== false,
-      bytesOf: (reply) => (reply instanceof LongReply ? TURN_BYTES : replyBytes([reply.kvs])),
+      bytesOf: (reply) => (reply instanceof LongReply ? BUDGET_BYTES : replyBytes([reply.kvs])),
       asker,
       heedsBacklog: true,
     });
@@ -119,10 +117,10 @@ export class KvService {
     const open = async () => {
       if (!message.serializable) await this.#member.readBarrier();
       const { store } = this.#member;
-      return inTurn(this.#host.turns, {
+      return scheduleRead(this.#host, {
         read: () => ({ header: headerOf(this.#member), found: store.openRange(request) }),
         isLight: () => store.isLight?.(request) !== false,
-        bytesOf: ({ found }) => (found instanceof LongRange ? TURN_BYTES : replyBytes([found.kvs])),
+        bytesOf: ({ found }) => (found instanceof LongRange ? BUDGET_BYTES : replyBytes([found.kvs])),
       });
     };
     return rangeParts(open, this.#host);
@@ -151,21 +149,7 @@ export class KvService {
   }
 
   txn(message: TxnRequestMessage, bytesAtMost: number, asker?: Asker): Answer<TxnResponseMessage> {
-    const { turns } = this.#host;
-    if (turns !== undefined && partsOf(message) > PARTS_AT_ONCE) return this.#txnInSteps(message, bytesAtMost, turns, asker);
-    return this.#runTxn(message, this.#checkedTxn(message), bytesAtMost, asker);
-  }
-
-  /** Decoding, checking and executing thousands of operations take tens of milliseconds each. */
-  async #txnInSteps(message: TxnRequestMessage, bytesAtMost: number, turns: ReadTurns, asker: Asker | undefined) {
-    asker?.keepOrder?.();
-    await turns.letOthersWork();
     const request = this.#checkedTxn(message);
-    await turns.letOthersWork();
-    return this.#runTxn(message, request, bytesAtMost, asker);
-  }
-
-  #runTxn(message: TxnRequestMessage, request: TxnRequest, bytesAtMost: number, asker: Asker | undefined): Answer<TxnResponseMessage> {
     if (isReadOnly(request)) {
       const barrier = isSerializable(message) ? undefined : this.#member.readBarrier();
       return barrier === undefined ? this.#readTxn(request, asker) : barrier.then(() => this.#readTxn(request, asker));
@@ -188,7 +172,7 @@ export class KvService {
 
   #readTxn(request: TxnRequest, asker: Asker | undefined): Answer<TxnResponseMessage> {
     const isLight = (): boolean => this.#member.store.isLight?.(request) !== false;
-    return inTurn(this.#host.turns, { read: () => this.#readAtOnce(request), isLight, bytesOf: txnBytes, asker, heedsBacklog: true });
+    return scheduleRead(this.#host, { read: () => this.#readAtOnce(request), isLight, bytesOf: txnBytes, asker, heedsBacklog: true });
   }
 
   #readAtOnce(request: TxnRequest): TxnResponseMessage | LongReply {
@@ -200,10 +184,9 @@ export class KvService {
   async #writeTxn(request: TxnRequest, asker: Asker | undefined): Promise<TxnResponseMessage | LongReply> {
     checkPrevious(this.#member.store, request);
     const { revision, result } = await this.#member.propose({ ...request, kind: "txn" });
-    if (operationsIn(request) > PARTS_AT_ONCE) await this.#host.turns?.letOthersWork();
     if (!isUnread(listsOf(result))) return this.#txnReply(revision, result);
     const read = () => this.#txnReply(revision, result);
-    return inTurn(this.#host.turns, { read, isLight: () => false, bytesOf: txnBytes, asker, isOfWrite: true });
+    return scheduleRead(this.#host, { read, bytesOf: txnBytes, asker, isOfWrite: true });
   }
 
   #txnReply(revision: number, result: TxnResult, isOfWrite = true): TxnResponseMessage | LongReply {
@@ -219,15 +202,8 @@ export class KvService {
   }
 }
 
-function partsOf({ compare, success, failure }: TxnRequestMessage): number {
-  let parts = compare.length;
-  for (const { requestTxn } of success) parts += 1 + (requestTxn === null ? 0 : partsOf(requestTxn));
-  for (const { requestTxn } of failure) parts += 1 + (requestTxn === null ? 0 : partsOf(requestTxn));
-  return parts;
-}
-
 function txnBytes(reply: TxnResponseMessage | LongReply): number {
-  if (reply instanceof LongReply) return TURN_BYTES;
+  if (reply instanceof LongReply) return BUDGET_BYTES;
   let bytes = 0;
   for (const { responseRange: range, responseTxn: txn } of reply.responses)
     bytes += range === null ? (txn === null ? 0 : txnBytes(txn)) : replyBytes([range.kvs]);

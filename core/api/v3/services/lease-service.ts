@@ -9,7 +9,6 @@ import { type LeaseId, NO_LEASE, type Steps } from "../../../store/command.ts";
 import { LateLease } from "../../../store/lease/lease-keys.ts";
 import type { LeaseList } from "../../../store/lease/lease-list.ts";
 import type { StoreView } from "../../../store/store-view.ts";
-import { type Asker, TURN_BYTES, inTurn } from "../../read-turns.ts";
 import type { SlicingHost } from "../../sliced-reply.ts";
 import { LongReply, leasedKeys, listedLeases } from "./long-reply.ts";
 import type {
@@ -23,6 +22,8 @@ import type {
   LeaseTimeToLiveResponseMessage,
 } from "../codec/messages.ts";
 import { headerOf } from "./response-header.ts";
+import { scheduleRead, BUDGET_BYTES } from "../../scheduled-reads.ts";
+import type { Asker } from "../../requester.ts";
 
 /** In seconds, about 285 years. This is etcd's limit. */
 const TTL_MAX = 9_000_000_000;
@@ -102,8 +103,8 @@ export class LeaseService {
 
   /** @param whole see `timeToLive` @throws QuorateError permissionDenied */
   leases(whole: StoreView | null, asker?: Asker): Leases | Promise<Leases> {
-    const bytesOf = (reply: Leases): number => (reply instanceof LongReply ? TURN_BYTES : reply.leases.length * LISTED_BYTES);
-    return inTurn(this.#host.turns, { read: () => this.#leases(whole), isLight: () => false, bytesOf, asker });
+    const bytesOf = (reply: Leases): number => (reply instanceof LongReply ? BUDGET_BYTES : reply.leases.length * LISTED_BYTES);
+    return scheduleRead(this.#host, { read: () => this.#leases(whole), bytesOf, asker });
   }
 
   #leases(whole: StoreView | null): Leases {

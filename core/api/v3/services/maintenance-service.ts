@@ -13,7 +13,7 @@ import {
 } from "../../../errors.ts";
 import { hashInSlices } from "../../../store/hash.ts";
 import { LongRange } from "../../../store/mvcc/long-range.ts";
-import { type Asker, type ReadTurns, TURN_BYTES, hasLeft, inTurn } from "../../read-turns.ts";
+import { hasLeft, type Asker } from "../../requester.ts";
 import type { Member } from "../../../replica/member.ts";
 import type { Alarm, AlarmType, RangeRequest } from "../../../store/command.ts";
 import {
@@ -40,6 +40,8 @@ import type { HeaderOnly } from "../codec/messages.ts";
 import { headerOf } from "./response-header.ts";
 import type { SnapshotFormat } from "./snapshot-format.ts";
 import { snapshotMessages } from "./snapshot-messages.ts";
+import type { Scheduler } from "../../../flow/scheduler.ts";
+import { scheduleRead, BUDGET_BYTES } from "../../scheduled-reads.ts";
 
 const GET = 0;
 const ACTIVATE = 1;
@@ -55,7 +57,7 @@ export interface MaintenanceDeps {
   /** Yields to the event loop of the host. */
   readonly pause: () => Promise<void>;
   /** For work that looks at all leases at once. Default: it never waits. */
-  readonly turns?: ReadTurns | undefined;
+  readonly scheduler?: Scheduler | undefined;
   readonly sha256: () => Hasher;
   /** For the log. */
   readonly onNotice?: ((message: string, details: Record<string, unknown>) => void) | undefined;
@@ -123,7 +125,7 @@ export class MaintenanceService {
   async hash(asker?: Asker): Promise<HashResponseMessage> {
     const { store } = this.#member;
     const read = () => ({ header: headerOf(this.#member), slices: hashInSlices(store.freezeHash?.() ?? store.hash()) });
-    const { header, slices } = await inTurn(this.#deps.turns, { read, isLight: () => false, bytesOf: () => 0, asker });
+    const { header, slices } = await scheduleRead(this.#deps, { read, asker });
     for (;;) {
       const step = slices.next();
       if (step.done === true) return { header, hash: step.value };
@@ -184,7 +186,7 @@ export class MaintenanceService {
   }
 
   async *#chunks(asker: Asker | undefined, write?: StateWriter): AsyncIterable<Uint8Array> {
-    await inTurn(this.#deps.turns, { read: () => {}, isLight: () => false, bytesOf: () => TURN_BYTES, asker });
+    await scheduleRead(this.#deps, { read: () => {}, bytesOf: () => BUDGET_BYTES, asker });
     yield* this.#member.snapshot(write);
   }
 

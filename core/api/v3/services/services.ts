@@ -8,7 +8,6 @@
  */
 import { QuorateError, errNotForLearner, isQuorateError } from "../../../errors.ts";
 import type { Member } from "../../../replica/member.ts";
-import type { Asker } from "../../read-turns.ts";
 import type { SlicingHost } from "../../sliced-reply.ts";
 import type { Hasher } from "../../../store/snapshot/snapshot-seal.ts";
 import type { StoreView } from "../../../store/store-view.ts";
@@ -36,6 +35,7 @@ import { type PartsLimit, txnParts } from "../codec/request-parts.ts";
 import * as recipe from "../codec/recipe-messages.ts";
 import { snapshotFormatOf } from "./snapshot-format.ts";
 import type { Every } from "../watch/watch.ts";
+import type { Asker } from "../../requester.ts";
 
 /** One call of a method, with the caller and its rights. */
 export interface Call {
@@ -116,7 +116,7 @@ export interface Service {
   readonly methods: readonly Method[];
 }
 
-export interface ServiceDeps extends Pick<SlicingHost, "turns" | "replyMemory"> {
+export interface ServiceDeps extends Pick<SlicingHost, "scheduler" | "replyMemory"> {
   readonly member: Member;
   readonly authenticator: Authenticator;
   readonly limits: RequestLimits;

@@ -12,6 +12,7 @@ import { STREAM_HEADERS, refusedStream, streamError, unreadableStream } from "..
 import { JSON_WATCH } from "./watch-format.ts";
 import type { WatchStream } from "./watch-stream.ts";
 import type { WatchService } from "./watch.ts";
+import type { Scheduler } from "../../../flow/scheduler.ts";
 
 /** Tells proxies to forward each line immediately, and not to cache it. */
 const HEADERS = Object.freeze({
@@ -22,7 +23,7 @@ const HEADERS = Object.freeze({
 
 const decode = jsonDecoder(WATCH_REQUEST, USUAL_PARTS);
 
-export function watchHandler(service: WatchService, onInternalError: OnInternalError, pause: () => Promise<void>): Handler {
+export function watchHandler(service: WatchService, onInternalError: OnInternalError, scheduler: Scheduler): Handler {
   const open = (request: ApiRequest, body: StreamBody<WatchRequestMessage>, sink: ReplySink): void => {
     if (body.first === undefined) return sink.end(); // no request, and none can follow
     const fail = (error: unknown): void => {
@@ -30,7 +31,7 @@ export function watchHandler(service: WatchService, onInternalError: OnInternalE
       sink.end();
     };
     const stream = service.open({ credentials: request, format: JSON_WATCH, sink, fail });
-    read(body.first, body.rest(pause), stream).catch((error: unknown) => stream.fail(error));
+    read(body.first, body.rest(scheduler), stream).catch((error: unknown) => stream.fail(error));
   };
   return async (request: ApiRequest): Promise<ApiReply> => {
     let body: StreamBody<WatchRequestMessage>;

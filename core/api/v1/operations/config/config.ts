@@ -15,7 +15,6 @@ import {
 import type { AsOf, RecipeContext } from "../../../../recipes/client-port.ts";
 import { inSlices } from "../../../../recipes/slices.ts";
 import { type Rollout, acknowledgeConfig, configRollout, isRolledOut, whenRolledOut } from "../../../../recipes/config/rollout.ts";
-import { inTurn } from "../../../read-turns.ts";
 import { ENTRY_BYTES, snapshotToJson, valuesToSet } from "./config-json.ts";
 import { configEvents, newestConfigEvents } from "./config-streams.ts";
 import { conditionHeaders, idempotencyKey, revisionIn } from "../../framework/conditions.ts";
@@ -28,6 +27,7 @@ import { listHeaders, listReply } from "../registry/registries.ts";
 import { withSchemaCheck } from "./schema-checks.ts";
 import { eventStream, lastEventId, wantsEvents } from "../../framework/waiting.ts";
 import { base64Field } from "../../framework/wire.ts";
+import { scheduleRead } from "../../../scheduled-reads.ts";
 
 const params = z.object({ namespace: nameParam });
 const keyParams = z.object({ namespace: nameParam, key: nameParam });
@@ -234,9 +234,7 @@ const putSchema = operation({
   replies: { 200: { description: "The schema is set.", schema: publishedOut } },
   handle: async ({ params: { namespace }, body, context, signal, services }) => {
     // Refuses an invalid schema at once.
-    await withSchemaCheck(services.schemas, (check) =>
-      inTurn(services.turns, { read: () => check(body, "key", null), isLight: () => false, bytesOf: () => 0, isOfWrite: true }),
-    );
+    await withSchemaCheck(services.schemas, (check) => scheduleRead(services, { read: () => check(body, "key", null), isOfWrite: true }));
     const { revision } = await setConfigSchema(context, namespace, body, { signal });
     return json(200, { revision }, revision);
   },

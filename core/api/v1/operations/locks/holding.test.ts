@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { RecipeLab } from "../../../../../test/helpers/recipe-lab.ts";
 import { acquireLock } from "../../../../recipes/locks/lock.ts";
-import { FairShare } from "../../../fair-share.ts";
 import { type AcquireQuery, acquireReply } from "./holding.ts";
 import type { Call } from "../../framework/operation.ts";
+import { instantScheduler } from "../../../../../testing/instant-scheduler.ts";
 
 let lab: RecipeLab;
 beforeEach(async () => {
@@ -16,10 +16,9 @@ async function hungUpWhenGranted(id: string | undefined, accept?: string): Promi
   const { context } = lab.client();
   const query: AcquireQuery = { ttl: "10s", wait: undefined, id, owner: undefined, queue: false, hold: undefined };
   const hungUp = new AbortController();
-  const share = new FairShare(() => Promise.resolve());
   const services = {
     member: {},
-    shares: { waits: share, events: share },
+    scheduler: instantScheduler(),
     after: () => () => {},
     monotonicMs: () => 0,
   } as unknown as Call["services"];

@@ -112,7 +112,7 @@ export async function acquireReply(call: Call<unknown, AcquireQuery>, { acquire,
   const { query, context, services } = call;
   const arrivedMs = context.host.monotonicMs();
   const { ttl, id, owner, wait } = query;
-  if (!services.shares.waits.take()) await services.shares.waits.wait();
+  if (!services.scheduler.tryRun("waiter")) await services.scheduler.yield("waiter", "acquire");
   if (query.hold === "connection") {
     return heldStream(call, { id, acquire: (signal) => acquire({ ttl, id, owner, wait, signal }), eventOf: grantedBy });
   }

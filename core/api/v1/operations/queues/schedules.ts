@@ -19,12 +19,12 @@ import { idempotencyKey } from "../../framework/conditions.ts";
 import { callerOf } from "../../framework/dispatch.ts";
 import { durationField, nameParam } from "../../framework/fields.ts";
 import { SCHEDULES } from "../../../auth/schedule-author.ts";
-import { inTurn } from "../../../read-turns.ts";
 import { keptKeys } from "../../framework/kept-lists.ts";
 import { LazyList, lazyJson } from "../../framework/long-json.ts";
 import { operation } from "../../framework/operation.ts";
 import { empty, etagOf, json } from "../../framework/reply.ts";
 import type { V1Services } from "../../framework/services.ts";
+import { scheduleRead } from "../../../scheduled-reads.ts";
 
 const params = z.object({ name: nameParam });
 const PATH = "/v1/schedules/{name}";
@@ -132,7 +132,7 @@ const list = operation({
   handle: async ({ request, context, member, services, signal }) => {
     await readKeys(context, readOf(SCHEDULES, { countOnly: true }), { signal }); // waits until the member is up to date
     const read = () => keptKeys(member.store, rangeOp(SCHEDULES)).kvs;
-    const all = await inTurn(services.turns, { read, isLight: () => false, bytesOf: () => 0 });
+    const all = await scheduleRead(services, { read });
     // The caller may read these keys, and a long reply must not break off because its token expires.
     const list = new LazyList(
       all,

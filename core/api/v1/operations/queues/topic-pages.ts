@@ -16,10 +16,10 @@ import type { AsOf } from "../../../../recipes/client-port.ts";
 import type { KeyList } from "../../../../store/command.ts";
 import { ReadBudget } from "../../../../store/mvcc/read-budget.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
-import { inTurn } from "../../../read-turns.ts";
 import { keptKeys } from "../../framework/kept-lists.ts";
 import type { Call } from "../../framework/operation.ts";
 import { type Reader, eachStep } from "../../history/past-changes.ts";
+import { scheduleRead } from "../../../scheduled-reads.ts";
 
 /** Which events a page has. */
 export interface PageOptions {
@@ -45,7 +45,7 @@ export async function readPage(call: Pick<Call, "context" | "member" | "services
   const first = await readKeptEvents(call.context, name, keeps ? { ...options, limit: 1 } : options);
   if (!keeps || !first.more) return { ...first, last: first.events.at(-1)?.revision };
   const read = (): KeptPage => keepPage(call.member.store, name, options);
-  return inTurn(call.services.turns, { read, isLight: () => false, bytesOf: () => 0 });
+  return scheduleRead(call.services, { read });
 }
 
 /** Whether events that belong on a page were deleted before it was read. Also true if compaction has made that unknown. */

@@ -1,0 +1,22 @@
+/** The client that waits for a response, as flow control sees it. */
+import type { RequestSource } from "./http/exchange.ts";
+
+/** Implemented by HTTP requests and gRPC calls. */
+export interface Asker {
+  readonly source?: RequestSource | undefined;
+  /** Whether the response can no longer be delivered. */
+  isGone?(): boolean;
+  /** See `ApiRequest`. */
+  hasLeft?(): boolean;
+  keepOrder?(): void;
+  /** If earlier responses are unread: resolves when the client has read them, which is never if it disconnects first. */
+  readonly whenReading?: (() => Promise<void> | undefined) | undefined;
+}
+
+/** Whether the client has probably disconnected, so that long work for it would be wasted. */
+export const hasLeft = (asker: Asker | undefined): boolean => asker?.isGone?.() === true || asker?.hasLeft?.() === true;
+
+/** The flow of a client address. Writes have their own, because all clients behind a proxy share an address. */
+export function flowOf(source: RequestSource | undefined, isOfWrite = false): string {
+  return `${isOfWrite ? "writes" : "reads"} ${source?.from?.replace(/:\d+$/, "")}`;
+}
