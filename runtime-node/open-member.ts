@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { FileLogStorage } from "../adapters/file-storage/file-log-storage.ts";
 import type { FileSystem } from "../adapters/file-storage/file-system.ts";
 import { NodeFileSystem } from "../adapters/file-storage/node-file-system.ts";
-import { HeldBytes } from "../adapters/http2/held-bytes.ts";
+import { MemoryBudget } from "../core/flow/memory-budget.ts";
 import { MeasuredConsensus, MeasuredFileSystem, Measures } from "../adapters/prometheus/measures.ts";
 import { ReplyMemory } from "../core/api/reply-memory.ts";
 import { parseDuration } from "../core/recipes/durations.ts";
@@ -171,7 +171,7 @@ async function openSecurity(settings: Settings, directory: string, logger: Logge
 function guardMemory(settings: Settings, limits: MemberLimits, replica: Replica, logger: Logger, cleanup: CleanupStack) {
   const { memory, shares, quota, namespaceQuota, max } = limits;
   const onNotice = noticesTo(logger);
-  const room = new HeldBytes(max.incomplete_bytes);
+  const room = new MemoryBudget(max.incomplete_bytes);
   const onFull = throttleLog(
     (reason, connections) => onNotice("warn", "closed client connections", { connections, reason }),
     () => clock.monotonicMs(),

@@ -5,8 +5,10 @@ import { gunzipSync, gzip, gzipSync } from "node:zlib";
 import { grpcMessage } from "../../core/api/v3/codec/grpc-message.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { QuorateError, errMessageTooLarge } from "../../core/errors.ts";
-import { Turns } from "./turns.ts";
 import type { Asker } from "../../core/api/requester.ts";
+import { Semaphore } from "../../core/flow/semaphore.ts";
+import { MemoryBudget } from "../../core/flow/memory-budget.ts";
+import type { QueueMeter } from "../../core/flow/queue-meter.ts";
 
 /** Compressing shorter messages would make them longer. */
 const PACKED_BYTES_MIN = 1024;
@@ -21,30 +23,29 @@ const framed = (packed: Buffer): Bytes => grpcMessage(packed.toString("latin1") 
 /** Compresses the replies of a server. */
 export class Packer {
   /** One at a time, because the same few threads also write the log. */
-  readonly #turns = new Turns(1);
-  readonly #bytesMax: number;
-  #bytes = 0;
+  readonly #thread: Semaphore;
+  readonly #pending: MemoryBudget;
 
   /** @param unsentBytesMax limit for all replies that are not sent yet. Those that wait here count too, and must leave room for the others. */
-  constructor(unsentBytesMax = Infinity) {
-    this.#bytesMax = Math.min(PACKING_BYTES_MAX, unsentBytesMax / 4);
+  constructor(unsentBytesMax = Infinity, meter?: QueueMeter) {
+    this.#thread = new Semaphore(1, meter);
+    this.#pending = new MemoryBudget(Math.min(PACKING_BYTES_MAX, unsentBytesMax / 4));
   }
 
   /** @returns the message with its prefix, compressed if that pays off and somebody still waits for it */
   pack(message: Bytes, asker?: Pick<Asker, "isGone">): Bytes | Promise<Bytes> {
     if (message.length < PACKED_BYTES_MIN) return grpcMessage(message);
     if (message.length <= PACKED_AT_ONCE_BYTES) return framed(gzipSync(Buffer.from(message, "latin1")));
-    return this.#bytes < this.#bytesMax ? this.#packAside(message, asker) : grpcMessage(message);
+    return this.#pending.tryReserve(message.length) ? this.#packAside(message, asker) : grpcMessage(message);
   }
 
   async #packAside(message: Bytes, asker?: Pick<Asker, "isGone">): Promise<Bytes> {
-    this.#bytes += message.length;
     try {
-      return await this.#turns.run(async () =>
+      return await this.#thread.run(async () =>
         asker?.isGone?.() === true ? grpcMessage(message) : framed(await gzipAside(Buffer.from(message, "latin1"))),
       );
     } finally {
-      this.#bytes -= message.length;
+      this.#pending.release(message.length);
     }
   }
 }

@@ -7,21 +7,20 @@ import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
 import type { OnInternalError } from "../../core/api/http/error-table.ts";
 import { asQuorateError } from "../../core/api/http/error-table.ts";
 import { type Credentials, REQUEST_ID, type ReplySink, type RequestSource, traceIdOf } from "../../core/api/http/exchange.ts";
-import type { Room } from "../../core/api/room.ts";
+import type { MemoryBudget } from "../../core/flow/memory-budget.ts";
 import { grpcMessage, grpcPrefix, wholeLengthAt } from "../../core/api/v3/codec/grpc-message.ts";
 import type { MemoryReply } from "../../core/api/v3/services/memory-reply.ts";
 import { SinkWriter } from "../../core/api/http/sink-writer.ts";
 import { errTooManyRequests, isQuorateError } from "../../core/errors.ts";
 import { headerBlock } from "../http2/header-encoder.ts";
 import type { RequestHead } from "../http2/header-field.ts";
-import type { HeldBytes } from "../http2/held-bytes.ts";
 import type { Http2Connection } from "../http2/http2-connection.ts";
 import type { Http2Stream, StreamHandler } from "../http2/http2-stream.ts";
 import { type LargeRequests, SMALL_REQUEST_BYTES } from "../node-turns/large-requests.ts";
+import type { Semaphore } from "../../core/flow/semaphore.ts";
 import { type Packer, claimedSize, unpack, unpackUpTo } from "./compression.ts";
 import { type GrpcStatus, OK, encodeMessage, statusOf } from "./grpc-status.ts";
 import { type Message, MessageReader, type Messages } from "./message-reader.ts";
-import type { Turns } from "./turns.ts";
 import { type Scheduler, BATCH_ITEMS } from "../../core/flow/scheduler.ts";
 import type { Asker } from "../../core/api/requester.ts";
 
@@ -44,11 +43,11 @@ export interface CallHost {
   /** Address and port of the client. */
   readonly from: string | undefined;
   readonly messageBytesMax: number;
-  readonly heldBytes: HeldBytes;
+  readonly heldBytes: MemoryBudget;
   /** Replies that the client has not read yet. */
-  readonly unsentBytes: HeldBytes;
+  readonly unsentBytes: MemoryBudget;
   readonly onInternalError: OnInternalError;
-  readonly longReplies: Turns;
+  readonly longReplies: Semaphore;
   readonly largeRequests: LargeRequests;
   readonly packer: Packer;
   readonly http2: Pick<Http2Connection, "countHeld" | "countUnsent" | "socket" | "unsent">;
@@ -143,11 +142,11 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
   }
 
   /** For its message, while that is being handled. */
-  get room(): Room {
+  get room(): MemoryBudget {
     return this.#host.heldBytes;
   }
 
-  get longReplies(): Turns {
+  get longReplies(): Semaphore {
     return this.#host.longReplies;
   }
 
@@ -198,7 +197,7 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
   /** A compressed message stays so while it waits: it may be a thousand times as large. */
   async #handleInTurn(message: Message): Promise<void> {
     const { heldBytes, http2, largeRequests, messageBytesMax } = this.#host;
-    if (!heldBytes.hasRoom(message.length)) throw errTooManyRequests();
+    if (!heldBytes.fits(message.length)) throw errTooManyRequests();
     http2.countHeld(message.length); // which slows the client down
     const bytes = typeof message === "string" ? message.length : Math.min(claimedSize(message), messageBytesMax);
     return new Promise((resolve, reject) =>
@@ -302,7 +301,7 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
   #replyWith(message: Bytes): void {
     const { http2, unsentBytes } = this.#host;
     const isLittle = message.length <= SHORT_REPLY_BYTES && http2.unsent < SHORT_REPLIES_BYTES_MAX;
-    if (!isLittle && !unsentBytes.hasRoom(message.length)) return this.fail(errTooManyRequests());
+    if (!isLittle && !unsentBytes.fits(message.length)) return this.fail(errTooManyRequests());
     this.write(message);
     this.finish(null);
   }

@@ -5,17 +5,17 @@ import type { TLSSocket } from "node:tls";
 import type { OnInternalError } from "../../core/api/http/error-table.ts";
 import { addressOf } from "../../core/api/http/exchange.ts";
 import { CODE } from "../http2/frames.ts";
-import { HeldBytes } from "../http2/held-bytes.ts";
+import { MemoryBudget } from "../../core/flow/memory-budget.ts";
 import { type ConnectionHost, Http2Connection } from "../http2/http2-connection.ts";
 import type { Http2Stream } from "../http2/http2-stream.ts";
 import type { LargeRequests } from "../node-turns/large-requests.ts";
+import { Semaphore } from "../../core/flow/semaphore.ts";
 import { CallList } from "./call-list.ts";
 import type { Packer } from "./compression.ts";
 import type { CallHost, GrpcCall, Traffic } from "./grpc-call.ts";
 import type { CallStarter, MethodDeps } from "./grpc-methods.ts";
 import { PingPolicy } from "./ping-policy.ts";
 import type { ServedMethod } from "./served-method.ts";
-import { Turns } from "./turns.ts";
 import { UnreadLine } from "./unread-line.ts";
 import type { Scheduler } from "../../core/flow/scheduler.ts";
 
@@ -64,8 +64,8 @@ const GREETING_MS = 10_000;
 /** What a connection shares with the others, and tells its server. */
 interface CallOwner {
   /** Limits for all connections together. */
-  readonly allHeldBytes: HeldBytes;
-  readonly allUnsentBytes: HeldBytes;
+  readonly allHeldBytes: MemoryBudget;
+  readonly allUnsentBytes: MemoryBudget;
   readonly largeRequests: LargeRequests;
   readonly packer: Packer;
   readonly traffic: Traffic;
@@ -78,14 +78,14 @@ interface CallOwner {
 export class Connection implements CallHost, ConnectionHost {
   readonly http2: Http2Connection;
   readonly messageBytesMax: number;
-  readonly heldBytes: HeldBytes;
-  readonly unsentBytes: HeldBytes;
+  readonly heldBytes: MemoryBudget;
+  readonly unsentBytes: MemoryBudget;
   readonly traffic: Traffic;
   readonly onInternalError: OnInternalError;
   readonly certificateName: string | undefined;
   readonly from: string | undefined;
   readonly calls = new CallList();
-  readonly longReplies = new Turns(LONG_REPLIES_AT_ONCE);
+  readonly longReplies = new Semaphore(LONG_REPLIES_AT_ONCE);
   readonly largeRequests: LargeRequests;
   readonly packer: Packer;
   readonly scheduler: Scheduler;
@@ -110,8 +110,8 @@ export class Connection implements CallHost, ConnectionHost {
     this.onInternalError = options.onInternalError;
     this.certificateName = options.certificateNameOf?.(socket);
     this.from = addressOf(socket);
-    this.heldBytes = new HeldBytes(HELD_BYTES_MAX, owner.allHeldBytes);
-    this.unsentBytes = new HeldBytes(options.unsentBytesMax ?? UNSENT_BYTES_MAX, owner.allUnsentBytes);
+    this.heldBytes = new MemoryBudget(HELD_BYTES_MAX, owner.allHeldBytes);
+    this.unsentBytes = new MemoryBudget(options.unsentBytesMax ?? UNSENT_BYTES_MAX, owner.allUnsentBytes);
     this.#keepAlive = options.keepAlive;
     this.#owner = owner;
     this.#pings = new PingPolicy(options.keepAlive.minTimeMs);
@@ -124,7 +124,7 @@ export class Connection implements CallHost, ConnectionHost {
       heldBytes,
     });
     this.#line = new UnreadLine(this.http2, AHEAD_BYTES_MAX);
-    this.otherLine = new UnreadLine(this.http2, OTHER_AHEAD_PART * unsentBytes.bytesMax, (streams) =>
+    this.otherLine = new UnreadLine(this.http2, OTHER_AHEAD_PART * unsentBytes.limit, (streams) =>
       this.scheduler.forEach("request", `${socket.remoteAddress} ends`, streams, (stream) => stream.reset(CODE.enhanceYourCalm)),
     );
     this.#pinging = setInterval(() => this.#ping(), options.keepAlive.intervalMs).unref();

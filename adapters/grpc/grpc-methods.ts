@@ -5,7 +5,7 @@
 import type { Authenticator } from "../../core/api/auth/authenticator.ts";
 import type { OnInternalError } from "../../core/api/http/error-table.ts";
 import { encodeLate } from "../../core/api/http/late-replies.ts";
-import { FREE_BYTES, withRoom } from "../../core/api/room.ts";
+import { FREE_BYTES, withReservation } from "../../core/flow/memory-budget.ts";
 import { Cancellation } from "../../core/api/v3/services/cancellation.ts";
 import { LongReply } from "../../core/api/v3/services/long-reply.ts";
 import { MemoryReply } from "../../core/api/v3/services/memory-reply.ts";
@@ -69,7 +69,7 @@ function unary<Request, Reply>(method: UnaryMethod<Request, Reply>, deps: Method
   const answerTo = (call: GrpcCall, text: Bytes) => method.call(decode(text), calledBy(call, text, deps));
   return (call) =>
     readOne(call, (text) => {
-      const answer = text.length <= FREE_BYTES ? answerTo(call, text) : withRoom(call.room, text.length, () => answerTo(call, text));
+      const answer = text.length <= FREE_BYTES ? answerTo(call, text) : withReservation(call.room, text.length, () => answerTo(call, text));
       if (answer === undefined) return call.fail(errTooManyRequests());
       if (!(answer instanceof Promise) && !(answer instanceof LongReply)) return call.reply(encode(answer));
       Promise.resolve(answer)

@@ -35,10 +35,9 @@ import { untilTrue } from "../../test/helpers/until-ready.ts";
 import { headerBlock as replyHeaders } from "../http2/header-encoder.ts";
 import { TURN_FRAMES } from "../http2/frame-reader.ts";
 import { TURN_REQUEST_BYTES } from "../node-turns/large-requests.ts";
+import { Semaphore } from "../../core/flow/semaphore.ts";
 import { Packer } from "./compression.ts";
-import { BODY_WEIGHT } from "./call-count.ts";
-import { GrpcServer, type GrpcServerOptions } from "./grpc-server.ts";
-import { Turns } from "./turns.ts";
+import { BODY_WEIGHT, GrpcServer, type GrpcServerOptions } from "./grpc-server.ts";
 import { WORK_CLASSES } from "../../core/flow/scheduler.ts";
 import { nodeScheduler } from "../../runtime-node/timing.ts";
 
@@ -342,7 +341,7 @@ describe("compression", () => {
     await start({ bufferedBytesMax: 1_000_000 });
     const [client, thread] = [open(), gate()];
     await client.unary(KV_PUT, putOf("k", "v".repeat(100_000)));
-    const waiting = vi.spyOn(Turns.prototype, "run").mockImplementation((work) => thread.promise.then(work));
+    const waiting = vi.spyOn(Semaphore.prototype, "run").mockImplementation((work) => thread.promise.then(work));
     const read = (): Promise<CallOutcome> => client.unary(KV_RANGE, rangeOf("k"), GZIP);
     const calls = Array.from({ length: 3 }, read);
     await untilTrue(() => waiting.mock.calls.length === 3, { what: () => "the first replies" });

@@ -18,10 +18,9 @@ import type { Member } from "../../core/replica/member.ts";
 import { CODE } from "../http2/frames.ts";
 import { headerBlock } from "../http2/header-encoder.ts";
 import type { RequestHead } from "../http2/header-field.ts";
-import { HeldBytes } from "../http2/held-bytes.ts";
+import { MemoryBudget } from "../../core/flow/memory-budget.ts";
 import type { Http2Connection } from "../http2/http2-connection.ts";
 import type { Http2Stream } from "../http2/http2-stream.ts";
-import { BODY_WEIGHT, CallCount, OTHER_WEIGHT } from "./call-count.ts";
 import { Packer } from "./compression.ts";
 import { GrpcCall, type Traffic } from "./grpc-call.ts";
 import { Connection, type ConnectionOptions } from "./grpc-connection.ts";
@@ -51,6 +50,12 @@ export interface GrpcServerOptions extends MethodDeps, GrpcStore, ConnectionOpti
 
 /** Limit for concurrent calls of all connections. Most are idle streams of about 10 KiB each. */
 const CALLS_MAX = 100_000;
+/** Approximate memory of a call. Each further block of this size in its headers counts as another call. */
+const CALL_BYTES = 4 * 1024;
+/** A non-gRPC request counts as several calls: an event stream has a signal, timers and generators. */
+export const OTHER_WEIGHT = 4;
+/** One with a body also holds a body stream and its first, otherwise uncounted, bytes. */
+export const BODY_WEIGHT = 6;
 /** Limits for all connections together: incomplete messages, and replies that clients have not read yet. */
 const ALL_HELD_BYTES_MAX = 512 * 1024 * 1024;
 const ALL_UNSENT_BYTES_MAX = 1024 * 1024 * 1024;
@@ -82,24 +87,25 @@ export class GrpcServer {
   readonly #packer: Packer;
   readonly #others: OtherRequests;
   readonly #connections = new Set<Connection>();
-  readonly #heldBytes: HeldBytes;
-  readonly #unsentBytes: HeldBytes;
+  readonly #heldBytes: MemoryBudget;
+  readonly #unsentBytes: MemoryBudget;
   /** No call is overdue before this time on the monotonic clock. */
   #nextDeadlineMs = Infinity;
   readonly #timers: NodeJS.Timeout[];
   /** Number of calls by the version of the client's API and the type of the method. */
   readonly #clients = new Map<string, Map<MethodCounts["type"], number>>();
-  readonly #count: CallCount;
+  /** In units of `CALL_BYTES`. A request counts until its stream closes, which includes the time that its response stays unread. */
+  readonly #calls: MemoryBudget;
   #leaderless = 0;
   #closing = false;
 
   constructor(options: GrpcServerOptions) {
     this.#options = options;
     const { bufferedBytesMax = Infinity } = options;
-    this.#heldBytes = new HeldBytes(Math.min(ALL_HELD_BYTES_MAX, bufferedBytesMax));
-    this.#unsentBytes = new HeldBytes(Math.min(ALL_UNSENT_BYTES_MAX, bufferedBytesMax));
+    this.#heldBytes = new MemoryBudget(Math.min(ALL_HELD_BYTES_MAX, bufferedBytesMax));
+    this.#unsentBytes = new MemoryBudget(Math.min(ALL_UNSENT_BYTES_MAX, bufferedBytesMax));
     this.#packer = new Packer(bufferedBytesMax);
-    this.#count = new CallCount(options.callsMax ?? CALLS_MAX);
+    this.#calls = new MemoryBudget(options.callsMax ?? CALLS_MAX);
     this.#others = new OtherRequests(options);
     for (const service of options.services) {
       for (const method of service.methods) {
@@ -122,7 +128,7 @@ export class GrpcServer {
       largeRequests: this.#largeRequests,
       packer: this.#packer,
       traffic: this.traffic,
-      onOver: (stream) => this.#count.end(stream),
+      onOver: (stream) => this.#calls.release(stream.weight),
       onRequest: (stream) => this.#request(stream, connection),
       onClosed: () => void this.#connections.delete(connection),
     });
@@ -138,7 +144,7 @@ export class GrpcServer {
 
   /** What all connections use of `callsMax` and `bufferedBytesMax`. */
   get usage(): { readonly calls: number; readonly callsRefused: number; readonly unsentBytes: number } {
-    return { calls: this.#count.calls, callsRefused: this.#count.refused, unsentBytes: this.#unsentBytes.bytes };
+    return { calls: this.#calls.used, callsRefused: this.#calls.refused, unsentBytes: this.#unsentBytes.used };
   }
 
   /** Counts of calls by the labels that etcd has for them. */
@@ -177,9 +183,11 @@ export class GrpcServer {
 
   #request(stream: Http2Stream, connection: Connection): void {
     const isCall = isGrpc(stream.head.get("content-type"));
-    const hasRoom = this.#count.begin(stream, isCall ? 1 : stream.hasAll ? OTHER_WEIGHT : BODY_WEIGHT);
-    if (isCall) this.#guarded(stream, () => this.#call(stream, connection, hasRoom));
-    else if (!hasRoom) stream.reset(CODE.refusedStream);
+    stream.weight = (isCall ? 1 : stream.hasAll ? OTHER_WEIGHT : BODY_WEIGHT) * (1 + Math.floor(stream.head.bytes / CALL_BYTES));
+    const isAdmitted = this.#calls.tryReserve(stream.weight);
+    if (!isAdmitted) this.#calls.charge(stream.weight); // a rejected request also holds memory until its stream closes
+    if (isCall) this.#guarded(stream, () => this.#call(stream, connection, isAdmitted));
+    else if (!isAdmitted) stream.reset(CODE.refusedStream);
     else if (connection.otherLine.isBehind) connection.otherLine.join(stream, () => this.#other(stream, connection));
     else this.#other(stream, connection);
   }
@@ -197,7 +205,7 @@ export class GrpcServer {
     }
   }
 
-  #call(stream: Http2Stream, connection: Connection, hasRoom: boolean): void {
+  #call(stream: Http2Stream, connection: Connection, isAdmitted: boolean): void {
     const { head } = stream;
     if (head.get("origin") !== undefined && this.#refusesPage(stream, connection)) return;
     const method = this.#methods.get(head.path);
@@ -208,7 +216,7 @@ export class GrpcServer {
     method.started++;
     this.#countClient(head.get("client-api-version") ?? UNKNOWN_VERSION, method.type);
     if (this.#closing) return call.finish(STOPPED);
-    if (!hasRoom) return call.fail(errTooManyRequests());
+    if (!isAdmitted) return call.fail(errTooManyRequests());
     if (!this.#admit(call)) return;
     const store = this.#options.storeOf?.(head);
     if (isQuorateError(store)) return call.fail(store);

@@ -27,8 +27,7 @@ import { CODE } from "../http2/frames.ts";
 import { headerBlock as replyHeaders } from "../http2/header-encoder.ts";
 import { SENT_AT_ONCE } from "../http2/http2-connection.ts";
 import { Http2Stream } from "../http2/http2-stream.ts";
-import { BODY_WEIGHT, OTHER_WEIGHT } from "./call-count.ts";
-import { GrpcServer } from "./grpc-server.ts";
+import { BODY_WEIGHT, OTHER_WEIGHT, GrpcServer } from "./grpc-server.ts";
 import { BATCH_ITEMS, WORK_CLASSES } from "../../core/flow/scheduler.ts";
 import { nodeScheduler } from "../../runtime-node/timing.ts";
 

@@ -7,7 +7,7 @@ import { Buffer } from "node:buffer";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { GRPC_PREFIX_BYTES } from "../../core/api/v3/codec/grpc-message.ts";
 import { QuorateError, errMessageTooLarge, errTooManyRequests } from "../../core/errors.ts";
-import type { HeldBytes } from "../http2/held-bytes.ts";
+import type { MemoryBudget } from "../../core/flow/memory-budget.ts";
 import { holdChunk } from "../http2/own-buffers.ts";
 
 /** A message without its prefix. It is a `Buffer` if it is compressed. */
@@ -21,16 +21,16 @@ export interface Messages extends Iterable<Message> {
 export class MessageReader {
   readonly #bytesMax: number;
   readonly #encoding: string;
-  readonly #allHeld: HeldBytes;
+  readonly #budget: MemoryBudget;
   #held: Buffer[] = [];
   #heldBytes = 0;
   /** Number of held bytes at which parsing can continue. */
   #wanted = 0;
 
   /** @param encoding value of `grpc-encoding` */
-  constructor(bytesMax: number, encoding: string, allHeld: HeldBytes) {
+  constructor(bytesMax: number, encoding: string, budget: MemoryBudget) {
     this.#bytesMax = bytesMax;
-    this.#allHeld = allHeld;
+    this.#budget = budget;
     this.#encoding = encoding;
   }
 
@@ -66,13 +66,13 @@ export class MessageReader {
 
   /** Discards an incomplete message. */
   release(): void {
-    this.#allHeld.remove(this.#heldBytes);
+    this.#budget.release(this.#heldBytes);
     this.#held = [];
     this.#heldBytes = 0;
   }
 
   #hold(chunk: Buffer): void {
-    if (!this.#allHeld.add(chunk.length)) throw errTooManyRequests();
+    if (!this.#budget.tryReserve(chunk.length)) throw errTooManyRequests();
     this.#heldBytes += chunk.length;
     holdChunk(this.#held, chunk);
   }

@@ -1,7 +1,7 @@
 /** Limits the requests other than gRPC that arrive over HTTP/2, and passes them on. */
 import type { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
-import { Begun } from "../../core/api/room.ts";
+import { Reservation } from "../../core/flow/memory-budget.ts";
 import type { ConnectionFacts } from "../../core/api/http/exchange.ts";
 import { CODE } from "../http2/frames.ts";
 import type { RequestHead } from "../http2/header-field.ts";
@@ -46,19 +46,19 @@ export class OtherRequests {
   #holdBody(stream: Http2Stream, connection: Connection): StreamHandler {
     const { handler } = stream;
     const overdue = setTimeout(() => stream.reset(CODE.cancel), this.#options.bodyMs).unref();
-    const body = new Begun(connection.heldBytes);
+    const body = new Reservation(connection.heldBytes);
     let isHeld = true;
     let bytes = 0;
     const release = (): void => {
       if (!isHeld) return;
       isHeld = false;
-      body.end();
+      body.release();
       clearTimeout(overdue);
     };
     return {
       received: (chunk: Buffer) => {
         bytes += chunk.length;
-        if (stream.hasAll || body.add(chunk.length)) handler.received(chunk);
+        if (stream.hasAll || body.tryGrow(chunk.length)) handler.received(chunk);
         else stream.reset(CODE.refusedStream);
       },
       receivedAll: () => {

@@ -17,7 +17,7 @@ import {
 import { TurnCounter } from "../../test/helpers/turn-counter.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
 import { headerBlock as replyHeaders } from "./header-encoder.ts";
-import { HeldBytes } from "./held-bytes.ts";
+import { MemoryBudget } from "../../core/flow/memory-budget.ts";
 import { FRAMES_AT_ONCE, TURN_FRAMES } from "./frame-reader.ts";
 import { Http2Connection } from "./http2-connection.ts";
 import type { Http2Stream, StreamHandler } from "./http2-stream.ts";
@@ -28,7 +28,7 @@ let server: Server;
 let connection: Http2Connection;
 let writes: number;
 let streamsMax: number;
-let heldBytes: HeldBytes;
+let heldBytes: MemoryBudget;
 let scheduler: Scheduler;
 /** Handles requests. Tests replace it. */
 let handle: (stream: Http2Stream) => void;
@@ -102,7 +102,7 @@ beforeEach(async () => {
   streamsMax = 100;
   writes = 0;
   handle = echo;
-  heldBytes = new HeldBytes(Infinity);
+  heldBytes = new MemoryBudget(Infinity);
   scheduler = nodeScheduler();
   server = createServer({ allowHalfOpen: true }, (socket) => {
     const write = socket.write.bind(socket);
@@ -110,7 +110,7 @@ beforeEach(async () => {
       writes++;
       return write(...given);
     }) as typeof socket.write;
-    const limits = { streamsMax, scheduler, greetingMs: 60_000, unsentBytes: new HeldBytes(Infinity), heldBytes };
+    const limits = { streamsMax, scheduler, greetingMs: 60_000, unsentBytes: new MemoryBudget(Infinity), heldBytes };
     connection = new Http2Connection(
       socket,
       { request: (stream) => handle(stream), pinged: () => {}, sent: () => {}, closed: () => {} },
@@ -304,7 +304,7 @@ describe("windows", () => {
     for (let n = 0; n < 16; n++) client.send(frame(FRAME.data, 0, 1, Buffer.alloc(16_384)));
     client.send(request(3, "/"));
     await client.until(isEndOf(3), "the reply to the other");
-    expect([taken, heldBytes.hasRoom(Infinity)]).toEqual([[], true]);
+    expect([taken, heldBytes.fits(Infinity)]).toEqual([[], true]);
     client.send(frame(FRAME.data, 0, 1, Buffer.alloc(1)));
     await client.until(isResetOf(1, 3), "the refusal of more than the window");
     expect([taken, over]).toEqual([[], [1]]);

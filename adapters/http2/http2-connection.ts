@@ -28,7 +28,7 @@ import {
 } from "./frames.ts";
 import { HeaderDecoder } from "./header-decoder.ts";
 import { type Field, KIND, RequestHead } from "./header-field.ts";
-import type { HeldBytes } from "./held-bytes.ts";
+import type { MemoryBudget } from "../../core/flow/memory-budget.ts";
 import { Http2Stream, STREAM_WINDOW, type StreamOwner } from "./http2-stream.ts";
 import { StreamTable } from "./stream-table.ts";
 import type { Scheduler } from "../../core/flow/scheduler.ts";
@@ -51,9 +51,9 @@ export interface ConnectionLimits {
   /** Maximum number of concurrent streams. */
   readonly streamsMax: number;
   /** Counts replies that the client has not read. */
-  readonly unsentBytes: HeldBytes;
+  readonly unsentBytes: MemoryBudget;
   /** Counts data of requests that nobody has taken. */
-  readonly heldBytes: HeldBytes;
+  readonly heldBytes: MemoryBudget;
   /** Time for the client's first settings. */
   readonly greetingMs: number;
   /** Shared by all connections. */
@@ -346,17 +346,17 @@ export class Http2Connection implements StreamOwner, FrameTaker {
 
   countUnsent(bytes: number): void {
     this.unsent += bytes;
-    this.#limits.unsentBytes.change(bytes);
+    this.#limits.unsentBytes.charge(bytes);
     if (bytes < 0) this.#host.sent();
   }
 
   get hasTooMuchUnsent(): boolean {
-    return this.unsent > this.#limits.unsentBytes.bytesMax;
+    return this.unsent > this.#limits.unsentBytes.limit;
   }
 
   countHeld(bytes: number): void {
     this.#heldBytes += bytes;
-    this.#limits.heldBytes.change(bytes);
+    this.#limits.heldBytes.charge(bytes);
     if (bytes < 0) this.#allowMore();
   }
 

@@ -7,7 +7,7 @@
  */
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
-import { FREE_BYTES } from "../../core/api/room.ts";
+import { FREE_BYTES } from "../../core/flow/memory-budget.ts";
 import { observeBuffers, writeProgressOf, limitTlsWrites } from "../../adapters/node-internals/node-internals.ts";
 import { MemoryBudget } from "../../core/flow/memory-budget.ts";
 import { noteEnd } from "../http/half-closed.ts";

@@ -19,7 +19,7 @@ import {
   traceIdOf,
 } from "../../core/api/http/exchange.ts";
 import { internalErrorReply } from "../../core/api/http/pages.ts";
-import { Begun, type Room } from "../../core/api/room.ts";
+import { Reservation, type MemoryBudget } from "../../core/flow/memory-budget.ts";
 import { type TableRoute, countReply } from "../../core/api/http/route-table.ts";
 import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
 import { freeMemory } from "../../core/bytes/free-memory.ts";
@@ -55,7 +55,7 @@ export interface RegularHost {
   headersOf(reply: ApiReply, path: string): string;
   certificateNameOf(socket: Socket): string | undefined;
   onError(error: unknown, request: Pick<ApiRequest, "method" | "path" | "source">): void;
-  readonly room: Room;
+  readonly room: MemoryBudget;
   readonly scheduler: Scheduler;
   readonly largeRequests: LargeRequests;
   /** Longer bodies are left to Node. */
@@ -69,7 +69,7 @@ export interface RegularHost {
 export class RegularConnection implements Keeper {
   readonly socket: Socket;
   /** A request whose body is not complete. */
-  readonly #begun: Begun;
+  readonly #reservation: Reservation;
   /** Whether something has arrived or was sent since the last check for timeouts, and the number of that check. */
   hasMoved = false;
   checked = 0;
@@ -108,7 +108,7 @@ export class RegularConnection implements Keeper {
   /** @param toServer passes the connection to Node's server. What was not handled has been put back */
   constructor(socket: Socket, host: RegularHost, toServer: (socket: Socket) => void) {
     this.socket = socket;
-    this.#begun = new Begun(host.room);
+    this.#reservation = new Reservation(host.room);
     this.#host = host;
     this.#toServer = toServer;
     socket.on("data", this.#data);
@@ -174,10 +174,10 @@ export class RegularConnection implements Keeper {
       const from = end + END_OF_HEAD.length;
       const to = from + request.length;
       if (text.length < to) {
-        if (this.#begun.add(text.length - this.#begun.bytes)) break;
+        if (this.#reservation.tryGrow(text.length - this.#reservation.bytes)) break;
         return this.leave(); // Node's server refuses it
       }
-      this.#begun.end();
+      this.#reservation.release();
       const mark = request.target.indexOf("?");
       const path = mark < 0 ? request.target : request.target.slice(0, mark);
       const route = this.#host.routeFor(request, path);
@@ -193,14 +193,14 @@ export class RegularConnection implements Keeper {
 
   /** Call this when the socket is closed. It may be kept for seconds, and with it what no limit counts any more. */
   closed(): void {
-    this.#begun.end();
+    this.#reservation.release();
     this.#text = "";
   }
 
   /** Hands the connection over to Node's server. Called when nothing is being answered. */
   leave(): void {
     const { socket } = this;
-    this.#begun.end();
+    this.#reservation.release();
     this.#flush();
     socket.off("data", this.#data);
     socket.off("end", this.#end);
@@ -370,7 +370,7 @@ class RegularExchange implements ApiRequest {
     return this.#connection.host.certificateNameOf(this.#connection.socket);
   }
 
-  get room(): Room {
+  get room(): MemoryBudget {
     return this.#connection.host.room;
   }
 

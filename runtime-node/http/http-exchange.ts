@@ -21,7 +21,7 @@ import {
 import type { PageRequest } from "../../core/api/http/page-guard.ts";
 import { isQuorateError } from "../../core/errors.ts";
 import { bodyTooLargeReply, internalErrorReply, noRoomReply, slowBodyReply } from "../../core/api/http/pages.ts";
-import { Begun, type Room } from "../../core/api/room.ts";
+import { Reservation, type MemoryBudget } from "../../core/flow/memory-budget.ts";
 import { type TableRoute, countReply } from "../../core/api/http/route-table.ts";
 import { deadPeers } from "../connections/dead-peers.ts";
 import type { DirectPath } from "./http-listener.ts";
@@ -46,7 +46,7 @@ export class HttpExchange implements ApiRequest {
   readonly #pieces: Bytes[] = [];
   #arrived = 0;
   /** null unless it comes in several parts. */
-  #begun: Begun | null = null;
+  #reservation: Reservation | null = null;
   #dispatched = false;
   /** 0: not dispatched. */
   #dispatchedMs = 0;
@@ -80,7 +80,7 @@ export class HttpExchange implements ApiRequest {
     return headerOf(this.#request, name);
   }
 
-  get room(): Room {
+  get room(): MemoryBudget {
     return this.#direct.room;
   }
 
@@ -157,8 +157,8 @@ export class HttpExchange implements ApiRequest {
     this.#arrived += text.length;
     if (this.#arrived === this.#length) return this.#dispatch();
     if (this.#arrived > this.#direct.bodyBytesMax) return this.#refuseBody(bodyTooLargeReply(this.path));
-    if (this.#begun === null) this.#request.once("close", () => this.#dropBody());
-    if (!(this.#begun ??= new Begun(this.room)).add(text.length)) this.#refuseBody(noRoomReply(this.path));
+    if (this.#reservation === null) this.#request.once("close", () => this.#dropBody());
+    if (!(this.#reservation ??= new Reservation(this.room)).tryGrow(text.length)) this.#refuseBody(noRoomReply(this.path));
   }
 
   /** Lets go of what has arrived, and ignores the rest. */
@@ -166,7 +166,7 @@ export class HttpExchange implements ApiRequest {
     this.#dispatched = true;
     this.#direct.bodyDone(this);
     this.#pieces.length = 0;
-    this.#begun?.end();
+    this.#reservation?.release();
   }
 
   /** Refuses the request. The rest of the body is ignored, so the connection cannot be reused. */
@@ -182,7 +182,7 @@ export class HttpExchange implements ApiRequest {
     this.#dispatchedMs = performance.now();
     if (this.#length !== 0) this.#direct.bodyDone(this);
     this.body = joinBytes(this.#pieces.splice(0));
-    this.#begun?.end();
+    this.#reservation?.release();
     if (this.body.length <= SMALL_REQUEST_BYTES) return this.#handle();
     this.#direct.largeRequests.resume(this.#request.socket, this.body.length, (end) => {
       this.#endTurn = end;

@@ -11,7 +11,7 @@ import { LargeRequests } from "../../adapters/node-turns/large-requests.ts";
 import type { Access } from "../../core/api/http/access.ts";
 import type { ApiReply, ApiRequest, ReplySink } from "../../core/api/http/exchange.ts";
 import { noRoomReply, stoppingReply } from "../../core/api/http/pages.ts";
-import { Begun, FREE_BYTES, type Room } from "../../core/api/room.ts";
+import { Reservation, FREE_BYTES, type MemoryBudget } from "../../core/flow/memory-budget.ts";
 import type { RouteTable } from "../../core/api/http/route-table.ts";
 import { casedAs } from "./header-case.ts";
 import { refuseRequest } from "./client-errors.ts";
@@ -54,7 +54,7 @@ export interface HttpListenerOptions {
   readonly bodyBytesMax: number;
   readonly connectionsMax: number;
   /** For bodies and messages that are incomplete, and for long headers. */
-  readonly room: Room;
+  readonly room: MemoryBudget;
   readonly buffers: ConnectionBuffers;
   /** Answers requests that no route in the table matches. */
   readonly fallback: (request: IncomingMessage, response: ServerResponse) => void;
@@ -105,7 +105,7 @@ const TIMES: ListenerTimes = {
 
 /** What an exchange needs from its listener. */
 export interface DirectPath {
-  readonly room: Room;
+  readonly room: MemoryBudget;
   readonly buffers: ConnectionBuffers;
   readonly bodyBytesMax: number;
   readonly onError: HttpListenerOptions["onError"];
@@ -130,7 +130,7 @@ export interface ListenerCounts {
 }
 
 export class HttpListener implements DirectPath {
-  readonly room: Room;
+  readonly room: MemoryBudget;
   readonly buffers: ConnectionBuffers;
   readonly bodyBytesMax: number;
   readonly onError: HttpListenerOptions["onError"];
@@ -435,12 +435,12 @@ export class HttpListener implements DirectPath {
     const { socket } = request;
     const bytes = headBytesOf(request);
     if (bytes <= FREE_BYTES || socket.destroyed) return true;
-    const head = new Begun(this.room);
-    if (!head.add(bytes)) return false;
+    const head = new Reservation(this.room);
+    if (!head.tryGrow(bytes)) return false;
     // By either, since a reply that waits behind others is not told when its connection is closed.
     const release = (): void => {
       socket.off("close", release);
-      head.end();
+      head.release();
     };
     socket.on("close", release);
     response?.on("close", release);

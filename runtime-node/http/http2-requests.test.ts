@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { CODE, FRAME_BYTES_MAX, PREFACE, headerFrames, settingsFrame } from "../../adapters/http2/frames.ts";
 import { headerBlock } from "../../adapters/http2/header-encoder.ts";
-import { HeldBytes } from "../../adapters/http2/held-bytes.ts";
+import { MemoryBudget } from "../../core/flow/memory-budget.ts";
 import { Http2Connection } from "../../adapters/http2/http2-connection.ts";
 import { type Http2Stream, STREAM_WINDOW } from "../../adapters/http2/http2-stream.ts";
 import { Access } from "../../core/api/http/access.ts";
@@ -24,7 +24,7 @@ let session: ClientHttp2Session;
 let table: RouteTable;
 let handler: Handler;
 let errors: unknown[];
-let unsentBytes: HeldBytes;
+let unsentBytes: MemoryBudget;
 /** What the limit for all connections was told. */
 let unreadBytes: number;
 
@@ -34,7 +34,7 @@ const PAGE = "https://page.example";
 
 beforeEach(async () => {
   errors = [];
-  unsentBytes = new HeldBytes(UNSENT_BYTES_MAX);
+  unsentBytes = new MemoryBudget(UNSENT_BYTES_MAX);
   unreadBytes = 0;
   table = new RouteTable([
     { method: "*", path: "/whole/*", kind: "unary", handle: (request) => handler(request) },
@@ -50,7 +50,7 @@ beforeEach(async () => {
   });
   const neverReads = { whenReading: () => new Promise<void>(() => {}) };
   server = createServer((socket) => {
-    const limits = { streamsMax: 100, scheduler: nodeScheduler(), greetingMs: 60_000, unsentBytes, heldBytes: new HeldBytes(Infinity) };
+    const limits = { streamsMax: 100, scheduler: nodeScheduler(), greetingMs: 60_000, unsentBytes, heldBytes: new MemoryBudget(Infinity) };
     const host = { request: (stream: Http2Stream) => take(stream, socket, neverReads), pinged: () => {}, sent: () => {}, closed: () => {} };
     void new Http2Connection(socket, host, limits);
   });
@@ -266,7 +266,7 @@ test("replies that are not read are counted, and broken off beyond the limit; th
   const streams = Array.from({ length: 5 }, () => session.request({ ":path": "/whole/" }).on("error", () => {}));
   const broken = () => streams.filter(({ rstCode }) => rstCode === CODE.enhanceYourCalm);
   await untilTrue(() => broken().length === 3, { what: () => `three resets, not ${broken().length}` });
-  expect(unsentBytes.bytes).toBeLessThanOrEqual(UNSENT_BYTES_MAX);
+  expect(unsentBytes.used).toBeLessThanOrEqual(UNSENT_BYTES_MAX);
   expect(unreadBytes).toBe(2 * body.length);
   const read = await Promise.all(streams.filter((stream) => !broken().includes(stream)).map((stream) => text(stream)));
   expect([read.map(({ length }) => length), unreadBytes, errors]).toEqual([[body.length, body.length], 0, []]);

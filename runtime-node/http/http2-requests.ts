@@ -19,7 +19,7 @@ import {
   traceIdOf,
 } from "../../core/api/http/exchange.ts";
 import { bodyTooLargeReply, internalErrorReply, textPage } from "../../core/api/http/pages.ts";
-import type { Room } from "../../core/api/room.ts";
+import type { MemoryBudget } from "../../core/flow/memory-budget.ts";
 import { type TableRoute, countReply } from "../../core/api/http/route-table.ts";
 import { replyOfAccess, replyWithoutRoute } from "../../core/api/http/unrouted.ts";
 import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
@@ -78,7 +78,7 @@ class Http2Exchange implements ApiRequest, StreamHandler {
   body: Bytes = EMPTY;
   chunks?: AsyncIterable<Uint8Array>;
   readonly certificateName: string | undefined;
-  readonly room: Room | undefined;
+  readonly room: MemoryBudget | undefined;
   readonly whenReading: ApiRequest["whenReading"];
   readonly #stream: Http2Stream;
   readonly #options: Http2RequestOptions;

@@ -2,7 +2,7 @@
 import { type Socket, connect } from "node:net";
 import { setImmediate as turnOfLoop } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
-import { HeldBytes } from "../../adapters/http2/held-bytes.ts";
+import { MemoryBudget } from "../../core/flow/memory-budget.ts";
 import { Access } from "../../core/api/http/access.ts";
 import type { ApiRequest, ReplySink, Route } from "../../core/api/http/exchange.ts";
 import { RouteTable } from "../../core/api/http/route-table.ts";
@@ -87,7 +87,7 @@ export class Fixture {
       access: new Access({ corsOrigins: ["*"], hosts: ["*"] }),
       bodyBytesMax: BODY_MAX,
       connectionsMax: 100,
-      room: new HeldBytes(Infinity),
+      room: new MemoryBudget(Infinity),
       buffers: new ConnectionBuffers({ bytesMax: Infinity }),
       fallback: (_request, response) => void response.writeHead(404).end("fallback"),
       onError: (error) => this.errors.push(error),

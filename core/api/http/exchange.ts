@@ -4,7 +4,7 @@
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import type { QuorateError } from "../../errors.ts";
-import type { Room } from "../room.ts";
+import type { MemoryBudget } from "../../flow/memory-budget.ts";
 
 /** Header that identifies a request in replies and logs. It is returned to the client. */
 export const REQUEST_ID = "x-request-id";
@@ -91,7 +91,7 @@ export interface ApiRequest extends Credentials {
   /** See `Asker`. Left out if the connection has one reply at a time. */
   readonly whenReading?: (() => Promise<void> | undefined) | undefined;
   /** For the incomplete messages of a streaming route. Left out if the host has no limit. */
-  readonly room?: Room | undefined;
+  readonly room?: MemoryBudget | undefined;
 }
 
 /** Receives a streaming reply. */

@@ -3,7 +3,7 @@ import { gate } from "../../../test/helpers/gate.ts";
 import { EMPTY, ascii } from "../../bytes/bytes.ts";
 import { InvariantError } from "../../invariant.ts";
 import type { ApiRequest, Route } from "./exchange.ts";
-import { FREE_BYTES } from "../room.ts";
+import { FREE_BYTES, MemoryBudget } from "../../flow/memory-budget.ts";
 import { RouteTable } from "./route-table.ts";
 
 const route = (method: Route["method"], path: string): Route => ({
@@ -51,11 +51,7 @@ test("two routes with the same method and path are refused", () => {
 });
 
 test("a large body takes room until its handler is done, and small ones pass meanwhile", async () => {
-  const room = {
-    bytes: 0,
-    add: (bytes: number): boolean => room.bytes + bytes <= 1_000 && ((room.bytes += bytes), true),
-    remove: (bytes: number): void => void (room.bytes -= bytes),
-  };
+  const room = new MemoryBudget(1_000);
   const work = gate();
   const handle = () => work.promise.then(() => ({ status: 200, headers: {}, body: EMPTY }));
   const tables = new RouteTable([{ ...route("PUT", "/a"), handle }, route("PUT", "/throws")]);
@@ -64,5 +60,5 @@ test("a large body takes room until its handler is done, and small ones pass mea
   await expect(ask("/throws", FREE_BYTES + 1_000)).rejects.toThrow("not called");
   const statuses = [FREE_BYTES + 1_000, FREE_BYTES + 1, FREE_BYTES].map((bytes) => ask("/a", bytes));
   work.resolve();
-  expect([await Promise.all(statuses), room.bytes]).toEqual([[200, 429, 200], 0]);
+  expect([await Promise.all(statuses), room.used]).toEqual([[200, 429, 200], 0]);
 });

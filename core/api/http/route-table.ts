@@ -6,7 +6,7 @@ import { CODES } from "../../errors.ts";
 import type { ApiReply, Handler, Route } from "./exchange.ts";
 import { Histogram, REQUEST_SECONDS } from "../histogram.ts";
 import { noRoomReply } from "./pages.ts";
-import { FREE_BYTES, withRoom } from "../room.ts";
+import { FREE_BYTES, withReservation } from "../../flow/memory-budget.ts";
 import { Router } from "./router.ts";
 import { decodePath } from "./url-path.ts";
 
@@ -70,7 +70,7 @@ const withinRoom =
   (request) =>
     request.body.length <= FREE_BYTES
       ? handle(request)
-      : (withRoom(request.room, request.body.length, () => handle(request)) ?? noRoomReply(request.path));
+      : (withReservation(request.room, request.body.length, () => handle(request)) ?? noRoomReply(request.path));
 
 export class RouteTable {
   readonly #router = new Router<TableRoute>();

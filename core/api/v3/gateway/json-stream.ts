@@ -2,28 +2,28 @@
 import { type Bytes, EMPTY, fromUint8Array } from "../../../bytes/bytes.ts";
 import { addPiece, joinBytes } from "../../../bytes/chunks.ts";
 import { errBadJson, errRequestTooLarge, errTooManyRequests } from "../../../errors.ts";
-import { Begun, type Room } from "../../room.ts";
+import { Reservation, type MemoryBudget } from "../../../flow/memory-budget.ts";
 import type { JsonDecoder } from "../codec/json-codec.ts";
 import { JsonScanner } from "../../../json/json-scanner.ts";
 
 /**
  * @param bytesMax maximum size of a message
- * @param room for the beginning of a message, while its rest is awaited
+ * @param budget limits the memory of incomplete messages
  * @throws QuorateError badJson, also if the stream ends within a message; requestTooLarge, tooManyRequests
  */
 export async function* jsonMessages<T>(
   chunks: AsyncIterable<Uint8Array>,
   decode: JsonDecoder<T>,
   bytesMax: number,
-  room?: Room,
+  budget?: MemoryBudget,
 ): AsyncGenerator<T, void, void> {
   /** The beginning of a message. */
   const pieces: Bytes[] = [];
-  const begun = new Begun(room);
+  const reservation = new Reservation(budget);
   let scanner = new JsonScanner();
   /** Before each message is passed on, since its reader may never come back. */
   const take = (last: Bytes): Bytes => {
-    begun.end();
+    reservation.release();
     return joinBytes([...pieces.splice(0), last]);
   };
   try {
@@ -37,14 +37,14 @@ export async function* jsonMessages<T>(
         text = text.slice(end) as Bytes;
         scanner = new JsonScanner();
       }
-      if (begun.bytes + text.length > bytesMax) throw errRequestTooLarge();
+      if (reservation.bytes + text.length > bytesMax) throw errRequestTooLarge();
       if (!scanner.started) continue;
-      if (!begun.add(text.length)) throw errTooManyRequests();
+      if (!reservation.tryGrow(text.length)) throw errTooManyRequests();
       addPiece(pieces, text, joinBytes);
     }
     if (scanner.finish()) yield decode(take(EMPTY));
     else if (scanner.started) throw errBadJson(scanner.error === "" ? "unexpected EOF" : scanner.error);
   } finally {
-    begun.end();
+    reservation.release();
   }
 }
