@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { LargeRequests, TURN_MS, TURN_MS_MAX, TURN_REQUEST_BYTES } from "./large-requests.ts";
+import { LargeRequests, BLOCKING_MS_MAX, PERMIT_MS_MAX, TURN_REQUEST_BYTES } from "./large-requests.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-/** Two of its requests fill a turn. */
+/** Two of its requests reach the limit. */
 function halves() {
   const requests = new LargeRequests();
   const ends = new Map<string, () => void>();
@@ -15,7 +15,7 @@ function halves() {
   return { enter, end, begun: () => [...ends.keys()].join("") };
 }
 
-test("a request begins when earlier ones have ended, and the event loop has had a turn", () => {
+test("a request begins when earlier ones have ended, and the event loop has iterated", () => {
   const { enter, end, begun } = halves();
   enter("run", "abcde");
   end("aa");
@@ -27,7 +27,7 @@ test("a request begins when earlier ones have ended, and the event loop has had 
   expect(begun()).toBe("abcde");
 });
 
-test.each(["run", "resume"] as const)("%s() lets the request of another address pass a long line", (how) => {
+test.each(["run", "resume"] as const)("%s() lets the request of another address overtake a long queue", (how) => {
   const { enter, end, begun } = halves();
   enter(how, "abcdef");
   enter(how, "x", "other");
@@ -36,7 +36,7 @@ test.each(["run", "resume"] as const)("%s() lets the request of another address 
   expect(begun()).toBe("abcx");
 });
 
-test("one that has been read goes before those that have not", () => {
+test("a request whose body was read has priority", () => {
   const { enter, end, begun } = halves();
   enter("run", "abcd");
   enter("resume", "xy");
@@ -45,10 +45,10 @@ test("one that has been read goes before those that have not", () => {
   expect(begun()).toBe("abxy");
 });
 
-test("one that waits for something else loses its turn, and its end then frees nothing", () => {
+test("a slow request loses its permits, and does not release them twice", () => {
   const { enter, end, begun } = halves();
   enter("run", "abcde");
-  vi.advanceTimersByTime(TURN_MS_MAX - 1);
+  vi.advanceTimersByTime(PERMIT_MS_MAX - 1);
   expect(begun()).toBe("ab");
   vi.advanceTimersByTime(3);
   end("ab");
@@ -57,14 +57,14 @@ test("one that waits for something else loses its turn, and its end then frees n
 });
 
 test.each([true, false])(
-  "a short request that takes long to begin fills a turn, and frees it again (it ends at once: %s)",
+  "a short request that blocks for long is charged the whole limit until it is done (it ends at once: %s)",
   (endsAtOnce) => {
     const requests = new LargeRequests();
     const now = vi.spyOn(performance, "now").mockReturnValue(0);
     const ends: (() => void)[] = [];
     for (let at = 1; at <= 3; at++) {
       requests.run({}, 10_000, (end) => {
-        now.mockReturnValue(at * TURN_MS);
+        now.mockReturnValue(at * BLOCKING_MS_MAX);
         ends.push(end);
         if (endsAtOnce) end();
       });

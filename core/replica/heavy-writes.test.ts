@@ -3,7 +3,7 @@ import { type Gate, gate } from "../../test/helpers/gate.ts";
 import { settle } from "../../test/helpers/stream-call.ts";
 import { HEAVY_WAIT_MS_MAX, HeavyWrites, TURN_KEYS } from "./heavy-writes.ts";
 
-function line() {
+function setup() {
   const state = { now: 0, others: Promise.resolve(), started: [] as string[], refused: [] as string[] };
   const ends = new Map<string, Gate>();
   const heavy = new HeavyWrites({ clock: { monotonicMs: () => state.now }, pause: async () => {}, whenOthersDone: () => state.others });
@@ -17,8 +17,8 @@ function line() {
   return { state, run, end, fail };
 }
 
-test("commands go together until a turn is full, and the next turn begins when other writes are done", async () => {
-  const { state, run, end, fail } = line();
+test("commands start together until a batch is full, and the next batch starts when other writes are done", async () => {
+  const { state, run, end, fail } = setup();
   for (const name of "abcde") run(name, TURN_KEYS / 2);
   await end("a");
   expect(state.started).toEqual(["a", "b"]);
@@ -32,19 +32,19 @@ test("commands go together until a turn is full, and the next turn begins when o
   expect([state.started, state.refused]).toEqual([["a", "b", "c", "d"], ["b leaderChanged"]]);
 });
 
-test("small commands pass a line of large ones, but only a few in each turn", async () => {
-  const { state, run, end } = line();
+test("smaller commands overtake a queue of large ones, also in bounded batches", async () => {
+  const { state, run, end } = setup();
   for (const name of "abc") run(name, TURN_KEYS);
-  for (const name of "xyz") run(name, TURN_KEYS / 10);
+  for (const name of "vwxyz") run(name, TURN_KEYS / 4);
   await end("a");
-  expect(state.started).toEqual(["a", "b", "x", "y"]);
+  expect(state.started).toEqual([..."avwxyb"]);
 });
 
-test("a command that needs a whole turn is refused when it has waited too long, and smaller ones are not", async () => {
-  const { state, run, end } = line();
+test("a command that fills a batch is refused when it has waited too long, and smaller ones are not", async () => {
+  const { state, run, end } = setup();
   run("first", TURN_KEYS);
   run("late", TURN_KEYS);
-  run("small", 1_000);
+  run("small", TURN_KEYS / 2);
   state.now = HEAVY_WAIT_MS_MAX + 1;
   run("recent", TURN_KEYS);
   await end("first");

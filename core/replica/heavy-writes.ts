@@ -1,86 +1,78 @@
 /**
- * Lets commands take turns that look at many keys. Committed entries are applied without a break, and a write waits for all that are before it
- * in the log. So only a limited amount of such work is on its way at a time, and other writes pass the rest.
+ * Limits the commands in flight that scan many keys. Committed entries are applied without yielding, and a write waits for all entries
+ * before it. So heavy commands are proposed in batches of bounded cost, and light writes get in between.
  */
 import { errTooManyRequests } from "../errors.ts";
+import type { QueueMeter } from "../flow/queue-meter.ts";
+import { Semaphore } from "../flow/semaphore.ts";
 import type { Clock } from "./clock-port.ts";
 
-/** A command that looks at no more keys never waits. */
+/** A command that scans at most this many keys never waits. */
 export const LIGHT_KEYS = 256;
-/** Commands are proposed together until they look at so many, which takes about ten milliseconds. */
+/** Keys scanned per batch, which takes about ten milliseconds. */
 export const TURN_KEYS = 100_000;
-/** Small commands get so much of each turn on top. Revoking a lease with ten keys must not wait for a whole line of large deletions. */
-const SPARE_KEYS = TURN_KEYS / 4;
-/** How long a command that needs a whole turn may wait for it. Less than a member that has forwarded it waits. */
+/** Commands up to this cost have their own semaphore, so that revoking a small lease does not queue behind large deletions. */
+const MEDIUM_KEYS = TURN_KEYS / 4;
+/** Queue timeout of a command that fills a batch. It is shorter than the timeout for forwarding. */
 export const HEAVY_WAIT_MS_MAX = 5_000;
 
 export interface HeavyWritesOptions {
   readonly clock: Pick<Clock, "monotonicMs">;
-  /** Gives the event loop a turn. */
+  /** Yields to the event loop. */
   readonly pause: () => Promise<void>;
-  /** Resolves when the commands have ended that are on their way now. */
+  /** Resolves when the commands that are now in flight have completed. */
   readonly whenOthersDone: () => Promise<void>;
-}
-
-interface Waiting {
-  readonly keys: number;
-  readonly deadline: number;
-  readonly start: () => void;
-  readonly refuse: (error: unknown) => void;
+  readonly meter?: QueueMeter | undefined;
 }
 
 export class HeavyWrites {
   readonly #options: HeavyWritesOptions;
-  #waiting: Waiting[] = [];
-  /** What the commands on their way look at. */
-  #keys = 0;
-  #isResting = false;
+  readonly #medium: Semaphore;
+  readonly #large: Semaphore;
+  /** Permits of completed commands that are not released yet. */
+  readonly #completed = new Map<Semaphore, number>();
 
   constructor(options: HeavyWritesOptions) {
     this.#options = options;
+    this.#medium = new Semaphore(TURN_KEYS, options.meter);
+    this.#large = new Semaphore(TURN_KEYS, options.meter);
   }
 
   /**
-   * @param keys how many the command looks at @param propose resolves when the command has ended
-   * @throws QuorateError tooManyRequests if its turn comes so late that its client has probably given up
+   * @param cost how many keys the command scans @param propose resolves when the command has completed
+   * @throws QuorateError tooManyRequests if it was queued for so long that its client has probably timed out
    */
-  run<T>(keys: number, propose: () => Promise<T>): Promise<T> {
-    if (this.#waiting.length === 0 && !this.#isResting && this.#keys < TURN_KEYS) return this.#start(keys, propose);
-    const deadline = keys < TURN_KEYS ? Infinity : this.#options.clock.monotonicMs() + HEAVY_WAIT_MS_MAX;
-    return new Promise((resolve, refuse) =>
-      this.#waiting.push({ keys, deadline, start: () => resolve(this.#start(keys, propose)), refuse }),
-    );
-  }
-
-  async #start<T>(keys: number, propose: () => Promise<T>): Promise<T> {
-    this.#keys += keys;
+  async run<T>(cost: number, propose: () => Promise<T>): Promise<T> {
+    const { clock } = this.#options;
+    const keys = Math.min(Math.ceil(cost), TURN_KEYS); // integers keep the sums exact
+    const semaphore = keys <= MEDIUM_KEYS ? this.#medium : this.#large;
+    if (!semaphore.tryAcquire(keys)) {
+      const deadline = clock.monotonicMs() + HEAVY_WAIT_MS_MAX;
+      await semaphore.acquire({ weight: keys });
+      if (keys >= TURN_KEYS && clock.monotonicMs() > deadline) {
+        semaphore.release(keys);
+        throw errTooManyRequests();
+      }
+    }
     try {
       return await propose();
     } finally {
-      this.#keys -= keys;
-      if (this.#keys === 0 && this.#waiting.length > 0 && !this.#isResting) void this.#nextTurn();
+      void this.#release(semaphore, keys);
     }
   }
 
-  /** Writes that have arrived while the last commands were applied come first. Otherwise they would be applied together with the next ones. */
-  async #nextTurn(): Promise<void> {
-    const { clock, pause, whenOthersDone } = this.#options;
-    this.#isResting = true;
-    await pause();
-    await pause(); // the first one may end before the host has looked at its connections
-    await whenOthersDone();
-    this.#isResting = false;
-    const [all, now] = [this.#waiting, clock.monotonicMs()];
-    this.#waiting = [];
-    let spare = SPARE_KEYS;
-    for (const one of all) {
-      if (one.deadline < now) one.refuse(errTooManyRequests());
-      else if (this.#keys < TURN_KEYS) one.start();
-      else if (one.keys > spare) this.#waiting.push(one);
-      else {
-        spare -= one.keys;
-        one.start();
-      }
+  /** Releases the permits of a batch together, after the writes that arrived meanwhile. Those would otherwise wait for the next batch too. */
+  async #release(semaphore: Semaphore, keys: number): Promise<void> {
+    const { pause, whenOthersDone } = this.#options;
+    const completed = keys + (this.#completed.get(semaphore) ?? 0);
+    if (semaphore.queued > 0) {
+      this.#completed.set(semaphore, completed);
+      if (completed < semaphore.used) return;
+      await pause();
+      await pause(); // the first one may resolve before the host has polled its sockets
+      await whenOthersDone();
     }
+    this.#completed.delete(semaphore);
+    semaphore.release(completed);
   }
 }

@@ -4,7 +4,7 @@ import { localAuthenticator } from "../../../test/helpers/local-authenticator.ts
 import { LocalMember } from "../../../test/helpers/local-member.ts";
 import type { Credentials } from "../http/exchange.ts";
 import { Authenticator } from "./authenticator.ts";
-import { PASSWORDS_WAITING_MAX } from "./password-line.ts";
+import { PASSWORDS_WAITING_MAX } from "./password-checks.ts";
 
 const basic = (text: string): string => `Basic ${Buffer.from(text).toString("base64")}`;
 

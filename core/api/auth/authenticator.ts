@@ -15,11 +15,13 @@ import type { Credentials } from "../http/exchange.ts";
 import { CacheBudget, TextCache } from "../text-cache.ts";
 import type { KeyRange } from "../../store/command.ts";
 import { ROOT } from "../../store/auth/auth-store.ts";
+import type { QueueMeters } from "../../flow/queue-meter.ts";
+import { Semaphore } from "../../flow/semaphore.ts";
 import { type Audit, AuditedMember } from "./audited-member.ts";
 import { AuthoredMember } from "./authored-member.ts";
 import { AuthorisedMember, checkRead } from "./authorised-member.ts";
 import type { Caller } from "./caller.ts";
-import { PasswordLine } from "./password-line.ts";
+import { CONCURRENT_PASSWORD_CHECKS, limitPasswordCheck } from "./password-checks.ts";
 import type { PlatformIdentities, PlatformIdentity } from "./platform-identities.ts";
 import { isRevoked } from "./revoked-tokens.ts";
 import { ScopedTokenReader, bareTokenIn, scopedTokenIn } from "./scoped-tokens.ts";
@@ -50,6 +52,7 @@ export interface AuthenticatorOptions {
   readonly audit?: Audit | undefined;
   /** A simple token expires when it has not been used for this time. Default: five minutes, as in etcd. */
   readonly tokenIdleMs?: number | undefined;
+  readonly meters?: QueueMeters;
 }
 
 const NOBODY: Caller = { user: "" };
@@ -71,12 +74,13 @@ export class Authenticator {
   /** Least recently used first. */
   readonly #tokens = new Map<string, { readonly token: string; readonly user: string; usedAt: number }>();
   readonly #basic = new TextCache<{ readonly user: string; readonly hash: string }>(BASIC_BUDGET);
-  readonly #line = new PasswordLine();
+  readonly #checks: Semaphore;
   /** Hash that matches no user. It is checked for unknown users if the administrator has no password. */
   #nobody: Promise<string> | null = null;
 
   constructor(options: AuthenticatorOptions) {
     this.#options = options;
+    this.#checks = new Semaphore(CONCURRENT_PASSWORD_CHECKS, options.meters?.passwords);
     this.#signed = options.signedTokens === undefined ? null : new SignedTokenReader(options.signedTokens);
     this.#identities = options.identities === undefined ? null : new SignedTokenReader(options.identities);
     this.#scoped = new ScopedTokenReader(
@@ -270,7 +274,7 @@ export class Authenticator {
       return known() ?? { user, isLoggedIn: () => false }; // the password changed during the check
     };
     // After a restart, hundreds of clients with the same password wait here together.
-    return this.#line.run(request, async () => known() ?? check());
+    return limitPasswordCheck(this.#checks, request, async () => known() ?? check());
   }
 
   /**
@@ -282,7 +286,7 @@ export class Authenticator {
     const { member, randomToken, signedTokens } = this.#options;
     if (!member.store.auth.enabled) throw errAuthNotEnabled();
     await member.readBarrier();
-    const hash = await this.#line.run(asker, () => this.#check(name, password));
+    const hash = await limitPasswordCheck(this.#checks, asker, () => this.#check(name, password));
     if (signedTokens !== undefined) {
       const { auth } = member.store;
       if (auth.user(name)?.hash !== hash) throw errAuthFailed(); // the password changed after the check
@@ -294,7 +298,7 @@ export class Authenticator {
   }
 
   hash(password: string): Promise<string> {
-    return this.#line.run(undefined, () => this.#options.passwords.hash(password));
+    return limitPasswordCheck(this.#checks, undefined, () => this.#options.passwords.hash(password));
   }
 
   /** @returns the hash that the password matches. @throws QuorateError authFailed */
