@@ -6,13 +6,13 @@ import { Packer } from "./compression.ts";
 
 const unpacked = (framed: Bytes): string => gunzipSync(Buffer.from(framed.slice(GRPC_PREFIX_BYTES), "latin1")).toString("latin1");
 
-test("a short reply is not compressed, and one of a few kilobytes at once", () => {
+test("a short response is not compressed, and one of a few kilobytes is compressed synchronously", () => {
   const [packer, short, longer] = [new Packer(), ascii("v".repeat(1_000)), ascii("v".repeat(4_000))];
   expect(packer.pack(short)).toBe(grpcMessage(short));
   expect(unpacked(packer.pack(longer) as Bytes)).toBe(longer);
 });
 
-test("large replies are compressed in another thread, or not at all while that has enough to do", async () => {
+test("large responses are compressed in the thread pool, or sent uncompressed while its queue is full", async () => {
   const [packer, large] = [new Packer(4 * 20_000), ascii("v".repeat(10_000))];
   const replies = [packer.pack(large), packer.pack(large), packer.pack(large)];
   expect(replies.map((reply) => reply instanceof Promise)).toEqual([true, true, false]);
@@ -21,7 +21,7 @@ test("large replies are compressed in another thread, or not at all while that h
   expect(unpacked(await packer.pack(large)) === large).toBe(true);
 });
 
-test("a reply is not compressed for a client that has gone while it waited", async () => {
+test("a queued response is not compressed if its client has disconnected", async () => {
   const [packer, large] = [new Packer(), ascii("v".repeat(10_000))];
   let isGone = false;
   const replies = [packer.pack(large), packer.pack(large, { isGone: () => isGone })];

@@ -67,20 +67,20 @@ export interface CallHandler {
   end(): void;
 }
 
-/** Blocks of headers are encoded once, because nearly all replies have the same. */
+/** Header blocks are encoded once, because nearly all responses use the same ones. */
 const HEADERS = headerBlock("200", ["content-type", "application/grpc"]);
-const PACKED_HEADERS = headerBlock("200", ["content-type", "application/grpc", "grpc-encoding", "gzip"]);
+const GZIP_HEADERS = headerBlock("200", ["content-type", "application/grpc", "grpc-encoding", "gzip"]);
 const OK_TRAILERS = headerBlock(null, ["grpc-status", "0"]);
 const CANCELED = 1;
-/** A reply up to this size takes about as much memory as its refusal. It may confirm a write, which a refused client would repeat. */
+/** A response up to this size needs no more memory than an error. It may confirm a write, which the client would otherwise retry. */
 const SHORT_REPLY_BYTES = 1024;
-/** So much of those may wait for a connection, whatever waits for others. */
+/** Each connection may buffer this many bytes of short responses, even if the shared budget is exhausted. */
 const SHORT_REPLIES_BYTES_MAX = 16 * 1024;
 
 export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
   /** Deadline by the monotonic clock, in milliseconds; Infinity if there is none. */
   deadlineMs = Number.POSITIVE_INFINITY;
-  /** Whether it ends when there is no leader. */
+  /** Whether the call fails when there is no leader. */
   needsLeader = false;
   /** Index in the connection's list of calls. Only `CallList` changes it. */
   place = -1;
@@ -90,18 +90,18 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
   #reader: MessageReader | null = null;
   #handler: CallHandler | null = null;
   readonly #messages: MessageCounts | null;
-  /** How much of the message that is being sent is still missing, as its prefix says. */
+  /** Remaining bytes of the message that is being sent, according to its prefix. */
   #unsent = 0;
-  #begun = false;
+  #hasSentHeaders = false;
   /** The call has ended, with a status or because the client disconnected. */
   #over = false;
   #closed: (() => void) | null = null;
-  /** Ends the turn of a large request. */
-  #endTurn: (() => void) | null = null;
+  /** Releases the permits of a large request. */
+  #releasePermits: (() => void) | null = null;
 
   /**
-   * @param onEnded called once with the code of the status, or with CANCELED if the client disconnected
-   * @param messages where those of streams are counted; null for unary calls, whose number is known anyway
+   * @param onEnded called once with the status code, or with CANCELED if the client disconnected
+   * @param messages counters of a streaming method; null for unary calls
    */
   constructor(stream: Http2Stream, host: CallHost, onEnded: (code: number) => void, messages: MessageCounts | null = null) {
     this.#messages = messages;
@@ -141,7 +141,7 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
     return { from: this.#host.from, request: this.head.path, requestId: this.header(REQUEST_ID), traceId };
   }
 
-  /** For its message, while that is being handled. */
+  /** The budget for the request message while it is being handled. */
   get room(): MemoryBudget {
     return this.#host.heldBytes;
   }
@@ -189,21 +189,21 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
   }
 
   #handle(message: Message): void | Promise<void> {
-    if (message.length > SMALL_REQUEST_BYTES) return this.#handleInTurn(message);
+    if (message.length > SMALL_REQUEST_BYTES) return this.#handleLarge(message);
     const small = typeof message === "string" ? message : unpackUpTo(message, SMALL_REQUEST_BYTES);
-    return small === null ? this.#handleInTurn(message) : this.#handler!.message(small);
+    return small === null ? this.#handleLarge(message) : this.#handler!.message(small);
   }
 
-  /** A compressed message stays so while it waits: it may be a thousand times as large. */
-  async #handleInTurn(message: Message): Promise<void> {
+  /** A queued message stays compressed, because it may expand a thousandfold. */
+  async #handleLarge(message: Message): Promise<void> {
     const { heldBytes, http2, largeRequests, messageBytesMax } = this.#host;
     if (!heldBytes.fits(message.length)) throw errTooManyRequests();
-    http2.countHeld(message.length); // which slows the client down
+    http2.countHeld(message.length); // applies backpressure to the client
     const bytes = typeof message === "string" ? message.length : Math.min(claimedSize(message), messageBytesMax);
     return new Promise((resolve, reject) =>
       largeRequests.run(http2.socket, Math.max(bytes, SMALL_REQUEST_BYTES), (end) => {
-        this.#endTurn?.();
-        this.#endTurn = end;
+        this.#releasePermits?.();
+        this.#releasePermits = end;
         http2.countHeld(-message.length);
         if (this.#over) return resolve(end());
         try {
@@ -244,7 +244,7 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
     return this.#stream.write(chunk);
   }
 
-  /** Sends a message as it is. @returns false if the client is slow: nothing may be written before `onDrain` */
+  /** Sends a message without copying it. @returns false if the client is slow: nothing may be written before `onDrain` */
   writeMemory(reply: MemoryReply): boolean {
     const { memory } = reply;
     const head = reply.protobufHead();
@@ -275,14 +275,14 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
     this.finish(null);
   }
 
-  /** Adds the prefix to a message, and compresses it if that is wanted. */
+  /** Adds the prefix to a message, and compresses it if the client uses compression. */
   framed(message: Bytes): Bytes | Promise<Bytes> {
     if (!this.packs) return grpcMessage(message);
     const { packer, http2 } = this.#host;
-    const packed = packer.pack(message, this);
-    if (typeof packed === "string") return packed;
+    const compressed = packer.pack(message, this);
+    if (typeof compressed === "string") return compressed;
     http2.countUnsent(message.length); // so that further reads of this client wait
-    return packed.finally(() => http2.countUnsent(-message.length));
+    return compressed.finally(() => http2.countUnsent(-message.length));
   }
 
   /** Whether replies are compressed. They are if the client compresses its own messages, as in gRPC for Go. */
@@ -295,27 +295,27 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
     if (this.#over) return;
     const framed = this.framed(message);
     if (typeof framed === "string") this.#replyWith(framed);
-    else framed.then((packed) => this.#replyWith(packed)).catch((error: unknown) => this.fail(error));
+    else framed.then((compressed) => this.#replyWith(compressed)).catch((error: unknown) => this.fail(error));
   }
 
   #replyWith(message: Bytes): void {
     const { http2, unsentBytes } = this.#host;
-    const isLittle = message.length <= SHORT_REPLY_BYTES && http2.unsent < SHORT_REPLIES_BYTES_MAX;
-    if (!isLittle && !unsentBytes.fits(message.length)) return this.fail(errTooManyRequests());
+    const isShort = message.length <= SHORT_REPLY_BYTES && http2.unsent < SHORT_REPLIES_BYTES_MAX;
+    if (!isShort && !unsentBytes.fits(message.length)) return this.fail(errTooManyRequests());
     this.write(message);
     this.finish(null);
   }
 
   /**
-   * Sends the only reply of a call in pieces, as fast as the client reads, and ends the call. The reply is not compressed, because its length
-   * has to be sent first.
+   * Sends a unary response in chunks, as fast as the client reads, and ends the call. It is not compressed, because its length has to be
+   * sent first.
    * @param length of the whole message
    */
-  async replyInPieces(length: number, pieces: AsyncIterable<Bytes>): Promise<void> {
+  async replyInPieces(length: number, chunks: AsyncIterable<Bytes>): Promise<void> {
     const writer = new SinkWriter(this);
     let prefix = grpcPrefix(length);
-    for await (const piece of pieces) {
-      await writer.write((prefix + piece) as Bytes);
+    for await (const chunk of chunks) {
+      await writer.write((prefix + chunk) as Bytes);
       prefix = EMPTY;
       if (writer.isClosed) return;
     }
@@ -326,10 +326,10 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
   finish(status: GrpcStatus | null): void {
     if (this.#over) return;
     this.#ends(status?.code ?? OK);
-    if (status === null && this.#begun) return this.#stream.end(OK_TRAILERS);
+    if (status === null && this.#hasSentHeaders) return this.#stream.end(OK_TRAILERS);
     const { code, message } = status ?? { code: OK, message: "" };
     const fields = ["grpc-status", String(code), "grpc-message", encodeMessage(message)];
-    if (this.#begun) this.#stream.end(headerBlock(null, fields));
+    if (this.#hasSentHeaders) this.#stream.end(headerBlock(null, fields));
     else this.#stream.respond((HEADERS + headerBlock(null, fields)) as Bytes, true);
   }
 
@@ -341,16 +341,16 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
   }
 
   #begin(): void {
-    if (this.#begun) return;
-    this.#begun = true;
-    this.#stream.respond(this.packs ? PACKED_HEADERS : HEADERS, false);
+    if (this.#hasSentHeaders) return;
+    this.#hasSentHeaders = true;
+    this.#stream.respond(this.packs ? GZIP_HEADERS : HEADERS, false);
   }
 
   #ends(code: number): void {
     if (this.#over) return;
     this.#over = true;
     this.#reader?.release();
-    this.#endTurn?.();
+    this.#releasePermits?.();
     this.#host.ended(this);
     this.#onEnded(code);
     this.#closed?.();

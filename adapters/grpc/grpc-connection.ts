@@ -1,4 +1,4 @@
-/** The connection of one client: what its calls may hold, when they start, and keepalive pings. */
+/** One client connection: its memory budgets, backpressure on its calls, and keepalive pings. */
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import type { TLSSocket } from "node:tls";
@@ -44,24 +44,24 @@ export interface KeepAliveTimes {
   readonly timeoutMs: number;
 }
 
-/** Allowance for the envelope, on top of the limit for requests (etcd's `grpcOverheadBytes`). */
+/** Overhead of the envelope, on top of the request size limit (etcd's `grpcOverheadBytes`). */
 const ENVELOPE_BYTES = 512 * 1024;
 /** Limits for incomplete messages, and for replies that the client has not read yet. Messages beyond them are refused. */
 const HELD_BYTES_MAX = 128 * 1024 * 1024;
 const UNSENT_BYTES_MAX = 256 * 1024 * 1024;
 /**
- * While more than this waits for a client to read it, its further unary calls wait too. They may be cancelled before they cost anything, as by
- * a client with a short timeout that repeats a large read.
+ * New unary calls are queued while a client has more unread bytes than this. If it cancels them meanwhile, as when it retries a large read
+ * with a short timeout, they cost nothing.
  */
 const AHEAD_BYTES_MAX = 8 * 1024 * 1024;
-/** The same for other requests, as a part of the limit. It is more, since clients of `fetch` often wait for all replies before they read one. */
+/** The threshold for non-gRPC requests, as a fraction of the budget. It is higher, since `fetch` users often await all responses first. */
 const OTHER_AHEAD_PART = 1 / 2;
-/** Number of long replies to a connection that are made at the same time. */
-const LONG_REPLIES_AT_ONCE = 16;
+/** Maximum number of long responses in progress per connection. */
+const LONG_REPLIES_MAX = 16;
 /** Time limit for a new connection to send its HTTP/2 settings. */
-const GREETING_MS = 10_000;
+const PREFACE_TIMEOUT_MS = 10_000;
 
-/** What a connection shares with the others, and tells its server. */
+/** The server's shared resources and callbacks. */
 interface CallOwner {
   /** Limits for all connections together. */
   readonly allHeldBytes: MemoryBudget;
@@ -85,15 +85,15 @@ export class Connection implements CallHost, ConnectionHost {
   readonly certificateName: string | undefined;
   readonly from: string | undefined;
   readonly calls = new CallList();
-  readonly longReplies = new Semaphore(LONG_REPLIES_AT_ONCE);
+  readonly longReplies = new Semaphore(LONG_REPLIES_MAX);
   readonly largeRequests: LargeRequests;
   readonly packer: Packer;
   readonly scheduler: Scheduler;
-  /** Resolves when the socket is closed and all streams are over. */
+  /** Resolves when the socket and all streams are closed. */
   readonly untilClosed: Promise<void>;
-  #tellClosed!: () => void;
-  /** Of gRPC, and of other requests. */
-  readonly #line: UnreadLine<GrpcCall>;
+  #resolveClosed!: () => void;
+  /** Separate queues for gRPC calls and for other requests. */
+  readonly #callQueue: UnreadLine<GrpcCall>;
   readonly otherLine: UnreadLine<Http2Stream>;
   readonly #keepAlive: KeepAliveTimes;
   readonly #owner: CallOwner;
@@ -101,7 +101,7 @@ export class Connection implements CallHost, ConnectionHost {
   readonly #pinging: NodeJS.Timeout;
 
   constructor(socket: Socket, options: ConnectionOptions, owner: CallOwner) {
-    this.untilClosed = new Promise((resolve) => (this.#tellClosed = resolve));
+    this.untilClosed = new Promise((resolve) => (this.#resolveClosed = resolve));
     this.traffic = owner.traffic;
     this.largeRequests = owner.largeRequests;
     this.packer = owner.packer;
@@ -118,12 +118,12 @@ export class Connection implements CallHost, ConnectionHost {
     const { unsentBytes, heldBytes } = this;
     this.http2 = new Http2Connection(socket, this, {
       streamsMax: options.streamsMax,
-      greetingMs: GREETING_MS,
+      greetingMs: PREFACE_TIMEOUT_MS,
       scheduler: options.scheduler,
       unsentBytes,
       heldBytes,
     });
-    this.#line = new UnreadLine(this.http2, AHEAD_BYTES_MAX);
+    this.#callQueue = new UnreadLine(this.http2, AHEAD_BYTES_MAX);
     this.otherLine = new UnreadLine(this.http2, OTHER_AHEAD_PART * unsentBytes.limit, (streams) =>
       this.scheduler.forEach("request", `${socket.remoteAddress} ends`, streams, (stream) => stream.reset(CODE.enhanceYourCalm)),
     );
@@ -139,23 +139,23 @@ export class Connection implements CallHost, ConnectionHost {
    * since one of them may cancel it.
    */
   start({ isRange, isUnary }: ServedMethod, start: CallStarter, call: GrpcCall): void {
-    if (isRange || (isUnary && this.#line.isBehind)) this.#line.join(call, () => start(call));
+    if (isRange || (isUnary && this.#callQueue.isBehind)) this.#callQueue.join(call, () => start(call));
     else start(call);
   }
 
   whenReading(call: GrpcCall): Promise<void> | undefined {
-    return this.#line.whenReading(call);
+    return this.#callQueue.whenReading(call);
   }
 
   sent(): void {
-    this.#line.sent();
+    this.#callQueue.sent();
     this.otherLine.sent();
   }
 
   closed(): void {
     clearInterval(this.#pinging);
     this.#owner.onClosed();
-    this.#tellClosed();
+    this.#resolveClosed();
   }
 
   ended(call: GrpcCall): void {
@@ -163,7 +163,7 @@ export class Connection implements CallHost, ConnectionHost {
   }
 
   over(stream: Http2Stream): void {
-    this.#line.ended(this.http2.streams);
+    this.#callQueue.ended(this.http2.streams);
     this.otherLine.ended(this.http2.streams);
     this.#owner.onOver(stream);
   }
@@ -174,15 +174,15 @@ export class Connection implements CallHost, ConnectionHost {
   }
 
   /**
-   * Checks whether a silent client is still connected. Anything that it sends counts as an answer, because the ping may wait behind a large
-   * reply that the client reads slowly.
+   * Checks whether a silent client is still connected. Any received byte counts as an acknowledgement, because the ping may be queued
+   * behind a large response that the client reads slowly.
    */
   #ping(): void {
     const { socket } = this.http2;
     const { bytesRead } = socket;
-    const cut = setTimeout(() => {
+    const timeout = setTimeout(() => {
       if (socket.bytesRead === bytesRead) socket.destroy();
     }, this.#keepAlive.timeoutMs).unref();
-    this.http2.ping(() => clearTimeout(cut));
+    this.http2.ping(() => clearTimeout(timeout));
   }
 }

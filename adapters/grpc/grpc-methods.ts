@@ -78,7 +78,7 @@ function unary<Request, Reply>(method: UnaryMethod<Request, Reply>, deps: Method
     });
 }
 
-/** Each long reply keeps what it has found in memory, so a connection gets only some at a time. Meanwhile, others may be cancelled. */
+/** A long response holds its result in memory, so a connection gets only a few at a time. Queued ones may be cancelled. */
 function replyInSlices(call: GrpcCall, reply: LongReply): Promise<void> {
   return call.longReplies.run(async () => {
     await reply.prepare(() => !call.isOver, call.source);

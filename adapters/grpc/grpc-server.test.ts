@@ -146,7 +146,7 @@ describe("a unary call", () => {
     expect(protobufDecoder(m.RANGE_RESPONSE)(messages[0]!).kvs.map(({ key }) => key)).toEqual(["a"]);
   });
 
-  /** Keeps writes from ending, and with them the turns of large ones, since time stands still. */
+  /** Blocks writes. Large ones never lose their permits, since the clock is frozen. */
   function stallDisk() {
     const [propose, proposed, disk] = [member.propose.bind(member), [] as string[], new EventEmitter()];
     const durable = once(disk, "synced");
@@ -160,24 +160,21 @@ describe("a unary call", () => {
     return { proposed, goOn: () => disk.emit("synced") };
   }
 
-  test.each([false, true])(
-    "that is large waits while others have their turn, and is passed by a small one (gzip: %s)",
-    async (isPacked) => {
-      const { proposed, goOn } = stallDisk();
-      const [client, calls] = [open(), [] as Promise<CallOutcome>[]];
-      let sent = 0;
-      for (const key of ["a", "b", "c", "small"]) {
-        const put = putOf(key, "v".repeat(key === "small" ? 1 : TURN_REQUEST_BYTES / 2));
-        const [call, message] = [client.call(KV_PUT, GZIP), grpcMessage(isPacked ? (packed(put) as Bytes) : put, isPacked)];
-        call.stream.end(message, "latin1");
-        calls.push(call.outcome);
-        for (sent += message.length; grpc.traffic.received < sent;) await turnOfLoop();
-      }
-      expect(proposed).toEqual(["a", "b", "small"]);
-      goOn();
-      expect((await Promise.all(calls)).map(({ status }) => status)).toEqual([0, 0, 0, 0]);
-    },
-  );
+  test.each([false, true])("that is large waits for permits, and is overtaken by a small one (gzip: %s)", async (isPacked) => {
+    const { proposed, goOn } = stallDisk();
+    const [client, calls] = [open(), [] as Promise<CallOutcome>[]];
+    let sent = 0;
+    for (const key of ["a", "b", "c", "small"]) {
+      const put = putOf(key, "v".repeat(key === "small" ? 1 : TURN_REQUEST_BYTES / 2));
+      const [call, message] = [client.call(KV_PUT, GZIP), grpcMessage(isPacked ? (packed(put) as Bytes) : put, isPacked)];
+      call.stream.end(message, "latin1");
+      calls.push(call.outcome);
+      for (sent += message.length; grpc.traffic.received < sent;) await turnOfLoop();
+    }
+    expect(proposed).toEqual(["a", "b", "small"]);
+    goOn();
+    expect((await Promise.all(calls)).map(({ status }) => status)).toEqual([0, 0, 0, 0]);
+  });
 
   test("is slowed down, not refused, while large ones of its connection wait", async () => {
     await grpc.close();
@@ -259,10 +256,10 @@ describe("a unary call", () => {
 
   test("of an unknown method is not implemented", async () => {
     const client = open();
-    const ask = async (path: string) => (await client.unary(path, EMPTY)).text;
-    expect(await ask("/etcdserverpb.KV/Nope")).toBe("unknown method Nope for service etcdserverpb.KV");
-    expect(await ask("/nope.KV/Range")).toBe("unknown service nope.KV");
-    expect(await ask("/nope")).toBe('malformed method name: "/nope"');
+    const send = async (path: string) => (await client.unary(path, EMPTY)).text;
+    expect(await send("/etcdserverpb.KV/Nope")).toBe("unknown method Nope for service etcdserverpb.KV");
+    expect(await send("/nope.KV/Range")).toBe("unknown service nope.KV");
+    expect(await send("/nope")).toBe('malformed method name: "/nope"');
     expect((await client.unary("/nope", EMPTY)).status).toBe(8); // as in the release of gRPC that etcd 3.4 uses
   });
 
@@ -358,16 +355,16 @@ describe("compression", () => {
     expect((await client.ask(KV_RANGE, RANGE, { key: ascii("k") })).kvs[0]!.value).toHaveLength(50_000);
   });
 
-  test("lets others work between the large messages of a stream, which waits for no timer", async () => {
-    const turns = new TurnCounter();
-    member.keepAlive = () => Promise.resolve(turns.count());
+  test("yields between the large messages of a stream, without waiting for a timer", async () => {
+    const iterations = new TurnCounter();
+    member.keepAlive = () => Promise.resolve(iterations.count());
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     onTestFinished(() => void vi.useRealTimers());
     const withUnknownField = protobufEncoder(m.PUT_REQUEST)({ ...m.PUT_REQUEST.defaults, value: ascii("v".repeat(TURN_REQUEST_BYTES)) });
     const call = open().call("/etcdserverpb.Lease/LeaseKeepAlive", GZIP);
     call.send(grpcMessage(packed(withUnknownField) as Bytes, true).repeat(5) as Bytes);
     expect(await call.until(5)).toHaveLength(5);
-    expect(turns.most).toBe(1);
+    expect(iterations.most).toBe(1);
   });
 
   test("does not expand a small message beyond the limit", async () => {
@@ -409,26 +406,26 @@ describe("deadlines and cancellation", () => {
     member.keepAlive = () => ttl;
     const client = open();
     const call = client.call("/etcdserverpb.Lease/LeaseKeepAlive");
-    const ask = grpcMessage(protobufEncoder(m.LEASE_KEEP_ALIVE_REQUEST)({ id: "5" }));
-    call.send((ask + ask) as Bytes);
+    const send = grpcMessage(protobufEncoder(m.LEASE_KEEP_ALIVE_REQUEST)({ id: "5" }));
+    call.send((send + send) as Bytes);
     call.end();
     await client.unary(KV_RANGE, rangeOf("a")); // everything sent before has arrived
     renewed(60);
     expect(await call.outcome).toMatchObject({ status: 0, messages: { length: 2 } });
   });
 
-  test.each([1, 20])("others have their turn between thousands of requests that come at once on %i streams", async (streams) => {
-    const turns = new TurnCounter();
-    member.keepAlive = () => Promise.resolve(turns.count());
+  test.each([1, 20])("the server yields during a burst of thousands of requests on %i streams", async (streams) => {
+    const iterations = new TurnCounter();
+    member.keepAlive = () => Promise.resolve(iterations.count());
     const client = open();
-    const ask = grpcMessage(protobufEncoder(m.LEASE_KEEP_ALIVE_REQUEST)({ id: "5" }));
+    const send = grpcMessage(protobufEncoder(m.LEASE_KEEP_ALIVE_REQUEST)({ id: "5" }));
     const calls = Array.from({ length: streams }, () => client.call("/etcdserverpb.Lease/LeaseKeepAlive"));
     for (const call of calls) {
-      call.send(ask.repeat(4_000 / streams) as Bytes);
+      call.send(send.repeat(4_000 / streams) as Bytes);
       call.end();
     }
     for (const call of calls) expect(await call.outcome).toMatchObject({ status: 0, messages: { length: 4_000 / streams } });
-    expect(turns.most).toBeLessThanOrEqual(2 * WORK_CLASSES.message.tasksMax);
+    expect(iterations.most).toBeLessThanOrEqual(2 * WORK_CLASSES.message.tasksMax);
   });
 
   test("a result that arrives after the end of its call is ignored", async () => {
@@ -493,7 +490,7 @@ test("calls of methods that the server lacks can be mixed with others on one con
 test("a stream that the client resets without an error, while its request is unread, gets no reply and frees its call", async () => {
   const connection = await RawConnection.http2((listener.address() as AddressInfo).port);
   let renew = (): void => {};
-  const asked = new Promise<void>((resolve) => {
+  const requested = new Promise<void>((resolve) => {
     member.keepAlive = () => {
       resolve();
       return new Promise<number>((done) => (renew = () => done(5)));
@@ -502,7 +499,7 @@ test("a stream that the client resets without an error, while its request is unr
   const request = grpcFrame(Buffer.from([8, 1]));
   const head = frame(FRAME.headers, FLAG.endHeaders, 1, headerBlock(callHeaders("/etcdserverpb.Lease/LeaseKeepAlive")));
   connection.send(head, frame(FRAME.data, 0, 1, request));
-  await asked;
+  await requested;
   connection.send(frame(FRAME.data, 0, 1, request), frame(FRAME.rstStream, 0, 1, Buffer.alloc(4)));
   expect(await connection.probe()).toBe("alive");
   renew();
@@ -579,14 +576,14 @@ describe("a connection", () => {
     await start({ unsentBytesMax: 10_000 });
     await open().ask(KV_PUT, PUT, { key: ascii("big"), value: "x".repeat(6_000) as Bytes });
     const connection = await RawConnection.http2((listener.address() as AddressInfo).port, [[INITIAL_WINDOW, 0]]);
-    const ask = (stream: number) => connection.send(callFrames(stream, KV_RANGE, grpcFrame(Buffer.from(rangeOf("big"), "latin1"))));
-    ask(1);
-    ask(3);
+    const send = (stream: number) => connection.send(callFrames(stream, KV_RANGE, grpcFrame(Buffer.from(rangeOf("big"), "latin1"))));
+    send(1);
+    send(3);
     expect(await connection.until(() => connection.isDone(3))).toBe(true); // refused, since the first reply is waiting
     expect(connection.isDone(1)).toBe(false);
     connection.send(frame(FRAME.windowUpdate, 0, 1, Buffer.from([0, 1, 0, 0])));
     expect(await connection.until(() => connection.isDone(1))).toBe(true);
-    ask(5);
+    send(5);
     connection.send(frame(FRAME.windowUpdate, 0, 5, Buffer.from([0, 1, 0, 0])));
     expect(await connection.until(() => connection.isDone(5))).toBe(true);
     expect(called().find(({ method }) => method === "Range")!.handled).toEqual(
@@ -598,7 +595,7 @@ describe("a connection", () => {
     connection.destroy();
   });
 
-  test("is told that its write has happened, even if there is no room for replies", async () => {
+  test("gets the response to its write even if the response budget is exhausted", async () => {
     await grpc.close();
     listener.close();
     await start({ unsentBytesMax: 0 });
@@ -607,7 +604,7 @@ describe("a connection", () => {
     expect(outcomes.map(({ status }) => status)).toEqual([0, 8]);
   });
 
-  test("takes the headers of many requests before their bodies, as far as the limit for calls allows", async () => {
+  test("accepts the headers of many requests before their bodies, up to the call limit", async () => {
     await grpc.close();
     listener.close();
     await start({ streamsMax: 1_000, callsMax: 600 * BODY_WEIGHT });
@@ -615,11 +612,11 @@ describe("a connection", () => {
     await once(session, "remoteSettings");
     const post = () => session.request({ ":method": "POST", ":path": "/v3/kv/put" }).on("error", () => {});
     const statusAfterBody = async (stream: ReturnType<typeof post>) => (await once(stream.end("{}"), "response"))[0][":status"];
-    const begun = Array.from({ length: 600 }, post);
+    const started = Array.from({ length: 600 }, post);
     const refused = post();
     await new Promise((resolve) => refused.once("close", resolve));
     expect([refused.rstCode, others.length]).toEqual([7, 600]);
-    expect(new Set(await Promise.all(begun.map(statusAfterBody)))).toEqual(new Set([204]));
+    expect(new Set(await Promise.all(started.map(statusAfterBody)))).toEqual(new Set([204]));
     expect(await statusAfterBody(post())).toBe(204);
   });
 
@@ -640,11 +637,11 @@ describe("a connection", () => {
     await untilTrue(() => reads === ahead, { what: () => `${reads} reads` });
     expect(await connection.probe()).toBe("alive");
     const cancel = (id: number): Buffer => frame(FRAME.rstStream, 0, id, Buffer.from([0, 0, 0, 8]));
-    // So many that the last ones are read in a later turn.
+    // Enough frames that the last ones are read in a later iteration.
     const again = Array.from({ length: TURN_FRAMES }, () => cancel(1));
     connection.send(...ids.slice(0, ahead).map(cancel), ...again, ...ids.slice(ahead, -1).map(cancel));
     await untilTrue(() => reads > ahead, { what: () => `${reads} reads` });
-    expect([await connection.probe(), reads]).toEqual(["alive", ahead + 1]); // the last one, which is still wanted
+    expect([await connection.probe(), reads]).toEqual(["alive", ahead + 1]); // the last call, which was not cancelled
     connection.destroy();
   });
 

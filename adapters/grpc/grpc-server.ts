@@ -29,7 +29,7 @@ import { type GrpcStatus, statusOf, timeoutMs } from "./grpc-status.ts";
 import { type OtherOptions, OtherRequests } from "./other-requests.ts";
 import { type MethodCounts, ServedMethod } from "./served-method.ts";
 
-/** What answers the calls for one store. */
+/** The services of one store. */
 export interface GrpcStore extends Pick<MethodDeps, "watch" | "authenticator"> {
   readonly services: readonly Service[];
 }
@@ -40,7 +40,7 @@ export interface GrpcServerOptions extends MethodDeps, GrpcStore, ConnectionOpti
   readonly electionTimeoutMs: number;
   /** Refuses calls of web pages, which browsers send over TLS; see page-guard.ts. Default: they are allowed. */
   readonly refusePage?: (request: PageRequest) => ApiReply | undefined;
-  /** Finds the store that a call is for, which has the same services. undefined: that of these options. Default: all calls are for that. */
+  /** Selects the store of a call. All stores have the same services. undefined, the default, selects the store of these options. */
   readonly storeOf?: (head: RequestHead) => GrpcStore | QuorateError | undefined;
   /** Maximum number of concurrent calls of all connections. Default: `CALLS_MAX`. */
   readonly callsMax?: number;
@@ -59,14 +59,14 @@ export const BODY_WEIGHT = 6;
 /** Limits for all connections together: incomplete messages, and replies that clients have not read yet. */
 const ALL_HELD_BYTES_MAX = 512 * 1024 * 1024;
 const ALL_UNSENT_BYTES_MAX = 1024 * 1024 * 1024;
-/** A client that reads may still be so far behind. */
+/** Even a client that reads promptly can have this many unread bytes. */
 const SHED_BYTES = 64 * 1024;
 /** Interval at which deadlines are checked. Clients check their own as well. */
 const DEADLINE_CHECK_MS = 50;
 /** Number of election timeouts without a leader after which calls that require one end, as in etcd. */
 const LEADERLESS_MAX = 3;
 const WATCH_PATH = "/etcdserverpb.Watch/Watch";
-/** Clients of etcd name the release of their API. Anybody can send other names, so their number is limited. */
+/** etcd's clients send their API version. Clients can send any value, so the number of label values is limited. */
 const CLIENT_VERSIONS_MAX = 16;
 const UNKNOWN_VERSION = "unknown";
 /** How long `close` waits for replies in progress. */
@@ -81,7 +81,7 @@ export class GrpcServer {
   /** By path, such as `/etcdserverpb.KV/Range`. They count the calls for all stores. */
   readonly #methods = new Map<string, ServedMethod>();
   /** Methods of the other stores, by path. */
-  readonly #elsewhere = new WeakMap<GrpcStore, Map<string, CallStarter>>();
+  readonly #namespaceMethods = new WeakMap<GrpcStore, Map<string, CallStarter>>();
   readonly #serviceNames: ReadonlySet<string>;
   readonly #largeRequests = new LargeRequests();
   readonly #packer: Packer;
@@ -115,7 +115,7 @@ export class GrpcServer {
     this.#serviceNames = new Set(options.services.map(({ name }) => name));
     this.#timers = [
       setInterval(() => this.#endOverdue(), DEADLINE_CHECK_MS).unref(),
-      setInterval(() => this.#lookForLeader(), options.electionTimeoutMs).unref(),
+      setInterval(() => this.#checkLeader(), options.electionTimeoutMs).unref(),
     ];
   }
 
@@ -142,7 +142,7 @@ export class GrpcServer {
     return [...this.#methods.values()];
   }
 
-  /** What all connections use of `callsMax` and `bufferedBytesMax`. */
+  /** Current usage of `callsMax` and `bufferedBytesMax`. */
   get usage(): { readonly calls: number; readonly callsRefused: number; readonly unsentBytes: number } {
     return { calls: this.#calls.used, callsRefused: this.#calls.refused, unsentBytes: this.#unsentBytes.used };
   }
@@ -158,7 +158,7 @@ export class GrpcServer {
     this.#clients.set(known, types.set(type, (types.get(type) ?? 0) + 1));
   }
 
-  /** Closes the connections whose clients have not read what was sent, because the heap is nearly used up. @returns their number */
+  /** Closes connections with unread responses, because the heap is nearly full. @returns their number */
   shed(): number {
     const behind = [...this.#connections].filter(({ http2 }) => !http2.isOver && http2.unsent > SHED_BYTES);
     for (const { http2 } of behind) http2.socket.destroy();
@@ -174,11 +174,11 @@ export class GrpcServer {
       connection.http2.close();
       return connection.untilClosed;
     });
-    const cut = setTimeout(() => {
+    const timeout = setTimeout(() => {
       for (const { http2 } of this.#connections) http2.socket.destroy();
     }, CLOSE_GRACE_MS);
     await Promise.all(closed);
-    clearTimeout(cut);
+    clearTimeout(timeout);
   }
 
   #request(stream: Http2Stream, connection: Connection): void {
@@ -229,10 +229,10 @@ export class GrpcServer {
     preparing.then(start).catch((error: unknown) => call.fail(error));
   }
 
-  /** Made with the first call, since few clients of namespaces use gRPC. */
+  /** Created on the first call, since few clients of namespaces use gRPC. */
   #starterIn(store: GrpcStore, path: string): CallStarter {
-    let starters = this.#elsewhere.get(store);
-    if (starters === undefined) this.#elsewhere.set(store, (starters = new Map()));
+    let starters = this.#namespaceMethods.get(store);
+    if (starters === undefined) this.#namespaceMethods.set(store, (starters = new Map()));
     let starter = starters.get(path);
     if (starter === undefined) {
       const [, service, name] = path.split("/");
@@ -285,7 +285,7 @@ export class GrpcServer {
       this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, call.deadlineMs);
     }
     if (call.header("hasleader") === "true") {
-      // Followers notice a dead leader just when its watchers reconnect, and etcd's clients give up a watch that is refused.
+      // Followers detect a dead leader just when its watchers reconnect, and etcd's clients do not retry a rejected watch.
       const mayWait = call.head.path === WATCH_PATH && this.#leaderless < LEADERLESS_MAX;
       if (this.#options.member.status().leaderId === "0" && !mayWait) {
         call.fail(errNoLeader());
@@ -317,7 +317,7 @@ export class GrpcServer {
     });
   }
 
-  /** In turns, since it can be all of them. */
+  /** Ends calls in batches, since all of them can be due at once. */
   #endCalls(status: GrpcStatus, isDue: (call: GrpcCall) => boolean): void {
     for (const { calls, http2 } of this.#connections) {
       const due = calls.all().filter(isDue);
@@ -327,7 +327,7 @@ export class GrpcServer {
     }
   }
 
-  #lookForLeader(): void {
+  #checkLeader(): void {
     this.#leaderless = this.#options.member.status().leaderId === "0" ? this.#leaderless + 1 : 0;
     if (this.#leaderless < LEADERLESS_MAX) return;
     const { code, message } = errNoLeader();

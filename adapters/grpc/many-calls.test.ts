@@ -1,4 +1,4 @@
-/** One client has thousands of calls, and something concerns them all at once. */
+/** Events that affect thousands of calls of one client at once. */
 import { once } from "node:events";
 import { type AddressInfo, type Socket, connect, createServer } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -33,8 +33,8 @@ import { nodeScheduler } from "../../runtime-node/timing.ts";
 
 const WATCH = "/etcdserverpb.Watch/Watch";
 const LOCK = "/v3lockpb.Lock/Lock";
-const IN_A_TURN = BATCH_ITEMS * WORK_CLASSES.request.tasksMax;
-const MANY = 3 * IN_A_TURN;
+const PER_ITERATION = BATCH_ITEMS * WORK_CLASSES.request.tasksMax;
+const MANY = 3 * PER_ITERATION;
 
 type Headers = Readonly<Record<string, string>>;
 const watch = (stream: number, headers?: Headers): Buffer => call(stream, WATCH, null, headers);
@@ -43,7 +43,7 @@ const get = (stream: number, headers: Headers = {}): Buffer => {
   return frame(FRAME.headers, FLAG.endHeaders | FLAG.endStream, stream, headerBlock(fields));
 };
 
-/** A server whose replies to requests other than gRPC have a byte and no end, and a client that accepts none of it. */
+/** A server that answers non-gRPC requests with one byte and never ends them, and a client whose window is closed. */
 async function connected(callsMax = Infinity, bufferedBytesMax = Infinity) {
   const member = new LocalMember();
   const { services, watch: watches } = localV3(member);
@@ -90,45 +90,45 @@ async function connected(callsMax = Infinity, bufferedBytesMax = Infinity) {
 
 /** Counts the calls of a method of all streams. */
 function counting(method: "abandon" | "receive" | "respond" | "sendFrame" | "widen"): TurnCounter {
-  const turns = new TurnCounter();
+  const iterations = new TurnCounter();
   const usual = Http2Stream.prototype[method] as (this: Http2Stream, ...args: unknown[]) => never;
   vi.spyOn(Http2Stream.prototype, method).mockImplementation(function (this: Http2Stream, ...args: unknown[]) {
-    turns.count();
+    iterations.count();
     return usual.apply(this, args);
   });
-  return turns;
+  return iterations;
 }
 
 test.each([
   ["goes away", (socket: Socket) => socket.destroy()],
   ["breaks the protocol", (socket: Socket) => socket.write(frame(FRAME.data, 0, 0))],
-])("calls end in turns when their client %s", async (_, leave) => {
+])("calls end in batches when their client %s", async (_, leave) => {
   const { socket, open, untilCalls } = await connected();
   await open(watch);
-  const turns = counting("abandon");
+  const iterations = counting("abandon");
   leave(socket);
   await untilCalls(0);
-  expect(turns.most).toBeLessThanOrEqual(2 * IN_A_TURN);
+  expect(iterations.most).toBeLessThanOrEqual(2 * PER_ITERATION);
 });
 
-test("few requests other than gRPC begin in one turn, since most of their work comes later", async () => {
+test("few non-gRPC requests start per iteration, since most of their work is asynchronous", async () => {
   const { open } = await connected();
-  const turns = counting("respond");
+  const iterations = counting("respond");
   await open(get, OTHER_WEIGHT);
-  expect(turns.most).toBeLessThan(FRAMES_AT_ONCE);
+  expect(iterations.most).toBeLessThan(FRAMES_AT_ONCE);
 });
 
-test("so do those whose bodies all end at once", async () => {
+test("few requests start per iteration when all their bodies end at once", async () => {
   const { socket, open } = await connected();
   const fields = headerBlock(Object.entries({ ":method": "POST", ":scheme": "http", ":path": "/" }));
   await open((stream) => frame(FRAME.headers, FLAG.endHeaders, stream, fields), BODY_WEIGHT);
-  const turns = counting("receive");
+  const iterations = counting("receive");
   socket.write(Buffer.concat(Array.from({ length: MANY }, (_, n) => frame(FRAME.data, FLAG.endStream, 2 * n + 1))));
   await untilTrue(() => vi.mocked(Http2Stream.prototype).receive.mock.calls.length === MANY, { what: () => "all ends" });
-  expect(turns.most).toBeLessThan(FRAMES_AT_ONCE);
+  expect(iterations.most).toBeLessThan(FRAMES_AT_ONCE);
 });
 
-test("those that still wait for their reply end first, so that none gets a lock meanwhile", async () => {
+test("requests without a response are cancelled first, so that none acquires a lock meanwhile", async () => {
   const { socket, open, untilCalls } = await connected();
   const waiting = frame(FRAME.headers, FLAG.endHeaders, MANY + 1, headerBlock(callHeaders(LOCK)));
   await open((stream) => (stream === MANY + 1 ? waiting : get(stream)), OTHER_WEIGHT, 1 - OTHER_WEIGHT);
@@ -175,37 +175,37 @@ test("a shutdown waits for calls that are still ending", async () => {
 test.each([
   ["their time is over", { "grpc-timeout": "1H" }],
   ["there is no leader", { hasleader: "true" }],
-])("calls end in turns when %s, each with its status", async (_, headers) => {
+])("calls end in batches when %s, each with its status", async (_, headers) => {
   const { member, open, received, untilCalls } = await connected();
   await open((stream) => watch(stream, headers));
-  const turns = counting("abandon");
+  const iterations = counting("abandon");
   const [now, status] = [performance.now.bind(performance), member.status()];
   if ("hasleader" in headers) vi.spyOn(member, "status").mockReturnValue({ ...status, leaderId: "0" });
   else vi.spyOn(performance, "now").mockImplementation(() => now() + 3_600_000);
   await untilCalls(0);
   await untilTrue(() => received(FRAME.headers).length === MANY, { what: () => "all statuses" });
-  expect(turns.most).toBeLessThanOrEqual(2 * IN_A_TURN);
+  expect(iterations.most).toBeLessThanOrEqual(2 * PER_ITERATION);
 });
 
-test("replies go on in turns when one frame makes room for them all", async () => {
+test("responses resume in batches when one frame opens the window for all", async () => {
   const { socket, open, received } = await connected();
   await open(get, OTHER_WEIGHT);
-  const turns = counting("sendFrame");
+  const iterations = counting("sendFrame");
   socket.write(settings([[INITIAL_WINDOW, 1]]));
   await untilTrue(() => received(FRAME.data).length === MANY, { what: () => "all replies" });
-  expect(turns.most).toBeLessThanOrEqual(2 * SENT_AT_ONCE);
+  expect(iterations.most).toBeLessThanOrEqual(2 * SENT_AT_ONCE);
 });
 
-test("their windows change once for each frame of settings, and one frame in a turn", async () => {
+test("stream windows change once per SETTINGS frame, with one such frame per iteration", async () => {
   const { socket, open, received } = await connected();
   await open(watch);
-  const turns = counting("widen");
+  const iterations = counting("widen");
   socket.write(Buffer.concat([1, 2, 3, 4].map((last) => settings([7, 8, 9, last].map((window) => [INITIAL_WINDOW, window])))));
   await untilTrue(() => received(FRAME.settings).length === 6, { what: () => "the greeting and five acknowledgements" });
-  expect([MANY, 2 * MANY]).toContain(turns.most);
+  expect([MANY, 2 * MANY]).toContain(iterations.most);
 });
 
-test("requests count by the memory that they take, and one beyond the limit is refused so that it can be repeated", async () => {
+test("requests are weighted by their memory, and one beyond the limit is refused as retryable", async () => {
   const long = { "x-long": "a".repeat(9_000) };
   const all = 1 + 3 + OTHER_WEIGHT * (1 + 3);
   const { grpc, socket, received, untilCalls } = await connected(all + 1);
@@ -217,7 +217,7 @@ test("requests count by the memory that they take, and one beyond the limit is r
   await untilCalls(0);
 });
 
-test("a large message takes room until its work is done, even if its call was cancelled", async () => {
+test("a large message stays reserved until it is handled, even if its call was cancelled", async () => {
   const { member, socket, received, untilCalls } = await connected(Infinity, 15_000);
   const leader = gate();
   const barrier = vi.spyOn(member, "readBarrier").mockReturnValue(leader.promise);

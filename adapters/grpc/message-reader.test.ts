@@ -14,7 +14,7 @@ test("a message that arrives byte by byte is read, and refused as soon as its le
   expect(() => read(Buffer.of(0, 0, 0, 0, BYTES_MAX + 1))).toThrow("larger than max");
 });
 
-test.each([1, 3])("%i compressed messages stay so, and do not change with the memory in which they have arrived", (count) => {
+test.each([1, 3])("%i compressed messages stay compressed, and are copied out of the receive buffer", (count) => {
   const chunk = Buffer.from("01000000026162".repeat(count), "hex");
   const messages = new MessageReader(BYTES_MAX, "gzip", new MemoryBudget(0)).read(chunk);
   chunk.fill(0);

@@ -40,7 +40,7 @@ export class MessageReader {
   }
 
   /**
-   * @returns the messages that are now complete. There may be thousands, so each is only made when it is wanted
+   * @returns the messages that are now complete. There may be thousands, so they are extracted lazily
    * @throws QuorateError messageTooLarge, tooManyRequests, and `internal` or `unimplemented` for invalid messages
    */
   read(chunk: Buffer): Messages {
@@ -95,7 +95,7 @@ export class MessageReader {
 
 const endOf = (buffer: Buffer, at: number): number => at + GRPC_PREFIX_BYTES + buffer.readUInt32BE(at + 1);
 
-/** A copy, which does not keep the memory of the socket. */
+/** Returns a copy, so that the socket's buffer is not retained. */
 function messageAt(buffer: Buffer, at: number): Message {
   const [from, end] = [at + GRPC_PREFIX_BYTES, endOf(buffer, at)];
   return buffer[at] === 0 ? (buffer.toString("latin1", from, end) as Bytes) : Buffer.from(buffer.subarray(from, end));

@@ -8,10 +8,10 @@ import type { RequestHead } from "../http2/header-field.ts";
 import type { Http2Stream, StreamHandler } from "../http2/http2-stream.ts";
 import type { Connection } from "./grpc-connection.ts";
 
-/** What slows a request down whose client asks for more than it reads, or sends more than fits. */
+/** The backpressure and the memory budget of a request's connection. */
 export type RequestLimits = Pick<ConnectionFacts, "whenReading" | "room">;
 
-/** Who answers these requests. */
+/** How non-gRPC requests are handled. */
 export interface OtherOptions {
   /** Handles requests other than gRPC. It has to set the handler of the stream before it returns. */
   readonly onOther: (stream: Http2Stream, socket: Socket, limits: RequestLimits) => void;
@@ -20,12 +20,12 @@ export interface OtherOptions {
   readonly bodyMs: number;
 }
 
-/** Such a request takes as long as so many frames of gRPC, nearly all of it after an `await`, where no clock is read. */
+/** The cost of one request in gRPC frames. It is estimated, since nearly all the work follows an `await` and is not timed. */
 const REQUEST_FRAMES = 16;
-/** So many bytes of its headers or its body can take as long as one more frame. */
+/** This many bytes of headers or body cost as much as one more frame. */
 const FRAME_WORTH_BYTES = 256;
 
-/** Those of all connections. Bodies are limited by bytes, not by number: a client may send the headers of many requests before any body. */
+/** Shared by all connections. Bodies are limited by bytes, not by number: a client may send many requests' headers before any body. */
 export class OtherRequests {
   readonly #options: OtherOptions;
 
@@ -63,7 +63,7 @@ export class OtherRequests {
       },
       receivedAll: () => {
         release();
-        // Its work begins now, and the ends of many bodies can arrive together.
+        // The handler starts now, and many bodies can end together.
         connection.http2.countAs(REQUEST_FRAMES + bytes / FRAME_WORTH_BYTES);
         handler.receivedAll();
       },

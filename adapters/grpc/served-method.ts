@@ -1,4 +1,4 @@
-/** A method as the server has it: how its calls start, and their counts. */
+/** A registered method: how its calls start, and their counters. */
 import { performance } from "node:perf_hooks";
 import { Histogram, REQUEST_SECONDS } from "../../core/api/histogram.ts";
 import type { Method, Service } from "../../core/api/v3/services/services.ts";
@@ -10,7 +10,7 @@ import { OK } from "./grpc-status.ts";
 export interface MethodCounts {
   readonly service: string;
   readonly method: string;
-  /** In the JSON gateway, below the prefix of the version. */
+  /** The method's paths in the JSON gateway, without the version prefix. */
   readonly paths: readonly string[];
   /** Kind of the method, as go-grpc-prometheus names it. */
   readonly type: "unary" | "server_stream" | "bidi_stream";
@@ -21,7 +21,7 @@ export interface MethodCounts {
   readonly messages: MessageCounts | null;
   /** Durations from headers to status; null for streaming methods and for those that wait for other clients. */
   readonly seconds: Histogram | null;
-  /** The durations among them whose calls failed. */
+  /** Durations of the failed calls only. */
   readonly failedSeconds: Histogram | null;
 }
 

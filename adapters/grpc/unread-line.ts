@@ -1,11 +1,11 @@
-/** Requests of a connection that wait until its client has read earlier replies. They may be cancelled before they cost anything. */
+/** Backpressure: queues a connection's requests until its client has read earlier responses. Cancelling a queued request costs nothing. */
 import { performance } from "node:perf_hooks";
 import type { Http2Connection } from "../http2/http2-connection.ts";
 
-/** Time for starting them in one turn of the event loop. */
+/** Time slice for starting requests. */
 const STARTING_MS = 2;
 
-/** A client that reads nothing for so long may be waiting for the requests in the line. */
+/** A client that reads nothing for this long may be deadlocked, waiting for the queued requests. */
 export const STALL_MS = 10_000;
 
 /** A call or a stream. */
@@ -13,7 +13,7 @@ interface Request {
   readonly isOver: boolean;
 }
 
-/** Starts them in the order in which they came. */
+/** Starts requests in order of arrival. */
 export class UnreadLine<R extends Request> {
   readonly #http2: Pick<Http2Connection, "unsent" | "isOver" | "isCancelling">;
   readonly #aheadBytesMax: number;
@@ -23,8 +23,8 @@ export class UnreadLine<R extends Request> {
   #stalled: NodeJS.Timeout | null = null;
 
   /**
-   * @param aheadBytesMax they wait while more than this is unread
-   * @param onStalled has to end the waiting requests of a client that reads nothing, since it may wait for them. Default: they go on waiting
+   * @param aheadBytesMax requests wait while more than this is unread
+   * @param onStalled must end the queued requests of a stalled client. Default: they stay queued
    */
   constructor(
     http2: Pick<Http2Connection, "unsent" | "isOver" | "isCancelling">,
@@ -40,10 +40,10 @@ export class UnreadLine<R extends Request> {
     return this.#http2.unsent > this.#aheadBytesMax;
   }
 
-  /** Starts a request when the client has read enough, but not before the frames that have arrived are handled. Never if it is over then. */
+  /** Starts a request once the client has read enough and the received frames are handled, unless it is closed by then. */
   join(request: R, start: () => void): void {
-    if (this.#waiting.push({ start, request }) === 1) this.#stalled?.refresh(); // that of earlier requests may be nearly over
-    if (this.#onStalled !== undefined) this.#stalled ??= setTimeout(() => this.#giveUp(), STALL_MS).unref();
+    if (this.#waiting.push({ start, request }) === 1) this.#stalled?.refresh(); // an earlier timeout may be about to expire
+    if (this.#onStalled !== undefined) this.#stalled ??= setTimeout(() => this.#onTimeout(), STALL_MS).unref();
     if (this.#isStarting || this.isBehind) return;
     this.#isStarting = true;
     process.nextTick(startSome, this);
@@ -54,7 +54,7 @@ export class UnreadLine<R extends Request> {
     return this.isBehind ? new Promise((resolve) => this.join(request, resolve)) : undefined;
   }
 
-  /** Call this when less is unread than before. */
+  /** Call this when the number of unread bytes has decreased. */
   sent(): void {
     this.#stalled?.refresh();
     if (this.#waiting.length === 0 || this.#isStarting) return;
@@ -62,23 +62,23 @@ export class UnreadLine<R extends Request> {
     setImmediate(startSome, this);
   }
 
-  /** Call this when a request has ended, so that such ones do not pile up while the client reads nothing. @param open those that are left */
+  /** Call this when a request has closed, so that closed ones do not accumulate. @param open number of open requests */
   ended(open: number): void {
     if (this.#waiting.length > 2 * open) this.#waiting = this.#waiting.filter(({ request }) => !request.isOver);
   }
 
-  #giveUp(): void {
+  #onTimeout(): void {
     this.#stalled = null;
     if (this.isBehind) this.#onStalled!(this.#waiting.splice(0).map(({ request }) => request));
   }
 
-  /** Starts requests for a short time. Then the client can cancel further ones. */
+  /** Starts requests for one time slice, then yields so that cancellations are read. */
   startSome(): void {
     this.#isStarting = false;
     if (this.#http2.isOver) return;
     if (this.#http2.isCancelling) return this.sent();
     const all = this.#waiting;
-    this.#waiting = []; // what is started may end, or join again
+    this.#waiting = []; // a started request may close, or be queued again
     const until = performance.now() + STARTING_MS;
     let at = 0;
     while (at < all.length && !this.isBehind && performance.now() < until) {
@@ -90,4 +90,4 @@ export class UnreadLine<R extends Request> {
   }
 }
 
-const startSome = (line: { startSome(): void }): void => line.startSome();
+const startSome = (queue: { startSome(): void }): void => queue.startSome();

@@ -34,10 +34,10 @@ describe("blocks of headers", () => {
     }
   });
 
-  test("forget the oldest fields when the table is full, or made smaller", () => {
+  test("evict the oldest fields when the table is full or shrinks", () => {
     const decode = decoderOf();
-    const kept = (n: number): string => `4003782d3${n}0176`; // x-N: v, with 36 bytes in the table
-    decode(kept(1) + kept(2));
+    const indexed = (n: number): string => `4003782d3${n}0176`; // x-N: v, with 36 bytes in the table
+    decode(indexed(1) + indexed(2));
     expect(decode("be bf")).toEqual(["x-2: v", "x-1: v"]);
     decode("3f05"); // 36 bytes, so one field
     expect(decode("be")).toEqual(["x-2: v"]);

@@ -1,13 +1,13 @@
 /**
- * Decodes blocks of headers (HPACK, RFC 7541). The client keeps a copy of the table in here, so each block must be decoded, also those of
- * requests that are refused.
+ * Decodes header blocks (HPACK, RFC 7541). The client mirrors the dynamic table, so every block must be decoded, even for a refused
+ * request.
  */
 import { Buffer } from "node:buffer";
 import { FIELD_BYTES, type Field, fieldLike, fieldOf } from "./header-field.ts";
 import { decodeHuffman } from "./huffman.ts";
 
-/** Appendix A: the fields with the numbers from 1 on. */
-const FIXED: readonly Field[] = [
+/** The static table (appendix A), starting at index 1. */
+const STATIC_TABLE: readonly Field[] = [
   [":authority", ""],
   [":method", "GET"],
   [":method", "POST"],
@@ -35,18 +35,18 @@ const TABLE_BYTES_MAX = 4096;
 /** Larger integers are malformed: no table and no block is that large. */
 const INTEGER_BYTES_MAX = 4;
 
-/** The block is malformed. The connection cannot go on, because the tables of both sides may differ. */
+/** A malformed block is a connection error, because the dynamic tables of both sides may now differ. */
 export const MALFORMED_BLOCK = new Error("malformed header block");
 
 const NOTHING = Buffer.alloc(0);
 
 export class HeaderDecoder {
   readonly #listBytesMax: number;
-  /** Oldest first. Their numbers follow those of the fixed fields, newest first. */
+  /** The dynamic table, oldest first. Its indexes follow the static table, newest first. */
   readonly #table: Field[] = [];
   #tableBytes = 0;
   #tableBytesMax = TABLE_BYTES_MAX;
-  /** The block that is being decoded, and the place in it. */
+  /** The block that is being decoded, and the offset in it. */
   #data: Buffer = NOTHING;
   #at = 0;
 
@@ -83,15 +83,16 @@ export class HeaderDecoder {
   }
 
   #literal(first: number): Field {
-    const isKept = first >= 0x40;
-    const number = this.#integer(isKept ? 6 : 4);
+    const isIndexed = first >= 0x40;
+    const number = this.#integer(isIndexed ? 6 : 4);
     const field = number === 0 ? fieldOf(this.#text(), this.#text()) : fieldLike(this.#field(number), this.#text());
-    if (isKept) this.#keep(field);
+    if (isIndexed) this.#keep(field);
     return field;
   }
 
   #field(number: number): Field {
-    const field = number <= FIXED.length ? FIXED[number - 1] : this.#table[this.#table.length - (number - FIXED.length)];
+    const field =
+      number <= STATIC_TABLE.length ? STATIC_TABLE[number - 1] : this.#table[this.#table.length - (number - STATIC_TABLE.length)];
     if (field === undefined) throw MALFORMED_BLOCK;
     return field;
   }
@@ -108,7 +109,7 @@ export class HeaderDecoder {
     this.#evict();
   }
 
-  /** A field that is larger than the table empties it, and is not kept either (section 4.4). */
+  /** A field that is larger than the table empties it, and is not stored (section 4.4). */
   #evict(): void {
     while (this.#tableBytes > this.#tableBytesMax) this.#tableBytes -= sizeOf(this.#table.shift()!);
   }

@@ -1,13 +1,13 @@
 /**
- * Encodes headers of replies (HPACK, RFC 7541 section 6). Neither a table nor Huffman codes are used: the blocks are small, most are made only
- * once, and so they are the same on all connections.
+ * Encodes response headers (HPACK, RFC 7541 section 6) without a dynamic table or Huffman coding. The blocks are small, and most can be
+ * encoded once for all connections.
  */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 
-/** Statuses that have a number of their own (appendix A). */
+/** Statuses in the static table (appendix A). */
 const STATUSES = ["200", "204", "206", "304", "400", "404", "500"];
 const FIRST_STATUS = 8;
-/** The number of the name `:status`, for all others. */
+/** The static index of the name `:status`, for other statuses. */
 const STATUS_NAME = "\x08";
 
 /**
@@ -17,8 +17,8 @@ const STATUS_NAME = "\x08";
 export function headerBlock(status: string | null, fields: readonly string[]): Bytes {
   let block = "";
   if (status !== null) {
-    const place = STATUSES.indexOf(status);
-    block = place < 0 ? STATUS_NAME + text(status) : String.fromCharCode(0x80 + FIRST_STATUS + place);
+    const index = STATUSES.indexOf(status);
+    block = index < 0 ? STATUS_NAME + text(status) : String.fromCharCode(0x80 + FIRST_STATUS + index);
   }
   for (let at = 0; at < fields.length; at += 2) block += `\0${text(fields[at]!)}${text(fields[at + 1]!)}`;
   return block as Bytes;

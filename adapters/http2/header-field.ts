@@ -18,7 +18,7 @@ export interface Field {
   readonly kind: (typeof KIND)[keyof typeof KIND];
 }
 
-/** What a field counts in addition to its characters (RFC 7541 section 4.1). */
+/** Overhead per field (RFC 7541 section 4.1). */
 export const FIELD_BYTES = 32;
 
 const NAME = /^:?[!#$%&'*+\-.^_`|~0-9a-z]+$/;
@@ -56,7 +56,7 @@ export class RequestHead {
   readonly contentLength: number | undefined;
   /** All fields, in the order in which they were sent. */
   readonly fields: readonly Field[];
-  /** Their size, with `FIELD_BYTES` for each. */
+  /** Size of all fields, including `FIELD_BYTES` for each. */
   readonly bytes: number;
 
   private constructor(fields: readonly Field[], [method, scheme, authority, path]: readonly string[], contentLength: number | undefined) {
@@ -77,10 +77,10 @@ export class RequestHead {
     for (const { name, value, kind } of fields) {
       if (kind === KIND.ordinary) isLineOver = true;
       else if (kind === KIND.pseudo) {
-        const place = PSEUDO.indexOf(name);
-        if (isLineOver || (seen & (1 << place)) !== 0) return undefined;
-        seen |= 1 << place;
-        line[place] = value;
+        const index = PSEUDO.indexOf(name);
+        if (isLineOver || (seen & (1 << index)) !== 0) return undefined;
+        seen |= 1 << index;
+        line[index] = value;
       } else if (kind === KIND.malformed || (contentLength !== undefined && contentLength !== Number(value))) return undefined;
       else {
         isLineOver = true;
@@ -88,7 +88,7 @@ export class RequestHead {
       }
     }
     const [method, scheme, , path] = line;
-    // Only CONNECT has neither scheme nor path. Nothing here can be connected to, which is for the routes to say.
+    // Only CONNECT has neither scheme nor path. The routes reject it.
     if (method === "" || ((scheme === "" || path === "") && method !== "CONNECT")) return undefined;
     return new RequestHead(fields, line, contentLength);
   }

@@ -1,4 +1,4 @@
-/** Tests the rules that a whole server never gets to see: order, windows, tables and the end of a connection. */
+/** Tests protocol details that are not visible through a whole server: order, windows, header tables and shutdown. */
 import { type AddressInfo, type Server, type Socket, connect, createServer } from "node:net";
 import { afterEach, beforeEach, describe, expect, test, onTestFinished, vi } from "vitest";
 import type { Bytes } from "../../core/bytes/bytes.ts";
@@ -125,7 +125,7 @@ afterEach(async () => {
   await new Promise((resolve) => server.close(resolve));
 });
 
-test("replies of one turn of the event loop leave in one write", async () => {
+test("responses of one event-loop iteration are sent in one write", async () => {
   const client = open();
   client.send(request(1, "/a"));
   await client.until(isEndOf(1), "the first reply");
@@ -135,11 +135,11 @@ test("replies of one turn of the event loop leave in one write", async () => {
   expect(writes).toBe(before + 1);
 });
 
-test("others have their turn between thousands of requests that come at once, which keep their order", async () => {
-  const turns = new TurnCounter();
+test("the connection yields during a burst of thousands of requests, and preserves their order", async () => {
+  const iterations = new TurnCounter();
   const seen: number[] = [];
   handle = (stream) => {
-    turns.count();
+    iterations.count();
     seen.push(stream.id);
     echo(stream);
   };
@@ -148,10 +148,10 @@ test("others have their turn between thousands of requests that come at once, wh
   client.send(...ids.map((id) => request(id, "/")));
   await client.until(isEndOf(ids.at(-1)!), "the last reply");
   expect(seen).toEqual(ids);
-  expect(turns.most).toBeLessThanOrEqual(3 * TURN_FRAMES);
+  expect(iterations.most).toBeLessThanOrEqual(3 * TURN_FRAMES);
 });
 
-test("more of them are read at once while they take no time", async () => {
+test("batches grow while requests are fast", async () => {
   const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now());
   onTestFinished(() => clock.mockRestore());
   let [inRow, most] = [0, 0];
@@ -166,24 +166,24 @@ test("more of them are read at once while they take no time", async () => {
   expect(most).toBeGreaterThan(FRAMES_AT_ONCE);
 });
 
-test("and between those of many connections", async () => {
-  const turns = new TurnCounter();
+test("the server yields between the requests of many connections", async () => {
+  const iterations = new TurnCounter();
   let nowMs = performance.now();
   const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
   onTestFinished(() => clock.mockRestore());
   handle = (stream) => {
-    turns.count();
+    iterations.count();
     nowMs += 0.1;
     echo(stream);
   };
-  const crowd = Array.from({ length: 50 }, () => open());
-  await Promise.all(crowd.map((client) => client.until(({ type }) => type === FRAME.settings, "the greeting")));
-  for (const client of crowd) client.send(...Array.from({ length: 20 }, (_, n) => request(2 * n + 1, "/")));
-  await Promise.all(crowd.map((client) => client.until(isEndOf(39), "the last reply")));
-  expect(turns.most).toBeLessThanOrEqual(200);
+  const burst = Array.from({ length: 50 }, () => open());
+  await Promise.all(burst.map((client) => client.until(({ type }) => type === FRAME.settings, "the greeting")));
+  for (const client of burst) client.send(...Array.from({ length: 20 }, (_, n) => request(2 * n + 1, "/")));
+  await Promise.all(burst.map((client) => client.until(isEndOf(39), "the last reply")));
+  expect(iterations.most).toBeLessThanOrEqual(200);
 });
 
-test("a request waits for one portion of each busy connection, however large it is", async () => {
+test("a request waits for only one batch of each busy connection", async () => {
   let nowMs = performance.now();
   const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
   onTestFinished(() => clock.mockRestore());
@@ -200,13 +200,13 @@ test("a request waits for one portion of each busy connection, however large it 
   expect(paths.findIndex((path) => path !== "/")).toBeLessThanOrEqual(4 * FRAMES_AT_ONCE);
 });
 
-test("and between few, if these take long", async () => {
-  const turns = new TurnCounter();
+test("batches end early if requests are slow", async () => {
+  const iterations = new TurnCounter();
   let nowMs = performance.now();
   const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
   onTestFinished(() => clock.mockRestore());
   handle = (stream) => {
-    turns.count();
+    iterations.count();
     nowMs++;
     echo(stream);
   };
@@ -214,16 +214,16 @@ test("and between few, if these take long", async () => {
   const client = open();
   client.send(...ids.map((id) => request(id, "/")));
   await client.until(isEndOf(ids.at(-1)!), "the last reply");
-  expect(turns.most).toBeLessThanOrEqual(100);
+  expect(iterations.most).toBeLessThanOrEqual(100);
 });
 
-test("and between few whose work follows an await", async () => {
-  const turns = new TurnCounter();
+test("batches stay small if the work of requests follows an await", async () => {
+  const iterations = new TurnCounter();
   let nowMs = performance.now();
   const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
   onTestFinished(() => clock.mockRestore());
   handle = (stream) => {
-    turns.count();
+    iterations.count();
     queueMicrotask(() => nowMs++);
     echo(stream);
   };
@@ -231,7 +231,7 @@ test("and between few whose work follows an await", async () => {
   const client = open();
   client.send(...ids.map((id) => request(id, "/")));
   await client.until(isEndOf(ids.at(-1)!), "the last reply");
-  expect(turns.most).toBeLessThanOrEqual(3 * FRAMES_AT_ONCE); // the counter's turns end within those of the server
+  expect(iterations.most).toBeLessThanOrEqual(3 * FRAMES_AT_ONCE); // the counter's iterations are offset from the server's
 });
 
 describe("header tables", () => {
@@ -278,7 +278,7 @@ describe("header tables", () => {
 });
 
 describe("windows", () => {
-  test("of the connection are given back for data that nobody gets", async () => {
+  test("of the connection are replenished for discarded data", async () => {
     handle = (stream) => stream.reset(8);
     const client = open();
     const data = Buffer.alloc(16_384);
@@ -288,10 +288,10 @@ describe("windows", () => {
     handle = echo;
     client.send(request(3, "/"));
     await client.until(isEndOf(3), "a reply");
-    expect(client.frames.filter(({ type }) => type === FRAME.rstStream)).toHaveLength(1); // the rest was on its way
+    expect(client.frames.filter(({ type }) => type === FRAME.rstStream)).toHaveLength(1); // the remainder was in flight
   });
 
-  test("let a stream wait for its handler without holding up others, or any further memory", async () => {
+  test("let a stream wait for its handler without blocking others or using more memory", async () => {
     const [taken, over]: [number[], number[]] = [[], []];
     let slow: Http2Stream | undefined;
     handle = (stream) => {
@@ -312,7 +312,7 @@ describe("windows", () => {
     expect(taken).toEqual([]);
   });
 
-  test("hold for bytes that are not copied, which come after text and before the end", async () => {
+  test("apply to zero-copy data, which is sent after strings and before the end", async () => {
     const memory = Buffer.from(Array.from({ length: 50_000 }, (_, n) => n % 251));
     handle = (stream) => {
       stream.respond(replyHeaders("200", []), false);
@@ -331,7 +331,7 @@ describe("windows", () => {
     expect(connection.unsent).toBe(0);
   });
 
-  test("keep nothing of such bytes for a stream that was reset", async () => {
+  test("retain no zero-copy data of a stream that was reset", async () => {
     handle = (stream) => {
       stream.respond(replyHeaders("200", []), false);
       stream.writeMemory(new Uint8Array(1_000));
@@ -345,7 +345,7 @@ describe("windows", () => {
     expect(connection.unsent).toBe(0);
   });
 
-  test("keep no streams that were reset while they waited for that of the connection", async () => {
+  test("retain no streams that were reset while they waited for the connection window", async () => {
     handle = (stream) => {
       stream.respond(replyHeaders("200", []), false);
       stream.writeMemory(new Uint8Array(100_000));
@@ -359,7 +359,7 @@ describe("windows", () => {
     expect(connection.isClear).toBe(true);
   });
 
-  test("that the client makes smaller or larger hold for replies that have begun", async () => {
+  test("that the client resizes apply to responses in progress", async () => {
     handle = (stream) => {
       stream.respond(replyHeaders("200", []), false);
       stream.write("x".repeat(100_000) as Bytes);
@@ -381,7 +381,7 @@ describe("windows", () => {
 });
 
 describe("the end of a connection", () => {
-  test("lets requests be answered that were on their way, and refuses later ones", async () => {
+  test("serves requests that were in flight, and refuses later ones", async () => {
     const client = open();
     let answer = (): void => {};
     handle = (stream) => answered(stream, { receivedAll: () => (answer = () => stream.respond(replyHeaders("204", []), true)) });
@@ -426,7 +426,7 @@ describe("the end of a connection", () => {
     expect(paths).toEqual(["/last"]);
   });
 
-  test("waits for requests that are read after a break", async () => {
+  test("waits for requests in deferred frames", async () => {
     let requests = 0;
     handle = (stream) => (requests++, stream.respond(replyHeaders("200", []), true));
     const client = open();
@@ -436,7 +436,7 @@ describe("the end of a connection", () => {
     expect(requests).toBe(3 * TURN_FRAMES);
   });
 
-  test("tells the client its error before the connection is closed", async () => {
+  test("sends the error to the client before closing", async () => {
     const client = open();
     client.send(frame(FRAME.data, 0, 0, Buffer.alloc(1)));
     const { payload } = await client.until(({ type }) => type === FRAME.goaway, "the reason");

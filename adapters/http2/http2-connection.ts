@@ -1,10 +1,9 @@
 /**
- * The server's side of an HTTP/2 connection (RFC 9113): handles frames, keeps the rules of the protocol, and collects what is sent in one turn
- * of the event loop into one write.
+ * The server side of an HTTP/2 connection (RFC 9113). It handles frames, enforces the protocol, and coalesces the output of one tick into
+ * one write.
  *
- * What a client can make the server do or keep is bounded: streams, headers, bodies that nobody takes, replies that it does not read, and
- * frames that cost work but carry nothing. Each limit was the way of a known attack. A client that breaks the rules for a stream loses the
- * stream, and one that breaks those for the connection loses that.
+ * Streams, headers, unconsumed bodies, unread responses and frames without payload are all limited; each limit answers a known attack. A
+ * stream error resets the stream, and a connection error closes the connection.
  */
 import { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
@@ -33,17 +32,17 @@ import { Http2Stream, STREAM_WINDOW, type StreamOwner } from "./http2-stream.ts"
 import { StreamTable } from "./stream-table.ts";
 import type { Scheduler } from "../../core/flow/scheduler.ts";
 
-/** Handles what happens on a connection. */
+/** Callbacks for the events of a connection. */
 export interface ConnectionHost {
-  /** A request has begun. Its stream needs a handler when this returns. */
+  /** A request has arrived. Its stream needs a handler when this returns. */
   request(stream: Http2Stream): void;
-  /** Its stream is over. */
+  /** A request's stream has closed. */
   over?(stream: Http2Stream): void;
   /** The client has sent a ping, which is answered. */
   pinged(): void;
-  /** A part of what was waiting has been sent, or is not wanted any more. */
+  /** Buffered response data was sent or discarded. */
   sent(): void;
-  /** Called once. All streams are over. */
+  /** Called once, after all streams have closed. */
   closed(): void;
 }
 
@@ -52,9 +51,9 @@ export interface ConnectionLimits {
   readonly streamsMax: number;
   /** Counts replies that the client has not read. */
   readonly unsentBytes: MemoryBudget;
-  /** Counts data of requests that nobody has taken. */
+  /** Counts request data that no handler has consumed. */
   readonly heldBytes: MemoryBudget;
-  /** Time for the client's first settings. */
+  /** Timeout for the client's connection preface, up to its first SETTINGS frame. */
   readonly greetingMs: number;
   /** Shared by all connections. */
   readonly scheduler: Scheduler;
@@ -62,34 +61,34 @@ export interface ConnectionLimits {
 
 /** Maximum size of a request's headers, with 32 bytes for each field. */
 const HEADER_LIST_BYTES_MAX = 64 * 1024;
-/** The same for what is sent, and for the number of frames that it may take. */
+/** Limits for an encoded header block: its size and its number of frames. */
 const HEADER_BLOCK_BYTES_MAX = 64 * 1024;
 const HEADER_FRAMES_MAX = 32;
-/** What the client may send on all streams before it is read. It is read at once, so this only has to cover the way to the client and back. */
+/** The connection's receive window. Data is read immediately, so it only has to cover one round trip. */
 const CONNECTION_WINDOW = 4 * 1024 * 1024;
-/** While nobody takes more than this, the client may not send further data on any stream. */
+/** The receive window is not replenished while more than this is unconsumed. */
 const HELD_BYTES_MAX = 16 * 1024 * 1024;
 const FIRST_WINDOW = 65_535;
 const FIRST_TABLE_BYTES = 4096;
 /** Larger frames would not be faster, and other streams would have to wait for them. */
 const SENT_FRAME_BYTES_MAX = 64 * 1024;
-/** More is handed to the socket at once, to learn whether the client reads it. */
+/** Output beyond this size is flushed immediately, to detect backpressure. */
 const OUT_BYTES_MAX = 64 * 1024;
-/** The same for data that is not copied, of which a write can take more at little cost. */
+/** The flush threshold for zero-copy data, where larger writes are cheap. */
 const PART_BYTES_MAX = 256 * 1024;
-/** Number of frames that waiting streams send without a break. */
+/** Number of frames that queued streams send before yielding. */
 export const SENT_AT_ONCE = 128;
-/** Answers to pings and settings, which no window limits, for a client that does not read. */
+/** Limits the socket's write buffer, because flow control does not cover acknowledgements of pings and settings. */
 const UNREAD_BYTES_MAX = 4 * 1024 * 1024;
-/** Resets and other frames that make work and carry nothing: at once, and a second. Clients that cancel many calls stay far below. */
-const IDLE_FRAMES_AT_ONCE = 10_000;
+/** Burst and rate limit for resets and other frames without payload. Clients that cancel many calls stay far below. */
+const IDLE_FRAMES_BURST = 10_000;
 const IDLE_FRAMES_PER_SECOND = 2_000;
 /** Number of streams that were reset and whose later frames are ignored. */
 const RESET_STREAMS_MAX = 1_000;
-/** Time for a client to notice a reply while it is still sending. */
-const NOTICE_MS = 100;
-/** Time for the client to read why its connection ends. */
-const FAREWELL_MS = 1_000;
+/** Delay of a reset, so that a client that is still sending sees the response first. */
+const RESET_DELAY_MS = 100;
+/** Time for the client to read the GOAWAY frame. */
+const LINGER_MS = 1_000;
 const PING_BYTES = 8;
 
 /** Headers that arrive in several frames. */
@@ -103,7 +102,7 @@ interface Block {
 
 export class Http2Connection implements StreamOwner, FrameTaker {
   readonly socket: Socket;
-  /** Number of bytes of replies that are waiting until the client reads. */
+  /** Response bytes that are buffered until the client reads. */
   unsent = 0;
   /** Number of frames with headers or data, sent and received. */
   moved = 0;
@@ -113,8 +112,8 @@ export class Http2Connection implements StreamOwner, FrameTaker {
   readonly #limits: ConnectionLimits;
   readonly #streams = new StreamTable();
   readonly #headers = new HeaderDecoder(HEADER_LIST_BYTES_MAX);
-  readonly #idleFrames = new Allowance(IDLE_FRAMES_AT_ONCE, IDLE_FRAMES_PER_SECOND);
-  readonly #greeting: NodeJS.Timeout;
+  readonly #idleFrames = new Allowance(IDLE_FRAMES_BURST, IDLE_FRAMES_PER_SECOND);
+  readonly #prefaceTimeout: NodeJS.Timeout;
   readonly #frames: FrameReader;
   #hasSettings = false;
   #block: Block | null = null;
@@ -126,24 +125,24 @@ export class Http2Connection implements StreamOwner, FrameTaker {
   /** Precedes the next block of headers, to confirm that its table is empty. */
   #headerPrefix = "";
   #hasHeaderTable = true;
-  /** What the client may still send on all streams, and what it has to be allowed again. */
-  #room = FIRST_WINDOW;
-  #taken = 0;
+  /** The remaining receive window, and the consumed bytes that the next WINDOW_UPDATE returns. */
+  #receiveWindow = FIRST_WINDOW;
+  #consumed = 0;
   #heldBytes = 0;
-  /** Frames to write at the end of this turn. */
+  /** Frames to write at the end of this tick. */
   #out = "";
-  /** What precedes them if there is data that is not copied, and the size of that data. */
+  /** Output with zero-copy data, which precedes `#out`, and the size of that data. */
   #parts: (string | Uint8Array)[] = [];
   #partBytes = 0;
   #willFlush = false;
-  /** The socket has more than the client has read. */
+  /** Whether the socket is waiting for `drain`. */
   #isBlocked = false;
-  /** Streams with data to send, in the order of their turns. */
+  /** Streams with data to send, in round-robin order. */
   #waiting: Http2Stream[] = [];
   #sendsLeft = SENT_AT_ONCE;
   #pings: (() => void)[] = [];
   #isClosing = false;
-  /** New requests are ignored, and the client knows it. */
+  /** The final GOAWAY was sent, so new requests are ignored. */
   #isLast = false;
   #isOver = false;
 
@@ -152,7 +151,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
     this.#host = host;
     this.#limits = limits;
     const frames = (this.#frames = new FrameReader(this, limits.scheduler));
-    this.#greeting = setTimeout(() => socket.destroy(), limits.greetingMs).unref();
+    this.#prefaceTimeout = setTimeout(() => socket.destroy(), limits.greetingMs).unref();
     this.put(
       settingsFrame([
         [SETTING.streamsMax, limits.streamsMax],
@@ -166,8 +165,8 @@ export class Http2Connection implements StreamOwner, FrameTaker {
       this.#isBlocked = false;
       this.#sendWaiting();
     });
-    // A client that has closed its side can neither open windows nor acknowledge, so its connection is over, as in Go's servers.
-    // What it has sent is read first.
+    // A half-closed client can neither open windows nor acknowledge, so the connection is closed, as in Go's servers. Deferred frames are
+    // read first.
     const end = (): void => void (frames.willRead ? setImmediate(end) : socket.destroy());
     socket.once("end", end);
     socket.on("error", () => {}); // `close` follows
@@ -184,12 +183,12 @@ export class Http2Connection implements StreamOwner, FrameTaker {
     return this.#frames.keptBytes + (this.#block?.bytes ?? 0);
   }
 
-  /** Whether nothing is sent or read any more. Streams may learn that later. */
+  /** Whether the connection has stopped sending and reading. Its streams may be notified later. */
   get isOver(): boolean {
     return this.#isOver;
   }
 
-  /** Lets the current requests end, and then closes the connection. Requests that are on their way are still handled (section 6.8). */
+  /** Shuts down gracefully: open requests complete, including those still in flight (section 6.8). */
   close(): void {
     if (this.#isClosing || this.#isOver) return;
     this.#isClosing = true;
@@ -202,40 +201,40 @@ export class Http2Connection implements StreamOwner, FrameTaker {
   }
 
   #endIfIdle(): void {
-    if (this.#isLast && this.#streams.size === 0 && !this.#isOver) this.#leave();
+    if (this.#isLast && this.#streams.size === 0 && !this.#isOver) this.#shutDown();
   }
 
   /** Ends the connection because of an error of the client. */
   fail(code: Code, text = ""): void {
     if (this.#isOver) return;
     this.put(frame(FRAME.goAway, 0, 0, uint32(this.#lastId) + uint32(code) + text));
-    this.#leave();
+    this.#shutDown();
   }
 
-  /** Closes the connection, but leaves the client the time to read what was sent. What it still sends is ignored. */
-  #leave(): void {
+  /** Closes the connection, but gives the client time to read the output. Further input is ignored. */
+  #shutDown(): void {
     this.#flush();
     this.#isOver = true;
     this.#abandonAll();
     this.socket.end();
-    const cut = setTimeout(() => this.socket.destroy(), FAREWELL_MS).unref();
-    this.socket.once("close", () => clearTimeout(cut));
+    const timeout = setTimeout(() => this.socket.destroy(), LINGER_MS).unref();
+    this.socket.once("close", () => clearTimeout(timeout));
   }
 
   #closed(): void {
-    clearTimeout(this.#greeting);
+    clearTimeout(this.#prefaceTimeout);
     this.#isOver = true;
     this.#abandonAll(() => this.#host.closed());
   }
 
-  /** In turns, since the handlers of 100,000 streams take seconds to end. Those that still wait come first, or they might get a lock. */
+  /** Closes streams in batches, since 100,000 take seconds. Streams without a response go first, or they might acquire a lock. */
   #abandonAll(done?: () => void): void {
     const all = this.#streams.all();
     const ordered = all.filter((stream) => !stream.hasResponded).concat(all.filter((stream) => stream.hasResponded));
     this.#limits.scheduler.forEach("request", `${this.socket.remoteAddress} ends`, ordered, (stream) => stream.abandon(), done);
   }
 
-  /** Asks whether the client is still there. @param answered called with the answer, if one comes */
+  /** Sends a ping. @param answered called if the client acknowledges it */
   ping(answered: () => void): void {
     this.#pings.push(answered);
     this.put(frame(FRAME.ping, 0, 0, "\0".repeat(PING_BYTES)));
@@ -280,7 +279,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
 
   putReset(stream: number, code: Code, isLate = false): void {
     const reset = frame(FRAME.resetStream, 0, stream, uint32(code));
-    if (isLate) setTimeout(() => this.put(reset), NOTICE_MS).unref();
+    if (isLate) setTimeout(() => this.put(reset), RESET_DELAY_MS).unref();
     else this.put(reset);
     this.#resetStreams.add(stream);
     if (this.#resetStreams.size <= RESET_STREAMS_MAX) return;
@@ -292,7 +291,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
     this.#sendWaiting();
   }
 
-  /** Streams with waiting data send one frame each, in turns. */
+  /** Queued streams send one frame each, round-robin. */
   #sendWaiting(): void {
     while (this.#waiting.length > 0 && this.#canSendData) {
       const round = this.#waiting.splice(0, SENT_AT_ONCE);
@@ -304,7 +303,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
     }
   }
 
-  /** One frame of the client can make room for all streams, whose handlers then go on. */
+  /** Yields, because a single frame from the client can unblock all streams and their handlers. */
   #sendLater(): void {
     this.#limits.scheduler.enqueue("request", `${this.socket.remoteAddress} sends`, () => {
       this.#sendsLeft = SENT_AT_ONCE;
@@ -316,7 +315,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
     return !this.#isBlocked && this.#sendsLeft > 0 && this.window > 0 && !this.#isOver;
   }
 
-  /** Called at the end of each turn in which something was sent. */
+  /** Called at the end of each tick that produced output. */
   flushTurn(): void {
     this.#willFlush = false;
     this.#flush();
@@ -332,16 +331,16 @@ export class Http2Connection implements StreamOwner, FrameTaker {
     if (socket.writableLength > UNREAD_BYTES_MAX) socket.destroy();
   }
 
-  /** Writes all in one call of the system. @returns false if `drain` has to be waited for */
+  /** Writes all parts in one system call. @returns false if the caller must wait for `drain` */
   #writeParts(last: string): boolean {
     const { socket } = this;
     const parts = this.#parts;
     [this.#parts, this.#partBytes] = [[], 0];
     socket.cork();
     for (const part of parts) socket.write(part, "latin1");
-    const hasRoom = socket.write(last, "latin1");
+    const isWritable = socket.write(last, "latin1");
     socket.uncork();
-    return hasRoom;
+    return isWritable;
   }
 
   countUnsent(bytes: number): void {
@@ -362,7 +361,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
 
   removed(stream: Http2Stream): void {
     this.#streams.delete(stream);
-    // They would stay until the client reads again. Not one at a time, since each takes a look at all.
+    // Closed streams would stay queued until the client reads again. They are removed in bulk, since each removal scans the queue.
     if (this.#waiting.length > 2 * this.#streams.size) this.#waiting = this.#waiting.filter(({ isOver }) => !isOver);
     this.#host.over?.(stream);
     this.#endIfIdle();
@@ -370,12 +369,12 @@ export class Http2Connection implements StreamOwner, FrameTaker {
 
   // ---- receiving
 
-  /** Whether the next of the frames that have arrived, but were left for a later turn, cancels a stream. */
+  /** Whether the next deferred frame cancels a stream. */
   get isCancelling(): boolean {
     return this.#frames.nextType === FRAME.resetStream;
   }
 
-  /** Reads so many frames fewer before the next break, because the request that has just begun makes as much work. */
+  /** Shortens the current batch by this many frames, to account for an expensive request. */
   countAs(frames: number): void {
     this.#frames.countAs(frames);
   }
@@ -395,7 +394,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
       case FRAME.resetStream:
         return this.#reset(id, to - from);
       case FRAME.settings:
-        if (this.#streams.size > FRAMES_AT_ONCE) this.#frames.takeBreak(); // they can concern every stream
+        if (this.#streams.size > FRAMES_AT_ONCE) this.#frames.takeBreak(); // settings can affect every stream
         return this.#settings(flags, id, bytes, from, to);
       case FRAME.ping:
         return this.#ping(flags, id, bytes, from, to);
@@ -416,7 +415,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
     return this.#idleFrames.take(performance.now()) ? CODE.none : CODE.enhanceYourCalm;
   }
 
-  /** Ends a stream because of an error of the client. It may repeat that as often as it may reset streams. */
+  /** Resets a stream after a client error. This counts against the same rate limit as the client's own resets. */
   #refuse(id: number, code: Code): Code {
     const stream = this.#streams.get(id);
     if (stream !== null) stream.reset(code);
@@ -428,9 +427,9 @@ export class Http2Connection implements StreamOwner, FrameTaker {
     if (id === 0 || id > this.#lastId) return CODE.protocol;
     const counted = to - from;
     this.moved++;
-    this.#room -= counted;
-    if (this.#room < 0) return CODE.flowControl;
-    this.#taken += counted;
+    this.#receiveWindow -= counted;
+    if (this.#receiveWindow < 0) return CODE.flowControl;
+    this.#consumed += counted;
     const padding = (flags & FLAG.padded) === 0 ? 0 : 1 + (bytes[from] ?? 0);
     if (padding > counted) return CODE.protocol;
     const isLast = (flags & FLAG.endStream) !== 0;
@@ -447,16 +446,16 @@ export class Http2Connection implements StreamOwner, FrameTaker {
     return result;
   }
 
-  /** Lets the client send as much again as has arrived, unless too much of it is waiting for its handlers. */
+  /** Replenishes the receive window, unless too much data is waiting for handlers. */
   #allowMore(): void {
-    if (this.#taken >= CONNECTION_WINDOW / 2 && this.#heldBytes <= HELD_BYTES_MAX) {
-      this.#allow(this.#taken);
-      this.#taken = 0;
+    if (this.#consumed >= CONNECTION_WINDOW / 2 && this.#heldBytes <= HELD_BYTES_MAX) {
+      this.#allow(this.#consumed);
+      this.#consumed = 0;
     }
   }
 
   #allow(bytes: number): void {
-    this.#room += bytes;
+    this.#receiveWindow += bytes;
     this.put(frame(FRAME.windowUpdate, 0, 0, uint32(bytes)));
   }
 
@@ -539,7 +538,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
     if (length !== 4) return CODE.frameSize;
     if (id === 0 || id > this.#lastId) return CODE.protocol;
     this.#streams.get(id)?.abandon();
-    this.#resetStreams.delete(id); // what follows was not sent before the client knew of the end
+    this.#resetStreams.delete(id); // the client knows that the stream is closed, so later frames are errors
     return this.#mayIdle();
   }
 
@@ -560,7 +559,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
     const more = bytes.readUInt32BE(from) & INT31_MAX;
     if (id !== 0) {
       const stream = this.#streams.get(id);
-      if (stream === null) return CODE.none; // sent before the client knew that the stream was over
+      if (stream === null) return CODE.none; // sent before the client knew that the stream was closed
       if (more === 0) return this.#refuse(id, CODE.protocol);
       return stream.widen(more) ? CODE.none : this.#refuse(id, CODE.flowControl);
     }
@@ -585,7 +584,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
     if (more !== 0 && !this.#streams.all().every((stream) => stream.widen(more))) return CODE.flowControl;
     if (!this.#hasSettings) {
       this.#hasSettings = true;
-      clearTimeout(this.#greeting);
+      clearTimeout(this.#prefaceTimeout);
     }
     this.put(frame(FRAME.settings, FLAG.ack, 0, ""));
     return this.#mayIdle();
@@ -594,7 +593,7 @@ export class Http2Connection implements StreamOwner, FrameTaker {
   #setting(name: number, value: number): Code {
     switch (name) {
       case SETTING.headerTableSize:
-        // Headers are sent without a table. A client that wants a smaller one has to be told so (RFC 7541 section 4.2).
+        // Responses use no dynamic table, but a smaller size must still be acknowledged (RFC 7541 section 4.2).
         if (value < FIRST_TABLE_BYTES && this.#hasHeaderTable) {
           this.#hasHeaderTable = false;
           this.#headerPrefix = "\x20";

@@ -3,7 +3,7 @@ import { ascii } from "../../core/bytes/bytes.ts";
 import type { RequestHead } from "./header-field.ts";
 import { Http2Stream, type StreamOwner } from "./http2-stream.ts";
 
-/** A stream on a connection that is blocked, so that frames are only sent when the test asks for one. */
+/** A stream on a blocked connection, so that the test decides when a frame is sent. */
 function blocked(frameBytesMax: number) {
   const seen = { unsent: 0, frames: [] as string[] };
   const owner = {
@@ -18,14 +18,14 @@ function blocked(frameBytesMax: number) {
   return { seen, stream: new Http2Stream(1, {} as RequestHead, owner as unknown as StreamOwner, 1_000) };
 }
 
-test.each([1, 2, 3, 4, 5, 100])("writes that wait are sent in order, in full frames of %d bytes", (size) => {
+test.each([1, 2, 3, 4, 5, 100])("buffered writes are sent in order, in full frames of %d bytes", (size) => {
   const { seen, stream } = blocked(size);
   for (const text of ["abc", "", "de", "fghi"]) stream.write(ascii(text));
   while (stream.sendFrame());
   expect(seen).toEqual({ unsent: 0, frames: "abcdefghi".match(new RegExp(`.{1,${size}}`, "g")) });
 });
 
-test("what was never sent no longer counts when the stream is over", () => {
+test("unsent data is released when the stream closes", () => {
   const { seen, stream } = blocked(2);
   for (const text of ["abc", "defg"]) stream.write(ascii(text));
   stream.sendFrame();

@@ -1,6 +1,6 @@
 /**
- * A request and its reply on an HTTP/2 connection. Data goes out as far as the client's windows and the socket allow; the rest waits here.
- * Data comes in as fast as the handler takes it (RFC 9113 section 5).
+ * A request and its response on an HTTP/2 connection. Output beyond the send windows or the socket's capacity is buffered here. Input
+ * arrives only as fast as the handler consumes it (RFC 9113 section 5).
  */
 import type { Buffer } from "node:buffer";
 import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
@@ -9,42 +9,42 @@ import { CODE, type Code, FLAG, FRAME, INT31_MAX, frame, uint32 } from "./frames
 import type { RequestHead } from "./header-field.ts";
 import { holdChunk } from "./own-buffers.ts";
 
-/** Receives what the client sends. */
+/** Receives the request body. */
 export interface StreamHandler {
   /** A part of the body. */
   received(chunk: Buffer): void;
   /** The body is complete. */
   receivedAll(): void;
-  /** Called once, as the last: the reply was sent, or the stream was reset, or the connection is closed. */
+  /** The last callback, called once: the response was sent, the stream was reset, or the connection closed. */
   streamOver(): void;
 }
 
 /** What a stream needs from its connection. */
 export interface StreamOwner {
-  /** What the client accepts on all streams together, in bytes. */
+  /** The connection's send window, in bytes. */
   readonly window: number;
   /** Maximum size of a frame's payload. */
   readonly frameBytesMax: number;
   /** Whether data can be sent at once, as far as the windows allow it. */
   readonly isClear: boolean;
-  /** Whether its unread replies exceed a limit by themselves, so that its client is to blame. */
+  /** Whether this connection's unread responses alone exceed the budget. */
   readonly hasTooMuchUnsent: boolean;
   /** Sends frames, in order. */
   put(frames: string): void;
   putHeaders(block: Bytes, stream: number, endsStream: boolean): void;
   /** Sends a frame of data. */
   putData(stream: number, data: Bytes | Uint8Array): void;
-  /** Resets a stream. What the client has sent on it in the meantime will be ignored. */
+  /** Resets a stream. Frames that are still in flight on it will be ignored. */
   putReset(stream: number, code: Code, isLate?: boolean): void;
   /** Calls `sendFrame` when data can be sent. */
   queue(stream: Http2Stream): void;
-  /** Counts data that this side holds: received and not taken yet, or not sent yet. */
+  /** Count buffered data: received but not consumed, and written but not sent. */
   countHeld(bytes: number): void;
   countUnsent(bytes: number): void;
   removed(stream: Http2Stream): void;
 }
 
-/** What the client may send on a stream before the handler has taken it. */
+/** The receive window of a stream. */
 export const STREAM_WINDOW = 256 * 1024;
 
 const IGNORED: StreamHandler = { received: () => {}, receivedAll: () => {}, streamOver: () => {} };
@@ -59,25 +59,25 @@ export class Http2Stream {
    * report the reset instead of the reply.
    */
   resetsLate = false;
-  /** As how many calls the host counts it. */
+  /** How much the stream counts against the host's call limit. */
   weight = 0;
-  /** Set by whoever handles the request, before anything else. */
+  /** The host sets it as soon as the request arrives. */
   handler: StreamHandler = IGNORED;
   readonly #owner: StreamOwner;
-  /** What the client accepts. Negative if it has made its windows smaller. */
+  /** The send window. It can be negative after the client shrinks its windows. */
   #window: number;
   #unsent: Bytes = EMPTY;
-  /** Follows that. It is not joined to it, because other streams may have the same text, and each would get a copy. */
+  /** Follows `#unsent`. Concatenating them would copy a string that other streams may share. */
   #unsentTail: Bytes = EMPTY;
-  /** Follows both. */
+  /** Zero-copy data, sent after both strings. */
   #unsentMemory: Uint8Array | null = null;
-  /** The last headers, while data before them is waiting; null if the reply is not complete. */
+  /** The trailers, until the data before them is sent; null if the response is not complete. */
   #ending: Bytes | null = null;
   #onDrain: (() => void) | null = null;
   #isQueued = false;
-  /** What the client may still send, and what it has to be allowed again. */
-  #room = STREAM_WINDOW;
-  #taken = 0;
+  /** The remaining receive window, and the consumed bytes that the next WINDOW_UPDATE returns. */
+  #receiveWindow = STREAM_WINDOW;
+  #consumed = 0;
   /** Announced size of the rest of the body; NaN if it was not announced. */
   #bodyLeft: number;
   /** Parts of the body that arrived while the stream was paused. */
@@ -85,11 +85,11 @@ export class Http2Stream {
   #isPaused = true;
   #hasAll = false;
   #hasResponded = false;
-  /** The handler knows that it has all. */
+  /** Whether `receivedAll` was called. */
   #hasEnded = false;
   #isOver = false;
 
-  /** Streams begin paused. @param window what the client accepts */
+  /** Streams start paused. @param window the initial send window */
   constructor(id: number, head: RequestHead, owner: StreamOwner, window: number) {
     this.id = id;
     this.head = head;
@@ -98,7 +98,7 @@ export class Http2Stream {
     this.#bodyLeft = head.contentLength ?? Number.NaN;
   }
 
-  /** Whether nothing can be sent or received any more. */
+  /** Whether the stream is closed in both directions. */
   get isOver(): boolean {
     return this.#isOver;
   }
@@ -108,7 +108,7 @@ export class Http2Stream {
     return this.#hasAll;
   }
 
-  /** Whether no part of a body is left to be taken. A request that has waited can have all, and still a body. */
+  /** Whether the whole body was received and consumed. A queued request can be complete and still have a buffered body. */
   get isExhausted(): boolean {
     return this.#hasAll && this.#held === null;
   }
@@ -122,7 +122,7 @@ export class Http2Stream {
     return this.#hasResponded;
   }
 
-  /** Whether its data waits for the client, and there is no room for that. */
+  /** Whether the stream has unsent data while its connection exceeds the budget. */
   get isOverLimit(): boolean {
     return this.#hasUnsent && this.#owner.hasTooMuchUnsent;
   }
@@ -157,7 +157,7 @@ export class Http2Stream {
   }
 
   /**
-   * Writes bytes without copying them. Nobody may change them afterwards.
+   * Writes bytes without copying them. They must not be modified afterwards.
    * @returns false if the client is slow: nothing may be written before `onDrain`
    */
   writeMemory(memory: Uint8Array): boolean {
@@ -172,7 +172,7 @@ export class Http2Stream {
     return this.#unsent !== EMPTY || this.#unsentMemory !== null;
   }
 
-  /** Takes the next bytes to be sent, at most so many. */
+  /** Dequeues up to `bytes` of unsent data. */
   #takeUnsent(bytes: number): Bytes | Uint8Array {
     const [text, tail, memory] = [this.#unsent, this.#unsentTail, this.#unsentMemory];
     if (tail !== EMPTY && bytes >= text.length) {
@@ -217,7 +217,7 @@ export class Http2Stream {
     this.#owner.queue(this);
   }
 
-  /** Called by the connection when it can send data. @returns whether there is more that the client accepts */
+  /** Called by the connection when it can send data. @returns whether the window allows more buffered data to be sent */
   sendFrame(): boolean {
     const { window, frameBytesMax } = this.#owner;
     const part = this.#takeUnsent(Math.max(0, Math.min(this.#window, window, frameBytesMax)));
@@ -236,7 +236,7 @@ export class Http2Stream {
     return false;
   }
 
-  /** The client accepts more, or less. @returns false if that is more than the protocol allows */
+  /** Adjusts the send window. @returns false if it exceeds the protocol's maximum */
   widen(bytes: number): boolean {
     this.#window += bytes;
     if (this.#window > INT31_MAX) return false;
@@ -272,11 +272,11 @@ export class Http2Stream {
    * @returns the error of the client, if there is one
    */
   receive(chunk: Buffer, counted: number, isLast: boolean): Code {
-    this.#room -= counted;
+    this.#receiveWindow -= counted;
     this.#bodyLeft -= chunk.length;
-    if (this.#room < 0) return CODE.flowControl;
+    if (this.#receiveWindow < 0) return CODE.flowControl;
     if (this.#bodyLeft < 0 || (isLast && this.#bodyLeft > 0)) return CODE.protocol;
-    this.#taken += counted - chunk.length;
+    this.#consumed += counted - chunk.length;
     this.#hasAll = isLast;
     if (chunk.length > 0) {
       if (this.#isStopped || this.#held !== null) this.#hold(chunk);
@@ -300,11 +300,11 @@ export class Http2Stream {
   }
 
   #pass(chunk: Buffer): void {
-    this.#taken += chunk.length;
-    if (this.#taken >= STREAM_WINDOW / 2 && !this.#hasAll) {
-      this.#owner.put(frame(FRAME.windowUpdate, 0, this.id, uint32(this.#taken)));
-      this.#room += this.#taken;
-      this.#taken = 0;
+    this.#consumed += chunk.length;
+    if (this.#consumed >= STREAM_WINDOW / 2 && !this.#hasAll) {
+      this.#owner.put(frame(FRAME.windowUpdate, 0, this.id, uint32(this.#consumed)));
+      this.#receiveWindow += this.#consumed;
+      this.#consumed = 0;
     }
     this.handler.received(chunk);
   }

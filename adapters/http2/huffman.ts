@@ -17,15 +17,15 @@ const BYTES = new Uint8Array(256);
 /** For each length: its first code, the number of codes, and where their bytes begin in `BYTES`. */
 const FIRST = new Int32Array(LONGEST + 1);
 const COUNT = new Int32Array(LONGEST + 1);
-const PLACE = new Int32Array(LONGEST + 1);
+const OFFSET = new Int32Array(LONGEST + 1);
 
 let [next, place] = [0, 0];
 for (let length = 1; length <= LONGEST; length++) {
   next *= 2;
   FIRST[length] = next;
-  PLACE[length] = place;
+  OFFSET[length] = place;
   for (let byte = 0; byte < LENGTHS.length; byte++) if (Number.parseInt(LENGTHS[byte]!, 36) === length) BYTES[place++] = byte;
-  COUNT[length] = place - PLACE[length]!;
+  COUNT[length] = place - OFFSET[length]!;
   next += COUNT[length]!;
 }
 
@@ -47,7 +47,7 @@ export function decodeHuffman(data: Uint8Array, from: number, to: number): strin
       code = (code << 1) | ((byte >> bit) & 1);
       const offset = code - FIRST[++length]!;
       if (offset < COUNT[length]!) {
-        decoded[size++] = BYTES[PLACE[length]! + offset]!;
+        decoded[size++] = BYTES[OFFSET[length]! + offset]!;
         code = length = 0;
       } else if (length === LONGEST) return undefined;
     }

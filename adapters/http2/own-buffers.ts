@@ -1,4 +1,4 @@
-/** Keeps data from a socket without what was read with it. A small part would keep all of that in memory, and so would a part of Node's pool. */
+/** Buffers socket data compactly. A small slice would retain its whole read buffer, or a whole slab of Node's pool. */
 import { Buffer } from "node:buffer";
 import { addPiece } from "../../core/bytes/chunks.ts";
 
@@ -9,7 +9,7 @@ function copyOf(all: readonly Buffer[]): Buffer {
   return copy;
 }
 
-/** Adds a chunk to those that are held, which then take little more memory than their bytes. */
+/** Appends a chunk, copying where needed so that the list retains little more than its bytes. */
 export function holdChunk(held: Buffer[], chunk: Buffer): void {
   addPiece(held, chunk, copyOf);
   if (held.at(-1) === chunk && chunk.length * 2 < chunk.buffer.byteLength) held[held.length - 1] = copyOf([chunk]);

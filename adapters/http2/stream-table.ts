@@ -6,11 +6,11 @@
  */
 import type { Http2Stream } from "./http2-stream.ts";
 
-const PLACES_MIN = 8;
+const BUCKETS_MIN = 8;
 
 export class StreamTable {
-  /** Streams whose IDs share a place are linked through `next`. IDs are consecutive odd numbers, so that is rare. */
-  #places: (Http2Stream | null)[] = emptyPlaces(PLACES_MIN);
+  /** Streams in the same bucket are chained through `next`. IDs are consecutive odd numbers, so collisions are rare. */
+  #buckets: (Http2Stream | null)[] = emptyBuckets(BUCKETS_MIN);
   #size = 0;
 
   get size(): number {
@@ -18,23 +18,23 @@ export class StreamTable {
   }
 
   get(id: number): Http2Stream | null {
-    let stream = this.#places[this.#placeOf(id)] ?? null;
+    let stream = this.#buckets[this.#bucketOf(id)] ?? null;
     while (stream !== null && stream.id !== id) stream = stream.next;
     return stream;
   }
 
   /** @param stream a stream that is in no table */
   add(stream: Http2Stream): void {
-    if (this.#size++ === this.#places.length) this.#grow();
+    if (this.#size++ === this.#buckets.length) this.#grow();
     this.#link(stream);
   }
 
   /** @param stream a stream of this table */
   delete(stream: Http2Stream): void {
     this.#size--;
-    const place = this.#placeOf(stream.id);
-    let before = this.#places[place]!;
-    if (before === stream) this.#places[place] = stream.next;
+    const bucket = this.#bucketOf(stream.id);
+    let before = this.#buckets[bucket]!;
+    if (before === stream) this.#buckets[bucket] = stream.next;
     else {
       while (before.next !== stream) before = before.next!;
       before.next = stream.next;
@@ -45,25 +45,25 @@ export class StreamTable {
   /** A copy of the list, because streams can end while the caller iterates. */
   all(): Http2Stream[] {
     const all: Http2Stream[] = [];
-    for (const first of this.#places) for (let stream = first; stream !== null; stream = stream.next) all.push(stream);
+    for (const first of this.#buckets) for (let stream = first; stream !== null; stream = stream.next) all.push(stream);
     return all;
   }
 
-  #placeOf(id: number): number {
-    return (id >>> 1) & (this.#places.length - 1);
+  #bucketOf(id: number): number {
+    return (id >>> 1) & (this.#buckets.length - 1);
   }
 
   #link(stream: Http2Stream): void {
-    const place = this.#placeOf(stream.id);
-    stream.next = this.#places[place]!;
-    this.#places[place] = stream;
+    const bucket = this.#bucketOf(stream.id);
+    stream.next = this.#buckets[bucket]!;
+    this.#buckets[bucket] = stream;
   }
 
   #grow(): void {
     const all = this.all();
-    this.#places = emptyPlaces(2 * this.#places.length);
+    this.#buckets = emptyBuckets(2 * this.#buckets.length);
     for (const stream of all) this.#link(stream);
   }
 }
 
-const emptyPlaces = (count: number): (Http2Stream | null)[] => Array.from({ length: count }, () => null);
+const emptyBuckets = (count: number): (Http2Stream | null)[] => Array.from({ length: count }, () => null);

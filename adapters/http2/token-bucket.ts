@@ -1,22 +1,22 @@
-/** Limits how often something may happen: a number at once, and a number per second. */
+/** A rate limiter with a burst size and a refill rate per second. */
 export class Allowance {
-  readonly #most: number;
+  readonly #burst: number;
   readonly #perMs: number;
-  #left: number;
+  #tokens: number;
   #lastMs = 0;
 
-  constructor(most: number, perSecond: number) {
-    this.#most = most;
+  constructor(burst: number, perSecond: number) {
+    this.#burst = burst;
     this.#perMs = perSecond / 1_000;
-    this.#left = most;
+    this.#tokens = burst;
   }
 
-  /** @returns false if it happens too often */
+  /** Takes a token. @returns false if none is left */
   take(nowMs: number): boolean {
-    this.#left = Math.min(this.#most, this.#left + (nowMs - this.#lastMs) * this.#perMs);
+    this.#tokens = Math.min(this.#burst, this.#tokens + (nowMs - this.#lastMs) * this.#perMs);
     this.#lastMs = nowMs;
-    if (this.#left < 1) return false;
-    this.#left--;
+    if (this.#tokens < 1) return false;
+    this.#tokens--;
     return true;
   }
 }

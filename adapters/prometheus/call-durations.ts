@@ -20,7 +20,7 @@ export function durationsOf(method: MethodCounts, table: RouteTable): Durations 
   };
 }
 
-/** The durations of a method as etcd labels them. Those that etcd does not measure, and those that nobody called, are left out. */
+/** The durations of a method with etcd's labels. Methods that etcd does not measure, or that were never called, are omitted. */
 export function byOutcome(method: MethodCounts, table: RouteTable): (readonly [Labels, Histogram])[] {
   const type = requestType(method);
   if (type === undefined) return [];

@@ -41,7 +41,7 @@ export function addEtcdNames(page: Page, sources: MetricsSources): void {
 function addServer(page: Page, { replica, measures, readRounds, health }: MetricsSources): void {
   page.info(
     "etcd_server_go_version",
-    "Runtime of this member, in the place of the version of Go.",
+    "Runtime of this member, instead of the Go version.",
     "server_go_version",
     () => `node${process.versions.node}`,
   );
@@ -72,12 +72,8 @@ function addServer(page: Page, { replica, measures, readRounds, health }: Metric
   page.labelledHistogram("etcd_server_apply_duration_seconds", "Seconds to apply one batch of committed entries to the store.", () => [
     [{ version: "v3", op: "Batch", success: "true" }, measures.apply],
   ]);
-  page.labelled(
-    "gauge",
-    "etcd_server_healthcheck",
-    "1 if the check passed when it was last asked for, otherwise 0.",
-    ["type", "name"],
-    () => health.checks.map(({ type, name, isPassed }) => [{ type, name }, isPassed ? 1 : 0] as const),
+  page.labelled("gauge", "etcd_server_healthcheck", "1 if the check passed when it last ran, otherwise 0.", ["type", "name"], () =>
+    health.checks.map(({ type, name, isPassed }) => [{ type, name }, isPassed ? 1 : 0] as const),
   );
   page.labelled("counter", "etcd_server_healthchecks_total", "Health checks by outcome.", ["type", "name", "status"], () =>
     health.checks.flatMap(({ type, name, passed, failed }) => [
@@ -136,13 +132,13 @@ function addCalls(page: Page, sources: MetricsSources): void {
   page.labelled(
     "counter",
     "etcd_server_client_requests_total",
-    "Calls by the version of the client's API, which those through the JSON gateway do not tell.",
+    "Calls by the client's API version, which is unknown for the JSON gateway.",
     ["type", "client_api_version"],
     () => clientRequests(clientCalls(), grpc(), table),
   );
 }
 
-/** etcd's label tells only two types apart. */
+/** etcd's label distinguishes only two types. */
 function* clientRequests(
   calls: ReturnType<MetricsSources["clientCalls"]>,
   methods: readonly MethodCounts[],
@@ -222,7 +218,7 @@ function addFiles(page: Page, { measures, descriptorsMax }: MetricsSources): voi
   page.gauge("os_fd_used", "Open files of this process.", openFiles);
 }
 
-/** 0 where the system does not tell. */
+/** Returns 0 if the operating system does not report it. */
 function openFiles(): number {
   try {
     return readdirSync("/proc/self/fd").length;

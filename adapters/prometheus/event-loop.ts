@@ -1,19 +1,19 @@
-/** Delays of the event loop since the page was last requested. They slow down all requests at once. */
+/** Event-loop delay since the last scrape. It slows down all requests at once. */
 import { type IntervalHistogram, monitorEventLoopDelay } from "node:perf_hooks";
 import type { Registry } from "prom-client";
 import type { Page } from "./page.ts";
 
 /**
- * Interval between measurements, in milliseconds, from the first page on. Each wakes the process up: with 10 ms, that cost a member more than the
- * heartbeats of a thousand services.
+ * Sampling interval from the first scrape on. Each sample wakes the process: at 10 ms, that cost more than the heartbeats of a thousand
+ * services.
  */
 const RESOLUTION_MS = 50;
-/** prom-client would measure a second time. That is as good as never. */
+/** Effectively disables prom-client's own, duplicate sampling. */
 export const PROM_CLIENT_RESOLUTION_MS = 2 ** 31 - 1;
-/** Its usual interval, which is part of its values. Dashboards and alerts for Node expect them so. */
+/** prom-client's default interval. Its values include it, and Node dashboards and alerts expect that. */
 const USUAL_MS = 10;
 
-/** What prom-client says about the delays. */
+/** The delay statistics that prom-client exports. */
 const USUAL: Readonly<Record<string, (delay: IntervalHistogram) => number>> = {
   min: ({ min }) => min,
   max: ({ max }) => max,
@@ -44,7 +44,7 @@ export function addEventLoop(registry: Registry, page: Page, measure = monitorEv
     replace(name, `Event loop delay with the interval of its measurement: ${name}.`, () => lateness(read(delay)) + USUAL_MS / 1000);
   replace("stddev", "Standard deviation of the event loop delay.", () => (delay.count === 0 ? 0 : delay.stddev / 1e9));
   let firstLate = 0;
-  // The last one, since it begins the next period.
+  // Registered last, because collecting it starts the next period.
   page.labelled("gauge", "quorate_event_loop_delay_seconds", "Event loop delay since the metrics were last read.", ["quantile"], () => {
     const at = (quantile: number): number => Math.max(lateness(delay.percentile(quantile * 100)), quantile === 1 ? firstLate : 0);
     const values = [0.5, 0.9, 0.99, 1].map((quantile) => [{ quantile }, at(quantile)] as const);

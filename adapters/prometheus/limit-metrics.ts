@@ -1,4 +1,4 @@
-/** The limits of a member, how much of each is used, and what they have refused. */
+/** Metrics of a member's limits and queues. */
 import type { Page } from "./page.ts";
 
 export interface Usage {
@@ -8,9 +8,9 @@ export interface Usage {
 }
 
 export interface LimitSources {
-  /** The largest number of each kind of resource. */
+  /** The limit of each resource. */
   readonly limits: Readonly<Record<string, number>>;
-  /** By the same names. */
+  /** Has the same keys as `limits`. */
   readonly usage: () => Promise<Readonly<Record<string, Usage>>>;
 }
 

@@ -23,12 +23,12 @@ export class Measures {
   readonly batchEntries = new Histogram(doubling(1, 14));
   /** Seconds until a snapshot is durable. */
   readonly snapshot = new Histogram(doubling(0.01, 14));
-  /** Seconds until the state of a snapshot was in use, from its first chunk on, and whether that is going on. */
+  /** Seconds from a snapshot's first chunk until its state is in use, and whether a restore is in progress. */
   readonly restore = new Histogram(doubling(0.01, 14));
   restoring = 0;
   /** Seconds per sync of a snapshot's file. */
   readonly snapshotSync = new Histogram(doubling(0.001, 14));
-  /** How often background work was refused for lack of rights, by the kind of work. */
+  /** How often background jobs lacked permissions, by kind of job. */
   readonly dutiesRefused: Record<"schedule" | "check", number> = { schedule: 0, check: 0 };
 }
 

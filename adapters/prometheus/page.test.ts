@@ -2,7 +2,7 @@ import { Registry } from "prom-client";
 import { expect, test } from "vitest";
 import { Page } from "./page.ts";
 
-test("a page is what prom-client would write, and others go on while it is made", async () => {
+test("the page matches prom-client's output, and rendering yields to the event loop", async () => {
   const registry = new Registry();
   const page = new Page(registry);
   let [nowMs, othersRanAtMs] = [0, Infinity];

@@ -7,7 +7,7 @@ export type Labels = Readonly<Record<string, string | number>>;
 
 type Samples = Iterable<readonly [labels: Record<string, string | number>, value: number]>;
 
-/** A whole page takes tens of milliseconds on a small machine: it is made too rarely for its code to be optimized. */
+/** Rendering takes tens of milliseconds on a small machine, because it runs too rarely to be optimized. */
 const SLICE_MS = 2;
 
 export class Page {
@@ -19,7 +19,7 @@ export class Page {
     this.#registers = [registry];
   }
 
-  /** The text of all metrics, with a turn of the event loop after each slice. @param nowMs another clock for tests */
+  /** Renders all metrics, yielding after each time slice. @param nowMs another clock for tests */
   async render(nowMs = (): number => performance.now()): Promise<string> {
     const texts: string[] = [];
     let sinceMs = nowMs();

@@ -1,4 +1,4 @@
-/** What the process uses, as Prometheus' libraries measure it everywhere. The one for Node lacks some of it. */
+/** The standard process metrics of Prometheus client libraries that prom-client lacks or measures differently. */
 import { readFileSync } from "node:fs";
 import type { Registry } from "prom-client";
 import type { Page } from "./page.ts";

@@ -183,8 +183,8 @@ function addGrpc(page: Page, { grpc, grpcTraffic, table }: MetricsSources): void
   const byMethod = (read: (calls: MethodCalls) => number) => () =>
     grpc().map((method) => [labelsOf(method), read(callsOf(method, table))] as const);
   const counted = "as in etcd, with unary calls through the JSON gateway";
-  // Also those that nobody called: a difference or a rate of a missing counter is missing too.
-  // Before the started ones, because calls go on while the page is made, and dashboards subtract the two.
+  // Includes methods that were never called, since the rate of a missing counter is missing too. Collected before the started calls,
+  // because calls continue during rendering and dashboards subtract the two.
   page.labelled("counter", "grpc_server_handled_total", "Completed calls, successful or not.", ["grpc_code", ...labels], () =>
     grpc().flatMap((method) => {
       const { handled } = callsOf(method, table);

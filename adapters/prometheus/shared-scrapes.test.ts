@@ -1,17 +1,17 @@
 import { expect, test } from "vitest";
 import { sharedPage } from "./shared-scrapes.ts";
 
-test("requests at the same time share a page, and none gets one that was begun before it", async () => {
+test("concurrent scrapes share a page, and none gets one that was started before it", async () => {
   let pages = 0;
   let during: Promise<string> | undefined;
-  const ask = sharedPage(async () => {
+  const scrape = sharedPage(async () => {
     const page = ++pages;
-    during ??= ask();
+    during ??= scrape();
     if (page === 3) throw new Error("broken");
     return String(page);
   });
-  expect(await Promise.all([ask(), ask(), ask()])).toEqual(["1", "1", "1"]);
+  expect(await Promise.all([scrape(), scrape(), scrape()])).toEqual(["1", "1", "1"]);
   expect(await during).toBe("2");
-  await expect(ask()).rejects.toThrow("broken");
-  expect(await ask()).toBe("4");
+  await expect(scrape()).rejects.toThrow("broken");
+  expect(await scrape()).toBe("4");
 });

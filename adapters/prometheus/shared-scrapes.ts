@@ -1,7 +1,7 @@
-/** Making the page of metrics takes milliseconds. Those who ask at the same time get the same one, so that hundreds of them stop nobody. */
+/** Rendering the metrics takes milliseconds, so concurrent scrapes share one result. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 
-/** @returns a function whose page is begun after its call, and never in the same turn of the event loop as another */
+/** @returns a function whose page is rendered after the call, and never in the same event-loop iteration as another */
 export function sharedPage(render: () => Promise<string>): () => Promise<string> {
   let last: Promise<unknown> = Promise.resolve();
   let next: Promise<string> | null = null;
@@ -14,7 +14,7 @@ export function sharedPage(render: () => Promise<string>): () => Promise<string>
   return () => {
     if (next === null) {
       next = make(last);
-      last = next.catch(() => {}); // those who asked get the error
+      last = next.catch(() => {}); // the callers get the error
     }
     return next;
   };
