@@ -2,8 +2,7 @@
  * Starts one member, for the command `serve` and for programs that embed a store. It changes nothing global in the process, such as signal
  * handlers or the exit code.
  */
-import type { Hono } from "hono";
-import { mountable } from "../core/api/app/mountable.ts";
+import { type QuorateApp, mountable } from "../core/api/app/mountable.ts";
 import { DUTY_LOOK_MS } from "../core/api/v1/jobs/schedule-job.ts";
 import { errStopped, isQuorateError } from "../core/errors.ts";
 import type { Replica } from "../core/replica/replica.ts";
@@ -23,6 +22,8 @@ import { useFastBytes } from "./process/buffer-copier.ts";
 import { onBeat } from "./process/ticker.ts";
 import { pauseMs } from "./timing.ts";
 
+export type { QuorateApp };
+
 const SERVING_POLL_MS = 100;
 
 export interface RunningServer {
@@ -32,7 +33,7 @@ export interface RunningServer {
   /** Paths that it serves over HTTP; one that ends with `/*` stands for all below it. */
   readonly paths: readonly string[];
   /** All its APIs as a Hono app, which can be a part of another one: `app.route("/store", server.app)`. */
-  readonly app: Hono;
+  readonly app: QuorateApp;
   /** Resolves with the error that stopped the member, if one does. */
   readonly failed: Promise<Error>;
   /** Resolves after the first successful linearizable read: there is a leader, and this member has caught up with it. */

@@ -55,7 +55,7 @@ await hc<WorkerApp>("/").v1.txn.$post({ json: { success: [{ op: "put", key: "a",
 await hc<WorkerApp>("/").v1.txn.$post({ json: { success: [{ op: "put" }] } });
 export const untyped = (server: RunningServer): [Hono, Hono<{ Bindings: StoreBindings }>] => [server.app, store];
 const mounted = new Hono().route("/store", store);
-await hc<typeof mounted>("/").store.v1.members.$get();`;
+await hc<typeof mounted>("/").store.v1.schedules.$get();`;
 
 describe("both packages in a new project", () => {
   test("use the project's Hono", () => {
