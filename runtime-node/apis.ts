@@ -50,6 +50,7 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
   const authentication: Omit<AuthenticatorOptions, "member" | "signedTokens"> = {
     passwords: withBcrypt(passwords, matchesBcrypt),
     randomToken,
+    meters: local.scheduler.meters,
     monotonicMs: () => clock.monotonicMs(),
     wallMs: () => clock.wallMs(),
     identities: local.identities,

@@ -77,6 +77,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     clock,
     randomBytes,
     pause: () => scheduler.yield("system"),
+    meters: scheduler.meters,
     ...replicaSettings(settings, limits),
     attributes: () =>
       clientUrls === null ? null : { name: settings.name, clientUrls, peerUrls: settings["initial-advertise-peer-urls"], rules: RULES },

@@ -85,7 +85,7 @@ export class Connection implements CallHost, ConnectionHost {
   readonly certificateName: string | undefined;
   readonly from: string | undefined;
   readonly calls = new CallList();
-  readonly longReplies = new Semaphore(LONG_REPLIES_MAX);
+  readonly longReplies: Semaphore;
   readonly largeRequests: LargeRequests;
   readonly packer: Packer;
   readonly scheduler: Scheduler;
@@ -106,6 +106,7 @@ export class Connection implements CallHost, ConnectionHost {
     this.largeRequests = owner.largeRequests;
     this.packer = owner.packer;
     this.scheduler = options.scheduler;
+    this.longReplies = new Semaphore(LONG_REPLIES_MAX, options.scheduler.meters.grpc_long_responses);
     this.messageBytesMax = options.maxRequestBytes + ENVELOPE_BYTES;
     this.onInternalError = options.onInternalError;
     this.certificateName = options.certificateNameOf?.(socket);

@@ -83,7 +83,7 @@ export class GrpcServer {
   /** Methods of the other stores, by path. */
   readonly #namespaceMethods = new WeakMap<GrpcStore, Map<string, CallStarter>>();
   readonly #serviceNames: ReadonlySet<string>;
-  readonly #largeRequests = new LargeRequests();
+  readonly #largeRequests: LargeRequests;
   readonly #packer: Packer;
   readonly #others: OtherRequests;
   readonly #connections = new Set<Connection>();
@@ -104,7 +104,8 @@ export class GrpcServer {
     const { bufferedBytesMax = Infinity } = options;
     this.#heldBytes = new MemoryBudget(Math.min(ALL_HELD_BYTES_MAX, bufferedBytesMax));
     this.#unsentBytes = new MemoryBudget(Math.min(ALL_UNSENT_BYTES_MAX, bufferedBytesMax));
-    this.#packer = new Packer(bufferedBytesMax);
+    this.#packer = new Packer(bufferedBytesMax, options.scheduler.meters.grpc_compression);
+    this.#largeRequests = new LargeRequests(options.scheduler.meters.large_requests);
     this.#calls = new MemoryBudget(options.callsMax ?? CALLS_MAX);
     this.#others = new OtherRequests(options);
     for (const service of options.services) {

@@ -1,4 +1,6 @@
 /** Metrics of a member's limits and queues. */
+import type { QueueStats } from "../../core/flow/fair-queue.ts";
+import type { Scheduler } from "../../core/flow/scheduler.ts";
 import type { Page } from "./page.ts";
 
 export interface Usage {
@@ -8,6 +10,7 @@ export interface Usage {
 }
 
 export interface LimitSources {
+  readonly scheduler: Scheduler;
   /** The limit of each resource. */
   readonly limits: Readonly<Record<string, number>>;
   /** Has the same keys as `limits`. */
@@ -33,4 +36,21 @@ export function addLimits(page: Page, { limits, usage }: LimitSources): void {
     ["of"],
     each("refused"),
   );
+}
+
+/** Adds the length and the waiting time of the queues of the scheduler, the semaphores and the memory budgets. */
+export function addFlowControl(page: Page, { scheduler }: LimitSources): void {
+  const add = (kind: "gauge" | "counter", name: string, help: string, read: (stats: QueueStats) => number): void =>
+    page.labelled(kind, name, help, ["queue"], () => [
+      ...Object.entries(scheduler.stats()).map(([work, stats]) => [{ queue: `scheduler_${work}` }, read(stats)] as const),
+      ...Object.entries(scheduler.meters).map(([queue, stats]) => [{ queue }, read(stats)] as const),
+    ]);
+  add("gauge", "quorate_flow_queue_length", "Tasks waiting for the event loop, a permit or memory.", ({ queued }) => queued);
+  add(
+    "counter",
+    "quorate_flow_waits_total",
+    "Tasks that have left a queue. Tasks that never waited are not counted.",
+    ({ waits }) => waits,
+  );
+  add("counter", "quorate_flow_wait_seconds_total", "Time that tasks have spent in a queue so far.", ({ waitedMs }) => waitedMs / 1_000);
 }

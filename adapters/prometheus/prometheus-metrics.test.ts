@@ -8,6 +8,7 @@ import { EMPTY, ascii } from "../../core/bytes/bytes.ts";
 import { rangeOf } from "../../test/contract/version-store-port.ts";
 import { MemoryLogStorage } from "../memory/log-storage.ts";
 import { Histogram, REQUEST_SECONDS, doubling } from "../../core/api/histogram.ts";
+import { nodeScheduler } from "../../runtime-node/timing.ts";
 import { PROM_CLIENT_RESOLUTION_MS, addEventLoop } from "./event-loop.ts";
 import { MeasuredConsensus, Measures } from "./measures.ts";
 import { Page } from "./page.ts";
@@ -86,6 +87,7 @@ test("the page shows the current values of a member", async () => {
     measures,
     table,
     health: { success: 2, failures: 1, checks: [{ type: "livez", name: "serializable_read", passed: 3, failed: 1, isPassed: true }] },
+    scheduler: nodeScheduler(),
     limits: { leases: 5 },
     usage: async () => ({ leases: { used: 1 } }),
     version: "9.9.9",

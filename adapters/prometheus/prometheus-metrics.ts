@@ -13,7 +13,7 @@ import type { TransportStats } from "../../core/replica/transport-port.ts";
 import { addDebuggingNames } from "./debugging-names.ts";
 import { addEtcdNames } from "./etcd-names.ts";
 import { PROM_CLIENT_RESOLUTION_MS, addEventLoop } from "./event-loop.ts";
-import { addLimits } from "./limit-metrics.ts";
+import { addFlowControl, addLimits } from "./limit-metrics.ts";
 import type { Measures } from "./measures.ts";
 import { type MethodCalls, callsOf } from "./method-calls.ts";
 import { sharedPage } from "./shared-scrapes.ts";
@@ -28,6 +28,7 @@ export function prometheusMetrics(sources: MetricsSources): Metrics {
   collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: PROM_CLIENT_RESOLUTION_MS });
   addServer(page, sources);
   addLimits(page, sources);
+  addFlowControl(page, sources);
   addApis(page, sources);
   addKeyspaces(page, sources.replica);
   addDisk(page, sources.measures);

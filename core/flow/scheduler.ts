@@ -7,6 +7,7 @@
  *
  * Budgets are charged with estimated costs, since much of a task's work follows an `await`, and a Worker's clock stands still during work.
  */
+import { QueueMeter, type QueueMeters, queueMeters } from "./queue-meter.ts";
 import { FairQueue, type Flow, type QueueStats } from "./fair-queue.ts";
 
 /** The budget of each class per iteration. A write needs about four iterations. */
@@ -72,18 +73,11 @@ class ClassState {
   /** Callbacks that have been deferred to serve the queue in the next iteration. */
   callbacks = 0;
   isBackingOff = false;
-  waits = 0;
-  waitedMs = 0;
-  #countedAtMs = 0;
+  readonly meter: QueueMeter;
 
-  constructor({ tasksMax, hasDeadline = false, backsOff = false }: Policy) {
+  constructor({ tasksMax, hasDeadline = false, backsOff = false }: Policy, nowMs: () => number) {
+    this.meter = new QueueMeter(nowMs);
     this.policy = { tasksMax, hasDeadline, backsOff };
-  }
-
-  /** Call before the queue changes. Total waiting time is the integral of its length, so tasks need no timestamps. */
-  countWaiting(nowMs: number): void {
-    this.waitedMs += this.queue.size * (nowMs - this.#countedAtMs);
-    this.#countedAtMs = nowMs;
   }
 }
 
@@ -93,8 +87,10 @@ const byClass = <T>(create: (kind: WorkClass) => T): Record<WorkClass, T> =>
 /** One per member, shared by its listeners and namespaces. It holds no timer while idle, so it needs no cleanup. */
 export class Scheduler {
   readonly monotonicMs: () => number;
+  /** For the member's semaphores and memory budgets, whose queues are reported together with the scheduler's. */
+  readonly meters: QueueMeters = queueMeters(() => this.monotonicMs());
   readonly #loop: EventLoop;
-  readonly #classes = byClass((kind) => new ClassState(WORK_CLASSES[kind]));
+  readonly #classes = byClass((kind) => new ClassState(WORK_CLASSES[kind], () => this.monotonicMs()));
   readonly #states = Object.values(this.#classes);
   #isRefillPending = false;
   /** Until when requests may be held back for new connections; null while they are not. */
@@ -119,7 +115,7 @@ export class Scheduler {
   /** Queues a task, which must not throw. Callers bound the queue: a connection, for example, waits with one request at a time. */
   enqueue(kind: WorkClass, flow: Flow, task: () => void): void {
     const state = this.#classes[kind];
-    state.countWaiting(this.monotonicMs());
+    state.meter.enter();
     state.queue.push(flow, task);
     this.#schedule(state);
   }
@@ -193,9 +189,8 @@ export class Scheduler {
   /** Queue length and waiting time by class. */
   stats(): Record<WorkClass, QueueStats> {
     return byClass((kind) => {
-      const state = this.#classes[kind];
-      state.countWaiting(this.monotonicMs());
-      return { queued: state.queue.size, waits: state.waits, waitedMs: state.waitedMs };
+      const { queued, waits, waitedMs } = this.#classes[kind].meter;
+      return { queued, waits, waitedMs };
     });
   }
 
@@ -249,14 +244,12 @@ export class Scheduler {
     }
   }
 
-  /** @returns when the first task began; infinite if none did */
+  /** @returns when the first task began; infinite if none did, or if the class never backs off */
   #serve(state: ClassState): number {
     let beganMs = Infinity;
     while (state.queue.size > 0 && this.#admit(state, 1)) {
-      const nowMs = this.monotonicMs();
-      beganMs = Math.min(beganMs, nowMs);
-      state.countWaiting(nowMs);
-      state.waits++;
+      if (beganMs === Infinity && state.policy.backsOff) beganMs = this.monotonicMs();
+      state.meter.leave();
       state.queue.shift()!();
       if (state.policy.hasDeadline) break;
     }

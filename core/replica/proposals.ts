@@ -8,6 +8,7 @@ import type { Entry, Index, Term } from "../raft/types.ts";
 import type { Alarm, Applied, Command, CommandBody, StoreCommand, Outcome } from "../store/command.ts";
 import { decodeCommand, encodeCommand } from "../store/command-codec.ts";
 import { isLong, isUnread, listsOf, mayBeLong, prepareAll } from "../store/long-result.ts";
+import type { QueueMeter } from "../flow/queue-meter.ts";
 import { isStoreFull } from "./capacity.ts";
 import type { Clock } from "./clock-port.ts";
 import type { Consensus } from "./consensus-port.ts";
@@ -34,6 +35,8 @@ export interface ProposalsOptions {
   readonly admitAuth: (command: CommandBody) => void;
   /** Gives the event loop a turn. */
   readonly pause: () => Promise<void>;
+  /** Measures the queue of heavy writes. */
+  readonly meter?: QueueMeter | undefined;
   /** @throws QuorateError stopped, if the member is stopping */
   readonly goOn: () => void;
 }
@@ -73,7 +76,7 @@ export class Proposals {
 
   constructor(options: ProposalsOptions) {
     this.#options = options;
-    this.#heavy = new HeavyWrites({ clock: options.clock, pause: options.pause, whenOthersDone: () => this.#whenApplied() });
+    this.#heavy = new HeavyWrites({ ...options, whenOthersDone: () => this.#whenApplied() });
   }
 
   /** Number of commands proposed on this member and not applied yet. */

@@ -2,6 +2,7 @@
 import type { StateStorage } from "../store/state-storage-port.ts";
 import type { RevisionRecord } from "../store/version-store-port.ts";
 import type { WatchLimits } from "../store/watch/watch-group.ts";
+import type { QueueMeters } from "../flow/queue-meter.ts";
 import type { AutoCompactionPolicy } from "./auto-compaction.ts";
 import type { Clock } from "./clock-port.ts";
 import type { Consensus } from "./consensus-port.ts";
@@ -16,6 +17,7 @@ export interface ReplicaOptions {
   readonly randomBytes: (count: number) => Uint8Array;
   /** Yields to the event loop. Called between slices of long tasks. */
   readonly pause: () => Promise<void>;
+  readonly meters?: QueueMeters;
   /** Length of a tick of the consensus in milliseconds, which is also its heartbeat interval. */
   readonly tickMs: number;
   /** Take a snapshot after this many entries. */

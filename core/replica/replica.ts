@@ -125,6 +125,7 @@ export class Replica implements Member {
       stats: this.stats,
       appliedIndex: () => this.#appliedIndex,
       admitAuth: (command) => this.#authLimit.admit(command),
+      meter: options.meters?.heavy_writes,
       pause: options.pause,
       goOn,
     });

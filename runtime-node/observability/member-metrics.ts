@@ -42,6 +42,7 @@ export function metricsSources(local: LocalMember, { main }: Apis, listeners: Li
     measures,
     table: main.served.table,
     health: main.served.healthCounts,
+    scheduler: local.scheduler,
     limits: limits.max,
     usage: () => usageOf(local, listeners),
     version,
@@ -74,7 +75,7 @@ async function usageOf(
     connections: { used: Math.max(0, ...connections), refused: listeners.reduce((sum, { counts }) => sum + counts.connectionsDropped, 0) },
     calls: { used: calls, refused: callsRefused },
     buffered_bytes: { used: unsentBytes },
-    incomplete_bytes: { used: room.bytes, refused: room.refused },
+    incomplete_bytes: { used: room.used, refused: room.refused },
     connection_bytes: { used: buffers.bytes, refused: buffers.closed },
     kept_reply_bytes: { used: replyMemory.budget.used },
   };
