@@ -56,7 +56,7 @@ interface Read {
 
 /** A response that several clients can share: from the cache, or passed on as received. */
 type SharedResponse =
-  | { readonly kept: CacheEntry }
+  | { readonly cached: CacheEntry }
   | { readonly status: number; readonly headers: Headers; readonly body: Uint8Array<ArrayBuffer> };
 
 /**
@@ -79,7 +79,7 @@ const CONDITION = /^(idempotency-key|quorate-(?!min-revision|namespace)|if-)/;
 /** Creates a read replica. @throws QuorateError `badField` */
 export function edgeReplica(options: EdgeOptions): EdgeHandler {
   const replica = new EdgeReplica(options);
-  return (request, context) => replica.answer(request, context);
+  return (request, context) => replica.result(request, context);
 }
 
 class EdgeReplica {
@@ -95,15 +95,21 @@ class EdgeReplica {
   readonly #reads = new Map<string, { readonly now: Promise<SharedResponse>; next: Promise<SharedResponse> | null }>();
   readonly #polls = new Map<string, Promise<SharedResponse>>();
 
-  constructor({ url, fetch: ask = (at, init) => fetch(at, init), maxAge = "2s", bytesMax = 8 * 1024 * 1024, now = Date.now }: EdgeOptions) {
+  constructor({
+    url,
+    fetch: send = (at, init) => fetch(at, init),
+    maxAge = "2s",
+    bytesMax = 8 * 1024 * 1024,
+    now = Date.now,
+  }: EdgeOptions) {
     this.#url = storeUrl(url);
-    this.#fetch = ask;
+    this.#fetch = send;
     this.#maxAgeMs = milliseconds(maxAge, "maxAge");
     this.#bytesMax = bytesMax;
     this.#now = now;
   }
 
-  async answer(request: Request, context?: EdgeContext): Promise<Response> {
+  async result(request: Request, context?: EdgeContext): Promise<Response> {
     const url = new URL(request.url);
     const body = isTxn(request, url) ? new Uint8Array(await request.arrayBuffer()) : undefined;
     const reads = body === undefined ? "" : readsIn(body);
@@ -119,21 +125,21 @@ class EdgeReplica {
     const key = [...VARY_HEADERS.map((name) => request.headers.get(name) ?? ""), at, reads].join("\n");
     const headers = forwarded(request.headers);
     if (wait !== null && known !== null) return this.#wait(request, { key, at, headers, known, wait }, context);
-    const kept = this.#cache.get(key);
-    if (kept !== undefined && this.#isNewEnough(kept, request.headers.get("quorate-min-revision"), isSerializable)) {
-      this.#touch(key, kept);
-      return respond(request, kept, known, "hit");
+    const cached = this.#cache.get(key);
+    if (cached !== undefined && this.#isNewEnough(cached, request.headers.get("quorate-min-revision"), isSerializable)) {
+      this.#touch(key, cached);
+      return respond(request, cached, known, "hit");
     }
     const method = body === undefined ? "GET" : "POST";
-    const answer = await this.#readOnce(key, () => this.#read(key, { method, at, headers, body }), context);
-    return "kept" in answer ? respond(request, answer.kept, known, "fwd=stale") : plain(answer);
+    const result = await this.#readOnce(key, () => this.#read(key, { method, at, headers, body }), context);
+    return "cached" in result ? respond(request, result.cached, known, "fwd=stale") : plain(result);
   }
 
-  #isNewEnough(kept: CacheEntry, minRevision: string | null, isSerializable: boolean): boolean {
+  #isNewEnough(cached: CacheEntry, minRevision: string | null, isSerializable: boolean): boolean {
     const isProved = minRevision !== null && /^\d+$/.test(minRevision);
-    if (isProved && kept.revision < Number(minRevision)) return false;
+    if (isProved && cached.revision < Number(minRevision)) return false;
     if (!isSerializable) return isProved;
-    const ageMs = this.#now() - kept.atMs;
+    const ageMs = this.#now() - cached.atMs;
     return ageMs >= 0 && ageMs <= this.#maxAgeMs; // the clock may have been set back
   }
 
@@ -165,20 +171,20 @@ class EdgeReplica {
   }
 
   async #read(key: string, { method, at, headers, body }: Read): Promise<SharedResponse> {
-    const kept = this.#cache.get(key);
-    if (kept !== undefined && kept.etag !== null) headers.set("if-none-match", kept.etag);
+    const cached = this.#cache.get(key);
+    if (cached !== undefined && cached.etag !== null) headers.set("if-none-match", cached.etag);
     else headers.delete("if-none-match");
     headers.delete("quorate-min-revision");
     const sentMs = this.#now();
     const reply = await this.#fetch(this.#url + at, { method, headers, redirect: "manual", ...(body === undefined ? {} : { body }) });
-    return this.#receive(key, reply, kept, sentMs);
+    return this.#receive(key, reply, cached, sentMs);
   }
 
   /** @param atMs when the request was sent. Age counts from then, because the function may have been frozen since */
   async #receive(key: string, reply: Response, before: CacheEntry | undefined, atMs: number): Promise<SharedResponse> {
     const revision = Number(reply.headers.get("quorate-revision"));
     if (reply.status === 304 && before !== undefined) {
-      return { kept: this.#store(key, { ...before, revision: Math.max(before.revision, revision), atMs }) };
+      return { cached: this.#store(key, { ...before, revision: Math.max(before.revision, revision), atMs }) };
     }
     const body = new Uint8Array(await reply.arrayBuffer());
     const headers = new Headers(reply.headers);
@@ -188,22 +194,22 @@ class EdgeReplica {
       return { status: reply.status, headers, body };
     }
     const etag = reply.headers.get("etag");
-    return { kept: this.#store(key, { status: 200, headers: [...headers], body, etag, revision, atMs }) };
+    return { cached: this.#store(key, { status: 200, headers: [...headers], body, etag, revision, atMs }) };
   }
 
   /** Never replaces a newer response with an older one. */
-  #store(key: string, kept: CacheEntry): CacheEntry {
+  #store(key: string, cached: CacheEntry): CacheEntry {
     const before = this.#cache.get(key);
-    if (before !== undefined && before.revision > kept.revision) return before;
+    if (before !== undefined && before.revision > cached.revision) return before;
     this.#forget(key);
-    if (kept.body.length > this.#bytesMax / 8) return kept;
-    this.#cache.set(key, kept);
-    this.#bytes += kept.body.length;
+    if (cached.body.length > this.#bytesMax / 8) return cached;
+    this.#cache.set(key, cached);
+    this.#bytes += cached.body.length;
     for (const [oldest] of this.#cache) {
       if (this.#bytes <= this.#bytesMax) break;
       this.#forget(oldest);
     }
-    return kept;
+    return cached;
   }
 
   #forget(key: string): void {
@@ -211,9 +217,9 @@ class EdgeReplica {
     this.#cache.delete(key);
   }
 
-  #touch(key: string, kept: CacheEntry): void {
+  #touch(key: string, cached: CacheEntry): void {
     this.#cache.delete(key);
-    this.#cache.set(key, kept);
+    this.#cache.set(key, cached);
   }
 
   // ---- long polls
@@ -227,13 +233,13 @@ class EdgeReplica {
     const endMs = this.#now() + waitMs;
     for (;;) {
       const leftMs = Math.min(waitMs, endMs - this.#now());
-      const answer = await within(leftMs, request.signal, this.#poll(key, at, headers, known, context));
-      if (answer === null) return this.#confirm(request, key, { method: "GET", at, headers, body: undefined }, known, context);
-      if (!("kept" in answer)) {
-        if (answer.status === 304) continue;
-        return plain(answer);
+      const result = await within(leftMs, request.signal, this.#poll(key, at, headers, known, context));
+      if (result === null) return this.#confirm(request, key, { method: "GET", at, headers, body: undefined }, known, context);
+      if (!("cached" in result)) {
+        if (result.status === 304) continue;
+        return plain(result);
       }
-      if (answer.kept.etag !== known) return respond(request, answer.kept, null, "fwd=miss; collapsed");
+      if (result.cached.etag !== known) return respond(request, result.cached, null, "fwd=miss; collapsed");
     }
   }
 
@@ -241,13 +247,13 @@ class EdgeReplica {
   async #confirm(request: Request, key: string, read: Read, known: string, context: EdgeContext | undefined): Promise<Response> {
     const unchanged = (detail: string): Response =>
       new Response(null, { status: 304, headers: { etag: known, [CACHE_STATUS]: `quorate; detail=${detail}` } });
-    const kept = this.#cache.get(key);
-    if (kept?.etag === known && this.#isNewEnough(kept, null, true)) return unchanged("waited");
+    const cached = this.#cache.get(key);
+    if (cached?.etag === known && this.#isNewEnough(cached, null, true)) return unchanged("waited");
     const reading = this.#readOnce(key, () => this.#read(key, read), context).catch(() => null);
-    const answer = await within(OVERDUE_MS_MAX, request.signal, reading);
-    if (answer === null) return unchanged("stale");
-    if (!("kept" in answer)) return plain(answer);
-    return answer.kept.etag === known ? unchanged("waited") : respond(request, answer.kept, known, "fwd=stale");
+    const result = await within(OVERDUE_MS_MAX, request.signal, reading);
+    if (result === null) return unchanged("stale");
+    if (!("cached" in result)) return plain(result);
+    return result.cached.etag === known ? unchanged("waited") : respond(request, result.cached, known, "fwd=stale");
   }
 
   /** All clients that know the same version share one poll. */
@@ -260,10 +266,10 @@ class EdgeReplica {
       headers.delete("quorate-min-revision");
       const path = `${at}${at.includes("?") ? "&" : "?"}wait=${POLL_MS}`;
       const sentMs = this.#now();
-      const asked = this.#fetch(this.#url + path, { headers, redirect: "manual" }).then((reply) =>
+      const polling = this.#fetch(this.#url + path, { headers, redirect: "manual" }).then((reply) =>
         this.#receive(key, reply, undefined, sentMs),
       );
-      return (await within(POLL_MS + OVERDUE_MS_MAX, undefined, asked)) ?? { status: 304, headers, body: new Uint8Array() };
+      return (await within(POLL_MS + OVERDUE_MS_MAX, undefined, polling)) ?? { status: 304, headers, body: new Uint8Array() };
     })().finally(() => this.#polls.delete(name));
     this.#polls.set(name, poll);
     keepAlive(context, poll);
@@ -322,19 +328,21 @@ function forwarded(headers: Headers): Headers {
   return out;
 }
 
-function respond(request: Request, kept: CacheEntry, known: string | null, status: string): Response {
-  const headers = new Headers(kept.headers.map(([name, value]): [string, string] => [name, value]));
+function respond(request: Request, cached: CacheEntry, known: string | null, status: string): Response {
+  const headers = new Headers(cached.headers.map(([name, value]): [string, string] => [name, value]));
   // The client would mistake cached timestamps for the store's current time.
   if (status === "hit") for (const name of ["quorate-time", "date"]) headers.delete(name);
-  headers.set("quorate-revision", String(kept.revision));
+  headers.set("quorate-revision", String(cached.revision));
   headers.set(CACHE_STATUS, `quorate; ${status}`);
   const isKnown =
-    known !== null && kept.etag !== null && (known === "*" || known.split(",").some((one) => one.trim().replace(/^W\//, "") === kept.etag));
+    known !== null &&
+    cached.etag !== null &&
+    (known === "*" || known.split(",").some((one) => one.trim().replace(/^W\//, "") === cached.etag));
   if (isKnown) return new Response(null, { status: 304, headers });
-  return new Response(request.method === "HEAD" ? null : kept.body, { status: kept.status, headers });
+  return new Response(request.method === "HEAD" ? null : cached.body, { status: cached.status, headers });
 }
 
-function plain({ status, headers, body }: Exclude<SharedResponse, { readonly kept: CacheEntry }>): Response {
+function plain({ status, headers, body }: Exclude<SharedResponse, { readonly cached: CacheEntry }>): Response {
   const isEmpty = status === 204 || status === 304;
   return new Response(isEmpty ? null : body, { status, headers });
 }
@@ -349,10 +357,10 @@ function within<T>(ms: number, signal: AbortSignal | undefined, work: Promise<T>
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => done(() => resolve(null)), Math.max(0, ms));
     const stop = (): void => done(() => reject(signal!.reason as Error));
-    const done = (tell: () => void): void => {
+    const done = (settle: () => void): void => {
       clearTimeout(timer);
       signal?.removeEventListener("abort", stop);
-      tell();
+      settle();
     };
     signal?.addEventListener("abort", stop);
     work.then(

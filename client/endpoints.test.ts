@@ -11,13 +11,13 @@ describe("Endpoints", () => {
     const endpoints = make("http://a", "http://b/", "http://a");
     expect(endpoints.count).toBe(2);
     const first = endpoints.choose();
-    endpoints.answered(first, 10);
+    endpoints.responded(first, 10);
     const second = endpoints.choose();
     expect([first.url, second.url]).toEqual(["http://a", "http://b"]);
-    endpoints.answered(second, 30);
+    endpoints.responded(second, 30);
     expect(chosen(endpoints, 3)).toEqual(["http://a", "http://a", "http://a"]);
     // It becomes slow, so after a while the other one is faster.
-    for (let n = 0; n < 8; n++) endpoints.answered(first, 100);
+    for (let n = 0; n < 8; n++) endpoints.responded(first, 100);
     expect(chosen(endpoints)).toEqual(["http://b"]);
   });
 
@@ -32,7 +32,7 @@ describe("Endpoints", () => {
   test("tries the other endpoints now and then", () => {
     const endpoints = make("http://a", "http://b");
     for (const one of [endpoints.choose(), endpoints.choose(new Set([endpoints.choose()]))])
-      endpoints.answered(one, one.url === "http://a" ? 1 : 9);
+      endpoints.responded(one, one.url === "http://a" ? 1 : 9);
     expect(new Set(chosen(endpoints, 40))).toEqual(new Set(["http://a", "http://b"]));
     expect(chosen(endpoints, 320).filter((url) => url === "http://b")).toHaveLength(10);
   });
@@ -40,8 +40,8 @@ describe("Endpoints", () => {
   test("avoids a failed endpoint, longer each time, and then tries it again", () => {
     const endpoints = make("http://a", "http://b");
     const a = endpoints.choose();
-    endpoints.answered(a, 1);
-    endpoints.answered(endpoints.choose(new Set([a])), 9);
+    endpoints.responded(a, 1);
+    endpoints.responded(endpoints.choose(new Set([a])), 9);
     const banned = (): number => {
       const from = now;
       endpoints.failed(a);
@@ -53,7 +53,7 @@ describe("Endpoints", () => {
     now += 30_000;
     expect(endpoints.choose()).toBe(a);
     endpoints.failed(a);
-    endpoints.answered(a, 1);
+    endpoints.responded(a, 1);
     expect(endpoints.choose()).toBe(a);
   });
 

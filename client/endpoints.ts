@@ -36,7 +36,7 @@ export interface Endpoints {
   readonly all: readonly Endpoint[];
   /** Returns the endpoint to use next. @param not endpoints that this call has already tried, used again only if there are no others */
   choose(not?: ReadonlySet<Endpoint>): Endpoint;
-  answered(endpoint: Endpoint, ms: number): void;
+  responded(endpoint: Endpoint, ms: number): void;
   failed(endpoint: Endpoint): void;
   /** Avoids an endpoint until it responds again. */
   suspend(endpoint: Endpoint): void;
@@ -69,7 +69,7 @@ export function endpointsOf(urls: readonly string[], host: Pick<Host, "monotonic
       const free = all.filter((one) => rank(one) < 0);
       return free.length > 1 && ++choices % EXPLORE_EVERY === 0 ? free[host.randomBytes(1)[0]! % free.length]! : best;
     },
-    answered: (endpoint, ms) => {
+    responded: (endpoint, ms) => {
       endpoint.failures = 0;
       endpoint.isSuspended = false;
       endpoint.bannedUntil = -Infinity;

@@ -37,7 +37,7 @@ export function healthChecks(host: Host, endpoints: Endpoints, probe: Probe): He
     const sentMs = host.monotonicMs();
     await probe(endpoint, signal);
     const ms = host.monotonicMs() - sentMs;
-    endpoints.answered(endpoint, ms);
+    endpoints.responded(endpoint, ms);
     return ms;
   };
 

@@ -175,7 +175,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
           // etcd reports the revision only in the body.
           const { revision = 0 } = Object(result) as Partial<AsOf>;
           store.seen = Math.max(store.seen, revision, Number(response.headers.get("quorate-revision")));
-          if (waitMs === 0) endpoints.answered(endpoint, host.monotonicMs() - sentMs);
+          if (waitMs === 0) endpoints.responded(endpoint, host.monotonicMs() - sentMs);
           return result;
         } catch (thrown) {
           signal?.throwIfAborted();

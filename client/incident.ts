@@ -126,7 +126,7 @@ function memberText(member: IncidentMember): string {
   if (!reachable) return `not reachable${began(since)}${problem === undefined ? "" : `: ${problem}`}`;
   const wrong = problem === undefined ? "" : `; ${problem}`;
   if (version === undefined) return `${role}${wrong}`;
-  const facts = [
+  const details = [
     role,
     `version ${version}`,
     `${lag.toLocaleString("en")} log entries behind`,
@@ -135,7 +135,7 @@ function memberText(member: IncidentMember): string {
     `writes took up to ${slowestWriteMs} ms`,
     `clock ${aheadText(aheadMs)}`,
   ];
-  return `${facts.join(", ")}${wrong}`;
+  return `${details.join(", ")}${wrong}`;
 }
 
 /** Describes clock skew. Harmless skew is omitted: members log warnings only from 1 s on. */

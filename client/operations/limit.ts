@@ -49,8 +49,8 @@ export function takeFromLimit(context: RecipeContext, name: string, subject: str
       );
     } catch (error) {
       if (!isQuorateError(error) || !(error.reason === "limited" || error.reason === "contended")) throw error;
-      const said = error.details as unknown as Pick<Taken, "remaining" | "resetMs" | "limit" | "retryAfterMs" | "revision">;
-      const { remaining, resetMs, limit, retryAfterMs, revision } = said;
+      const details = error.details as unknown as Pick<Taken, "remaining" | "resetMs" | "limit" | "retryAfterMs" | "revision">;
+      const { remaining, resetMs, limit, retryAfterMs, revision } = details;
       return { ok: false, taken: 0, remaining, resetMs, limit, retryAfterMs, revision, contended: error.reason === "contended" };
     }
   });

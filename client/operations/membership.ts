@@ -123,7 +123,7 @@ export class Membership {
       if (signal.aborted) return;
       this.#view = view;
       this.#following.arrived();
-      if (!view.members.some(({ incarnation }) => incarnation === this.incarnation)) this.#registration.look();
+      if (!view.members.some(({ incarnation }) => incarnation === this.incarnation)) this.#registration.verify();
     }
   }
 }

@@ -26,15 +26,15 @@ const sleep = (ms: number) => lab.time.sleep(ms);
 
 interface Running {
   readonly done: Promise<void>;
-  readonly told: string[];
+  readonly received: string[];
   readonly errors: unknown[];
 }
 
 /** Starts a consumer. Its final error is stored for the test to inspect. */
 function consuming(work: (delivery: Delivery) => Promise<unknown>, options: ConsumeOptions = {}, client = lab.client()): Running {
-  const [told, errors]: [string[], unknown[]] = [[], []];
+  const [received, errors]: [string[], unknown[]] = [[], []];
   const handle = (delivery: Delivery): Promise<unknown> => {
-    told.push(delivery.message.body);
+    received.push(delivery.message.body);
     return work(delivery);
   };
   const done = consumeMessages(client.context, "q", handle, {
@@ -43,23 +43,23 @@ function consuming(work: (delivery: Delivery) => Promise<unknown>, options: Cons
     ...options,
   });
   done.catch(() => {});
-  return { done, told, errors };
+  return { done, received, errors };
 }
 
 describe("a consumer", () => {
   test("processes existing and new messages in order, and acknowledges them", async () => {
     await put("a", "b");
-    const { told, errors } = consuming(() => sleep(10));
+    const { received, errors } = consuming(() => sleep(10));
     await lab.advance(1_000);
     await put("c");
     await lab.advance(1_000);
-    expect([told, errors, await counts()]).toEqual([["a", "b", "c"], [], [0, 0, 0, 0]]);
+    expect([received, errors, await counts()]).toEqual([["a", "b", "c"], [], [0, 0, 0, 0]]);
   });
 
   test("processes as many messages at a time as allowed", async () => {
     await put(..."abcdefghij");
     let [now, most] = [0, 0];
-    const { told } = consuming(
+    const { received } = consuming(
       async () => {
         most = Math.max(most, ++now);
         await sleep(1_000);
@@ -68,27 +68,27 @@ describe("a consumer", () => {
       { concurrency: 3 },
     );
     await lab.advance(1_500);
-    expect([told.length, most]).toEqual([6, 3]);
+    expect([received.length, most]).toEqual([6, 3]);
     await lab.advance(10_000);
-    expect([told.join(""), most, await counts()]).toEqual(["abcdefghij", 3, [0, 0, 0, 0]]);
+    expect([received.join(""), most, await counts()]).toEqual(["abcdefghij", 3, [0, 0, 0, 0]]);
   });
 
   test("returns failed messages, with a growing delay, until they are dead, with the reason", async () => {
     await lab.run(setQueue(lab.client().context, "q", { maxDeliveries: 3 }));
     await put("a");
-    const { told, errors } = consuming(() => Promise.reject(new Error("no such address")));
+    const { received, errors } = consuming(() => Promise.reject(new Error("no such address")));
     await lab.advance(900);
-    expect([told.length, await counts()]).toEqual([1, [0, 1, 0, 0]]);
+    expect([received.length, await counts()]).toEqual([1, [0, 1, 0, 0]]);
     await lab.advance(10_000);
-    expect([told.length, errors, await counts()]).toEqual([3, Array(3).fill("no such address"), [0, 0, 0, 1]]);
+    expect([received.length, errors, await counts()]).toEqual([3, Array(3).fill("no such address"), [0, 0, 0, 1]]);
   });
 
   test("keeps a message as long as it works on it, past any number of deadlines", async () => {
     await put("a");
-    const { told, errors } = consuming(() => sleep(100_000), { visibilityMs: 2_000 });
+    const { received, errors } = consuming(() => sleep(100_000), { visibilityMs: 2_000 });
     const other = consuming(() => sleep(0), { visibilityMs: 2_000 });
     await lab.advance(110_000);
-    expect([told, other.told, errors, await counts()]).toEqual([["a"], [], [], [0, 0, 0, 0]]);
+    expect([received, other.received, errors, await counts()]).toEqual([["a"], [], [], [0, 0, 0, 0]]);
   });
 
   test("leaves its message to another consumer if it dies, after the visibility timeout", async () => {
@@ -99,9 +99,9 @@ describe("a consumer", () => {
     client.kill();
     const second = consuming(() => sleep(0), { visibilityMs: 5_000 });
     await lab.advance(4_000);
-    expect(second.told).toEqual([]);
+    expect(second.received).toEqual([]);
     await lab.advance(2_000);
-    expect([first.told, second.told, await counts()]).toEqual([["a"], ["a"], [0, 0, 0, 0]]);
+    expect([first.received, second.received, await counts()]).toEqual([["a"], ["a"], [0, 0, 0, 0]]);
   });
 
   test("is notified before another consumer gets its message if it is disconnected, and acknowledges nothing", async () => {
@@ -129,7 +129,7 @@ describe("a consumer", () => {
     await lab.advance(20_000);
     client.reconnect();
     await lab.advance(30_000);
-    expect([first.told, second.told]).toEqual([["a"], ["a"]]);
+    expect([first.received, second.received]).toEqual([["a"], ["a"]]);
     expect(lostAtMs).toBeLessThan(takenAtMs);
     expect(first.errors).toEqual(["receiptExpired"]);
     expect(await counts()).toEqual([0, 0, 1, 0]);
@@ -158,7 +158,7 @@ describe("a consumer", () => {
     await lab.advance(100);
     const second = consuming(add, { visibilityMs: 2_000 });
     await lab.advance(20_000);
-    expect(second.told).toEqual(["a"]);
+    expect(second.received).toEqual(["a"]);
     expect(lab.keys("sum").map(({ value }) => value)).toEqual(["1"]);
     expect(await counts()).toEqual([0, 0, 0, 0]);
   });
@@ -169,13 +169,13 @@ describe("a consumer", () => {
     const work = async ({ message }: Delivery): Promise<void> => {
       if (message.body === "a") client.pause();
     };
-    const { told, errors } = consuming(work, { visibilityMs: 5_000 }, client);
+    const { received, errors } = consuming(work, { visibilityMs: 5_000 }, client);
     await lab.advance(6_000);
     const other = consuming(() => sleep(60_000));
     await lab.advance(100);
     client.resume();
     await lab.advance(1_000);
-    expect([told, other.told, errors]).toEqual([["a", "b", "c"], ["a"], ["receiptExpired"]]);
+    expect([received, other.received, errors]).toEqual([["a", "b", "c"], ["a"], ["receiptExpired"]]);
     expect(await counts()).toEqual([0, 0, 1, 0]);
   });
 
@@ -183,7 +183,7 @@ describe("a consumer", () => {
     await put("a", "b");
     const client = lab.client();
     client.latencyMs = () => 100;
-    const { done, told } = consuming(
+    const { done, received } = consuming(
       async () => {
         await sleep(10);
         lab.time.after(50, () => stop.abort());
@@ -192,12 +192,12 @@ describe("a consumer", () => {
       client,
     );
     await lab.run(done);
-    expect([told, await counts()]).toEqual([["a"], [1, 0, 0, 0]]);
+    expect([received, await counts()]).toEqual([["a"], [1, 0, 0, 0]]);
   });
 
   test("stops taking messages when its signal fires, and finishes those in progress", async () => {
     await put("a", "b");
-    const { done, told } = consuming(() => sleep(5_000));
+    const { done, received } = consuming(() => sleep(5_000));
     await lab.advance(100);
     stop.abort();
     let ended = false;
@@ -205,20 +205,20 @@ describe("a consumer", () => {
     await lab.advance(4_000);
     expect(ended).toBe(false);
     await lab.advance(2_000);
-    expect([ended, told, await counts()]).toEqual([true, ["a"], [1, 0, 0, 0]]);
+    expect([ended, received, await counts()]).toEqual([true, ["a"], [1, 0, 0, 0]]);
   });
 
   test("continues after the store was unavailable", async () => {
     const client = lab.client();
-    const { told } = consuming(() => sleep(0), {}, client);
+    const { received } = consuming(() => sleep(0), {}, client);
     await lab.advance(100);
     client.cutOff();
     await put("a");
     await lab.advance(60_000);
-    expect(told).toEqual([]);
+    expect(received).toEqual([]);
     client.reconnect();
     await lab.advance(60_000);
-    expect([told.at(-1), await counts()]).toEqual(["a", [0, 0, 0, 0]]);
+    expect([received.at(-1), await counts()]).toEqual(["a", [0, 0, 0, 0]]);
   });
 
   test("ends with the error that its onError throws", async () => {

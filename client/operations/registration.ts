@@ -97,12 +97,12 @@ export class Registration {
 
   /** Fires when another client has taken the ID, with that error as its reason. */
   get signal(): AbortSignal {
-    this.look();
+    this.verify();
     return this.#lost.signal;
   }
 
   /** Checks at once whether another client has taken the ID. */
-  look(): void {
+  verify(): void {
     this.#watchRequested.abort();
   }
 

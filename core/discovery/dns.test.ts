@@ -135,9 +135,9 @@ describe("the records of many instances", () => {
     { countOnly: true },
     { minModRevision: 590 },
     { revision: 500 },
-  ])("are computed in steps, with the same result: %j", (asked) => {
+  ])("are computed in steps, with the same result: %j", (fields) => {
     const { store } = storeWith(values);
-    const request = readOf({ ...under(""), ...asked }, asked);
+    const request = readOf({ ...under(""), ...fields }, fields);
     const found = opened(store, request);
     expect([...found.prepare(() => 0)].length).toBeGreaterThan(4);
     expect(resultOf(found)).toEqual(store.range(request));

@@ -27,14 +27,14 @@ const DIGEST_CHARS = 16;
 export interface Once {
   readonly compare: readonly Compare[];
   /** Added to the writes. @param result returned to a retry, besides the revision; at most a few hundred bytes */
-  readonly note: (result?: Bytes) => readonly Operation[];
+  readonly record: (result?: Bytes) => readonly Operation[];
   /** Reads the dedup record if the transaction fails. */
-  readonly look: readonly Operation[];
+  readonly reads: readonly Operation[];
   /** Returns the result of the first attempt, if there was one. @param found by `reads` @throws QuorateError `keyReused` */
-  readonly noted: (found: readonly KeyValue[]) => Noted | undefined;
+  readonly recorded: (found: readonly KeyValue[]) => DedupRecord | undefined;
 }
 
-export interface Noted {
+export interface DedupRecord {
   readonly revision: number;
   readonly result: Bytes;
 }
@@ -49,7 +49,7 @@ export interface OnceRequest {
   readonly signal?: AbortSignal | undefined;
 }
 
-const NO_DEDUP: Once = { compare: [], note: () => [], look: [], noted: () => undefined };
+const NO_DEDUP: Once = { compare: [], record: () => [], reads: [], recorded: () => undefined };
 
 /**
  * Calls `operation` with the parts to add to its transaction. Without an `Idempotency-Key` they are empty.
@@ -82,9 +82,9 @@ export function checksNote({ key }: Compare): boolean {
 function partsOf(key: Bytes, digest: string, lease: LeaseId): Once {
   return {
     compare: [createdAt(key, 0)],
-    note: (result = EMPTY) => [putOp(key, (digest + result) as Bytes, lease)],
-    look: [rangeOp(oneKey(key))],
-    noted: ([kv]) => {
+    record: (result = EMPTY) => [putOp(key, (digest + result) as Bytes, lease)],
+    reads: [rangeOp(oneKey(key))],
+    recorded: ([kv]) => {
       if (kv === undefined) return undefined;
       if (!kv.value.startsWith(digest)) throw errKeyReused();
       return { revision: kv.createRevision, result: kv.value.slice(DIGEST_CHARS) as Bytes };

@@ -30,12 +30,12 @@ export async function putAt(
   const condition = ifRevision === undefined ? [] : [modifiedAt(key, ifRevision)];
   const mine = context.host.randomBytes(12).join("-");
   return once(context, { ...of, key: mine, request: [] }, async (parts): Promise<PutAt> => {
-    const writes = [...before, putOp(key, value), ...parts.note()];
-    const request = txnOf([...condition, ...parts.compare], writes, [rangeOp(oneKey(key)), ...parts.look]);
+    const writes = [...before, putOp(key, value), ...parts.record()];
+    const request = txnOf([...condition, ...parts.compare], writes, [rangeOp(oneKey(key)), ...parts.reads]);
     const result = await commit(context, request, { signal });
     if (result.succeeded) return { done: true, revision: result.revision };
-    const noted = parts.noted(foundAt(result, 1));
-    return noted === undefined ? { done: false, now: foundAt(result, 0)[0] } : { done: true, revision: noted.revision };
+    const recorded = parts.recorded(foundAt(result, 1));
+    return recorded === undefined ? { done: false, now: foundAt(result, 0)[0] } : { done: true, revision: recorded.revision };
   });
 }
 

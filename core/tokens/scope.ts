@@ -114,8 +114,8 @@ export class Scope {
   }
 
   /** Whether the token is valid for this request. @param request undefined if requests cannot be distinguished by method and path */
-  allowsAct(act: Act | undefined): boolean {
-    return this.#requests.every((one) => act !== undefined && one.method === act.method && one.path === act.path);
+  allowsAct(request: Act | undefined): boolean {
+    return this.#requests.every((one) => request !== undefined && one.method === request.method && one.path === request.path);
   }
 
   /** Whether the token is valid for a single request, as in a presigned link. */

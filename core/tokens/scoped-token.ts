@@ -121,7 +121,7 @@ function checkRestriction(restriction: Restriction): void {
     if (value !== undefined && !Number.isSafeInteger(value))
       throw errBadField(field, `${field}: must be a whole number of seconds since 1970`);
   }
-  if (act !== undefined && !isTokenRequest(act)) throw errBadField("act", "act: must have a method and a path that begins with a slash");
+  if (act !== undefined && !isAllowedRequest(act)) throw errBadField("act", "act: must have a method and a path that begins with a slash");
   if (allow !== undefined && !isStringArray(allow)) throw errBadField("allow", "allow: must be a list of entries kind:name:verbs");
 }
 
@@ -150,7 +150,7 @@ function isRestriction(block: unknown, fields: ReadonlySet<string>): block is Re
   if (typeof block !== "object" || block === null || Object.keys(block).some((field) => !fields.has(field))) return false;
   const { allow, exp, nbf, act } = block as Record<string, unknown>;
   const isTime = (value: unknown): boolean => value === undefined || Number.isSafeInteger(value);
-  return isTime(exp) && isTime(nbf) && (allow === undefined || isStringArray(allow)) && (act === undefined || isTokenRequest(act));
+  return isTime(exp) && isTime(nbf) && (allow === undefined || isStringArray(allow)) && (act === undefined || isAllowedRequest(act));
 }
 
 function isRoot(block: unknown): block is Root {
@@ -163,7 +163,7 @@ function isStringArray(value: unknown): value is readonly string[] {
   return Array.isArray(value) && value.every((one) => typeof one === "string");
 }
 
-function isTokenRequest(value: unknown): value is Act {
+function isAllowedRequest(value: unknown): value is Act {
   const { method, path, ...rest } = (value ?? {}) as Record<string, unknown>;
   return typeof method === "string" && typeof path === "string" && path.startsWith("/") && Object.keys(rest).length === 0;
 }

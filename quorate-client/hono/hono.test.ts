@@ -311,12 +311,12 @@ describe("exclusive", () => {
       await client.q.host.sleep(4_000);
       return c.body(null, 204);
     });
-    const asked: Promise<Response>[] = [];
+    const pending: Promise<Response>[] = [];
     for (const n of [1, 2, 3, 4]) {
-      asked.push((async () => app.request(`/${n}`))());
+      pending.push((async () => app.request(`/${n}`))());
       await store.advance(10);
     }
-    expect((await store.run(Promise.all(asked))).map(({ status }) => status)).toEqual([204, 204, 204, 423]);
+    expect((await store.run(Promise.all(pending))).map(({ status }) => status)).toEqual([204, 204, 204, 423]);
     expect([order, store.keys("/quorate/locks/")]).toEqual([["1", "2", "3"], {}]);
   });
 

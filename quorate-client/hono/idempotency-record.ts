@@ -119,7 +119,7 @@ export class IdempotencyRecord {
   }
 
   /** Deletes the claim, so that the next request with the key runs. Never rejects: otherwise the claim expires. */
-  async withdraw(): Promise<void> {
+  async release(): Promise<void> {
     this.abandon();
     const q = this.#q;
     const remove = () => q.txn().ifValue(this.#key, JSON.stringify(this.#claim)).delete(this.#key).commit();

@@ -66,7 +66,7 @@ export function idempotent(client: ClientOf, options: IdempotentOptions = {}): M
     const record = new IdempotencyRecord(q, key, leases, fingerprint);
     const claim = (signal: AbortSignal): Promise<Stored> =>
       record.claim(signal).catch(async (error: unknown) => {
-        await cleanUp(q, record.withdraw()); // the claim may have been written anyway, and would block the user's retry
+        await cleanUp(q, record.release()); // the claim may have been written anyway, and would block the user's retry
         throw error;
       });
     const first = await reach(q, options, claim, { cleansUp: true });
@@ -78,7 +78,7 @@ export function idempotent(client: ClientOf, options: IdempotentOptions = {}): M
     q.host.background(record.keepAlive());
     try {
       await next();
-      if (!keeps(c.res)) return void (await atMost(q, patienceMs(options), record.withdraw()));
+      if (!keeps(c.res)) return void (await atMost(q, patienceMs(options), record.release()));
     } catch (error) {
       record.abandon();
       throw error;
@@ -117,7 +117,7 @@ function responseFor(c: Context, stored: Stored, { request, credentials }: Finge
 
 /** @throws HTTPException if the body was not stored */
 function replay({ status, headers, body }: StoredResponse): Response {
-  if (body === null) throw refusal(410, "this request was carried out, but its response was incomplete or too large to be kept");
+  if (body === null) throw refusal(410, "this request was processed, but its response was incomplete or too large to store");
   const bytes = body === "" ? null : toUint8Array(atob(body) as Bytes); // some statuses allow no body, not even an empty one
   const reply = new Response(bytes, { status, headers: headers.map(([name, value]): [string, string] => [name, value]) });
   reply.headers.set("idempotent-replayed", "true");

@@ -47,7 +47,7 @@ export function rateLimitStore(client: Client, name: string, options: RateLimitS
       return { totalHits: rule.limit + 1, resetTime: new Date(Date.now() + retryAfterMs) };
     },
     decrement: () => {
-      throw errUnsupported("this store cannot give back what was taken");
+      throw errUnsupported("this store cannot refund a hit");
     },
     resetKey: async (key) => resetLimit(client, name, await nameFrom(key)),
   };

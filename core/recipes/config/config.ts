@@ -115,10 +115,10 @@ async function publish(
   // A dedup record is written even without an idempotency key: a late retry must not undo newer changes.
   const key = idempotencyKey ?? context.host.randomBytes(12).join("-");
   return once(context, { kind: KIND, name: namespace, key, request, signal }, async (parts) => {
-    let seen = await commit(context, txnOf([], [...reads, ...parts.look]), { signal });
+    let seen = await commit(context, txnOf([], [...reads, ...parts.reads]), { signal });
     for (;;) {
-      const noted = parts.noted(foundAt(seen, reads.length));
-      if (noted !== undefined) return { revision: noted.revision };
+      const recorded = parts.recorded(foundAt(seen, reads.length));
+      if (recorded !== undefined) return { revision: recorded.revision };
       const [kv] = foundAt(seen, 0);
       if (kv !== undefined) {
         // Depending on the schema, validating even one value can be arbitrarily slow.
@@ -126,7 +126,7 @@ async function publish(
         await inSlices(context.host, Infinity, checking);
       }
       const compare = [modifiedAt(schema, kv?.modRevision ?? 0), ...conditions, ...more, ...parts.compare];
-      const publishing = txnOf(compare, [...writes, ...parts.note()], [...reads, ...parts.look]);
+      const publishing = txnOf(compare, [...writes, ...parts.record()], [...reads, ...parts.reads]);
       const result = await commit(context, publishing, { signal });
       if (result.succeeded) return { revision: result.revision };
       const failed = foundAt(result, reads.length).length > 0 ? undefined : keyed.find((one, n) => !holds(one, foundAt(result, n + 1)[0]));
@@ -397,10 +397,10 @@ function publishedBefore(
   request: readonly unknown[],
   { idempotencyKey: key, signal }: PublishOptions,
 ): Promise<number | undefined> {
-  return once(context, { kind: KIND, name: namespace, key, request, signal }, async ({ look: read, noted }) => {
-    if (read.length === 0) return undefined;
-    const seen = await commit(context, txnOf([], read), { signal });
-    return noted(foundAt(seen, 0))?.revision;
+  return once(context, { kind: KIND, name: namespace, key, request, signal }, async ({ reads, recorded }) => {
+    if (reads.length === 0) return undefined;
+    const seen = await commit(context, txnOf([], reads), { signal });
+    return recorded(foundAt(seen, 0))?.revision;
   });
 }
 

@@ -74,16 +74,16 @@ async function add(context: RecipeContext, key: Bytes, n: bigint, { min, max, si
     const isTry = seen !== undefined && refusal === null;
     const compare = isTry ? [modifiedAt(key, seen!.modRevision), ...parts.compare] : [];
     const total = ascii(value.toString());
-    const write = isTry ? [putOp(key, total), ...parts.note(total)] : [];
-    const read = [rangeOp(oneKey(key)), ...parts.look];
+    const write = isTry ? [putOp(key, total), ...parts.record(total)] : [];
+    const read = [rangeOp(oneKey(key)), ...parts.reads];
     const request = isTry ? txnOf(compare, write, read) : txnOf([], read);
     const result = await retryIfNotApplied(context, () => context.store.txn(request, { signal }), signal);
     if (isTry && result.succeeded) {
       remember(lastSeen, context.host, key, { value, modRevision: result.revision });
       return withJson({ value, revision: result.revision });
     }
-    const noted = parts.noted(foundAt(result, 1));
-    if (noted !== undefined) return withJson({ value: BigInt(noted.result), revision: noted.revision });
+    const recorded = parts.recorded(foundAt(result, 1));
+    if (recorded !== undefined) return withJson({ value: BigInt(recorded.result), revision: recorded.revision });
     const fresh = seenIn(foundAt(result, 0)[0]);
     if (refusal !== null && fresh.modRevision === seen!.modRevision) throw refusal;
     seen = fresh;

@@ -77,13 +77,13 @@ async function attempt(context: RecipeContext, keys: Keys, given: Rate | undefin
   const { store, host } = context;
   const { n = 1, reserve = n, signal } = options;
   const by = [...host.randomBytes(6)].map((byte) => byte.toString(36)).join("");
-  const reads = [rangeOp(oneKey(keys.subject)), rangeOp(oneKey(keys.rule)), ...parts.look];
+  const reads = [rangeOp(oneKey(keys.subject)), rangeOp(oneKey(keys.rule)), ...parts.reads];
   let result = await repeat(context, () => store.txn(txnOf([], reads), options), options);
   let mine: Omit<Taken, "revision"> | undefined;
   for (let tries = 1; ; tries++) {
     const [[kv], [ruleKv]] = [foundAt(result, 0), foundAt(result, 1)];
-    const noted = parts.noted(foundAt(result, 2));
-    if (noted !== undefined) return { ...(JSON.parse(noted.result) as Omit<Taken, "revision">), revision: noted.revision };
+    const recorded = parts.recorded(foundAt(result, 2));
+    if (recorded !== undefined) return { ...(JSON.parse(recorded.result) as Omit<Taken, "revision">), revision: recorded.revision };
     const last = arrivalIn(kv);
     // The response of an earlier attempt was lost, and this is its result.
     if (mine !== undefined && last?.by === by) return { ...mine, revision: kv!.modRevision };
@@ -97,12 +97,12 @@ async function attempt(context: RecipeContext, keys: Keys, given: Rate | undefin
     const value = utf8Encode(JSON.stringify({ ...next, by }));
     const compare = [modifiedAt(keys.subject, kv?.modRevision ?? 0), ...parts.compare];
     if (given === undefined) compare.push(modifiedAt(keys.rule, ruleKv!.modRevision));
-    const note = taken.ok ? parts.note(utf8Encode(JSON.stringify(taken))) : [];
+    const record = taken.ok ? parts.record(utf8Encode(JSON.stringify(taken))) : [];
     result = await withSharedLease(
       context,
       sharedLeaseFor(refillMs(rate)),
       (lease) => {
-        const request = txnOf(compare, [putOp(keys.subject, value, lease), ...note], reads);
+        const request = txnOf(compare, [putOp(keys.subject, value, lease), ...record], reads);
         return repeat(context, () => store.txn(request, { signal }), options);
       },
       { signal },

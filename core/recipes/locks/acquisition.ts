@@ -97,7 +97,7 @@ function waitForGrant(
 
 /** The result of joining a wait queue. */
 export interface Entered<More = object> {
-  readonly place: Place;
+  readonly entry: Place;
   /** Whether the entry was granted immediately. */
   readonly granted: boolean;
   /** Waits until the entry is granted. */
@@ -113,9 +113,9 @@ export interface Line<More = object> {
   /** Finds the entry of a session that joined earlier. @throws QuorateError `sessionLost` if there is none */
   find(session: Session, signal: AbortSignal | undefined): Promise<Entered<More>>;
   /** Returns conditions that hold now, and under which the entry is not granted. Empty: nothing blocks it. */
-  blockedWhile(place: Place): Promise<readonly Compare[]>;
+  blockedWhile(entry: Place): Promise<readonly Compare[]>;
   /** Returns the number of holders and waiters ahead. */
-  countAhead(place: Place): Promise<number>;
+  countAhead(entry: Place): Promise<number>;
   /** Removes the entry of a lease, if it exists. */
   leave(lease: LeaseId): Promise<void>;
 }
@@ -129,17 +129,17 @@ export interface Ticket {
 }
 
 /** A granted entry, or the ticket of one that still waits. */
-export type Queued<More = object> = { readonly place: Place } | (Ticket & More);
+export type Queued<More = object> = { readonly entry: Place } | (Ticket & More);
 
 /** Joins a wait queue and waits for the grant. On timeout, leaves the queue and returns null. */
 export function takeTurn(context: RecipeContext, queue: Line, options: TurnOptions): Promise<Place | null> {
   return withSession(context, options, async (session, ownSession) => {
-    const { place, granted, untilGranted } = await queue.join(session, ownSession);
-    if (granted || (await waitForGrant(context, session, options, untilGranted))) return place;
-    if (options.id === undefined) await removePlace(context, place);
-    else if (!(await leaveIfBlocked(context, queue, place))) {
+    const { entry, granted, untilGranted } = await queue.join(session, ownSession);
+    if (granted || (await waitForGrant(context, session, options, untilGranted))) return entry;
+    if (options.id === undefined) await removePlace(context, entry);
+    else if (!(await leaveIfBlocked(context, queue, entry))) {
       session.check();
-      return place;
+      return entry;
     }
     await giveUpSession(session, options);
     return null;
@@ -175,10 +175,10 @@ async function waitIn<More>(
   entered: Entered<More>,
   options: WaitOptions,
 ): Promise<Queued<More>> {
-  const { place, granted, untilGranted, more } = entered;
-  const { session, ownSession, key } = place;
-  if (granted || (await waitForGrant(context, session, options, untilGranted))) return { place };
-  const position = await queue.countAhead(place);
+  const { entry, granted, untilGranted, more } = entered;
+  const { session, ownSession, key } = entry;
+  if (granted || (await waitForGrant(context, session, options, untilGranted))) return { entry };
+  const position = await queue.countAhead(entry);
   if (ownSession) session.detach();
   return { lease: session.id, key, position, ...more! };
 }
@@ -198,11 +198,11 @@ export async function leaveLine(
  * Removes an entry unless it has been granted: a duplicate of the request may have reported the grant to the client.
  * @returns false if it was kept
  */
-async function leaveIfBlocked(context: RecipeContext, queue: Line, place: Place): Promise<boolean> {
-  const { key, created, beside } = place;
+async function leaveIfBlocked(context: RecipeContext, queue: Line, entry: Place): Promise<boolean> {
+  const { key, created, beside } = entry;
   const deletions = [key, ...beside].map((one) => deleteOp(oneKey(one)));
   for (;;) {
-    const blocked = await queue.blockedWhile(place);
+    const blocked = await queue.blockedWhile(entry);
     if (blocked.length === 0) return (await ownKey(context, key))?.createRevision !== created;
     const result = await commit(context, txnOf([createdAt(key, created), ...blocked], deletions, [rangeOp(oneKey(key))]));
     if (result.succeeded || foundAt(result, 0)[0]?.createRevision !== created) return true;
@@ -227,14 +227,14 @@ export async function giveUpSession(session: Session, options: TurnOptions): Pro
  */
 export async function untilNothingAhead(
   context: RecipeContext,
-  place: Place,
+  entry: Place,
   ahead: Operation,
   obstacle: (kvs: readonly KeyValue[]) => KeyValue | undefined,
   signal: AbortSignal,
 ): Promise<void> {
   const read = (request: TxnRequest) => commit(context, request, { signal, until: Infinity });
-  if ((await untilFree(context.store, read, place, ahead, obstacle, signal)) === undefined)
-    throw placeGone(place.session, place.ownSession);
+  if ((await untilFree(context.store, read, entry, ahead, obstacle, signal)) === undefined)
+    throw placeGone(entry.session, entry.ownSession);
 }
 
 /**
@@ -263,6 +263,6 @@ export async function untilFree(
 
 /** Returns the error for a deleted entry. A session that was opened only for this entry is lost with it. */
 export function placeGone(session: Session, ownSession: boolean): QuorateError {
-  if (ownSession) session.lose("its place no longer exists");
-  return errSessionLost("its place no longer exists", { lease: session.id });
+  if (ownSession) session.lose("its key no longer exists");
+  return errSessionLost("its key no longer exists", { lease: session.id });
 }

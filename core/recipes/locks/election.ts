@@ -137,7 +137,7 @@ function waitQueueOf(context: RecipeContext, name: string, value = EMPTY): Line 
 }
 
 function leadershipOr(context: RecipeContext, found: Queued): Leadership | Candidature {
-  return "place" in found ? new Leadership(context, found.place) : found;
+  return "entry" in found ? new Leadership(context, found.entry) : found;
 }
 
 /** Resigns or stops campaigning, given only the lease, and revokes the lease. Idempotent. */
@@ -199,7 +199,7 @@ export async function transferElection(context: RecipeContext, name: string, to:
   const response = responses[0];
   // A retry finds the result of an earlier attempt.
   if (response?.op === "range" && response.kvs[0]?.lease === to) return;
-  throw errConflict("the line has changed in the meantime", { lease: to });
+  throw errConflict("the candidates have changed in the meantime", { lease: to });
 }
 
 function candidateIn({ key, value, createRevision, modRevision, lease }: KeyValue): Candidate {

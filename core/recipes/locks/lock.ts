@@ -131,7 +131,7 @@ function waitQueueUnder(context: RecipeContext, prefix: Bytes, { owner }: LockOp
 }
 
 function holdOr(context: RecipeContext, found: Queued): Hold | LockTicket {
-  return "place" in found ? new Hold(context, found.place) : found;
+  return "entry" in found ? new Hold(context, found.entry) : found;
 }
 
 function entryIn(kv: KeyValue): LockEntry {

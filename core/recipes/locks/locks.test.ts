@@ -37,7 +37,7 @@ test("takes two requests if all are free, however many they are", async () => {
 
 test("two clients that want the same locks never deadlock", async () => {
   const work = async (names: string[]) => {
-    for (let turn = 0; turn < 5; turn++) await (await acquire(names)).release();
+    for (let round = 0; round < 5; round++) await (await acquire(names)).release();
   };
   await lab.run(Promise.all([work(["a", "b", "c"]), work(["c", "b", "a"]), work(["b", "a"])]));
   expect(lab.keys()).toEqual([]);

@@ -19,7 +19,7 @@ export interface NumberedKeys {
   /** Prefix of all keys of the name. */
   readonly prefix: Bytes;
   /** Prefix of the entries' keys. */
-  readonly line: Bytes;
+  readonly entryPrefix: Bytes;
 }
 
 export interface NumberedEntry extends NumberedKeys {
@@ -38,7 +38,7 @@ export interface NumberedEntry extends NumberedKeys {
 
 /** A queued entry. `kvs` has the requested entries in order, including this one. */
 export interface Numbered {
-  readonly place: Place;
+  readonly entry: Place;
   readonly number: number;
   /** Whether this call created the entry. */
   readonly isNew: boolean;
@@ -50,15 +50,15 @@ export function besideKey({ prefix }: NumberedKeys, lease: LeaseId): Bytes {
   return ascii(`${prefix}s/${lease}`);
 }
 
-export function numberedKey({ line: layout }: NumberedKeys, number: number, suffix: Bytes): Bytes {
-  return (layout + rev20(number) + suffix) as Bytes;
+export function numberedKey({ entryPrefix }: NumberedKeys, number: number, suffix: Bytes): Bytes {
+  return (entryPrefix + rev20(number) + suffix) as Bytes;
 }
 
 /** The `WaitQueue` methods that all numbered queues share. */
 export function numberedLine(context: RecipeContext, layout: NumberedKeys): Pick<Line, "countAhead" | "leave"> {
   return {
     countAhead: async ({ key }) => {
-      const before = readOf({ key: layout.line, end: key }, { countOnly: true });
+      const before = readOf({ key: layout.entryPrefix, end: key }, { countOnly: true });
       return (await readKeys(context, before)).count;
     },
     leave: async (lease) => {
@@ -66,8 +66,8 @@ export function numberedLine(context: RecipeContext, layout: NumberedKeys): Pick
       const { kvs } = await readKeys(context, readOf(oneKey(beside)));
       const number = kvs[0]?.createRevision;
       if (number === undefined) return;
-      const places = keysUnder(numberedKey(layout, number, EMPTY));
-      await commit(context, txnOf([], [deleteOp(oneKey(beside)), deleteOp(places)]));
+      const entries = keysUnder(numberedKey(layout, number, EMPTY));
+      await commit(context, txnOf([], [deleteOp(oneKey(beside)), deleteOp(entries)]));
     },
   };
 }
@@ -78,24 +78,24 @@ export function numberedLine(context: RecipeContext, layout: NumberedKeys): Pick
  * @throws QuorateError `conflict` if it is already queued for something else; `sessionLost`
  */
 export async function joinNumbered(context: RecipeContext, joining: NumberedEntry): Promise<Numbered | null> {
-  const { session, ownSession, suffix, line: layout, want, last } = joining;
+  const { session, ownSession, suffix, entryPrefix, want, last } = joining;
   const beside = besideKey(joining, session.id);
-  const all = rangeOp(keysUnder(layout));
-  const known = last === undefined ? all : rangeOp(keysUnder(layout), { sortOrder: "descend", limit: last });
-  const puts = [putOp(beside, want, session.id), appendOp(layout, suffix, joining.value, session.id), known];
+  const all = rangeOp(keysUnder(entryPrefix));
+  const known = last === undefined ? all : rangeOp(keysUnder(entryPrefix), { sortOrder: "descend", limit: last });
+  const puts = [putOp(beside, want, session.id), appendOp(entryPrefix, suffix, joining.value, session.id), known];
   const compare = [createdAt(beside, 0), ...(joining.compare ?? [])];
   const result = await putForSession(context, session, txnOf(compare, puts, [rangeOp(oneKey(beside)), all]));
   if (result.succeeded) return found(joining, last === undefined ? foundAt(result, 2) : foundAt(result, 2).toReversed(), result.revision);
   const [before] = foundAt(result, 0);
   if (before === undefined) return null;
-  if (before.value !== want) throw errConflict(`the session is already in line for ${JSON.stringify(before.value)}`, { lease: session.id });
+  if (before.value !== want) throw errConflict(`the session is already queued for ${JSON.stringify(before.value)}`, { lease: session.id });
   return found(joining, foundAt(result, 1), before.createRevision);
 
   function found(of: NumberedEntry, kvs: readonly KeyValue[], number: number): Numbered {
     const key = numberedKey(of, number, suffix);
     const own = kvs.find((kv) => kv.key === key);
     if (own === undefined) throw placeGone(session, ownSession);
-    return { place: { session, ownSession, key, created: own.createRevision, beside: [beside] }, number, isNew: result.succeeded, kvs };
+    return { entry: { session, ownSession, key, created: own.createRevision, beside: [beside] }, number, isNew: result.succeeded, kvs };
   }
 }
 
@@ -107,12 +107,12 @@ export async function findNumbered(
   signal: AbortSignal | undefined,
 ): Promise<Numbered> {
   const beside = besideKey(layout, session.id);
-  const read = txnOf([], [rangeOp(oneKey(beside)), rangeOp(keysUnder(layout.line))]);
+  const read = txnOf([], [rangeOp(oneKey(beside)), rangeOp(keysUnder(layout.entryPrefix))]);
   const seen = await commit(context, read, { signal });
   const number = foundAt(seen, 0)[0]?.createRevision ?? 0;
   const kvs = foundAt(seen, 1);
   const start = numberedKey(layout, number, EMPTY);
   const own = kvs.find(({ key }) => key.startsWith(start));
   if (own === undefined) throw placeGone(session, true);
-  return { place: { session, ownSession: true, key: own.key, created: own.createRevision, beside: [beside] }, number, isNew: false, kvs };
+  return { entry: { session, ownSession: true, key: own.key, created: own.createRevision, beside: [beside] }, number, isNew: false, kvs };
 }

@@ -70,9 +70,9 @@ export class WriteHold extends Hold {
   readonly #toReader: typeof toReader;
 
   /** @internal @param change downgrades the entry to a reader's */
-  constructor(context: RecipeContext, place: Place, fence: number, change: typeof toReader) {
-    super(context, place, fence);
-    this.#entry = place;
+  constructor(context: RecipeContext, entry: Place, fence: number, change: typeof toReader) {
+    super(context, entry, fence);
+    this.#entry = entry;
     this.#toReader = change;
   }
 
@@ -82,9 +82,9 @@ export class WriteHold extends Hold {
    */
   async downgrade(): Promise<ReadHold> {
     this.unwatch(); // its key is about to be replaced
-    const place = await this.#toReader(this.context, this.#entry);
+    const entry = await this.#toReader(this.context, this.#entry);
     this.handOver();
-    return new ReadHold(this.context, place, Number(this.fence));
+    return new ReadHold(this.context, entry, Number(this.fence));
   }
 }
 
@@ -93,20 +93,20 @@ export class WriteHold extends Hold {
  * @throws QuorateError `held` on timeout; `conflict` if the session holds the lock for writing; `sessionLost`, `badField`
  */
 export async function acquireRead(context: RecipeContext, name: string, options: RwOptions = {}): Promise<ReadHold> {
-  const place = await acquire(context, name, "read", options);
-  return new ReadHold(context, place, numberIn(keysOf(name), place));
+  const entry = await acquire(context, name, "read", options);
+  return new ReadHold(context, entry, numberIn(keysOf(name), entry));
 }
 
 /** Waits for a lock and acquires it for writing. Otherwise the same as `acquireRead`. */
 export async function acquireWrite(context: RecipeContext, name: string, options: RwOptions = {}): Promise<WriteHold> {
-  const place = await acquire(context, name, "write", options);
-  return new WriteHold(context, place, numberIn(keysOf(name), place), toReader);
+  const entry = await acquire(context, name, "write", options);
+  return new WriteHold(context, entry, numberIn(keysOf(name), entry), toReader);
 }
 
 async function acquire(context: RecipeContext, name: string, mode: RwMode, options: RwOptions): Promise<Place> {
-  const place = await takeTurn(context, waitQueueOf(context, name, mode, options), options);
-  if (place === null) throw errHeld(`the lock ${JSON.stringify(name)}`);
-  return place;
+  const entry = await takeTurn(context, waitQueueOf(context, name, mode, options), options);
+  if (entry === null) throw errHeld(`the lock ${JSON.stringify(name)}`);
+  return entry;
 }
 
 /** Like `acquireRead` and `acquireWrite`, but returns a ticket on timeout. The client stays queued as long as its session is renewed. */
@@ -160,7 +160,7 @@ export function releaseRw(context: RecipeContext, name: string, lease: LeaseId, 
 /** Reads who holds a lock, and who waits for it. */
 export async function rwState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<RwState> {
   const layout = keysOf(name);
-  const { kvs, revision } = await readKeys(context, readOf(keysUnder(layout.line)), options);
+  const { kvs, revision } = await readKeys(context, readOf(keysUnder(layout.entryPrefix)), options);
   const entries = await inSlices(
     context.host,
     kvs.length,
@@ -178,14 +178,14 @@ function waitQueueOf(context: RecipeContext, name: string, mode: RwMode = "read"
   return {
     ...numberedLine(context, layout),
     join: async (session, ownSession) => {
-      const entry = { ...layout, session, ownSession, suffix, value: placeValue(context, { owner }), want: suffix };
-      const joined = await joinNumbered(context, entry);
+      const joining = { ...layout, session, ownSession, suffix, value: placeValue(context, { owner }), want: suffix };
+      const joined = await joinNumbered(context, joining);
       if (joined === null) throw placeGone(session, ownSession);
       return enteredAt(context, layout, joined);
     },
     blockedWhile: async ({ key }) => {
       const reads = key.endsWith(READ);
-      const { kvs } = await readKeys(context, readOf({ key: layout.line, end: key }, { keysOnly: true, limit: reads ? 0 : 1 }));
+      const { kvs } = await readKeys(context, readOf({ key: layout.entryPrefix, end: key }, { keysOnly: true, limit: reads ? 0 : 1 }));
       const first = kvs.find((kv) => !reads || kv.key.endsWith(WRITE));
       return first === undefined ? [] : [createdAt(first.key, first.createRevision)];
     },
@@ -193,20 +193,20 @@ function waitQueueOf(context: RecipeContext, name: string, mode: RwMode = "read"
   };
 }
 
-function enteredAt(context: RecipeContext, { line: layout }: NumberedKeys, { place, kvs }: Numbered): Entered<Pick<RwTicket, "mode">> {
-  const { key } = place;
+function enteredAt(context: RecipeContext, { entryPrefix }: NumberedKeys, { entry, kvs }: Numbered): Entered<Pick<RwTicket, "mode">> {
+  const { key } = entry;
   const reads = key.endsWith(READ);
-  const before: KeyRange = { key: layout, end: key };
+  const before: KeyRange = { key: entryPrefix, end: key };
   const obstacle = (seen: readonly KeyValue[]) => seen.findLast((kv) => !reads || kv.key.endsWith(WRITE));
   const granted = obstacle(kvs.filter((kv) => kv.key < key)) === undefined;
   const ahead = rangeOp(before, reads ? { keysOnly: true } : { keysOnly: true, sortOrder: "descend", limit: 1 });
-  const untilGranted = (signal: AbortSignal): Promise<void> => untilNothingAhead(context, place, ahead, obstacle, signal);
-  return { place, granted, untilGranted, more: { mode: reads ? "read" : "write" } };
+  const untilGranted = (signal: AbortSignal): Promise<void> => untilNothingAhead(context, entry, ahead, obstacle, signal);
+  return { entry, granted, untilGranted, more: { mode: reads ? "read" : "write" } };
 }
 
 /** Downgrades a writer's entry to a reader's. @throws QuorateError `sessionLost` */
-export async function toReader(context: RecipeContext, place: Place): Promise<Place> {
-  const { session, key, created, beside } = place;
+export async function toReader(context: RecipeContext, entry: Place): Promise<Place> {
+  const { session, key, created, beside } = entry;
   session.check();
   const reader = (key.slice(0, -1) + READ) as Bytes;
   const value = (await ownKey(context, key, session.signal))?.value ?? placeValue(context, {});
@@ -216,15 +216,15 @@ export async function toReader(context: RecipeContext, place: Place): Promise<Pl
   const { signal } = session;
   const result = await commit(context, request, { signal });
   const [own] = foundAt(result, result.succeeded ? puts.length : 0);
-  if (own?.lease !== session.id) throw placeGone(session, place.ownSession);
-  return { ...place, key: reader, created: own.createRevision };
+  if (own?.lease !== session.id) throw placeGone(session, entry.ownSession);
+  return { ...entry, key: reader, created: own.createRevision };
 }
 
 function holdOr(context: RecipeContext, name: string, found: Queued<Pick<RwTicket, "mode">>): ReadHold | WriteHold | RwTicket {
-  if (!("place" in found)) return found;
-  const { place } = found;
-  const number = numberIn(keysOf(name), place);
-  return place.key.endsWith(READ) ? new ReadHold(context, place, number) : new WriteHold(context, place, number, toReader);
+  if (!("entry" in found)) return found;
+  const { entry } = found;
+  const number = numberIn(keysOf(name), entry);
+  return entry.key.endsWith(READ) ? new ReadHold(context, entry, number) : new WriteHold(context, entry, number, toReader);
 }
 
 function entryIn(layout: NumberedKeys, kv: KeyValue): RwEntry {
@@ -233,11 +233,11 @@ function entryIn(layout: NumberedKeys, kv: KeyValue): RwEntry {
   return withJson({ mode, lease, key, fence: BigInt(numberIn(layout, kv)), owner: saidIn(kv).owner });
 }
 
-function numberIn({ line: layout }: NumberedKeys, { key }: { readonly key: Bytes }): number {
-  return revisionAt(key, layout.length);
+function numberIn({ entryPrefix }: NumberedKeys, { key }: { readonly key: Bytes }): number {
+  return revisionAt(key, entryPrefix.length);
 }
 
 function keysOf(name: string): NumberedKeys {
   const prefix = prefixOf(KIND, name);
-  return { prefix, line: ascii(`${prefix}q/`) };
+  return { prefix, entryPrefix: ascii(`${prefix}q/`) };
 }

@@ -85,9 +85,9 @@ export interface SemaphoreTicket extends Ticket {
  */
 export async function acquirePermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold> {
   const wanted = wantedOf(name, options);
-  const place = await takeTurn(context, waitQueueOf(context, wanted, options.id !== undefined), options);
-  if (place === null) throw errHeld(`the semaphore ${JSON.stringify(name)}`);
-  return holdOf(context, wanted, place);
+  const entry = await takeTurn(context, waitQueueOf(context, wanted, options.id !== undefined), options);
+  if (entry === null) throw errHeld(`the semaphore ${JSON.stringify(name)}`);
+  return holdOf(context, wanted, entry);
 }
 
 /** Acquires permits without waiting. Returns null if too few are free or other clients are waiting. */
@@ -105,7 +105,7 @@ export async function tryPermits(context: RecipeContext, name: string, options: 
       }
       const joined = await join(context, wanted, session, ownSession, [noNewEntries(wanted, seen.revision)]);
       if (joined === null) continue;
-      if (fits(joined.capacity, joined.numbered.place, joined.numbered.kvs)) return holdOf(context, wanted, joined.numbered.place);
+      if (fits(joined.capacity, joined.numbered.entry, joined.numbered.kvs)) return holdOf(context, wanted, joined.numbered.entry);
       await giveUpSession(session, options);
       return null;
     }
@@ -146,44 +146,44 @@ export function releasePermits(context: RecipeContext, name: string, lease: Leas
  * @throws QuorateError `badField`; `noSpace` if the store is too full to record the holders that exceed a lower limit
  */
 export async function setSemaphoreLimit(context: RecipeContext, name: string, limit: number): Promise<void> {
-  const line = keysOf(name);
+  const layout = keysOf(name);
   const value = numberText(limit, "limit");
-  const put = putOp(limitKey(line), value);
+  const put = putOp(limitKey(layout), value);
   for (let isFirst = true; ; isFirst = false) {
-    const [former] = (await readKeys(context, readOf(oneKey(limitKey(line))))).kvs;
+    const [former] = (await readKeys(context, readOf(oneKey(limitKey(layout))))).kvs;
     if (former?.value === value) {
       // Never writes, but needs the same permissions and guard as a change.
-      await commit(context, txnOf([isAt("version", oneKey(limitKey(line)), -1)], [put]));
+      await commit(context, txnOf([isAt("version", oneKey(limitKey(layout)), -1)], [put]));
       break;
     }
-    const unchanged = modifiedAt(limitKey(line), former?.modRevision ?? 0);
+    const unchanged = modifiedAt(limitKey(layout), former?.modRevision ?? 0);
     let request = txnOf([unchanged], [put]);
     const formerLimit = Number(former?.value);
     if (Number.isInteger(formerLimit) && formerLimit > limit) {
-      const { kvs, admitted, revision } = await readState(context, line, undefined);
+      const { kvs, admitted, revision } = await readState(context, layout, undefined);
       // Only once, because clients that keep joining could make that condition fail for ever.
-      if (isFirst && sum(kvs) <= limit) request = txnOf([unchanged, noNewEntries(line, revision)], [put]);
-      else request = txnOf([unchanged], [put, putOp(admittedKey(line), ascii(`${admitted} ${formerLimit}`))]);
+      if (isFirst && sum(kvs) <= limit) request = txnOf([unchanged, noNewEntries(layout, revision)], [put]);
+      else request = txnOf([unchanged], [put, putOp(admittedKey(layout), ascii(`${admitted} ${formerLimit}`))]);
     }
     if ((await commit(context, request)).succeeded) break;
   }
-  const { admitted, admittedKv: kv } = await readState(context, line, undefined, []);
+  const { admitted, admittedKv: kv } = await readState(context, layout, undefined, []);
   if (kv?.value.includes(" ")) await commit(context, txnOf([modifiedAt(kv.key, kv.modRevision)], [putOp(kv.key, ascii(`${admitted}`))]));
 }
 
-function noNewEntries({ line }: NumberedKeys, since: number): Compare {
-  return { ...keysUnder(line), target: "create", operator: "less", value: since + 1 };
+function noNewEntries({ entryPrefix }: NumberedKeys, since: number): Compare {
+  return { ...keysUnder(entryPrefix), target: "create", operator: "less", value: since + 1 };
 }
 
 /** Reads who holds permits, and who waits for them. */
 export async function semaphoreState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<SemaphoreState> {
-  const line = keysOf(name);
-  const { kvs, limit, admitted, revision } = await readState(context, line, options.signal);
+  const layout = keysOf(name);
+  const { kvs, limit, admitted, revision } = await readState(context, layout, options.signal);
   const holding = holdersIn(kvs, { limit, admitted }).length;
   const entries = await inSlices(
     context.host,
     kvs.length,
-    converted(kvs, (kv) => entryIn(line, kv)),
+    converted(kvs, (kv) => entryIn(layout, kv)),
   );
   const available = Math.max(0, (limit ?? 0) - sum(kvs));
   return { limit, available, holders: entries.slice(0, holding), line: entries.slice(holding), revision };
@@ -211,14 +211,14 @@ interface Capacity {
 /** @param mayBeDuplicate whether a duplicate of the request may wait on the same entry, and remove it on timeout */
 function waitQueueOf(context: RecipeContext, wanted: PermitRequest, mayBeDuplicate = false): Line<Pick<SemaphoreTicket, "permits">> {
   const comparedMax = (context.store.opsMax ?? OPS_MAX) - OTHER_COMPARES;
-  const enteredAt = ({ place, kvs }: Numbered, capacity: Capacity): Entered<Pick<SemaphoreTicket, "permits">> => ({
-    place,
-    granted: fits(capacity, place, kvs),
+  const enteredAt = ({ entry, kvs }: Numbered, capacity: Capacity): Entered<Pick<SemaphoreTicket, "permits">> => ({
+    entry,
+    granted: fits(capacity, entry, kvs),
     untilGranted: async (signal) => {
-      const limit = await untilFits(context, wanted, place, capacity.limit ?? 0, signal);
-      if (mayBeDuplicate && limit > comparedMax) await recordGrant(context, wanted, place);
+      const limit = await untilFits(context, wanted, entry, capacity.limit ?? 0, signal);
+      if (mayBeDuplicate && limit > comparedMax) await recordGrant(context, wanted, entry);
     },
-    more: { permits: permitsIn(kvs.find(({ key }) => key === place.key)!) },
+    more: { permits: permitsIn(kvs.find(({ key }) => key === entry.key)!) },
   });
   return {
     ...numberedLine(context, wanted),
@@ -229,7 +229,7 @@ function waitQueueOf(context: RecipeContext, wanted: PermitRequest, mayBeDuplica
         const { numbered, capacity } = joined;
         const entered = enteredAt(numbered, capacity);
         const hasWaited = entered.granted && !numbered.isNew;
-        if (mayBeDuplicate && hasWaited && (capacity.limit ?? 0) > comparedMax) await recordGrant(context, wanted, numbered.place);
+        if (mayBeDuplicate && hasWaited && (capacity.limit ?? 0) > comparedMax) await recordGrant(context, wanted, numbered.entry);
         return entered;
       }
     },
@@ -237,13 +237,13 @@ function waitQueueOf(context: RecipeContext, wanted: PermitRequest, mayBeDuplica
       const found = await findNumbered(context, wanted, session, signal);
       return enteredAt(found, await readState(context, wanted, signal, []));
     },
-    blockedWhile: async (place) => {
-      const beside = besideKey(wanted, place.session.id);
+    blockedWhile: async (entry) => {
+      const beside = besideKey(wanted, entry.session.id);
       const { limit, limitKv, kvs } = await readState(context, wanted, undefined, [rangeOp(oneKey(beside))]);
-      const head = rangeOp({ key: wanted.line, end: successor(place.key) }, { limit: (limit ?? 0) + 1 });
+      const head = rangeOp({ key: wanted.entryPrefix, end: successor(entry.key) }, { limit: (limit ?? 0) + 1 });
       const seen = await readState(context, wanted, undefined, [head]);
-      if (seen.limit === limit && fits(seen, place, seen.kvs)) return [];
-      const ahead = seen.kvs.filter(({ key }) => key < place.key).slice(0, comparedMax);
+      if (seen.limit === limit && fits(seen, entry, seen.kvs)) return [];
+      const ahead = seen.kvs.filter(({ key }) => key < entry.key).slice(0, comparedMax);
       const sameLimit = modifiedAt(limitKey(wanted), limitKv?.modRevision ?? 0);
       const noGrantRecorded = modifiedAt(beside, kvs[0]?.modRevision ?? 0);
       return [sameLimit, noGrantRecorded, ...ahead.map(({ key, createRevision }) => createdAt(key, createRevision))];
@@ -283,8 +283,8 @@ async function join(
  * Makes a grant visible to `blockedWhile` where that cannot compare every holder, by writing the session's own key again.
  * @throws QuorateError `sessionLost` if the entry has been removed
  */
-async function recordGrant(context: RecipeContext, line: NumberedKeys, { key, created, session, ownSession }: Place): Promise<void> {
-  const touch = { ...putOp(besideKey(line, session.id), EMPTY, session.id), ignoreValue: true };
+async function recordGrant(context: RecipeContext, layout: NumberedKeys, { key, created, session, ownSession }: Place): Promise<void> {
+  const touch = { ...putOp(besideKey(layout, session.id), EMPTY, session.id), ignoreValue: true };
   const { succeeded } = await commit(context, txnOf([createdAt(key, created)], [touch]), { signal: session.signal });
   if (!succeeded) throw placeGone(session, ownSession);
 }
@@ -297,8 +297,9 @@ async function setFirstLimit(context: RecipeContext, wanted: PermitRequest, sign
   await commit(context, txnOf([createdAt(key, 0)], [putOp(key, ascii(limit.toString()))]), { signal });
 }
 
-function checkLimit({ name, permits, limit: said }: PermitRequest, limit: number): void {
-  if (said !== undefined && said !== limit) throw errConflict(`the semaphore ${JSON.stringify(name)} has a limit of ${limit}`, { limit });
+function checkLimit({ name, permits, limit: requested }: PermitRequest, limit: number): void {
+  if (requested !== undefined && requested !== limit)
+    throw errConflict(`the semaphore ${JSON.stringify(name)} has a limit of ${limit}`, { limit });
   if (permits > limit) throw errConflict(`${permits} permits are more than the limit of ${limit}`, { limit });
 }
 
@@ -313,21 +314,21 @@ const windowFor = (limit: number): number => 2 * (limit + 1);
  * @param known the limit, as last seen
  * @returns the limit at the time of the grant
  */
-async function untilFits(context: RecipeContext, line: NumberedKeys, place: Place, known: number, signal: AbortSignal): Promise<number> {
-  const upToOwn = { key: line.line, end: successor(place.key) };
+async function untilFits(context: RecipeContext, layout: NumberedKeys, entry: Place, known: number, signal: AbortSignal): Promise<number> {
+  const upToOwn = { key: layout.entryPrefix, end: successor(entry.key) };
   for (let before = known; ;) {
-    const seen = await readState(context, line, signal, [rangeOp(upToOwn, { sortOrder: "descend", limit: windowFor(before) })]);
+    const seen = await readState(context, layout, signal, [rangeOp(upToOwn, { sortOrder: "descend", limit: windowFor(before) })]);
     const [own] = seen.kvs;
-    if (own?.key !== place.key || own.createRevision !== place.created) throw placeGone(place.session, place.ownSession);
-    if (place.created <= seen.admitted) return seen.limit ?? 0;
-    if (!fits(seen, place, seen.kvs)) await untilChanged(context, line, place, seen, signal);
+    if (own?.key !== entry.key || own.createRevision !== entry.created) throw placeGone(entry.session, entry.ownSession);
+    if (entry.created <= seen.admitted) return seen.limit ?? 0;
+    if (!fits(seen, entry, seen.kvs)) await untilChanged(context, layout, entry, seen, signal);
     else if (seen.kvs.length < windowFor(before)) return seen.limit ?? 0;
     before = seen.limit ?? 0;
   }
 }
 
 /** Waits until the entries that were read free enough permits, the limit changes, or this entry is deleted. */
-function untilChanged(context: RecipeContext, line: NumberedKeys, { key }: Place, seen: Seen, signal: AbortSignal): Promise<void> {
+function untilChanged(context: RecipeContext, layout: NumberedKeys, { key }: Place, seen: Seen, signal: AbortSignal): Promise<void> {
   const ahead = new Map(seen.kvs.map((kv) => [kv.key, permitsIn(kv)]));
   let permits = [...ahead.values()].reduce((a, b) => a + b, 0);
   const isEnd = (events: readonly WatchEvent[]): boolean => {
@@ -338,7 +339,7 @@ function untilChanged(context: RecipeContext, line: NumberedKeys, { key }: Place
     return !ahead.has(key) || permits <= (seen.limit ?? 0);
   };
   const entries = { key: seen.kvs.at(-1)!.key, end: successor(key), noPut: true, isEnd };
-  return untilEvent(context.store, [entries, oneKey(limitKey(line))], seen.revision, signal);
+  return untilEvent(context.store, [entries, oneKey(limitKey(layout))], seen.revision, signal);
 }
 
 interface Seen extends Capacity {
@@ -351,18 +352,18 @@ interface Seen extends Capacity {
 /** @param entries reads the wait-queue entries, if they are needed */
 async function readState(
   context: RecipeContext,
-  line: NumberedKeys,
+  layout: NumberedKeys,
   signal: AbortSignal | undefined,
-  entries: readonly [Operation] | readonly [] = [rangeOp(keysUnder(line.line))],
+  entries: readonly [Operation] | readonly [] = [rangeOp(keysUnder(layout.entryPrefix))],
 ): Promise<Seen> {
-  const result = await commit(context, txnOf([], [rangeOp(oneKey(limitKey(line))), rangeOp(oneKey(admittedKey(line))), ...entries]), {
+  const result = await commit(context, txnOf([], [rangeOp(oneKey(limitKey(layout))), rangeOp(oneKey(admittedKey(layout))), ...entries]), {
     signal,
   });
   const [limitKv] = foundAt(result, 0);
   const [admittedKv] = foundAt(result, 1);
   return {
     kvs: entries.length === 0 ? [] : foundAt(result, 2),
-    admitted: admittedKv === undefined ? 0 : await admittedIn(context, line, admittedKv, signal),
+    admitted: admittedKv === undefined ? 0 : await admittedIn(context, layout, admittedKv, signal),
     admittedKv,
     limit: limitKv === undefined ? null : limitIn(limitKv),
     limitKv,
@@ -370,13 +371,18 @@ async function readState(
   };
 }
 
-async function admittedIn(context: RecipeContext, { line }: NumberedKeys, kv: KeyValue, signal: AbortSignal | undefined): Promise<number> {
+async function admittedIn(
+  context: RecipeContext,
+  { entryPrefix }: NumberedKeys,
+  kv: KeyValue,
+  signal: AbortSignal | undefined,
+): Promise<number> {
   const [number, limit] = kv.value.split(" ").map(Number);
   // A key that was imported from another store can name a revision that this one has yet to reach.
   const admitted = Math.min(number || 0, kv.modRevision);
   if (limit === undefined) return admitted;
   const read = (revision: number) =>
-    readKeys(context, readOf(keysUnder(line), { revision, maxCreateRevision: kv.modRevision }), { signal });
+    readKeys(context, readOf(keysUnder(entryPrefix), { revision, maxCreateRevision: kv.modRevision }), { signal });
   // Without the history, the former limit applies to all entries that joined under it.
   const { kvs } = await read(kv.modRevision).catch((error: unknown) => {
     if (!isCompacted(error)) throw error;
@@ -413,17 +419,17 @@ function permitsIn(kv: KeyValue): number {
   return typeof permits === "number" && permits >= 1 ? permits : 1;
 }
 
-function holdOf(context: RecipeContext, { line }: NumberedKeys, place: Place): Hold {
-  return new Hold(context, place, revisionAt(place.key, line.length));
+function holdOf(context: RecipeContext, { entryPrefix }: NumberedKeys, entry: Place): Hold {
+  return new Hold(context, entry, revisionAt(entry.key, entryPrefix.length));
 }
 
-function holdOr(context: RecipeContext, line: NumberedKeys, found: Queued<Pick<SemaphoreTicket, "permits">>): Hold | SemaphoreTicket {
-  return "place" in found ? holdOf(context, line, found.place) : found;
+function holdOr(context: RecipeContext, layout: NumberedKeys, found: Queued<Pick<SemaphoreTicket, "permits">>): Hold | SemaphoreTicket {
+  return "entry" in found ? holdOf(context, layout, found.entry) : found;
 }
 
-function entryIn({ line }: NumberedKeys, kv: KeyValue): SemaphoreEntry {
+function entryIn({ entryPrefix }: NumberedKeys, kv: KeyValue): SemaphoreEntry {
   const { key, lease } = kv;
-  return withJson({ permits: permitsIn(kv), lease, key, fence: BigInt(revisionAt(key, line.length)), owner: saidIn(kv).owner });
+  return withJson({ permits: permitsIn(kv), lease, key, fence: BigInt(revisionAt(key, entryPrefix.length)), owner: saidIn(kv).owner });
 }
 
 function wantedOf(name: string, { permits = 1, limit, owner }: SemaphoreOptions): PermitRequest {
@@ -447,5 +453,5 @@ function admittedKey({ prefix }: NumberedKeys): Bytes {
 
 function keysOf(name: string): NumberedKeys {
   const prefix = prefixOf(KIND, name);
-  return { prefix, line: ascii(`${prefix}h/`) };
+  return { prefix, entryPrefix: ascii(`${prefix}h/`) };
 }

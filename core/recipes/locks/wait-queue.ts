@@ -94,10 +94,10 @@ export async function* followFirst(
 /** Creates the wait queue under a prefix. @param value returns the value of the session's key. Default: empty */
 export function leaseLine(context: RecipeContext, prefix: Bytes, value = (): Bytes => EMPTY): Line {
   const enteredAt = (session: Session, ownSession: boolean, own: KeyValue, first: KeyValue | undefined): Entered => {
-    const place = entryAt(session, ownSession, own);
-    const ahead = aheadOp(prefix, place.created);
-    const untilGranted = (signal: AbortSignal): Promise<void> => untilNothingAhead(context, place, ahead, ([last]) => last, signal);
-    return { place, granted: first?.key === place.key, untilGranted };
+    const entry = entryAt(session, ownSession, own);
+    const ahead = aheadOp(prefix, entry.created);
+    const untilGranted = (signal: AbortSignal): Promise<void> => untilNothingAhead(context, entry, ahead, ([last]) => last, signal);
+    return { entry, granted: first?.key === entry.key, untilGranted };
   };
   return {
     join: async (session, ownSession) => {

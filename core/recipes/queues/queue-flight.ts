@@ -24,7 +24,7 @@ export function acknowledging(key: Bytes): Operation[] {
   return freed(nameOfSegment((segment ?? "") as Bytes), key);
 }
 
-/** Operations that unblock the group of a message that is no longer in flight. */
+/** Operations that delete a message in flight and unblock its group. */
 export function freed(name: string, key: Bytes): Operation[] {
   const group = itemIn(key)?.group ?? null;
   return [deleteOp(oneKey(key)), ...(group === null ? [] : [deleteOp(oneKey(groupKey(name, group)))])];
@@ -193,9 +193,9 @@ function rejecting(name: string, { kv, settings }: Flight, nowMs: number, option
   const backoff = Math.min(BACKOFF_MS_MAX, BACKOFF_MS * 2 ** (item.deliveries - 1));
   const delay = checkSpan(options.delayMs ?? backoff, DELAY_MS_MAX, "delay");
   const isDead = options.dead === true || item.deliveries >= settings.maxDeliveries;
-  const releasing = (place: string, value: Bytes): Operation[] => [
+  const releasing = (statePrefix: string, value: Bytes): Operation[] => [
     ...freed(name, kv.key),
-    putOp(queueKey(name, place + itemText(item)), value),
+    putOp(queueKey(name, statePrefix + itemText(item)), value),
   ];
   const reason = options.reason ?? (options.dead === true ? "rejected" : "maxDeliveries");
   if (isDead) return releasing("x/", heldValue({ ...held, reason }, body));

@@ -133,8 +133,8 @@ async function holds(context: RecipeContext, name: string, gate: Gate, options: 
 /** The key `.left`, beside those of the members, records who left last (registry.ts) and is not counted. */
 async function membersOf(context: RecipeContext, group: string, options: CallOptions): Promise<number> {
   const prefix = prefixOf("groups", group);
-  const note = (prefix + ".left") as Bytes;
-  const request = txnOf([], [rangeOp(keysUnder(prefix), { countOnly: true }), rangeOp(oneKey(note), { keysOnly: true })]);
+  const marker = (prefix + ".left") as Bytes;
+  const request = txnOf([], [rangeOp(keysUnder(prefix), { countOnly: true }), rangeOp(oneKey(marker), { keysOnly: true })]);
   const result = await commit(context, request, options);
   const [all] = result.responses;
   return (all?.op === "range" ? all.count : 0) - foundAt(result, 1).length;

@@ -302,9 +302,9 @@ function inDeliveryOrder(visible: readonly KeyValue[], { fair }: QueueSettings, 
   if (fair === "strict") return visible;
   const priorities = [...new Set(visible.map(({ key }) => segmentBefore(key)))];
   const byte = host.randomBytes(1)[0]!;
-  let turn = 0;
-  while (turn < priorities.length - 1 && (byte >> turn) % 2 === 1) turn++;
-  const first = priorities[turn];
+  let rank = 0;
+  while (rank < priorities.length - 1 && (byte >> rank) % 2 === 1) rank++;
+  const first = priorities[rank];
   return [...visible.filter(({ key }) => segmentBefore(key) === first), ...visible.filter(({ key }) => segmentBefore(key) !== first)];
 }
 

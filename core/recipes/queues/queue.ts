@@ -81,20 +81,20 @@ async function putSerialized(context: RecipeContext, name: string, { puts, besid
     const capacity = await roomIn(context, name, { signal });
     if (capacity.free < puts.length) {
       // On a retry, the queue may be full because of the first attempt.
-      const lookup = parts.look.length === 0 ? undefined : await commit(context, txnOf([], parts.look), { signal });
-      const noted = lookup && parts.noted(foundAt(lookup, 0));
-      if (noted !== undefined) return noted.revision;
+      const lookup = parts.reads.length === 0 ? undefined : await commit(context, txnOf([], parts.reads), { signal });
+      const recorded = lookup && parts.recorded(foundAt(lookup, 0));
+      if (recorded !== undefined) return recorded.revision;
       throw errQueueFull({ free: capacity.free, maxLength: capacity.maxLength, retryAfterMs: 1_000 });
     }
-    const request = txnOf([...capacity.compare, ...parts.compare], [...puts, ...beside, ...capacity.count, ...parts.note()], parts.look);
+    const request = txnOf([...capacity.compare, ...parts.compare], [...puts, ...beside, ...capacity.count, ...parts.record()], parts.reads);
     const attempt = () => context.store.txn(request, { signal });
     const result = await (isOnce ? repeat(context, attempt, { signal }) : attempt());
     if (result.succeeded) {
       await openGate(context, name);
       return result.revision;
     }
-    const noted = parts.noted(foundAt(result, 0));
-    if (noted !== undefined) return noted.revision;
+    const recorded = parts.recorded(foundAt(result, 0));
+    if (recorded !== undefined) return recorded.revision;
     forgetBound(context, name);
   }
 }

@@ -218,12 +218,12 @@ async function fireOrStop(context: RecipeContext, schedule: ScheduleState, nextT
     return await whenAdding(own, schedule.queue, () => fire(own, schedule, nextTick, options), { ...options, isUrgent: true });
   } catch (error) {
     if (!isQuorateError(error) || !STOPPING.has(error.code)) throw error;
-    const { name, modRevision, ...kept } = schedule;
+    const { name, modRevision, ...stored } = schedule;
     const isRight = error.code === "permissionDenied" && schedule.by !== undefined;
     const problem = isRight
       ? `${schedule.by} no longer has the rights to run it, or never had: it needs the queue ${schedule.queue}`
       : error.message;
-    const stopped = putOp(scheduleKey(name), encode({ ...kept, problem }));
+    const stopped = putOp(scheduleKey(name), encode({ ...stored, problem }));
     const request = txnOf([modifiedAt(scheduleKey(name), modRevision)], [stopped]);
     const { succeeded } = await commit(context, request, options);
     if (!succeeded) return context.host.clockMs(); // it was changed meanwhile, perhaps to one that can run
@@ -237,7 +237,7 @@ async function fire(context: RecipeContext, schedule: ScheduleState, nextTick: N
   const now = context.host.clockMs();
   const capacity = await roomIn(context, rest.queue, options);
   if (rest.nextAtMs !== null && capacity.free < 1 && rest.catchUp !== "none") return now + FULL_MS;
-  let kept: StoredSchedule;
+  let stored: StoredSchedule;
   let count = 0;
   try {
     let { nextAtMs } = rest;
@@ -248,15 +248,15 @@ async function fire(context: RecipeContext, schedule: ScheduleState, nextTick: N
       const most = Math.min(capacity.free, TICKS_MAX);
       ({ count, nextAtMs } = due(rest, nextAtMs, nextTick, { now, most, missedBeforeMs: options.missedBeforeMs }));
     }
-    kept = { ...rest, nextAtMs };
+    stored = { ...rest, nextAtMs };
   } catch (error) {
-    kept = { ...rest, problem: (error as Error).message };
+    stored = { ...rest, problem: (error as Error).message };
   }
   const messages = Array.from({ length: count }, () => messageOf(context, schedule));
   const compare = [modifiedAt(scheduleKey(name), modRevision), ...(count === 0 ? [] : capacity.compare)];
-  const request = txnOf(compare, [putOp(scheduleKey(name), encode(kept)), ...messages, ...(count === 0 ? [] : capacity.count)]);
+  const request = txnOf(compare, [putOp(scheduleKey(name), encode(stored)), ...messages, ...(count === 0 ? [] : capacity.count)]);
   const { succeeded } = await commit(context, request, options);
-  if (succeeded) return kept.problem === null ? kept.nextAtMs : null;
+  if (succeeded) return stored.problem === null ? stored.nextAtMs : null;
   // Another member was faster, the response was lost, or the queue's maximum length has changed. The next check resolves it.
   forgetBound(context, rest.queue);
   return now;
@@ -295,15 +295,15 @@ function messageOf(context: RecipeContext, { queue, body }: Schedule) {
 /** The schedule in a key. */
 export function stateIn({ key, value, modRevision }: KeyValue): ScheduleState {
   const name = nameOfKey(KIND, key) ?? "";
-  const kept = objectIn(value) as StoredSchedule | undefined;
-  const isSchedule = typeof kept?.queue === "string" && typeof kept.body === "string" && scheduleKey(name) === key;
-  if (isSchedule) return { ...kept, name, modRevision };
+  const stored = objectIn(value) as StoredSchedule | undefined;
+  const isSchedule = typeof stored?.queue === "string" && typeof stored.body === "string" && scheduleKey(name) === key;
+  if (isSchedule) return { ...stored, name, modRevision };
   const nothing = { queue: "", body: "", catchUp: "none", nextAtMs: null } as const;
   return { ...nothing, problem: "written by another program", name, modRevision };
 }
 
-function encode(kept: StoredSchedule & { readonly name?: string; readonly modRevision?: number }): Bytes {
-  const { name: _, modRevision: __, ...rest } = kept;
+function encode(stored: StoredSchedule & { readonly name?: string; readonly modRevision?: number }): Bytes {
+  const { name: _, modRevision: __, ...rest } = stored;
   return utf8Encode(JSON.stringify(rest));
 }
 

@@ -86,8 +86,8 @@ export async function publish(context: RecipeContext, name: string, value: Bytes
       const compare = [modifiedAt(keyOf(name, "retention"), modRevision), ...parts.compare];
       const after = [rangeOp(keysUnder(eventsOf(name)), { keysOnly: true, limit: TRIM_MAX, countOnly: retention.maxCount === null })];
       const write = async (lease: string) => {
-        const writes = [...trimming(seen), appendOp(eventsOf(name), ascii(""), value, lease), ...parts.note(), ...after];
-        const attempt = () => context.store.txn(txnOf(compare, writes, parts.look), { signal });
+        const writes = [...trimming(seen), appendOp(eventsOf(name), ascii(""), value, lease), ...parts.record(), ...after];
+        const attempt = () => context.store.txn(txnOf(compare, writes, parts.reads), { signal });
         // Without a dedup record, retrying after an unknown outcome is unsafe.
         return idempotencyKey === undefined ? attempt() : repeat(context, attempt, { signal });
       };
@@ -97,8 +97,8 @@ export async function publish(context: RecipeContext, name: string, value: Bytes
         remember(lastSeen, context.host, eventsOf(name), { retention, modRevision, oldest: kvs.map(({ key }) => key), count });
         return result.revision;
       }
-      const noted = parts.noted(foundAt(result, 0));
-      if (noted !== undefined) return noted.revision;
+      const recorded = parts.recorded(foundAt(result, 0));
+      if (recorded !== undefined) return recorded.revision;
       lastSeen.get(context.host)?.delete(eventsOf(name)); // the retention has been changed
     }
   });

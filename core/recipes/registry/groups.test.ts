@@ -24,7 +24,7 @@ function watching(options = {}): ViewStep[] {
   return steps;
 }
 
-const told = (steps: readonly ViewStep[]) =>
+const summary = (steps: readonly ViewStep[]) =>
   steps.map(({ changes, members }) =>
     changes === null ? `= ${members.map(({ id }) => id).join(" ")}` : changes.map(({ type, member }) => `${type} ${member.id}`).join(", "),
   );
@@ -46,7 +46,7 @@ test("members see each other, and whether one left or failed", async () => {
   await lab.run(two.leave());
   dying.kill();
   await lab.advance(11_000);
-  expect(told(steps)).toEqual(["= ", "join a", "join b", "join c", "update b", "leave b", "fail c"]);
+  expect(summary(steps)).toEqual(["= ", "join a", "join b", "join c", "update b", "leave b", "fail c"]);
   expect(one.members().map(({ id }) => id)).toEqual(["a"]);
 });
 
@@ -75,7 +75,7 @@ test("two members can leave at the same time", async () => {
   await lab.advance(0);
   await lab.run(Promise.all(all.map((one) => one.leave())));
   await lab.advance(0);
-  expect(told(steps).toSorted()).toEqual(["= .left a b", "leave .left", "leave a", "leave b"]);
+  expect(summary(steps).toSorted()).toEqual(["= .left a b", "leave .left", "leave a", "leave b"]);
   expect([lab.keys(), lab.leases()]).toEqual([[], []]);
 });
 
@@ -118,7 +118,7 @@ test("of two members with the same ID, the earlier one loses it", async () => {
   const second = await join("a");
   await lab.advance(1_000);
   expect([first.signal.aborted, second.signal.aborted]).toEqual([true, false]);
-  expect(told(steps)).toEqual(["= a", "update a", "fail a", "join a"]);
+  expect(summary(steps)).toEqual(["= a", "update a", "fail a", "join a"]);
   await lab.advance(30_000);
   expect((await lab.run(readGroup(context(), "g"))).members.map(({ incarnation }) => incarnation)).toEqual([second.incarnation]);
 });
@@ -134,15 +134,15 @@ test("with stableFor, a failure is reported only if the member does not come bac
   await lab.advance(11_000);
   flapping.reconnect();
   await lab.advance(4_000);
-  expect(told(raw)).toEqual(["= ", "join a", "join b", "join c", "fail a", "join a"]);
-  expect(told(steps)).toEqual(["= ", "join a", "join b", "join c", "update a"]);
+  expect(summary(raw)).toEqual(["= ", "join a", "join b", "join c", "fail a", "join a"]);
+  expect(summary(steps)).toEqual(["= ", "join a", "join b", "join c", "update a"]);
   dying.kill();
   await lab.run(last.leave());
   await lab.advance(10_000);
   const before = steps.length;
   expect(steps.at(-1)!.members.map(({ id }) => id)).toEqual(["a", "b"]);
   await lab.advance(6_000);
-  expect(told(steps.slice(before))).toEqual(["fail b"]);
+  expect(summary(steps.slice(before))).toEqual(["fail b"]);
 });
 
 test("clients can wait for a size or for an empty group, with a timeout", async () => {
@@ -207,9 +207,9 @@ test("any call can be lost: there is one member, and it has left", async () => {
       const seen = (await one.run(readGroup(one.client().context, "g"))).members.map(({ id }) => id);
       await one.run(member.leave());
       await one.advance(4_000);
-      return { seen, told: told(steps), left: [one.keys(), one.leases()] };
+      return { seen, summary: summary(steps), left: [one.keys(), one.leases()] };
     },
-    (result) => expect(result).toEqual({ seen: ["a"], told: ["= ", "join a", "leave a"], left: [[], []] }),
+    (result) => expect(result).toEqual({ seen: ["a"], summary: ["= ", "join a", "leave a"], left: [[], []] }),
   );
   expect(runs).toBeGreaterThan(3 * 5);
 });

@@ -87,9 +87,9 @@ export function keepVerdict(value: Value, current: Value): Value {
 }
 
 /** Combines the status that an instance reports with the result of its check, which can only make it worse. */
-export function statusWith<S extends string>(said: S, checked: unknown): S | "critical" {
+export function statusWith<S extends string>(reported: S, checked: unknown): S | "critical" {
   const isCritical = typeof checked === "object" && checked !== null && (checked as Partial<Verdict>).status === "critical";
-  return isCritical && said !== "draining" ? "critical" : said;
+  return isCritical && reported !== "draining" ? "critical" : reported;
 }
 
 /** An instance that is checked. */
@@ -105,7 +105,7 @@ interface Watched {
   failures: number;
   nextAtMs: number;
   /** Whether its check is queued or running. */
-  isAsking: boolean;
+  isProbing: boolean;
   /** The lease that a check has renewed last, and when one renews it again. */
   renewed: { readonly lease: LeaseId; readonly againAtMs: number } | undefined;
 }
@@ -171,7 +171,7 @@ export class ServiceChecks {
       const spread = isNew ? 0 : (this.#context.host.randomBytes(1)[0]! / 256) * Math.min(terms.intervalMs, 10_000);
       const nextAtMs = this.#context.host.monotonicMs() + spread;
       const renews = (check as ServiceCheck).renews === true;
-      this.#watched.set(key, { terms, renews, text, createRevision, verdict, failures: 0, nextAtMs, isAsking: false, renewed: undefined });
+      this.#watched.set(key, { terms, renews, text, createRevision, verdict, failures: 0, nextAtMs, isProbing: false, renewed: undefined });
     } catch {
       this.#watched.delete(key); // written by another program
     }
@@ -181,8 +181,8 @@ export class ServiceChecks {
   tick(onError: (error: unknown) => void): void {
     const now = this.#context.host.monotonicMs();
     for (const [key, one] of this.#watched) {
-      if (one.isAsking || one.nextAtMs > now) continue;
-      one.isAsking = true;
+      if (one.isProbing || one.nextAtMs > now) continue;
+      one.isProbing = true;
       this.#due[one.failures === 0 ? "usual" : "failing"].set(key, one);
     }
     this.#startsLeft = STARTS_MAX;
@@ -203,7 +203,7 @@ export class ServiceChecks {
         this.#probe(key, one)
           .catch(onError)
           .finally(() => {
-            one.isAsking = false;
+            one.isProbing = false;
             probing[kind]--;
             this.#startDue(onError);
           });

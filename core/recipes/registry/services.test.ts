@@ -26,7 +26,7 @@ function watching(filter = {}, client = lab.client()): ServiceStep[] {
   return steps;
 }
 
-const told = (steps: readonly ServiceStep[]) =>
+const summary = (steps: readonly ServiceStep[]) =>
   steps.map(({ changes, instances }) =>
     changes === null
       ? `= ${instances.map(({ id }) => id).join(" ")}`
@@ -79,7 +79,7 @@ describe("an instance", () => {
     const again = await register("a", { port: 81 });
     await lab.advance(60_000);
     expect((await lab.run(listServices(lab.client().context, "api"))).instances).toMatchObject([{ id: "a", port: 81 }]);
-    expect(told(steps)).toEqual(["= ", "up a", "changed a"]);
+    expect(summary(steps)).toEqual(["= ", "up a", "changed a"]);
     expect(steps.at(-1)!.instances[0]).not.toHaveProperty("replaceable");
     await lab.run(again.leave());
   });
@@ -117,7 +117,7 @@ describe("an instance", () => {
     await lab.advance(0);
     const done = one.drain("5s");
     await lab.advance(4_000);
-    expect([await list({ status: "draining" }), told(steps)]).toEqual([["a"], ["= a", "down a changed"]]);
+    expect([await list({ status: "draining" }), summary(steps)]).toEqual([["a"], ["= a", "down a changed"]]);
     await lab.run(done);
     expect(await list()).toEqual([]);
   });
@@ -234,7 +234,7 @@ describe("a watch", () => {
     await lab.run(one.leave());
     client.kill();
     await lab.advance(11_000);
-    expect(told(steps)).toEqual(["= ", "up a", "up b", "changed a", "down a delete", "down b expire"]);
+    expect(summary(steps)).toEqual(["= ", "up a", "up b", "changed a", "down a delete", "down b expire"]);
   });
 
   test("with a filter yields only changes that match it", async () => {
@@ -244,7 +244,7 @@ describe("a watch", () => {
     await lab.run(one.update({ status: "critical" }));
     await lab.run(one.update({ status: "passing" }));
     await lab.advance(0);
-    expect(told(steps)).toEqual(["= ", "up a", "down a changed", "up a"]);
+    expect(summary(steps)).toEqual(["= ", "up a", "down a changed", "up a"]);
   });
 
   test("yields nothing during an outage, and the current state afterwards", async () => {
@@ -257,7 +257,7 @@ describe("a watch", () => {
     await lab.txn(txnOf([], [putOp(ascii("/other"), ascii("1"))]));
     await lab.compact();
     await lab.advance(30_000);
-    expect(told(steps)).toEqual(["= a"]);
+    expect(summary(steps)).toEqual(["= a"]);
     client.reconnect();
     await lab.advance(5_000);
     expect(steps.at(-1)!.instances.map(({ id }) => id)).toEqual(["a", "b"]);
@@ -272,9 +272,9 @@ describe("a watch", () => {
       for await (const step of watchServices(lab.client().context, "api", {}, { after: revision })) return step;
       throw new Error("it has ended");
     };
-    expect(told([await lab.run(first())])).toEqual(["up b"]);
+    expect(summary([await lab.run(first())])).toEqual(["up b"]);
     await lab.compact();
-    expect(told([await lab.run(first())])).toEqual(["= a b"]);
+    expect(summary([await lab.run(first())])).toEqual(["= a b"]);
   });
 
   test("the ETag of a list changes whenever the list does", async () => {
@@ -287,9 +287,9 @@ describe("a watch", () => {
     await register("a");
     await lab.advance(0);
     for (const { etag, instances } of steps) {
-      const said = JSON.stringify(instances);
-      expect(tags.get(etag) ?? said).toBe(said);
-      tags.set(etag, said);
+      const json = JSON.stringify(instances);
+      expect(tags.get(etag) ?? json).toBe(json);
+      tags.set(etag, json);
     }
     expect(tags.size).toBe(8); // the first list is empty, and so is the one after all have left
   });

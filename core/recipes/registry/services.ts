@@ -275,8 +275,8 @@ const TYPE_CHECKS: Readonly<Record<string, (value: unknown) => boolean>> = {
 /** undefined if the value is not an instance. Descriptive fields with a wrong type are omitted, so that the instance stays usable. */
 export function instanceOf({ id, value, revision, incarnation }: Entry): Instance | undefined {
   try {
-    const said = Object.entries(saidBy(value)).filter(([name, field]) => TYPE_CHECKS[name]?.(field) ?? true);
-    const instance = checkService(Object.fromEntries(said) as unknown as ServiceInfo) as unknown as Instance;
+    const fields = Object.entries(saidBy(value)).filter(([name, field]) => TYPE_CHECKS[name]?.(field) ?? true);
+    const instance = checkService(Object.fromEntries(fields) as unknown as ServiceInfo) as unknown as Instance;
     return { ...instance, status: statusWith(instance.status, instance.checked), id, revision, incarnation };
   } catch {
     return undefined;
