@@ -11,6 +11,7 @@ import { withBcrypt } from "../core/api/auth/bcrypt-hashes.ts";
 import { NamespaceAuthenticator } from "../core/api/auth/namespace-authenticator.ts";
 import { grpcServices } from "../core/api/grpc/services.ts";
 import type { ApiRequest } from "../core/api/http/exchange.ts";
+import type { SocketRoutes } from "../core/api/http/pipeline.ts";
 import type { Metrics } from "../core/api/metrics-port.ts";
 import { DenseBodies } from "../core/api/v1/framework/dense-bodies.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
@@ -28,7 +29,6 @@ import { askFacts } from "./cluster/member-facts.ts";
 import { minLeaseTtlSeconds, watchProgressMs } from "./config/config.ts";
 import type { Settings } from "./config/settings.ts";
 import { consoleFiles } from "./console-files.ts";
-import { fetchFallback } from "./http/fetch-fallback.ts";
 import { bodyBytesMaxFor, namespacesMaxFor } from "./limits.ts";
 import { type OpenNamespace, ServedNamespaces } from "./namespaces.ts";
 import { NotesFile } from "./observability/cluster-event-file.ts";
@@ -155,9 +155,7 @@ function openStore(local: LocalMember, shared: SharedV1Deps, { member, authentic
     const http = httpDeps(local);
     const served = createApp({ ...http, ...extra, member, routes: [...routes, ...extra.routes] });
     return {
-      served,
-      sockets: socketsOf(served, sockets, http.onError),
-      fallback: fetchFallback(served, http.onError, local.tls),
+      served: { ...served, sockets: socketsOf(served, sockets, http.onError) },
       grpc: { services: grpcServices(services, { member, every }), watch, authenticator },
       v2Counters,
       stop: () => watch.stop(),
@@ -218,7 +216,7 @@ function httpDeps({ settings, logger }: LocalMember) {
 }
 
 /** All WebSockets of a store: those of v1, and those on the streaming routes of v3. */
-function socketsOf(app: App, v1: V1Sockets, onError: AppDeps["onError"]): Pick<V1Sockets, "isAt" | "open"> {
+function socketsOf(app: App, v1: V1Sockets, onError: AppDeps["onError"]): SocketRoutes {
   const streams = new StreamSockets(app.table, onError);
   return {
     isAt: (path) => v1.isAt(path) || streams.isAt(path),

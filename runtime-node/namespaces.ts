@@ -1,35 +1,22 @@
-/**
- * The namespaces of a member, over HTTP: finds the one that a request is for, and assembles its APIs when they are needed first. Without
- * `--namespaces` there is none of this.
- */
-import type { IncomingMessage } from "node:http";
+/** Builds the APIs of a namespace on its first request, and limits their number. Only used with `--namespaces`. */
 import {
-  type Chosen,
   DEFAULT_NAMESPACE,
   NAMESPACE_HEADER,
   type NamespaceRules,
   type NotChosen,
   chooseNamespace,
 } from "../core/api/http/choose-namespace.ts";
-import type { App } from "../core/api/app/create-app.ts";
+import type { HttpStore } from "../core/api/http/pipeline.ts";
 import type { GrpcStore } from "../adapters/grpc/grpc-server.ts";
 import type { ApiReply } from "../core/api/http/exchange.ts";
-import { atPath, pathAndQuery, withBase } from "../core/api/http/exchange-fetch.ts";
-import type { V1Sockets } from "../core/api/v1/routes.ts";
 import { faultProblem } from "../core/api/v1/framework/problem.ts";
 import { type ErrorCode, QuorateError } from "../core/errors.ts";
 import type { ErrorReason } from "../core/error-reasons.ts";
 import type { Replica } from "../core/replica/replica.ts";
-import type { FetchFallback } from "./http/fetch-fallback.ts";
-import { headerOf } from "./http/http-exchange.ts";
-import { setBase } from "./http/request-base.ts";
 
 /** What answers the requests for one namespace. */
 export interface ServedNamespace {
-  readonly served: App;
-  readonly sockets: Pick<V1Sockets, "isAt" | "open">;
-  /** Answers requests that no route in the table matches. */
-  readonly fallback: FetchFallback;
+  readonly served: HttpStore;
   readonly grpc: GrpcStore;
   readonly stop: () => void;
 }
@@ -58,15 +45,6 @@ export interface OpenNamespace {
 /** Number of namespaces that do not exist, and that nobody with access has asked for. Further ones replace the oldest. */
 const UNUSED_MAX = 16;
 
-/** Returns a header of a request by its name in lower case. */
-type Header = (name: string) => string | undefined;
-
-/** For HTTP/2, which has the host in a field of its own. */
-const headerIn =
-  (head: { get(name: string): string | undefined; readonly authority: string }): Header =>
-  (name) =>
-    head.get(name) ?? (name === "host" ? head.authority : undefined);
-
 export interface ServedNamespacesOptions extends Omit<NamespaceRules, "namesSetting"> {
   readonly replica: Pick<Replica, "namespaces" | "forgetNamespace">;
   readonly open: (name: string) => OpenNamespace;
@@ -78,72 +56,30 @@ export class ServedNamespaces {
   readonly #options: ServedNamespacesOptions;
   readonly #opened = new Map<string, OpenNamespace>();
   readonly #served = new Map<string, ServedNamespace>();
-  /** Requests that were seen already. Their path has changed. */
-  readonly #found = new WeakMap<IncomingMessage, ServedNamespace | ApiReply>();
+  readonly rules: NamespaceRules;
 
   constructor(options: ServedNamespacesOptions) {
     this.#options = options;
+    this.rules = { names: options.names, hostSuffix: options.hostSuffix, namesSetting: "--namespaces" };
   }
 
-  /**
-   * Finds what serves a request, and takes the namespace out of its path.
-   * @returns the refusal if there is none; undefined for the default store
-   */
-  of(request: IncomingMessage): ServedNamespace | ApiReply | undefined {
-    const known = this.#found.get(request);
-    if (known !== undefined) return known;
-    const url = request.url!;
-    const chosen = this.#choose(url, (name) => headerOf(request, name));
-    if ("why" in chosen) return problemOf(chosen);
-    const mark = url.indexOf("?");
-    request.url = mark < 0 ? chosen.path : chosen.path + url.slice(mark);
-    if (chosen.base !== "") setBase(request, chosen.base);
+  /** See `PipelineOptions.namespaces`. */
+  storeOf(name: string): HttpStore | ApiReply {
+    const found = this.#serve(name);
+    return "why" in found ? faultProblem(found.status, found.reason, found.why) : found.served;
+  }
+
+  /** Selects the namespace of a gRPC call by its metadata or host name. @returns undefined for the default store */
+  ofCall(head: { get(name: string): string | undefined; readonly authority: string }): GrpcStore | QuorateError | undefined {
+    const chosen = chooseNamespace(
+      "",
+      { header: head.get(NAMESPACE_HEADER) ?? null, host: head.get("host") ?? head.authority },
+      this.rules,
+    );
+    if ("why" in chosen) return new QuorateError(GRPC_CODES[chosen.status], "badField", chosen.why);
     if (chosen.name === DEFAULT_NAMESPACE) return undefined;
-    const served = this.#serve(chosen.name);
-    const found = "why" in served ? problemOf(served) : served;
-    this.#found.set(request, found);
-    return found;
-  }
-
-  /** The same for a gRPC call, whose path names the method: its metadata or the host name selects the namespace. */
-  ofCall(head: Parameters<typeof headerIn>[0]): GrpcStore | QuorateError | undefined {
-    const chosen = this.#choose("", headerIn(head));
-    if (!("why" in chosen) && chosen.name === DEFAULT_NAMESPACE) return undefined;
-    const served = "why" in chosen ? chosen : this.#serve(chosen.name);
-    return "why" in served ? new QuorateError(GRPC_CODES[served.status], served.reason, served.why) : served.grpc;
-  }
-
-  /** The same for other requests over HTTP/2. `served` is left out for the default store. */
-  at(path: string, header: Header): (Pick<Chosen, "path" | "base"> & { readonly served?: App }) | ApiReply {
-    const chosen = this.#choose(path, header);
-    if ("why" in chosen) return problemOf(chosen);
-    if (chosen.name === DEFAULT_NAMESPACE) return chosen;
-    const within = this.#serve(chosen.name);
-    return "why" in within ? problemOf(within) : { ...chosen, served: within.served };
-  }
-
-  /** The same for the Fetch API. @param answer calls an app, by default that of the default store */
-  async fetch(request: Request, answer: (request: Request, served?: App) => Response | Promise<Response>): Promise<Response> {
-    const { path } = pathAndQuery(request.url);
-    // A request that was created in this process has its host only in the URL.
-    const chosen = this.#choose(path, (name) => request.headers.get(name) ?? (name === "host" ? new URL(request.url).host : undefined));
-    if ("why" in chosen) return refusal(chosen);
-    const inner = chosen.path === path ? request : atPath(request, chosen.path);
-    if (chosen.name === DEFAULT_NAMESPACE) return withBase(await answer(inner), chosen.base);
-    const within = this.#serve(chosen.name);
-    return "why" in within ? refusal(within) : withBase(await answer(inner, within.served), chosen.base);
-  }
-
-  /** Whether a request is not for the default store, or not for its own path there. */
-  isElsewhere(target: string, header: Header): boolean {
-    const chosen = this.#choose(target, header);
-    return "why" in chosen || chosen.name !== DEFAULT_NAMESPACE || target.startsWith("/ns/");
-  }
-
-  #choose(target: string, header: Header): Chosen | Refusal {
-    const from = { header: header(NAMESPACE_HEADER) ?? null, host: header("host") ?? "" };
-    const chosen = chooseNamespace(target.split("?", 1)[0]!, from, { ...this.#options, namesSetting: "--namespaces" });
-    return "why" in chosen ? { reason: "badField", ...chosen } : chosen;
+    const found = this.#serve(chosen.name);
+    return "why" in found ? new QuorateError(GRPC_CODES[found.status], found.reason, found.why) : found.grpc;
   }
 
   #serve(name: string): ServedNamespace | Refusal {
@@ -187,13 +123,4 @@ export class ServedNamespaces {
   stop(): void {
     for (const served of this.#served.values()) served.stop();
   }
-}
-
-function problemOf({ status, reason, why }: Refusal): ApiReply {
-  return faultProblem(status, reason, why);
-}
-
-function refusal(refused: Refusal): Response {
-  const { status, headers, body } = problemOf(refused);
-  return new Response(body as string, { status, headers });
 }

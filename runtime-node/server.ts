@@ -2,7 +2,7 @@
  * Starts one member, for the command `serve` and for programs that embed a store. It changes nothing global in the process, such as signal
  * handlers or the exit code.
  */
-import { type QuorateApp, mountable } from "../core/api/app/mountable.ts";
+import { type QuorateApp, hasUserHandlers, mountable } from "../core/api/app/mountable.ts";
 import { DUTY_LOOK_MS } from "../core/api/v1/jobs/schedule-job.ts";
 import { errStopped, isQuorateError } from "../core/errors.ts";
 import type { Replica } from "../core/replica/replica.ts";
@@ -21,6 +21,9 @@ import { openMember } from "./open-member.ts";
 import { useFastBytes } from "./process/buffer-copier.ts";
 import { onBeat } from "./process/ticker.ts";
 import { pauseMs } from "./timing.ts";
+import { type ConnectionFacts, serveFetch } from "../core/api/http/exchange-fetch.ts";
+import { Pipeline } from "../core/api/http/pipeline.ts";
+import { fetchBridge } from "./http/fetch-bridge.ts";
 
 export type { QuorateApp };
 
@@ -65,27 +68,29 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
     const local = await openMember(settings, resolveLimits(settings, logger), logger, cleanup);
     const metrics = lazyMetrics(async () => metricsSources(local, apis, await listening));
     const apis: Apis = buildApis(local, metrics, cleanup);
-    const listening: Promise<Listeners> = openListeners(local, apis, cleanup);
+    // Aborts requests that came through the app. Those from the listeners end with their connections.
+    const closing = new AbortController();
+    const mounted = mountable((sent, env) => {
+      const connection = connections.get(env ?? sent);
+      if (connection !== undefined) return serveFetch(pipeline, sent, connection);
+      return serveFetch(pipeline, new Request(sent, { signal: AbortSignal.any([sent.signal, closing.signal]) }));
+    });
+    const connections = new WeakMap<object, ConnectionFacts>();
+    const interceptor = fetchBridge({
+      isActive: () => hasUserHandlers(mounted),
+      fetch: (request, connection) => (connections.set(connection, connection), mounted.fetch(request, connection)),
+    });
+    const pipeline: Pipeline = new Pipeline({ ...apis.http, store: apis.main.served, namespaces: apis.namespaces, interceptor });
+    const listening: Promise<Listeners> = openListeners(local, apis, pipeline, cleanup);
     const { clientUrls, httpUrls } = await listening;
     cleanup.defer(onBeat(DUTY_LOOK_MS, apis.runJobs));
 
-    // Aborts requests that came through the app. Those from the listeners end with their connections.
-    const closing = new AbortController();
     cleanup.defer(() => closing.abort(errStopped()));
-    const {
-      namespaces,
-      main: { served: app },
-    } = apis;
-    const mounted = mountable((sent) => {
-      const request = new Request(sent, { signal: AbortSignal.any([sent.signal, closing.signal]) });
-      const answer = (inner: Request, { app: within } = app) => within.fetch(inner);
-      return namespaces === undefined ? answer(request) : namespaces.fetch(request, answer);
-    });
     const { replica, tls } = local;
     return {
       urls: clientUrls.map(formatUrl),
       dataDirectory: local.directory,
-      paths: [...new Set(app.table.all().map(({ path }) => path))],
+      paths: [...new Set(apis.main.served.table.all().map(({ path }) => path))],
       app: mounted,
       serving: untilServing(replica).then(() => {
         // Only now is it certain that all changes to users have been applied.

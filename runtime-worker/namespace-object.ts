@@ -153,7 +153,7 @@ export class QuorateNamespace {
   async #answer(request: Request, { member, sockets }: Open, user: string | undefined): Promise<Response> {
     if (sockets.accepts(request)) {
       const opened = await sockets.open(request, user, (socket) => this.#state.acceptWebSocket(socket));
-      return "status" in opened ? plain(opened, request, member.app.access) : new Response(null, { status: 101, webSocket: opened });
+      return "status" in opened ? toResponse(opened, request, member.app.access) : new Response(null, { status: 101, webSocket: opened });
     }
     const connection = { isSecure: request.url.startsWith("https:"), certificateName: user, from: addressIn(request) };
     const reply = await member.app.app.fetch(request, connection);
@@ -218,13 +218,5 @@ const addressIn = (request: Request): string | undefined => request.headers.get(
 /** The rules for replies of a namespace that there is not. */
 const accessOf = ({ corsOrigins }: Settings): Access => new Access({ corsOrigins, hosts: ["*"] });
 
-const closed = (request: Request, access: Access): Response => plain(closedReply(pathAndQuery(request.url).path, CLOSED), request, access);
-
-function plain(reply: ApiReply, request: Request, access: Access): Response {
-  const { path } = pathAndQuery(request.url);
-  return toResponse(reply, request, {
-    access,
-    bodyBytesMax: 0,
-    onError: (error) => log("error", "a request failed", { path, error }),
-  });
-}
+const closed = (request: Request, access: Access): Response =>
+  toResponse(closedReply(pathAndQuery(request.url).path, CLOSED), request, access);

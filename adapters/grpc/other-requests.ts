@@ -2,14 +2,14 @@
 import type { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
 import { Reservation } from "../../core/flow/memory-budget.ts";
-import type { ConnectionFacts } from "../../core/api/http/exchange.ts";
+import type { ApiRequest } from "../../core/api/http/exchange.ts";
 import { CODE } from "../http2/frames.ts";
 import type { RequestHead } from "../http2/header-field.ts";
 import type { Http2Stream, StreamHandler } from "../http2/http2-stream.ts";
 import type { Connection } from "./grpc-connection.ts";
 
 /** The backpressure and the memory budget of a request's connection. */
-export type RequestLimits = Pick<ConnectionFacts, "whenReading" | "room">;
+export type RequestLimits = Pick<ApiRequest, "whenReading" | "room">;
 
 /** How non-gRPC requests are handled. */
 export interface OtherOptions {

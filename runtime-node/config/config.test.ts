@@ -54,6 +54,7 @@ describe("readSettings()", () => {
       cors: ["*"],
       "host-whitelist": ["*"],
       "enable-v2": true,
+      "http-fast-path": true,
       "auth-token": "simple",
       "auth-token-ttl": 300,
       "client-cert-auth": false,

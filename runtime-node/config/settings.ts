@@ -139,6 +139,9 @@ const SETTINGS = {
       .optional()
       .describe("SRV records send clients to instances in this zone, as long as there are any."),
     "enable-v2": flag().default(true).describe("Serve the v2 API under /v2. In etcd 3.4 it is off by default."),
+    "http-fast-path": flag()
+      .default(true)
+      .describe("Parse common HTTP/1.1 requests with the built-in parser. If false, node:http parses all of them, which takes more CPU."),
     "gateway-release": word(["3.4", "3.7"], "RELEASE")
       .default("3.4")
       .describe("Release of etcd whose JSON is sent where releases differ. gRPC is always that of 3.7."),

@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from "vitest";
 import { Fixture, HEAD, UNUSUAL } from "../../test/helpers/listener-fixture.ts";
-import { HEADER_BYTES_MAX } from "../limits.ts";
+import { HEADER_BYTES_MAX } from "./limits.ts";
 
 let fixture = new Fixture();
 
@@ -21,7 +21,7 @@ test.each([
   await fixture.start();
   const client = fixture.open();
   client.socket.end(LATER + LATER + broken);
-  await client.until(() => fixture.release.length === 2 && fixture.listener.counts.clientErrors > 0, "the error");
+  await client.until(() => fixture.release.length === 2 && fixture.listener.tracker.counts.clientErrors > 0, "the error");
   for (const release of fixture.release) release();
   await client.untilEnded();
   const statuses = client.received.match(/(?<=HTTP\/1.1 )\d+/g)!;
@@ -30,16 +30,16 @@ test.each([
     ["200", "200"],
     ["200", "200", status],
   ]).toContainEqual(statuses);
-  expect(fixture.listener.counts.clientErrors).toBe(1);
+  expect(fixture.listener.tracker.counts.clientErrors).toBe(1);
 });
 
 test("a client that goes on sending gets one refusal, after the reply that it was owed", async () => {
   await fixture.start();
   const client = fixture.open().send(`${LATER}nonsense\r\n`);
-  await client.until(() => fixture.release.length === 1 && fixture.listener.counts.clientErrors > 0, "the error");
+  await client.until(() => fixture.release.length === 1 && fixture.listener.tracker.counts.clientErrors > 0, "the error");
   client.send("more nonsense\r\n");
   await fixture.open().send(`GET /echo HTTP/1.1\r\n${HEAD}\r\n`).receive("GET  ");
   fixture.release[0]!();
   await client.untilEnded();
-  expect([client.received.match(/(?<=HTTP\/1.1 )\d+/g), fixture.listener.counts.clientErrors]).toEqual([["200", "400"], 1]);
+  expect([client.received.match(/(?<=HTTP\/1.1 )\d+/g), fixture.listener.tracker.counts.clientErrors]).toEqual([["200", "400"], 1]);
 });

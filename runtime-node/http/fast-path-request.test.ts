@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { readRegular, withLineEnds } from "./fast-path-request.ts";
+import { parseHead, withLineEnds } from "./fast-path-request.ts";
 
-const read = (text: string) => readRegular(text, 0, text.indexOf("\r\n\r\n"));
+const read = (text: string) => parseHead(text, 0, text.indexOf("\r\n\r\n"));
 const HOST = "Host: a\r\n";
 
 test("reads the request line, the headers and the length", () => {
@@ -37,10 +37,6 @@ test.each([
   `PUT / HTTP/1.1\r\n${HOST}Expect: 100-continue\r\n\r\n`,
   `GET / HTTP/1.1\r\n${HOST}Connection: close\r\n\r\n`,
   `GET / HTTP/1.1\r\n${HOST}Upgrade: websocket\r\n\r\n`,
-  `GET / HTTP/1.1\r\n${HOST}If-None-Match: "1"\r\nIf-None-Match: "2"\r\n\r\n`,
-  `PUT / HTTP/1.1\r\n${HOST}Quorate-Guard: a@1\r\nQuorate-Guard: b@1\r\n\r\n`,
-  `GET / HTTP/1.1\r\n${HOST}Origin: http://b\r\n\r\n`,
-  `GET / HTTP/1.1\r\n${HOST}Sec-Fetch-Site: same-origin\r\n\r\n`,
 ])("leaves %j to Node", (text) => {
   expect(read(text)).toBeUndefined();
 });

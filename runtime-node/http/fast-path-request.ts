@@ -1,15 +1,11 @@
 /**
- * Reads HTTP/1.1 requests of the usual form. Node's parser accepts many more, and handles them a few times slower, so everything that is not
- * certain to mean the same there is left to it: other methods, unusual headers and values, and whatever is not valid.
+ * Parses common HTTP/1.1 requests. Everything that Node's parser might read differently is left to it: other methods, unusual headers
+ * and values, and invalid requests.
  */
-import { HEADER_LINES_MAX } from "../limits.ts";
+import type { RequestHead } from "./http1-exchange.ts";
+import { HEADER_LINES_MAX } from "./limits.ts";
 
-export interface RegularRequest {
-  readonly method: string;
-  /** With the query. */
-  readonly target: string;
-  /** Alternating names, in lower case, and values. */
-  readonly fields: readonly string[];
+export interface FastPathHead extends RequestHead {
   /** Size of the body in bytes. */
   readonly length: number;
 }
@@ -18,23 +14,20 @@ const LINE = /(GET|PUT|POST|DELETE) (\/[!-~]*) HTTP\/1\.1\r\n/y;
 const FIELD = /([!#$%&'*+\-.^_`|~0-9A-Za-z]+):([\t -~]*)\r\n/y;
 const LENGTH = /^\d{1,9}$/;
 
-/** Headers that change how the connection or the body is read, and those of web pages, whose requests are checked. */
-const UNUSUAL = new Set(["transfer-encoding", "upgrade", "expect", "trailer", "http2-settings", "origin", "sec-fetch-site"]);
-
-/** Whether a header is a condition, of which no line may be overlooked. @param name in lower case */
-export const isCondition = (name: string): boolean => name === "if-match" || name === "if-none-match" || name === "quorate-guard";
+/** Headers that change how the connection or the body is read. */
+const UNUSUAL = new Set(["transfer-encoding", "upgrade", "expect", "trailer", "http2-settings"]);
 
 /**
  * Reads the request that begins at `from`.
  * @param to where its headers end: at the line break before the empty line
- * @returns undefined if it is not a regular one
+ * @returns undefined if it does not qualify for the fast path
  */
-export function readRegular(text: string, from: number, to: number): RegularRequest | undefined {
+export function parseHead(text: string, from: number, to: number): FastPathHead | undefined {
   LINE.lastIndex = from;
   const line = LINE.exec(text);
   if (line === null) return undefined;
   const fields: string[] = [];
-  let [length, hosts, lengths, conditions] = [0, 0, 0, 0];
+  let [length, hosts, lengths] = [0, 0, 0];
   for (let at = LINE.lastIndex; at < to + 2; at = FIELD.lastIndex) {
     FIELD.lastIndex = at;
     const field = FIELD.exec(text);
@@ -43,7 +36,6 @@ export function readRegular(text: string, from: number, to: number): RegularRequ
     const value = field[2]!.trim();
     if (UNUSUAL.has(name) || (name === "connection" && value.toLowerCase() !== "keep-alive")) return undefined;
     if (name === "host") hosts++;
-    if (isCondition(name)) conditions++;
     if (name === "content-length") {
       if (!LENGTH.test(value)) return undefined;
       length = Number(value);
@@ -51,13 +43,12 @@ export function readRegular(text: string, from: number, to: number): RegularRequ
     }
     fields.push(name, value);
   }
-  // Several lines of conditions have to be joined.
-  if (hosts !== 1 || lengths > 1 || conditions > 1 || fields.length > 2 * HEADER_LINES_MAX) return undefined;
+  if (hosts !== 1 || lengths > 1 || fields.length > 2 * HEADER_LINES_MAX) return undefined;
   return { method: line[1]!, target: line[2]!, fields, length };
 }
 
 /**
- * Ends the lines of a head as the protocol demands. Requests that people write by hand have line feeds alone, which Go's servers accept
+ * Converts the line endings of a head to CRLF. Requests that people write by hand have line feeds alone, which Go's servers accept
  * (RFC 9112 section 2.2). A head with both kinds stays as it is, and Node refuses it: a proxy ends its own lines properly, so a line feed
  * among them was part of a value there, and must not begin a header or a request here.
  * @returns undefined if the head is incomplete, or has other line ends too

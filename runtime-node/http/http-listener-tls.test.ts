@@ -42,7 +42,7 @@ test("greetings that arrive together are answered in turns", async () => {
   await fixture.startTls({ connectionsMax: count });
   const hello = await new Promise<Buffer>((resolve) => connectTls({ socket: new Duplex({ read: () => {}, write: resolve }) }));
   const crowd = Array.from({ length: count }, open);
-  await expect.poll(() => fixture.listener.connections()).toBe(count);
+  await expect.poll(() => fixture.listener.acceptor.connections()).toBe(count);
   const answers = crowd.map(({ socket }) => once(socket, "data").then(() => fixture.turns.count()));
   for (const { socket } of crowd) socket.write(hello);
   await Promise.all(answers);
@@ -52,9 +52,9 @@ test("greetings that arrive together are answered in turns", async () => {
 test("handshakes count as connections, and close() does not wait for them", async () => {
   await fixture.startTls({ connectionsMax: 2, times: { grace: 20, handshake: 600_000 } });
   const [silent, begun] = [open(), open().send(HALF_A_HELLO)];
-  await expect.poll(() => fixture.listener.connections()).toBe(2);
+  await expect.poll(() => fixture.listener.acceptor.connections()).toBe(2);
   await open().untilEnded();
-  expect(fixture.listener.counts.connectionsDropped).toBe(1);
+  expect(fixture.listener.tracker.counts.connectionsDropped).toBe(1);
   expect([silent.ended, begun.ended]).toEqual([false, false]);
   await fixture.listener.close();
   await Promise.all([silent.untilEnded(), begun.untilEnded()]);

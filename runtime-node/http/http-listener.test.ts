@@ -7,7 +7,7 @@ import { Access } from "../../core/api/http/access.ts";
 import { BODY_MAX, type Client, Fixture, HEAD, UNUSUAL } from "../../test/helpers/listener-fixture.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
 import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
-import { HEADER_BYTES_MAX, HEADER_LINES_MAX, PIPELINED_MAX } from "../limits.ts";
+import { HEADER_BYTES_MAX, HEADER_LINES_MAX, PIPELINED_MAX } from "./limits.ts";
 import { WORK_CLASSES } from "../../core/flow/scheduler.ts";
 
 let fixture = new Fixture();
@@ -107,9 +107,9 @@ describe("requests", () => {
     expect(client.received).toMatch(/\r\n\r\n$/);
   });
 
-  test("an unknown path goes to the fallback", async () => {
+  test("an unknown path gets status 404", async () => {
     await fixture.start();
-    await open().send(`GET /elsewhere HTTP/1.1\r\n${HEAD}\r\n`).receive("fallback");
+    await open().send(`GET /elsewhere HTTP/1.1\r\n${HEAD}\r\n`).receive("404 page not found");
   });
 
   test("a handler that throws causes a 500 in the format of its API, and the next request is served", async () => {
@@ -179,10 +179,10 @@ describe("streams", () => {
     await client.receive("\r\n\r\n");
     fixture.sinks[0]!.write(ascii("first"));
     await client.receive("5\r\nfirst\r\n");
-    expect(fixture.listener.counts.openStreams).toBe(1);
+    expect(fixture.listener.tracker.counts.openStreams).toBe(1);
     fixture.sinks[0]!.end();
     await client.receive("0\r\n\r\n");
-    expect([fixture.closed, fixture.listener.counts.openStreams]).toEqual([1, 0]);
+    expect([fixture.closed, fixture.listener.tracker.counts.openStreams]).toEqual([1, 0]);
   });
 
   test("write() reports a slow reader, and writing resumes after it has read", async () => {
@@ -210,7 +210,7 @@ describe("streams", () => {
     await client.until(() => fixture.closed === 1, "end of the stream");
     expect(fixture.sinks[0]!.write(ascii("late"))).toBe(false);
     fixture.sinks[0]!.end();
-    expect([fixture.closed, fixture.listener.counts.openStreams]).toEqual([1, 0]);
+    expect([fixture.closed, fixture.listener.tracker.counts.openStreams]).toEqual([1, 0]);
   });
 
   test("a stream that waits for an earlier reply ends with its connection", async () => {
@@ -304,7 +304,7 @@ describe("bounds", () => {
     await many.receive("HTTP/1.1 431 ");
     await many.untilEnded();
     expect(fixture.seen).toEqual([]);
-    expect(fixture.listener.counts.clientErrors).toBe(2);
+    expect(fixture.listener.tracker.counts.clientErrors).toBe(2);
   });
 
   test.each([
@@ -403,7 +403,7 @@ describe("bounds", () => {
     const [idle, stalled] = [open(), open()];
     await idle.send(`GET /echo?first HTTP/1.1\r\n${HEAD}\r\n`).receive("GET first");
     stalled.send(`GET /pieces?100000 HTTP/1.1\r\n${HEAD}\r\n`).socket.pause();
-    await stalled.until(() => fixture.listener.shed() === 1, "a full connection");
+    await stalled.until(() => fixture.listener.tracker.shed() === 1, "a full connection");
     await idle.until(() => fixture.pieces.ended, "the end of the reply");
     await idle.send(`GET /echo?second HTTP/1.1\r\n${HEAD}\r\n`).receive("GET second");
     expect(fixture.pieces.made).toBeLessThan(100_000);
@@ -472,7 +472,7 @@ describe("bounds", () => {
     await Promise.all(crowd.map((client) => client.send(`GET /echo HTTP/1.1\r\n${HEAD}${UNUSUAL}\r\n`).receive("GET")));
     for (const { socket } of crowd) socket.end(`GET /watch HTTP/1.1\r\n${HEAD}\r\n`);
     await Promise.all(crowd.map((client) => client.untilEnded()));
-    expect(fixture.listener.counts.openStreams).toBe(0);
+    expect(fixture.listener.tracker.counts.openStreams).toBe(0);
   });
 
   test("large requests that wait to be read are answered, also if their clients have closed their side", async () => {
@@ -505,8 +505,8 @@ describe("bounds", () => {
     const kept = [open(), open()];
     for (const client of kept) await client.send(`GET /echo HTTP/1.1\r\n${HEAD}\r\n`).receive("GET  ");
     await open().untilEnded();
-    expect(fixture.listener.counts.connectionsDropped).toBe(1);
-    expect(await fixture.listener.connections()).toBe(2);
+    expect(fixture.listener.tracker.counts.connectionsDropped).toBe(1);
+    expect(await fixture.listener.acceptor.connections()).toBe(2);
   });
 
   test("a client that half-closes the connection after a request gets the reply", async () => {
@@ -544,7 +544,7 @@ describe("close()", () => {
   test("does not wait for connections that have sent nothing", async () => {
     await fixture.start({ times: { grace: 600_000, idle: 600_000 } });
     open();
-    await expect.poll(() => fixture.listener.connections()).toBe(1);
+    await expect.poll(() => fixture.listener.acceptor.connections()).toBe(1);
     await fixture.listener.close();
   });
 

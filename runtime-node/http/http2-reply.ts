@@ -4,19 +4,20 @@ import { CODE } from "../../adapters/http2/frames.ts";
 import { headerBlock } from "../../adapters/http2/header-encoder.ts";
 import type { Http2Stream } from "../../adapters/http2/http2-stream.ts";
 import type { ApiReply, ReplySink } from "../../core/api/http/exchange.ts";
+import type { HeaderList } from "../../core/api/http/reply-headers.ts";
+import { isBodiless } from "../../core/api/http/transport.ts";
 import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
 import { deadPeers } from "../connections/dead-peers.ts";
-import { checkedValue, httpDate } from "./reply-headers.ts";
+import { httpDate } from "./reply-head.ts";
 
 /** Headers that only have a meaning in HTTP/1.1 (RFC 9113 section 8.2.2). */
-const OF_HTTP1 = new Set(["connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade"]);
+const HTTP1_ONLY = new Set(["connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade"]);
 
 /** Counts bytes that the client has not read. @returns a function to call when they are gone */
 export type Hold = (bytes: number) => () => void;
 
 export class Http2Reply implements ReplySink {
-  /** Whether the stream has got its headers, and all of it. */
-  hasBegun = false;
+  /** Whether the whole reply has been written to the stream. */
   hasEnded = false;
   readonly #stream: Http2Stream;
   readonly #socket: Socket;
@@ -34,21 +35,17 @@ export class Http2Reply implements ReplySink {
     this.#hold = hold;
   }
 
-  /**
-   * @returns a promise for a body in pieces, which rejects with the error of their source
-   * @throws TypeError for a header that is not one line of text, before anything is sent
-   */
-  send({ status, headers, body }: ApiReply): Promise<void> | undefined {
+  /** @returns a promise for a chunked body, which rejects with the error of its source */
+  send({ status, body }: ApiReply, headers: HeaderList): Promise<void> | undefined {
     const stream = this.#stream;
-    const isBare = stream.head.method === "HEAD" || status === 204 || status === 304; // RFC 9110 section 8.6: no length
+    const isBare = isBodiless(stream.head.method, status);
     const fields = ["date", httpDate()];
-    for (const name in headers) if (!OF_HTTP1.has(name)) fields.push(name, checkedValue(name, headers[name]!));
+    for (let at = 0; at < headers.length; at += 2) if (!HTTP1_ONLY.has(headers[at]!)) fields.push(headers[at]!, headers[at + 1]!);
     if (typeof body === "string" && !isBare) fields.push("content-length", String(body.length));
-    this.hasBegun = true;
     this.hasEnded = isBare || body === EMPTY;
     stream.respond(headerBlock(String(status), fields), this.hasEnded);
     if (stream.isOver) this.#isOpen = false;
-    if (typeof body === "object") return this.#sendPieces(body[Symbol.asyncIterator]());
+    if (typeof body === "object") return this.#sendChunks(body[Symbol.asyncIterator]());
     if (typeof body === "function") body(this);
     else {
       this.write(body);
@@ -57,17 +54,17 @@ export class Http2Reply implements ReplySink {
     return undefined;
   }
 
-  /** The source is ended as soon as the client is gone, also while it waits for a turn. */
-  async #sendPieces(pieces: AsyncIterator<Bytes>): Promise<void> {
+  /** The source is ended as soon as the client is gone, also while it waits for the scheduler. */
+  async #sendChunks(chunks: AsyncIterator<Bytes>): Promise<void> {
     let wake = (): void => {};
     const endSource = async (): Promise<void> => {
       await new Promise<void>((resolve) => this.onClose(resolve));
       wake();
-      await pieces.return?.();
+      await chunks.return?.();
     };
     const pass = async (): Promise<void> => {
       while (this.#isOpen) {
-        const { done, value } = await pieces.next();
+        const { done, value } = await chunks.next();
         if (done === true) this.end();
         else if (!this.write(value) && this.#isOpen) await new Promise<void>((resolve) => this.onDrain((wake = resolve)));
       }

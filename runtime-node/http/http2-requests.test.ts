@@ -11,6 +11,7 @@ import { Http2Connection } from "../../adapters/http2/http2-connection.ts";
 import { type Http2Stream, STREAM_WINDOW } from "../../adapters/http2/http2-stream.ts";
 import { Access } from "../../core/api/http/access.ts";
 import type { ApiReply, Handler } from "../../core/api/http/exchange.ts";
+import { Pipeline } from "../../core/api/http/pipeline.ts";
 import { RouteTable } from "../../core/api/http/route-table.ts";
 import { SinkWriter } from "../../core/api/http/sink-writer.ts";
 import { type Bytes, EMPTY, ascii, fromUint8Array } from "../../core/bytes/bytes.ts";
@@ -42,10 +43,13 @@ beforeEach(async () => {
   ]);
   const site = { hasUsers: () => false, clientUrls: () => [] };
   const take = answerHttp2({
-    served: { table, access: new Access({ corsOrigins: [PAGE], hosts: ["127.0.0.1"] }, site) },
-    bodyBytesMax: BODY_BYTES_MAX,
-    onError: (error) => errors.push(error),
-    factsOf: () => ({ isSecure: false, from: "192.0.2.1:5", certificateName: "carol" }),
+    pipeline: new Pipeline({
+      store: { table, access: new Access({ corsOrigins: [PAGE], hosts: ["127.0.0.1"] }, site) },
+      bodyBytesMax: BODY_BYTES_MAX,
+      onError: (error) => errors.push(error),
+      monotonicMs: () => performance.now(),
+    }),
+    tls: { certificateNameOf: () => "carol" },
     buffers: { hold: (_, bytes) => ((unreadBytes += bytes), () => void (unreadBytes -= bytes)) },
   });
   const neverReads = { whenReading: () => new Promise<void>(() => {}) };
@@ -96,7 +100,7 @@ test("a request arrives as it was sent, and gets the reply", async () => {
     path: "/whole/../a%20b",
     query: "c=d",
     body: "text",
-    source: { from: "192.0.2.1:5", request: "PUT /whole/../a%20b", requestId: "r1" },
+    source: { from: `127.0.0.1:${session.socket.localPort}`, request: "PUT /whole/../a%20b", requestId: "r1" },
     certificateName: "carol",
     a: "~",
     tags: '"1"',

@@ -21,9 +21,9 @@ export interface SplitOptions {
    */
   readonly onHttp1: (socket: Socket, toServer: (socket: Socket) => void) => void;
   /** Handles HTTP/2 connections. Default: the HTTP/1.1 server answers them. */
-  readonly onHttp2?: (socket: Socket) => void;
+  readonly onHttp2?: ((socket: Socket) => void) | undefined;
   /** Only for plain ports: handles TLS connections. Default: the HTTP/1.1 server refuses them. */
-  readonly onTls?: (socket: Socket) => void;
+  readonly onTls?: ((socket: Socket) => void) | undefined;
   /** Time from the start of a connection to its first bytes. */
   readonly firstBytesTimeoutMs: number;
   /** Called for each connection that sent nothing in that time. */

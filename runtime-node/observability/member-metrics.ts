@@ -68,11 +68,14 @@ async function usageOf(
   { replica, replyMemory, room, buffers }: LocalMember,
   { grpc, http: listeners }: Listeners,
 ): Promise<Record<string, Usage>> {
-  const connections = await Promise.all(listeners.map((listener) => listener.connections()));
+  const connections = await Promise.all(listeners.map((listener) => listener.acceptor.connections()));
   const { calls, callsRefused, unsentBytes } = grpc.usage;
   return {
     ...replica.usage,
-    connections: { used: Math.max(0, ...connections), refused: listeners.reduce((sum, { counts }) => sum + counts.connectionsDropped, 0) },
+    connections: {
+      used: Math.max(0, ...connections),
+      refused: listeners.reduce((sum, { tracker }) => sum + tracker.counts.connectionsDropped, 0),
+    },
     calls: { used: calls, refused: callsRefused },
     buffered_bytes: { used: unsentBytes },
     incomplete_bytes: { used: room.used, refused: room.refused },
@@ -84,9 +87,11 @@ async function usageOf(
 function sumOf(listeners: readonly HttpListener[]): ReturnType<MetricsSources["listeners"]> {
   const sum = (of: (listener: HttpListener) => number): number => listeners.reduce((total, listener) => total + of(listener), 0);
   return {
-    connectionsDropped: sum(({ counts }) => counts.connectionsDropped),
-    clientErrors: sum(({ counts }) => counts.clientErrors),
-    openStreams: sum(({ counts }) => counts.openStreams),
-    connections: Promise.all(listeners.map((listener) => listener.connections())).then((counts) => counts.reduce((a, b) => a + b, 0)),
+    connectionsDropped: sum(({ tracker }) => tracker.counts.connectionsDropped),
+    clientErrors: sum(({ tracker }) => tracker.counts.clientErrors),
+    openStreams: sum(({ tracker }) => tracker.counts.openStreams),
+    connections: Promise.all(listeners.map((listener) => listener.acceptor.connections())).then((counts) =>
+      counts.reduce((a, b) => a + b, 0),
+    ),
   };
 }

@@ -13,7 +13,7 @@ import { type Endpoint, type Endpoints, endpointsOf } from "../../client/endpoin
 import { neverSent } from "../../client/http-store.ts";
 import { Access } from "../../core/api/http/access.ts";
 import type { ApiReply } from "../../core/api/http/exchange.ts";
-import { type FetchBinding, pathAndQuery, readBody, toResponse } from "../../core/api/http/exchange-fetch.ts";
+import { pathAndQuery, readBody, toResponse } from "../../core/api/http/exchange-fetch.ts";
 import { bodyTooLargeReply, lostReply, noUpgradeReply, unknownPathPage, unreachableReply } from "../../core/api/http/pages.ts";
 import { toUint8Array } from "../../core/bytes/bytes.ts";
 
@@ -67,17 +67,15 @@ class Relayer {
   readonly #options: Required<RelayOptions>;
   readonly #endpoints: Endpoints;
   /** For replies of the relay itself, which any web page may read. Replies of members keep the members' headers. */
-  readonly #binding: FetchBinding;
+  readonly #access = new Access({ corsOrigins: ["*"], hosts: ["*"] });
 
   constructor(options: Required<RelayOptions>) {
     this.#options = options;
     this.#endpoints = endpointsOf(options.endpoints, platform);
-    const access = new Access({ corsOrigins: ["*"], hosts: ["*"] });
-    this.#binding = { access, bodyBytesMax: options.bodyBytesMax, onError: () => {} }; // no route handlers are called here
   }
 
   async answer(request: Request): Promise<Response> {
-    const own = (reply: ApiReply): Response => toResponse(reply, request, this.#binding);
+    const own = (reply: ApiReply): Response => toResponse(reply, request, this.#access);
     const { method, headers } = request;
     const { path, query } = pathAndQuery(request.url);
     if (headers.get("content-type")?.startsWith("application/grpc") === true) return noGrpc();

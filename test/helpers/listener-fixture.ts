@@ -5,10 +5,13 @@ import { connect as connectTls } from "node:tls";
 import { MemoryBudget } from "../../core/flow/memory-budget.ts";
 import { Access } from "../../core/api/http/access.ts";
 import type { ApiRequest, ReplySink, Route } from "../../core/api/http/exchange.ts";
+import { serveFetch } from "../../core/api/http/exchange-fetch.ts";
+import { Pipeline } from "../../core/api/http/pipeline.ts";
 import { RouteTable } from "../../core/api/http/route-table.ts";
 import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
 import { readSettings } from "../../runtime-node/config/config.ts";
 import { ConnectionBuffers } from "../../runtime-node/connections/connection-buffers.ts";
+import { fetchBridge } from "../../runtime-node/http/fetch-bridge.ts";
 import { HttpListener, type HttpListenerOptions } from "../../runtime-node/http/http-listener.ts";
 import type { Refusal } from "../../runtime-node/observability/log-throttle.ts";
 import { ListenerTls } from "../../runtime-node/tls/listener-tls.ts";
@@ -26,6 +29,8 @@ export const BODY_MAX = 10_000;
 const PIECE_BYTES = 100_000;
 const TEXT = Object.freeze({ "content-type": "text/plain" });
 
+type FixtureOptions = Partial<HttpListenerOptions & { access: Access; bodyBytesMax: number }>;
+
 /** State that the handlers of the tests share. */
 export class Fixture {
   readonly seen: ApiRequest[] = [];
@@ -37,10 +42,12 @@ export class Fixture {
   pieces = { made: 0, ended: false };
   release: (() => void)[] = [];
   listener!: HttpListener;
+  /** While it is set, all requests go through the Fetch API. */
+  middleware: ((request: Request, next: () => Promise<Response>) => Promise<Response>) | undefined;
   port = 0;
   readonly #clients: Client[] = [];
 
-  async start(options: Partial<HttpListenerOptions> = {}): Promise<void> {
+  async start(options: FixtureOptions = {}): Promise<void> {
     const route = (path: string, handle: Route["handle"], kind: Route["kind"] = "unary"): Route => ({ method: "*", path, kind, handle });
     const table = new RouteTable([
       route("/echo", (request) => {
@@ -81,23 +88,30 @@ export class Fixture {
         "stream",
       ),
     ]);
+    const pipeline: Pipeline = new Pipeline({
+      store: { table, access: options.access ?? new Access({ corsOrigins: ["*"], hosts: ["*"] }) },
+      bodyBytesMax: options.bodyBytesMax ?? BODY_MAX,
+      onError: (error) => void this.errors.push(error),
+      interceptor: fetchBridge({
+        isActive: () => this.middleware !== undefined,
+        fetch: (request, connection) => this.middleware!(request, () => serveFetch(pipeline, request, connection)),
+      }),
+    });
     this.listener = new HttpListener({
       scheduler: nodeScheduler(),
-      table,
-      access: new Access({ corsOrigins: ["*"], hosts: ["*"] }),
-      bodyBytesMax: BODY_MAX,
+      pipeline,
+      runtime: "Node",
+      fastPath: true,
       connectionsMax: 100,
       room: new MemoryBudget(Infinity),
       buffers: new ConnectionBuffers({ bytesMax: Infinity }),
-      fallback: (_request, response) => void response.writeHead(404).end("fallback"),
-      onError: (error) => this.errors.push(error),
       ...options,
     });
-    this.port = await this.listener.listen("127.0.0.1", 0);
+    this.port = await this.listener.acceptor.listen({ host: "127.0.0.1", port: 0 });
   }
 
   /** Listens over TLS with a self-signed certificate. @returns the refused connections */
-  async startTls(options: Partial<HttpListenerOptions> = {}): Promise<Refusal[]> {
+  async startTls(options: FixtureOptions = {}): Promise<Refusal[]> {
     const files = await selfSigned({ directory: tempDir("tls"), hosts: [], validYears: 1, nowMs: Date.now() });
     const source = new TlsSource({
       name: "clients",

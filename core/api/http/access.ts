@@ -3,7 +3,6 @@
  * headers are those of etcd's `--host-whitelist` and `--cors`. By default, all are allowed. While authentication is off, pages also need
  * permission to send requests at all: see page-guard.ts.
  */
-import { EMPTY } from "../../bytes/bytes.ts";
 import type { ApiReply } from "./exchange.ts";
 import { type GuardedSite, PageGuard, type PageRequest } from "./page-guard.ts";
 import { textPage } from "./pages.ts";
@@ -17,8 +16,6 @@ const V1 = {
   "access-control-expose-headers":
     "etag, idempotent-replayed, location, quorate-create-revision, quorate-lease, quorate-next, quorate-revision, quorate-time, quorate-version, quorate-waited, quorate-watch, ratelimit-limit, ratelimit-remaining, ratelimit-reset, retry-after, x-request-id",
 };
-
-const PREFLIGHT: ApiReply = { status: 200, headers: {}, body: EMPTY };
 
 export interface AccessOptions {
   /** Origins, or `*`. */
@@ -103,23 +100,6 @@ export class Access {
       "access-control-allow-origin": allowed,
       ...(path.startsWith("/v1/") ? V1 : undefined),
     };
-  }
-
-  /** Returns the headers of a reply, with its CORS headers replaced by those of this policy. */
-  headersFor(reply: ApiReply, origin: string | undefined, path: string): Record<string, string> {
-    const headers: Record<string, string> = {};
-    for (const [name, value] of Object.entries(reply.headers)) {
-      if (!name.startsWith("access-control-allow-")) headers[name] = value;
-    }
-    // Caches can store replies of v1. Unless every origin is allowed, the headers depend on the origin.
-    if (!this.openToAll && path.startsWith("/v1/"))
-      headers["vary"] = headers["vary"] === undefined ? "origin" : `${headers["vary"]}, origin`;
-    return Object.assign(headers, this.corsFor(origin, path, reply === PREFLIGHT));
-  }
-
-  /** The reply to OPTIONS, for any path. */
-  preflight(): ApiReply {
-    return PREFLIGHT;
   }
 }
 

@@ -35,6 +35,9 @@ export interface NotChosen {
   readonly why: string;
 }
 
+/** Removes the prefix `/ns/NAME` from a path, if it has one. */
+export const withoutNamespace = (path: string): string => (path.startsWith("/ns/") ? path.replace(/^\/ns\/[^/]*\/?/, "/") : path);
+
 /** @param path encoded path as sent @param host host name from the URL or header */
 export function chooseNamespace(
   path: string,

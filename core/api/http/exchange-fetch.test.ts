@@ -16,7 +16,7 @@ test("a long reply ends when its client disconnects, also where the host does no
   const gone = new AbortController();
   const access = new Access({ corsOrigins: [], hosts: ["*"] });
   const request = new Request("http://store.example/", { signal: gone.signal });
-  const reply = toResponse({ status: 200, headers: {}, body: pieces() }, request, { access, bodyBytesMax: 0, onError: () => {} });
+  const reply = toResponse({ status: 200, headers: {}, body: pieces() }, request, access);
   await reply.body!.getReader().read();
   expect(isOver).toBe(false);
   gone.abort();

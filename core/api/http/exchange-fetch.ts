@@ -1,34 +1,38 @@
-/**
- * Connects the routes to the Fetch API: `Request` in, `Response` out. Runtimes with the Fetch API use it directly, and the Node runtime
- * uses it for requests that it does not route itself.
- *
- * Bodies are read up to a limit and refused beyond it. Streaming replies are pulled by the reader; `write` reports when the reader is slow.
- */
+/** The Fetch transport: `Request` in, `Response` out. Request bodies are read up to a limit; streaming replies have backpressure. */
 import { type Bytes, EMPTY, fromUint8Array, toUint8Array } from "../../bytes/bytes.ts";
 import { addPiece, joinBytes } from "../../bytes/chunks.ts";
 import { type QuorateError, isQuorateError } from "../../errors.ts";
 import { whenAborted } from "../../recipes/when-aborted.ts";
 import type { Access } from "./access.ts";
-import {
-  type ApiReply,
-  type ApiRequest,
-  type ConnectionFacts,
-  REQUEST_ID,
-  type ReplySink,
-  type RequestSource,
-  traceIdOf,
-} from "./exchange.ts";
-import { bodyTooLargeReply, internalErrorReply } from "./pages.ts";
-import { type TableRoute, countReply } from "./route-table.ts";
+import type { ApiReply, ApiRequest, ReplySink } from "./exchange.ts";
+import { bodyTooLargeReply } from "./pages.ts";
+import type { Pipeline } from "./pipeline.ts";
+import { type HeaderList, ReplyHeaders } from "./reply-headers.ts";
+import type { TextSocket } from "./text-socket.ts";
+import { Exchange, isBodiless } from "./transport.ts";
 
-export interface FetchBinding {
-  readonly access: Access;
-  /** Maximum size of a request body. */
-  readonly bodyBytesMax: number;
-  /** Called with the error that a handler threw. The client gets a reply with status 500. */
-  readonly onError: (error: unknown, request: Pick<ApiRequest, "method" | "path" | "source">) => void;
-  /** Without it, durations are not measured. */
-  readonly monotonicMs?: (() => number) | undefined;
+/** What a host knows about the connection of a request. */
+export interface ConnectionFacts {
+  /** Whether the connection uses TLS. */
+  readonly isSecure: boolean;
+  /** See `Credentials`. */
+  readonly certificateName?: string | undefined;
+  /** Address and port of the client. */
+  readonly from?: string | undefined;
+  /** Opens a WebSocket, after the request has passed all checks. Omitted if the host cannot. */
+  readonly upgrade?: ((onSocket: (socket: TextSocket) => void) => Response | Promise<Response>) | undefined;
+  readonly listener?: ListenerLink;
+}
+
+/** Carries what `Request` and `Response` cannot, between one of the server's own listeners and the store behind the middleware. */
+export interface ListenerLink {
+  readonly exchange: Pick<ApiRequest, "isGone" | "hasLeft" | "whenReading" | "room">;
+  /** Fires when the listener no longer reads the response. */
+  readonly finished: AbortSignal;
+  /** Set by the store: whether its reply ends by itself, unlike a watch. */
+  isFinite?: boolean;
+  /** Set by the store: see `ReplySink.closeIfUnacknowledged`. */
+  ackTimeoutMs?: number;
 }
 
 /** Unread bytes at which `write` reports a slow reader, and what a small chunk counts as. */
@@ -66,77 +70,125 @@ export function withBase(response: Response, base: string): Response {
   return new Response(response.body, { status: response.status, headers });
 }
 
-/** Answers a request with its route. Never rejects. @param connection what the host knows about it, if anything */
-export async function answerFetch(
-  route: TableRoute,
-  request: Request,
-  binding: FetchBinding,
-  connection: ConnectionFacts | undefined,
-): Promise<Response> {
-  const { path, query } = pathAndQuery(request.url);
-  const { method, headers } = request;
-  const header = (name: string): string | undefined => headers.get(name) ?? undefined;
-  const beganMs = binding.monotonicMs?.();
-  let reply: ApiReply;
-  try {
-    const { signal } = request;
-    const onHangUp = (listener: (why?: QuorateError) => void): void =>
-      void whenAborted(signal, () => listener(isQuorateError(signal.reason) ? signal.reason : undefined));
-    reply = await answer(
-      route,
-      request,
-      {
-        method,
-        path,
-        query,
-        header,
-        certificateName: connection?.certificateName,
-        source: sourceOf(request, path, connection),
-        body: EMPTY,
-        onHangUp,
-        isGone: () => request.signal.aborted,
-        whenReading: connection?.whenReading,
-        room: connection?.room,
-      },
-      binding,
-    );
-  } catch (error) {
-    binding.onError(error, { method, path, source: sourceOf(request, path, connection) });
-    reply = internalErrorReply(path);
+/** Answers a request. @param connection what the host knows about it, if anything */
+export async function serveFetch(pipeline: Pipeline, request: Request, connection?: ConnectionFacts): Promise<Response> {
+  const exchange = new FetchExchange(request, connection);
+  const destination = pipeline.routeToStore(exchange);
+  if ("status" in destination) pipeline.reply(exchange, destination);
+  else {
+    const refusal = destination.kind === "stream" ? exchange.streamBody() : await exchange.readBody(pipeline.bodyBytesMax);
+    if (refusal === undefined) pipeline.handle(exchange, destination);
+    else pipeline.reply(exchange, refusal);
   }
-  countReply(route, { method, query }, reply, binding.monotonicMs && (binding.monotonicMs() - beganMs!) / 1_000);
-  return toResponse(reply, request, binding);
+  return exchange.response;
 }
 
-function sourceOf({ method, headers }: Request, path: string, connection: ConnectionFacts | undefined): RequestSource {
-  const header = (name: string): string | undefined => headers.get(name) ?? undefined;
-  const traceId = traceIdOf(header("traceparent"));
-  return { from: connection?.from, request: `${method} ${path}`, requestId: header(REQUEST_ID), traceId };
+/** Converts a reply that a host makes without a store, with the same headers as the pipeline would add. */
+export function toResponse(reply: ApiReply, request: Request, access: Access): Response {
+  const exchange = new FetchExchange(request, undefined);
+  return exchange.toResponse(reply, new ReplyHeaders(access).of(exchange, reply));
 }
 
-/** Reply to a client that has disconnected, which nobody will read. */
-const BROKEN_OFF: ApiReply = { status: 400, headers: {}, body: EMPTY };
+class FetchExchange extends Exchange {
+  readonly fields: string[] = [];
+  readonly isSecure: boolean;
+  readonly from: string | undefined;
+  readonly certificateName: string | undefined;
+  readonly whenReading: ApiRequest["whenReading"];
+  room: ApiRequest["room"];
+  readonly response: Promise<Response>;
+  readonly #request: Request;
+  readonly #upgrade: ConnectionFacts["upgrade"];
+  readonly #listener: ListenerLink | undefined;
+  #resolve!: (response: Response | Promise<Response>) => void;
 
-async function answer(route: TableRoute, sent: Request, request: ApiRequest, binding: FetchBinding): Promise<ApiReply> {
-  if (route.kind === "stream") return await route.handle({ ...request, chunks: chunksOf(sent) });
-  let body: Bytes | undefined;
-  try {
-    body = await readBody(sent, binding.bodyBytesMax);
-  } catch {
-    return BROKEN_OFF; // the client disconnected; this is not an error of the server
+  constructor(request: Request, connection: ConnectionFacts | undefined) {
+    super(request.method, request.url);
+    request.headers.forEach((value, name) => this.fields.push(name, value));
+    // A request that was created in this process has its host only in the URL.
+    if (!request.headers.has("host")) this.fields.push("host", new URL(request.url).host);
+    this.isSecure = connection?.isSecure === true;
+    this.from = connection?.from;
+    this.certificateName = connection?.certificateName;
+    this.whenReading = connection?.listener?.exchange.whenReading;
+    this.response = new Promise((resolve) => (this.#resolve = resolve));
+    this.#request = request;
+    this.#upgrade = connection?.upgrade;
+    this.#listener = connection?.listener;
   }
-  return body === undefined ? bodyTooLargeReply(request.path) : await route.handle({ ...request, body });
-}
 
-/** The body as it arrives. Ends without an error if the client disconnects, because the sink of the reply reports that. */
-async function* chunksOf(request: Request): AsyncIterable<Uint8Array> {
-  if (request.body === null) return;
-  try {
-    yield* readChunks(request.body);
-  } catch {
-    return; // see BROKEN_OFF
+  override get canUpgrade(): boolean {
+    return this.#upgrade !== undefined && this.method === "GET" && this.header("upgrade")?.toLowerCase() === "websocket";
+  }
+
+  onHangUp(listener: (why?: QuorateError) => void): void {
+    const { signal } = this.#request;
+    whenAborted(signal, () => listener(isQuorateError(signal.reason) ? signal.reason : undefined));
+  }
+
+  isGone(): boolean {
+    return this.#listener?.exchange.isGone?.() ?? this.#request.signal.aborted;
+  }
+
+  hasLeft(): boolean {
+    return this.#listener?.exchange.hasLeft?.() ?? this.isGone();
+  }
+
+  /** @returns the refusal if the body is too large or incomplete */
+  async readBody(bytesMax: number): Promise<ApiReply | undefined> {
+    try {
+      const body = await readBody(this.#request, bytesMax);
+      this.body = body ?? EMPTY;
+      return body === undefined ? bodyTooLargeReply(this.path) : undefined;
+    } catch {
+      return { status: 400, headers: {}, body: EMPTY }; // the client disconnected, which is not an error of the server
+    }
+  }
+
+  streamBody(): undefined {
+    this.room = this.#listener?.exchange.room; // only here, because a listener has already reserved memory for a whole body
+    this.chunks = this.#chunks();
+  }
+
+  async *#chunks(): AsyncIterable<Uint8Array> {
+    const { body } = this.#request;
+    try {
+      if (body !== null) yield* readChunks(body);
+    } catch {
+      return; // the client disconnected, which the sink of the reply reports
+    } finally {
+      // A listener then discards the rest. Other hosts might close the connection before the reply is sent.
+      if (this.#listener !== undefined) body?.cancel().catch(() => {});
+    }
+  }
+
+  write(reply: ApiReply, headers: HeaderList): void {
+    this.#resolve(reply.onSocket === undefined ? this.toResponse(reply, headers) : this.#upgrade!(reply.onSocket));
+  }
+
+  abort(): void {
+    this.#resolve(new Response(null, { status: 500 }));
+  }
+
+  toResponse({ status, body }: ApiReply, list: HeaderList): Response {
+    const listener = this.#listener;
+    const headers = new Headers();
+    for (let at = 0; at < list.length; at += 2) headers.set(list[at]!, list[at + 1]!);
+    if (listener !== undefined) listener.isFinite = typeof body !== "function";
+    if (typeof body === "string") {
+      // The host would add a content type to an empty body.
+      return new Response(body === EMPTY || isBodiless(this.method, status) ? null : toUint8Array(body), { status, headers });
+    }
+    const isHead = this.method === "HEAD";
+    const hungUp = isHead ? AbortSignal.abort() : (listener?.finished ?? this.#request.signal);
+    const stream = typeof body === "function" ? streamOf(body, hungUp, listener) : streamOfChunks(body, hungUp);
+    // On Node, the signal of a request stops following its source once the request has been garbage-collected.
+    streamRequests.set(stream, this.#request);
+    return new Response(isHead ? null : stream, { status, headers });
   }
 }
+
+const streamRequests = new WeakMap<ReadableStream, Request>();
 
 /** Reads a stream to its end. */
 export async function* readChunks(stream: ReadableStream<Uint8Array>): AsyncIterable<Uint8Array> {
@@ -157,33 +209,18 @@ export async function readBody(request: Request, bytesMax: number): Promise<Byte
   if (request.body === null) return EMPTY;
   if (Number(request.headers.get("content-length")) > bytesMax) return undefined;
   // Not with `arrayBuffer`, which on Node keeps an object for each chunk, however small.
-  const pieces: Bytes[] = [];
+  const chunks: Bytes[] = [];
   let bytes = 0;
   for await (const chunk of readChunks(request.body)) {
     if ((bytes += chunk.length) > bytesMax) return undefined;
-    addPiece(pieces, fromUint8Array(chunk), joinBytes);
+    addPiece(chunks, fromUint8Array(chunk), joinBytes);
   }
-  return joinBytes(pieces);
+  return joinBytes(chunks);
 }
 
-/** Converts a reply to a `Response`, with the CORS headers of the policy. */
-export function toResponse(reply: ApiReply, request: Request, binding: FetchBinding): Response {
-  const { status, body } = reply;
-  const headers = binding.access.headersFor(reply, request.headers.get("origin") ?? undefined, pathAndQuery(request.url).path);
-  const requestId = request.headers.get(REQUEST_ID);
-  if (requestId !== null) headers[REQUEST_ID] = requestId;
-  if (typeof body === "string") {
-    // The host would add a content type to an empty body.
-    const bare = request.method === "HEAD" || status === 204 || status === 304 || body === EMPTY;
-    return new Response(bare ? null : toUint8Array(body), { status, headers });
-  }
-  const hungUp = request.method === "HEAD" ? AbortSignal.abort() : request.signal; // Hono drops that body without cancelling it
-  return new Response(typeof body === "function" ? streamOf(body, hungUp) : streamOfPieces(body, hungUp), { status, headers });
-}
-
-/** Reads the next piece when the client has room for it. @param hungUp see `streamOf` */
-function streamOfPieces(pieces: AsyncIterable<Bytes>, hungUp: AbortSignal): ReadableStream<Uint8Array> {
-  const reading = pieces[Symbol.asyncIterator]();
+/** Reads the next chunk when the client is ready for it. @param hungUp see `streamOf` */
+function streamOfChunks(chunks: AsyncIterable<Bytes>, hungUp: AbortSignal): ReadableStream<Uint8Array> {
+  const reading = chunks[Symbol.asyncIterator]();
   whenAborted(hungUp, () => void reading.return?.());
   return new ReadableStream<Uint8Array>({
     async pull(controller) {
@@ -197,7 +234,7 @@ function streamOfPieces(pieces: AsyncIterable<Bytes>, hungUp: AbortSignal): Read
 }
 
 /** @param hungUp fires when the client disconnects, for hosts that do not cancel the stream then (workerd), or when the host ends it */
-function streamOf(write: (sink: ReplySink) => void, hungUp: AbortSignal): ReadableStream<Uint8Array> {
+function streamOf(write: (sink: ReplySink) => void, hungUp: AbortSignal, listener: ListenerLink | undefined): ReadableStream<Uint8Array> {
   let resume: (() => void) | undefined;
   let closed: (() => void) | undefined;
   let open = true;
@@ -224,6 +261,7 @@ function streamOf(write: (sink: ReplySink) => void, hungUp: AbortSignal): Readab
           onDrain: (then) => void (resume = then),
           onClose: (then) => (open ? void (closed = then) : queueMicrotask(then)),
           end,
+          ...(listener && { closeIfUnacknowledged: (timeoutMs) => void (listener.ackTimeoutMs = timeoutMs) }),
         });
       },
       pull() {
@@ -233,6 +271,7 @@ function streamOf(write: (sink: ReplySink) => void, hungUp: AbortSignal): Readab
       },
       cancel: close,
     },
-    { highWaterMark: WAITING_BYTES, size: ({ length }) => Math.max(length, CHUNK_BYTES_MIN) },
+    // A listener has its own buffers, which count against a memory budget.
+    { highWaterMark: listener === undefined ? WAITING_BYTES : CHUNK_BYTES_MIN, size: ({ length }) => Math.max(length, CHUNK_BYTES_MIN) },
   );
 }

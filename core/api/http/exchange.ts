@@ -1,10 +1,8 @@
-/**
- * Requests and replies independent of the platform. All routes are written against these types. The Hono app connects them to the Fetch
- * API, and the Node runtime connects the busiest routes to `node:http` directly. Bodies are byte strings.
- */
+/** Platform-independent requests and replies. All routes are written against these types. Bodies are byte strings. */
 import type { Bytes } from "../../bytes/bytes.ts";
 import type { QuorateError } from "../../errors.ts";
 import type { MemoryBudget } from "../../flow/memory-budget.ts";
+import type { TextSocket } from "./text-socket.ts";
 
 /** Header that identifies a request in replies and logs. It is returned to the client. */
 export const REQUEST_ID = "x-request-id";
@@ -49,6 +47,8 @@ export interface Credentials {
    * Undefined if they do not, or without a certificate.
    */
   readonly certificateName?: string | undefined;
+  /** Set by APIs that take every token as a bearer token, and remove `Bearer` from the header. */
+  readonly isBearer?: boolean;
   /** Method, and path with the query, for tokens that are valid for a single request. */
   readonly act?: { readonly method: string; readonly path: string } | undefined;
   /** Left out if the host does not know it. */
@@ -56,15 +56,6 @@ export interface Credentials {
   /** See `ApiRequest`. For a password that waits for its check. */
   isGone?(): boolean;
   hasLeft?(): boolean;
-}
-
-/** What a host knows about the connection of a request. */
-export interface ConnectionFacts extends Pick<ApiRequest, "whenReading" | "room"> {
-  /** Whether the connection uses TLS. */
-  readonly isSecure: boolean;
-  readonly certificateName?: string | undefined;
-  /** Address and port of the client. */
-  readonly from?: string | undefined;
 }
 
 export interface ApiRequest extends Credentials {
@@ -117,6 +108,10 @@ export interface ApiReply {
   readonly body: Bytes | AsyncIterable<Bytes> | ((sink: ReplySink) => void);
   /** The host may call this when it has no more use for the body, which is gone afterwards. */
   readonly sent?: () => void;
+  /** With status 101: takes over the WebSocket after the handshake. */
+  readonly onSocket?: (socket: TextSocket) => void;
+  /** Alternating names and values that are sent unchanged instead of `headers`. For replies that have passed middleware. */
+  readonly finalHeaders?: readonly string[];
 }
 
 export type Handler = (request: ApiRequest) => ApiReply | Promise<ApiReply>;

@@ -1,6 +1,5 @@
 /**
- * The table of all routes, found by method and path: exact paths first, then the longest prefix. Both bindings (Fetch and `node:http`) use
- * it, so that a path means the same on every runtime. Each route counts its replies for the metrics.
+ * The table of all routes, found by method and path: exact paths first, then the longest prefix. Each route counts its replies for the metrics.
  */
 import { CODES } from "../../errors.ts";
 import type { ApiReply, Handler, Route } from "./exchange.ts";
@@ -64,8 +63,8 @@ const newCounts = (): Pick<TableRoute, "replies" | "codes" | "seconds" | "failed
   failedSeconds: new Histogram(REQUEST_SECONDS),
 });
 
-/** A request can wait with its body for a leader, for the check of a password, or for its turn. */
-const withinRoom =
+/** Reserves memory for the body while the handler runs, since it may wait for a leader, a password check or the scheduler. */
+export const withinRoom =
   (handle: Handler): Handler =>
   (request) =>
     request.body.length <= FREE_BYTES

@@ -32,6 +32,15 @@ export class SinkWriter {
     if (!this.#closed && !this.#sink.write(text)) await this.drained();
   }
 
+  /** Writes all chunks and ends the reply. Always reads the first chunk, so that a generator runs its cleanup. */
+  async writeAll(chunks: AsyncIterable<Bytes> | Iterable<Bytes>): Promise<void> {
+    for await (const chunk of chunks) {
+      await this.write(chunk);
+      if (this.#closed) return;
+    }
+    this.end();
+  }
+
   /** Resolves when the client has read what the sink had no room for, or has disconnected. */
   async drained(): Promise<void> {
     await new Promise<void>((resolve) => {

@@ -1,0 +1,208 @@
+/**
+ * The path of every HTTP request, on every transport and runtime.
+ *
+ * 1. The transport parses the request head into an `Exchange` and calls `route`, which selects the namespace, checks access and finds
+ *    the route.
+ * 2. The transport reads the body within its limits and calls `handle`, which runs the handler and maps its errors.
+ * 3. `reply` counts the reply and completes its headers, and the transport writes it.
+ */
+import { EMPTY } from "../../bytes/bytes.ts";
+import { isQuorateError } from "../../errors.ts";
+import type { Access } from "./access.ts";
+import { DEFAULT_NAMESPACE, NAMESPACE_HEADER, type NamespaceRules, chooseNamespace, withoutNamespace } from "./choose-namespace.ts";
+import type { ApiReply, ApiRequest, Route } from "./exchange.ts";
+import { internalErrorReply, textPage, unknownPathPage } from "./pages.ts";
+import { faultProblem } from "../v1/framework/problem.ts";
+import { type HeaderList, ReplyHeaders } from "./reply-headers.ts";
+import { type RouteTable, type TableRoute, countReply, withinRoom } from "./route-table.ts";
+import type { TextSocket } from "./text-socket.ts";
+import type { Exchange } from "./transport.ts";
+import { decodePath, redirectUnclean } from "./url-path.ts";
+
+/** The routes that serve WebSockets. */
+export interface SocketRoutes {
+  /** Whether a GET of this path can be upgraded to a WebSocket. */
+  isAt(path: string): boolean;
+  /** Called before the upgrade. @returns a function that takes over the socket, or the reply that refuses the upgrade */
+  open(request: ApiRequest): Promise<((socket: TextSocket) => void) | ApiReply>;
+}
+
+/** What the default store or a namespace serves over HTTP. */
+export interface HttpStore {
+  readonly table: RouteTable;
+  readonly access: Access;
+  readonly sockets?: SocketRoutes | undefined;
+}
+
+/** Takes whole requests before the pipeline looks at them. This is how application middleware runs on the server's own listeners. */
+export interface Interceptor {
+  /** Called for each request. */
+  isActive(): boolean;
+  /** @param abort for errors after the reply has started */
+  handle(exchange: Exchange, abort: (error: unknown) => void): Promise<ApiReply>;
+}
+
+export interface PipelineOptions {
+  /** The default store. Its host and CORS rules apply to all namespaces. */
+  readonly store: HttpStore;
+  /** `storeOf` returns a namespace that the rules allow, or the reply that refuses it. Default: there is only the default store. */
+  readonly namespaces?: { readonly rules: NamespaceRules; storeOf(name: string): HttpStore | ApiReply } | undefined;
+  /** Maximum size of a request body. */
+  readonly bodyBytesMax: number;
+  /** Called with the error that a handler threw. The client gets status 500, or an aborted reply if that has already started. */
+  readonly onError: (error: unknown, request: Pick<ApiRequest, "method" | "path" | "source">) => void;
+  /** Without it, durations are not measured. */
+  readonly monotonicMs?: (() => number) | undefined;
+  readonly interceptor?: Interceptor | undefined;
+}
+
+/** Where a request goes. `kind` tells the transport how to pass the body. */
+export type Destination = Pick<Route, "path" | "kind" | "handle">;
+
+const PREFLIGHT: ApiReply = { status: 200, headers: {}, body: EMPTY };
+
+export class Pipeline {
+  readonly bodyBytesMax: number;
+  readonly #options: PipelineOptions;
+  readonly #headers: ReplyHeaders;
+
+  constructor(options: PipelineOptions) {
+    this.bodyBytesMax = options.bodyBytesMax;
+    this.#options = options;
+    this.#headers = new ReplyHeaders(options.store.access);
+  }
+
+  /** Predicts the route of a request without side effects, for scheduling and timeouts. Namespaces have the default store's routes. */
+  peek(method: string, target: string): TableRoute | undefined {
+    return this.#options.store.table.find(method, this.#pathOf(target));
+  }
+
+  /** Whether WebSockets are served at a request target. */
+  hasSocketAt(target: string): boolean {
+    return this.#options.store.sockets?.isAt(this.#pathOf(target)) === true;
+  }
+
+  #pathOf(target: string): string {
+    const path = target.includes("?") ? target.slice(0, target.indexOf("?")) : target;
+    return this.#options.namespaces === undefined ? path : withoutNamespace(path);
+  }
+
+  /** Decides where a request from a listener goes. @returns a destination for `handle`, or a reply that needs no request body */
+  route(exchange: Exchange): Destination | ApiReply {
+    const { interceptor } = this.#options;
+    return interceptor?.isActive() === true ? this.#intercept(exchange, interceptor) : this.routeToStore(exchange);
+  }
+
+  #intercept(exchange: Exchange, interceptor: Interceptor): Destination {
+    exchange.isIntercepted = true;
+    exchange.route = this.peek(exchange.method, exchange.path);
+    const { path = "", kind = "unary" } = exchange.route ?? {};
+    const handle = withinRoom(() => {
+      exchange.route = undefined; // counted when it comes back through `routeToStore`
+      return interceptor.handle(exchange, (error) => this.abort(exchange, error));
+    });
+    return { path, kind, handle };
+  }
+
+  /** Like `route`, for a request that has already passed the application's middleware. */
+  routeToStore(exchange: Exchange): Destination | ApiReply {
+    const { store: main, namespaces } = this.#options;
+    const { method, path: fullPath } = exchange;
+    if (namespaces !== undefined) exchange.path = withoutNamespace(fullPath);
+    const wrongHost = main.access.anyHost || exchange.isSecure ? undefined : main.access.refuseHost(exchange.header("host"));
+    if (wrongHost !== undefined) return wrongHost;
+    // A preflight opens no namespace. It succeeds for unknown ones too, so that the page can read the error of the real request.
+    if (method === "OPTIONS") return PREFLIGHT;
+    const store = this.#selectStore(exchange, fullPath);
+    if ("status" in store) return store;
+    const { access, table, sockets } = store;
+    if (exchange.canUpgrade && sockets?.isAt(exchange.path) === true) return access.refuseSocket(exchange) ?? upgrade(exchange, sockets);
+    return access.refusePage(exchange) ?? (exchange.route = table.find(method, exchange.path)) ?? unrouted(exchange, table);
+  }
+
+  #selectStore(exchange: Exchange, fullPath: string): HttpStore | ApiReply {
+    const { store, namespaces } = this.#options;
+    if (namespaces === undefined) return store;
+    const from = { header: exchange.header(NAMESPACE_HEADER) ?? null, host: exchange.header("host") ?? "" };
+    const chosen = chooseNamespace(fullPath, from, namespaces.rules);
+    if ("why" in chosen) return faultProblem(chosen.status, "badField", chosen.why);
+    exchange.base = chosen.base;
+    return chosen.name === DEFAULT_NAMESPACE ? store : namespaces.storeOf(chosen.name);
+  }
+
+  /** All steps at once, for a request whose body has already been read. */
+  serve(exchange: Exchange): void {
+    const destination = this.route(exchange);
+    if ("status" in destination) this.reply(exchange, destination);
+    else this.handle(exchange, destination);
+  }
+
+  /** Runs the handler and sends its reply, synchronously if the handler is synchronous. Never throws. */
+  handle(exchange: Exchange, destination: Destination): void {
+    const startMs = this.#options.monotonicMs?.();
+    try {
+      const result = destination.handle(exchange);
+      if (!(result instanceof Promise)) return this.reply(exchange, result, startMs);
+      result.then(
+        (reply) => this.reply(exchange, reply, startMs),
+        (error: unknown) => this.#fail(exchange, error, startMs),
+      );
+    } catch (error) {
+      this.#fail(exchange, error, startMs);
+    }
+  }
+
+  /** Counts a reply, completes its headers and has the transport write it. Never throws. @param startMs when the handler started */
+  reply(exchange: Exchange, reply: ApiReply, startMs?: number): void {
+    let headers: HeaderList;
+    try {
+      headers = reply.finalHeaders ?? this.#headers.of(exchange, reply);
+    } catch (error) {
+      return this.#fail(exchange, error, startMs);
+    }
+    const seconds = startMs === undefined ? undefined : (this.#options.monotonicMs!() - startMs) / 1_000;
+    if (exchange.route !== undefined) countReply(exchange.route, exchange, reply, seconds);
+    try {
+      exchange.write(reply, headers);
+      reply.sent?.();
+    } catch (error) {
+      this.abort(exchange, error);
+    }
+  }
+
+  /** Handles an error after the reply has started. Expected errors, such as the one for a slow reader, are not logged. */
+  abort(exchange: Exchange, error: unknown): void {
+    if (!isQuorateError(error)) this.#options.onError(error, exchange);
+    exchange.abort();
+  }
+
+  #fail(exchange: Exchange, error: unknown, startMs: number | undefined): void {
+    this.#options.onError(error, exchange);
+    this.reply(exchange, internalErrorReply(exchange.path), startMs);
+  }
+}
+
+function upgrade(exchange: Exchange, sockets: SocketRoutes): Destination {
+  const { method, path, query, certificateName, source } = exchange;
+  const handle = async (): Promise<ApiReply> => {
+    // A plain object, because the routes copy it.
+    const opened = await sockets.open({
+      method,
+      path,
+      query,
+      certificateName,
+      source,
+      header: (name) => exchange.header(name),
+      body: EMPTY,
+    });
+    return typeof opened === "function" ? { status: 101, headers: {}, body: EMPTY, onSocket: opened } : opened;
+  };
+  return { path, kind: "waiting", handle };
+}
+
+function unrouted(exchange: Exchange, table: RouteTable): ApiReply {
+  const { path } = exchange;
+  if (!path.startsWith("/")) return textPage(400, "400 Bad Request\n"); // such as the target of CONNECT
+  const decoded = decodePath(path);
+  return (decoded === undefined ? undefined : redirectUnclean(decoded, exchange)) ?? unknownPathPage(path, table.knows(path));
+}
