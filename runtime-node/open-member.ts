@@ -11,6 +11,7 @@ import type { MemberFacts } from "../core/replica/member-facts.ts";
 import { Replica } from "../core/replica/replica.ts";
 import { RULES } from "../core/store/state-machine-version.ts";
 import { WATCH_LIMITS } from "../core/store/watch/watch-group.ts";
+import type { QueueMeters } from "../core/flow/queue-meter.ts";
 import type { CleanupStack } from "./cleanup-stack.ts";
 import { refuseEtcdDirectory } from "./cluster/etcd-directory.ts";
 import { ownFacts } from "./cluster/member-facts.ts";
@@ -104,7 +105,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
 
   return {
     ...security,
-    ...guardMemory(settings, limits, replica, logger, cleanup),
+    ...guardMemory(settings, limits, replica, scheduler.meters, logger, cleanup),
     settings,
     limits,
     logger,
@@ -169,7 +170,14 @@ async function openSecurity(settings: Settings, directory: string, logger: Logge
 }
 
 /** Creates the memory budgets that all stores and listeners share, and the guard that sheds load when memory runs out. */
-function guardMemory(settings: Settings, limits: MemberLimits, replica: Replica, logger: Logger, cleanup: CleanupStack) {
+function guardMemory(
+  settings: Settings,
+  limits: MemberLimits,
+  replica: Replica,
+  meters: QueueMeters,
+  logger: Logger,
+  cleanup: CleanupStack,
+) {
   const { memory, shares, quota, namespaceQuota, max } = limits;
   const onNotice = noticesTo(logger);
   const room = new MemoryBudget(max.incomplete_bytes);
@@ -182,7 +190,7 @@ function guardMemory(settings: Settings, limits: MemberLimits, replica: Replica,
     pressure: () => pressureOn(memory),
     onClosed: () => onFull("unread replies and waiting requests have filled the buffers of connections"),
   });
-  const replyMemory = new ReplyMemory(shares.keptBytes, new PacedBacklog(() => buffers.hasBacklog));
+  const replyMemory = new ReplyMemory(shares.keptBytes, new PacedBacklog(() => buffers.hasBacklog), meters);
   /** Whatever can drop requests to free memory. Listeners are added when they open. */
   const shedders: { shed(): number }[] = [replyMemory];
   const guard = new MemoryGuard({

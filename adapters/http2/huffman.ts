@@ -19,13 +19,13 @@ const FIRST = new Int32Array(LONGEST + 1);
 const COUNT = new Int32Array(LONGEST + 1);
 const OFFSET = new Int32Array(LONGEST + 1);
 
-let [next, place] = [0, 0];
+let [next, position] = [0, 0];
 for (let length = 1; length <= LONGEST; length++) {
   next *= 2;
   FIRST[length] = next;
-  OFFSET[length] = place;
-  for (let byte = 0; byte < LENGTHS.length; byte++) if (Number.parseInt(LENGTHS[byte]!, 36) === length) BYTES[place++] = byte;
-  COUNT[length] = place - OFFSET[length]!;
+  OFFSET[length] = position;
+  for (let byte = 0; byte < LENGTHS.length; byte++) if (Number.parseInt(LENGTHS[byte]!, 36) === length) BYTES[position++] = byte;
+  COUNT[length] = position - OFFSET[length]!;
   next += COUNT[length]!;
 }
 

@@ -7,7 +7,7 @@ import { SlicedReply } from "./sliced-reply.ts";
 
 const MIB = 2 ** 20;
 
-/** Replies that each keep some slices of a megabyte, with room for five. */
+/** Responses that reserve a megabyte per slice, with a budget of five. */
 function replies() {
   const replyMemory = new ReplyMemory(5 * MIB);
   const timers = new Set<() => void>();
@@ -23,7 +23,7 @@ function replies() {
   return { replyMemory, timers, open, most: () => most };
 }
 
-test("replies that need more than there is are made one after the other", async () => {
+test("responses that exceed the budget are prepared one after another", async () => {
   const { replyMemory, open, most } = replies();
   const send = async (reply: SlicedReply): Promise<void> => {
     await reply.prepare(() => true);
@@ -39,26 +39,26 @@ test("a client that does not read loses its reply, but only if a large one needs
   const fire = (): Promise<void> => ([...timers].forEach((call) => call()), settle());
   const unread = open(6);
   await unread.prepare(() => true);
-  const pieces = unread.pieces(["a", "b", "c", "d"].map(ascii));
-  await pieces.next();
+  const chunks = unread.pieces(["a", "b", "c", "d"].map(ascii));
+  await chunks.next();
   await open(1, 1_000).prepare(() => true);
   await fire();
-  expect((await pieces.next()).value).toBe("b");
+  expect((await chunks.next()).value).toBe("b");
   await fire();
 
   let isReady = false;
   void open(2)
     .prepare(() => true)
     .then(() => (isReady = true));
-  await pieces.next();
+  await chunks.next();
   await fire();
   expect(isReady).toBe(false);
   await fire();
   expect([isReady, replyMemory.budget.used]).toEqual([true, 2 * MIB + 1_000]);
-  await expect(pieces.next()).rejects.toMatchObject({ reason: "timeout" });
+  await expect(chunks.next()).rejects.toMatchObject({ reason: "timeout" });
 });
 
-test("nothing is kept for a client that leaves before the first piece", async () => {
+test("everything is released if the client disconnects before the first chunk", async () => {
   const { replyMemory, timers, open } = replies();
   const reply = open(6);
   await reply.prepare(() => true);
@@ -71,22 +71,22 @@ const [A, B] = [ascii("a/"), ascii("b/")];
 const short = <T>(reads: ReplyMemory, key: Bytes, signal: AbortSignal | undefined, read: () => T | Promise<T>): Promise<T> =>
   reads.readList({ key, signal, read, entriesOf: () => 0 }, settle);
 
-test("few read the same list at a time, in order, and none whose client is gone; another list does not wait for them", async () => {
+test("reads of one list are limited and ordered, aborted ones are skipped, and other lists do not wait", async () => {
   const reads = new ReplyMemory();
   const end = gate();
-  const begun: number[] = [];
+  const started: number[] = [];
   const read = (n: number, signal?: AbortSignal): Promise<unknown> =>
-    short(reads, A, signal, () => (begun.push(n), end.promise.then(() => (n === 0 ? Promise.reject("failed") : n)))).catch(String);
+    short(reads, A, signal, () => (started.push(n), end.promise.then(() => (n === 0 ? Promise.reject("failed") : n)))).catch(String);
   const first = Array.from({ length: LIST_READS_MAX }, (_, n) => read(n));
   const later = [read(10), read(11, AbortSignal.abort("gone")), read(12)];
   expect(await short(reads, B, undefined, () => "other")).toBe("other");
-  expect(begun).toHaveLength(LIST_READS_MAX);
+  expect(started).toHaveLength(LIST_READS_MAX);
   end.resolve();
   expect([await first[0], ...(await Promise.all(later))]).toEqual(["failed", 10, "gone", 12]);
-  expect([await read(13), begun.slice(LIST_READS_MAX)]).toEqual([13, [10, 12, 13]]);
+  expect([await read(13), started.slice(LIST_READS_MAX)]).toEqual([13, [10, 12, 13]]);
 });
 
-test("a list is not read while replies wait to be made", async () => {
+test("a list is not read while chunks of responses use all permits", async () => {
   const memory = new ReplyMemory(1);
   const made = gate();
   void memory.throttleChunks().next(() => made.promise);
@@ -98,19 +98,19 @@ test("a list is not read while replies wait to be made", async () => {
   expect(await read).toBe(true);
 });
 
-test("a reader has its list at once, and keeps its place for the turns that it needs to work with it", async () => {
+test("a reader gets its list at once, and holds its permit for the time slices that encoding takes", async () => {
   const reads = new ReplyMemory();
-  let turns = 0;
-  const turn = (): Promise<void> => settle().then(() => void turns++);
+  let yields = 0;
+  const nextSlice = (): Promise<void> => settle().then(() => void yields++);
   const read = (): Promise<number> =>
-    reads.readList({ key: A, signal: undefined, read: () => turns, entriesOf: () => 11 * ENTRIES_PER_SLICE }, turn);
+    reads.readList({ key: A, signal: undefined, read: () => yields, entriesOf: () => 11 * ENTRIES_PER_SLICE }, nextSlice);
   const first = Array.from({ length: LIST_READS_MAX }, read);
   const next = read();
-  expect([await Promise.all(first), turns]).toEqual([first.map(() => 0), 0]);
+  expect([await Promise.all(first), yields]).toEqual([first.map(() => 0), 0]);
   expect(await next).toBeGreaterThan(9 * LIST_READS_MAX);
 });
 
-test("a body is read when the one before was refused, or used, or has waited for long", async () => {
+test("a dense body is parsed when the previous one was rejected or handled, or its permit has expired", async () => {
   const timers = new Set<() => void>();
   const memory = new ReplyMemory();
   const read: string[] = [];

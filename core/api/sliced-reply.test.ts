@@ -6,7 +6,7 @@ import { SlicedReply } from "./sliced-reply.ts";
 import type { Pause } from "../flow/scheduler.ts";
 import { flowOf } from "./requester.ts";
 
-test("when the heap is nearly used up, replies are refused or broken off, however far they are", async () => {
+test("shed() aborts responses at every stage", async () => {
   const replyMemory = new ReplyMemory(1);
   let released = 0;
   const replyOf = (bytes: number): SlicedReply =>
@@ -31,7 +31,7 @@ test("when the heap is nearly used up, replies are refused or broken off, howeve
   expect(outcomes).toMatchObject(Array(3).fill({ reason: { reason: "timeout" } }));
 });
 
-test("a reply waits in the line of its client, both to begin and for each slice", async () => {
+test("a response queues in its client's flow, both to start and for each slice", async () => {
   const replyMemory = new ReplyMemory();
   const [pause, open] = [vi.fn<Pause>(settle), vi.spyOn(replyMemory, "throttleChunks")];
   const prepare = function* () {

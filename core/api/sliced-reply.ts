@@ -1,4 +1,4 @@
-/** Replies that take too long to be made at once, and are read from a state that the store keeps for them. */
+/** Responses that are encoded in time slices, from a revision that the store retains for them. */
 import { type Bytes, EMPTY } from "../bytes/bytes.ts";
 import { QuorateError, errWaitCanceled } from "../errors.ts";
 import type { Steps } from "../store/command.ts";
@@ -10,12 +10,12 @@ import type { Scheduler, Pause } from "../flow/scheduler.ts";
 import type { Flow } from "../flow/fair-queue.ts";
 import { flowOf } from "./requester.ts";
 
-/** How long history is kept for one reply. A client that reads more slowly gets the rest only if no compaction removes it. */
+/** How long history is retained for one response. A slower client gets the remainder only if no compaction removes it. */
 export const HOLD_MS_MAX = 60_000;
-/** A client that takes no piece for so long, or is behind for `HOLD_MS_MAX` in all, loses its reply if others need the memory. */
+/** A response can be evicted if its client reads no chunk for this long, or lags for `HOLD_MS_MAX` in total. */
 export const STALL_MS = 3_000;
 
-/** Not "too many requests", after which a client may write again: this may be the reply to a write that was done. */
+/** Not "too many requests", which invites a retry: the response may belong to a write that was applied. */
 export const errBrokenOff = (): QuorateError =>
   new QuorateError(
     "unavailable",
@@ -28,49 +28,49 @@ export interface SlicingHost {
   readonly pause: Pause;
   /** Calls a function at regular intervals. @returns a function that stops it */
   readonly every: (intervalMs: number, call: () => void) => () => void;
-  /** Default: replies keep as much as they need. */
+  /** Default: no memory limit. */
   readonly replyMemory?: ReplyMemory | undefined;
   /** For reads that are not cut into slices. Default: they never wait. */
   readonly scheduler?: Scheduler | undefined;
 }
 
-/** What a reply is made of. */
+/** The data of a response. */
 export interface HeldContent {
-  /** The reply to a write never waits for the end of others: its client may need it in time, as for a message of a queue. */
+  /** The response to a write never queues behind others: it may be time-critical, like a dequeued message. */
   readonly isOfWrite?: boolean;
-  /** Does everything that can fail. Must be run to its end before anything else, with pauses between its steps. */
+  /** Does all work that can fail. It must run to completion first, yielding between steps. */
   prepare(): Steps;
-  /** Must be called at the end, and as soon as a reader takes so long that history must not wait for it. Reading may still go on. */
+  /** Allows compaction again. Call it at the end, or earlier for a slow client; reading may continue afterwards. */
   release(): void;
-  /** Called if the reply is broken off, by a content that somebody else still refers to: it must let go of its keys. */
+  /** Called if the response is aborted. Content that is still referenced elsewhere must drop its keys. */
   drop?(): void;
 }
 
-/** A reply that is made in slices. Call `prepare` first, and then `pieces`, and read at least the first piece. */
+/** A response that is encoded in slices. Call `prepare`, then read at least the first chunk. */
 export class SlicedReply {
   /** Both are null when the reply has ended. */
   #content: HeldContent | null;
   #encoded: Iterator<Bytes> | null = null;
   readonly #host: SlicingHost;
-  readonly #letGo: () => void;
+  readonly #cancelHoldTimer: () => void;
   readonly #closed: (() => void) | undefined;
   #reservation: ResponseReservation | undefined;
   #flow: Flow | undefined;
   #endWatching = (): void => {};
-  /** Whether the client is being waited for, and whether it has taken a piece since the last look. */
+  /** Whether the response waits for its client, and whether the client has read a chunk since the last check. */
   #isWaiting = false;
   #hasMoved = false;
 
   constructor(content: HeldContent, host: SlicingHost) {
     this.#content = content;
     this.#host = host;
-    this.#letGo = host.every(HOLD_MS_MAX, () => this.#content?.release());
-    this.#closed = host.replyMemory?.opened(() => this.#breakOff());
+    this.#cancelHoldTimer = host.every(HOLD_MS_MAX, () => this.#content?.release());
+    this.#closed = host.replyMemory?.opened(() => this.#abort());
   }
 
   /**
-   * @param isWanted whether the client still waits for the reply
-   * @param source the client, with whose other replies this one takes turns
+   * @param isWanted whether the client still waits for the response
+   * @param source the client, which determines the flow
    * @throws QuorateError compacted, waitCanceled, timeout
    */
   async prepare(isWanted: () => boolean, source?: RequestSource): Promise<void> {
@@ -78,7 +78,7 @@ export class SlicedReply {
     this.#flow = flowOf(source, this.#content?.isOfWrite);
     try {
       for (const bytes of this.#content?.prepare() ?? []) {
-        if (typeof bytes === "number") await (this.#reservation ??= replyMemory?.budget.reserve(() => this.#breakOff()))?.grow(bytes);
+        if (typeof bytes === "number") await (this.#reservation ??= replyMemory?.budget.reserve(() => this.#abort()))?.grow(bytes);
         await pause(this.#flow);
         if (!isWanted()) throw errWaitCanceled();
         if (this.#content === null) break;
@@ -92,7 +92,7 @@ export class SlicedReply {
     if (this.#reservation !== undefined) this.#watchClient(this.#reservation, 0);
   }
 
-  /** @param waitedMs the time for which the client was found to be behind so far */
+  /** @param waitedMs how long the client has lagged so far */
   #watchClient(reservation: ResponseReservation, waitedMs: number): void {
     this.#endWatching = this.#host.every(STALL_MS, () => {
       this.#endWatching();
@@ -103,22 +103,22 @@ export class SlicedReply {
     });
   }
 
-  #breakOff(): void {
+  #abort(): void {
     this.#content?.drop?.();
     this.end();
   }
 
-  /** The encoded reply, only as fast as the client reads. @throws QuorateError timeout while iterating, if it was broken off */
+  /** Yields the encoded response as fast as the client reads. @throws QuorateError timeout while iterating, if it was aborted */
   pieces(encoded: Iterable<Bytes>): AsyncGenerator<Bytes, void, void> {
     this.#encoded = encoded[Symbol.iterator]();
-    const pieces = this.#pieces();
+    const pieces = this.#chunks();
     const leave = pieces.return.bind(pieces);
-    // A generator that has not begun would skip its `finally`.
+    // A generator that has not started would skip its `finally`.
     pieces.return = () => leave().finally(() => this.end());
     return pieces;
   }
 
-  async *#pieces(): AsyncGenerator<Bytes, void, void> {
+  async *#chunks(): AsyncGenerator<Bytes, void, void> {
     const { pause, replyMemory } = this.#host;
     const throttle = replyMemory === undefined || this.#content?.isOfWrite === true ? UNTHROTTLED : replyMemory.throttleChunks(this.#flow);
     try {
@@ -137,11 +137,11 @@ export class SlicedReply {
     }
   }
 
-  /** Must be called if nobody reads the pieces. */
+  /** Must be called if the chunks are never read. */
   end(): void {
     const content = this.#content;
     this.#content = this.#encoded = null;
-    this.#letGo();
+    this.#cancelHoldTimer();
     this.#closed?.();
     this.#endWatching();
     this.#reservation?.release();

@@ -16,19 +16,19 @@ describe("beyond the limit", () => {
     return { buffers, clock, sockets, add, closed: () => [...sockets.keys()].filter((at) => sockets[at]!.destroyed) };
   }
 
-  test("the newest of the large replies is given up, so that the others can be completed", () => {
+  test("the newest large response is aborted, so that the others can complete", () => {
     const { add, closed, buffers } = filled(4 * MIB);
     for (const bytes of [MIB, 10 * KIB, MIB, MIB, MIB, MIB]) add(bytes);
     expect([closed(), buffers.closed, buffers.bytes]).toEqual([[4, 5], 2, 3 * MIB + 10 * KIB]);
   });
 
-  test("the oldest of the small ones go", () => {
+  test("the oldest connections with small buffers are closed", () => {
     const { add, closed } = filled(800 * KIB);
     for (let count = 0; count < 9; count++) add(100 * KIB);
     expect(closed()).toEqual([0, 1]);
   });
 
-  test("a connection on which nothing moves goes first", () => {
+  test("a stalled connection is closed first", () => {
     const { add, closed, clock, buffers, sockets } = filled(4 * MIB);
     for (let count = 0; count < 3; count++) add(MIB);
     expect(buffers.bytes).toBe(3 * MIB);
@@ -38,7 +38,7 @@ describe("beyond the limit", () => {
     expect(closed()).toEqual([1]);
   });
 
-  test("none is closed while there is memory, and not all at once when something else has taken it", () => {
+  test("connections are closed only under memory pressure, and in steps", () => {
     let pressure = 0.9;
     const { add, closed, buffers } = filled(8 * MIB, () => pressure);
     for (let count = 0; count < 40; count++) add(MIB);
@@ -50,13 +50,13 @@ describe("beyond the limit", () => {
     expect(buffers.bytes).toBe(7 * MIB);
   });
 
-  test("nor is there a backlog while there is much memory", () => {
+  test("there is no backpressure while memory is plentiful", () => {
     const { add, buffers } = filled(8 * MIB, () => 0.5);
     add(20 * MIB);
     expect(buffers.hasBacklog).toBe(false);
   });
 
-  test("there is a backlog before that, but not by clients that have had their time", () => {
+  test("backpressure starts below the limit, but old buffers do not cause it", () => {
     const { add, clock, buffers } = filled(8 * MIB);
     add(2 * MIB);
     expect(buffers.hasBacklog).toBe(false);
@@ -69,7 +69,7 @@ describe("beyond the limit", () => {
     expect([buffers.hasBacklog, buffers.bytes]).toEqual([false, 3 * MIB]);
   });
 
-  test("none is closed for what has been sent meanwhile", () => {
+  test("data that was sent since the last count closes no connection", () => {
     const { add, closed, buffers } = filled(4 * MIB);
     for (let count = 0; count < 100; count++) add(MIB)();
     expect([closed(), buffers.bytes]).toEqual([[], 0]);
@@ -81,7 +81,7 @@ describe("on a listener", () => {
   afterEach(() => fixture.close());
 
   const get = (target: string, more = ""): string => `GET ${target} HTTP/1.1\r\n${HEAD}${more}\r\n`;
-  /** More than the system takes for a client that does not read. */
+  /** More than the kernel buffers for a client that does not read. */
   const UNREAD = `/large?${24 * MIB}`;
 
   async function start(isTls: boolean, bytesMax: number, times = {}): Promise<{ buffers: ConnectionBuffers; open: () => Client }> {
@@ -105,24 +105,24 @@ describe("on a listener", () => {
   ])("%s close connections, but not that of a small request", async (_, request, bytesMax, isTls = false) => {
     const { buffers, open } = await start(isTls, bytesMax, { check: 600_000 });
     const other = open();
-    const crowd = Array.from({ length: 4 }, () => open().send(request));
-    for (const { socket } of crowd) socket.pause();
+    const burst = Array.from({ length: 4 }, () => open().send(request));
+    for (const { socket } of burst) socket.pause();
     await untilTrue(() => buffers.closed > 0, { what: () => `a closed connection with ${buffers.bytes} bytes` });
     expect(buffers.bytes).toBeLessThanOrEqual(bytesMax);
     await other.send(get("/echo?small")).receive("GET small");
-    for (const { socket } of crowd) socket[isTls ? "destroy" : "resetAndDestroy"]();
+    for (const { socket } of burst) socket[isTls ? "destroy" : "resetAndDestroy"]();
     await untilTrue(() => buffers.bytes === 0, { what: () => `empty buffers, not ${buffers.bytes} bytes` });
   });
 
-  test("a connection lets go of an incomplete body when its client has left", async () => {
+  test("an incomplete body is released when its client disconnects", async () => {
     const { buffers, open } = await start(false, Infinity);
     const keptBy = vi.spyOn(buffers, "keptBy");
     const client = open().send(`PUT /echo HTTP/1.1\r\n${HEAD}Content-Length: 9000\r\n\r\n${"x".repeat(8_000)}`);
     await untilTrue(() => buffers.bytes > 8_000, { what: () => "the body" });
-    const keeper = keptBy.mock.lastCall![1]!;
-    expect(keeper.keptBytes).toBeGreaterThan(8_000);
+    const holder = keptBy.mock.lastCall![1]!;
+    expect(holder.keptBytes).toBeGreaterThan(8_000);
     client.socket.destroy();
-    await untilTrue(() => keeper.keptBytes === 0, { what: () => `no bytes, not ${keeper.keptBytes}` });
+    await untilTrue(() => holder.keptBytes === 0, { what: () => `no bytes, not ${holder.keptBytes}` });
   });
 
   test("a connection that has had many requests counts as empty", async () => {
@@ -141,11 +141,11 @@ describe("on a listener", () => {
       ["one piece", [10]],
       ["two pieces", [10, 10]],
       ["more than is read", [10, 500_000]],
-    ])("a wait ends when its client has left, although it has sent %s behind it", async (_, pieces) => {
+    ])("a wait ends when its client has left, although it has sent %s behind it", async (_, chunks) => {
       const { open } = await start(isTls, Infinity, QUICK);
       const client = open().send(get("/waits"));
       await client.until(() => fixture.seen.length === 1, "the request");
-      for (const [at, bytes] of pieces.entries()) {
+      for (const [at, bytes] of chunks.entries()) {
         client.send("x".repeat(bytes));
         await open()
           .send(get(`/echo?${at}`))
@@ -158,10 +158,10 @@ describe("on a listener", () => {
 
     test("a client that stays gets the replies to what it has sent behind a long wait", async () => {
       const { open } = await start(isTls, Infinity, QUICK);
-      const [client, deaf] = [open().send(get("/later")), open().send(get("/later"))];
+      const [client, stalled] = [open().send(get("/later")), open().send(get("/later"))];
       await client.until(() => fixture.release.length === 2, "the requests");
       client.send(get("/echo?behind", `X-Long: ${"x".repeat(10_000)}\r\n`));
-      await deaf.send("x".repeat(500_000)).untilEnded(); // so the time is over
+      await stalled.send("x".repeat(500_000)).untilEnded(); // so the time is over
       for (const resolve of fixture.release) resolve();
       await client.receive("GET behind");
       expect(client.ended).toBe(false);

@@ -1,50 +1,49 @@
 /**
- * Limits what all client connections together keep in their buffers: replies that are not read, and requests that cannot be handled yet. Each
- * connection has little of it, but thousands would use up the memory. Much of it is outside of the heap, where no collection reports it.
+ * Limits the socket buffers of all client connections: unread responses, and requests that cannot be handled yet. Node fills and drains
+ * them, mostly outside the heap, so they are sampled instead of reserved.
  *
- * A crowd behind a slow network is no fault of anybody. So large replies slow down before the limit is reached (paced-backlog.ts), and beyond it connections are only
- * closed while the memory is short.
+ * Many clients behind a slow network are normal. So large responses slow down below the limit (paced-backlog.ts), and above it connections
+ * are closed only under memory pressure.
  */
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
-import { FREE_BYTES } from "../../core/flow/memory-budget.ts";
+import { FREE_BYTES, MemoryBudget } from "../../core/flow/memory-budget.ts";
 import { observeBuffers, writeProgressOf, limitTlsWrites } from "../../adapters/node-internals/node-internals.ts";
-import { MemoryBudget } from "../../core/flow/memory-budget.ts";
 import { noteEnd } from "../http/half-closed.ts";
 
-/** A connection on which nothing has moved for so long is the first to be closed. */
+/** A connection without progress for this long is evicted first. */
 export const STALL_MS = 3_000;
-/** Only a large reply or event takes more, which has to be given up as a whole. */
+/** Only a large response or event buffers more than this. */
 const LARGE_BYTES = 256 * 1024;
-/** So much more is freed than is needed, because it takes a look at every connection. */
+/** Eviction frees up to this much extra, because it scans all connections. */
 const SLACK_BYTES_MAX = 16 * 1024 * 1024;
 
-/** There is a backlog while this part of the limit was filled during the last `STALL_MS`. What is older holds up nobody. */
+/** Backpressure starts when this fraction of the limit was filled within `STALL_MS`. Older buffers do not count. */
 const BACKLOG_PART = 1 / 4;
-/** Nor does anything below this pressure. */
+/** There is no backpressure below this memory pressure. */
 const BACKLOG_PRESSURE = 0.75;
-/** Beyond the limit, the memory is looked at whenever the buffers have grown by so much. */
+/** Above the limit, memory pressure is checked whenever the buffers have grown by this much. */
 const STEP_BYTES = 1024 * 1024;
 
-/** Who has taken bytes from a socket and still keeps them, or keeps some for it. */
+/** A protocol handler that buffers a connection's data outside its socket. */
 export interface Keeper {
   readonly keptBytes: number;
 }
 
 interface Account {
-  /** At the last count. It may be less by now, but not more. */
+  /** The last sample, which is an upper bound. */
   bytes: number;
   /** Changes whenever bytes move. */
   mark: string;
   movedMs: number;
   readonly openedMs: number;
-  /** The client has closed its side, but the socket has not told its readers. */
+  /** The client has half-closed the connection, but the socket has not emitted `end` yet. */
   hasEnded: boolean;
 }
 
 export interface ConnectionBuffersOptions {
   readonly bytesMax: number;
-  /** How near the process is to being short of memory; from 1 on, it is. Default: always 1. */
+  /** Memory pressure of the process; 1 or more means that memory is short. Default: always 1. */
   readonly pressure?: () => number;
   /** Called for each connection that is closed at the limit. */
   readonly onClosed?: () => void;
@@ -63,26 +62,27 @@ export class ConnectionBuffers {
   readonly #options: ConnectionBuffersOptions;
   readonly #nowMs: () => number;
   readonly #pressure: () => number;
-  /** Of the connections that had more than `FREE_BYTES` lately, in the order in which they came to that. */
+  /** Connections that recently buffered more than `FREE_BYTES`, oldest first. */
   readonly #accounts = new Map<Socket, Account>();
-  readonly #keepers = new WeakMap<Socket, Keeper | undefined>();
+  readonly #holders = new WeakMap<Socket, Keeper | undefined>();
   readonly #held = new WeakMap<Socket, number>();
-  #bytes = 0;
-  /** There was enough memory for up to so many. */
+  readonly #budget: MemoryBudget;
+  /** Usage up to this value needs no new check of memory pressure. */
   #allowedBytes = 0;
 
   constructor(options: ConnectionBuffersOptions) {
     this.#options = options;
+    this.#budget = new MemoryBudget(options.bytesMax);
     this.tlsBudget = new MemoryBudget(options.bytesMax / 2);
     this.watchTls = limitTlsWrites(this.tlsBudget);
     this.#pressure = options.pressure ?? (() => 1);
     this.#nowMs = options.nowMs ?? (() => performance.now());
   }
 
-  /** What all connections keep now. */
+  /** Current usage of all connections. */
   get bytes(): number {
     this.#recount();
-    return this.#bytes;
+    return this.#budget.used;
   }
 
   /** Counts the buffers of a socket from now on. */
@@ -95,12 +95,12 @@ export class ConnectionBuffers {
     },
   });
 
-  /** Counts what a keeper has, instead of the socket's earlier one. Call `grew` if it gets more while nothing arrives. */
-  keptBy(socket: Socket, keeper: Keeper | undefined): void {
-    this.#keepers.set(socket, keeper);
+  /** Sets the handler whose buffers count for a socket. Call `grew` if they grow without new input. */
+  keptBy(socket: Socket, holder: Keeper | undefined): void {
+    this.#holders.set(socket, holder);
   }
 
-  /** Counts further bytes for a connection. @returns a function to call once, when they are gone */
+  /** Counts extra bytes for a connection. @returns a function that releases them; call it once */
   hold(socket: Socket, bytes: number): () => void {
     const change = (by: number): void => void this.#held.set(socket, (this.#held.get(socket) ?? 0) + by);
     change(bytes);
@@ -113,18 +113,18 @@ export class ConnectionBuffers {
     const bytes = this.#bytesOf(socket);
     if (bytes <= FREE_BYTES) return;
     this.#set(this.#accountOf(socket), bytes);
-    if (this.#bytes > this.#allowedBytes) this.#makeRoom();
+    if (this.#budget.used > this.#allowedBytes) this.#evict();
   }
 
-  /** Whether more is being sent than the network takes, and the memory matters. */
+  /** Whether responses are produced faster than the network sends them, under memory pressure. */
   get hasBacklog(): boolean {
     const most = this.#options.bytesMax * BACKLOG_PART;
-    return this.#bytes > most && this.#pressure() >= BACKLOG_PRESSURE && this.#bytesSince(this.#nowMs() - STALL_MS) > most;
+    return this.#budget.used > most && this.#pressure() >= BACKLOG_PRESSURE && this.#bytesSince(this.#nowMs() - STALL_MS) > most;
   }
 
-  /** Call this periodically, since something else may have taken the memory. */
+  /** Call this periodically, since memory pressure can rise for other reasons. */
   check(): void {
-    this.#makeRoom();
+    this.#evict();
   }
 
   /** The client has closed its side. */
@@ -133,16 +133,18 @@ export class ConnectionBuffers {
   }
 
   /**
-   * Finds the connections whose clients may have left unnoticed. A socket ends after what it has received was taken, which never happens behind
-   * a request that waits without an end. One that has something to send needs no help, since the system reports its end then.
-   * @param stillMs how long nothing must have moved
+   * Finds connections whose clients may have disconnected unnoticed. A socket emits `end` only after its input is consumed, which never
+   * happens behind a request that waits forever. With pending output, the kernel reports the disconnect.
+   * @param stillMs minimum time without progress
    */
   deaf(stillMs: number): Socket[] {
     this.#recount();
     const before = this.#nowMs() - stillMs;
-    const isDeaf = (socket: Socket, { hasEnded }: Account): boolean =>
+    const isStalled = (socket: Socket, { hasEnded }: Account): boolean =>
       socket.writableLength === 0 && (hasEnded || socket.readableLength >= socket.readableHighWaterMark);
-    return [...this.#accounts].filter(([socket, account]) => account.movedMs < before && isDeaf(socket, account)).map(([socket]) => socket);
+    return [...this.#accounts]
+      .filter(([socket, account]) => account.movedMs < before && isStalled(socket, account))
+      .map(([socket]) => socket);
   }
 
   #bytesSince(sinceMs: number): number {
@@ -154,7 +156,7 @@ export class ConnectionBuffers {
 
   #bytesOf(socket: Socket): number {
     if (socket.destroyed) return 0;
-    return socket.readableLength + socket.writableLength + (this.#keepers.get(socket)?.keptBytes ?? 0) + (this.#held.get(socket) ?? 0);
+    return socket.readableLength + socket.writableLength + (this.#holders.get(socket)?.keptBytes ?? 0) + (this.#held.get(socket) ?? 0);
   }
 
   #accountOf(socket: Socket): Account {
@@ -165,7 +167,7 @@ export class ConnectionBuffers {
   }
 
   #set(account: Account, bytes: number): void {
-    this.#bytes += bytes - account.bytes;
+    this.#budget.charge(bytes - account.bytes);
     account.bytes = bytes;
   }
 
@@ -189,24 +191,24 @@ export class ConnectionBuffers {
   }
 
   /**
-   * After the stalled connections, those with large replies are closed, the newest first: in a crowd, none would ever be sent completely
-   * otherwise. Of the rest, the oldest go first, since clients that behave are through within moments.
+   * Closes stalled connections first. Next come large responses, newest first, or in a burst none would ever complete. The others go oldest
+   * first, since well-behaved clients drain their buffers quickly.
    */
-  #makeRoom(): void {
+  #evict(): void {
     const { bytesMax, onClosed } = this.#options;
     this.#allowedBytes = bytesMax;
-    if (this.#bytes <= bytesMax) return;
-    if (this.#pressure() < 1) return void (this.#allowedBytes = this.#bytes + STEP_BYTES);
+    if (this.#budget.fits(0)) return;
+    if (this.#pressure() < 1) return void (this.#allowedBytes = this.#budget.used + STEP_BYTES);
     this.#recount();
-    // In steps if they are far beyond the limit, since the memory may then suffice again.
-    const wanted = Math.max(bytesMax, this.#bytes - SLACK_BYTES_MAX) - Math.min(SLACK_BYTES_MAX, bytesMax / 8);
-    if (this.#bytes <= wanted) return;
+    // Far above the limit, evict in steps: the pressure may end earlier.
+    const wanted = Math.max(bytesMax, this.#budget.used - SLACK_BYTES_MAX) - Math.min(SLACK_BYTES_MAX, bytesMax / 8);
+    if (this.#budget.used <= wanted) return;
     const all = [...this.#accounts];
     const before = this.#nowMs() - STALL_MS;
     const stalled = all.filter(([, { movedMs }]) => movedMs < before);
     const large = all.filter(([, { bytes }]) => bytes > LARGE_BYTES).toReversed();
     for (const [socket, account] of [...stalled, ...large, ...all]) {
-      if (this.#bytes <= wanted) return;
+      if (this.#budget.used <= wanted) return;
       if (socket.destroyed) continue;
       this.#forget(socket, account);
       socket.destroy();

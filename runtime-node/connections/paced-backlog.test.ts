@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { BYTES_PER_MS, OWED_MS_MAX, PacedBacklog } from "./paced-backlog.ts";
 
-/** @returns for how many milliseconds, in steps of ten, the next text waits after one of this size */
+/** @returns how many milliseconds, in steps of ten, the next response waits after one of this size */
 function waitAfter(bytes: number, isThere: (nowMs: number) => boolean): number {
   let nowMs = 0;
   const backlog = new PacedBacklog(
@@ -19,7 +19,7 @@ test.each<[string, bytes: number, (nowMs: number) => boolean, number]>([
   ["by what was made before", 100 * BYTES_PER_MS, () => true, 100],
   ["no longer than the backlog lasts", 100 * BYTES_PER_MS, (nowMs) => nowMs < 30, 30],
   ["for a limited time, although the backlog stays", 1e9, () => true, OWED_MS_MAX],
-])("a text waits %s", (_, bytes, isThere, ms) => {
+])("a response waits %s", (_, bytes, isThere, ms) => {
   expect(waitAfter(bytes, isThere)).toBe(ms);
 });
 

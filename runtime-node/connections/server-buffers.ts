@@ -1,21 +1,21 @@
-/** What Node's HTTP server keeps for a connection besides the buffers of its socket, for connection-buffers.ts. */
+/** Estimates the memory that Node's HTTP server holds for a connection outside its socket, for connection-buffers.ts. */
 import type { Buffer } from "node:buffer";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Keeper } from "./connection-buffers.ts";
 
-/** What the objects of a pipelined request take. */
+/** Approximate size of the objects of a pipelined request. */
 const QUEUED_BYTES = 4 * 1024;
 
 /** Follows the requests of one connection. */
 export class ServerBuffers implements Keeper {
   /** Set while the body of the latest request arrives. */
   #request: IncomingMessage | null = null;
-  /** What has arrived since the last request, and in how many pieces. */
+  /** Bytes and chunks received since the last request. */
   #headBytes = 0;
-  #pieces = 0;
-  /** The parser copies a head that comes in pieces, and keeps the memory for later ones. */
+  #chunks = 0;
+  /** The parser copies a head that spans chunks, and retains that buffer. */
   #copiedBytes = 0;
-  /** Replies to pipelined requests, which are kept whole until those before them are sent. */
+  /** Responses to pipelined requests, which are fully buffered until the earlier ones are sent. */
   #queued: Set<ServerResponse> | null = null;
 
   get keptBytes(): number {
@@ -24,18 +24,18 @@ export class ServerBuffers implements Keeper {
     return bytes;
   }
 
-  /** Call this before the parser gets a piece. */
+  /** Call this before the parser gets a chunk. */
   readonly arrives = ({ length }: Buffer): void => {
     if (this.#request?.complete === false) return;
     this.#request = null;
     this.#headBytes += length;
-    this.#pieces++;
+    this.#chunks++;
   };
 
   /** The head of a request is complete. */
   began(request: IncomingMessage, response: ServerResponse): void {
-    if (this.#pieces > 1) this.#copiedBytes = Math.max(this.#copiedBytes, headBytesOf(request));
-    this.#headBytes = this.#pieces = 0;
+    if (this.#chunks > 1) this.#copiedBytes = Math.max(this.#copiedBytes, headBytesOf(request));
+    this.#headBytes = this.#chunks = 0;
     this.#request = request;
     // An idle connection must not keep its last request.
     request.once("close", () => void (this.#request === request && (this.#request = null)));

@@ -74,6 +74,19 @@ describe("requests beyond a limit are refused, and leave no stack trace in the l
   });
 });
 
+test("the metrics report the queues of the scheduler and the semaphores", async () => {
+  server = await startQuorate();
+  const client = new GrpcClient(server.url);
+  const add = { request: m.AUTH_USER_ADD_REQUEST, reply: m.AUTH_USER_ADD_RESPONSE };
+  await Promise.all([..."abcd"].map((name) => client.ask("/etcdserverpb.Auth/UserAdd", add, { name, password: "secret" })));
+  client.close();
+  const metrics = await (await fetch(`${server.url}/metrics`)).text();
+  expect(metrics).toContain('quorate_flow_queue_length{queue="passwords"} 0\n');
+  expect(metrics).toMatch(/^quorate_flow_waits_total\{queue="passwords"\} [12]$/m);
+  expect(metrics).toMatch(/^quorate_flow_wait_seconds_total\{queue="passwords"\} [0.]*[1-9]/m);
+  expect(metrics).toMatch(/^quorate_flow_waits_total\{queue="scheduler_bulk"\} [1-9]/m);
+});
+
 test("leases and watches beyond their limits are refused in each API, and the limits are among the metrics", async () => {
   server = await startQuorate({ flags: ["--max-leases", "1", "--max-watches", "1", "--namespaces", "other"] });
   const grant = () => statusOf({ path: "/v3/lease/grant", body: '{"TTL":60}' });
