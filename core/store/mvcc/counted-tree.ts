@@ -170,7 +170,7 @@ export class Cursor<E> {
    * @param countedOnly skip leaves without counted entries; other entries that are not counted may still be returned
    */
   step(countedOnly: boolean): E | undefined {
-    assert(this.#changes === this.#tree.changes, () => `a scan at ${JSON.stringify(this.key)} goes on after keys were added or removed`);
+    assert(this.#changes === this.#tree.changes, () => `a scan at ${JSON.stringify(this.key)} continues after keys were added or removed`);
     for (let leaf = this.#leaf; leaf !== null;) {
       if (this.#reverse ? this.#at > 0 : this.#at < leaf.entries.length) {
         if (countedOnly && leaf.counted === 0) {

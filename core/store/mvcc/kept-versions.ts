@@ -97,7 +97,7 @@ export class KeptVersions implements KeyList {
 
   #blockOf(ref: VersionRef): Block {
     const block = this.#blocks.get(ref >>> POSITION_BITS)!;
-    assert(block.words.length > 0, () => "the memory of versions was freed that an answer still needs");
+    assert(block.words.length > 0, () => "the memory of versions was freed while a response still needs it");
     return block;
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Limits the bytes read and the keys scanned (`looks`) without yielding. Large values are slow to read and may exhaust memory. A historical
+ * Limits the bytes read and the keys scanned without yielding. Large values are slow to read and may exhaust memory. A historical
  * read may also have to skip any number of keys that did not exist at its revision.
  */
 export class ReadBudget {

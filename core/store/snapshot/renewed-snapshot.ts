@@ -25,13 +25,13 @@ export interface SavedRows {
 
 /**
  * Returns the content of the new snapshot. Alarms are left out, because they concern members and disks of the old cluster.
- * @param place the first entry of the new log
+ * @param position the first entry of the new log
  * @param bump how much higher the revisions are, after which the history is compacted; 0 keeps revisions and history
  */
 export function renewedSnapshot(
   saved: SavedTotals,
   rows: SavedRows,
-  place: SnapshotPlace,
+  position: SnapshotPlace,
   bump: number,
 ): SnapshotContent & { readonly hash: number } {
   const { versions: totals, leases, sessions, auth, namespaces } = saved;
@@ -40,11 +40,11 @@ export function renewedSnapshot(
   const header = { ...saved.header, revision, compactedRevision: isWhole ? saved.header.compactedRevision : revision };
   const { compactedRevision, clockMs, rules } = header;
   const within = [...namespaces].map(
-    ([name, state]) => [name, renewedSnapshot(state, rows.within(name), { ...place, index: state.header.index }, bump)] as const,
+    ([name, state]) => [name, renewedSnapshot(state, rows.within(name), { ...position, index: state.header.index }, bump)] as const,
   );
   const hashes = within.map(([name, { hash }]) => [name, hash] as const);
   return {
-    place,
+    place: position,
     versions: new VersionStream({
       revision,
       compactedRevision,

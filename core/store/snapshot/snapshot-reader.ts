@@ -94,7 +94,7 @@ function* reading(chunks: Iterable<Uint8Array>): Generator<Uint8Array, void, voi
     try {
       step();
     } catch (error) {
-      assert(false, () => `a snapshot was written that nobody can read: ${String(error)}`);
+      assert(false, () => `a snapshot was written that cannot be read: ${String(error)}`);
     }
   };
   for (const chunk of chunks) {

@@ -179,11 +179,11 @@ function takeFrame(tag: number, writer: MsgpackWriter, counts: Counts): Uint8Arr
 /** Completes the head of a frame. */
 function sealed(tag: number, frame: Uint8Array, counts: Counts): Uint8Array {
   const body = frame.subarray(FRAME_HEAD_BYTES);
-  const place = ORDER.indexOf(tag);
+  const tagIndex = ORDER.indexOf(tag);
   // A reader would reject the whole snapshot, possibly after the log has been truncated.
-  assert(place >= counts.place, () => `frame ${tag} of a snapshot is out of order`);
+  assert(tagIndex >= counts.place, () => `frame ${tag} of a snapshot is out of order`);
   assert(body.length <= FRAME_BYTES_MAX, () => `frame ${tag} of a snapshot has ${body.length} bytes`);
-  counts.place = place;
+  counts.place = tagIndex;
   const view = new DataView(frame.buffer, frame.byteOffset);
   const crc = crc32(body, crc32(Uint8Array.of(tag)));
   view.setUint8(0, tag);

@@ -310,7 +310,7 @@ test("a state with long values in many frames is read completely, however it is 
   const state = run(puts);
   const data = write(state);
   for (const size of [1_000, 65_536, 100_000, data.length])
-    expect((await read(data, size)).hash(), `in pieces of ${size}`).toBe(state.hash());
+    expect((await read(data, size)).hash(), `in chunks of ${size}`).toBe(state.hash());
 });
 
 test("a snapshot has the frames that docs/formats/snapshot.md describes", () => {

@@ -52,7 +52,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     replace: "newest = tree.get(lastKey",
   },
   { says: "is loaded out of order", file: LOADER, find: "newest: this.#newest,", replace: "newest: this.#newest.toReversed()," },
-  { says: "goes on after keys were added", file: LONG, find: "bytesMax) break;", replace: "bytesMax) yield slice.splice(0);" },
+  { says: "continues after keys were added", file: LONG, find: "bytesMax) break;", replace: "bytesMax) yield slice.splice(0);" },
   // ---- versions
   { says: "was written at", file: VERSIONS, find: "value, open, open, 1", replace: "value, open + 1, open, 1" },
   { says: "a key is deleted twice", file: TREE, find: "if (!isFull && !this.#isCounted(entry)) continue;", replace: "" },
@@ -104,7 +104,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     find: "if (next !== NOWHERE) this.#setPrevious(next, to);",
     replace: "",
   },
-  { says: "that an answer still needs", file: BLOCKS, find: "block.isKept = true;", replace: "" },
+  { says: "while a response still needs it", file: BLOCKS, find: "block.isKept = true;", replace: "" },
   {
     says: "has changed while it moved",
     file: BLOCKS,
@@ -415,7 +415,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     replace: "yield endFrame(LEASES, frame, counts);",
   },
   {
-    says: "that nobody can read",
+    says: "that cannot be read",
     file: "snapshot-writer.ts",
     find: "frame.number(lease.v2.expiresAt);",
     replace: "frame.number(lease.v2.expiresAt + 1);",
