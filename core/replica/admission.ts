@@ -1,8 +1,7 @@
 /**
- * Decides which peers may connect. A member is identified by its id, its disk, and the latest starts on that disk. Removed members are
- * refused, and so is a member that returns with another disk, because it has forgotten what it promised. One with an old copy of its disk
- * is refused until it no longer claims to remember everything (docs/formats/peer.md). A member whose release is too old to read the log is
- * refused too.
+ * Decides which peers may connect. A member is identified by its id, its disk id and the recent starts recorded on that disk. Refused are
+ * removed members, members with a replaced disk (their votes and acknowledgements are lost), and releases too old to read the log. A member
+ * with an old copy of its disk is refused until it stops claiming complete state (docs/formats/peer.md).
  */
 import { hexId } from "../bytes/hex-id.ts";
 import { isGone, membersOf } from "../raft/config-change.ts";
@@ -19,7 +18,7 @@ export interface KnownConfig {
   readonly committed: boolean;
   /** The latest configuration that this member knows to be committed. */
   readonly agreed: Config | undefined;
-  /** The rules in force. */
+  /** The active state-machine version. */
   readonly rules: number;
 }
 

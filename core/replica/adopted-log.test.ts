@@ -47,9 +47,9 @@ async function started(hard: HardState, entries: readonly Entry[], snapshot: Con
     onNotice: () => {},
   });
   await consensus.start(HOST);
-  for (let turn = 0; turn < 100; turn++) await Promise.resolve();
+  for (let step = 0; step < 100; step++) await Promise.resolve();
   for (let tick = 0; tick < 50; tick++) consensus.tick(1);
-  for (let turn = 0; turn < 100; turn++) await Promise.resolve();
+  for (let step = 0; step < 100; step++) await Promise.resolve();
   return consensus;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Raises the alarms that need no operator: NOSPACE when there is no room for a write, and CORRUPT when a member's state differs from the
- * leader's. Alarms are replicated commands, so they survive a restart. An operator can disarm them at any time. A member withdraws its own
- * NOSPACE alarm once there has been room for a while.
+ * Raises alarms automatically: NOSPACE when a write does not fit, and CORRUPT when a member's state differs from the leader's. Alarms are
+ * replicated commands, so they survive a restart. An operator can disarm them at any time. A member disarms its own NOSPACE alarm once
+ * enough space has been free for a while.
  */
 import { HASH_CHECK_INTERVAL_MS, ROOM_MS } from "./limits.ts";
 import type { Term } from "../raft/types.ts";
@@ -14,20 +14,20 @@ export interface AlarmKeeperOptions {
   readonly memberId: () => string;
   readonly propose: Member["propose"];
   /** Runs a task in the background. Its errors are logged. */
-  readonly background: (what: string, duty: () => Promise<unknown>) => void;
+  readonly background: (what: string, job: () => Promise<unknown>) => void;
   readonly onNotice: (level: "info" | "warn", message: string, details?: Record<string, unknown>) => void;
 }
 
-/** Raises the alarms of one member. */
+/** Raises this member's alarms in one keyspace. */
 export class AlarmKeeper {
   readonly #options: AlarmKeeperOptions;
   #raising = false;
-  /** Whether this member's NOSPACE alarm is its own, and not one that a client has raised for it. */
-  #isOwn = false;
-  /** Whether the alarm was active at the last look; null before the first. */
+  /** Whether this member raised its NOSPACE alarm itself, rather than a client on its behalf. */
+  #isSelfRaised = false;
+  /** Whether the alarm was active at the last check; null before the first. */
   #wasRaised: boolean | null = null;
-  /** Since when there has been room, by the monotonic clock; null if there is none. */
-  #roomSince: number | null = null;
+  /** Since when enough space has been free, on the monotonic clock; null while the store is full. */
+  #freeSince: number | null = null;
   #comparedAt = 0;
 
   constructor(options: AlarmKeeperOptions) {
@@ -40,8 +40,8 @@ export class AlarmKeeper {
     const { store, memberId, propose, background, onNotice } = this.#options;
     if (this.#isRaised || this.#raising) return;
     this.#raising = true;
-    this.#isOwn = true;
-    this.#roomSince = null;
+    this.#isSelfRaised = true;
+    this.#freeSince = null;
     onNotice("warn", `${why}: writes are refused until space is freed`, {
       quotaBytes: store.quotaBytes,
       sizeBytes: store.sizeBytes(),
@@ -67,22 +67,22 @@ export class AlarmKeeper {
   }
 
   /**
-   * Withdraws this member's NOSPACE alarm if there has been room for a while. Until then an operator can see and disarm it, as in etcd.
+   * Disarms this member's NOSPACE alarm once space has been free for a while. Until then an operator can see and disarm it, as in etcd.
    * @param now time of the monotonic clock in milliseconds
    */
-  withdrawNoSpace(now: number, hasRoom: boolean): void {
+  withdrawNoSpace(now: number, hasSpace: boolean): void {
     const { memberId, propose, background, onNotice } = this.#options;
     const isRaised = this.#isRaised;
     // An alarm from before a restart counts as its own: an operator may have freed space or raised the quota in the meantime.
-    if (isRaised && (this.#wasRaised === null || (!this.#wasRaised && !hasRoom))) this.#isOwn = true;
+    if (isRaised && (this.#wasRaised === null || (!this.#wasRaised && !hasSpace))) this.#isSelfRaised = true;
     this.#wasRaised = isRaised;
-    if (!isRaised || !hasRoom || !this.#isOwn) {
-      this.#roomSince = null;
+    if (!isRaised || !hasSpace || !this.#isSelfRaised) {
+      this.#freeSince = null;
       return;
     }
-    this.#roomSince ??= now;
-    if (now - this.#roomSince < ROOM_MS) return;
-    this.#roomSince = null;
+    this.#freeSince ??= now;
+    if (now - this.#freeSince < ROOM_MS) return;
+    this.#freeSince = null;
     onNotice("info", "there is room again: the alarm NOSPACE is withdrawn");
     const alarm = { memberId: memberId(), alarm: "nospace" } as const;
     background("withdrawing the alarm NOSPACE", () => propose({ kind: "alarm", action: "deactivate", alarm }));

@@ -1,6 +1,6 @@
 /**
- * The limit of users and roles, which the space quota does not count. Only the proposer checks it: a log means the same with any limit, and a
- * state above it is loaded like any other. Changes that are on their way when it is reached can exceed it a little.
+ * Limits the size of users and roles, which the space quota does not count. Only the proposer checks it, so applying a log or loading a
+ * snapshot does not depend on the limit. Changes in flight can exceed it slightly.
  */
 import { errTooManyUsers } from "../errors.ts";
 import type { CommandBody } from "../store/command.ts";
@@ -24,12 +24,12 @@ export class AuthLimit {
     return { used, refused: this.#refused };
   }
 
-  /** Refuses a command that adds more to users and roles than there is room for. @throws QuorateError tooManyUsers */
+  /** Refuses a command that would grow users and roles beyond the limit. @throws QuorateError tooManyUsers */
   admit(command: CommandBody): void {
-    const own = command.kind === "namespace" ? command.command : command;
-    if (own.kind !== "auth") return;
+    const inner = command.kind === "namespace" ? command.command : command;
+    if (inner.kind !== "auth") return;
     const { auth } = command.kind === "namespace" ? this.#store.namespace(command.name) : this.#store;
-    const added = auth.bytesAddedBy(own.change);
+    const added = auth.bytesAddedBy(inner.change);
     if (added === 0 || this.usage.used + added <= this.#bytesMax) return;
     this.#refused++;
     throw errTooManyUsers(this.#bytesMax);

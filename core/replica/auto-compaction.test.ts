@@ -10,14 +10,14 @@ describe("AutoCompaction", () => {
   test("periodic keeps the revisions of one retention period", () => {
     const policy = new AutoCompaction({ mode: "periodic", retentionMs: 60_000 });
     let compacted = 0;
-    const asked: [number, number][] = [];
+    const compactions: [number, number][] = [];
     // one revision per second
     for (let second = 0; second <= 180; second++) {
       const target = policy.due(second * 1000, second, compacted);
-      if (target !== undefined) asked.push([second, (compacted = target)]);
+      if (target !== undefined) compactions.push([second, (compacted = target)]);
     }
-    expect(asked[0]).toEqual([66, 6]); // revision 0 holds nothing to compact
-    for (const [second, revision] of asked) {
+    expect(compactions[0]).toEqual([66, 6]); // revision 0 holds nothing to compact
+    for (const [second, revision] of compactions) {
       expect(second - revision).toBeGreaterThanOrEqual(60);
       expect(second - revision).toBeLessThanOrEqual(66);
     }

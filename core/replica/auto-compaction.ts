@@ -9,9 +9,7 @@ export type AutoCompactionPolicy = (
   | { readonly mode: "periodic"; readonly retentionMs: number }
   | { readonly mode: "revision"; readonly retentionRevisions: number }
 ) & {
-  /**
-   * Nobody asked for the history that the policy keeps, so the oldest part of it is deleted when writes need its space. Default: false.
-   */
+  /** Set if the operator did not configure this retention: the oldest history is then deleted when writes need space. Default: false. */
   readonly givesWay?: boolean;
 };
 
@@ -24,7 +22,7 @@ const SAMPLES = 10;
 export class AutoCompaction {
   readonly #policy: AutoCompactionPolicy;
   #samples: { at: number; revision: number }[] = [];
-  #lookedAt: number | null = null;
+  #checkedAt: number | null = null;
 
   constructor(policy: AutoCompactionPolicy) {
     this.#policy = policy;
@@ -39,8 +37,8 @@ export class AutoCompaction {
     const policy = this.#policy;
     if (policy.mode === "off") return undefined;
     const interval = policy.mode === "revision" ? REVISION_INTERVAL_MS : policy.retentionMs / SAMPLES;
-    if (this.#lookedAt !== null && now - this.#lookedAt < interval) return undefined;
-    this.#lookedAt = now;
+    if (this.#checkedAt !== null && now - this.#checkedAt < interval) return undefined;
+    this.#checkedAt = now;
     let target: number;
     if (policy.mode === "revision") {
       target = revision - policy.retentionRevisions;

@@ -1,4 +1,4 @@
-/** Refusals of a full store. The proposer makes them without a log entry, so they do not say whether the command was executed before. */
+/** Errors of a full store. The proposer raises them without a log entry, so they do not show whether an earlier attempt was executed. */
 import { ascii } from "../bytes/bytes.ts";
 import { type QuorateError, isReason } from "../errors.ts";
 import type { RequestCommand } from "../store/command.ts";

@@ -21,7 +21,7 @@ const IDS = ["1", "2", "3"];
 
 /** Runs everything that is ready: promises, and the deliveries of the network, which are microtasks here. */
 async function settle(): Promise<void> {
-  for (let turn = 0; turn < 400; turn++) await Promise.resolve();
+  for (let step = 0; step < 400; step++) await Promise.resolve();
 }
 
 class Cluster {
@@ -30,7 +30,7 @@ class Cluster {
   readonly disks = new Map<string, MemoryLogDisk>();
   readonly members = new Map<string, { replica: Replica; consensus: RaftConsensus; transport: MemoryTransport }>();
   readonly failures: string[] = [];
-  /** The notices of each member, oldest first. */
+  /** The log messages of each member, oldest first. */
   readonly notices: { readonly id: string; readonly level: string; readonly message: string }[] = [];
   snapshotEntries = 1_000_000;
   /** The next results of `randomBytes`, given as the value of all their bytes; 7 after that. */
@@ -177,7 +177,7 @@ describe("Replica on RaftConsensus", () => {
 
   const others = (id: string) => IDS.filter((one) => one !== id);
 
-  test("transactions that look at very many keys are proposed one at a time, from whichever member they come", async () => {
+  test("transactions that scan many keys are proposed one at a time, through any member", async () => {
     const leader = await three();
     const puts = Array.from({ length: TURN_KEYS / 100 }, (_, n) => putOp(ascii(`k${n}`), ascii("")));
     await cluster.during(cluster.replica(leader).propose({ kind: "txn", ...txnOf([], puts) }));
@@ -262,7 +262,7 @@ describe("Replica on RaftConsensus", () => {
     expect([revision, result.deleted]).toEqual([3, keys.length]);
     expect(result.prev.map(({ key }) => key)).toEqual(keys);
     expect(answers).toEqual([{ applied: null, index: expect.any(Number) as number }]);
-    // A member of an earlier release does not say what it can do, and gets the whole result.
+    // An earlier release does not send `withLong`, and gets the whole result.
     const data = encodeCommand({ ...remove, key: ascii("none"), time: 0 });
     expect(await cluster.during(call(follower, { propose: data }))).toMatchObject({ applied: { result: { deleted: 0, prev: [] } } });
   });
@@ -403,7 +403,7 @@ describe("Replica on RaftConsensus", () => {
     cluster.network.heal();
     await cluster.run(2_000);
     expect(cluster.replica(next).store.lease("9")).toBeDefined();
-    // It either got this answer, or the new leader was asked.
+    // The renewal either failed here, or was forwarded to the new leader.
     if ((await cluster.during(late)) === "renewed")
       expect(await cluster.during(cluster.replica(next).leaseRemainingSeconds("9"))).toBeGreaterThan(5);
     expect(await cluster.during(cluster.replica(next).leaseRemainingSeconds("9"))).toBeGreaterThanOrEqual(1);
@@ -470,7 +470,7 @@ describe("Replica on RaftConsensus", () => {
     await expect(cluster.put(leader, "k", "w")).rejects.toMatchObject({ reason: "corrupt" });
   });
 
-  test("a broken invariant stops the member, also in work that nobody waits for", async () => {
+  test("a broken invariant stops the member, also in a background job", async () => {
     cluster = new Cluster();
     cluster.snapshotEntries = 3;
     await cluster.start("1", ["1"]);
@@ -517,7 +517,7 @@ describe("Replica on RaftConsensus", () => {
     await cluster.put(leader, "more");
   });
 
-  test("what frees space works in a full cluster, through any member, and all members end up with the same state", async () => {
+  test("space-freeing transactions work in a full cluster, through any member, and all members end up with the same state", async () => {
     const leader = await three();
     for (const id of IDS) cluster.replica(id).quotaBytes = 50_000;
     const value = "x".repeat(10_000);
@@ -535,7 +535,7 @@ describe("Replica on RaftConsensus", () => {
     expect(new Set(IDS.map((id) => cluster.replica(id).store.hash())).size).toBe(1);
   });
 
-  test("the smallest quota counts, whoever leads: its member raises the alarm, and withdraws it when there is room", async () => {
+  test("the smallest quota applies under any leader: its member raises the alarm, and disarms it when space is free", async () => {
     cluster = new Cluster();
     for (const id of ["2", "3"]) cluster.quotas.set(id, 50_000);
     for (const id of IDS) await cluster.start(id);
@@ -591,7 +591,7 @@ describe("Replica on RaftConsensus", () => {
     expect(host.admit({ id: "99", diskId: "1", boot: 1 })).toBeNull();
   });
 
-  test("a member whose release does not know the rules in force is refused by name, whether it returns or is new", async () => {
+  test("a member that does not support the state-machine version is refused by name, whether it returns or is new", async () => {
     const leader = await three();
     const [a, b] = others(leader);
     const host = cluster.members.get(a!)!.transport.hostOf()!;
@@ -680,7 +680,7 @@ describe("Replica on RaftConsensus", () => {
     expect(published()).toEqual(IDS.map(whole));
   });
 
-  test("the members of a new cluster have always known the rules", async () => {
+  test("the members of a new cluster count as having always supported the state-machine version", async () => {
     await three();
     cluster.publish = true;
     await cluster.run(5_000);
@@ -780,7 +780,7 @@ describe("Replica on RaftConsensus", () => {
       expect(new Set(IDS.map((id) => cluster.replica(id).store.hash())).size).toBe(1);
     });
 
-    test("are in snapshots, and their leases go on with another leader", async () => {
+    test("are in snapshots, and their leases survive a leader change", async () => {
       const leader = await serving();
       cluster.snapshotEntries = 50;
       const [late, next] = others(leader) as [string, string];
@@ -805,7 +805,7 @@ describe("Replica on RaftConsensus", () => {
       expect(new Set(IDS.map((id) => cluster.replica(id).store.hash())).size).toBe(1);
     });
 
-    test("cannot be written before every member knows them, and nothing happens until then", async () => {
+    test("cannot be written until every member supports them", async () => {
       const leader = await three();
       await expect(put(leader, "a", "k")).rejects.toMatchObject({ code: "unavailable", reason: "notUpgraded" });
       expect(cluster.replica(leader).namespaces()).toEqual([]);

@@ -26,7 +26,7 @@ export interface ConsensusHost {
   leadershipChanged(leading: boolean, term: Term, leader: NodeId | null): void;
   /** Answers a request that another member sent with `askLeader`. Errors are returned to that member. */
   answer(from: NodeId, request: unknown): Promise<unknown>;
-  /** The rules by which commands are applied (core/store/state-machine-version.ts). Peers whose release does not know them are refused. */
+  /** The active state-machine version (core/store/state-machine-version.ts). Peers that do not support it are refused. */
   rules(): number;
   /** Called once if the member cannot continue because a device failed or an invariant is broken. */
   failed(error: Error): void;
@@ -86,12 +86,9 @@ export interface MemberMeta {
   readonly diskId?: string;
   /** See `Consensus.startId`. Undefined if the member, or the leader that stored this, runs a release that does not know it. */
   readonly start?: number | undefined;
-  /** The newest rules of the state machine that this member's release knows. Undefined as for `start`. */
+  /** The newest state-machine version that this member supports. Undefined as for `start`. */
   readonly rules?: number | undefined;
-  /**
-   * When the member first published these rules, by the store's clock; `ALWAYS` if that was at its first start. A start of a release that does
-   * not know them ends it.
-   */
+  /** When the member first published this version, by the store's clock; `ALWAYS` if that was at its first start. A downgrade resets it. */
   readonly rulesSince?: number | undefined;
 }
 
@@ -118,7 +115,7 @@ export interface Consensus {
   readonly boot: number;
   /** Whether new members wait for a snapshot of this one. */
   readonly lacksSnapshot: boolean;
-  /** Random number of this start. It tells this run from that of a copy of the storage, which may have the same boot number. */
+  /** Random id of this start. Distinguishes this run from one on a copy of the storage, which may have the same boot number. */
   readonly startId: number;
   /** Restores the latest snapshot, and applies the entries that are known to be committed. Resolves when the member can serve requests. */
   start(host: ConsensusHost): Promise<void>;

@@ -7,7 +7,7 @@ import { RaftConsensus } from "./raft-consensus.ts";
 import type { TransportHost } from "./transport-port.ts";
 
 /** Keeps the host passed to the transport, like a connection that is about to be closed. */
-class KeptTransport extends MemoryTransport {
+class CapturingTransport extends MemoryTransport {
   kept: TransportHost | null = null;
 
   override async start(host: TransportHost): Promise<void> {
@@ -20,7 +20,7 @@ const founding = [{ id: "1", meta: { name: "m1", peerUrls: ["http://m1:2380"], c
 const identity = { clusterId: "7", memberId: "1", diskId: "9" };
 
 test("a request to a stopped member fails with an error, and does not throw", async () => {
-  const transport = new KeptTransport("1", new MemoryNetwork());
+  const transport = new CapturingTransport("1", new MemoryNetwork());
   const consensus = new RaftConsensus({
     storage: new MemoryLogStorage(new MemoryLogDisk()),
     transport,

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { LatestValues } from "./latest-values.ts";
 
-test("values are found by their numbers, also when two have the same place", () => {
+test("values are found by their numbers, also after a slot collision", () => {
   const values = new LatestValues<string>();
   const numbers = [1, 2, 64, 65, 66, 1_000, 4_097];
   for (const number of numbers) values.set(number, `v${number}`);
@@ -18,7 +18,7 @@ test("values are found by their numbers, also when two have the same place", () 
   expect([values.size, values.has(1), [...values.values()]]).toEqual([0, false, []]);
 });
 
-test("a window of any size moves on", () => {
+test("a sliding window of any size works", () => {
   const values = new LatestValues<number>();
   for (let next = 1; next <= 10_000; next++) {
     values.set(next, -next);

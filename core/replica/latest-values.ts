@@ -1,17 +1,16 @@
 /**
- * Values by ascending numbers, of which only the latest are there at any time, such as those who wait for the next entries of the log.
+ * A ring buffer that maps a sliding window of ascending numbers to values, such as log indexes to pending proposals.
  *
- * A `Map` does the same, but costs more than it seems to when entries come and go all the time: V8 replaces its table again and again, and
- * links each old table with the next. As soon as one of them is old enough for the old generation of the heap, everything that was in all later
- * ones gets there too, as garbage that only a full collection finds. Here nothing is allocated once there are enough places, of which there are
- * at most twice as many as the distance between the lowest and the highest number.
+ * A `Map` is expensive under constant insertion and deletion: V8 repeatedly replaces its table, and links each old table to the next. Once
+ * one of them reaches the old generation, the entries of all later tables are promoted too, and only a full collection frees them. This
+ * class stops allocating once it has enough slots: at most twice the distance between the lowest and the highest number.
  */
-const PLACES_MIN = 64;
+const SLOTS_MIN = 64;
 
 export class LatestValues<T> {
-  /** Number and value at the place that the lowest bits of the number say. Their count is a power of two. */
-  #numbers: (number | undefined)[] = emptyPlaces();
-  #values: (T | undefined)[] = emptyPlaces();
+  /** Numbers and values, in the slot given by the low bits of the number. The slot count is a power of two. */
+  #numbers: (number | undefined)[] = emptySlots();
+  #values: (T | undefined)[] = emptySlots();
   #size = 0;
 
   /** Number of values. */
@@ -20,8 +19,8 @@ export class LatestValues<T> {
   }
 
   get(number: number): T | undefined {
-    const place = number % this.#numbers.length;
-    return this.#numbers[place] === number ? this.#values[place] : undefined;
+    const slot = number % this.#numbers.length;
+    return this.#numbers[slot] === number ? this.#values[slot] : undefined;
   }
 
   has(number: number): boolean {
@@ -30,40 +29,40 @@ export class LatestValues<T> {
 
   set(number: number, value: T): void {
     while (this.#isTaken(number)) this.#grow();
-    const place = number % this.#numbers.length;
-    if (this.#numbers[place] === undefined) this.#size++;
-    this.#numbers[place] = number;
-    this.#values[place] = value;
+    const slot = number % this.#numbers.length;
+    if (this.#numbers[slot] === undefined) this.#size++;
+    this.#numbers[slot] = number;
+    this.#values[slot] = value;
   }
 
   delete(number: number): void {
     if (!this.has(number)) return;
-    const place = number % this.#numbers.length;
-    this.#numbers[place] = this.#values[place] = undefined;
+    const slot = number % this.#numbers.length;
+    this.#numbers[slot] = this.#values[slot] = undefined;
     this.#size--;
   }
 
   /** In no particular order. */
   *values(): Iterable<T> {
-    for (const [place, number] of this.#numbers.entries()) if (number !== undefined) yield this.#values[place]!;
+    for (const [slot, number] of this.#numbers.entries()) if (number !== undefined) yield this.#values[slot]!;
   }
 
   clear(): void {
-    this.#numbers = emptyPlaces();
-    this.#values = emptyPlaces();
+    this.#numbers = emptySlots();
+    this.#values = emptySlots();
     this.#size = 0;
   }
 
-  /** Whether another number has its place. */
+  /** Whether another number occupies the slot of this one. */
   #isTaken(number: number): boolean {
     return (this.#numbers[number % this.#numbers.length] ?? number) !== number;
   }
 
   #grow(): void {
     const [numbers, values] = [this.#numbers, this.#values];
-    this.#numbers = emptyPlaces(2 * numbers.length);
-    this.#values = emptyPlaces(2 * numbers.length);
-    // Two numbers with different places never share one among twice as many.
+    this.#numbers = emptySlots(2 * numbers.length);
+    this.#values = emptySlots(2 * numbers.length);
+    // Numbers in different slots cannot collide after the slot count doubles.
     for (const number of numbers) {
       if (number === undefined) continue;
       this.#numbers[number % this.#numbers.length] = number;
@@ -72,6 +71,6 @@ export class LatestValues<T> {
   }
 }
 
-function emptyPlaces(count = PLACES_MIN): undefined[] {
+function emptySlots(count = SLOTS_MIN): undefined[] {
   return Array.from({ length: count }, () => undefined);
 }

@@ -5,7 +5,7 @@ import { Leadership } from "./leadership.ts";
 
 const MIB = 1024 * 1024;
 
-test("without a leader, large requests leave room for small ones, and all give it back", async () => {
+test("without a leader, large requests leave memory for small ones, and all release it", async () => {
   let nowMs = 0;
   const leadership = new Leadership({
     consensus: {} as Consensus,

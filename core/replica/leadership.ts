@@ -20,7 +20,7 @@ export interface LeadershipOptions {
 /** Errors of `askLeader` that prove that the request had no effect, so that it can safely be repeated. */
 const SAFE_TO_RETRY = new Set(["noLeader", "notLeader", "notSent"]);
 
-/** What a request takes at most, besides its content. */
+/** Upper bound of the memory of a request, besides its content. */
 const REQUEST_BYTES = 16 * 1024;
 
 /** Time without a leader after which `onLeaderless` fires. An ordinary election ends sooner, and interrupts no stream. */
@@ -121,7 +121,7 @@ export class Leadership {
    * @throws QuorateError noLeader if no leader was found in time, or too many wait for one; stopped
    */
   async ask(request: unknown, here: () => Promise<unknown>, contentBytes = 0, signal?: AbortSignal): Promise<unknown> {
-    if (!this.#hasRoom(contentBytes)) throw errNoLeader();
+    if (!this.#hasCapacity(contentBytes)) throw errNoLeader();
     const done = this.#count(contentBytes);
     try {
       return await this.#untilAnswered(request, here, signal);
@@ -151,14 +151,16 @@ export class Leadership {
     }
   }
 
-  /** Counts a read that begins without a leader, as `ask` counts its requests. @param barrier see `Member.readBarrier` */
+  /**
+   * Charges a read that begins without a leader to the same memory budget as forwarded requests. @param barrier see `Member.readBarrier`
+   */
   admitRead(barrier: () => Promise<void> | undefined): Promise<void> | undefined {
     if (this.#leader !== null) return barrier();
-    return this.#hasRoom(0) ? barrier()?.finally(this.#count(0)) : Promise.reject(errNoLeader());
+    return this.#hasCapacity(0) ? barrier()?.finally(this.#count(0)) : Promise.reject(errNoLeader());
   }
 
-  /** A request waits for seconds even if its client leaves, and tries again meanwhile. Large ones leave half of the room to the others. */
-  #hasRoom(contentBytes: number): boolean {
+  /** A request waits for seconds even if its client has disconnected and retried. Large requests may only use half of the budget. */
+  #hasCapacity(contentBytes: number): boolean {
     return this.#leader !== null || this.#bytes < this.#options.leaderlessBytesMax / (contentBytes > REQUEST_BYTES ? 2 : 1);
   }
 

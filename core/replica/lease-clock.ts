@@ -12,7 +12,7 @@ import type { LeaseId } from "../store/command.ts";
 import { LeaseMap } from "../store/lease/lease-map.ts";
 import type { LeaseDeadlines } from "./lease-deadlines-port.ts";
 
-interface Term {
+interface HeapNode {
   readonly id: LeaseId;
   deadline: number;
   /** Its position in the heap. */
@@ -22,48 +22,48 @@ interface Term {
 /** Implements `LeaseDeadlines` in memory. */
 export class LeaseClock implements LeaseDeadlines {
   readonly areStored = false;
-  #terms = new LeaseMap<Term>();
-  /** None ends before the one at half its position. */
-  #heap: Term[] = [];
+  #terms = new LeaseMap<HeapNode>();
+  /** Min-heap by deadline. */
+  #heap: HeapNode[] = [];
 
   /** Sets or renews the deadline of a lease. @param exactly on the monotonic clock, in milliseconds */
   set(id: LeaseId, exactly: number): void {
     const deadline = Math.ceil(exactly); // whole numbers need less than half of the memory
-    let term = this.#terms.get(id);
-    if (term === undefined) this.#terms.set(id, (term = { id, deadline, at: this.#heap.length }));
-    term.deadline = deadline;
-    this.#settle(term, term.at);
+    let node = this.#terms.get(id);
+    if (node === undefined) this.#terms.set(id, (node = { id, deadline, at: this.#heap.length }));
+    node.deadline = deadline;
+    this.#sift(node, node.at);
   }
 
-  /** Puts a term where it belongs. @param from a position that is free for it */
-  #settle(term: Term, from: number): void {
+  /** Sifts a node up or down to its position. @param from the vacant position to start from */
+  #sift(node: HeapNode, from: number): void {
     const heap = this.#heap;
     let at = from;
-    while (at > 0 && heap[(at - 1) >> 1]!.deadline > term.deadline) at = this.#move(heap[(at - 1) >> 1]!, at);
+    while (at > 0 && heap[(at - 1) >> 1]!.deadline > node.deadline) at = this.#move(heap[(at - 1) >> 1]!, at);
     for (let child = 2 * at + 1; child < heap.length; child = 2 * at + 1) {
       if (child + 1 < heap.length && heap[child + 1]!.deadline < heap[child]!.deadline) child++;
-      if (heap[child]!.deadline >= term.deadline) break;
+      if (heap[child]!.deadline >= node.deadline) break;
       at = this.#move(heap[child]!, at);
     }
-    this.#move(term, at);
+    this.#move(node, at);
   }
 
-  /** @returns the position that it has left */
-  #move(term: Term, to: number): number {
-    const from = term.at;
-    this.#heap[to] = term;
-    term.at = to;
+  /** @returns the vacated position */
+  #move(node: HeapNode, to: number): number {
+    const from = node.at;
+    this.#heap[to] = node;
+    node.at = to;
     return from;
   }
 
   settled(): undefined {}
 
   delete(id: LeaseId): void {
-    const term = this.#terms.get(id);
-    if (term === undefined) return;
+    const node = this.#terms.get(id);
+    if (node === undefined) return;
     this.#terms.delete(id);
     const last = this.#heap.pop()!;
-    if (last !== term) this.#settle(last, term.at);
+    if (last !== node) this.#sift(last, node.at);
   }
 
   clear(): void {
@@ -88,6 +88,6 @@ export class LeaseClock implements LeaseDeadlines {
   }
 
   *unstored(): Iterable<readonly [LeaseId, number]> {
-    for (const term of this.#heap.slice()) if (this.#heap[term.at] === term) yield [term.id, term.deadline];
+    for (const node of this.#heap.slice()) if (this.#heap[node.at] === node) yield [node.id, node.deadline];
   }
 }

@@ -1,4 +1,4 @@
-/** The keeper of leases over a log in memory, of which each test decides when an entry is applied and which leader comes next. */
+/** The lessor over an in-memory log. Each test decides when an entry is applied and which leader comes next. */
 import { describe, expect, test } from "vitest";
 import { gate } from "../../test/helpers/gate.ts";
 import { type Bytes, EMPTY, ascii } from "../bytes/bytes.ts";
@@ -13,7 +13,7 @@ const TTL = 900;
 const MINUTE = 60_000;
 
 async function settle(): Promise<void> {
-  for (let turn = 0; turn < 30; turn++) await Promise.resolve();
+  for (let step = 0; step < 30; step++) await Promise.resolve();
 }
 
 /** What all leaders share: time, and the log. */
@@ -56,7 +56,7 @@ class Leader {
   readonly #world: World;
   readonly #term: number;
   readonly #waiting = new Map<number, () => void>();
-  /** What it proposes is refused, as when too many entries are not committed yet. */
+  /** Refuses proposals, as when too many entries are uncommitted. */
   isBusy = false;
   #barriers: { readonly index: number; readonly resolve: () => void }[] = [];
 
@@ -73,12 +73,12 @@ class Leader {
       randomBytes: () => Uint8Array.from(world.random),
       termLed: () => (world.term === this.#term ? this.#term : null),
       propose: (body) => this.propose(body),
-      // Waits for what earlier leaders have left, but not for own entries that are not committed yet.
+      // Waits for entries of earlier terms, but not for this leader's uncommitted ones.
       readBarrier: () =>
         new Promise((resolve) => void this.#barriers.push({ index: Math.max(inherited, this.state.appliedIndex), resolve })),
       askLeader: (_request, here) => here(),
       pause: () => world.pause(),
-      background: (_what, duty) => void duty().catch(() => {}), // the member logs it
+      background: (_what, job) => void job().catch(() => {}), // the member logs it
       stats: { leasesExpired: 0, leasesGranted: 0, leasesRevoked: 0, leasesRenewed: 0, leasesRefused: 0 },
       onNotice: () => {},
     });
@@ -190,7 +190,7 @@ describe("LeaseKeeper", () => {
     expect(world.leader.state.lease("9")).toBeUndefined();
   });
 
-  test("an expired lease ends soon after its revocation could not be proposed", async () => {
+  test("an expired lease is revoked soon after the first proposal failed", async () => {
     const world = await withLease();
     world.leader.isBusy = true;
     await world.run(TTL * 1_000 + 10_000);
@@ -200,7 +200,7 @@ describe("LeaseKeeper", () => {
     expect(world.leader.state.lease("9")).toBeUndefined();
   });
 
-  test("a lease that is not renewed ends late by at most six minutes for each change of leader", async () => {
+  test("a lease that is not renewed expires at most six minutes late for each change of leader", async () => {
     const world = await withLease();
     for (let changes = 0; changes < 2; changes++) {
       await world.run(7 * MINUTE - 1_000);
@@ -233,12 +233,12 @@ describe("LeaseKeeper", () => {
     expect(ids.filter((id) => world.leader.state.leaseTable.get(id)?.remainingMs !== null)).toEqual([]);
   });
 
-  test("many leases get their checkpoints a part at a time", async () => {
+  test("many leases are checkpointed in batches", async () => {
     const world = new World();
     const count = 2 * LEASE_LOOKS_AT_ONCE + 1;
     for (let id = 1; id <= count; id++) void world.leader.propose({ kind: "leaseGrant", id: String(id), ttlSeconds: TTL });
     await world.leader.apply();
-    world.leader.keeper.lead(world.term, world.now, 1_000); // learns what earlier leaders have left
+    world.leader.keeper.lead(world.term, world.now, 1_000); // catches up with earlier terms
     await world.leader.apply();
     world.now += 6 * MINUTE;
     const parts: number[] = [];
@@ -251,7 +251,7 @@ describe("LeaseKeeper", () => {
     expect(parts).toEqual([LEASE_LOOKS_AT_ONCE, LEASE_LOOKS_AT_ONCE, 1, 0]);
   });
 
-  test("a new leader starts many leases a part at a time, and meanwhile they can be renewed and revoked", async () => {
+  test("a new leader starts many leases in batches, and meanwhile they can be renewed and revoked", async () => {
     const world = new World();
     const count = 2 * LEASE_LOOKS_AT_ONCE + 1;
     for (let id = 1; id <= count; id++) void world.leader.propose({ kind: "leaseGrant", id: String(id), ttlSeconds: TTL });
@@ -275,17 +275,17 @@ describe("LeaseKeeper", () => {
     expect(next.state.leaseCount()).toBe(0);
   });
 
-  test("an expiry that waits for its turn spares a lease that was granted again meanwhile", async () => {
+  test("a queued expiry does not revoke a lease that was granted again meanwhile", async () => {
     const world = await withLease();
     const { leader } = world;
-    const turn = gate();
+    const step = gate();
     const propose = leader.propose.bind(leader);
-    leader.propose = async (body) => (await turn.promise, leader.keeper.admit(body as StoreCommand), propose(body));
+    leader.propose = async (body) => (await step.promise, leader.keeper.admit(body as StoreCommand), propose(body));
     await world.run((TTL + 2) * 1_000);
     void propose({ kind: "leaseRevoke", id: "9", term: 0 });
     void propose({ kind: "leaseGrant", id: "9", ttlSeconds: 60 });
     await leader.apply();
-    turn.resolve();
+    step.resolve();
     expect(await world.lifeOf("9")).toBe(60);
   });
 
@@ -318,7 +318,7 @@ describe("LeaseKeeper", () => {
     expect(leader.keeper.nextDutyMs).toBe(world.now + 60_000);
   });
 
-  test("the leader allows no more leases than there is room for, except shared ones and new TTLs of nodes that have one", async () => {
+  test("the leader enforces the lease limit, except for shared leases and replaced v2 TTLs", async () => {
     const world = await withLease();
     const v2 = { kind: "v2", path: "/a" as Bytes, value: "" as Bytes, dir: false, recursive: false, refresh: false } as const;
     const conditions = { prevValue: null, prevIndex: null, prevExist: null };
@@ -353,7 +353,7 @@ describe("LeaseKeeper", () => {
     expect(() => keeper.admit(grantOf("8"))).not.toThrow();
   });
 
-  test("a member that is behind knows a lease once it has asked for its remaining time", async () => {
+  test("a lagging member knows a lease after requesting its remaining time", async () => {
     const state = new StateMachine({ quotaBytes: 1e9 });
     const keeper = new LeaseKeeper({
       table: state.leaseTable,

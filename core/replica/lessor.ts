@@ -25,7 +25,7 @@ import type { KeyspaceStats } from "./stats.ts";
 
 export interface LeaseKeeperOptions {
   readonly table: LeaseTable;
-  /** Whether clients can have no more leases. Those of all namespaces count. @param reserve number of leases beyond the limit */
+  /** Whether the lease limit, which covers all namespaces, is reached. @param reserve number of leases allowed beyond it */
   readonly isFull: (reserve: number) => boolean;
   readonly v2: Pick<V2TreeView, "node">;
   readonly deadlines: LeaseDeadlines;
@@ -40,8 +40,7 @@ export interface LeaseKeeperOptions {
   /** Yields to the event loop. */
   readonly pause: () => Promise<void>;
   /** Runs a task in the background. Its errors are logged. */
-  readonly background: (what: string, duty: () => Promise<unknown>) => void;
-  /** Counts what happens to leases. */
+  readonly background: (what: string, job: () => Promise<unknown>) => void;
   readonly stats: Pick<KeyspaceStats, "leasesExpired" | "leasesGranted" | "leasesRevoked" | "leasesRenewed" | "leasesRefused">;
   readonly onNotice: (level: "info" | "warn", message: string, details?: Record<string, unknown>) => void;
 }
@@ -58,11 +57,11 @@ const LEADERSHIP_LOST = new Set(["notLeader", "leaderChanged"]);
 /** Delay before revoking an expired lease is tried again. */
 const REVOKE_RETRY_MS = 1_000;
 
-/** Deadlines that are deleted in one slice. The writes that have waited for the deletion of their keys wait for several slices more. */
-const FORGOTTEN_AT_ONCE = 500;
+/** Deadlines deleted per slice. Small, because writes that queued behind the deletion of the keys also wait for several slices. */
+const DEADLINE_DELETE_BATCH = 500;
 
 /** Checkpoints that are removed together. */
-interface Refill {
+interface RenewalBatch {
   readonly term: Term;
   readonly remainingMs: [LeaseId, number][];
   readonly done: Promise<unknown>;
@@ -75,18 +74,18 @@ export class LeaseKeeper {
   readonly #deadlines: LeaseDeadlines;
   #revokeCredit = LEASE_REVOKES_AT_ONCE;
   /** The term in which this member leads and has applied everything that earlier leaders have committed. */
-  #knownIn: Term | null = null;
+  #caughtUpTerm: Term | null = null;
   #isCatchingUp = false;
-  /** Whether each lease has a deadline, unless it is being revoked. At a new leader, only those have one that somebody has asked for. */
+  /** Whether every lease has a deadline, unless it is being revoked. Until then, a new leader sets deadlines on demand. */
   #areStarted = true;
-  /** When the last round of looking for leases to checkpoint began, and those that are left in it; null if it is over. */
-  #lookedAt = 0;
-  #unlooked: Iterator<readonly [LeaseId, number]> | null = null;
+  /** When the last checkpoint scan began, and its iterator, which is null between scans. */
+  #scanStartedAt = 0;
+  #scan: Iterator<readonly [LeaseId, number]> | null = null;
   /** The leases in each checkpoint that is not applied yet. */
-  readonly #underWay = new Set<ReadonlySet<LeaseId>>();
-  /** Renewals that wait for the command before theirs; null if there are none. */
-  #refill: Refill | null = null;
-  #lastRefill: Promise<unknown> = Promise.resolve();
+  readonly #pendingCheckpoints = new Set<ReadonlySet<LeaseId>>();
+  /** The next batch of renewals, which waits for the previous batch; null if there is none. */
+  #renewalBatch: RenewalBatch | null = null;
+  #lastRenewal: Promise<unknown> = Promise.resolve();
 
   constructor(options: LeaseKeeperOptions) {
     this.#options = options;
@@ -113,7 +112,7 @@ export class LeaseKeeper {
   /** Deletes the deadlines of leases that are gone, in slices. Each may be granted again in the meantime. */
   async #forget(ids: readonly LeaseId[]): Promise<void> {
     for (const [at, id] of ids.entries()) {
-      if (at % FORGOTTEN_AT_ONCE === 0) await this.#options.pause();
+      if (at % DEADLINE_DELETE_BATCH === 0) await this.#options.pause();
       if (this.#table.get(id) === undefined) this.#deadlines.delete(id);
     }
   }
@@ -134,13 +133,13 @@ export class LeaseKeeper {
   }
 
   /**
-   * Refuses a command that needs another lease if there is no room for it. Only the leader does, since it also knows about those of other
-   * members. It also drops the expiry of a lease that was granted again while that waited for its turn.
+   * Enforces the lease limit on the leader, which also sees the grants of other members. Also drops a queued expiry if its lease was
+   * granted again meanwhile.
    * @throws QuorateError tooManyLeases, leaseNotFound
    */
   admit(command: StoreCommand): void {
     const { termLed, isFull, stats } = this.#options;
-    if (command.kind === "leaseRevoke" && command.term !== 0 && !this.#isEnding(command.id)) throw errLeaseNotFound();
+    if (command.kind === "leaseRevoke" && command.term !== 0 && !this.#isExpired(command.id)) throw errLeaseNotFound();
     if (termLed() === null || !this.#needsLease(command)) return;
     if (!isFull(command.kind === "leaseGrant" && isSharedLease(command.id) ? SHARED_LEASES_RESERVE : 0)) return;
     stats.leasesRefused++;
@@ -148,7 +147,7 @@ export class LeaseKeeper {
   }
 
   /** Whether a lease has expired, and is not revoked yet. */
-  #isEnding(id: LeaseId): boolean {
+  #isExpired(id: LeaseId): boolean {
     return this.#table.get(id) !== undefined && this.#deadlines.deadline(id) === undefined;
   }
 
@@ -161,8 +160,8 @@ export class LeaseKeeper {
 
   /** Called when this member gains or loses leadership. A new leader starts every lease afresh; a former one forgets all deadlines. */
   leadershipChanged(): void {
-    this.#knownIn = null;
-    this.#unlooked = null;
+    this.#caughtUpTerm = null;
+    this.#scan = null;
     if (this.#deadlines.areStored) return;
     this.#deadlines.clear();
     this.#areStarted = this.#options.termLed() === null;
@@ -182,13 +181,13 @@ export class LeaseKeeper {
         if (at > 0) await this.#options.pause();
         if (this.#options.termLed() !== term) return;
         const now = this.#options.clock.monotonicMs();
-        // Each may have been renewed or revoked during a pause.
+        // A lease may have been renewed or revoked since the previous slice.
         for (const { id } of leases.slice(at, at + LEASE_LOOKS_AT_ONCE)) this.#startTtl(this.#table.get(id), now);
       }
       if (this.#options.termLed() !== term) return;
       this.#areStarted = true;
-      this.#lookedAt = this.#options.clock.monotonicMs();
-      this.#knownIn = term;
+      this.#scanStartedAt = this.#options.clock.monotonicMs();
+      this.#caughtUpTerm = term;
     } catch {
       // Without a quorum, nothing can be revoked anyway. The next call of `lead` tries again.
     } finally {
@@ -255,11 +254,11 @@ export class LeaseKeeper {
       return lease;
     };
     let lease = leaseHere();
-    // Remove the checkpoint before confirming the renewal. Otherwise a new leader would continue with the old remaining time. Meanwhile there
-    // may be another one.
-    while (lease.remainingMs !== null || [...this.#underWay].some((ids) => ids.has(id))) {
+    // Remove the checkpoint before confirming the renewal, or a new leader would continue with the old remaining time. Loop, because
+    // another checkpoint may be written meanwhile.
+    while (lease.remainingMs !== null || [...this.#pendingCheckpoints].some((ids) => ids.has(id))) {
       try {
-        await this.#refilled(id, lease.ttlSeconds * 1000, term);
+        await this.#clearCheckpoint(id, lease.ttlSeconds * 1000, term);
       } catch (error) {
         if (isQuorateError(error) && LEADERSHIP_LOST.has(error.reason)) return undefined;
         throw error;
@@ -278,20 +277,20 @@ export class LeaseKeeper {
    * Removes the checkpoint of a lease. All renewals that arrive while such a command is under way share the next one, so that a thousand
    * clients that renew at the same time cost two entries of the log.
    */
-  #refilled(id: LeaseId, ttlMs: number, term: Term): Promise<unknown> {
-    let refill = this.#refill;
-    if (refill === null || refill.term !== term || refill.remainingMs.length === LEASE_CHECKPOINT_BATCH) {
+  #clearCheckpoint(id: LeaseId, ttlMs: number, term: Term): Promise<unknown> {
+    let batch = this.#renewalBatch;
+    if (batch === null || batch.term !== term || batch.remainingMs.length === LEASE_CHECKPOINT_BATCH) {
       const remainingMs: [LeaseId, number][] = [];
       const send = (): Promise<unknown> => {
-        if (this.#refill?.remainingMs === remainingMs) this.#refill = null;
+        if (this.#renewalBatch?.remainingMs === remainingMs) this.#renewalBatch = null;
         return this.#options.propose({ kind: "leaseCheckpoint", remainingMs, term });
       };
-      refill = { term, remainingMs, done: this.#lastRefill.then(send, send) };
-      this.#refill = refill;
-      this.#lastRefill = refill.done;
+      batch = { term, remainingMs, done: this.#lastRenewal.then(send, send) };
+      this.#renewalBatch = batch;
+      this.#lastRenewal = batch.done;
     }
-    refill.remainingMs.push([id, ttlMs]);
-    return refill.done;
+    batch.remainingMs.push([id, ttlMs]);
+    return batch.done;
   }
 
   /** @returns undefined if this member does not lead */
@@ -310,7 +309,7 @@ export class LeaseKeeper {
    * @param elapsed milliseconds since the last call
    */
   lead(term: Term, now: number, elapsed: number): void {
-    if (this.#knownIn !== term) {
+    if (this.#caughtUpTerm !== term) {
       if (!this.#isCatchingUp) void this.#catchUp(term);
       if (!this.#deadlines.areStored) return;
     }
@@ -327,7 +326,7 @@ export class LeaseKeeper {
       if (id === undefined) return;
       this.#revokeCredit--;
       propose({ kind: "leaseRevoke", id, term }).then(onExpired, (error: unknown) => {
-        if (!this.#isEnding(id)) return;
+        if (!this.#isExpired(id)) return;
         if (termLed() !== null) this.#deadlines.set(id, clock.monotonicMs() + REVOKE_RETRY_MS);
         onNotice("warn", "revoking an expired lease failed and will be retried", { lease: id, error: String(error) });
       });
@@ -335,29 +334,29 @@ export class LeaseKeeper {
   }
 
   /**
-   * Records the remaining time of leases for the next leader, if it differs from what the log says. A lease that is renewed often needs no
-   * checkpoint, and so its renewals need no entry in the log. Each call looks at some of the leases.
+   * Records the remaining time of leases for the next leader, if it differs from the logged value. A lease that is renewed often needs no
+   * checkpoint, so its renewals need no log entry. Each call scans one batch of leases.
    */
   #checkpoint(term: Term, now: number): void {
-    if (this.#unlooked === null) {
-      if (now - this.#lookedAt < LEASE_CHECKPOINT_LOOK_MS) return;
-      this.#lookedAt = now;
-      this.#unlooked = this.#deadlines.unstored()[Symbol.iterator]();
+    if (this.#scan === null) {
+      if (now - this.#scanStartedAt < LEASE_CHECKPOINT_LOOK_MS) return;
+      this.#scanStartedAt = now;
+      this.#scan = this.#deadlines.unstored()[Symbol.iterator]();
     }
     let batch: [LeaseId, number][] = [];
     const send = () => {
       const remainingMs = batch;
       const ids = new Set(remainingMs.map(([id]) => id));
       batch = [];
-      this.#underWay.add(ids);
+      this.#pendingCheckpoints.add(ids);
       this.#options.background("checkpointing leases", () =>
-        this.#options.propose({ kind: "leaseCheckpoint", remainingMs, term }).finally(() => this.#underWay.delete(ids)),
+        this.#options.propose({ kind: "leaseCheckpoint", remainingMs, term }).finally(() => this.#pendingCheckpoints.delete(ids)),
       );
     };
-    for (let looks = 0; looks < LEASE_LOOKS_AT_ONCE; looks++) {
-      const next = this.#unlooked.next();
+    for (let scanned = 0; scanned < LEASE_LOOKS_AT_ONCE; scanned++) {
+      const next = this.#scan.next();
       if (next.done === true) {
-        this.#unlooked = null;
+        this.#scan = null;
         break;
       }
       const [id, deadline] = next.value;

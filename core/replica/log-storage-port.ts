@@ -60,9 +60,9 @@ export interface Batch {
 }
 
 /**
- * Replaces the state with that of a snapshot, whose content it checks. Nothing changes before all chunks were read without an error, each of
- * which is only valid until the next one. Rejects if the snapshot is of no use.
- * @param identity that of the storage
+ * Verifies a snapshot and replaces the state with it. Nothing changes until all chunks were read without an error. Each chunk is only valid
+ * until the next one. Rejects if the snapshot is unusable.
+ * @param identity the identity of the storage
  */
 export type Restore = (identity: Identity, meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>) => Promise<void>;
 

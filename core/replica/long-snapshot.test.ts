@@ -4,7 +4,7 @@ import { MemoryNetwork, MemoryTransport } from "../../adapters/memory/transport.
 import { formatMemberMeta } from "./consensus-port.ts";
 import { RaftConsensus } from "./raft-consensus.ts";
 
-test("a snapshot can take longer than the configuration in it is in force", async () => {
+test("a snapshot may finish after its configuration was replaced", async () => {
   const meta = { name: "m1", peerUrls: ["http://m1:2380"], clientUrls: [] };
   const consensus = new RaftConsensus({
     storage: new MemoryLogStorage(new MemoryLogDisk()),
@@ -27,7 +27,7 @@ test("a snapshot can take longer than the configuration in it is in force", asyn
     failed: () => {},
     removed: () => {},
   });
-  for (let turn = 0; turn < 100; turn++) await Promise.resolve(); // it elects itself
+  for (let step = 0; step < 100; step++) await Promise.resolve(); // it elects itself
   const { applied: index, term } = consensus.status();
   const chunks = async function* (): AsyncIterable<Uint8Array> {
     await consensus.changeMembership({ add: [{ id: "1", meta: formatMemberMeta({ ...meta, name: "new" }), as: "voter" }] });

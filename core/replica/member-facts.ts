@@ -1,6 +1,6 @@
 /**
- * What a member says about itself when another one asks (`{ facts: true }`), so that each of them can report on all, also without a leader.
- * Members of releases that do not know the question refuse it.
+ * The diagnostics that a member returns for the peer request `{ facts: true }`, so that any member can report on all, even without a
+ * leader. Older releases refuse the request.
  */
 
 export interface MemberFacts {
@@ -14,7 +14,7 @@ export interface MemberFacts {
   readonly appliedIndex: number;
   /** Size of its data on disk in bytes. */
   readonly diskBytes: number;
-  /** Free space on that disk in bytes; null if the host does not tell. */
+  /** Free space on that disk in bytes; null if unknown. */
   readonly freeBytes: number | null;
   /** The longest time that a write to the log took in the last minute, in milliseconds. */
   readonly slowestWriteMs: number;
@@ -24,22 +24,22 @@ export interface MemberFacts {
 
 const NUMBERS = ["clockMs", "startedAt", "raftIndex", "appliedIndex", "diskBytes", "slowestWriteMs"] as const;
 
-/** Checks what another member has sent. @returns undefined if it is something else, because the member has another release */
-export function memberFactsIn(said: unknown): MemberFacts | undefined {
-  if (typeof said !== "object" || said === null) return undefined;
-  const facts = said as Partial<MemberFacts>;
+/** Validates a peer's response. @returns undefined if it has another shape, as from another release */
+export function memberFactsIn(response: unknown): MemberFacts | undefined {
+  if (typeof response !== "object" || response === null) return undefined;
+  const facts = response as Partial<MemberFacts>;
   const { version, problems, freeBytes } = facts;
-  const isWhole =
+  const isValid =
     typeof version === "string" &&
     Array.isArray(problems) &&
     problems.every((problem) => typeof problem === "string") &&
     [freeBytes ?? 0, ...NUMBERS.map((name) => facts[name])].every(Number.isFinite);
-  return isWhole ? { ...(facts as MemberFacts), freeBytes: freeBytes ?? null } : undefined;
+  return isValid ? { ...(facts as MemberFacts), freeBytes: freeBytes ?? null } : undefined;
 }
 
-/** The same, as seen by the member that has asked. */
+/** `MemberFacts` with the timing that the requester measured. */
 export interface SeenFacts extends MemberFacts {
-  /** How far its clock is ahead of that of the member that has asked, in milliseconds. It is exact to half of `tookMs`. */
+  /** How far the peer's clock is ahead of the requester's, in milliseconds. Accurate to half of `tookMs`. */
   readonly aheadMs: number;
   readonly tookMs: number;
 }

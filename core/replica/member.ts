@@ -41,7 +41,7 @@ export interface MemberStatus {
 export interface ProposalAttributes {
   readonly session?: CommandSession;
   readonly auth?: CommandAuth;
-  /** Who has sent it, see core/store/author.ts. Dropped while some member could not read it. */
+  /** The sender, see core/store/author.ts. Dropped until all members support it. */
   readonly author?: Bytes;
 }
 
@@ -69,13 +69,13 @@ export interface Cluster {
   readonly term: number;
   status(): MemberStatus;
   members(): readonly PeerInfo[];
-  /** The time of the store. It never stands still, whatever happens to the wall clock. */
+  /** The store's clock. It always advances, even if the wall clock jumps back. */
   time(): StoreTime;
   /** Resolves when a read of `store` is linearizable. Returns undefined if it already is. @throws QuorateError noLeader */
   readBarrier(): Promise<void> | undefined;
   /**
-   * Calls `listener` once, when this member has had no leader for three seconds; at once if that is so already. Its state may then be
-   * outdated without limit. Left out by members that always lead.
+   * Calls `listener` once, as soon as this member has had no leader for three seconds. Its state may then be arbitrarily stale. Omitted by
+   * members that always lead.
    * @returns a function that removes the listener
    */
   onLeaderless?(listener: () => void): () => void;

@@ -74,20 +74,20 @@ interface Published {
   readonly rules?: number;
 }
 
-/** Whether a leader stores what members publish besides the facts of the first release. */
-interface Kept {
+/** Which of the attributes added after the first release the leader stores. */
+interface StoredAttributes {
   readonly start: boolean;
   readonly rules: boolean;
 }
 
-/** Reasons for a refusal that will soon pass, so that the change is tried again. */
+/** Transient refusals, after which the change is retried. */
 const TEMPORARY = new Set(["config-pending", "term-not-committed", "transferring"]);
 
 /** Errors after which the change may have been made. */
 const UNKNOWN = new Set(["leaderChanged", "timeout", "stopped"]);
 
 /** Ticks of the replica between two attempts to publish this member's attributes. */
-const PUBLISH_PAUSE_TICKS = 10;
+const PUBLISH_RETRY_TICKS = 10;
 
 /** Manages the members of the cluster. */
 export class Membership {
@@ -95,7 +95,7 @@ export class Membership {
   /** Cached per member list. A configuration change replaces the list. */
   #role: { readonly members: readonly ConsensusMember[]; readonly learner: boolean } = { members: [], learner: false };
   #publishing = false;
-  #publishPause = 0;
+  #publishBackoff = 0;
 
   constructor(options: MembershipOptions) {
     this.#options = options;
@@ -128,7 +128,7 @@ export class Membership {
     const { consensus, readBarrier } = this.#options;
     if (change.op === "moveLeader") return void (await this.#moveLeader(change.id));
     this.#requireRaft(change.op === "add" ? undefined : change.id);
-    const id = (await this.#ask(change)) as NodeId;
+    const id = (await this.#sendToLeader(change)) as NodeId;
     // Wait until the local list shows the change. A member that has removed itself gets no more entries.
     if (change.op !== "remove" || change.id !== consensus.identity.memberId) await readBarrier();
     if (change.op !== "add") return undefined;
@@ -169,7 +169,7 @@ export class Membership {
     return this.#decide(checkRequest(request));
   }
 
-  async #ask(request: MembershipRequest): Promise<unknown> {
+  async #sendToLeader(request: MembershipRequest): Promise<unknown> {
     const { consensus, askLeader, monotonicMs, untilTick } = this.#options;
     const began = monotonicMs();
     try {
@@ -305,7 +305,7 @@ export class Membership {
     if (active < quorum) throw errUnhealthy();
   }
 
-  /** Counts started and active members. A member that is heard counts as started, even if its own attributes are not in the log yet. */
+  /** Counts started and active members. An active member counts as started, even if its attributes are not in the log yet. */
   #count(status: Status, ids: readonly NodeId[]): { started: number; active: number } {
     const isActive = (id: NodeId) => id === status.id || status.progress[id]?.active === true;
     const started = ids.filter((id) => isActive(id) || this.#member(id)?.meta.boot !== undefined).length;
@@ -326,7 +326,7 @@ export class Membership {
 
   /** Called at every tick. Publishes this member's attributes until the configuration contains them. */
   tick(): void {
-    if (this.#publishing || --this.#publishPause > 0) return;
+    if (this.#publishing || --this.#publishBackoff > 0) return;
     const { consensus, attributes, onNotice } = this.#options;
     const own = attributes();
     const member = this.#member(consensus.identity.memberId);
@@ -334,20 +334,20 @@ export class Membership {
     const { boot, startId: start } = consensus;
     const { diskId, memberId: id } = consensus.identity;
     const published: Published = { ...own, boot, diskId, start };
-    if (isPublished(member.meta, published, this.#keptByLeader())) return;
+    if (isPublished(member.meta, published, this.#storedByLeader())) return;
     this.#publishing = true;
-    this.#ask({ op: "publish", id, ...published })
+    this.#sendToLeader({ op: "publish", id, ...published })
       .catch((error: unknown) =>
         onNotice("info", "publishing this member's attributes failed and will be retried", { error: String(error) }),
       )
       .finally(() => {
         this.#publishing = false;
-        this.#publishPause = PUBLISH_PAUSE_TICKS;
+        this.#publishBackoff = PUBLISH_RETRY_TICKS;
       });
   }
 
-  /** What the leader stores of a start. Earlier releases drop what they do not know, and also do not publish it about themselves. */
-  #keptByLeader(): Kept {
+  /** An earlier release drops unknown attributes. It is recognised by not publishing them about itself. */
+  #storedByLeader(): StoredAttributes {
     const { leader, leading } = this.#options.consensus.status();
     const meta = this.#member(leader!)?.meta;
     return { start: leading || meta?.start !== undefined, rules: leading || meta?.rulesSince !== undefined };
@@ -373,11 +373,11 @@ function changeOf(member: ConsensusMember, changed: Partial<ConsensusMember["met
   return { add: [member.learner ? { id: member.id, meta, as: "learner", promote } : { id: member.id, meta, as: "voter" }] };
 }
 
-function isPublished(meta: ConsensusMember["meta"], own: Published, kept: Kept): boolean {
-  const isSameStart = meta.boot === own.boot && meta.diskId === own.diskId && (!kept.start || meta.start === own.start);
+function isPublished(meta: ConsensusMember["meta"], own: Published, stored: StoredAttributes): boolean {
+  const isSameStart = meta.boot === own.boot && meta.diskId === own.diskId && (!stored.start || meta.start === own.start);
   const isSameName = meta.name === own.name && meta.clientUrls.join() === own.clientUrls.join() && meta.peerUrls.length > 0;
-  const hasRules = own.rules === undefined || (meta.rules === own.rules && meta.rulesSince !== undefined);
-  return isSameStart && isSameName && (!kept.rules || hasRules);
+  const hasVersion = own.rules === undefined || (meta.rules === own.rules && meta.rulesSince !== undefined);
+  return isSameStart && isSameName && (!stored.rules || hasVersion);
 }
 
 /** Whether a learner answers the leader, but does not have its log yet. */

@@ -19,7 +19,7 @@ test.each([
   expect(forgetsStart({ ...META, ...meta }, boot, claimed)).toBe(forgets);
 });
 
-test("OwnStarts tells who has published the values in the configuration", () => {
+test("publisher() identifies the start that published the values in the configuration", () => {
   const own = new OwnStarts({ boot: 4, starts: starts(3, 4) }, 104);
   expect(own.publisher(META)).toBe("earlier");
   expect(own.publisher({ ...META, boot: 3, start: 103 })).toBe("earlier");
@@ -29,7 +29,7 @@ test("OwnStarts tells who has published the values in the configuration", () => 
   expect(own.publisher({ ...META, boot: 5 })).toBe("other");
 });
 
-test("disown() withdraws all claims but the current start, once", () => {
+test("disown() drops all claims but the current start, once", () => {
   const own = new OwnStarts({ boot: 4, starts: starts(3, 4) }, 104);
   expect(own.disown()).toBe(true);
   expect(own.known).toEqual(starts(4));

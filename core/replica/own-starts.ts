@@ -1,6 +1,6 @@
 /**
- * Tells whether this process is the latest start of its member. A copy of the disk can be started in place of the original or beside it, and
- * then does not know what the member has promised since (core/raft/amnesia.ts).
+ * Determines whether this process is the latest start of its member. A copy of the disk can run instead of the original or beside it, and
+ * lacks the votes and acknowledgements made since the copy (core/raft/amnesia.ts).
  */
 import type { MemberMeta } from "./consensus-port.ts";
 import type { Recovered, Start } from "./log-storage-port.ts";
@@ -14,13 +14,13 @@ export class OwnStarts {
     this.#known = starts ?? [this.#current];
   }
 
-  /** The starts that the disk remembers, oldest first. The other members compare them with those that they have met. */
+  /** The starts recorded on this disk, oldest first. Peers compare them with the starts that they have seen. */
   get known(): readonly Start[] {
     return this.#known;
   }
 
   /**
-   * Stops claiming to remember earlier starts, because another member has met one that the disk does not know.
+   * Stops claiming earlier starts, because a peer has seen one that this disk lacks.
    * @returns false if nothing was claimed
    */
   disown(): boolean {
@@ -38,8 +38,8 @@ export class OwnStarts {
 }
 
 /**
- * Whether a member has forgotten a start that it published: its disk is a copy from before.
- * @param claimed what it remembers. Members of earlier releases do not say, and publish no random numbers
+ * Whether a member lacks a start that it published, which means that its disk is an older copy.
+ * @param claimed the starts on its disk. Earlier releases send none, and publish no start ids
  */
 export function forgetsStart({ boot: last, start }: MemberMeta, boot: number, claimed: readonly Start[] = []): boolean {
   if (last === undefined || boot < last) return last !== undefined;

@@ -33,7 +33,7 @@ export interface ProposalsOptions {
   readonly appliedIndex: () => Index;
   /** See `AuthLimit.admit`. */
   readonly admitAuth: (command: CommandBody) => void;
-  /** Gives the event loop a turn. */
+  /** Yields to the event loop. */
   readonly pause: () => Promise<void>;
   /** Measures the queue of heavy writes. */
   readonly meter?: QueueMeter | undefined;
@@ -54,7 +54,7 @@ interface Waiter {
 
 /** The leader's response to a forwarded command. */
 interface Forwarded {
-  /** null if the result is long: the member that asked takes it from its own state, when it applies the entry. */
+  /** null if the result is large: the forwarding member computes it when it applies the entry. */
   readonly applied: Applied | null;
   readonly index: Index;
 }
@@ -88,8 +88,8 @@ export class Proposals {
   propose(body: Proposal): Promise<Applied> {
     return new Promise<Applied>((resolve, reject) => {
       try {
-        const effort = this.#effortOf(body);
-        if (effort > LIGHT_KEYS) this.#proposeHeavy(body, effort).then(resolve, reject);
+        const cost = this.#costOf(body);
+        if (cost > LIGHT_KEYS) this.#proposeHeavy(body, cost).then(resolve, reject);
         else if (this.#propose(body, resolve, reject) === null) this.#forward(body).then(resolve, reject);
       } catch (error) {
         this.#options.stats.proposalsFailed++;
@@ -101,7 +101,7 @@ export class Proposals {
 
   /**
    * Proposes an encoded command that another member has forwarded.
-   * @param withLong whether that member needs long results too. Those before this choice do
+   * @param withLong whether to return large results too, which earlier releases need
    * @returns undefined if this member does not lead; nothing was proposed
    */
   async answer(data: Uint8Array, withLong: boolean): Promise<Forwarded | undefined> {
@@ -109,7 +109,7 @@ export class Proposals {
     if (done === undefined || done.applied === null) return done;
     const lists = listsOf(done.applied.result);
     if (isUnread(lists)) {
-      // The answer is encoded at once, so those with keys that are still to be read take turns.
+      // The response is encoded synchronously, so prepare lazy key lists in slices first.
       await this.#options.pause();
       for (const _ of prepareAll(lists)) await this.#options.pause();
     }
@@ -121,16 +121,16 @@ export class Proposals {
     const { consensus, time, goOn, keyspaceOf } = this.#options;
     goOn();
     const { store, lessor, quota } = keyspaceOf(body);
-    const own = within(body);
-    store.cost.check(own, body.session);
-    store.cost.admitForWatchers(own);
+    const inner = unwrap(body);
+    store.cost.check(inner, body.session);
+    store.cost.admitForWatchers(inner);
     if (!time.isKnown) return null;
     const command = { ...body, time: time.stamp(body) } as Command;
-    lessor.admit(own);
+    lessor.admit(inner);
     // A follower may not know yet what was deleted.
     if (this.#options.leadership.leading) this.#options.admitAuth(command);
     const data = encodeCommand(command);
-    const disarmed = quota.admit(own, data.length); // never for a namespace: see its rules
+    const disarmed = quota.admit(inner, data.length); // always empty for a namespace, which needs state-machine version 3
     for (const alarm of disarmed) this.#setAlarm("deactivate", alarm);
     const proposed = consensus.propose(data);
     for (const alarm of disarmed) this.#setAlarm("activate", alarm);
@@ -139,14 +139,14 @@ export class Proposals {
       if (proposed.why === "stopped") throw errStopped();
       return null;
     }
-    if (own.kind === "alarm") quota.alarmProposed(proposed.index, own);
-    // Its caller would wait for ever.
+    if (inner.kind === "alarm") quota.alarmProposed(proposed.index, inner);
+    // Overwriting a waiter would leave its caller waiting forever.
     assert(!this.#waiters.has(proposed.index), () => `another command already waits for entry ${proposed.index}`);
     this.#waiters.set(proposed.index, { command, term: proposed.term, resolve, reject });
     return (this.#lastProposed = proposed.index);
   }
 
-  /** Proposes a change of an alarm for which nobody waits. If it cannot be proposed, the next refused write raises the alarm. */
+  /** Proposes an alarm change without awaiting it. If it cannot be proposed, the next refused write raises the alarm. */
   #setAlarm(action: "activate" | "deactivate", alarm: Alarm): void {
     const { consensus, keyspaceOf, time } = this.#options;
     const command = { kind: "alarm", action, alarm, time: time.stamp({}) } as const;
@@ -159,10 +159,10 @@ export class Proposals {
    * error that says so.
    */
   async #forward(body: Proposal): Promise<Applied> {
-    if (isLeaderCommand(within(body))) throw errNotLeader(); // must not take effect under another leader
+    if (isLeaderCommand(unwrap(body))) throw errNotLeader(); // must not take effect under another leader
     const data = encodeCommand({ ...body, time: 0 } as Command);
     const { leadership } = this.#options;
-    const bytes = 2 * data.length; // as it is, and encoded
+    const bytes = 2 * data.length; // decoded and encoded
     this.#forwarding++;
     try {
       const request = { propose: data, withLong: false };
@@ -176,25 +176,25 @@ export class Proposals {
     }
   }
 
-  #effortOf(body: Proposal): number {
-    const own = within(body);
-    return own.kind === "put" && !own.prevKv && !own.ignoreValue ? 0 : this.#options.keyspaceOf(body).store.cost.estimate(own);
+  #costOf(body: Proposal): number {
+    const inner = unwrap(body);
+    return inner.kind === "put" && !inner.prevKv && !inner.ignoreValue ? 0 : this.#options.keyspaceOf(body).store.cost.estimate(inner);
   }
 
-  /** Forwarding takes no turn: after a change of leader, two members would wait for each other. */
-  async #proposeHeavy(body: Proposal, effort: number): Promise<Applied> {
-    const here = this.#options.leadership.leading ? await this.#inTurn(body, effort) : undefined;
+  /** Forwarding holds no permit: after a change of leader, two members would deadlock. */
+  async #proposeHeavy(body: Proposal, cost: number): Promise<Applied> {
+    const here = this.#options.leadership.leading ? await this.#inTurn(body, cost) : undefined;
     return here?.applied ?? this.#forward(body);
   }
 
   #proposeHere(body: Proposal): Promise<Forwarded | undefined> {
-    const effort = this.#effortOf(body);
-    return effort > LIGHT_KEYS ? this.#inTurn(body, effort) : this.#proposeNow(body);
+    const cost = this.#costOf(body);
+    return cost > LIGHT_KEYS ? this.#inTurn(body, cost) : this.#proposeNow(body);
   }
 
-  #inTurn(body: Proposal, effort: number): Promise<Forwarded | undefined> {
-    return this.#heavy.run(effort, async () => {
-      if (effort >= TURN_KEYS) for (const _ of this.#options.keyspaceOf(body).store.cost.prepare(within(body))) await this.#options.pause();
+  #inTurn(body: Proposal, cost: number): Promise<Forwarded | undefined> {
+    return this.#heavy.run(cost, async () => {
+      if (cost >= TURN_KEYS) for (const _ of this.#options.keyspaceOf(body).store.cost.prepare(unwrap(body))) await this.#options.pause();
       return this.#proposeNow(body);
     });
   }
@@ -208,7 +208,7 @@ export class Proposals {
     throw error;
   }
 
-  /** Resolves when all that was proposed so far is applied, or after some time. */
+  /** Resolves when all proposals so far are applied, or after a timeout. */
   #whenApplied(): Promise<void> {
     return this.#waiters.size === 0 ? Promise.resolve() : this.#untilApplied(this.#lastProposed);
   }
@@ -225,26 +225,26 @@ export class Proposals {
   // ---- outcomes
 
   /**
-   * Returns the command in an entry. One that was proposed here need not be decoded, unless the store would keep its strings, and with them
-   * the request that they are parts of.
+   * Returns the command in an entry. A local proposal is reused without decoding, unless the store would retain its strings, which are
+   * slices of the request and would keep all of it in memory.
    */
   commandOf({ index, term, data }: Entry): Command {
     const waiter = this.#waiters.get(index);
-    return waiter?.term === term && !isKeptAsItIs(within(waiter.command)) ? waiter.command : decodeCommand(data);
+    return waiter?.term === term && !retainsStrings(unwrap(waiter.command)) ? waiter.command : decodeCommand(data);
   }
 
   /** Completes the proposal at the index of an applied entry. */
   settle({ index, term }: Entry, outcome: Outcome): void {
     const waiter = this.#waiters.get(index);
-    if (waiter === undefined) return this.#keepLong(index, outcome);
+    if (waiter === undefined) return this.#retainLargeResult(index, outcome);
     this.#waiters.delete(index);
     if (waiter.term !== term) waiter.reject(errLeaderChanged()); // replaced by another leader's entry: certainly lost
     else if (outcome.ok) waiter.resolve(outcome as Applied);
     else waiter.reject(outcome.error);
   }
 
-  /** The leader's answer to a forwarded command may arrive after the entry. */
-  #keepLong(index: Index, outcome: Outcome): void {
+  /** Retains a large result, because the leader's response to a forwarded command may arrive after the entry. */
+  #retainLargeResult(index: Index, outcome: Outcome): void {
     if (this.#forwarding === 0 || !outcome.ok || !mayBeLong(listsOf(outcome.result))) return;
     this.#results.set(index, { applied: outcome, deadline: this.#options.clock.monotonicMs() + FORWARD_MS_MAX });
   }
@@ -263,8 +263,8 @@ export class Proposals {
   }
 
   /**
-   * Waits until this member has applied a forwarded command, so that the client finds its write here even with a serializable read. Gives
-   * up after a while: the command has succeeded, and reporting this must not depend on how far this member lags behind.
+   * Waits until this member has applied a forwarded command, so that the client finds its write here even with a serializable read. Has a
+   * timeout: the command has succeeded, and reporting this must not depend on how far this member lags.
    */
   async #untilApplied(index: Index): Promise<void> {
     if (this.#options.appliedIndex() >= index) return;
@@ -290,11 +290,11 @@ export class Proposals {
   }
 }
 
-/** The command for the store that it is meant for. */
-const within = (body: CommandBody): StoreCommand => (body.kind === "namespace" ? body.command : body);
+/** Unwraps a namespace command. */
+const unwrap = (body: CommandBody): StoreCommand => (body.kind === "namespace" ? body.command : body);
 
-/** Whether the store keeps strings of a command as they are. Keys are copied: see `standalone`. */
-const isKeptAsItIs = ({ kind }: StoreCommand): boolean => kind === "auth" || kind === "v2";
+/** Whether the store retains strings of a command without copying them. Keys are copied: see `standalone`. */
+const retainsStrings = ({ kind }: StoreCommand): boolean => kind === "auth" || kind === "v2";
 
 /** Whether a command comes from the leader itself and is only valid in its term. */
 function isLeaderCommand(body: StoreCommand): boolean {

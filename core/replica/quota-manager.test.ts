@@ -13,7 +13,7 @@ import { Solo } from "./solo.ts";
 const QUOTA_BYTES = 100_000;
 const TICK_MS = 100;
 const VALUE = ascii("x".repeat(1_000));
-/** What nobody has configured. */
+/** The policy without any configuration. */
 const DEFAULT: AutoCompactionPolicy = { mode: "off", givesWay: true };
 
 const keyOf = (n: number): Bytes => ascii(`k${String(n).padStart(4, "0")}`);
@@ -66,7 +66,7 @@ class Host {
     for (let at = 0; at < ms; at += TICK_MS) {
       this.now += TICK_MS;
       this.replica.tick();
-      for (let turn = 0; turn < 20; turn++) await Promise.resolve();
+      for (let step = 0; step < 20; step++) await Promise.resolve();
     }
   }
 
@@ -100,7 +100,7 @@ let host: Host;
 beforeEach(() => void (host = new Host()));
 
 describe("history", () => {
-  test("one key can be overwritten forever: the oldest history gives way, and a recent part of it remains", async () => {
+  test("one key can be overwritten forever: the oldest history is compacted, and recent history remains", async () => {
     await host.start(DEFAULT);
     for (let n = 0; n < 1_000; n++) await host.put(keyOf(1));
     const { store, stats } = host.replica;
@@ -112,13 +112,13 @@ describe("history", () => {
     expect(host.notices.filter((notice) => notice.includes("history"))).toHaveLength(1);
   });
 
-  test("concurrent writes make room for each other", async () => {
+  test("concurrent writes free space for each other", async () => {
     await host.start(DEFAULT);
     for (let round = 0; round < 20; round++) await Promise.all(Array.from({ length: 30 }, (_, n) => host.put(keyOf(n))));
     expect(host.alarms).toBe(0);
   });
 
-  test("deleted keys make room at once", async () => {
+  test("deleting keys frees space immediately", async () => {
     await host.start(DEFAULT);
     const count = await host.fill();
     await host.txn([deleteOp(keysUnder(ascii("k")))]);
@@ -130,7 +130,7 @@ describe("history", () => {
     ["everything", { mode: "off" }, 95],
     ["the last hour", { mode: "periodic", retentionMs: 3_600_000 }, 95],
     ["more revisions than fit", { mode: "revision", retentionRevisions: 200 }, 95],
-  ])("history that somebody asked for is kept: %s", async (_, policy, writes) => {
+  ])("configured retention is respected: %s", async (_, policy, writes) => {
     await host.start(policy);
     let done = 0;
     const refused = (async () => {
@@ -141,7 +141,7 @@ describe("history", () => {
     expect(host.replica.store.range(readOf(oneKey(keyOf(1)), { revision: 2 })).count).toBe(1);
   });
 
-  test("history beyond what was asked for gives way without waiting for the next compaction", async () => {
+  test("history beyond the retention is deleted without waiting for the next compaction", async () => {
     await host.start({ mode: "revision", retentionRevisions: 20 });
     for (let n = 0; n < 500; n++) {
       await host.put(keyOf(1));
@@ -172,7 +172,7 @@ describe("a full store", () => {
   test.each([
     [1, 3],
     [2, 1],
-  ])("with rules %i, a move takes %i entries of the log", async (rules, entries) => {
+  ])("with state-machine version %i, a move takes %i log entries", async (rules, entries) => {
     await host.start(DEFAULT);
     await host.fill();
     await host.run(100);
@@ -183,7 +183,7 @@ describe("a full store", () => {
     expect([host.replica.status().appliedIndex - before, host.alarms]).toEqual([entries, 1]);
   });
 
-  test("the alarm is withdrawn once there has been room for a while, and writes continue", async () => {
+  test("the alarm is disarmed once space has been free for a while, and writes continue", async () => {
     await host.start(DEFAULT);
     await host.fill();
     await host.run(60_000);
@@ -207,7 +207,7 @@ describe("a full store", () => {
     await host.put(ascii("more"));
   });
 
-  test("after a restart, it can be drained as well, and the alarm is withdrawn", async () => {
+  test("after a restart, it can be drained as well, and the alarm is disarmed", async () => {
     await host.start({ mode: "off" });
     await host.fill();
     await host.run(100);
@@ -221,7 +221,7 @@ describe("a full store", () => {
     expect(host.alarms).toBe(0);
   });
 
-  test.each(["solo", "raft"] as const)("after a crash and a start with a larger quota, the alarm is withdrawn (%s)", async (consensus) => {
+  test.each(["solo", "raft"] as const)("after a crash and a start with a larger quota, the alarm is disarmed (%s)", async (consensus) => {
     await host.start({ mode: "off" }, consensus);
     await host.run(1_000);
     await host.fill();
@@ -238,7 +238,7 @@ describe("a full store", () => {
     expect(host.alarms).toBe(0);
   });
 
-  test("on a full disk, only small moves are allowed, because they use the rest of the log", async () => {
+  test("on a full disk, only small moves are allowed, because they use the reserve of the log", async () => {
     await host.start(DEFAULT);
     await host.put(keyOf(0));
     await host.put(ascii("large"), ascii("x".repeat(20_000)));

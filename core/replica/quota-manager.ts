@@ -1,15 +1,15 @@
 /**
- * Decides what may still be written when space runs out. Only proposers decide, so members of different releases always agree on what an
- * entry of the log means.
+ * Decides what may still be written when space runs out. Only proposers decide, so members of different releases always agree on what a log
+ * entry means.
  *
- * - Near the quota, history that nobody asked to keep gives way, the oldest first. The compaction precedes the write in the log.
- * - The smallest quota of the voting members counts.
+ * - Near the quota, history outside a configured retention is compacted, oldest first. The compaction precedes the write in the log.
+ * - The smallest quota of the voting members applies.
  * - Beyond the quota, writes are refused, and the alarm NOSPACE is raised. Every member then refuses commands that may add data.
- * - What frees space must always work, even if it writes a little (see space-freeing.ts). Since rules 2, the members execute it in spite of the
- *   alarm. Before, the leader disarms the alarm, proposes the command, and raises the alarm again, as three consecutive entries. If only a
- *   part of them is committed, the next refused write raises the alarm.
+ * - Space-freeing transactions must always work, even if they write a little (see space-freeing.ts). Since state-machine version 2, they
+ *   are executed despite the alarm. Before, the leader disarms the alarm, proposes the command, and raises the alarm again, as three
+ *   consecutive entries. If only some of them are committed, the next refused write raises the alarm.
  *
- * The size counts without compacted data that is not freed yet, since that space is available as soon as it is needed.
+ * The size excludes compacted data that is not freed yet, since that space is available on demand.
  */
 import { errNoSpace } from "../errors.ts";
 import type { Index } from "../raft/types.ts";
@@ -36,7 +36,7 @@ export interface SpaceKeeperOptions {
   readonly isLeading: () => boolean;
   readonly isLearner: () => boolean;
   readonly appliedIndex: () => Index;
-  /** Whether everything has been applied that the log contained at the start. */
+  /** Whether the log found at startup is completely applied. */
   readonly hasReplayed: () => boolean;
   readonly monotonicMs: () => number;
   /** "low" if the device has no space left beyond what the log has reserved. */
@@ -50,24 +50,24 @@ type AlarmCommand = Extract<CommandBody, { readonly kind: "alarm" }>;
 const NONE: readonly Alarm[] = [];
 const CHECK_INTERVAL_MS = 1_000;
 
-/** The space of one member, and of the cluster while this member leads. */
+/** Enforces the quota of one keyspace: for this member, and for the cluster while this member leads. */
 export class SpaceKeeper {
   readonly #options: SpaceKeeperOptions;
   /** Changes of alarms that are in the log but not applied yet. */
-  #alarmsAhead: { readonly index: Index; readonly command: AlarmCommand }[] = [];
+  #pendingAlarms: { readonly index: Index; readonly command: AlarmCommand }[] = [];
   /** Compactions for lack of space that are in the log but not applied yet. */
-  #compactionsAhead: Reclaimable[] = [];
-  /** Below this size, there is too little history to look for a part that could give way. */
-  #lookFrom = 0;
+  #pendingCompactions: Reclaimable[] = [];
+  /** Below this size, too little history has accumulated to scan it again. */
+  #rescanAtBytes = 0;
   #checkedAt = -Infinity;
-  /** The quota of this member, without what a shortage of memory takes from it for a while. */
-  readonly #ownQuotaBytes: number;
-  /** Whether the last look has found more data than that. */
+  /** The configured quota, without temporary reductions under memory pressure. */
+  readonly #configuredQuotaBytes: number;
+  /** Whether the last check found that quota exceeded. */
   #isOver = false;
 
   constructor(options: SpaceKeeperOptions) {
     this.#options = options;
-    this.#ownQuotaBytes = options.store.quotaBytes;
+    this.#configuredQuotaBytes = options.store.quotaBytes;
   }
 
   /**
@@ -79,7 +79,7 @@ export class SpaceKeeper {
   admit(command: CommandBody, bytes: number): readonly Alarm[] {
     const { store, alarms, logReserve, isLeading } = this.#options;
     const isLow = logReserve() === "low";
-    const isAlarmed = store.alarms().length > 0 || this.#alarmsAhead.length > 0;
+    const isAlarmed = store.alarms().length > 0 || this.#pendingAlarms.length > 0;
     if (!isLow && !isAlarmed && store.sizeBytes() + bytes <= store.quotaBytes * HISTORY_QUOTA_PART) return NONE;
     // These precede or replace writes that are refused, so any number of them could fill a disk.
     const beginsRecord = command.kind === "request" && (command.action === "claim" || command.action === "refuse");
@@ -89,12 +89,12 @@ export class SpaceKeeper {
       // The leader decides about the quota. The space of this member's own device concerns only this member.
       if (!isLow || store.isRelief(command)) return NONE;
     } else {
-      const fits = !isLow && this.#makeRoom(bytes, false);
-      if (isAlarmed) this.#withdrawAlarm(); // hosts that are idle between requests have no ticks
+      const fits = !isLow && this.#freeSpace(bytes, false);
+      if (isAlarmed) this.#disarmAlarm(); // hosts that are idle between requests have no ticks
       const raised = this.#raised();
       if (fits && raised.length === 0) return NONE;
       if (store.isRelief(command) && this.#mayExceed(bytes, isLow)) return store.rules < 2 ? raised : NONE;
-      if (fits) throw errNoSpace(); // until the alarm is withdrawn; in the log, refused writes could fill the disk again
+      if (fits) throw errNoSpace(); // until the alarm is disarmed; in the log, refused writes could fill the disk again
     }
     alarms.raiseNoSpace(isLow ? "the disk is almost full" : "the space quota is exceeded");
     throw errNoSpace();
@@ -106,52 +106,52 @@ export class SpaceKeeper {
     return alarms.isRaisedElsewhere && store.sizeInUseBytes() <= store.quotaBytes * ROOM_QUOTA_PART;
   }
 
-  /** Takes note of a proposed change of alarms. */
+  /** Records a proposed alarm change. */
   alarmProposed(index: Index, command: AlarmCommand): void {
-    this.#alarmsAhead.push({ index, command });
+    this.#pendingAlarms.push({ index, command });
   }
 
   /** Forgets what was proposed, because it may be lost with the leadership. */
   leadershipChanged(): void {
-    this.#alarmsAhead = [];
-    this.#compactionsAhead = [];
+    this.#pendingAlarms = [];
+    this.#pendingCompactions = [];
   }
 
-  /** Called at every tick: makes room while an alarm is active, and withdraws this member's own alarm once there is enough. */
+  /** Called at every tick: frees space while an alarm is active, and disarms this member's own alarm once there is enough. */
   tick(now: number): void {
     const { store, isLeading } = this.#options;
     if (now - this.#checkedAt < CHECK_INTERVAL_MS) return;
     this.#checkedAt = now;
-    if (!isLeading()) this.#keepOwnQuota();
-    else if (store.alarms().length > 0) this.#makeRoom(store.quotaBytes * (1 - ROOM_QUOTA_PART), true);
-    this.#withdrawAlarm();
+    if (!isLeading()) this.#enforceFollowerQuota();
+    else if (store.alarms().length > 0) this.#freeSpace(store.quotaBytes * (1 - ROOM_QUOTA_PART), true);
+    this.#disarmAlarm();
   }
 
   /**
-   * The leader only knows its own quota. Where that of a follower is smaller, the follower makes room, or raises the alarm as in etcd, before the
-   * data is more than it can hold. With the same quota, it finds too much only while something is done that frees space, so that it looks twice.
+   * The leader only knows its own quota. A follower with a smaller one compacts, or raises the alarm as in etcd. It acts after two
+   * consecutive checks, because a space-freeing transaction can briefly exceed an equal quota.
    */
-  #keepOwnQuota(): void {
+  #enforceFollowerQuota(): void {
     const { store, alarms, hasReplayed, isLearner } = this.#options;
     const wasOver = this.#isOver;
-    this.#isOver = hasReplayed() && !isLearner() && store.sizeInUseBytes() > this.#ownQuotaBytes;
+    this.#isOver = hasReplayed() && !isLearner() && store.sizeInUseBytes() > this.#configuredQuotaBytes;
     if (!this.#isOver || !wasOver || store.alarms().some(({ alarm }) => alarm === "nospace")) return;
-    if (!this.#makeRoom(0, true)) alarms.raiseNoSpace("the space quota of this member is exceeded");
+    if (!this.#freeSpace(0, true)) alarms.raiseNoSpace("the space quota of this member is exceeded");
   }
 
-  #withdrawAlarm(): void {
+  #disarmAlarm(): void {
     const { store, alarms, logReserve, monotonicMs, hasReplayed } = this.#options;
     if (!hasReplayed()) return; // an alarm from before the start would look like a new one
-    const hasRoom = logReserve() === "ok" && store.sizeInUseBytes() <= store.quotaBytes * ROOM_QUOTA_PART;
-    alarms.withdrawNoSpace(monotonicMs(), hasRoom);
+    const hasSpace = logReserve() === "ok" && store.sizeInUseBytes() <= store.quotaBytes * ROOM_QUOTA_PART;
+    alarms.withdrawNoSpace(monotonicMs(), hasSpace);
   }
 
   /** The NOSPACE alarms that will be active when the next entry is applied. */
   #raised(): readonly Alarm[] {
     const { store, appliedIndex } = this.#options;
-    this.#alarmsAhead = this.#alarmsAhead.filter(({ index }) => index > appliedIndex());
+    this.#pendingAlarms = this.#pendingAlarms.filter(({ index }) => index > appliedIndex());
     let raised = store.alarms().filter(({ alarm }) => alarm === "nospace");
-    for (const { command } of this.#alarmsAhead) {
+    for (const { command } of this.#pendingAlarms) {
       const { action, alarm } = command;
       if (alarm.alarm !== "nospace") continue;
       raised = raised.filter(({ memberId }) => memberId !== alarm.memberId);
@@ -160,25 +160,25 @@ export class SpaceKeeper {
     return raised;
   }
 
-  /** Whether a command that frees space may be written although there is no room. */
+  /** Whether a space-freeing transaction may be written although the store is full. */
   #mayExceed(bytes: number, isLow: boolean): boolean {
     const { store } = this.#options;
     if (isLow) return bytes <= RELIEF_BYTES_MAX;
-    this.#makeRoom(bytes, true);
+    this.#freeSpace(bytes, true);
     return store.sizeInUseBytes() + bytes <= store.quotaBytes * (1 + RELIEF_QUOTA_PART);
   }
 
   /**
-   * Makes room for a write by deleting history, as far as that is allowed.
+   * Frees space for a write by deleting history, as far as the retention allows.
    * @param partly also delete history if that is not enough
-   * @returns whether there is room now
+   * @returns whether the write fits now
    */
-  #makeRoom(bytes: number, partly: boolean): boolean {
+  #freeSpace(bytes: number, partly: boolean): boolean {
     const { store } = this.#options;
-    this.#compactionsAhead = this.#compactionsAhead.filter(({ revision }) => revision > store.compactedRevision);
-    const size = this.#compactionsAhead.reduce((rest, ahead) => rest - ahead.bytes, store.sizeInUseBytes() + bytes);
+    this.#pendingCompactions = this.#pendingCompactions.filter(({ revision }) => revision > store.compactedRevision);
+    const size = this.#pendingCompactions.reduce((remaining, ahead) => remaining - ahead.bytes, store.sizeInUseBytes() + bytes);
     if (size <= store.quotaBytes * HISTORY_QUOTA_PART) return this.#isFreed(bytes);
-    const freed = partly || size > store.quotaBytes || size >= this.#lookFrom ? this.#deleteHistory(size, partly) : 0;
+    const freed = partly || size > store.quotaBytes || size >= this.#rescanAtBytes ? this.#deleteHistory(size, partly) : 0;
     return size - freed <= store.quotaBytes && this.#isFreed(bytes);
   }
 
@@ -187,7 +187,7 @@ export class SpaceKeeper {
     const { store, autoCompaction, monotonicMs, compact } = this.#options;
     const { quotaBytes, revision, compactedRevision } = store;
     const part = {
-      after: this.#compactionsAhead.at(-1)?.revision ?? compactedRevision,
+      after: this.#pendingCompactions.at(-1)?.revision ?? compactedRevision,
       upTo: autoCompaction.spare(monotonicMs(), revision),
     };
     if (part.upTo <= part.after) return 0;
@@ -197,14 +197,14 @@ export class SpaceKeeper {
     if (oldest.bytes < missing && !partly) return 0; // the write will be refused, so deleting history would be of no use
     if (oldest.bytes < step && oldest.bytes > missing) {
       if (missing <= 0) {
-        this.#lookFrom = size + step - oldest.bytes;
+        this.#rescanAtBytes = size + step - oldest.bytes;
         return 0;
       }
       // Little history is left. Keep the newer half of it if that is possible.
       oldest = store.reclaimable(Math.max(missing, oldest.bytes / 2), part);
     }
     if (oldest.bytes === 0) return 0;
-    this.#compactionsAhead.push(oldest);
+    this.#pendingCompactions.push(oldest);
     compact(oldest.revision);
     return oldest.bytes;
   }

@@ -97,13 +97,13 @@ export class RaftConsensus implements Consensus {
   #term: Term = 0;
   #leader: NodeId | null = null;
   #applied: Index = 0;
-  /** Whether the operator was told that the disk hangs. */
+  /** Whether a stalled disk was logged. */
   #stalled = false;
-  /** Whether the operator was told that this member may have forgotten something. */
-  #saidAmnesiac = false;
+  /** Whether possible loss of acknowledged state was logged. */
+  #loggedAmnesia = false;
   #config: { current: Config; index: Index; committed: boolean };
   readonly #admission = new Admission();
-  /** Peers whose connection broke and that were not heard since. This is known sooner than the Raft core notices their silence. */
+  /** Peers whose connection broke and that have sent nothing since. This is known before the Raft core times them out. */
   readonly #lost = new Set<NodeId>();
   #removed = false;
   #changes: PendingChange[] = [];
@@ -169,7 +169,7 @@ export class RaftConsensus implements Consensus {
     return this.#starts.known;
   }
 
-  /** This member may have forgotten what it promised, and does not vote (core/raft/amnesia.ts). */
+  /** This member may have lost votes or acknowledged entries, and does not vote (core/raft/amnesia.ts). */
   get isAmnesiac(): boolean {
     return this.#node?.inspect().amnesiac === true;
   }
@@ -233,16 +233,16 @@ export class RaftConsensus implements Consensus {
         if (this.#node === null || this.#stopped) return;
         this.#lost.add(peer);
         this.#node.unreachable(peer);
-        this.#planPump();
+        this.#schedulePump();
       },
       gone: (peer) => {
         if (this.#node === null || this.#stopped) return;
         this.#node.leaderGone(peer);
-        this.#planPump();
+        this.#schedulePump();
       },
     });
     const isAlone = membersOf(status.config).length === 1;
-    // The copy may be from a time before the other members were added. They can only tell by connecting to it.
+    // The copy may predate the addition of other members. That only shows when they connect.
     if (isAlone && this.isAmnesiac) this.#starts.disown();
     if (!isAlone || this.isAmnesiac) await this.#transport.listen();
     if (status.config.voters.length === 0) this.#transport.setPeers(beginning?.bootstrapPeers ?? []);
@@ -291,14 +291,14 @@ export class RaftConsensus implements Consensus {
     this.#pump();
     this.#reads.tick();
     this.#watchDisk();
-    this.#watchMemory();
+    this.#logAmnesia();
   }
 
-  /** Logs when this member may have forgotten something, and when it has regained it. */
-  #watchMemory(): void {
-    if (this.isAmnesiac === this.#saidAmnesiac) return;
-    this.#saidAmnesiac = this.isAmnesiac;
-    if (this.isAmnesiac) this.#options.onNotice("warn", this.#problemOfMemory());
+  /** Logs when this member may have lost acknowledged state, and when it has recovered. */
+  #logAmnesia(): void {
+    if (this.isAmnesiac === this.#loggedAmnesia) return;
+    this.#loggedAmnesia = this.isAmnesiac;
+    if (this.isAmnesiac) this.#options.onNotice("warn", this.#amnesiaProblem());
     else this.#options.onNotice("info", "this member knows again what was committed, and votes");
   }
 
@@ -321,11 +321,11 @@ export class RaftConsensus implements Consensus {
   #message(from: NodeId, message: unknown): boolean {
     if (!isMessage(message) || message.from !== from) return false;
     if (this.#node === null || this.#stopped) return true;
-    // Another start of that member has been published since. What this one promises no longer counts.
+    // A newer start of the sender has been published, so votes and acknowledgements of this one no longer count.
     if (message.boot < (this.#published.get(from) ?? 0)) return true;
     this.#lost.delete(from);
     this.#node.step(message);
-    this.#planPump();
+    this.#schedulePump();
     return true;
   }
 
@@ -333,7 +333,7 @@ export class RaftConsensus implements Consensus {
     if (this.#node === null || this.#stopped) return { ok: false, why: "stopped", leader: null };
     const proposed = this.#node.propose([data]);
     if (proposed.ok) {
-      this.#planPump(this.#options.defer);
+      this.#schedulePump(this.#options.defer);
       return { ok: true, term: proposed.term, index: proposed.first };
     }
     switch (proposed.why) {
@@ -361,7 +361,7 @@ export class RaftConsensus implements Consensus {
   // ---- Readys
 
   /** Schedules `#pump`. @param defer runs it later; proposals made until then share one write and one message */
-  #planPump(defer: (task: () => void) => void = queueMicrotask): void {
+  #schedulePump(defer: (task: () => void) => void = queueMicrotask): void {
     if (this.#pumpPlanned) return;
     this.#pumpPlanned = true;
     defer(() => {
@@ -484,31 +484,31 @@ export class RaftConsensus implements Consensus {
     if (kind === "removed") this.#leaveCluster();
     else if (kind === "replaced") this.#fail(errNotAdmitted(by, kind, message));
     else if (kind === "stale") {
-      // Several members refuse it at about the same time. The first refusal was enough.
+      // Several peers refuse this member at about the same time. Only the first refusal counts.
       if (claimed > this.#starts.known.length) return;
-      // A copy that was believed to be complete is not. It connects again, and waits until it has regained what it lacks.
+      // The disk copy turned out to be outdated. Reconnect, and wait until this member has caught up.
       if (this.isAmnesiac && this.#starts.disown()) this.#node!.outdated();
-      else this.#standBack(errNotAdmitted(by, kind, `${message}. ${START_AGAIN}`));
+      else this.#stopAsOutdated(errNotAdmitted(by, kind, `${message}. ${START_AGAIN}`));
     }
   }
 
   /**
-   * Compares this start with the one in the configuration. If it is this one, the entry was proposed after the start, which ends an amnesia.
-   * If it is a later one, this process is a copy or the original of one, and must not promise anything more.
+   * Compares this start with the one in the configuration. If they match, the entry was proposed after the start, which ends amnesia. If
+   * the configuration has a later start, another process runs on a copy of this disk, and this one must stop voting and acknowledging.
    */
   #compareStarts(): void {
     if (this.#node === null) return;
     const { memberId } = this.identity;
     const publisher = (config: Config | undefined) => this.#starts.publisher(parseMemberMeta(config?.meta[memberId]));
-    if (publisher(this.#config.current) === "other") return this.#standBack(errDisplaced());
+    if (publisher(this.#config.current) === "other") return this.#stopAsOutdated(errDisplaced());
     if (!this.isAmnesiac) return;
     const agreed = this.#node.configAt(this.#node.inspect().commit);
     if (agreed === undefined || publisher(agreed.config) !== "this") return;
     this.#node.regain(agreed.index);
   }
 
-  /** Ends this process, but first makes it durable that the next start must not vote until it has regained what this one lacks. */
-  #standBack(error: QuorateError): void {
+  /** Stops this member, after durably recording that its next start must not vote until it has caught up. */
+  #stopAsOutdated(error: QuorateError): void {
     this.#node!.displaced();
     queueMicrotask(() => {
       this.#pump();
@@ -526,7 +526,7 @@ export class RaftConsensus implements Consensus {
     if (!proposed.ok) throw errChangeRefused(proposed.why);
     await new Promise<void>((resolve, reject) => {
       this.#changes.push({ resolve, reject });
-      this.#planPump();
+      this.#schedulePump();
     });
   }
 
@@ -569,14 +569,14 @@ export class RaftConsensus implements Consensus {
 
   status(): ConsensusStatus {
     if (this.#node === null) return { leader: null, leading: false, term: 0, commit: 0, applied: 0, last: 0, problem: null };
-    // Every answer to a client names the term, and copying the whole state with that of all members would take longer than many answers.
+    // Every response contains the term, and copying the full status with the progress of all peers would cost more than many responses.
     const { leader, role, term, commit, log, amnesiac } = this.#node.inspect();
-    const problem = amnesiac ? this.#problemOfMemory() : this.#diskProblem();
+    const problem = amnesiac ? this.#amnesiaProblem() : this.#diskProblem();
     return { leader, leading: role === "leader", term, commit, applied: this.#applied, last: log.last, problem };
   }
 
-  /** What an operator should know while this member does not vote. */
-  #problemOfMemory(): string {
+  /** Describes for the operator why this member does not vote. */
+  #amnesiaProblem(): string {
     const { regainable, intact } = this.#node!.inspect();
     if (!regainable) return `this member has lost acknowledged entries and no longer votes. ${START_AGAIN}`;
     const cause = "the data directory of this member was copied, and may be older than what it has acknowledged";

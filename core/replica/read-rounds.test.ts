@@ -30,7 +30,7 @@ test("a read during which the member fails does not count as confirmed", () => {
   expect(() => reads.join()).toThrow(errStopped().message);
 });
 
-test("a read that begins while a request is under way waits for the next one, whose answer cannot be older", async () => {
+test("a read that begins while a request is in flight waits for the next one, whose read index cannot be older", async () => {
   const asked: string[] = [];
   const { reads } = begin((_, ctx) => void asked.push(ctx));
   const done: string[] = [];

@@ -1,15 +1,12 @@
 /**
  * Batches linearizable reads. One request to the leader confirms all reads that began before it was sent (dissertation §6.4). Reads that
- * begin while a request is in progress wait for the next one, because its answer may be older than they are.
+ * begin while a request is in flight wait for the next one, because its read index may be too old for them.
  */
 import type { QuorateError } from "../errors.ts";
 import type { Index } from "../raft/types.ts";
 
 export interface ReadRoundsOptions {
-  /**
-   * Requests a read index, and handles everything that follows at once, possibly including the answer. @returns false if the request was
-   * not sent
-   */
+  /** Requests a read index. The response may be handled synchronously. @returns false if the request was not sent */
   readonly ask: (ctx: string) => boolean;
   /** Prefix for the ids of requests. Must be unique to this member and this run. */
   readonly name: () => string;
@@ -17,7 +14,7 @@ export interface ReadRoundsOptions {
   /** Ticks since the start. */
   readonly ticks: () => number;
   readonly electionTicks: number;
-  /** The error for reads that were not answered in time. */
+  /** The error for reads that time out. */
   readonly unanswered: () => QuorateError;
   /** The error for new reads if the member has stopped; null while it is running. */
   readonly over: () => QuorateError | null;
@@ -33,7 +30,7 @@ interface Round {
   readonly waiting: { readonly resolve: () => void; readonly reject: (error: QuorateError) => void }[];
 }
 
-/** A read fails after this many election timeouts without an answer. */
+/** A read fails after this many election timeouts without a response. */
 const ELECTIONS_MAX = 5;
 
 /** Confirms reads on one member. */
@@ -56,7 +53,7 @@ export class ReadRounds {
    */
   join(): Promise<void> | undefined {
     if (this.#round !== null) return wait((this.#next ??= this.#later()));
-    const round = this.#ask();
+    const round = this.#request();
     if (this.#round === round) return wait(round);
     const over = this.#options.over(); // the member may have failed during the request
     if (over !== null) throw over;
@@ -64,8 +61,7 @@ export class ReadRounds {
   }
 
   /**
-   * Repeats requests that have failed, and those without an answer after an election timeout. Each attempt has a new id. Fails reads that
-   * have waited too long.
+   * Retries requests that failed or got no response within an election timeout, each time with a new id. Fails reads that have timed out.
    */
   tick(): void {
     const now = this.#options.ticks();
@@ -78,17 +74,17 @@ export class ReadRounds {
     if (round === null || round.index !== null || now < this.#retryAt) return;
     this.#round = null;
     this.counts.repeated++;
-    this.#ask(round.waiting, round.since);
+    this.#request(round.waiting, round.since);
   }
 
-  /** Handles the leader's answer: the reads may continue once `index` is applied. */
+  /** Handles the leader's response: the reads may continue once `index` is applied. */
   confirmed(ctx: string, index: Index): void {
     if (this.#round?.ctx !== ctx) return;
     this.#round.index = index;
     this.release();
   }
 
-  /** Handles a failed request. It is repeated at the next tick, with whoever leads by then. */
+  /** Handles a failed request. It is retried at the next tick, possibly with a new leader. */
   refused(ctx: string): void {
     if (this.#round?.ctx === ctx) this.#retryAt = this.#options.ticks() + 1;
   }
@@ -107,7 +103,7 @@ export class ReadRounds {
     for (const round of rounds) for (const { reject } of round?.waiting ?? []) reject(error);
   }
 
-  #ask(waiting: Round["waiting"] = [], since = this.#options.ticks()): Round {
+  #request(waiting: Round["waiting"] = [], since = this.#options.ticks()): Round {
     const round: Round = { ctx: `${this.#options.name()}.${++this.#count}`, since, index: null, waiting: [...waiting] };
     this.#round = round;
     this.#retryAt = this.#options.ticks() + this.#options.electionTicks;
@@ -133,7 +129,7 @@ export class ReadRounds {
     queueMicrotask(() => {
       const over = this.#options.over();
       if (over !== null) for (const { reject } of next.waiting) reject(over);
-      else if (this.#round === null) this.#ask(next.waiting);
+      else if (this.#round === null) this.#request(next.waiting);
       else (this.#next ??= this.#later()).waiting.push(...next.waiting);
     });
   }

@@ -46,19 +46,19 @@ export interface ReplicaOptions {
   /** Largest number of members that were added as learners. Default: no limit. */
   readonly maxLearners?: number;
   /**
-   * How long every member has to know newer rules of the state machine before they take effect, in milliseconds. Until then, members can
-   * return to an earlier release. Default: they never take effect.
+   * How long all members must support a newer state-machine version before it takes effect, in milliseconds. Until then, members can be
+   * downgraded. Default: it never takes effect.
    */
   readonly upgradeHoldMs?: number;
   /**
-   * Set if this member serves namespaces. When it leads, the rules that they need take effect as soon as every member knows them, so that
-   * the cluster cannot return to an earlier release.
+   * Set if this member serves namespaces. When it leads, it activates the state-machine version that they need as soon as every member
+   * supports it, after which the cluster cannot be downgraded.
    */
   readonly namespaces?: {
     /** Maximum space for the keys and values of each. */
     readonly quotaBytes: number;
   };
-  /** What this member says about itself when another one asks. Default: nothing. */
+  /** Returns this member's diagnostics for a peer. Default: such requests are refused. */
   readonly facts?: () => Promise<MemberFacts>;
   /** What this member publishes about itself; null until it is known. */
   readonly attributes: () => MemberAttributes | null;

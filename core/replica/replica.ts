@@ -32,7 +32,7 @@ import { Keyspace, type KeyspaceHost } from "./keyspace.ts";
 import { ReplicaStats } from "./stats.ts";
 import type { SessionRow } from "../store/state-storage-port.ts";
 
-/** After entries that took so long to apply, other writes are waiting already, and come before the watchers. */
+/** After a batch that took this long to apply, queued writes run before watchers are notified. */
 const LONG_BATCH_MS = 20;
 
 /** A running member. As a `Member`, it serves the default keyspace. Call `start` first, then `tick` regularly. */
@@ -45,7 +45,7 @@ export class Replica implements Member {
   readonly #membership: Membership;
   readonly #leadership: Leadership;
   readonly #proposals: Proposals;
-  readonly #rules: RulesKeeper;
+  readonly #versionMonitor: RulesKeeper;
   readonly #authLimit: AuthLimit;
   /** By namespace. The default store comes first, under null. */
   readonly #keyspaces = new Map<string | null, Keyspace>();
@@ -60,7 +60,7 @@ export class Replica implements Member {
   #startedAt = 0;
   #failure: Error | null = null;
   #stopping = false;
-  #tickRest = 0;
+  #tickRemainderMs = 0;
   /** Notifies watchers, and frees the memory of compacted history. */
   readonly #telling: SliceWork;
   readonly #freeing: SliceWork;
@@ -74,7 +74,7 @@ export class Replica implements Member {
     this.#appliedIndex = store.appliedIndex;
     const { clock } = options;
     const goOn = (): void => {
-      if (this.#isOver) throw errStopped();
+      if (this.#isStopped) throw errStopped();
     };
     const background = this.#background.bind(this);
     const inSlices = (slice: () => boolean, isOver: () => boolean): SliceWork =>
@@ -94,7 +94,7 @@ export class Replica implements Member {
       leaderlessBytesMax: options.leaderlessBytesMax ?? Infinity,
       onNewLeader: () => void this.stats.leaderChanges++,
       // A stopping leader transfers leadership, which need not be logged.
-      onNotice: (...notice) => void (this.#stopping || options.onNotice(...notice)),
+      onNotice: (...entry) => void (this.#stopping || options.onNotice(...entry)),
     });
     const askLeader = (request: unknown, here: () => Promise<unknown>, signal?: AbortSignal): Promise<unknown> =>
       this.#leadership.ask(request, here, 0, signal);
@@ -153,14 +153,14 @@ export class Replica implements Member {
       untilTick: () => this.#leadership.untilTick(),
       onNotice: options.onNotice,
     });
-    this.#rules = new RulesKeeper({
+    this.#versionMonitor = new RulesKeeper({
       consensus: this.#consensus,
       store: this.#store,
       storeMs: () => this.#time.now().dueMs,
       newest: GENERAL_RULES,
       atOnce: options.namespaces === undefined ? FIRST_RULES : NAMESPACE_RULES,
       holdMs: options.upgradeHoldMs ?? Infinity,
-      raise: (rules) => background("raising the rules", () => this.propose({ kind: "rules", rules })),
+      raise: (rules) => background("raising the state-machine version", () => this.propose({ kind: "rules", rules })),
       onNotice: options.onNotice,
     });
     const host: KeyspaceHost = {
@@ -184,7 +184,7 @@ export class Replica implements Member {
     });
   }
 
-  /** Waits for the rules that namespaces need. @throws QuorateError notUpgraded, stopped */
+  /** Waits for the state-machine version that namespaces need. @throws QuorateError notUpgraded, stopped */
   async #untilUpgraded(): Promise<void> {
     const { clock } = this.#options;
     const deadline = clock.monotonicMs() + FORWARD_MS_MAX;
@@ -194,13 +194,13 @@ export class Replica implements Member {
     }
   }
 
-  /** A namespace, which is a store of its own. It begins to exist for the other members with its first command. */
+  /** Returns a namespace, loading it if necessary. Its first command creates it on the other members. */
   namespace(name: string): Keyspace {
     this.#store.namespace(name);
     return this.#keyspaces.get(name)!;
   }
 
-  /** Frees the memory of a namespace that does not exist yet. Whoever still uses it sees it empty for ever. */
+  /** Unloads a namespace that was never written. Remaining references to it stay empty forever. */
   forgetNamespace(name: string): void {
     if (this.#store.forgetNamespace(name)) this.#keyspaces.delete(name);
   }
@@ -223,7 +223,7 @@ export class Replica implements Member {
       refuse: (index, error) => this.#refuse(index, error),
       restore: (meta, chunks, isOwn) => this.#restore(meta, chunks, isOwn),
       leadershipChanged: (leading, term, leader) => this.#leadershipChanged(leading, term, leader),
-      answer: (_from, request) => this.#answer(request),
+      answer: (_from, request) => this.#handlePeerRequest(request),
       rules: () => this.#store.rules,
       failed: (error) => this.#fail(error),
       removed: () => this.#options.onRemoved(),
@@ -276,7 +276,7 @@ export class Replica implements Member {
   }
 
   /** The member has failed or is stopping, and starts nothing new. */
-  get #isOver(): boolean {
+  get #isStopped(): boolean {
     return this.#failure !== null || this.#stopping;
   }
 
@@ -294,8 +294,8 @@ export class Replica implements Member {
     return this.#proposals.propose({ ...body, ...known });
   }
 
-  /** Answers a request from another member, which mostly considers this one the leader. The request is not validated yet. */
-  async #answer(request: unknown): Promise<unknown> {
+  /** Handles an unvalidated peer request. All but `facts` require this member to be the leader. */
+  async #handlePeerRequest(request: unknown): Promise<unknown> {
     const { facts, propose, withLong, membership, time, namespace, ...rest } = (request ?? {}) as Record<string, unknown>;
     if (facts !== undefined && this.#options.facts !== undefined) return this.#options.facts();
     if (!this.#leadership.leading) throw errNotLeader();
@@ -364,7 +364,7 @@ export class Replica implements Member {
     this.#telling.run(); // notify watchers now; the next entry may take a while
   }
 
-  /** Those of all namespaces too. */
+  /** The sessions of the default store and all namespaces. */
   *#sessions(): Iterable<SessionRow> {
     yield* this.#store.sessions();
     for (const [, store] of this.#store.namespaces()) yield* store.sessions();
@@ -388,7 +388,7 @@ export class Replica implements Member {
 
   /** Wakes all waiting callers, so that they check again. */
   #wake(): void {
-    this.#proposals.release(this.#isOver);
+    this.#proposals.release(this.#isStopped);
     this.#leadership.wake();
   }
 
@@ -430,13 +430,13 @@ export class Replica implements Member {
 
   /** Advances time. Call about ten times a second. Never throws; errors are reported through `onNotice` and `onFailed`. */
   tick(): void {
-    if (this.#isOver) return;
+    if (this.#isStopped) return;
     const now = this.#options.clock.monotonicMs();
     const elapsed = this.#tickedAt === null ? 0 : now - this.#tickedAt;
     this.#tickedAt = now;
-    this.#tickRest += elapsed;
-    const ticks = Math.floor(this.#tickRest / this.#options.tickMs);
-    this.#tickRest -= ticks * this.#options.tickMs;
+    this.#tickRemainderMs += elapsed;
+    const ticks = Math.floor(this.#tickRemainderMs / this.#options.tickMs);
+    this.#tickRemainderMs -= ticks * this.#options.tickMs;
     if (ticks > 0) this.#consensus.tick(ticks);
     this.#wake();
     this.#leadership.tick(now);
@@ -444,9 +444,9 @@ export class Replica implements Member {
     this.#membership.tick();
     if (this.#leadership.leading) this.#lead(now, elapsed);
     for (const { quota } of this.#keyspaces.values()) quota.tick(now);
-    this.#rules.tick(now, this.#leadership.leading);
+    this.#versionMonitor.tick(now, this.#leadership.leading);
     this.#freeCompacted();
-    if (this.#telling.rest === null) this.#telling.run(); // a watch of v2 may have begun with a long past
+    if (this.#telling.rest === null) this.#telling.run(); // a new v2 watch may have a long history to read
     if (this.#snapshots.isDue || this.#consensus.lacksSnapshot) this.#background("taking a snapshot", () => this.takeSnapshot());
   }
 
@@ -479,7 +479,7 @@ export class Replica implements Member {
   /** Runs a task in the background and logs its errors. A broken invariant stops the member. Device failures do so separately. */
   #background(what: string, job: () => Promise<unknown>, details?: Record<string, unknown>): void {
     job().catch((error: unknown) => {
-      if (this.#isOver) return;
+      if (this.#isStopped) return;
       if (error instanceof InvariantError) this.#fail(error);
       else this.#options.onNotice("warn", `${what} failed`, { ...details, error: String(error) });
     });

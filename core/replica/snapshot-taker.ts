@@ -34,7 +34,7 @@ export class SnapshotTaker {
   #entries = 0;
   #bytes = 0;
   /** On the monotonic clock. */
-  #restsUntil = -Infinity;
+  #backoffUntil = -Infinity;
   #running: Promise<void> | null = null;
 
   constructor(options: SnapshotTakerOptions) {
@@ -57,7 +57,7 @@ export class SnapshotTaker {
   get isDue(): boolean {
     const { entriesMax, bytesMax, clock } = this.#options;
     if (this.#bytes >= bytesMax || this.#entries >= entriesMax * SNAPSHOT_REST.ENTRIES_TIMES) return true;
-    return this.#entries >= entriesMax && clock.monotonicMs() >= this.#restsUntil;
+    return this.#entries >= entriesMax && clock.monotonicMs() >= this.#backoffUntil;
   }
 
   /** Stores a snapshot of the current state, and drops the log before it. If a snapshot is already being taken, this joins it. */
@@ -86,7 +86,7 @@ export class SnapshotTaker {
     try {
       const meta = await consensus.snapshot({ index, term, id: `${term}-${index}` }, this.#chunksOf(frozen, writeForMembers));
       const millis = Math.round(clock.monotonicMs() - began);
-      if (millis >= SNAPSHOT_REST.MS_MIN) this.#restsUntil = began + millis * (1 + SNAPSHOT_REST.TIMES);
+      if (millis >= SNAPSHOT_REST.MS_MIN) this.#backoffUntil = began + millis * (1 + SNAPSHOT_REST.TIMES);
       onTaken({ index, bytes: meta.size, millis });
     } catch (error) {
       this.#entries += entries;

@@ -40,7 +40,7 @@ class Recorder implements ConsensusHost {
 
 const data = (n: number) => new Uint8Array([n & 255]);
 const settle = async () => {
-  for (let turn = 0; turn < 40; turn++) await Promise.resolve();
+  for (let step = 0; step < 40; step++) await Promise.resolve();
 };
 
 /** A member whose writes wait for the test while `hold` is set. */

@@ -22,7 +22,7 @@ export interface SoloOptions {
   /** How this member appears in the list of members. */
   readonly meta: MemberMeta;
   /**
-   * Runs a task a little later, for example at the end of the current turn of the event loop. Proposals made until then share one write.
+   * Runs a task a little later, for example at the end of the current event-loop iteration. Proposals made until then share one write.
    * Default: `queueMicrotask`.
    */
   readonly defer?: (task: () => void) => void;

@@ -1,4 +1,4 @@
-/** Members that are not, or no longer, what others remember: old copies of a disk, and earlier starts. */
+/** Members that run on old copies of a disk, and messages from earlier starts. */
 import { expect, test } from "vitest";
 import { MemoryLogDisk, MemoryLogStorage } from "../../adapters/memory/log-storage.ts";
 import { MemoryNetwork, MemoryTransport } from "../../adapters/memory/transport.ts";
@@ -8,7 +8,7 @@ import type { Recovered } from "./log-storage-port.ts";
 import { RaftConsensus } from "./raft-consensus.ts";
 import type { TransportHost } from "./transport-port.ts";
 
-class KeptTransport extends MemoryTransport {
+class CapturingTransport extends MemoryTransport {
   kept: TransportHost | null = null;
 
   override async start(host: TransportHost): Promise<void> {
@@ -17,7 +17,7 @@ class KeptTransport extends MemoryTransport {
   }
 }
 
-/** Reports its disk as a copy of a member that had stopped in order. */
+/** Reports its disk as a copy taken after a clean shutdown. */
 class CopiedStorage extends MemoryLogStorage {
   override async open(id = 0): Promise<Recovered> {
     const recovered = await super.open();
@@ -43,7 +43,7 @@ const host: ConsensusHost = {
 
 /** Starts member 1. @param boot the latest start that member 2 has published */
 async function start(storage: MemoryLogStorage, boot?: number) {
-  const transport = new KeptTransport("1", new MemoryNetwork());
+  const transport = new CapturingTransport("1", new MemoryNetwork());
   const members = founding.map(({ id, meta }) => ({ id, meta: id === "2" && boot !== undefined ? { ...meta, boot } : meta }));
   const begin = async () => ({ identity, founding: members, joinIndex: 0, bootstrapPeers: [] });
   const consensus = new RaftConsensus({ storage, transport, begin, seed: 1, onNotice: () => {} });
@@ -58,21 +58,21 @@ test("refusals of several members at the same time do not stop it, but a later o
   const { consensus, peers } = await start(new CopiedStorage(disk));
   const claimed = consensus.starts.length;
   for (const by of ["2", "3"]) peers.turnedAway(by, REFUSAL, claimed);
-  for (let turn = 0; turn < 100; turn++) await Promise.resolve();
+  for (let step = 0; step < 100; step++) await Promise.resolve();
   expect([claimed, consensus.starts.length, failures]).toEqual([2, 1, []]);
   peers.turnedAway("2", REFUSAL, 1);
-  for (let turn = 0; turn < 100; turn++) await Promise.resolve();
+  for (let step = 0; step < 100; step++) await Promise.resolve();
   expect(failures).toMatchObject([{ reason: "notAdmitted" }]);
   await consensus.stop();
 });
 
-test("what an earlier start of a member says does not count once a later one is published", async () => {
+test("messages from an earlier start of a member are ignored once a later start is published", async () => {
   const { consensus, peers } = await start(new MemoryLogStorage(), 5);
-  const hear = (boot: number): number => {
+  const receive = (boot: number): number => {
     peers.message("2", { kind: "heartbeat", from: "2", to: "1", term: 7, boot, commit: 0, readSeq: 0 });
     return consensus.status().term;
   };
   const { term } = consensus.status();
-  expect([hear(4), hear(5)]).toEqual([term, 7]);
+  expect([receive(4), receive(5)]).toEqual([term, 7]);
   await consensus.stop();
 });

@@ -35,7 +35,7 @@ describe("StoreClock", () => {
     expect(both()).toEqual([NOON + 5_000, NOON + 5_000]);
   });
 
-  test("if the wall clock is set back, both readings go on, slowed by a tenth", () => {
+  test("if the wall clock is set back, both readings advance, slowed by a tenth", () => {
     const { at, pass, both } = started();
     at.wall -= DAY;
     pass(10_000);
@@ -50,7 +50,7 @@ describe("StoreClock", () => {
     expect(at.wall).toBe(NOON + 19_000);
   });
 
-  test("if the wall clock is set forward, only the due time follows; if it is set back again, that goes on from there", () => {
+  test("if the wall clock is set forward, only the due time follows, and it does not jump back with it", () => {
     const { at, pass, both } = started();
     at.wall += DAY;
     pass(1_000);

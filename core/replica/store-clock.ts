@@ -1,10 +1,10 @@
 /**
- * The time of the store on one member. It never goes back, and has two readings, because nobody can tell a long outage from a wrong clock:
+ * The store's clock on one member. It never goes back, and has two readings, because a long outage looks the same as a wrong clock:
  *
- * - Delays and intervals end by the _due time_. It follows the wall clock forward, as after an outage or a suspension. While it is ahead of
+ * - Delays and intervals use the _due time_. It follows the wall clock forward, as after an outage or a suspension. While it is ahead of
  *   the wall clock, it is slowed by a tenth.
- * - Commands are stamped with the _command time_, by which sessions end. It only counts time that has certainly passed, so that they never
- *   end early. After an outage it continues where it stopped, until `catchUp` moves it to the due time.
+ * - Commands are stamped with the _command time_, by which sessions expire. It only counts time that has certainly passed, so that they
+ *   never expire early. After an outage it continues where it stopped, until `catchUp` moves it to the due time.
  *
  *     wall clock      12:00 … 12:10 | stopped until 14:00 | 14:00 … 14:10 | set back to 09:10 … 09:20
  *     due time        12:00 … 12:10 |                     | 14:00 … 14:10 |             14:10 … 14:19

@@ -12,7 +12,7 @@ import { StoredSolo } from "./stored-solo.ts";
 const put = (key: string, lease = "0") =>
   ({ kind: "put", key: ascii(key), value: ascii("v"), lease, prevKv: false, ignoreValue: false, ignoreLease: false }) as const;
 const settle = async () => {
-  for (let turn = 0; turn < 40; turn++) await Promise.resolve();
+  for (let step = 0; step < 40; step++) await Promise.resolve();
 };
 
 const storages: SqliteStorage[] = [];
@@ -92,22 +92,22 @@ describe("StoredSolo", () => {
     const one = new Sleeper();
     const replica = await one.wake();
     one.held = [];
-    const told: string[] = [];
+    const notified: string[] = [];
     const seen = one.watch();
-    const write = (key: string) => void replica.propose(put(key)).then(({ revision }) => told.push(`${key}@${revision}`));
+    const write = (key: string) => void replica.propose(put(key)).then(({ revision }) => notified.push(`${key}@${revision}`));
     write("a");
     await settle();
     for (const key of ["b", "c", "d"]) write(key);
     let read = false;
     void Promise.resolve(replica.readBarrier()).then(() => (read = true));
     await settle();
-    expect([told, seen, one.held.length, read]).toEqual([[], [], 1, false]);
+    expect([notified, seen, one.held.length, read]).toEqual([[], [], 1, false]);
     one.held[0]!.release();
     await settle();
-    expect([told, seen, one.held.length, read]).toEqual([["a@2"], ["a"], 2, true]);
+    expect([notified, seen, one.held.length, read]).toEqual([["a@2"], ["a"], 2, true]);
     one.held[1]!.release();
     await settle();
-    expect([told, seen]).toEqual([["a@2", "b@3", "c@4", "d@5"], ["a", "b", "c", "d"]]); // prettier-ignore
+    expect([notified, seen]).toEqual([["a@2", "b@3", "c@4", "d@5"], ["a", "b", "c", "d"]]); // prettier-ignore
     expect(replica.readBarrier()).toBeUndefined();
   });
 

@@ -83,7 +83,9 @@ export class StoredSolo extends WithoutPeers implements Consensus {
     );
   }
 
-  /** Applies entries in a transaction, or one by one if that fails. @returns notifies everybody who waits for them, in order */
+  /**
+   * Applies entries in a transaction, or one by one if that fails. @returns a function that notifies their callers and watchers, in order
+   */
   #apply(host: StoredHost, entries: readonly Entry[]): () => void {
     try {
       return host.applyWithin(entries, (work) => this.#options.storage.transaction(work));

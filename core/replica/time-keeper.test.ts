@@ -52,7 +52,7 @@ describe("TimeKeeper", () => {
     expect(time.stamp({})).toBe(NOON + DAY);
   });
 
-  test("a session keeps the time of commands back from the moment on at which its command is proposed", () => {
+  test("a session holds back the command time as soon as its command is proposed", () => {
     const { state, time, apply } = leader();
     apply(NOON);
     expect(time.stamp({ session: { client: "someone", sequence: 1 } })).toBe(NOON);

@@ -1,10 +1,10 @@
 /**
- * Keeps the time of the store (see store-clock.ts) equal on all members and over restarts. The leader stamps all commands, and the others
- * ask it for the time. So whoever leads next continues it, whatever its own clock says.
+ * Synchronises the store's clock (see store-clock.ts) across members and restarts. The leader stamps all commands, and followers poll it
+ * for the time, so the next leader continues from there regardless of its own clock.
  *
- * After a restart of all members, the time continues from the log. If the due time is ahead of the commands there, the log contains it as
- * the sequence number of a session that clients cannot use. Every release can apply that, and it changes no key. It needs an entry every
- * ten seconds, but only until no session has been in use for an hour: the command time can then catch up.
+ * After a restart of all members, the time continues from the log. While the due time is ahead of the command time, it is logged as the
+ * sequence number of a reserved session, which every release can apply and which changes no key. That takes an entry every ten seconds,
+ * until no session has been used for an hour and the command time can catch up.
  */
 import { errNotLeader } from "../errors.ts";
 import type { Term } from "../raft/types.ts";
@@ -21,13 +21,13 @@ export interface TimeKeeperOptions {
   readonly store: Pick<StateMachine, "clockMs" | "sessions">;
   /** The term in which this member leads; null if it does not. */
   readonly termLed: () => Term | null;
-  /** Whether everything is applied here that earlier leaders have left in the log. */
+  /** Whether all entries of earlier terms are applied here. */
   readonly isCaughtUp: () => boolean;
   readonly propose: (command: CommandBody, session: CommandSession) => Promise<unknown>;
   /** See `Leadership.ask`. */
   readonly askLeader: (request: unknown, here: () => Promise<unknown>) => Promise<unknown>;
   /** Runs a task in the background. Its errors are logged. */
-  readonly background: (what: string, duty: () => Promise<unknown>) => void;
+  readonly background: (what: string, job: () => Promise<unknown>) => void;
   readonly onNotice: (level: "info" | "warn", message: string, details?: Record<string, unknown>) => void;
 }
 
@@ -35,10 +35,10 @@ export interface TimeKeeperOptions {
 const DUE_TIME = "\u0001due time";
 /** By how much the due time may go back if all members restart and their clocks were set back. */
 const UNRECORDED_MS_MAX = 10_000;
-/** How often other members ask the leader for the time. */
-const ASK_EVERY_MS = 10_000;
-/** How far the due time and the wall clock may be apart before the operator is told. */
-const APART_MS_MAX = 60_000;
+/** How often followers poll the leader for the time. */
+const POLL_INTERVAL_MS = 10_000;
+/** Skew between the due time and the wall clock above which a warning is logged. */
+const SKEW_MS_MAX = 60_000;
 
 export class TimeKeeper {
   readonly #options: TimeKeeperOptions;
@@ -49,9 +49,9 @@ export class TimeKeeper {
   #recordedMs = 0;
   /** Command time at which a client last used a session. */
   #sessionUsedMs = -Infinity;
-  #askedAt = -Infinity;
-  /** Whether the operator was told that the due time and the wall clock are apart. */
-  #saidApart = false;
+  #polledAt = -Infinity;
+  /** Whether the current skew was logged. */
+  #loggedSkew = false;
 
   constructor(options: TimeKeeperOptions) {
     this.#options = options;
@@ -63,7 +63,7 @@ export class TimeKeeper {
     const { clock, store, isClockRight, termLed, isCaughtUp } = this.#options;
     const isLeader = termLed() !== null && isCaughtUp();
     if (!this.#isRunning) {
-      // Nobody has measured the time since the last command. Only the wall clock can tell how long that was.
+      // No member measured the time since the last command, so fall back to the wall clock.
       this.#clock.set({ commandMs: 0, dueMs: clock.wallMs() });
       this.#isRunning = isLeader && !isClockRight;
     }
@@ -103,7 +103,7 @@ export class TimeKeeper {
     else if (!isRequestSession(client)) this.#sessionUsedMs = Math.max(this.#sessionUsedMs, usedAt);
   }
 
-  /** Answers a member that asks this leader for the time. @throws QuorateError notLeader if it is not known yet */
+  /** Returns the leader's time for a follower. @throws QuorateError notLeader if it is not known yet */
   answer(): StoreTime {
     const time = this.now();
     if (!this.#isRunning) throw errNotLeader();
@@ -115,7 +115,7 @@ export class TimeKeeper {
     const { clock, isClockRight, termLed } = this.#options;
     if (isClockRight) return;
     const term = termLed();
-    if (term === null) return this.#ask(clock.monotonicMs());
+    if (term === null) return this.#pollLeader(clock.monotonicMs());
     this.#clock.followWall();
     const { commandMs, dueMs } = this.now();
     if (this.#isRunning) this.#compare(dueMs);
@@ -130,10 +130,10 @@ export class TimeKeeper {
     const { clock, onNotice } = this.#options;
     const aheadMs = dueMs - clock.wallMs();
     const apartMs = Math.abs(aheadMs);
-    // Clocks that are about that far apart must not be reported again and again.
-    if (apartMs >= APART_MS_MAX / (this.#saidApart ? 2 : 1) === this.#saidApart) return;
-    this.#saidApart = !this.#saidApart;
-    if (!this.#saidApart) return onNotice("info", "the clock of this machine and that of the cluster agree again");
+    // Hysteresis, so that a skew near the threshold is not logged repeatedly.
+    if (apartMs >= SKEW_MS_MAX / (this.#loggedSkew ? 2 : 1) === this.#loggedSkew) return;
+    this.#loggedSkew = !this.#loggedSkew;
+    if (!this.#loggedSkew) return onNotice("info", "the clock of this machine and that of the cluster agree again");
     const remedy = "If the clock of a machine is wrong, correct it";
     onNotice(
       "warn",
@@ -151,10 +151,10 @@ export class TimeKeeper {
     this.#options.background("recording the time", () => this.#options.propose(nothing, { client: DUE_TIME, sequence: dueMs }));
   }
 
-  /** Takes over the time of the leader. */
-  #ask(now: number): void {
-    if (now - this.#askedAt < ASK_EVERY_MS) return;
-    this.#askedAt = now;
+  /** Fetches and adopts the leader's time. */
+  #pollLeader(now: number): void {
+    if (now - this.#polledAt < POLL_INTERVAL_MS) return;
+    this.#polledAt = now;
     this.#options
       .askLeader({ time: true }, () => Promise.resolve(this.answer()))
       .then(

@@ -11,11 +11,11 @@ import type { NodeId } from "../raft/types.ts";
 /** Where to reach a member. */
 export interface PeerAddress {
   readonly id: NodeId;
-  /** `http://host:port` or `https://host:port`, like etcd's peer URLs. They are tried in turn. */
+  /** `http://host:port` or `https://host:port`, like etcd's peer URLs. They are tried in order. */
   readonly urls: readonly string[];
 }
 
-/** What a member says about itself when it connects. */
+/** The identity that a member presents when it connects. */
 export interface PeerClaim {
   readonly id: NodeId;
   /** How often its storage was opened. */
@@ -25,13 +25,13 @@ export interface PeerClaim {
   readonly rules?: number | undefined;
   /** See `OwnStarts.known`. Absent for members of earlier releases. */
   readonly starts?: readonly Start[] | undefined;
-  /** Its disk is a copy. It must not take the place of the original while that is running. */
+  /** Its disk is a copy. It must not replace the original while that is running. */
   readonly amnesiac?: boolean | undefined;
 }
 
 /**
- * Why a member is refused. After `removed` and `replaced` (its disk or its release), it must stop. After `stale`, it must not vote until it has regained what it lacks. A
- * `stranger` may try again later.
+ * Why a member is refused. After `removed` and `replaced` (its disk or its release), it must stop. After `stale`, it must not vote until it
+ * has caught up. A `stranger` may try again later.
  */
 export interface PeerRefusal {
   readonly kind: "removed" | "replaced" | "stale" | "stranger";
@@ -64,7 +64,7 @@ export interface TransportHost {
   gone(peer: NodeId): void;
 }
 
-/** What a member tells a process that wants to join. */
+/** The response to a process that wants to join. */
 export interface Greeting {
   readonly clusterId: string;
   /** `ConsensusMember`s. Not validated if they were received over the network. */
@@ -73,7 +73,7 @@ export interface Greeting {
   readonly configIndex: number;
 }
 
-/** How `TransportStats.problem` begins if the peer accepts connections and says nothing: its process hangs. */
+/** Prefix of `TransportStats.problem` if the peer accepts connections but sends nothing: its process hangs. */
 export const NO_ANSWER = "does not answer";
 
 /** Statistics about the connection to one peer. */

@@ -4,13 +4,13 @@ import { ALWAYS, type Consensus, type MemberMeta } from "./consensus-port.ts";
 import { RulesKeeper } from "./version-monitor.ts";
 
 const HOLD_MS = 3_600_000;
-/** A clock tells the time since 1970, which is longer than any hold. */
+/** Real timestamps are larger than any hold time. */
 const BEGIN_MS = 1_000 * HOLD_MS;
 
 interface Known {
   meta: Pick<MemberMeta, "boot" | "start" | "rules" | "rulesSince">;
   active: boolean;
-  /** Of the start that responds. */
+  /** Boot number of the running process. */
   boot: number;
 }
 
@@ -18,21 +18,21 @@ interface Known {
 let members: Record<string, Known>;
 let store: { rules: number };
 let now: number;
-let notices: string[];
-let keeper: RulesKeeper;
+let logs: string[];
+let monitor: RulesKeeper;
 let atOnce: number;
 
 beforeEach(() => {
   atOnce = FIRST_RULES;
   now = BEGIN_MS;
   store = { rules: 1 };
-  notices = [];
+  logs = [];
   const upgraded = (): Known => ({ meta: { boot: 2, start: 5, rules: RULES, rulesSince: BEGIN_MS }, active: true, boot: 2 });
   members = { 1: upgraded(), 2: upgraded(), 3: upgraded() };
-  keeper = keeperOf();
+  monitor = monitorOf();
 });
 
-function keeperOf(): RulesKeeper {
+function monitorOf(): RulesKeeper {
   const consensus = {
     identity: { memberId: "1" },
     members: () => Object.entries(members).map(([id, { meta }]) => ({ id, learner: id === "3", meta })),
@@ -46,7 +46,7 @@ function keeperOf(): RulesKeeper {
     atOnce,
     holdMs: HOLD_MS,
     raise: (rules) => void (store.rules = rules),
-    onNotice: (_level, message) => notices.push(message),
+    onNotice: (_level, message) => logs.push(message),
   });
 }
 
@@ -54,24 +54,24 @@ function keeperOf(): RulesKeeper {
 function run(ms: number, leading = true): void {
   for (const end = now + ms; now < end;) {
     now += 1_000;
-    keeper.tick(now, leading);
+    monitor.tick(now, leading);
   }
 }
 
-test("newer rules take effect when every member has known them for as long as the operator wants", () => {
+test("a newer version takes effect when every member has supported it for the hold time", () => {
   run(HOLD_MS - 1_000);
-  expect([store.rules, notices]).toEqual([1, ["members can return to the earlier release for another 1 h"]]);
+  expect([store.rules, logs]).toEqual([1, ["members can return to the earlier release for another 1 h"]]);
   run(2_000);
-  expect([store.rules, notices.at(-1)]).toEqual([RULES, "the upgrade is complete: members can no longer return to the earlier release"]);
+  expect([store.rules, logs.at(-1)]).toEqual([RULES, "the upgrade is complete: members can no longer return to the earlier release"]);
 });
 
-test("a new cluster has no release to return to, so it does not wait, and is not told about an upgrade", () => {
+test("a new cluster cannot be downgraded, so it neither waits nor logs an upgrade", () => {
   for (const member of Object.values(members)) member.meta = { ...member.meta, rulesSince: ALWAYS };
   run(2_000);
-  expect([store.rules, notices]).toEqual([RULES, []]);
+  expect([store.rules, logs]).toEqual([RULES, []]);
 });
 
-test("a member that joins does not begin the time anew", () => {
+test("a joining member does not restart the hold time", () => {
   members[4] = { meta: { boot: 1, start: 6, rules: RULES, rulesSince: ALWAYS }, active: true, boot: 1 };
   run(HOLD_MS - 1_000);
   expect(store.rules).toBe(1);
@@ -79,10 +79,10 @@ test("a member that joins does not begin the time anew", () => {
   expect(store.rules).toBe(RULES);
 });
 
-test("the time goes on when the leader changes or is restarted", () => {
+test("the hold time continues when the leader changes or restarts", () => {
   run(HOLD_MS, false);
   expect(store.rules).toBe(1);
-  keeper = keeperOf();
+  monitor = monitorOf();
   run(1_000);
   expect(store.rules).toBe(RULES);
 });
@@ -92,15 +92,15 @@ test.each<[string, () => void]>([
   ["does not run", () => (members[2]!.active = false)],
   ["has never been started", () => (members[2]!.meta = {})],
   ["was restarted and has not said yet which release it runs", () => (members[2]!.boot = 3)],
-])("they wait while a member %s", (_, change) => {
+])("the upgrade waits while a member %s", (_, change) => {
   change();
   run(3 * HOLD_MS);
-  expect([store.rules, notices]).toEqual([1, []]);
+  expect([store.rules, logs]).toEqual([1, []]);
 });
 
-test("rules that are needed take effect at once, and all later ones in their time", () => {
+test("a required version takes effect immediately, and later ones after the hold time", () => {
   atOnce = NAMESPACE_RULES;
-  keeper = keeperOf();
+  monitor = monitorOf();
   run(2_000);
   expect(store.rules).toBe(NAMESPACE_RULES);
   run(HOLD_MS);

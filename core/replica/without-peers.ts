@@ -8,7 +8,7 @@ import type { Identity } from "./log-storage-port.ts";
 /** Implements the parts of `Consensus` that involve peers, for a member that has none. */
 export abstract class WithoutPeers {
   abstract readonly identity: Identity;
-  /** Nobody has to tell the starts of this member apart. */
+  /** Without peers, starts need not be distinguished. */
   readonly startId = 0;
   readonly lacksSnapshot = false;
   readonly #meta: MemberMeta;
@@ -64,7 +64,7 @@ export class GatheredEntries {
     return this.#entries.length === 0;
   }
 
-  /** Whether there is room for this many more bytes. This includes entries being written. */
+  /** Whether this many more bytes fit the limits, which include entries being written. */
   hasRoom(bytes: number): boolean {
     return this.#count < PENDING_PROPOSALS_MAX && this.#bytes + bytes <= PENDING_BYTES_MAX;
   }
@@ -88,7 +88,7 @@ export class GatheredEntries {
     return entries;
   }
 
-  /** Frees the room that these entries have occupied. */
+  /** Releases the capacity that these entries occupied. */
   settled(entries: readonly Entry[]): void {
     for (const entry of entries) this.#bytes -= entry.data.length;
     this.#count -= entries.length;

@@ -1,6 +1,6 @@
 /**
- * Clusters in memory whose members have wrong clocks, are restarted, and lose their leaders. Whatever happens to the wall clocks, nothing
- * may end before the time that was confirmed to its holder, and nothing may stand still.
+ * In-memory clusters whose members have wrong clocks, restart, and lose their leaders. Whatever the wall clocks do, nothing may expire
+ * before the time confirmed to its holder, and the store's clock must advance.
  */
 import { afterEach, describe, expect, test } from "vitest";
 import { MemoryLogDisk, MemoryLogStorage } from "../../adapters/memory/log-storage.ts";
@@ -19,7 +19,7 @@ const TICK_MS = SECOND;
 const NOON = Date.UTC(2026, 5, 1, 12);
 
 async function settle(): Promise<void> {
-  for (let turn = 0; turn < 60; turn++) await Promise.resolve();
+  for (let microtask = 0; microtask < 60; microtask++) await Promise.resolve();
 }
 
 interface Running {
@@ -172,7 +172,7 @@ describe.each([1, 3])("%i members", (count) => {
   test.each([
     ["ahead", DAY],
     ["behind", -DAY],
-  ])("a restart with clocks that are a day %s ends no TTL, no lease and no session", async (_, wrong) => {
+  ])("a restart with clocks that are a day %s expires no TTL, no lease and no session", async (_, wrong) => {
     const one = await cluster(count);
     await one.putV2("/hour", 3_600);
     await one.propose({ kind: "leaseGrant", id: "9", ttlSeconds: 3_600 });
@@ -190,7 +190,7 @@ describe.each([1, 3])("%i members", (count) => {
     expect([await one.has("/hour"), (await one.leader()).replica.store.lease("9") !== undefined]).toEqual([false, false]);
   });
 
-  test("delays and intervals go on after a leader whose clock was a day ahead, also after a restart", async () => {
+  test("delays and intervals continue after a leader whose clock was a day ahead, also after a restart", async () => {
     const one = await cluster(count);
     await one.put("k", { once: "keeps the time of commands back" });
     let due = (await one.leader()).replica.time().dueMs;
@@ -205,7 +205,7 @@ describe.each([1, 3])("%i members", (count) => {
     expect(due).toBeLessThan(NOON + one.now + DAY + HOUR);
   });
 
-  test("a clock that was a year ahead when the cluster began is named once it is right, and once more when they agree", async () => {
+  test("a clock that was a year ahead at bootstrap is logged when corrected, and again when the skew is gone", async () => {
     const one = await cluster(count, 365 * DAY);
     await one.pass(MINUTE);
     expect(one.said).toEqual([]);
@@ -232,7 +232,7 @@ describe.each([1, 3])("%i members", (count) => {
     expect(Math.abs(replica.time().commandMs - NOON - one.now)).toBeLessThan(2 * SECOND);
   });
 
-  test("without sessions, the time of commands follows the wall clock at once, and still no TTL ends early", async () => {
+  test("without sessions, the command time follows the wall clock immediately, and no TTL expires early", async () => {
     const one = await cluster(count);
     await one.putV2("/hour", 3_600);
     await one.restart(DAY);

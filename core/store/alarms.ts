@@ -19,7 +19,7 @@ export class Alarms {
     return this.#raised.some(({ alarm }) => alarm === kind);
   }
 
-  /** @returns the alarm if it was raised by this, or had been; none if there was none to end */
+  /** @returns the affected alarm; empty when disarming one that was not raised */
   set(action: "activate" | "deactivate", alarm: Alarm): Alarm[] {
     const same = (one: Alarm): boolean => one.alarm === alarm.alarm && one.memberId === alarm.memberId;
     const raised = this.#raised.find(same);
@@ -43,7 +43,7 @@ export class Alarms {
     if (this.has("nospace") && mayGrow(command) && !isRelief(command)) throw errNoSpace();
   }
 
-  /** An alarm that is there twice would go on after an operator has ended it. @throws InvariantError */
+  /** A duplicate alarm would stay active after an operator disarmed it. @throws InvariantError */
   check(): void {
     const names = this.#raised.map(({ alarm, memberId }) => `${alarm} of member ${memberId}`);
     const twice = names.find((name, at) => names.indexOf(name) !== at);

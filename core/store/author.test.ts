@@ -7,11 +7,11 @@ test.each<Author>([
   { user: "ann", token: "jt1", address: "10.0.0.1", request: "r-1" },
   { ...NOBODY, address: "2001:db8::1" },
   { ...NOBODY, user: "Jürgen 🙂" },
-])("what is known of an author is kept: %j", (author) => {
+])("an author survives encoding: %j", (author) => {
   expect(parseAuthor(formatAuthor(author))).toEqual(author);
 });
 
-test("nothing is kept if nothing is known", () => {
+test("an unknown author is encoded as empty", () => {
   expect([formatAuthor(NOBODY), parseAuthor(formatAuthor(NOBODY))]).toEqual(["", null]);
 });
 

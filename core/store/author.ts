@@ -1,8 +1,8 @@
 /**
- * Who sent a command. It is kept with the revision that the command creates, so that people can see who has changed what. The store itself
- * never looks at it, and rights do not depend on it.
+ * The sender of a command, stored with its revision to show who changed what. The store never interprets it, and permissions do not depend
+ * on it.
  *
- * Since rules 4. It is stored as text, with one field after the other, so that later releases can add more.
+ * Since state-machine version 4. It is stored as delimited text, so that later releases can append fields.
  */
 import { type Bytes, EMPTY } from "../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../bytes/utf8.ts";
@@ -10,7 +10,7 @@ import { utf8Decode, utf8Encode } from "../bytes/utf8.ts";
 export interface Author {
   /** Empty while authentication is off. */
   readonly user: string;
-  /** ID of the scoped token, or what a platform calls the job that signed in; empty without either. */
+  /** ID of the scoped token, or the subject of a platform identity; empty without either. */
   readonly token: string;
   /** Address of the client, without the port. */
   readonly address: string;

@@ -120,8 +120,8 @@ export function encodeCommand(command: Command): Uint8Array {
 
 function encode(command: Command): Uint8Array {
   const { author } = command;
-  const own = command.kind === "namespace" ? commandWithin(command) : command;
-  const writer = new MsgpackWriter(sizeGuess(own) + (author?.length ?? 0), common);
+  const inner = command.kind === "namespace" ? commandWithin(command) : command;
+  const writer = new MsgpackWriter(sizeGuess(inner) + (author?.length ?? 0), common);
   if (author !== undefined) {
     assert(author.length <= AUTHOR_BYTES_MAX, () => `no member could read a command whose author has ${author.length} bytes`);
     writer.byte(AUTHOR_VERSION);
@@ -131,7 +131,7 @@ function encode(command: Command): Uint8Array {
     writer.byte(NAMESPACE_VERSION);
     writer.bytes(ascii(command.name));
   }
-  writeCommand(writer, own);
+  writeCommand(writer, inner);
   return writer.finish();
 }
 
@@ -365,7 +365,7 @@ function writeV2(writer: MsgpackWriter, command: V2Command): void {
 
 // ---- decoding
 
-/** A new object that gets more fields. A start and a follower decode every command, and copies of each would take a third of that time. */
+/** A decoded object that is completed in place. Replay and followers decode every command, and copying would take a third of that time. */
 type Filled<T> = { -readonly [Field in keyof T]: T[Field] };
 
 /** Decodes a command. @throws QuorateError `unknownCommand` for a version or kind of a newer release, `malformed` for anything else */
@@ -380,7 +380,7 @@ export function decodeCommand(data: Uint8Array): Command {
   return command;
 }
 
-/** Reads a command for this store, or for that of a namespace. */
+/** Reads a command for the default store or for a namespace. */
 function readWhole(reader: MsgpackReader, version: number): Command {
   if (version !== NAMESPACE_VERSION) return readCommand(reader, version);
   const name = reader.bytes() as string;
@@ -414,7 +414,7 @@ function readAuth(reader: MsgpackReader): Command["auth"] {
   return user === null ? undefined : { user, revision };
 }
 
-/** Says which kind of command a new request is. */
+/** Tags a decoded request with its command kind. */
 function ofKind<K extends StoreCommand["kind"], R extends object>(kind: K, request: R): R & { readonly kind: K } {
   const named = request as R & { kind: K };
   named.kind = kind;
@@ -460,14 +460,14 @@ function readBody(reader: MsgpackReader, kind: StoreCommand["kind"], typed: bool
     case "hashVerify":
       return { kind, index: reader.number(), hash: reader.number(), term: reader.number() };
     case "rules":
-      return { kind, rules: readRules(reader) };
+      return { kind, rules: readStateVersion(reader) };
     case "request":
       return { kind, action: nameOf(REQUEST_ACTIONS, reader.number(), "request action"), text: reader.bytes() };
   }
 }
 
-/** Later entries cannot be applied without knowing the rules. */
-function readRules(reader: MsgpackReader): number {
+/** Rejects an unsupported state-machine version, because later entries could not be applied. */
+function readStateVersion(reader: MsgpackReader): number {
   const rules = reader.number();
   if (rules > RULES) throw errUnknownCommand(`rules ${rules}`);
   return rules;

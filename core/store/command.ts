@@ -63,7 +63,7 @@ export interface RangeResult {
   readonly more: boolean;
   /** Number of keys in the range at that revision, regardless of limit and filters. */
   readonly count: number;
-  /** @internal The same as `kvs`, which is only read when somebody asks for it. Only in transactions, and left out if there are few keys. */
+  /** @internal Lazy form of `kvs`. Only in transactions, and omitted if there are few keys. */
   readonly kept?: KeyList;
 }
 
@@ -134,7 +134,7 @@ export interface Alarm {
   readonly alarm: AlarmType;
 }
 
-/** Changes the record of an API request, which is the session of the command. Since rules 6: see request-records.ts. */
+/** Changes the record of an API request, which is the session of the command. Since state-machine version 6: see request-records.ts. */
 export interface RequestCommand {
   readonly kind: "request";
   readonly action: "claim" | "record" | "release" | "refuse";
@@ -165,10 +165,10 @@ export type StoreCommand =
   | { readonly kind: "alarm"; readonly action: "activate" | "deactivate"; readonly alarm: Alarm }
   | ({ readonly kind: "v2" } & V2Command)
   | RequestCommand
-  /** Sent only by the leader. Raises the rules by which later entries are applied, see state-machine-version.ts. Lower rules have no effect. */
+  /** Sent only by the leader. Raises the state-machine version for later entries, see state-machine-version.ts. Never lowers it. */
   | { readonly kind: "rules"; readonly rules: number };
 
-/** A command for the store of a namespace, which begins to exist with its first one. Since rules 3. */
+/** A command for a namespace. The first one creates it. Since state-machine version 3. */
 export interface NamespaceCommand {
   readonly kind: "namespace";
   readonly name: string;
@@ -194,14 +194,14 @@ export type Command = CommandBody & {
   readonly session?: CommandSession;
   /** The user on whose behalf the command is executed. Absent if authentication is disabled, and for commands of the cluster itself. */
   readonly auth?: CommandAuth;
-  /** Who sent the command, see author.ts. Absent for commands of the cluster itself, and before rules 4. */
+  /** The sender, see author.ts. Absent for commands of the cluster itself, and before state-machine version 4. */
   readonly author?: Bytes;
 };
 
 /** A command for one store, as it is applied there. */
 export type OwnCommand = Exclude<Command, { readonly kind: "namespace" }>;
 
-/** The command that the store of a namespace applies. Time and attributes are those of the whole. */
+/** Unwraps a namespace command, retaining its time and attributes. */
 export function commandWithin({
   kind: _,
   name: _name,
@@ -211,7 +211,7 @@ export function commandWithin({
   return { ...command, ...attributes };
 }
 
-/** @internal Work with pauses between its steps. A number says how many more bytes of memory it needs from there on, or how many fewer. */
+/** @internal Work that yields between steps. A yielded number is the change in its memory use, in bytes. */
 export type Steps<Result = void> = Generator<number | void, Result, void>;
 
 /** Keys to be read one after the other. An array is such a list. */
@@ -238,7 +238,7 @@ export interface DeleteResult {
   readonly deleted: number;
   /** Empty unless `prevKv` was set. */
   readonly prev: readonly KeyValue[];
-  /** @internal The same as `prev`, which is only read when somebody asks for it. Left out if there are few keys. */
+  /** @internal Lazy form of `prev`. Omitted if there are few keys. */
   readonly kept?: KeyList;
 }
 export interface RangeOpResult extends RangeResult {
@@ -278,7 +278,7 @@ export interface HashResult {
 export interface RequestResult {
   readonly op: "request";
   readonly state: "accepted" | "running" | "finished";
-  /** That of the command that wrote the record. */
+  /** The `text` of the command that wrote the record. */
   readonly text: Bytes;
 }
 
@@ -312,7 +312,7 @@ interface Results {
   rules: Done;
   /** `refuse` returns the result of an earlier command of the session. */
   request: Result;
-  /** That of the command for the namespace. */
+  /** The result of the wrapped command. */
   namespace: Result;
 }
 export type ResultOf<K extends CommandBody["kind"]> = Results[K];

@@ -39,7 +39,7 @@ test.each<[StoreCommand, number]>([
   [{ kind: "leaseRevoke", id: "7", term: 0 }, 40_000],
   [{ kind: "leaseRevoke", id: "9", term: 0 }, 4_000],
   [{ kind: "leaseRevoke", id: "8", term: 0 }, 0],
-])("%j takes as long as looking at %d keys", (command, keys) => {
+])("%j costs as much as scanning %d keys", (command, keys) => {
   expect(filled().machine.cost.estimate(command)).toBe(keys);
 });
 
@@ -111,13 +111,13 @@ test.each([[[]], [["/d//faulty", "/d/./faulty"]]])(
   },
 );
 
-test("a deletion counts for more in a store with many leases", () => {
+test("a deletion costs more in a store with many leases", () => {
   const { machine, apply } = filled();
   for (let id = 10; id < 1_008; id++) apply({ kind: "leaseGrant", id: String(id), ttlSeconds: 60 });
   expect([255, 256].map((n) => machine.cost.estimate({ kind: "delete", key: name(0), end: name(n), prevKv: false }))).toEqual([765, 3_000]);
 });
 
-test("the ranges of one transaction take their keys from the leases in one pass, but not those that it writes afterwards", () => {
+test("the ranges of one transaction detach their keys from leases in one pass, except keys that it writes afterwards", () => {
   const { machine, apply } = filled();
   const passes = vi.spyOn(machine.leaseTable, "detachRanges");
   const between = (from: number, to: number) => deleteOp({ key: name(from), end: name(to) });
@@ -154,7 +154,7 @@ test("a range is deleted as its keys would be one by one, also if it was prepare
   expect(steps).toBeGreaterThan(1);
 });
 
-test("a large range takes its keys from their leases, and leaves them the others", () => {
+test("deleting a large range detaches only its keys from their leases", () => {
   const { machine, apply } = filled();
   const keysOf = { "1": [2_000], "2": [11_999], "3": [2_001, 2_002], "4": [2_003, 2_004, 11_998], "5": [11_996, 11_997] };
   for (const [id, keys] of Object.entries(keysOf)) {
@@ -173,7 +173,7 @@ test("a large range takes its keys from their leases, and leaves them the others
   expect([..."123457"].map((id) => machine.lease(id)?.keys)).toEqual(left.map((keys) => keys.map(name)));
 });
 
-test("the steps of compaction also free what leases keep of deleted keys", () => {
+test("compaction steps also free the references of leases to deleted keys", () => {
   const { machine, apply } = filled();
   apply({ kind: "delete", key: name(500), end: ZERO, prevKv: false });
   expect(machine.compactStep(100)).toBe(false);

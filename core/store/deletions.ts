@@ -1,25 +1,25 @@
-/** Tells beforehand how many keys a command deletes. Every member deletes them without a break, and later writes wait for that. */
+/** Estimates how many keys a command deletes. Every member deletes them synchronously, which delays later writes. */
 import { type Bytes, EMPTY, prefixEnd } from "../bytes/bytes.ts";
 import type { CommandBody, KeyRange, Operation, TxnRequest } from "./command.ts";
 import type { TransactionContext } from "./mvcc/transaction.ts";
 import { directoryKey } from "./v2-tree/v2-path.ts";
 
-/** Deleting a key takes as long as looking at so many. */
-const DELETION_LOOKS = 3;
-/** The same for those of a lease, up to this effort in all. They may be scattered, and are then sorted and found one by one. */
-const LEASED_LOOKS = 40;
-const LEASED_LOOKS_MAX = 90_000;
-/** Other deletions of so many keys may find that each has a lease, if the store has as many. */
+/** Cost of deleting one key, in keys scanned. */
+const DELETION_COST = 3;
+/** Cost of deleting a leased key, and a cap on the total. Such keys may be scattered, so they are sorted and looked up one by one. */
+const LEASED_COST = 40;
+const LEASED_COST_MAX = 90_000;
+/** From this size on, a deletion assumes that its keys are leased, as far as the store has that many leases. */
 export const MANY_KEYS = 256;
 
 const below = (key: Bytes): KeyRange => ({ key, end: prefixEnd(key) });
 
-/** Looking at how many keys takes as long as the deletions of a command. */
+/** The cost of a command's deletions, in keys scanned. */
 export function deletionEffort(command: CommandBody, context: TransactionContext): number {
   const keys = deletionsOf(command, context);
-  const ofOthers = keys < MANY_KEYS ? 0 : DELETION_LOOKS * context.leases.size;
-  const withLeases = Math.min(LEASED_LOOKS * keys, LEASED_LOOKS_MAX, command.kind === "leaseRevoke" ? Infinity : ofOthers);
-  return Math.max(DELETION_LOOKS * keys, withLeases);
+  const ofOthers = keys < MANY_KEYS ? 0 : DELETION_COST * context.leases.size;
+  const withLeases = Math.min(LEASED_COST * keys, LEASED_COST_MAX, command.kind === "leaseRevoke" ? Infinity : ofOthers);
+  return Math.max(DELETION_COST * keys, withLeases);
 }
 
 /** At most how many keys a command deletes by their range or their lease. 0 in a database, where counting takes as long as deleting. */

@@ -18,7 +18,7 @@ export class HashMark {
     this.#onMismatch = listener;
   }
 
-  /** Notes the hash of the state at an entry. */
+  /** Records the hash of the state at an entry. */
   set(index: number, hash: number): HashResult {
     this.#last = { index, hash };
     return { op: "hash", index, hash };
@@ -29,7 +29,7 @@ export class HashMark {
     this.#last = null;
   }
 
-  /** @param hash that of the leader at the same entry */
+  /** @param hash the leader's hash at the same entry */
   compare(index: number, hash: number): void {
     const own = this.#last;
     if (own?.index === index && own.hash !== hash) this.#onMismatch?.({ index, expected: hash, own: own.hash });

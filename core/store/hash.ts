@@ -59,7 +59,7 @@ export interface FrozenHashedState extends Omit<HashedState, "leases" | "auth" |
   readonly namespaces: readonly (readonly [name: string, hash: FrozenHash])[];
 }
 
-/** The result of `stateHash`, which is computed only when it is asked for. */
+/** Lazy form of `stateHash`. */
 export const frozenHash = (state: FrozenHashedState): FrozenHash =>
   function* () {
     let h = beforeLeases(state);
@@ -91,8 +91,8 @@ function afterLeases(hash: number, state: Omit<HashedState, "leases">): number {
 }
 
 /**
- * Adds sessions, users, rules and namespaces if there are any. Otherwise the hash is the same as before these features existed, so that older snapshots
- * can still be verified.
+ * Adds sessions, users, the state-machine version and namespaces if present. Otherwise the hash is the same as before these features
+ * existed, so that older snapshots can still be verified.
  */
 function withLater(hash: number, state: Pick<HashedState, "sessions" | "auth" | "rules" | "namespaces">): number {
   const { sessions, auth, rules, namespaces } = state;

@@ -21,8 +21,8 @@ export function checkRevision({ revision, kvs, note, time, parts }: RevisionReco
   assert(new Set(kvs.map(({ key }) => key)).size === kvs.length, () => `revision ${revision} contains a key twice`);
   const earlier = revision - 1 > Math.max(1, versions.compactedRevision) ? versions.origin(revision - 1).time : 0;
   assert(time >= earlier, () => `the time of the store went back from ${earlier} to ${time}`);
-  const isTold = parts === undefined || (parts.length === kvs.length && kvs.every(({ key }, at) => parts.key(at) === key));
-  assert(isTold, () => `revision ${revision} changes ${kvs.length} keys, but a watch would be told of ${parts?.length} or of others`);
+  const partsMatch = parts === undefined || (parts.length === kvs.length && kvs.every(({ key }, at) => parts.key(at) === key));
+  assert(partsMatch, () => `revision ${revision} changes ${kvs.length} keys, but a watch would be told of ${parts?.length} or of others`);
   const path = note?.path;
   const isNoted = path === undefined || kvs.some(({ key }) => pathOfKey(key) === path || isBelow(pathOfKey(key), path));
   assert(isNoted, () => `revision ${revision} has a note about ${path}, but did not change it`);
@@ -40,7 +40,7 @@ export function checkRevision({ revision, kvs, note, time, parts }: RevisionReco
   }
 }
 
-/** The ranges to which a command may write, as whoever checks permissions sees them. Leases may lose their keys later. */
+/** The ranges to which a command may write, as seen by the permission check. Leases may lose their keys later. */
 export function writableBy(command: CommandBody, keysOf: KeysOf): readonly KeyRange[] {
   const ranges: KeyRange[] = [];
   touchCommand(command, keysOf, (need, range) => void (need === "write" && ranges.push(range)));
@@ -48,7 +48,7 @@ export function writableBy(command: CommandBody, keysOf: KeysOf): readonly KeyRa
 }
 
 /**
- * A command changes no key without a permission for it. Those of v2 also create the directories above a node.
+ * Asserts that every changed key was permission-checked. v2 commands are exempt, since they also create parent directories.
  * @param writable the result of `writableBy` before the command was executed
  */
 export function checkWritable({ revision, kvs, note }: RevisionRecord, writable: readonly KeyRange[]): void {
@@ -56,8 +56,8 @@ export function checkWritable({ revision, kvs, note }: RevisionRecord, writable:
   // Without the set, a transaction of n puts would take n² comparisons.
   const singleKeys = new Set(writable.filter(({ end }) => end === "").map(({ key }) => key));
   for (const { key } of kvs) {
-    const isAsked = singleKeys.has(key) || writable.some((range) => isInRange(key, range));
-    assert(isAsked, () => `revision ${revision} changes ${JSON.stringify(key)}, for which no permission was asked`);
+    const isChecked = singleKeys.has(key) || writable.some((range) => isInRange(key, range));
+    assert(isChecked, () => `revision ${revision} changes ${JSON.stringify(key)}, for which no permission was asked`);
   }
 }
 

@@ -1,4 +1,4 @@
-/** What a request costs must not grow with values that it does not return, and what it returns is made in slices by its bytes. */
+/** The cost of a request must not grow with values that it does not return, and results are built in slices bounded by bytes. */
 import { afterEach, expect, test, vi } from "vitest";
 import { rangeOf } from "../../test/contract/version-store-port.ts";
 import { type Bytes, ascii } from "../bytes/bytes.ts";

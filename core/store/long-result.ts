@@ -1,4 +1,4 @@
-/** Tells which results of commands and reads have so many keys, or so large ones, that handling them at once would take long. */
+/** Detects results with too many or too large keys to handle without yielding. */
 import type { DeleteResult, KeyList, KeyValue, RangeResult, Result, Steps, TxnResult } from "./command.ts";
 import { ReadBudget } from "./mvcc/read-budget.ts";
 
@@ -19,7 +19,7 @@ export function isLong(lists: Iterable<KeyList>): boolean {
   return false;
 }
 
-/** Whether one of these lists is only read when somebody needs it. */
+/** Whether one of these lists is lazy. */
 export const isUnread = (lists: readonly KeyList[]): boolean => lists.some((list) => !Array.isArray(list));
 
 /** Like `isLong`, but also true if keys would have to be sorted to find out. */
@@ -50,14 +50,14 @@ export function listsOf(result: Result): readonly KeyList[] {
   return lists ?? NO_LISTS;
 }
 
-/** The previous keys that puts return. They are not among `listsOf`, by which sessions decide what they keep. */
+/** The previous keys that puts return. They are not among `listsOf`, which determines the results that sessions store. */
 export const replacedBy = ({ responses }: TxnResult): KeyValue[] =>
   responses.flatMap((one) => (one.op === "txn" ? replacedBy(one) : one.op === "put" && one.prev !== null ? one.prev : []));
 
-/** For the keys that the deletions of one command return. Further ones are better read when somebody needs them. */
+/** Budget for the previous keys that the deletions of one command read eagerly. The others are read lazily. */
 export const fewEnough = (): ReadBudget => new ReadBudget(BYTES_AT_ONCE, KEYS_AT_ONCE);
 
-/** The result of a deletion whose keys are read when somebody needs them. */
+/** A delete result whose keys are read lazily. */
 export function deletedResult(deleted: number, kept: KeyList): DeleteResult {
   if (Array.isArray(kept)) return { op: "delete", deleted, prev: kept as readonly KeyValue[] };
   let prev: readonly KeyValue[] | null = null;
@@ -67,7 +67,7 @@ export function deletedResult(deleted: number, kept: KeyList): DeleteResult {
   });
 }
 
-/** The result of a range whose keys are read when somebody needs them. It has `op`, because a copy with it would read them. */
+/** A range result whose keys are read lazily. It includes `op`, because adding that by copying would read them. */
 export function keptResult(kept: KeyList, more: boolean, count: number): RangeResult {
   let kvs: readonly KeyValue[] | null = null;
   // The order of the properties is part of the state: see `formatOutcome`.

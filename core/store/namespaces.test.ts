@@ -43,14 +43,14 @@ async function restored(from: StateMachine): Promise<StateMachine> {
   return state;
 }
 
-test("a namespace begins to exist with its first command; reading it changes nothing", () => {
+test("the first command creates a namespace; reading it changes nothing", () => {
   const { state } = new Log();
   const before = state.hash();
   expect(state.namespace("a").revision).toBe(1);
   expect([state.hash(), state.namespaces()]).toEqual([before, []]);
 });
 
-test("a snapshot has all namespaces, whatever the order in which they began", async () => {
+test("a snapshot has all namespaces, in whatever order they were created", async () => {
   const [one, other] = [new Log(), new Log()];
   one.apply("b", put("k"));
   one.apply("a", put("long".repeat(100_000)));
@@ -87,7 +87,7 @@ test("a recorded snapshot with namespaces can be read", async () => {
   ]);
 });
 
-test("a namespace that was read before it began follows the rules of a snapshot", async () => {
+test("a namespace that was only read adopts the state-machine version of a snapshot", async () => {
   const { state } = new Log();
   const frozen = state.freeze({ clusterId: "1", index: 1, term: 1 });
   const late = new StateMachine({ quotaBytes: 1e9 });
@@ -105,7 +105,7 @@ test("a change in a namespace changes the hash that members compare", () => {
   expect(one.state.hash()).not.toBe(other.state.hash());
 });
 
-test("users of a namespace have no rights in another one, nor in the default store", () => {
+test("users of a namespace have no permissions in another one, nor in the default store", () => {
   const log = new Log();
   const auth = (change: object) => log.apply("a", { kind: "auth", change } as StoreCommand);
   auth({ op: "userAdd", name: "root", hash: null });
@@ -116,7 +116,7 @@ test("users of a namespace have no rights in another one, nor in the default sto
   expect([log.state.auth.enabled, log.state.auth.userNames()]).toEqual([false, []]);
 });
 
-test("without the rules for it, a command for a namespace is refused by every member", () => {
+test("before state-machine version 3, every member refuses a command for a namespace", () => {
   const log = new Log(2);
   expect(log.apply("a", put("k"))).toMatchObject({ ok: false, error: { reason: "unsupported" } });
   expect(log.state.namespaces()).toEqual([]);

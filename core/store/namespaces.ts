@@ -1,6 +1,6 @@
 /**
- * The stores of namespaces within a state machine, by name. One for which no command was applied yet is not part of the replicated state: it is
- * here to be read and watched.
+ * The stores of namespaces, by name. A store that has applied no command is not part of the replicated state: it is only loaded to be read
+ * and watched.
  */
 import { namespacesHash } from "./hash.ts";
 
@@ -12,39 +12,39 @@ export interface NamespaceStore {
 }
 
 export class Namespaces<S extends NamespaceStore> {
-  readonly #make: (name: string) => S;
+  readonly #create: (name: string) => S;
   readonly #stores = new Map<string, S>();
-  /** Those whose watchers have to be notified. */
+  /** Stores whose watchers have to be notified. */
   readonly #changed = new Set<S>();
   #listener: ((name: string, store: S) => void) | null = null;
 
-  /** @param make a new, empty store */
-  constructor(make: (name: string) => S) {
-    this.#make = make;
+  /** @param create returns an empty store */
+  constructor(create: (name: string) => S) {
+    this.#create = create;
   }
 
-  /** Sets the listener for new ones, also for those that are only read so far, and calls it for those that are here already. */
+  /** Sets the listener for newly loaded stores, and calls it for the ones already loaded. */
   listen(listener: (name: string, store: S) => void): void {
     this.#listener = listener;
     for (const [name, store] of this.#stores) listener(name, store);
   }
 
-  /** Makes the store if it is new. */
+  /** Returns a store, creating it if necessary. */
   get(name: string): S {
     const known = this.#stores.get(name);
     if (known !== undefined) return known;
-    const made = this.#make(name);
-    this.#stores.set(name, made);
-    this.#listener?.(name, made);
-    return made;
+    const created = this.#create(name);
+    this.#stores.set(name, created);
+    this.#listener?.(name, created);
+    return created;
   }
 
-  /** Drops a store that is not part of the replicated state. @returns false if it is, or is not here */
+  /** Unloads a store unless it is part of the replicated state. @returns whether it did */
   forget(name: string): boolean {
     return this.#stores.get(name)?.appliedIndex === 0 && this.#stores.delete(name);
   }
 
-  /** Like `get`, for a store that is about to change. */
+  /** Like `get`, and includes the store in the next flush. */
   change(name: string): S {
     const store = this.get(name);
     this.#changed.add(store);
@@ -55,7 +55,7 @@ export class Namespaces<S extends NamespaceStore> {
     return this.#stores;
   }
 
-  /** Those that are part of the replicated state, in the order of their names. */
+  /** The stores that are part of the replicated state, ordered by name. */
   replicated(): (readonly [name: string, store: S])[] {
     return [...this.#stores].filter(([, { appliedIndex }]) => appliedIndex > 0).toSorted(([a], [b]) => (a < b ? -1 : 1));
   }
@@ -65,7 +65,7 @@ export class Namespaces<S extends NamespaceStore> {
     return this.#stores.size === 0 ? 0 : namespacesHash(this.replicated().map(([name, store]) => [name, hashOf(store)]));
   }
 
-  /** Notifies watchers of all that have changed. @returns whether none are left */
+  /** Notifies the watchers of changed stores. @returns whether none are left */
   flushSlice(): boolean {
     for (const store of this.#changed) if (store.flushSlice()) this.#changed.delete(store);
     return this.#changed.size === 0;

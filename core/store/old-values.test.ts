@@ -31,7 +31,7 @@ test.each(["prevKv", "ignoreValue"])("the values that the puts of a transaction 
   expect(check(txn([...puts(17, { ignoreLease: true }), ...deletes(17, true)]))).not.toThrow();
 });
 
-test("commands that read large values take turns, and others do not", () => {
+test("only commands that read large values count as heavy", () => {
   const { machine } = filled();
   const kinds = (key: Bytes): StoreCommand[] => [
     { ...putOp(key, EMPTY), kind: "put", prevKv: true } as StoreCommand,
@@ -47,14 +47,14 @@ test("commands that read large values take turns, and others do not", () => {
   expect(machine.cost.estimate(txn([...puts(17, {}), ...deletes(17, false)]))).toBe(0);
 });
 
-test("the deletions of a transaction read few values together, and keep the others for whoever asks", () => {
+test("the deletions of a transaction read a few values eagerly, and the others lazily", () => {
   const outcome = filled().apply(txn(deletes(17, true)));
   const lists = outcome.ok ? listsOf(outcome.result) : [];
   expect(lists.filter((list) => Array.isArray(list))).toHaveLength(1);
   expect(lists.flatMap((list) => [...list].map(({ key, value }) => [key, value === LARGE]))).toEqual(keys(17).map((key) => [key, true]));
 });
 
-test("the repetition of a transaction is not refused, although its values have grown since", () => {
+test("a retried transaction is not refused, although its values have grown since", () => {
   const { machine, apply } = filled();
   const command = { ...txn(puts(17, { prevKv: true, value: LARGE })), session: { client: "c", sequence: 1 } };
   expect(() => machine.cost.check(command, command.session)).toThrow("previous values");

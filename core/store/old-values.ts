@@ -1,6 +1,6 @@
 /**
- * Tells beforehand how much of the present values a command reads in one go, to return them or to write them again. A request of a few
- * kilobytes can name hundreds of megabytes, and every member would read them while nobody else is served.
+ * Estimates how many bytes of current values a command reads synchronously, to return or rewrite them. A request of a few kilobytes can
+ * refer to hundreds of megabytes, which would block every member.
  */
 import { type Bytes, EMPTY } from "../bytes/bytes.ts";
 import { errTooManyOldBytes } from "../errors.ts";
@@ -11,8 +11,8 @@ import type { VersionStore } from "./version-store-port.ts";
 
 /** For the puts of one transaction together. A single put is always allowed. */
 export const OLD_BYTES_MAX = 16 * 1024 * 1024;
-/** Reading so many bytes, and writing them again or sending them, takes as long as looking at a key. */
-const LOOK_BYTES = 32;
+/** Reading and then rewriting or sending this many bytes costs as much as scanning one key. */
+const BYTES_PER_COST = 32;
 
 type Write = ({ readonly op: "put" } & PutRequest) | ({ readonly op: "delete" } & DeleteRequest);
 
@@ -34,22 +34,22 @@ const ofPut = (put: PutRequest, store: VersionStore): number => (readsOld(put) ?
 export const readsOldValues = (request: TxnRequest): boolean =>
   sumOf(request, (write) => Number(write.op === "put" ? readsOld(write) : write.prevKv)) > 0;
 
-/** As how many keys the values count that a command reads. 0 if they are small, and in a database, whose host lets requests take turns. */
+/** The cost of the values that a command reads, in keys scanned. 0 if they are small, or in a database, whose host schedules requests. */
 export function oldValuesEffort(command: CommandBody, store: VersionStore): number {
   if (store.valueBytes === undefined) return 0;
-  // Deletions of more keys than these take turns anyway.
-  let looks: ReadBudget | undefined;
+  // Larger deletions count as heavy anyway.
+  let budget: ReadBudget | undefined;
   const ofDelete = (request: DeleteRequest): number =>
-    request.prevKv ? store.valueBytes!(request, (looks ??= new ReadBudget(0, MANY_KEYS))) : 0;
+    request.prevKv ? store.valueBytes!(request, (budget ??= new ReadBudget(0, MANY_KEYS))) : 0;
   let bytes = 0;
   if (command.kind === "put") bytes = ofPut(command, store);
   else if (command.kind === "delete") bytes = ofDelete(command);
   else if (command.kind === "txn") bytes = sumOf(command, (write) => (write.op === "put" ? ofPut(write, store) : ofDelete(write)));
   else if (command.kind === "v2") bytes = ofKey(command.path, store);
-  return bytes <= FEW_BYTES ? 0 : Math.ceil(bytes / LOOK_BYTES);
+  return bytes <= FEW_BYTES ? 0 : Math.ceil(bytes / BYTES_PER_COST);
 }
 
-/** Deletions need no such limit: what they return is read later. @throws QuorateError requestTooLarge */
+/** Limits the values that puts read. Deletions need no limit, because they read lazily. @throws QuorateError requestTooLarge */
 export function checkOldValues(request: TxnRequest, store: VersionStore): void {
   if (store.valueBytes === undefined || sumOf(request, (write) => Number(write.op === "put" && readsOld(write))) <= 1) return;
   const bytes = sumOf(request, (write) => (write.op === "put" ? ofPut(write, store) : 0));

@@ -10,11 +10,11 @@ import { VersionRow } from "./mvcc/version-row.ts";
 import type { PackedVersion } from "./packed-version.ts";
 import { readAfterKey } from "./snapshot/snapshot-rows.ts";
 
-/** Collects the copies of one frame after the other, always in the same memory. */
+/** Collects the copies of one frame at a time, in a reused buffer. */
 export class PackedCopies {
   #block: Block;
   readonly #row = new VersionRow();
-  /** The key of the last version, whose own memory may be in use for others by now. */
+  /** A copy of the last key, since its source buffer may have been reused. */
   readonly #key = new MsgpackWriter(256);
   /** The memory of the last version in both forms. */
   #view: DataView | null = null;
@@ -52,7 +52,7 @@ export class PackedCopies {
     if (hasSameKey) block.words[word + SAME_KEY_WORD] = 1;
   }
 
-  /** @returns where the room begins */
+  /** @returns the offset of the reserved bytes */
   #reserve(bytes: number): number {
     const { end, bytes: old } = this.#block;
     const size = Math.ceil(bytes / UNIT_BYTES) * UNIT_BYTES;
@@ -68,7 +68,7 @@ export class PackedCopies {
   moveTo(frame: MsgpackWriter): void {
     const written = this.#block.bytes.subarray(0, this.#block.end);
     frame.raw(written);
-    written.fill(0); // what a version does not set must be 0
+    written.fill(0); // fields that a version does not set must be 0
     this.#block.end = 0;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Versions in the bytes of a snapshot (docs/formats/snapshot.md). Whoever makes a snapshot from another one, or from the data of an etcd, only
- * copies these, and makes no objects or strings of what can be millions of versions.
+ * Versions in their snapshot encoding (docs/formats/snapshot.md). Converting a snapshot or etcd data only copies these bytes, without
+ * allocating objects or strings for millions of versions.
  */
 import { ascii } from "../bytes/bytes.ts";
 import { MsgpackReader, MsgpackWriter } from "../bytes/msgpack.ts";
@@ -9,14 +9,14 @@ import { type ReadVersion, type StoredVersion, type VersionNumbers } from "./mvc
 import { VersionRow } from "./mvcc/version-row.ts";
 import { readVersion } from "./snapshot/snapshot-rows.ts";
 
-/** One version. The same object may stand for one after the other. */
+/** One version. The object may be reused for the next one. */
 export interface PackedVersion {
   /** Whether the key is that of the version before. */
   readonly hasSameKey: boolean;
-  /** Whether it is not the deletion of a key. */
+  /** False for a tombstone. */
   readonly isLive: boolean;
   readonly view: DataView;
-  /** Where it is in this memory: its key from `from` on, unless that is the same, and the rest from `restAt` to `to`. */
+  /** Offsets in `view`: the key starts at `from` unless `hasSameKey`, and the other fields span `restAt` to `to`. */
   readonly from: number;
   readonly restAt: number;
   readonly to: number;
@@ -64,7 +64,7 @@ export function packVersion(writer: MsgpackWriter, stored: StoredVersion, hasVal
  * @param versions in order of key and revision. Each need only be valid until the next one is read, as in the result
  */
 export function* newestOf(versions: Iterable<PackedVersion>): Generator<PackedVersion, void, void> {
-  // Whether a version is the newest one shows only when the next one has been read, and that may take its place in memory.
+  // Only the next version shows whether this one is the newest, and reading it may overwrite the buffer.
   const held = new MsgpackWriter(1024);
   let restAt = 0;
   let isLive = false;
@@ -85,7 +85,7 @@ export function* newestOf(versions: Iterable<PackedVersion>): Generator<PackedVe
   if (isLive) yield last();
 }
 
-/** Makes objects of versions, of which each has a key of its own. */
+/** Decodes versions, which must all have different keys. */
 export function* unpacked(versions: Iterable<PackedVersion>): Generator<ReadVersion, void, void> {
   const row = new VersionRow();
   for (const { view, from, to } of versions) {

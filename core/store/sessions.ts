@@ -41,8 +41,8 @@ export const SESSION_ALL_RESULTS_CHARS_MAX = 64 * 1024 * 1024;
 export const ONE_COMMAND = "once ";
 
 /**
- * Prefix of those that stand for a request ID, which clients send with nearly every write. They have limits of their own, so that they do
- * not displace the keys that applications have chosen.
+ * Prefix of client names that are request IDs, which clients send with nearly every write. They have separate limits, so that they do not
+ * evict the idempotency keys of applications.
  */
 export const ONE_REQUEST = "once request:";
 /** Time after which the session of a request ID expires. */
@@ -64,10 +64,10 @@ export function checkSession({ client, sequence }: CommandSession): void {
 }
 
 /** An element of the linked list of sessions, in order of use. */
-interface Place {
+interface ListNode {
   row: SessionRow;
-  older: Place | null;
-  newer: Place | null;
+  older: ListNode | null;
+  newer: ListNode | null;
 }
 
 /**
@@ -75,14 +75,14 @@ interface Place {
  * every element deleted since the Map last grew, which would be every session used since then.
  */
 export class MemorySessionTable implements SessionTable {
-  #places = new Map<string, Place>();
-  #oldest: Place | null = null;
-  #newest: Place | null = null;
+  #nodes = new Map<string, ListNode>();
+  #oldest: ListNode | null = null;
+  #newest: ListNode | null = null;
   /** The latest session whose result was dropped. No older session has a result either. */
-  #lastWithoutResult: Place | null = null;
+  #lastWithoutResult: ListNode | null = null;
   /** Number of sessions of request IDs, and the oldest of them. */
   #requests = 0;
-  #oldestRequest: Place | null = null;
+  #oldestRequest: ListNode | null = null;
   #chars = 0;
   readonly #charsMax: number;
   #hash = 0;
@@ -93,7 +93,7 @@ export class MemorySessionTable implements SessionTable {
   }
 
   get size(): number {
-    return this.#places.size;
+    return this.#nodes.size;
   }
 
   /** Covers the sessions but not their order. O(1). */
@@ -103,7 +103,7 @@ export class MemorySessionTable implements SessionTable {
 
   /** Least recently used first. */
   *rows(): Generator<SessionRow, void, void> {
-    for (let place = this.#oldest; place !== null; place = place.newer) yield place.row;
+    for (let node = this.#oldest; node !== null; node = node.newer) yield node.row;
   }
 
   /**
@@ -111,7 +111,7 @@ export class MemorySessionTable implements SessionTable {
    * @throws QuorateError sequencePassed, keyReused, resultNotKept
    */
   repeated({ client, sequence }: CommandSession): Outcome | undefined {
-    const row = this.#places.get(client)?.row;
+    const row = this.#nodes.get(client)?.row;
     return row === undefined ? undefined : outcomeOf(row, sequence);
   }
 
@@ -123,20 +123,20 @@ export class MemorySessionTable implements SessionTable {
    */
   keep({ client, sequence }: CommandSession, outcome: Outcome, now: number, separatesRequests = false): void {
     verify(() => {
-      const [newest, known] = [this.#newest?.row, this.#places.get(client)?.row];
+      const [newest, known] = [this.#newest?.row, this.#nodes.get(client)?.row];
       assert(newest === undefined || newest.usedAt <= now, () => `a session is used at ${now}, after one at ${newest?.usedAt}`);
       assert(known === undefined || known.sequence < sequence, () => `command ${sequence} of a client is kept after ${known?.sequence}`);
     });
     this.add({ client, sequence, usedAt: now, revision: outcome.revision, outcome: formatOutcome(outcome) });
     if (separatesRequests) this.#expireRequests(now);
-    const counted = (): number => this.#places.size - (separatesRequests ? this.#requests : 0);
-    for (let place = this.#oldest; place !== null; place = place.newer) {
-      if (counted() <= SESSIONS_MAX && place.row.usedAt >= now - SESSION_IDLE_MS_MAX) break;
-      this.#unlink(place);
-      this.#places.delete(place.row.client);
+    const counted = (): number => this.#nodes.size - (separatesRequests ? this.#requests : 0);
+    for (let node = this.#oldest; node !== null; node = node.newer) {
+      if (counted() <= SESSIONS_MAX && node.row.usedAt >= now - SESSION_IDLE_MS_MAX) break;
+      this.#unlink(node);
+      this.#nodes.delete(node.row.client);
     }
     this.dropResults(this.#charsMax);
-    assert(counted() <= SESSIONS_MAX, () => `there are ${this.#places.size} sessions`);
+    assert(counted() <= SESSIONS_MAX, () => `there are ${this.#nodes.size} sessions`);
     assert(this.#newest?.row.client === client, () => `the command ${sequence} of ${client} was executed, and is forgotten at once`);
   }
 
@@ -148,10 +148,10 @@ export class MemorySessionTable implements SessionTable {
 
   /** Deletes a session, if it exists. */
   delete(client: string): void {
-    const found = this.#places.get(client);
+    const found = this.#nodes.get(client);
     if (found === undefined) return;
     this.#unlink(found);
-    this.#places.delete(client);
+    this.#nodes.delete(client);
   }
 
   /** Length of all results. */
@@ -163,48 +163,48 @@ export class MemorySessionTable implements SessionTable {
   dropResults(charsMax: number): void {
     while (this.#chars > charsMax) {
       const next = this.#lastWithoutResult === null ? this.#oldest : this.#lastWithoutResult.newer;
-      const place = must(next, () => `${this.#chars} characters of results are counted, but no session has any`);
-      this.#chars -= place.row.outcome?.length ?? 0;
-      place.row = { ...place.row, outcome: null };
-      this.#lastWithoutResult = place;
+      const node = must(next, () => `${this.#chars} characters of results are counted, but no session has any`);
+      this.#chars -= node.row.outcome?.length ?? 0;
+      node.row = { ...node.row, outcome: null };
+      this.#lastWithoutResult = node;
     }
   }
 
   /** Adds a session as the most recently used one. */
   add(row: SessionRow): void {
-    let place = this.#places.get(row.client);
-    if (place === undefined) {
-      place = { row, older: null, newer: null };
-      this.#places.set(row.client, place);
+    let node = this.#nodes.get(row.client);
+    if (node === undefined) {
+      node = { row, older: null, newer: null };
+      this.#nodes.set(row.client, node);
     } else {
-      this.#unlink(place);
-      place.row = row;
+      this.#unlink(node);
+      node.row = row;
     }
-    place.older = this.#newest;
-    place.newer = null;
-    if (this.#newest === null) this.#oldest = place;
-    else this.#newest.newer = place;
+    node.older = this.#newest;
+    node.newer = null;
+    if (this.#newest === null) this.#oldest = node;
+    else this.#newest.newer = node;
     if (isRequestSession(row.client)) {
       this.#requests++;
-      this.#oldestRequest ??= place;
+      this.#oldestRequest ??= node;
     }
-    this.#newest = place;
+    this.#newest = node;
     this.#chars += row.outcome?.length ?? 0;
     this.#hash = (this.#hash + sessionHash(row)) >>> 0;
   }
 
-  #unlink(place: Place): void {
-    const { row, older, newer } = place;
-    const isLinked = (older === null ? this.#oldest : older.newer) === place && (newer === null ? this.#newest : newer.older) === place;
+  #unlink(node: ListNode): void {
+    const { row, older, newer } = node;
+    const isLinked = (older === null ? this.#oldest : older.newer) === node && (newer === null ? this.#newest : newer.older) === node;
     assert(isLinked, () => `session ${row.client} is not where its neighbours have it`);
     if (isRequestSession(row.client)) this.#requests--;
-    if (place === this.#oldestRequest) {
+    if (node === this.#oldestRequest) {
       // It only moves towards the newest, so each session is passed once.
       let next = newer;
       while (next !== null && !isRequestSession(next.row.client)) next = next.newer;
       this.#oldestRequest = next;
     }
-    if (place === this.#lastWithoutResult) this.#lastWithoutResult = older;
+    if (node === this.#lastWithoutResult) this.#lastWithoutResult = older;
     if (older === null) this.#oldest = newer;
     else older.newer = newer;
     if (newer === null) this.#newest = older;
@@ -217,7 +217,7 @@ export class MemorySessionTable implements SessionTable {
   /** Takes over the content of another table, which must not be used afterwards. */
   adopt(other: SessionTable): void {
     if (!(other instanceof MemorySessionTable)) throw new InvariantError("snapshots are read into in-memory tables");
-    this.#places = other.#places;
+    this.#nodes = other.#nodes;
     this.#oldest = other.#oldest;
     this.#newest = other.#newest;
     this.#lastWithoutResult = other.#lastWithoutResult;
@@ -233,7 +233,7 @@ export class MemorySessionTable implements SessionTable {
     for (const row of this.rows()) {
       const { client, outcome } = row;
       chars += outcome?.length ?? 0;
-      assert(this.#places.get(client)?.row === row, () => `session ${client} is in the list but not in the table`);
+      assert(this.#nodes.get(client)?.row === row, () => `session ${client} is in the list but not in the table`);
       assert(row.usedAt >= usedAt, () => `session ${client} is out of order`);
       usedAt = row.usedAt;
       hash = (hash + sessionHash(row)) >>> 0;
@@ -242,14 +242,14 @@ export class MemorySessionTable implements SessionTable {
     assert(count === this.size, () => `the list has ${count} sessions, but the table has ${this.size}`);
     assert(chars === this.#chars, () => `the results have ${chars} characters, but the table has ${this.#chars}`);
     assert(hash === this.#hash, () => `the hash of the sessions is ${hash}, but the table has ${this.#hash}`);
-    for (let place = this.#lastWithoutResult; place !== null; place = place.older) {
-      const { client, outcome } = place.row;
+    for (let node = this.#lastWithoutResult; node !== null; node = node.older) {
+      const { client, outcome } = node.row;
       assert(outcome === null, () => `session ${client} has a result, but that of a later one was dropped`);
     }
   }
 }
 
-/** Drops the oldest results of the table that has most, until all those in memory are within a limit together. */
+/** Drops the oldest results of the largest table, until all in-memory tables together fit the limit. */
 export function fitResults(all: readonly SessionTable[], charsMax: number): void {
   const tables = all.filter((table) => table instanceof MemorySessionTable);
   for (;;) {
@@ -277,24 +277,24 @@ export function sessionHash({ client, sequence, usedAt, revision }: SessionRow):
   return finishHash(hashNumber(hashNumber(hashNumber(hashBytes(0x27d4eb2f, client), sequence), usedAt), revision));
 }
 
-interface KeptError {
+interface StoredError {
   readonly error: { readonly code: ErrorCode; readonly reason: string; readonly message: string; readonly details: ErrorDetails };
 }
 
 /** Converts an outcome to JSON. Byte strings have one character per byte, which JSON preserves. @returns null if it exceeds the limit */
 export function formatOutcome(outcome: Outcome): string | null {
   if (outcome.ok && isLong(listsOf(outcome.result))) return null; // always exceeds it
-  const kept = outcome.ok ? { result: outcome.result } : ({ error: errorOf(outcome.error) } satisfies KeptError);
+  const stored = outcome.ok ? { result: outcome.result } : ({ error: errorOf(outcome.error) } satisfies StoredError);
   // Estimate the size first. Reads in a transaction can repeat a large value many times without using more memory, but as text they could
   // exceed the maximum length of a string.
-  if (leftAfter(SESSION_RESULT_CHARS_MAX, kept) < 0) return null;
-  const text = JSON.stringify(kept);
-  const isKept = (): boolean => isSameContent(parseOutcome(text, outcome.revision), outcome);
-  verify(() => assert(!outcome.ok || isKept(), () => "a repeated command would get another result than the first time"));
+  if (leftAfter(SESSION_RESULT_CHARS_MAX, stored) < 0) return null;
+  const text = JSON.stringify(stored);
+  const isStored = (): boolean => isSameContent(parseOutcome(text, outcome.revision), outcome);
+  verify(() => assert(!outcome.ok || isStored(), () => "a repeated command would get another result than the first time"));
   return text.length <= SESSION_RESULT_CHARS_MAX ? text : null;
 }
 
-function errorOf({ code, reason, message, details }: QuorateError): KeptError["error"] {
+function errorOf({ code, reason, message, details }: QuorateError): StoredError["error"] {
   return { code, reason, message, details };
 }
 
@@ -314,8 +314,8 @@ function leftAfter(chars: number, value: unknown): number {
 }
 
 function parseOutcome(text: string, revision: number): Outcome {
-  const kept = JSON.parse(text) as { result: Result } | KeptError;
-  if ("result" in kept) return { ok: true, revision, result: kept.result };
-  const { code, reason, message, details } = kept.error;
+  const stored = JSON.parse(text) as { result: Result } | StoredError;
+  if ("result" in stored) return { ok: true, revision, result: stored.result };
+  const { code, reason, message, details } = stored.error;
   return { ok: false, revision, error: new QuorateError(code, reason, message, details) };
 }

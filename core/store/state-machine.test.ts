@@ -278,8 +278,8 @@ describe("leases", () => {
 
   test("states are compared where the leader requests it, and a difference is reported", () => {
     const [one, two] = [new Machine(), new Machine()];
-    const told: unknown[] = [];
-    two.state.onHashMismatch((mismatch) => told.push(mismatch));
+    const reported: unknown[] = [];
+    two.state.onHashMismatch((mismatch) => reported.push(mismatch));
     const both = (body: CommandBody) => [one, two].map((m) => m.do(body));
     both({ kind: "leaseGrant", id: "9", ttlSeconds: 60 });
     both({ kind: "put", ...put("a", "1", { lease: "9" }) });
@@ -287,7 +287,7 @@ describe("leases", () => {
     const equal = both({ kind: "hashMark", term: 1 });
     expect(equal[0]).toEqual(equal[1]);
     verify(equal);
-    expect(told).toEqual([]);
+    expect(reported).toEqual([]);
     // A checkpoint by a leader of another term does not change the state, but a valid one does.
     for (const [term, differs] of [
       [7, false],
@@ -297,30 +297,30 @@ describe("leases", () => {
       two.state.apply({ kind: "leaseCheckpoint", remainingMs: [["9", 5]], term, time: 1000 }, { index: two.index, term: 1 });
       const marks = both({ kind: "hashMark", term: 1 });
       verify(marks);
-      expect(told.length > 0, String(term)).toBe(differs);
+      expect(reported.length > 0, String(term)).toBe(differs);
       const { index, hash } = marks[1] as { index: number; hash: number };
-      if (differs) expect(told).toEqual([{ index, expected: (marks[0] as { hash: number }).hash, own: hash }]);
+      if (differs) expect(reported).toEqual([{ index, expected: (marks[0] as { hash: number }).hash, own: hash }]);
     }
     // Nothing is compared if the command is from another term, or if no hash was recorded at that index.
     two.do({ kind: "hashVerify", index: 1, hash: 1, term: 1 });
     two.do({ kind: "hashVerify", index: (two.do({ kind: "hashMark", term: 1 }) as { index: number }).index, hash: 1, term: 6 });
     expect(two.do({ kind: "hashMark", term: 6 })).toEqual({ op: "hash", index: 0, hash: 0 });
-    expect(told).toHaveLength(1);
+    expect(reported).toHaveLength(1);
   });
 
   test("the listener is called after every change", () => {
     const m = new Machine();
-    const heard: string[] = [];
+    const received: string[] = [];
     m.state.leaseTable.listen({
-      granted: (id, ttl) => heard.push(`granted ${id} ${ttl} ${m.state.leaseTable.get(id) !== undefined}`),
-      revoked: (id) => heard.push(`revoked ${id} ${m.state.leaseTable.get(id) !== undefined}`),
-      checkpointed: (id, ms) => heard.push(`checkpointed ${id} ${ms}`),
-      reset: () => heard.push("reset"),
+      granted: (id, ttl) => received.push(`granted ${id} ${ttl} ${m.state.leaseTable.get(id) !== undefined}`),
+      revoked: (id) => received.push(`revoked ${id} ${m.state.leaseTable.get(id) !== undefined}`),
+      checkpointed: (id, ms) => received.push(`checkpointed ${id} ${ms}`),
+      reset: () => received.push("reset"),
     });
     m.do({ kind: "leaseGrant", id: "9", ttlSeconds: 60 });
     m.do({ kind: "leaseCheckpoint", remainingMs: [["9", 5000]], term: 1 });
     m.do({ kind: "leaseRevoke", id: "9", term: 1 });
-    expect(heard).toEqual(["granted 9 60 true", "checkpointed 9 5000", "revoked 9 false"]);
+    expect(received).toEqual(["granted 9 60 true", "checkpointed 9 5000", "revoked 9 false"]);
   });
 
   test("a v2 TTL is a lease that removes its node, and is not listed", () => {
@@ -339,7 +339,7 @@ describe("leases", () => {
 });
 
 describe("space, alarms, clock", () => {
-  test("nospace allows a move only since rules 2, and never more data", () => {
+  test("nospace allows a move only since state-machine version 2, and never more data", () => {
     const m = new Machine();
     m.do({ kind: "put", ...put("a", "1") });
     m.do({ kind: "alarm", action: "activate", alarm: { memberId: "5", alarm: "nospace" } });

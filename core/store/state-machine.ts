@@ -89,7 +89,7 @@ export class StateMachine extends StoreReader {
 
   // ---- namespaces
 
-  /** Sets the listener for new namespaces, and calls it for those that are here already. */
+  /** Sets the listener for newly loaded namespaces, and calls it for the ones already loaded. */
   onNamespace(listener: (name: string, store: StateMachine) => void): void {
     this.#namespaces.listen(listener);
   }
@@ -129,7 +129,7 @@ export class StateMachine extends StoreReader {
     return this.#applyNext(command, entry);
   }
 
-  /** The same for a namespace, which may come from the log of an earlier cluster that was longer. */
+  /** `apply` without the index check: a namespace restored from another cluster may have a higher applied index. */
   #applyNext(command: Command, entry: LogPlace): Outcome {
     const before = this.state.versions.revision;
     const outcome = this.#apply(command, entry);
@@ -218,7 +218,7 @@ export class StateMachine extends StoreReader {
     while (!this.flushSlice());
   }
 
-  /** Does as much of `flush` as takes a few milliseconds at most. @returns whether that was all. If not, call it again soon */
+  /** Runs a few milliseconds of `flush`. @returns whether it is complete. If not, call it again soon */
   flushSlice(): boolean {
     const [v3, v2, others] = [this.state.hub.flushSlice(), this.v2.flushSlice(), this.#namespaces.flushSlice()];
     return v3 && v2 && others;
@@ -314,18 +314,18 @@ export class StateMachine extends StoreReader {
   }
 
   /**
-   * Whether a command that may add data serves to free space, as it would be executed now. See space-freeing.ts. Since rules 2, this is part of
-   * what the log means.
+   * Whether a command that may add data would free space if executed now, see space-freeing.ts. Since state-machine version 2, this is
+   * replicated behaviour.
    */
   isRelief(command: CommandBody): boolean {
-    // Deleting a value of a configuration leaves a note, whose shared lease may have to be granted first. There are few such leases.
+    // Deleting a configuration value writes a deletion record, whose shared lease may have to be granted first. There are few such leases.
     if (command.kind === "leaseGrant") return isSharedLease(command.id);
     return command.kind === "txn" && isRelief(command, this.state.versions);
   }
 
   // ---- maintenance
 
-  /** Frees part of the compacted data, and of what leases keep of deleted keys. @returns true if nothing more can be freed now */
+  /** Frees some compacted data, and references of leases to deleted keys. @returns true if nothing more can be freed now */
   compactStep(budget: number): boolean {
     const isDone = this.state.versions.compactStep(budget);
     const isSwept = this.leaseTable.sweepStep?.(budget) ?? true;
@@ -369,7 +369,7 @@ export class StateMachine extends StoreReader {
 
   /** Replaces the whole state with one that was read from another program's file. */
   adopt(read: ForeignState): void {
-    const { index, clockMs, rules } = read.header; // a hash would be that of a part of the state
+    const { index, clockMs, rules } = read.header; // without the hash, which covers only part of this state
     this.flush();
     replaceState(this.state, { ...read, header: { index, clockMs, rules } }, runDirectly);
   }

@@ -93,17 +93,17 @@ export interface LeaseTable {
   /** Detaches all keys. @returns them in any order; empty if there is no such lease */
   detachAll(id: LeaseId): Bytes[];
   /**
-   * Detaches the keys of some ranges, whatever their leases. Takes no time, but `sweepStep` then has to look at all leases. Left out, as are the
-   * next two, by tables in which that takes too long.
+   * Detaches the keys of some ranges from any lease. Returns immediately, but `sweepStep` must then scan all leases. Tables in which that
+   * is too slow omit this method and the next two.
    */
   detachRanges?(ranges: readonly KeyRange[]): void;
   /** The same for a directory of v2. TTLs of v2 that lose their last key are removed, except the one with this id. */
   detachNodes?(nodes: RangeUnion, except: LeaseId | null): void;
-  /** Frees the memory that these two leave behind. @param budget number of leases and keys to look at @returns whether nothing is left */
+  /** Frees the memory that these two leave behind. @param budget number of leases and keys to scan @returns whether nothing is left */
   sweepStep?(budget: number): boolean;
   /** A new array of the attached keys, in byte order. Empty if there is no such lease. @param isSorted false if any order will do */
   keys(id: LeaseId, isSorted?: boolean): Bytes[];
-  /** Few of the attached keys, such that a right covers all if it covers these. Which they are may differ between members. */
+  /** A few attached keys, such that a permission that covers them covers all. The choice may differ between members. */
   keysToCheck?(id: LeaseId, right: Right): Bytes[];
   /** Up to `max` of the attached keys, at least one, in any order. Left out, as is `keyBytes`, by tables that have to read all for that. */
   someKeys?(id: LeaseId, max: number): Bytes[];
@@ -144,7 +144,7 @@ export interface SessionTable {
    * Stores the outcome of a command, and deletes expired sessions. Each session is deleted only once, so the average cost does not depend
    * on their number.
    * @param now the store's clock
-   * @param separatesRequests whether the sessions of request IDs have limits of their own, as they do since rules 6
+   * @param separatesRequests whether the sessions of request IDs have separate limits, as since state-machine version 6
    */
   keep(session: CommandSession, outcome: Outcome, now: number, separatesRequests?: boolean): void;
   /** Deletes a session, if it exists. */
@@ -175,6 +175,6 @@ export interface StateStorage {
   readonly sessions: SessionTable;
   /** Discards everything cached in memory and reads it again. Called at the start and after a transaction was rolled back. */
   load(): StateFacts;
-  /** Saves the facts and all incremental values. Called once at the end of each transaction. */
+  /** Saves the metadata and all incremental values. Called once at the end of each transaction. */
   save(facts: StateFacts): void;
 }

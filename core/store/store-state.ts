@@ -28,8 +28,8 @@ export interface StateMachineOptions {
   /** Limits of the queues of watches. Default: `WATCH_LIMITS`. */
   readonly watchLimits?: WatchLimits;
   /**
-   * Length of the results of sessions, in all namespaces together. Members may differ in it: a repeated command is never
-   * executed, whether or not its result is still there.
+   * Maximum total length of session results in all namespaces. May differ between members, because a retried command is never executed
+   * again, even if its result was evicted.
    */
   readonly sessionResultChars?: number | undefined;
 }

@@ -40,7 +40,7 @@ export interface LeaseView {
 export interface RevisionOrigin {
   /** Timestamp of the command in milliseconds since 1970. */
   readonly time: number;
-  /** null if the store has made the change by itself, or before rules 4. */
+  /** null for a change by the store itself, and before state-machine version 4. */
   readonly author: Author | null;
 }
 
@@ -51,7 +51,7 @@ export interface StoreView {
   readonly compactedRevision: number;
   /** Timestamp of the last applied command in milliseconds since 1970; 0 before the first. */
   readonly clockMs: number;
-  /** The rules by which commands are applied, see state-machine-version.ts. */
+  /** The active state-machine version, see state-machine-version.ts. */
   readonly rules: number;
   /** Whether the command `request` may be proposed. */
   readonly recordsRequests?: boolean;
@@ -69,7 +69,7 @@ export interface StoreView {
   openRange(request: RangeRequest): RangeResult | LongRange;
   /** The same for `readTxn`. Every range in the result has to be released. @throws QuorateError compacted, futureRevision */
   openTxn(request: TxnRequest): TxnResult | LongTxn;
-  /** Whether the reads of a request look at few keys, with small values, so that nobody has to wait for it. */
+  /** Whether a request reads few keys with small values, so that it does not delay other requests. */
   isLight?(request: RangeRequest | TxnRequest): boolean;
   readonly cost?: Pick<CommandCost, "estimate">;
   /** All versions in a view that does not change. Compacted data is not freed until it is released. */
@@ -81,16 +81,16 @@ export interface StoreView {
   origin(revision: number): RevisionOrigin;
   /** Ids of all leases that were granted explicitly, in that order. Leases for v2 TTLs are not included, but `lease` finds them. */
   leaseIds(): LeaseId[];
-  /** The same in steps. @param isShown default: all */
+  /** Like `leaseIds`, in steps. @param isShown default: all */
   listLeases(isShown?: (id: LeaseId) => boolean): Steps<LeaseList>;
-  /** Number of these leases, whoever may see them. */
+  /** Number of these leases, regardless of permissions. */
   leaseCount(): number;
   alarms(): readonly Alarm[];
   /** The alarms that block writes here: `alarms`, and in a namespace also CORRUPT of the default store. */
   effectiveAlarms(): readonly Alarm[];
   /** 32-bit hash of the whole replicated state at the current revision. Equal states have equal hashes on every runtime. */
   hash(): number;
-  /** The same for the state as it is now, to be computed in slices while it changes. */
+  /** Like `hash`, for a frozen state, so that it can be computed in slices. */
   freezeHash?(): FrozenHash;
   /** Size of all keys and values with their kept history and overhead, in bytes. The space quota limits this size. */
   sizeBytes(): number;
@@ -100,13 +100,13 @@ export interface StoreView {
   keyCount(): number;
   watch(options: WatchOptions): Watcher;
   /**
-   * If thousands of watchers see a revision, its events reach them some time after it was applied. Until then, `take` may return undefined
-   * although there are events. @returns undefined if none are on their way; otherwise resolves when those have arrived
+   * With thousands of watchers, events are queued some time after their revision was applied. Until then, `take` may return undefined
+   * although there are events. @returns undefined if no events are pending; otherwise resolves when they are queued
    */
   untilEventsQueued?(): Promise<void> | undefined;
   /** For a host whose heap is nearly used up: see `WatchHub.shed`. Includes all namespaces. */
   shedWatchers?(): number;
-  /** Of all namespaces. */
+  /** Shared by all namespaces. */
   readonly watchCount?: Pick<WatchCount, "setMemoryLeft">;
   /** The revision up to which all events have reached their watchers. Default: `revision`. */
   readonly queuedRevision?: number;

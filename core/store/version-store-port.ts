@@ -38,8 +38,8 @@ export interface RevisionRecord {
   /** Timestamp of the command in milliseconds since 1970. */
   readonly time: number;
   /**
-   * The same as `kvs`, of which reading takes long. Left out if there are few keys. Valid until the revision is compacted, and after that
-   * while the revision before it is held.
+   * Incremental access to `kvs`, which is slow to read. Omitted if there are few keys. Valid until the revision is compacted, and after
+   * that while the previous revision is held.
    */
   readonly parts?: RecordParts;
 }
@@ -76,11 +76,11 @@ export interface DeleteOptions {
 /** The keys that were deleted together. */
 export interface DeletedKeys {
   readonly count: number;
-  /** Those that had a lease. May be empty if they are not wanted. */
+  /** The deleted keys that had a lease. May be empty if `wantsLeased` is false. */
   readonly leased: readonly { readonly key: Bytes; readonly lease: LeaseId }[];
 }
 
-/** What can be read of a version without its value. */
+/** The metadata of a version, without its value. */
 export type VersionHead = Pick<KeyValue, "createRevision" | "modRevision" | "version" | "lease">;
 
 /** true: the values are not needed, and a store may leave them out. `sized`: it may return any others of the same lengths. */
@@ -92,8 +92,8 @@ export interface ScanOptions {
   /** Descending by key. */
   readonly reverse?: boolean;
   /**
-   * From this number of keys on, a store may also return those that do not exist, as deletions. A reader can then pause there, however many of
-   * them follow each other. Default: it returns none.
+   * After scanning this many keys, a store may also return absent keys as tombstones, so that the reader can yield within a long run of
+   * them. Default: it returns none.
    */
   readonly looksMax?: number;
   readonly keysOnly?: WithoutValues;
@@ -111,7 +111,7 @@ export interface HeldRevision {
   get?(key: Bytes, keyOnly?: WithoutValues): KeyValue | undefined;
   /** Counts the existing keys of a range in steps. Writes between them change nothing. */
   count(range: KeyRange): Generator<void, number, void>;
-  /** Tells the store how many keys a range has, because the reader of the next page needs it. */
+  /** Passes the key count of a range to the store, because the next page needs it. */
   counted(range: KeyRange, count: number): void;
   /** Lets compaction free this revision. Until a compaction passes it, it can still be read. */
   release(): void;
@@ -156,10 +156,10 @@ export interface VersionStore {
    * @param test gets a number below, above or equal to 0, as the target of a key is to the operand
    */
   allPass?(compare: Compare, test: (order: number) => boolean, keysMax: number): boolean | undefined;
-  /** Size of the latest values of a range. Left out by stores that would have to read them. @param looks limits the keys of a range */
-  valueBytes?(range: KeyRange, looks?: ReadBudget): number;
+  /** Size of the latest values of a range. Omitted by stores that would have to read them. @param budget limits the keys scanned */
+  valueBytes?(range: KeyRange, budget?: ReadBudget): number;
 
-  /** The existing keys of a range as they are, whatever is written later. Those beyond `atOnce` may be read when somebody needs them. */
+  /** The current keys of a range, unaffected by later writes. Keys beyond `atOnce` may be read lazily. */
   keep(range: KeyRange, atOnce?: ReadBudget): KeyList;
 
   /** Counts the existing keys in a range. O(log n) at the latest revision. @throws QuorateError compacted, futureRevision */
@@ -171,20 +171,17 @@ export interface VersionStore {
    * pending writes.
    *
    * O(log n + returned keys) for requests without order or filters at the latest revision.
-   * @param budget the read ends when it is spent. Unless the request sorts, the result then has the first keys, and `more` is true. Only reads
-   *   of earlier revisions spend its looks
+   * @param budget the read stops when it is spent. Unless the request sorts, the result then has the first keys, and `more` is true. Only
+   *   reads of earlier revisions count against its scan limit
    * @returns `kvs` is a new array of shared elements
    * @throws QuorateError compacted, futureRevision
    */
   range(request: RangeRequest, budget?: ReadBudget): RangeResult;
 
-  /**
-   * Like `range`, but keys that do not fit into the budget are read when somebody needs them, whatever is written later. Left out by stores
-   * that cannot do this, as is `lookFor`.
-   */
+  /** Like `range`, but keys beyond the budget are read lazily, unaffected by later writes. A store omits this and `chargeScan` together. */
   keepRange?(request: RangeRequest, atOnce: ReadBudget): RangeResult;
 
-  /** Spends a look for each key and change that `keepRange` would look at, and does nothing else. @throws QuorateError as `range` */
+  /** Only charges the budget for each key and change that `keepRange` would scan. @throws QuorateError as `range` */
   lookFor?(request: RangeRequest, budget: ReadBudget): void;
 
   /** Writes a new version. If the key is written again before the commit, only the last version is kept. */
@@ -225,8 +222,8 @@ export interface VersionStore {
   /** A revision after `compactedRevision`, without reading its values. Left out by stores in which that is no quicker than `revisions`. */
   outline?(revision: number): RevisionOutline;
   /**
-   * The revisions from `since` on in which keys of a range have changed, in ascending order. Left out by stores in which that is no quicker
-   * than `revisions`. @returns undefined if they are thousands, or the budget has too few looks
+   * The revisions from `since` on that changed keys of a range, ascending. Omitted by stores in which that is no faster than `revisions`.
+   * @returns undefined if there are thousands, or the scan budget is too small
    */
   changedIn?(range: KeyRange, since: number, budget: ReadBudget): readonly number[] | undefined;
   /** What one of these revisions, if it is after `compactedRevision`, has written to a key. Left out together with `changedIn`. */
