@@ -25,7 +25,7 @@ test("a historical read also yields while skipping keys that did not exist at it
     const budget = new ReadBudget(Infinity, 3_000);
     versions.range(request, budget);
     expect(budget.isTooLong).toBe(true);
-    const long = new LongRange(versions, request, { keys: 100, bytes: 1e6, looks: 1_000, bytesSeen: 1e6 });
+    const long = new LongRange(versions, request, { keys: 100, bytes: 1e6, keysScanned: 1_000, bytesScanned: 1e6 });
     let steps = 0;
     for (const _ of long.prepare(() => 0)) steps++;
     expect(steps).toBeGreaterThan("countOnly" in more ? 0 : 3);

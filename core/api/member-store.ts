@@ -332,7 +332,7 @@ class WatchBatches implements AsyncIterator<WatchBatch, undefined> {
     for (;;) {
       const step = await this.#reader.next();
       if (step.kind === "events") {
-        this.#wasLarge = step.looks !== undefined || eventsBytes(step.events) >= LARGE_BYTES;
+        this.#wasLarge = step.keysSkipped !== undefined || eventsBytes(step.events) >= LARGE_BYTES;
         if (step.events.length > 0) return { done: false, value: step };
         this.isBusy = true;
         await this.#pause();

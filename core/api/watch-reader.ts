@@ -18,12 +18,12 @@ export interface ReaderOptions {
 }
 
 /**
- * `events`: whole revisions in ascending order, all up to `revision`; empty if a long history was read so far without finding any. `looks`: see
+ * `events`: whole revisions in ascending order, all up to `revision`; empty if a long history was read so far without finding any. `keysSkipped`: see
  * `WatchTake`.
  * `closed`: after `close`. `lost`: the history has been compacted, so read the keys again. The last two are final.
  */
 export type ReaderStep =
-  | { readonly kind: "events"; readonly events: readonly WatchEvent[]; readonly revision: number; readonly looks?: number }
+  | { readonly kind: "events"; readonly events: readonly WatchEvent[]; readonly revision: number; readonly keysSkipped?: number }
   | { readonly kind: "closed" }
   | { readonly kind: "lost"; readonly compactRevision: number };
 

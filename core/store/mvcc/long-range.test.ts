@@ -55,7 +55,7 @@ describe("a long range", () => {
           for (const changes of before) write(store, changes);
           fc.pre(requested.revision <= store.revision);
           const expected = store.range(requested);
-          const long = new LongRange(store, requested, { keys: 2, bytes: 3, looks: 3, bytesSeen: 4 });
+          const long = new LongRange(store, requested, { keys: 2, bytes: 3, keysScanned: 3, bytesScanned: 4 });
           let round = 0;
           const othersWork = (): void => {
             write(store, after[round++ % after.length]!);
@@ -111,7 +111,7 @@ describe("a long range", () => {
 
   test("has slices of limited size", () => {
     const kvs = ["12345", "1", "1", "1", "1", "123", "123"].map((value) => ({ key: value.slice(0, 1), value: value.slice(1) }) as KeyValue);
-    const slices = [...new KeptKeys(kvs, { keys: 3, bytes: 5, looks: 1, bytesSeen: 1 }).slices()].map((slice) => slice.length);
+    const slices = [...new KeptKeys(kvs, { keys: 3, bytes: 5, keysScanned: 1, bytesScanned: 1 }).slices()].map((slice) => slice.length);
     expect(slices).toEqual([1, 3, 3]);
   });
 });
@@ -142,7 +142,7 @@ test("keys that do not exist at the revision are skipped in slices too", () => {
         const before = store.visited;
         const { done, value } = steps.next();
         isDone = done === true;
-        expect(store.visited - before).toBeLessThan(2 * SLICE_LIMITS.looks);
+        expect(store.visited - before).toBeLessThan(2 * SLICE_LIMITS.keysScanned);
         found.push(...(typeof value === "object" ? value : []).map(({ key: name }) => name));
       }
     }

@@ -19,11 +19,11 @@ export interface SliceLimits {
   readonly keys: number;
   readonly bytes: number;
   /** The corresponding limits for keys that are only scanned. */
-  readonly looks: number;
-  readonly bytesSeen: number;
+  readonly keysScanned: number;
+  readonly bytesScanned: number;
 }
 
-export const SLICE_LIMITS: SliceLimits = { keys: 500, bytes: 128 * 1024, looks: 5_000, bytesSeen: 2 * 1024 * 1024 };
+export const SLICE_LIMITS: SliceLimits = { keys: 500, bytes: 128 * 1024, keysScanned: 5_000, bytesScanned: 2 * 1024 * 1024 };
 /** A request that scans more keys, or reads more bytes, is executed in slices. Others take a millisecond or two. */
 export const LOOKS_AT_ONCE = 10_000;
 const BYTES_AT_ONCE = 4 * 1024 * 1024;
@@ -58,7 +58,7 @@ export class KeptKeys implements LongList {
 
   *prepare(sizeOf: SizeOf): Steps {
     yield* this.#kvs.prepare?.() ?? [];
-    for (const slice of slicesOf(this.#kvs.sized?.() ?? this.#kvs, this.#limits.looks, this.#limits.bytesSeen)) {
+    for (const slice of slicesOf(this.#kvs.sized?.() ?? this.#kvs, this.#limits.keysScanned, this.#limits.bytesScanned)) {
       for (const kv of slice) this.size += sizeOf(kv);
       yield;
     }
@@ -157,7 +157,11 @@ export class LongRange implements LongList {
     const request = this.#request;
     const hasFilter = isFiltered(request);
     let left = this.#plan.wanted;
-    for (const visited of this.#visit(Math.min(this.#limits.looks, hasFilter ? Infinity : left), this.#limits.bytesSeen, keysOnly)) {
+    for (const visited of this.#visit(
+      Math.min(this.#limits.keysScanned, hasFilter ? Infinity : left),
+      this.#limits.bytesScanned,
+      keysOnly,
+    )) {
       const slice = (hasFilter ? visited.filter((kv) => passes(kv, request)) : visited).slice(0, left);
       visited.length = 0;
       left -= slice.length;
@@ -195,7 +199,7 @@ export class LongRange implements LongList {
       const slice: KeyValue[] = [];
       let bytes = 0;
       let last: KeyValue | undefined;
-      for (const kv of this.#held.scan(range, { reverse, looksMax: this.#limits.looks, keysOnly })) {
+      for (const kv of this.#held.scan(range, { reverse, looksMax: this.#limits.keysScanned, keysOnly })) {
         last = kv;
         if (!isLive(kv)) break; // the tombstone only reports the scan's progress
         bytes += kv.key.length + kv.value.length;

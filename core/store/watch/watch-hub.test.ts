@@ -122,7 +122,7 @@ describe("take()", () => {
     const revision = put("a");
     const watcher = open("a", { startRevision: 2 });
     const first = watcher.take(MUCH);
-    expect(first).toEqual({ kind: "events", events: [], revision: HISTORY_REVISIONS_MAX + 1, looks: HISTORY_REVISIONS_MAX });
+    expect(first).toEqual({ kind: "events", events: [], revision: HISTORY_REVISIONS_MAX + 1, keysSkipped: HISTORY_REVISIONS_MAX });
     expect(watcher.isSynced()).toBe(false);
     expect(drain(watcher)).toEqual([revision]);
     expect(watcher.isSynced()).toBe(true);
@@ -148,8 +148,8 @@ describe("take()", () => {
     withoutSearch();
     const revision = put("a");
     for (let n = 0; n < 1_000; n++) put("other");
-    expect(open("a", { startRevision: 2 }).take(MUCH)).toMatchObject({ events: [{ kv: { modRevision: revision } }], looks: 1_000 });
-    expect(open("other", { startRevision: 2 }).take(MUCH)).not.toHaveProperty("looks");
+    expect(open("a", { startRevision: 2 }).take(MUCH)).toMatchObject({ events: [{ kv: { modRevision: revision } }], keysSkipped: 1_000 });
+    expect(open("other", { startRevision: 2 }).take(MUCH)).not.toHaveProperty("keysSkipped");
   });
 
   it("reads only the revisions in which a few keys have changed, also of those that are deleted", () => {

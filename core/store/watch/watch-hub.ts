@@ -407,8 +407,8 @@ export class WatchHub {
     const enough = () => examined >= historyLooksMax || revisions >= HISTORY_REVISIONS_MAX || (events.length > 0 && bytes >= bytesMax);
     const batch = (): WatchTake => {
       watcher.isDense = events.length >= Math.max(DENSE, (watcher.next - before) / DENSE);
-      const looks = examined - events.length - looksFor(bytes);
-      return { kind: "events", events, revision: watcher.next - 1, ...(looks >= FEW_KEYS && { looks }) };
+      const keysSkipped = examined - events.length - looksFor(bytes);
+      return { kind: "events", events, revision: watcher.next - 1, ...(keysSkipped >= FEW_KEYS && { keysSkipped }) };
     };
     for (let passed = 0; watcher.next < group.from && !enough();) {
       if (changed !== undefined) {

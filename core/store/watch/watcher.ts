@@ -46,7 +46,7 @@ export type WatchTake =
       /** The next revision's events are incomplete and hold memory until they are delivered: continue this watcher before others. */
       readonly isUnfinished?: true;
       /** Number of non-matching keys scanned in the history. Only set if there were many; the reader should then yield too. */
-      readonly looks?: number;
+      readonly keysSkipped?: number;
     }
   /** The next events were compacted before they were taken. The watcher is closed. */
   | { readonly kind: "compacted"; readonly compactRevision: number };

@@ -31,7 +31,7 @@ const MEMBERS = 3;
 const WATCHES = 6;
 const KEYS_AT_ONCE = 2;
 const BLOCK_BYTES = { min: 1024, max: 8192 };
-const SLICES = { keys: 2, bytes: 50, looks: 3, bytesSeen: 80 };
+const SLICES = { keys: 2, bytes: 50, keysScanned: 3, bytesScanned: 80 };
 const AUTHORS = ["ann", "bob"].map((user) => formatAuthor({ user, token: "", address: "10.0.0.1", request: "" }));
 const SNAPSHOT_CHECK = "snapshots contain the whole state";
 

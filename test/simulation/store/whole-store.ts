@@ -49,7 +49,7 @@ const MANY = 5_000;
 const ALL: KeyRange = { key: "\0" as Bytes, end: "\0" as Bytes };
 const BLOCK_BYTES = { min: 1024, max: 16_384 };
 const KEYS_AT_ONCE = 20;
-const SLICES = { keys: 2, bytes: 20, looks: 3, bytesSeen: 50 };
+const SLICES = { keys: 2, bytes: 20, keysScanned: 3, bytesScanned: 50 };
 const AUTHORS = ["", "ann", "bob", "somebody else"] as Bytes[];
 const PERMITTED = [
   ["b", "bb"],

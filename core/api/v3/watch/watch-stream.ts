@@ -404,7 +404,7 @@ export class WatchStream {
       return this.#takeNotices();
     }
     if (!watch.isUnfinished) this.#row.push(watch);
-    this.#spent += (taken.looks ?? 0) * VERSION_BYTES;
+    this.#spent += (taken.keysSkipped ?? 0) * VERSION_BYTES;
     if (taken.events.length === 0) {
       this.#spent += EMPTY_TURN_BYTES;
       return EMPTY;
