@@ -43,7 +43,7 @@ import { putSchedule, runSchedule } from "./operations/schedule.ts";
 import { directTask } from "./operations/task.ts";
 import { Session, type SessionOptions } from "../core/recipes/session/session.ts";
 import { type Progress, deleteTask, forgetWorker, reportProgress, taskState } from "../core/recipes/queues/task.ts";
-import type { TurnOptions } from "../core/recipes/locks/acquisition.ts";
+import type { AcquireOptions } from "../core/recipes/locks/acquisition.ts";
 import { Client, type ConnectOptions, connect } from "./connect.ts";
 import { Config, type ConfigOptions } from "./config.ts";
 import { Queue, type QueueOptions } from "./queue.ts";
@@ -196,7 +196,7 @@ export class FullClient extends Client {
 
   /** A rendezvous: clients wait until `parties` of them have entered, and then continue together. */
   rendezvous(name: string, parties: number) {
-    return { enter: (options?: TurnOptions) => enterRendezvous(this, name, parties, options) };
+    return { enter: (options?: AcquireOptions) => enterRendezvous(this, name, parties, options) };
   }
 
   /** A topic. Without a codec, its events are text. */
@@ -249,7 +249,7 @@ export class FullClient extends Client {
   /** A leader election. */
   election(name: string) {
     return {
-      campaign: (data: Data, options?: TurnOptions) => campaign(this, name, dataOf(data), options),
+      campaign: (data: Data, options?: AcquireOptions) => campaign(this, name, dataOf(data), options),
       leader: async () => (await electionState(this, name)).leader,
       observe: (signal?: AbortSignal) => observeElection(this, name, signal),
     };
@@ -259,7 +259,7 @@ export class FullClient extends Client {
   runAsLeader(
     name: string,
     work: (leadership: Leadership) => Promise<void>,
-    options?: TurnOptions & { readonly data?: Data },
+    options?: AcquireOptions & { readonly data?: Data },
   ): Promise<void> {
     return runAsLeader(this, name, dataOf(options?.data ?? ""), work, options);
   }

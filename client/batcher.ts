@@ -3,7 +3,7 @@
  * result or error.
  */
 import { type QuorateError, isQuorateError } from "../core/errors.ts";
-import { isPassing, isUnknown } from "../core/recipes/repeat.ts";
+import { isTransient, isUnknown } from "../core/recipes/repeat.ts";
 
 /** Limit of the server. It rejects larger batches. */
 const BATCH_MAX = 128;
@@ -44,7 +44,7 @@ export function batched<T>(send: (messages: readonly string[], repeatable: boole
       if (batch.length > 1) results = await send(messages, repeatable);
     } catch (error) {
       // An invalid call or an oversized batch fails the whole batch without effect. Each call is then sent individually.
-      if (!isQuorateError(error) || isPassing(error) || isUnknown(error)) {
+      if (!isQuorateError(error) || isTransient(error) || isUnknown(error)) {
         for (const { answer } of batch) answer(Promise.reject(error));
         return;
       }
@@ -52,7 +52,7 @@ export function batched<T>(send: (messages: readonly string[], repeatable: boole
     for (const [at, { alone, answer }] of batch.entries()) {
       const result = results[at];
       // A read is retried individually, with the usual attempts and failover. `send` has already retried the writes.
-      const needsRetry = result === undefined || (repeatable && isPassing(result));
+      const needsRetry = result === undefined || (repeatable && isTransient(result));
       answer(needsRetry ? alone() : isQuorateError(result) ? Promise.reject(result) : result);
     }
   };

@@ -22,7 +22,7 @@ export {
 export { type CacheStorage, NearCache, type NearCacheOptions, type SavedCache } from "./near-cache.ts";
 export { type Outcome, isUnknown, outcomeOf } from "./outcome.ts";
 export { type Data, type Guard, Txn, TxnBranch, type TxnDone, type TxnFound, type TxnStep } from "./txn.ts";
-export { type Act, type PresignOptions, type Restriction, attenuate, presign, readToken, revokeToken } from "./tokens.ts";
+export { type AllowedRequest, type PresignOptions, type Restriction, attenuate, presign, readToken, revokeToken } from "./tokens.ts";
 export {
   type ConsumeOptionsOf,
   type NackOptions,
@@ -54,7 +54,7 @@ export type { Duration } from "../core/recipes/durations.ts";
 export { Session, type SessionJson, type SessionOptions } from "../core/recipes/session/session.ts";
 export { Hold, type HoldJson } from "../core/recipes/session/hold.ts";
 export { resumeHold } from "./operations/hold.ts";
-export type { TurnOptions, WaitOptions } from "../core/recipes/locks/acquisition.ts";
+export type { AcquireOptions, WaitOptions } from "../core/recipes/locks/acquisition.ts";
 export { acquireLock, breakLock, queueForLock, releaseLock, resumeLock, tryLock, withLock } from "./operations/lock.ts";
 export {
   type LockEntry,
@@ -151,14 +151,14 @@ export * from "./operations/queue-consume.ts";
 export { Delivery } from "./operations/queue-delivery.ts";
 export { purgeDead, queueState, readGate, redriveDead, removeGate, setGate } from "./operations/queue-upkeep.ts";
 export {
-  type Flying,
+  type InFlightMessage,
   type Peeked,
   type QueueState,
   type RedriveOptions,
   messagesInFlight,
   peekMessages,
 } from "../core/recipes/queues/queue-state.ts";
-export { type Message, type TakeMessagesOptions, type TakenMessages, untilWorthIt } from "../core/recipes/queues/queue-take.ts";
+export { type Message, type TakeMessagesOptions, type TakenMessages, waitForMessages } from "../core/recipes/queues/queue-take.ts";
 export type { Gate } from "../core/recipes/queues/queue-gate.ts";
 export {
   type Instance,
@@ -220,3 +220,4 @@ export { PoolMember } from "./operations/pool-member.ts";
 export { instanceUrl, pickInstance, pickNode } from "./operations/pick.ts";
 export * from "../core/recipes/queues/schedule.ts";
 export { putSchedule, runSchedule } from "./operations/schedule.ts";
+export * from "./deprecated.ts";

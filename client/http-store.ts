@@ -8,7 +8,7 @@
  */
 import { type QuorateError, errConnectionLost, errNoAnswer, errUnreachable, isQuorateError, isReason } from "../core/errors.ts";
 import type { AsOf, Host, WatchRequest } from "../core/recipes/client-port.ts";
-import { isPassing, isUnknown, jittered, requestsFor } from "../core/recipes/repeat.ts";
+import { isTransient, isUnknown, jittered, requestsFor } from "../core/recipes/repeat.ts";
 import { openScope, unlessAborted } from "../core/recipes/scope.ts";
 import { callOf } from "./operations/operation.ts";
 import { callMethods } from "./call-methods.ts";
@@ -80,7 +80,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
         // JavaScript callers may pass null for no token.
         return (typeof token === "function" ? await token() : token) ?? "";
       } catch (error) {
-        if (isQuorateError(error) && !isPassing(error)) throw error; // such as a wrong password
+        if (isQuorateError(error) && !isTransient(error)) throw error; // such as a wrong password
         throw errUnreachable("the source of the token", error); // so nothing was sent
       }
     })();
@@ -134,7 +134,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
       const response = await send(endpoint, call, signal);
       call.decode(await response.text(), response.headers);
     } catch (error) {
-      if (signal.aborted || !isQuorateError(error) || isPassing(error)) throw error; // any other error shows that it serves
+      if (signal.aborted || !isQuorateError(error) || isTransient(error)) throw error; // any other error shows that it serves
     }
   };
   const health = endpoints.count > 1 ? healthChecks(host, endpoints, probe) : undefined;
@@ -181,7 +181,7 @@ export function httpStore({ wire, endpoints, fetch, host, clock, socketBody, tok
           signal?.throwIfAborted();
           const known = isQuorateError(thrown) ? thrown : errConnectionLost(endpoint.url, thrown);
           const error = scope.timedOut() || isAbandoned ? errNoAnswer({ url: endpoint.url }) : known;
-          if (!isPassing(error)) throw error;
+          if (!isTransient(error)) throw error;
           endpoints.failed(endpoint);
           // The next call must not risk another slow failure.
           const isSlow = host.monotonicMs() - sentMs >= OVERDUE_MS;

@@ -7,7 +7,7 @@ import { utf8Decode, utf8Encode } from "../core/bytes/utf8.ts";
 import { type QuorateError, errBadField, errConflict, isReason } from "../core/errors.ts";
 import type { AsOf, CallOptions, ReadOptions, RecipeContext, WatchRequest } from "../core/recipes/client-port.ts";
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
-import { isCompacted, isPassing, jittered } from "../core/recipes/repeat.ts";
+import { isCompacted, isTransient, jittered } from "../core/recipes/repeat.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../core/recipes/requests.ts";
 import { randomLease } from "../core/recipes/session/session.ts";
 import type { KeyRange, KeyValue, LeaseId, Operation } from "../core/store/command.ts";
@@ -221,7 +221,7 @@ export class Keys<T, In = T> {
       } catch (error) {
         if (signal?.aborted) return;
         if (isCompacted(error)) from = undefined;
-        else if (!isPassing(error)) throw error;
+        else if (!isTransient(error)) throw error;
         else await host.sleep(jittered(host, RETRY_MS), signal).catch(() => {}); // aborted
       }
     }

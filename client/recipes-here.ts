@@ -4,7 +4,8 @@ export { acquirePermits, queueForPermits, releasePermits, resumePermits, tryPerm
 export { acquireRead, acquireWrite, downgradeRw, queueForRw, releaseRw, resumeRw, toReader } from "../core/recipes/locks/rwlock.ts";
 export { publish } from "../core/recipes/queues/topic.ts";
 export { enqueue } from "../core/recipes/queues/queue.ts";
-export { takeMessages, untilWorthIt } from "../core/recipes/queues/queue-take.ts";
+// These names are the keys of `Wire.recipes`, which custom wires may use.
+export { takeMessages, waitForMessages as untilWorthIt } from "../core/recipes/queues/queue-take.ts";
 export { acknowledge, extendMessage, rejectMessage } from "../core/recipes/queues/queue-flight.ts";
 export { purgeDead, queueState, redriveDead } from "../core/recipes/queues/queue-state.ts";
 export { readGate, removeGate, setGate } from "../core/recipes/queues/queue-gate.ts";

@@ -8,7 +8,7 @@ import { timeAt } from "./store-clock.ts";
 import { refusalIn } from "./v1.ts";
 
 export { TOKEN_VERBS } from "../core/tokens/scope.ts";
-export { type Act, type Restriction, attenuate, isScopedToken, readToken } from "../core/tokens/scoped-token.ts";
+export { type AllowedRequest, type Restriction, attenuate, isScopedToken, readToken } from "../core/tokens/scoped-token.ts";
 
 export interface PresignOptions {
   /** A scoped token that permits the request. */

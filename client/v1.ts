@@ -4,7 +4,7 @@
  */
 import { type ErrorCode, QuorateError, isQuorateError } from "../core/errors.ts";
 import type { AsOf, Host, ReadOptions } from "../core/recipes/client-port.ts";
-import { isPassing, isUnknown } from "../core/recipes/repeat.ts";
+import { isTransient, isUnknown } from "../core/recipes/repeat.ts";
 import { unlessAborted } from "../core/recipes/scope.ts";
 import type { RangeResult, TxnRequest, TxnResult } from "../core/store/command.ts";
 import { answerIn, callOf, minRevisionOf, pathWith } from "./operations/operation.ts";
@@ -110,7 +110,7 @@ function methodsOf(store: ActingStore, host: Host): ReturnType<NonNullable<HttpW
 
 /** Whether a call was refused without an effect, and may succeed a moment later. */
 function isRefusedForNow(result: unknown): result is QuorateError {
-  return isPassing(result) && !isUnknown(result);
+  return isTransient(result) && !isUnknown(result);
 }
 
 interface LeaseMessage {

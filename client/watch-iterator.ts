@@ -4,7 +4,7 @@
  */
 import { type QuorateError, isQuorateError } from "../core/errors.ts";
 import type { Host, WatchBatch, WatchRequest } from "../core/recipes/client-port.ts";
-import { isPassing, jittered } from "../core/recipes/repeat.ts";
+import { isTransient, jittered } from "../core/recipes/repeat.ts";
 import { openScope } from "../core/recipes/scope.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
 import { linesOf } from "./lines.ts";
@@ -120,9 +120,9 @@ export function watchIterator(
         } catch (error) {
           // Errors that do not come from the store mean that the connection broke, or was silent for too long.
           if (signal.aborted) throw error;
-          failed = isPassing(error);
+          failed = isTransient(error);
           report(false);
-          if (isQuorateError(error) && !isPassing(error) && !connection.signal.aborted && (renewed || !(renewed = renews(error))))
+          if (isQuorateError(error) && !isTransient(error) && !connection.signal.aborted && (renewed || !(renewed = renews(error))))
             throw error;
         } finally {
           connection.close();

@@ -11,7 +11,7 @@ import { etcdWire } from "../client/etcd.ts";
 import { v1Wire } from "../client/v1.ts";
 import type { Call, HttpWire } from "../client/wire.ts";
 import { type Bytes, EMPTY, ZERO } from "../core/bytes/bytes.ts";
-import { isPassing } from "../core/recipes/repeat.ts";
+import { isTransient } from "../core/recipes/repeat.ts";
 import { STORE } from "./base.ts";
 import { percentOf } from "./key-value.ts";
 import { OneForAll } from "./parts/one-for-all.ts";
@@ -180,7 +180,7 @@ async function whoAnswers(signal: AbortSignal): Promise<readonly Answering[]> {
     ({ members: lastListed } = await send<{ readonly members: readonly Listed[] }>(MEMBER_LIST, signal));
   } catch (error) {
     // Perhaps only the leader was asked, and it is gone. The others may respond all the same.
-    if (lastListed.length === 0 || !isPassing(error)) throw error;
+    if (lastListed.length === 0 || !isTransient(error)) throw error;
     failure = error as Error;
   }
   const members = lastListed;

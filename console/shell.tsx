@@ -1,6 +1,6 @@
 /** The frame around every page: navigation, connection status, unsaved changes, appearance, read-only mode and sign-in. */
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { isPassing } from "../core/recipes/repeat.ts";
+import { isTransient } from "../core/recipes/repeat.ts";
 import { isLeaderless, lookForMembers } from "./api.ts";
 import { PAGE_GROUPS, pageAt } from "./pages.ts";
 import { DraftLinks } from "./parts/editor/draft-links.tsx";
@@ -121,7 +121,7 @@ function Header({ current, onGoTo, onHelp }: HeaderProps) {
 
 /** A member that refuses a request is still reachable. */
 function stateOf({ value, error }: Polled<unknown>): keyof typeof STATES {
-  if (error !== undefined) return isPassing(error) ? "lost" : "live";
+  if (error !== undefined) return isTransient(error) ? "lost" : "live";
   if (isLeaderless.value) return "leaderless";
   return value === undefined ? "connecting" : "live";
 }

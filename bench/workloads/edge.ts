@@ -72,7 +72,7 @@ export async function edge({ progress }: { readonly progress: Progress }): Promi
       await atOnce("a message each", async (q, signal) => {
         if ((await q.queue("all").take({ wait: "30s", signal })).length !== 1) throw new Error("it got no message");
       });
-      const rule = { limit: FUNCTIONS, per: "1h", patience: "30s" };
+      const rule = { limit: FUNCTIONS, per: "1h", timeout: "30s" };
       await atOnce(`the same limit of ${FUNCTIONS}`, async (q, signal) => {
         if (!(await q.limiter("all", rule).take("me", 1, signal)).ok) throw new Error("it was refused below the limit");
       });

@@ -13,7 +13,7 @@ import { milliseconds } from "../../core/recipes/durations.ts";
 import type { Hold, Place } from "../../core/recipes/session/hold.ts";
 import { within } from "../../core/recipes/scope.ts";
 import { Session, checkLease, leaseFor } from "../../core/recipes/session/session.ts";
-import type { LeaveOptions, Ticket, TurnOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
+import type { LeaveOptions, Ticket, AcquireOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import type { Call, ActingStore } from "../wire.ts";
 import { type Query, callOf, inTime, pathWith } from "./operation.ts";
@@ -64,7 +64,7 @@ export function takeTurn<Held extends Hold>(
   context: RecipeContext,
   store: ActingStore,
   resource: Turn<Held>,
-  options: TurnOptions,
+  options: AcquireOptions,
 ): Promise<Held> {
   return waitFor(context, store, resource, options, false) as Promise<Held>;
 }
@@ -74,7 +74,7 @@ export function queueTurn<Held extends Hold, Waiting extends Ticket>(
   context: RecipeContext,
   store: ActingStore,
   resource: Turn<Held>,
-  options: TurnOptions,
+  options: AcquireOptions,
 ): Promise<Held | Waiting> {
   return inTime(context, options, (given) => waitFor(context, store, resource, given, true)) as Promise<Held | Waiting>;
 }
@@ -83,7 +83,7 @@ async function waitFor<Held extends Hold>(
   context: RecipeContext,
   store: ActingStore,
   resource: Turn<Held>,
-  options: TurnOptions,
+  options: AcquireOptions,
   staysQueued: boolean,
 ): Promise<Held | Ticket> {
   const { session, id, signal, wait } = options;

@@ -4,8 +4,8 @@ import { isReason } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Candidature, Leadership } from "../../core/recipes/locks/election.ts";
 import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
-import { isPassing } from "../../core/recipes/repeat.ts";
-import type { LeaveOptions, TurnOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
+import { isTransient } from "../../core/recipes/repeat.ts";
+import type { LeaveOptions, AcquireOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import { act, callOf, inTime, pathWith } from "./operation.ts";
 import { requestId } from "./request-id.ts";
@@ -26,7 +26,7 @@ function resourceOf(name: string, body?: Bytes): Turn<Leadership> {
  * already has.
  * @throws QuorateError `held` on timeout, `sessionLost`, `badField`; the signal's reason
  */
-export function campaign(context: RecipeContext, name: string, value: Bytes, options: TurnOptions = {}): Promise<Leadership> {
+export function campaign(context: RecipeContext, name: string, value: Bytes, options: AcquireOptions = {}): Promise<Leadership> {
   return inTime(context, options, (given) =>
     act("campaign", [context, name, value, given], (store) => takeTurn(context, store, resourceOf(name, value), given)),
   );
@@ -37,7 +37,7 @@ export function queueForElection(
   context: RecipeContext,
   name: string,
   value: Bytes,
-  options: TurnOptions = {},
+  options: AcquireOptions = {},
 ): Promise<Leadership | Candidature> {
   return act("queueForElection", [context, name, value, options], (store) => queueTurn(context, store, resourceOf(name, value), options));
 }
@@ -80,7 +80,7 @@ export async function runAsLeader(
   name: string,
   value: Bytes,
   work: (leadership: Leadership) => Promise<void>,
-  options: Pick<TurnOptions, "ttl" | "signal"> = {},
+  options: Pick<AcquireOptions, "ttl" | "signal"> = {},
 ): Promise<void> {
   const { host } = context;
   const { signal } = options;
@@ -105,7 +105,7 @@ export async function runAsLeader(
 }
 
 function nullIfTransient(error: unknown): null {
-  if (isPassing(error) || isReason(error, "sessionLost")) return null;
+  if (isTransient(error) || isReason(error, "sessionLost")) return null;
   throw error;
 }
 

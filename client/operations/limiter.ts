@@ -1,9 +1,9 @@
 /** A rate limiter that can reserve tokens in blocks to save requests, and has a fallback for when the store is unavailable. */
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
-import { type Duration, milliseconds } from "../../core/recipes/durations.ts";
+import { type Duration, milliseconds, timeoutOption } from "../../core/recipes/durations.ts";
 import { type Arrival, type Rule, rateOf, take } from "../../core/recipes/counters/gcra.ts";
 import { checkCount } from "../../core/recipes/counters/limit.ts";
-import { isPassing } from "../../core/recipes/repeat.ts";
+import { isTransient } from "../../core/recipes/repeat.ts";
 import { takeFromLimit } from "./limit.ts";
 
 /** Maximum number of subjects that are remembered in memory. */
@@ -17,7 +17,9 @@ export interface LimiterOptions extends Partial<Rule> {
   readonly for?: Duration | undefined;
   /** Fallback while the store is unavailable. A `local` rule applies to this process alone. Default `"deny"`. */
   readonly onError?: "allow" | "deny" | { readonly local: Rule } | undefined;
-  /** How long to try to reach the store. Default 1 s. */
+  /** How long to try to reach the store before `onError` applies. Default 1 s. */
+  readonly timeout?: Duration | undefined;
+  /** @deprecated Use `timeout`. */
   readonly patience?: Duration | undefined;
 }
 
@@ -58,7 +60,7 @@ export class Limiter {
     if (options.reserve !== undefined) checkCount(options.reserve, "reserve");
     this.#rule = limit === undefined || per === undefined ? undefined : { limit, per, burst };
     this.#forMs = milliseconds(options.for ?? "1s", "for");
-    this.#timeoutMs = milliseconds(options.patience ?? "1s", "patience");
+    this.#timeoutMs = timeoutOption(options, 1_000);
     if (this.#rule !== undefined) rateOf(this.#rule);
     if (typeof onError === "object") rateOf(onError.local);
   }
@@ -113,7 +115,7 @@ export class Limiter {
       if (taken > n) remember(this.#blocks, subject, { left: taken - n, untilMs: sentMs + this.#forMs, beyond: remaining });
       return { ok, remaining: remaining + Math.max(taken - n, 0), retryAfterMs, by: "store" };
     } catch (error) {
-      if (!isPassing(error)) throw error;
+      if (!isTransient(error)) throw error;
       return this.#withoutStore(subject, n);
     }
   }

@@ -108,9 +108,9 @@ function whileEmpty(
 ): Promise<void> {
   const { host } = context;
   const wait = until === Infinity ? undefined : Math.max(0, until - host.monotonicMs());
-  const untilWorthIt = (over: AbortSignal): Promise<void> =>
+  const waitForMessages = (over: AbortSignal): Promise<void> =>
     repeat(context, () => act("untilWorthIt", [context, name, taken, over], async () => {}), { signal: over, until });
-  return within(host, [signal], wait, untilWorthIt, () => {});
+  return within(host, [signal], wait, waitForMessages, () => {});
 }
 
 type Taking = TakenMessages & { readonly afterMs: number };

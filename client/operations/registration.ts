@@ -11,7 +11,7 @@ import { cleanUp } from "../../core/recipes/clean-up.ts";
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
 import type { RegisterOptions, Registered, Seat } from "../../core/recipes/registry/registration.ts";
-import { REFUSED_MS, isPassing, repeat } from "../../core/recipes/repeat.ts";
+import { REFUSED_MS, isTransient, repeat } from "../../core/recipes/repeat.ts";
 import { oneKey } from "../../core/recipes/requests.ts";
 import { type Value, randomSecret, rosterKey } from "../../core/recipes/registry/registry.ts";
 import { openScope } from "../../core/recipes/scope.ts";
@@ -90,7 +90,7 @@ export class Registration {
       );
     } catch (error) {
       // The registration may have succeeded anyway. If this fails too, the entry expires.
-      if (isPassing(error) || signal?.aborted) await cleanUp(context, leave(context, target, id));
+      if (isTransient(error) || signal?.aborted) await cleanUp(context, leave(context, target, id));
       throw error;
     }
   }
@@ -147,7 +147,7 @@ export class Registration {
       try {
         await leave(this.#context, this.#target, this.#session.id);
       } catch (error) {
-        if (!isPassing(error)) throw error;
+        if (!isTransient(error)) throw error;
       }
     });
   }
@@ -217,7 +217,7 @@ export class Registration {
         });
       } catch (error) {
         if (over.aborted) return;
-        if (!isPassing(error) && !isReason(error, "sessionLost")) return this.#lose(error as QuorateError);
+        if (!isTransient(error) && !isReason(error, "sessionLost")) return this.#lose(error as QuorateError);
         await host.sleep(RETRY_MS + 4 * host.randomBytes(1)[0]!, over).catch(() => {});
       }
     }

@@ -6,7 +6,7 @@ import { segmentOf } from "../../core/recipes/names.ts";
 import { type Met, type RendezvousTicket, errIncomplete, errOthersInside, isMet } from "../../core/recipes/locks/rendezvous.ts";
 import { within } from "../../core/recipes/scope.ts";
 import { Session, checkLease, leaseFor } from "../../core/recipes/session/session.ts";
-import type { TurnOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
+import type { AcquireOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import { act, actingStore, answerIn, callOf, inTime, pathWith } from "./operation.ts";
 import { requestId } from "./request-id.ts";
@@ -55,7 +55,7 @@ export async function enterRendezvous(
   context: RecipeContext,
   name: string,
   parties: number,
-  options: TurnOptions = {},
+  options: AcquireOptions = {},
 ): Promise<Rendezvous> {
   const met = await inTime(context, options, (given) =>
     act("enterRendezvous", [context, name, parties, given], async (store) => {
@@ -72,7 +72,7 @@ export async function queueForRendezvous(
   context: RecipeContext,
   name: string,
   parties: number,
-  options: TurnOptions = {},
+  options: AcquireOptions = {},
 ): Promise<Rendezvous | RendezvousTicket> {
   const found = await inTime(context, options, (given) =>
     act("queueForRendezvous", [context, name, parties, given], (store) => enter(context, store, name, parties, given, false)),
@@ -103,7 +103,7 @@ function enter(
   store: ActingStore,
   name: string,
   parties: number,
-  options: TurnOptions,
+  options: AcquireOptions,
   leaves: boolean,
 ): Promise<Met | RendezvousTicket> {
   const { session, id, signal } = options;

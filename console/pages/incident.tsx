@@ -5,7 +5,7 @@
 import { useRef } from "preact/hooks";
 import { type Incident as Report, type IncidentMember, aheadText, incidentText, stillText } from "../../client/incident.ts";
 import { KINDS } from "../../core/recipes/locks/holders.ts";
-import { isPassing } from "../../core/recipes/repeat.ts";
+import { isTransient } from "../../core/recipes/repeat.ts";
 import { type ApiCall, send } from "../api.ts";
 import { STORE } from "../base.ts";
 import { placeNamed } from "../key-value.ts";
@@ -62,7 +62,7 @@ export function Incident() {
   if (report === undefined && error === undefined) return insteadOf({}, "the report") ?? null;
   return (
     <>
-      {error !== undefined && (isPassing(error) ? <Silence sinceMs={heardMs.current} /> : <Failure error={error} />)}
+      {error !== undefined && (isTransient(error) ? <Silence sinceMs={heardMs.current} /> : <Failure error={error} />)}
       {report !== undefined && (
         <>
           {error === undefined ? (

@@ -66,3 +66,11 @@ export function holdTtlSeconds(ttl: Duration = "15s", longest: LongestTtl = "1h"
     throw errBadField("ttl", `ttl must be from 2s to ${longest}; it is ${JSON.stringify(ttl)}`);
   return Math.ceil(ms / 1_000);
 }
+
+/** Converts the option `timeout`, or its deprecated alias, to milliseconds. @throws QuorateError `badField` */
+export function timeoutOption(
+  { timeout, patience }: Partial<Record<"timeout" | "patience", Duration | undefined>>,
+  defaultMs: number,
+): number {
+  return timeout === undefined ? milliseconds(patience ?? defaultMs, "patience") : milliseconds(timeout, "timeout");
+}

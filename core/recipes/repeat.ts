@@ -25,7 +25,9 @@ export const REFUSED_MS = 5_000;
 export interface RepeatOptions extends CallOptions {
   /** Deadline for retries, on the host's monotonic clock. Default: 5 s from now. Infinity: until the store responds. */
   readonly until?: number | undefined;
-  /** Whether an error is transient, and so is retried. Default: connection, timeout and availability errors. */
+  /** Whether to retry after this error. Default: after transient errors. */
+  readonly shouldRetry?: (error: unknown) => boolean;
+  /** @deprecated Use `shouldRetry`. */
   readonly isPassing?: (error: unknown) => boolean;
 }
 
@@ -47,7 +49,7 @@ interface RequestCount {
 const REQUEST_COUNT = /* @__PURE__ */ Symbol.for("quorate.requestCount");
 
 /** Whether an error is transient, so that a retry may succeed. */
-export function isPassing(error: unknown): boolean {
+export function isTransient(error: unknown): boolean {
   return isQuorateError(error) && TRANSIENT.has(error.reason);
 }
 
@@ -71,7 +73,7 @@ export async function repeat<T>(
   attempt: (isAgain: boolean) => Promise<T>,
   options: RepeatOptions = {},
 ): Promise<T> {
-  const { signal, until = host.monotonicMs() + TIMEOUT_MS, isPassing: shouldRetry = isPassing } = options;
+  const { signal, until = host.monotonicMs() + TIMEOUT_MS, shouldRetry = options.isPassing ?? isTransient } = options;
   let requests = 0;
   /** A later refusal does not show that this attempt had no effect. */
   let unknown: QuorateError | undefined;

@@ -6,7 +6,7 @@
 import { type Bytes, EMPTY, ZERO } from "../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../bytes/utf8.ts";
 import { errBadField } from "../errors.ts";
-import type { Act, VerifiedToken } from "./scoped-token.ts";
+import type { AllowedRequest, VerifiedToken } from "./scoped-token.ts";
 
 /**
  * How a request changes keys. This distinguishes the verbs of a recipe: a queue's producer appends keys, and a consumer deletes them.
@@ -90,7 +90,7 @@ export class Scope {
   /** The entries of each restriction. Tokens with equal entries have the same permissions. */
   readonly entries: readonly (readonly string[])[];
   readonly #blocks: readonly (readonly Grant[])[];
-  readonly #requests: readonly Act[];
+  readonly #requests: readonly AllowedRequest[];
   readonly #notBefore: number;
   readonly #expires: number;
 
@@ -114,7 +114,7 @@ export class Scope {
   }
 
   /** Whether the token is valid for this request. @param request undefined if requests cannot be distinguished by method and path */
-  allowsAct(request: Act | undefined): boolean {
+  allowsAct(request: AllowedRequest | undefined): boolean {
     return this.#requests.every((one) => request !== undefined && one.method === request.method && one.path === request.path);
   }
 

@@ -20,10 +20,10 @@ export interface Restriction {
   readonly exp?: number;
   readonly nbf?: number;
   /** Restricts the token to one request: this method, and this path with its query. */
-  readonly act?: Act;
+  readonly act?: AllowedRequest;
 }
 
-export interface Act {
+export interface AllowedRequest {
   readonly method: string;
   readonly path: string;
 }
@@ -163,7 +163,7 @@ function isStringArray(value: unknown): value is readonly string[] {
   return Array.isArray(value) && value.every((one) => typeof one === "string");
 }
 
-function isAllowedRequest(value: unknown): value is Act {
+function isAllowedRequest(value: unknown): value is AllowedRequest {
   const { method, path, ...rest } = (value ?? {}) as Record<string, unknown>;
   return typeof method === "string" && typeof path === "string" && path.startsWith("/") && Object.keys(rest).length === 0;
 }

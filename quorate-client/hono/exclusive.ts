@@ -5,7 +5,7 @@ import { cleanUp } from "../../core/recipes/clean-up.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
 import { nameFrom } from "../digest.ts";
 import { releaseAfterBody } from "./held-stream.ts";
-import { type ClientOf, type ReachOptions, clientFor, patienceMs, reach, refusal } from "./reach.ts";
+import { type ClientOf, type ReachOptions, clientFor, storeTimeoutMs, reach, refusal } from "./reach.ts";
 
 export interface ExclusiveOptions extends ReachOptions {
   /** How long a request waits for the lock before it fails with 423. Default 10 s. */
@@ -32,7 +32,7 @@ export function exclusive(
     if (hold === undefined) return next();
     c.set("hold", hold);
     let releasing: Promise<void> | undefined;
-    const release = (): Promise<void> => (releasing ??= cleanUp(q, hold.release(), patienceMs(options)));
+    const release = (): Promise<void> => (releasing ??= cleanUp(q, hold.release(), storeTimeoutMs(options)));
     try {
       await unlessLost(hold, next());
       await releaseAfterBody(c, q, hold, release);
@@ -58,7 +58,7 @@ async function acquire(q: Client, lock: string, waitMs: number, options: Exclusi
     if (found === undefined || "fence" in found) return found;
     throw refusal(423, "another request is in progress");
   } finally {
-    if (found === undefined || !("fence" in found)) await cleanUp(q, releaseLock(q, lock, first.lease), patienceMs(options));
+    if (found === undefined || !("fence" in found)) await cleanUp(q, releaseLock(q, lock, first.lease), storeTimeoutMs(options));
   }
 }
 

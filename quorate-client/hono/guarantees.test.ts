@@ -204,7 +204,7 @@ describe("exclusive", () => {
 test("fromContext works with bindings but no execution context", async () => {
   vi.stubGlobal("fetch", store.client().network.fetch);
   onTestFinished(() => void vi.unstubAllGlobals());
-  const options = { patience: "1m" };
+  const options = { timeout: "1m" };
   const app = new Hono().use(
     config(fromContext, "web", {}, options),
     exclusive(fromContext, "one", options),

@@ -99,8 +99,8 @@ describe("idempotent", () => {
     expect(runs).toEqual(["10", "20"]);
   });
 
-  test("does not store a response that keeps() rejects, and reports an oversized one", async () => {
-    const app = appWith({ keeps: ({ status }) => status !== 201 });
+  test("does not store a response that shouldStore() rejects, and reports an oversized one", async () => {
+    const app = appWith({ shouldStore: ({ status }) => status !== 201 });
     await store.run(pay(app, "a"));
     await store.run(pay(app, "a"));
     expect(runs).toHaveLength(2);
@@ -205,7 +205,7 @@ describe("idempotent", () => {
   });
 
   test("delays a response by at most its timeout if the store hangs after the handler", async () => {
-    const app = appWith({ patience: "1s" }, async () => client.network.partition());
+    const app = appWith({ timeout: "1s" }, async () => client.network.partition());
     expect((await store.run(pay(app, "a"))).status).toBe(201);
     expect(store.time.now).toBeLessThan(1_100);
   });
@@ -322,13 +322,13 @@ describe("exclusive", () => {
 
   test("does not run the handler if the lock expired before the grant arrived", async () => {
     let runs = 0;
-    const app = new Hono().get("/", exclusive(client.q, "one", { ttl: "2s", patience: "1m" }), (c) => c.text(`${++runs}`));
+    const app = new Hono().get("/", exclusive(client.q, "one", { ttl: "2s", timeout: "1m" }), (c) => c.text(`${++runs}`));
     client.network.latencyMs = () => 2_200;
     expect([(await store.run((async () => app.request("/"))())).status, runs]).toEqual([503, 0]);
   });
 
   test("delays a response by at most its timeout if the store hangs after the handler", async () => {
-    const app = new Hono().get("/", exclusive(client.q, "one", { patience: "1s" }), (c) => (client.network.partition(), c.text("done")));
+    const app = new Hono().get("/", exclusive(client.q, "one", { timeout: "1s" }), (c) => (client.network.partition(), c.text("done")));
     expect(await (await store.run((async () => app.request("/"))())).text()).toBe("done");
     expect(store.time.now).toBeLessThan(1_100);
   });

@@ -6,7 +6,7 @@
  */
 import type { Client } from "../../client/client.ts";
 import { isReason } from "../../core/errors.ts";
-import { isPassing, jittered, repeat } from "../../core/recipes/repeat.ts";
+import { isTransient, jittered, repeat } from "../../core/recipes/repeat.ts";
 import { type SharedLease, withSharedLease } from "../../core/recipes/session/shared-lease.ts";
 
 /** The properties in which a retry must match the first request. */
@@ -94,7 +94,7 @@ export class IdempotencyRecord {
         await this.#replaceClaim(this.#claim, signal);
         delayMs = intervalMs;
       } catch (error) {
-        delayMs = isPassing(error) ? jittered(host, RETRY_MS) : intervalMs;
+        delayMs = isTransient(error) ? jittered(host, RETRY_MS) : intervalMs;
         // A full store refuses writes, but renews leases.
         if (isReason(error, "noSpace") && this.#claimLease) await store.keepAlive(this.#claimLease, { signal }).catch(() => {});
       }
@@ -135,7 +135,7 @@ export class IdempotencyRecord {
     try {
       await this.#replaceClaim({ ...this.#claim, response });
     } catch (error) {
-      if (isPassing(error)) throw error;
+      if (isTransient(error)) throw error;
       // The store may accept only smaller values. Recording that the work was done is enough to prevent a second run.
       await this.#replaceClaim({ ...this.#claim, response: { status: response.status, headers: [], body: null } });
     }

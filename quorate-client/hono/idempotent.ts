@@ -11,16 +11,18 @@ import type { Context, MiddlewareHandler } from "hono";
 import type { Duration } from "../../client/client.ts";
 import { type Bytes, fromUint8Array, toUint8Array } from "../../core/bytes/bytes.ts";
 import { cleanUp } from "../../core/recipes/clean-up.ts";
-import { milliseconds } from "../../core/recipes/durations.ts";
+import { milliseconds, timeoutOption } from "../../core/recipes/durations.ts";
 import { sharedLeaseFor } from "../../core/recipes/session/shared-lease.ts";
 import { digest } from "../digest.ts";
 import { credentialsIn } from "./credentials.ts";
 import { type Fingerprint, IdempotencyRecord, type Stored, type StoredResponse } from "./idempotency-record.ts";
-import { type ClientOf, type ReachOptions, atMost, clientFor, patienceMs, reach, refusal } from "./reach.ts";
+import { type ClientOf, type ReachOptions, atMost, clientFor, storeTimeoutMs, reach, refusal } from "./reach.ts";
 import { recordResponse } from "./recorded-response.ts";
 
 export interface IdempotentOptions extends ReachOptions {
   /** Minimum retention of stored responses. Default 1 day. */
+  readonly retention?: Duration | undefined;
+  /** @deprecated Use `retention`. */
   readonly keep?: Duration | undefined;
   /**
    * How long, at least, a key stays blocked after the instance that ran its request has died. Then the request can run again. Default 30 s,
@@ -35,6 +37,8 @@ export interface IdempotentOptions extends ReachOptions {
    */
   readonly owner?: ((c: Context) => string) | undefined;
   /** Whether to store a response. Otherwise a retry runs the handler again. Default: all except errors with `Retry-After`. */
+  readonly shouldStore?: ((response: Response) => boolean) | undefined;
+  /** @deprecated Use `shouldStore`. */
   readonly keeps?: ((response: Response) => boolean) | undefined;
   /** Prefix of the keys in the store. Default: `idempotent/`. */
   readonly prefix?: string | undefined;
@@ -48,8 +52,9 @@ const SAVE_MS = 10_000;
 
 /** Creates middleware that runs each request with an `Idempotency-Key` once. */
 export function idempotent(client: ClientOf, options: IdempotentOptions = {}): MiddlewareHandler {
-  const { keep = "1d", ttl = "30s", required = false, owner, keeps = isFinal, prefix = "idempotent/" } = options;
-  const leases = { claim: sharedLeaseFor(milliseconds(ttl, "ttl")), response: sharedLeaseFor(milliseconds(keep, "keep")) };
+  const { retention, ttl = "30s", required = false, owner, shouldStore = options.keeps ?? isFinal, prefix = "idempotent/" } = options;
+  const retentionMs = retention === undefined ? milliseconds(options.keep ?? "1d", "keep") : milliseconds(retention, "retention");
+  const leases = { claim: sharedLeaseFor(milliseconds(ttl, "ttl")), response: sharedLeaseFor(retentionMs) };
   // Anonymous visitors look alike, and must not be given the same session.
   const isReplayed = ([name]: readonly [string, string]): boolean => owner !== undefined || name !== "set-cookie";
   return async (c, next) => {
@@ -78,13 +83,13 @@ export function idempotent(client: ClientOf, options: IdempotentOptions = {}): M
     q.host.background(record.keepAlive());
     try {
       await next();
-      if (!keeps(c.res)) return void (await atMost(q, patienceMs(options), record.release()));
+      if (!shouldStore(c.res)) return void (await atMost(q, storeTimeoutMs(options), record.release()));
     } catch (error) {
       record.abandon();
       throw error;
     }
     const head = { status: c.res.status, headers: [...c.res.headers].filter(isReplayed) };
-    const saveMs = q.host.carriesOn || options.patience !== undefined ? patienceMs(options) : SAVE_MS;
+    const saveMs = q.host.carriesOn ? storeTimeoutMs(options) : timeoutOption(options, SAVE_MS);
     await recordResponse(c, q, (body) => atMost(q, saveMs, record.save({ ...head, body })));
   };
 }

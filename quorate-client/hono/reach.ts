@@ -3,8 +3,8 @@ import type { Context } from "hono";
 import { HTTPException } from "hono/http-exception";
 import { type Client, type ConnectOptions, type Duration, fromEnv, isQuorateError } from "../../client/client.ts";
 import { isReason } from "../../core/errors.ts";
-import { milliseconds } from "../../core/recipes/durations.ts";
-import { isPassing } from "../../core/recipes/repeat.ts";
+import { timeoutOption } from "../../core/recipes/durations.ts";
+import { isTransient } from "../../core/recipes/repeat.ts";
 import { openScope, unlessAborted, within } from "../../core/recipes/scope.ts";
 
 /** A client, or a function that returns the one for a request, such as `fromContext`. */
@@ -13,7 +13,9 @@ export type ClientOf = Client | ((c: Context) => Client);
 export interface ReachOptions {
   /** Fallback while the store is unavailable: `"deny"` responds with 503, `"allow"` runs the handler without this middleware. */
   readonly onError?: "allow" | "deny" | undefined;
-  /** How long to try to reach the store. Default 2 s. */
+  /** How long to try to reach the store before `onError` applies. Default 2 s. */
+  readonly timeout?: Duration | undefined;
+  /** @deprecated Use `timeout`. */
   readonly patience?: Duration | undefined;
 }
 
@@ -67,13 +69,13 @@ export async function reach<T>(
   call: (signal: AbortSignal) => Promise<T>,
   { signal, waitMs = 0, cleansUp = false }: StoreCallOptions = {},
 ): Promise<T | undefined> {
-  const timeoutMs = patienceMs(options) + waitMs;
-  const scope = openScope(host, [signal], timeoutMs - (cleansUp ? patienceMs(options) * CLEAN_UP_FRACTION : 0));
+  const timeoutMs = storeTimeoutMs(options) + waitMs;
+  const scope = openScope(host, [signal], timeoutMs - (cleansUp ? storeTimeoutMs(options) * CLEAN_UP_FRACTION : 0));
   try {
     const pending = call(scope.signal);
     return await (cleansUp ? within(host, [], timeoutMs, (deadline) => unlessAborted(pending, deadline)) : pending);
   } catch (error) {
-    const isUnavailable = scope.timedOut() || isPassing(error) || isUnresponsive(error);
+    const isUnavailable = scope.timedOut() || isTransient(error) || isUnresponsive(error);
     if (isUnavailable && options.onError === "allow") return undefined;
     // A grant that expired before it arrived fails even with "allow", because another request may hold the lock.
     if (!isUnavailable && !isReason(error, "sessionLost")) throw error;
@@ -84,8 +86,8 @@ export async function reach<T>(
 }
 
 /** How long to try to reach the store. */
-export function patienceMs({ patience = "2s" }: ReachOptions): number {
-  return milliseconds(patience, "patience");
+export function storeTimeoutMs(options: ReachOptions): number {
+  return timeoutOption(options, 2_000);
 }
 
 /** Whether the store did not respond to a lock request, or cannot reach the token issuer. */

@@ -3,7 +3,7 @@ import { type Client, Limiter, type LimiterOptions, resetLimit } from "../../cli
 import { errBadField, errUnsupported } from "../../core/errors.ts";
 import { nameFrom } from "../digest.ts";
 
-export type RateLimitStoreOptions = Pick<LimiterOptions, "onError" | "patience" | "reserve" | "for">;
+export type RateLimitStoreOptions = Pick<LimiterOptions, "onError" | "timeout" | "patience" | "reserve" | "for">;
 
 /** The options of hono-rate-limiter that its store has to know. */
 export interface RateLimitSettings {

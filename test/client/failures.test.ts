@@ -133,11 +133,11 @@ describe("while the store does not answer", () => {
     expect((await failing((q) => q.tryLock("a"), hang)).error).toMatchObject({ reason: "timeout" });
   });
 
-  test("a limiter decides by itself after its patience, also for several calls at once", async () => {
+  test("a limiter decides by itself after its timeout, also for several calls at once", async () => {
     const { store, q, network } = await started();
     hang(network);
     const from = store.time.now;
-    const limiter = q.limiter("a", { limit: 9, per: "1m", reserve: 5, patience: "1s", onError: "allow" });
+    const limiter = q.limiter("a", { limit: 9, per: "1m", reserve: 5, timeout: "1s", onError: "allow" });
     const answers = await store.run(Promise.all(Array.from({ length: 5 }, () => limiter.take("me"))));
     expect(answers.map(({ ok, by }) => [ok, by])).toEqual(answers.map(() => [true, "error"]));
     expect(store.time.now - from).toBeLessThanOrEqual(1_000);

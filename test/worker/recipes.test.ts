@@ -49,8 +49,8 @@ describe.skipIf(workerd === undefined)(`recipes at a Durable Object, seed ${SEED
       try {
         return await act();
       } catch (error) {
-        const isPassing = isLoss(error) || isUnknown(error) || (isQuorateError(error) && error.code === "unavailable");
-        if (!isPassing || attempt === ATTEMPTS_MAX) throw new Error(`${name}, attempt ${attempt}`, { cause: error });
+        const isTransient = isLoss(error) || isUnknown(error) || (isQuorateError(error) && error.code === "unavailable");
+        if (!isTransient || attempt === ATTEMPTS_MAX) throw new Error(`${name}, attempt ${attempt}`, { cause: error });
         await new Promise((resolve) => setTimeout(resolve, 100));
       }
     }

@@ -1,6 +1,6 @@
 /** State of the cluster. Each member is asked separately, so that one that does not respond is noticed. */
 import { errNoLeader, isQuorateError } from "../../../core/errors.ts";
-import { isPassing } from "../../../core/recipes/repeat.ts";
+import { isTransient } from "../../../core/recipes/repeat.ts";
 import { MEMBER_LIST, addressesOf, ask, learnFrom, pageLook, send } from "../../api.ts";
 import { STORE } from "../../base.ts";
 import { token } from "../../state.ts";
@@ -104,7 +104,7 @@ async function look(signal: AbortSignal): Promise<ClusterState> {
   const soon = AbortSignal.any([signal, AbortSignal.timeout(waitMs)]);
   const listed = send<{ readonly members: readonly MemberInfo[] }>(MEMBER_LIST, soon).catch((error: unknown) => {
     // For example, the session has expired. Members refuse to give their status then too. If there was no answer in time, others may respond.
-    if (lastMembers.length === 0 || (isQuorateError(error) && !isPassing(error))) throw error;
+    if (lastMembers.length === 0 || (isQuorateError(error) && !isTransient(error))) throw error;
     return { members: lastMembers };
   });
   listed.catch(() => {}); // it is awaited later

@@ -9,7 +9,15 @@ import { must } from "../../invariant.ts";
 import type { Member } from "../../replica/member.ts";
 import type { TokenKey } from "../../store/auth/auth-change.ts";
 import { checkEntries } from "../../tokens/scope.ts";
-import { type Act, type Root, attenuate, checkTokenLength, mintToken, readToken, verifyToken } from "../../tokens/scoped-token.ts";
+import {
+  type AllowedRequest,
+  type Root,
+  attenuate,
+  checkTokenLength,
+  mintToken,
+  readToken,
+  verifyToken,
+} from "../../tokens/scoped-token.ts";
 import { type Caller, nameOf } from "./caller.ts";
 import { tokenId } from "./revoked-tokens.ts";
 
@@ -26,7 +34,7 @@ export interface TokenRequest {
   readonly allow: readonly string[];
   /** Time to live, counted from now. */
   readonly ttlMs: number;
-  readonly act?: Act | undefined;
+  readonly act?: AllowedRequest | undefined;
 }
 
 export interface GivenToken {

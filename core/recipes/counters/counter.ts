@@ -92,7 +92,7 @@ async function add(context: RecipeContext, key: Bytes, n: bigint, { min, max, si
 
 /** Without a leader nothing was changed, so a retry is safe. */
 function retryIfNotApplied<T>(context: RecipeContext, attempt: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  return repeat(context, attempt, { signal, isPassing: (error) => isQuorateError(error) && NOT_DONE.has(error.reason) });
+  return repeat(context, attempt, { signal, shouldRetry: (error) => isQuorateError(error) && NOT_DONE.has(error.reason) });
 }
 
 const NOT_DONE: ReadonlySet<string> = new Set(["noLeader", "tooManyRequests"]);

@@ -16,7 +16,7 @@ export interface WaitOptions extends CallOptions {
   readonly wait?: Duration | undefined;
 }
 
-export interface TurnOptions extends SessionOptions, WaitOptions {
+export interface AcquireOptions extends SessionOptions, WaitOptions {
   /**
    * An open session to share, instead of `ttl` and `id`. Without one, a session is opened for this hold alone and ends with it, and its
    * `id` can be used for one hold only.
@@ -25,7 +25,7 @@ export interface TurnOptions extends SessionOptions, WaitOptions {
 }
 
 /** Options for a hold with a named owner. */
-export interface OwnedTurnOptions extends TurnOptions {
+export interface OwnedTurnOptions extends AcquireOptions {
   /** Name of the owner, for the console and other tools. */
   readonly owner?: string | undefined;
 }
@@ -51,7 +51,7 @@ export interface LeaveOptions {
  */
 export async function withSession<T>(
   context: RecipeContext,
-  options: TurnOptions,
+  options: AcquireOptions,
   use: (session: Session, ownSession: boolean) => Promise<T>,
 ): Promise<T> {
   if (options.session !== undefined) return use(options.session, false);
@@ -132,7 +132,7 @@ export interface Ticket {
 export type Queued<More = object> = { readonly entry: Place } | (Ticket & More);
 
 /** Joins a wait queue and waits for the grant. On timeout, leaves the queue and returns null. */
-export function takeTurn(context: RecipeContext, queue: Line, options: TurnOptions): Promise<Place | null> {
+export function takeTurn(context: RecipeContext, queue: Line, options: AcquireOptions): Promise<Place | null> {
   return withSession(context, options, async (session, ownSession) => {
     const { entry, granted, untilGranted } = await queue.join(session, ownSession);
     if (granted || (await waitForGrant(context, session, options, untilGranted))) return entry;
@@ -147,7 +147,7 @@ export function takeTurn(context: RecipeContext, queue: Line, options: TurnOptio
 }
 
 /** Like `acquireOrLeave`, but on timeout stays queued as long as the session is renewed. */
-export function queueTurn<More>(context: RecipeContext, queue: Line<More>, options: TurnOptions): Promise<Queued<More>> {
+export function queueTurn<More>(context: RecipeContext, queue: Line<More>, options: AcquireOptions): Promise<Queued<More>> {
   return withSession(context, options, async (session, ownSession) =>
     waitIn(context, queue, await queue.join(session, ownSession), options),
   );
@@ -213,7 +213,7 @@ async function leaveIfBlocked(context: RecipeContext, queue: Line, entry: Place)
  * Ends the session of a failed acquisition. If the caller chose the ID, the lease is left to expire: a retry reuses it, and a late revoke
  * would end it during that retry.
  */
-export async function giveUpSession(session: Session, options: TurnOptions): Promise<void> {
+export async function giveUpSession(session: Session, options: AcquireOptions): Promise<void> {
   if (options.session !== undefined) return;
   if (options.id === undefined) await session.end();
   else session.detach();

@@ -19,7 +19,7 @@ import {
   type Line,
   type Queued,
   type Ticket,
-  type TurnOptions,
+  type AcquireOptions,
   type WaitOptions,
   leaveLine,
   queueTurn,
@@ -91,7 +91,7 @@ export class Leadership extends Hold {
  * already has.
  * @throws QuorateError `held` on timeout, `sessionLost`, `badField`; the signal's reason
  */
-export async function campaign(context: RecipeContext, name: string, value: Bytes, options: TurnOptions = {}): Promise<Leadership> {
+export async function campaign(context: RecipeContext, name: string, value: Bytes, options: AcquireOptions = {}): Promise<Leadership> {
   return campaignUnder(context, prefixOf(KIND, name), value, options, name);
 }
 
@@ -100,7 +100,7 @@ export async function campaignUnder(
   context: RecipeContext,
   prefix: Bytes,
   value: Bytes,
-  options: TurnOptions,
+  options: AcquireOptions,
   name: string,
 ): Promise<Leadership> {
   const entry = await takeTurn(
@@ -117,7 +117,7 @@ export async function queueForElection(
   context: RecipeContext,
   name: string,
   value: Bytes,
-  options: TurnOptions = {},
+  options: AcquireOptions = {},
 ): Promise<Leadership | Candidature> {
   return leadershipOr(context, await queueTurn(context, waitQueueOf(context, name, value), options));
 }

@@ -18,7 +18,7 @@ import { createdAt, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, ran
 import { within } from "../scope.ts";
 import { type Session, checkLease } from "../session/session.ts";
 import { storedIn } from "../stored.ts";
-import { type TurnOptions, type WaitOptions, giveUpSession, placeGone, putForSession, withSession } from "./acquisition.ts";
+import { type AcquireOptions, type WaitOptions, giveUpSession, placeGone, putForSession, withSession } from "./acquisition.ts";
 import { untilEvent } from "../until-event.ts";
 
 const KIND = "rendezvous";
@@ -47,7 +47,7 @@ export function isMet(found: Met | RendezvousTicket): found is Met {
  * Enters a round, and waits until it is complete. Another call with the same `id` continues the same entry.
  * @throws QuorateError `held` on timeout; `conflict` if the first party gave another number; `sessionLost`, `badField`
  */
-export async function enterRendezvous(context: RecipeContext, name: string, parties: number, options: TurnOptions = {}): Promise<Met> {
+export async function enterRendezvous(context: RecipeContext, name: string, parties: number, options: AcquireOptions = {}): Promise<Met> {
   const round = checkParties(name, parties);
   const met = await withSession(context, options, async (session, ownSession) => {
     const { generation, isReady } = await join(context, round, session);
@@ -68,7 +68,7 @@ export async function queueForRendezvous(
   context: RecipeContext,
   name: string,
   parties: number,
-  options: TurnOptions = {},
+  options: AcquireOptions = {},
 ): Promise<Met | RendezvousTicket> {
   const round = checkParties(name, parties);
   return withSession(context, options, async (session, ownSession) => {

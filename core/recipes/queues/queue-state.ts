@@ -89,7 +89,7 @@ export async function peekMessages(
 }
 
 /** A message that a consumer has taken and not acknowledged yet. */
-export interface Flying extends Omit<Peeked, "reason"> {
+export interface InFlightMessage extends Omit<Peeked, "reason"> {
   /** Name that the consumer has given itself. */
   readonly consumer?: string | undefined;
   /** When it is delivered again, in ms since 1970. */
@@ -101,7 +101,7 @@ export async function messagesInFlight(
   context: RecipeContext,
   name: string,
   { limit = 10, ...options }: ReadOptions & { readonly limit?: number } = {},
-): Promise<Flying[]> {
+): Promise<InFlightMessage[]> {
   const { end: now } = dueIn(name, "f/", context.host);
   const taken: KeyValue[] = [];
   for (let key = now; ;) {

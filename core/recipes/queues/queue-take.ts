@@ -313,7 +313,7 @@ function inDeliveryOrder(visible: readonly KeyValue[], { fair }: QueueSettings, 
  * @param taken result of the last take
  * @throws the signal's reason
  */
-export async function untilWorthIt(
+export async function waitForMessages(
   context: RecipeContext,
   name: string,
   { revision, nextAtMs }: TakenMessages,

@@ -8,7 +8,7 @@ import { type EnqueueOptions, enqueue } from "./queue.ts";
 import { acknowledge, acknowledgedBy, extendMessage, rejectMessage } from "./queue-flight.ts";
 import { setQueue } from "./queue-settings.ts";
 import { peekMessages, purgeDead, queueState, redriveDead } from "./queue-state.ts";
-import { type TakeMessagesOptions, takeMessages, untilWorthIt } from "./queue-take.ts";
+import { type TakeMessagesOptions, takeMessages, waitForMessages } from "./queue-take.ts";
 import type { TxnRequest } from "../../store/command.ts";
 import { appendOp, putOp, txnOf } from "../requests.ts";
 
@@ -387,11 +387,11 @@ test("a waiting consumer gets another consumer's message after its visibility ti
   await got({ visibilityMs: 1_000 }, lab.client().context);
   const before = lab.time.now;
   const none = await (async () => {
-    await lab.run(untilWorthIt(context, "q", seen, new AbortController().signal));
+    await lab.run(waitForMessages(context, "q", seen, new AbortController().signal));
     return lab.run(takeMessages(context, "q"));
   })();
   expect([none.messages, lab.time.now - before < 1_000, none.nextAtMs !== null]).toEqual([[], true, true]);
-  await lab.run(untilWorthIt(context, "q", none, new AbortController().signal));
+  await lab.run(waitForMessages(context, "q", none, new AbortController().signal));
   expect(await bodies()).toEqual(["a"]);
 });
 
@@ -522,6 +522,6 @@ test("a waiting consumer gets a message even if the history is compacted in the 
   await put("b");
   await lab.run(lab.compact());
   const never = new AbortController();
-  await lab.run(untilWorthIt(client.context, "q", taken, never.signal));
+  await lab.run(waitForMessages(client.context, "q", taken, never.signal));
   expect(await bodies()).toEqual(["a"]);
 });

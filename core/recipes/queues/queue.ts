@@ -17,7 +17,7 @@ import { forgetBound, roomIn, whenAdding } from "./queue-bound.ts";
 import { isOpenNow } from "./queue-gate.ts";
 import { PRIORITY_DEFAULT, queueKey, suffixOf, timeDigits } from "./queue-keys.ts";
 import { DELAY_MS_MAX, checkSpan } from "./queue-settings.ts";
-import { commit, isPassing, readKeys, repeat } from "../repeat.ts";
+import { commit, isTransient, readKeys, repeat } from "../repeat.ts";
 import { appendOp, foundAt, oneKey, putOp, readOf, txnOf } from "../requests.ts";
 
 const BATCH_MAX = 50;
@@ -114,7 +114,7 @@ async function openGate(context: RecipeContext, name: string): Promise<void> {
     const { kvs } = await readKeys(context, readOf(oneKey(queueKey(name, "condition"))));
     if (kvs[0] !== undefined) await isOpenNow(context, name, kvs[0]);
   } catch (error) {
-    if (!isPassing(error)) throw error;
+    if (!isTransient(error)) throw error;
   }
 }
 

@@ -9,7 +9,7 @@ import type { Bytes } from "../../bytes/bytes.ts";
 import { errSessionLost } from "../../errors.ts";
 import type { KeyValue, LeaseId, TxnRequest } from "../../store/command.ts";
 import type { RecipeContext, Store } from "../client-port.ts";
-import { REFUSED_MS, isCompacted, isPassing, readKeys, repeat } from "../repeat.ts";
+import { REFUSED_MS, isCompacted, isTransient, readKeys, repeat } from "../repeat.ts";
 import { createdAt, deleteOp, foundAt, oneKey, rangeOp, readOf, txnOf } from "../requests.ts";
 import { openScope } from "../scope.ts";
 import { Session, finished } from "./session.ts";
@@ -264,7 +264,7 @@ async function leave(context: RecipeContext, entry: Place): Promise<boolean> {
     if (!isNewer && ownSession) await session.end();
     return wasThere;
   } catch (error) {
-    if (!isPassing(error)) throw error;
+    if (!isTransient(error)) throw error;
     const untilGone = { signal: session.over, until: Infinity };
     if (!ownSession) context.host.background(repeat(context, () => removePlace(context, entry), untilGone).catch(() => {}));
     return true;

@@ -13,7 +13,7 @@ import { errBadField, errSessionLost, isReason } from "../../errors.ts";
 import type { LeaseId } from "../../store/command.ts";
 import type { CallOptions, RecipeContext } from "../client-port.ts";
 import { type Duration, type LongestTtl, holdTtlSeconds } from "../durations.ts";
-import { isPassing, jittered, repeat } from "../repeat.ts";
+import { isTransient, jittered, repeat } from "../repeat.ts";
 
 const MARGIN_FRACTION = 0.1;
 const MARGIN_MS_MIN = 500;
@@ -143,7 +143,7 @@ export class Session {
     try {
       await repeat(this.#context, () => this.#context.store.revoke(this.id), { until: this.#validUntil });
     } catch (error) {
-      if (!isPassing(error)) throw error;
+      if (!isTransient(error)) throw error;
     }
   }
 

@@ -8,7 +8,7 @@ import { acquireRead, acquireWrite } from "../../../core/recipes/locks/rwlock.ts
 import { acquirePermits } from "../../../core/recipes/locks/semaphore.ts";
 import { ascii } from "../../../core/bytes/bytes.ts";
 import { putOp, txnOf } from "../../../core/recipes/requests.ts";
-import type { TurnOptions } from "../../../core/recipes/locks/acquisition.ts";
+import type { AcquireOptions } from "../../../core/recipes/locks/acquisition.ts";
 import type { Revision } from "../../../testing/memory-member.ts";
 import { checkLine, checkReadersAndWriters, checkSemaphore } from "./invariants.ts";
 
@@ -23,7 +23,7 @@ export interface Held {
 export interface Holder {
   readonly name: string;
   /** @param choice a number from 0 to 1 that selects the mode or the number of permits */
-  acquire(context: RecipeContext, options: TurnOptions, choice: number): Promise<Held>;
+  acquire(context: RecipeContext, options: AcquireOptions, choice: number): Promise<Held>;
   /** Maximum total weight of all simultaneous holds. */
   readonly weightMax: number;
   check(history: readonly Revision[]): string[];

@@ -9,7 +9,7 @@
 import { type Bytes, EMPTY, ascii } from "../../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../../bytes/utf8.ts";
 import { errSessionLost, errTimeout, isQuorateError, isReason } from "../../../errors.ts";
-import { isPassing, isUnknown } from "../../../recipes/repeat.ts";
+import { isTransient, isUnknown } from "../../../recipes/repeat.ts";
 import { oneKey, readOf, txnOf } from "../../../recipes/requests.ts";
 import { isStoreFull } from "../../../replica/capacity.ts";
 import type { RequestResult, CommandSession } from "../../../store/command.ts";
@@ -159,7 +159,7 @@ export class RepeatedRequests {
       if (isQuorateError(error) && problemOf(error).outcome === "none") {
         mayRunAgain = true;
         // The client retries these with the same request ID. With a key of its own, it may try again after any refusal.
-        const isRetried = isPassing(error) || error.code === "unauthenticated" || isReason(error, "authOldRevision");
+        const isRetried = isTransient(error) || error.code === "unauthenticated" || isReason(error, "authOldRevision");
         if (!isRetried && isRequestSession(session.client)) final = problemReply(error);
       } else if (policy === "acquire" && isReason(error, "waitCanceled")) {
         // The client has left, but is still in the queue. A retry may continue there; after the release, a late copy must not enter it anew.
@@ -188,7 +188,7 @@ export class RepeatedRequests {
         break;
       } catch (error) {
         if (!isQuorateError(error)) onInternalError(error);
-        if (!isPassing(error) || isReason(error, "stopped")) break; // the claim stays
+        if (!isTransient(error) || isReason(error, "stopped")) break; // the claim stays
         await host.sleep(FINISH_RETRY_MS);
       }
     }

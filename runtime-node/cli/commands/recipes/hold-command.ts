@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { type Duration, milliseconds } from "../../../../core/recipes/durations.ts";
 import type { Hold } from "../../../../core/recipes/session/hold.ts";
-import { isPassing } from "../../../../core/recipes/repeat.ts";
+import { isTransient } from "../../../../core/recipes/repeat.ts";
 import { CommandError, RUNNER_EXIT } from "../../exit-codes.ts";
 import { startJob } from "./job.ts";
 
@@ -57,7 +57,7 @@ export async function waitPatiently<T>(
       return await acquire(left);
     } catch (error) {
       wasInLine ||= isQuorateError(error) && error.reason === "sessionLost";
-      const isAway = wasInLine && isQuorateError(error) && (error.reason === "sessionLost" || isPassing(error));
+      const isAway = wasInLine && isQuorateError(error) && (error.reason === "sessionLost" || isTransient(error));
       if (!isAway || performance.now() >= until) throw error;
       await sleep(AGAIN_MS, undefined, { signal }).catch(() => signal.throwIfAborted());
     }

@@ -5,7 +5,7 @@ import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { enqueue } from "../../../../core/recipes/queues/queue.ts";
 import { acknowledge, rejectMessage } from "../../../../core/recipes/queues/queue-flight.ts";
 import { queueState } from "../../../../core/recipes/queues/queue-state.ts";
-import { type Message, takeMessages, untilWorthIt } from "../../../../core/recipes/queues/queue-take.ts";
+import { type Message, takeMessages, waitForMessages } from "../../../../core/recipes/queues/queue-take.ts";
 import { durationOf, newCommand, onCluster, type Run, wholeOf } from "../../client-command.ts";
 import { CommandError } from "../../exit-codes.ts";
 import { passSignalsOn, untilTold } from "./hold-command.ts";
@@ -80,7 +80,7 @@ function take(): Command {
       if (message !== undefined) await handle(run, context, queue!, message, words);
       if (!follow && message === undefined) throw new CommandError(`no message is available in ${queue}`);
       if (!follow) return;
-      if (message === undefined) await untilWorthIt(context, queue!, taken, told);
+      if (message === undefined) await waitForMessages(context, queue!, taken, told);
     }
     if (!follow) told.throwIfAborted();
   });

@@ -4,7 +4,7 @@
  */
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
 import { rejectMessage } from "../../../../recipes/queues/queue-flight.ts";
-import { type TakeMessagesOptions, type TakenMessages, takeMessages, untilWorthIt } from "../../../../recipes/queues/queue-take.ts";
+import { type TakeMessagesOptions, type TakenMessages, takeMessages, waitForMessages } from "../../../../recipes/queues/queue-take.ts";
 import { inTakeLine } from "./queue-takes.ts";
 import { leave, within } from "../../framework/waiting.ts";
 import type { V1Services } from "../../framework/services.ts";
@@ -80,7 +80,7 @@ export class QueueWaiters {
         if (taken.messages.length > 0) await handOver(waiting, first, name, taken);
         else {
           first.isServed = false;
-          await untilWorthIt(first.context, name, taken, first.over);
+          await waitForMessages(first.context, name, taken, first.over);
         }
       } catch (error) {
         // If the request has ended, the error is only its own abort. Continue with the next request.
