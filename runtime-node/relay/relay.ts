@@ -136,7 +136,7 @@ class Relayer {
         signal: AbortSignal.any([request.signal, late.signal]),
       });
       // The duration of a waiting request says nothing about the speed of the member.
-      if (attemptMs !== undefined) this.#endpoints.answered(endpoint, platform.monotonicMs() - sentMs);
+      if (attemptMs !== undefined) this.#endpoints.responded(endpoint, platform.monotonicMs() - sentMs);
       return answer;
     } finally {
       clearTimeout(timer);
