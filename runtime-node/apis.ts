@@ -71,7 +71,7 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
   cleanup.defer(main.stop);
 
   const namespaces = serveNamespaces(local, (name) => {
-    const keyspace = tracing.member(replica.namespace(name));
+    const keyspace = withDnsOf(settings, tracing.member(replica.namespace(name)));
     // No signed tokens here: they would be valid in every namespace that has a user of the same name.
     const own = new NamespaceAuthenticator({
       ...authentication,
@@ -88,7 +88,7 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
     });
     return {
       tick,
-      serve: () => serve({ routes: [], counting: main.served.table }),
+      serve: () => serve({ routes: [], counting: main.served.table, healthCounts: main.served.healthCounts }),
       isUnused: () => own.isUnused,
       retire: () => own.retire(),
     };
@@ -138,7 +138,7 @@ function openStore(local: LocalMember, shared: SharedV1Deps, { member, authentic
     },
   };
   const jobs = [new ScheduleDuty(v1Services(v1)), new CheckDuty(v1Services(v1))];
-  const serve = (extra: Pick<AppDeps, "routes" | "metrics" | "counting">) => {
+  const serve = (extra: Pick<AppDeps, "routes" | "metrics" | "counting" | "healthCounts">) => {
     const { routes, services, sockets, watch, v2Counters } = tracing.views(
       storeApis({
         v1,

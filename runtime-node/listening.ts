@@ -12,21 +12,23 @@ import { answerHttp2 } from "./http/http2-requests.ts";
 import { WebSockets } from "./http/web-sockets.ts";
 import { LISTENER_TIMES } from "./http/limits.ts";
 import { throttleLog, throttleRefusals } from "./observability/log-throttle.ts";
+import type { MemberApp } from "./member-app.ts";
 import type { LocalMember } from "./open-member.ts";
 import { clock, every } from "./timing.ts";
 
 export interface Listeners {
   readonly http: readonly HttpListener[];
   readonly grpc: GrpcServer;
-  /** `--listen-client-urls`, with the ports that the system chose. */
+  /** `--listen-client-urls`, or else `--listen-client-http-urls`, with the ports that the system chose. */
   readonly clientUrls: readonly ClientUrl[];
-  /** The same for `--listen-client-http-urls`. */
-  readonly httpUrls: readonly ClientUrl[];
+  /** The addresses of both settings. */
+  readonly allUrls: readonly ClientUrl[];
 }
 
 /** Starts to accept connections, and advertises the client URLs to the cluster. */
-export async function openListeners(local: LocalMember, apis: Apis, pipeline: Pipeline, cleanup: CleanupStack): Promise<Listeners> {
+export async function openListeners(local: LocalMember, apis: Apis, app: MemberApp, cleanup: CleanupStack): Promise<Listeners> {
   const { settings, limits, onNotice, room, buffers, tls, scheduler } = local;
+  const { pipeline } = app;
   const host = hostOf(process.versions);
   const listeners: HttpListener[] = [];
   const grpc = grpcServer(local, apis, pipeline);
@@ -55,14 +57,16 @@ export async function openListeners(local: LocalMember, apis: Apis, pipeline: Pi
   };
   const forClients = { ...common, pipeline, webSockets };
   const onHttp2 = servesGrpc(host) ? grpc.accept : undefined;
-  const clientUrls = await listenOn(settings["listen-client-urls"], { ...forClients, onHttp2 }, listeners);
+  const grpcUrls = await listenOn(settings["listen-client-urls"], { ...forClients, onHttp2 }, listeners);
   const httpUrls = await listenOn(settings["listen-client-http-urls"] ?? [], forClients, listeners);
+  const clientUrls = grpcUrls.length > 0 ? grpcUrls : httpUrls;
   if (settings["listen-peer-urls"] !== undefined) await local.transport.listen();
   local.advertise(settings["advertise-client-urls"] ?? clientUrls.map(advertised));
   if (settings["listen-metrics-urls"] !== undefined) {
-    await listenOn(settings["listen-metrics-urls"], { ...common, pipeline: createMetricsApp(apis.http).pipeline }, listeners);
+    const metrics = app.createPipeline({ ...apis.http, store: createMetricsApp(apis.http) });
+    await listenOn(settings["listen-metrics-urls"], { ...common, pipeline: metrics }, listeners);
   }
-  return { http: listeners, grpc, clientUrls, httpUrls };
+  return { http: listeners, grpc, clientUrls, allUrls: [...grpcUrls, ...httpUrls] };
 }
 
 /** Opens addresses and adds their listeners to `listeners`. @returns the addresses with the ports that the system chose */

@@ -10,6 +10,7 @@ import type { HttpStore } from "../core/api/http/pipeline.ts";
 import type { GrpcStore } from "../adapters/grpc/grpc-server.ts";
 import type { ApiReply } from "../core/api/http/exchange.ts";
 import { faultProblem } from "../core/api/v1/framework/problem.ts";
+import type { StoreCounters } from "../core/api/v2/store-counters.ts";
 import { type ErrorCode, QuorateError } from "../core/errors.ts";
 import type { ErrorReason } from "../core/error-reasons.ts";
 import type { Replica } from "../core/replica/replica.ts";
@@ -18,6 +19,7 @@ import type { Replica } from "../core/replica/replica.ts";
 export interface ServedNamespace {
   readonly served: HttpStore;
   readonly grpc: GrpcStore;
+  readonly v2Counters: StoreCounters;
   readonly stop: () => void;
 }
 
@@ -118,6 +120,11 @@ export class ServedNamespaces {
   /** Call this several times a second: does the background work of all namespaces, also of those that no request has asked for. */
   tick(): void {
     for (const { name } of this.#options.replica.namespaces()) this.#open(name).tick();
+  }
+
+  /** The namespaces whose APIs have been built. */
+  served(): Iterable<ServedNamespace> {
+    return this.#served.values();
   }
 
   stop(): void {

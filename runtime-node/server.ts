@@ -2,9 +2,9 @@
  * Starts one member, for the command `serve` and for programs that embed a store. It changes nothing global in the process, such as signal
  * handlers or the exit code.
  */
-import { type QuorateApp, hasUserHandlers, mountable } from "../core/api/app/mountable.ts";
+import type { QuorateApp } from "../core/api/app/mountable.ts";
 import { DUTY_LOOK_MS } from "../core/api/v1/jobs/schedule-job.ts";
-import { errStopped, isQuorateError } from "../core/errors.ts";
+import { isQuorateError } from "../core/errors.ts";
 import type { Replica } from "../core/replica/replica.ts";
 import { type Apis, buildApis } from "./apis.ts";
 import { CleanupStack } from "./cleanup-stack.ts";
@@ -13,6 +13,7 @@ import { readSettings } from "./config/config.ts";
 import type { Settings } from "./config/settings.ts";
 import { hostOf, lackOf, refuseOn } from "./host.ts";
 import { type Listeners, openListeners } from "./listening.ts";
+import { type AppOptions, MemberApp } from "./member-app.ts";
 import { resolveLimits } from "./member-limits.ts";
 import { type Logger, createLogger } from "./observability/logger.ts";
 import { lazyMetrics, metricsSources } from "./observability/member-metrics.ts";
@@ -21,21 +22,23 @@ import { openMember } from "./open-member.ts";
 import { useFastBytes } from "./process/buffer-copier.ts";
 import { onBeat } from "./process/ticker.ts";
 import { pauseMs } from "./timing.ts";
-import { type ConnectionFacts, serveFetch } from "../core/api/http/exchange-fetch.ts";
-import { Pipeline } from "../core/api/http/pipeline.ts";
-import { fetchBridge } from "./http/fetch-bridge.ts";
 
 export type { QuorateApp };
 
 const SERVING_POLL_MS = 100;
 
+export interface ServerOptions extends AppOptions {
+  /** By default, warnings and errors go to standard error. */
+  readonly logger?: Logger;
+}
+
 export interface RunningServer {
-  /** Addresses on which it listens. Port 0 is replaced by the port that the system chose. */
+  /** `listen-client-urls`, or `listen-client-http-urls` if there are none. Port 0 is replaced by the port that the system chose. */
   readonly urls: readonly string[];
   readonly dataDirectory: string;
   /** Paths that it serves over HTTP; one that ends with `/*` stands for all below it. */
   readonly paths: readonly string[];
-  /** All its APIs as a Hono app, which can be a part of another one: `app.route("/store", server.app)`. */
+  /** The HTTP APIs. Mount them with `app.route("/store", server.app)`. Middleware added here also runs on the member's own ports. */
   readonly app: QuorateApp;
   /** Resolves with the error that stopped the member, if one does. */
   readonly failed: Promise<Error>;
@@ -51,13 +54,14 @@ export interface RunningServer {
 
 /**
  * Starts a member.
- * @param given what is left out has its default
- * @param logger by default, warnings and errors go to standard error
+ * @param given omitted settings have their defaults. With `"listen-client-urls": []`, no client port is opened
+ * @param options or just a logger
  * @throws ConfigError for invalid settings, unusable certificates or the data directory of an etcd, QuorateError `damaged`, `locked` and others
  *   of the storage, or the system's error if it cannot listen on an address. Nothing is left running then.
  */
-export async function startServer(given: Partial<Settings>, logger: Logger = createLogger("warn", false)): Promise<RunningServer> {
-  const settings = readSettings(given, {});
+export async function startServer(given: Partial<Settings>, options: ServerOptions | Logger = {}): Promise<RunningServer> {
+  const { logger = createLogger("warn", false), ...appOptions } = "warn" in options ? { logger: options } : options;
+  const settings = settingsOf(given);
   useFastBytes();
   const host = hostOf(process.versions);
   refuseOn(host, settings);
@@ -68,33 +72,21 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
     const local = await openMember(settings, resolveLimits(settings, logger), logger, cleanup);
     const metrics = lazyMetrics(async () => metricsSources(local, apis, await listening));
     const apis: Apis = buildApis(local, metrics, cleanup);
-    // Aborts requests that came through the app. Those from the listeners end with their connections.
-    const closing = new AbortController();
-    const mounted = mountable((sent, env) => {
-      const connection = connections.get(env ?? sent);
-      if (connection !== undefined) return serveFetch(pipeline, sent, connection);
-      return serveFetch(pipeline, new Request(sent, { signal: AbortSignal.any([sent.signal, closing.signal]) }));
-    });
-    const connections = new WeakMap<object, ConnectionFacts>();
-    const interceptor = fetchBridge({
-      isActive: () => hasUserHandlers(mounted),
-      fetch: (request, connection) => (connections.set(connection, connection), mounted.fetch(request, connection)),
-    });
-    const pipeline: Pipeline = new Pipeline({ ...apis.http, store: apis.main.served, namespaces: apis.namespaces, interceptor });
-    const listening: Promise<Listeners> = openListeners(local, apis, pipeline, cleanup);
-    const { clientUrls, httpUrls } = await listening;
+    const app = new MemberApp({ ...apis.http, store: apis.main.served, namespaces: apis.namespaces }, appOptions);
+    const listening: Promise<Listeners> = openListeners(local, apis, app, cleanup);
+    const { clientUrls, allUrls } = await listening;
     cleanup.defer(onBeat(DUTY_LOOK_MS, apis.runJobs));
+    cleanup.defer(() => app.close());
 
-    cleanup.defer(() => closing.abort(errStopped()));
     const { replica, tls } = local;
     return {
       urls: clientUrls.map(formatUrl),
       dataDirectory: local.directory,
       paths: [...new Set(apis.main.served.table.all().map(({ path }) => path))],
-      app: mounted,
+      app: app.hono,
       serving: untilServing(replica).then(() => {
         // Only now is it certain that all changes to users have been applied.
-        const warning = openWarning([...clientUrls, ...httpUrls], tls?.requiresCertificate === true, replica.store.auth);
+        const warning = openWarning(allUrls, tls?.requiresCertificate === true, replica.store.auth);
         if (warning !== undefined) logger.warn(warning);
       }),
       failed: local.failed,
@@ -110,6 +102,12 @@ export async function startServer(given: Partial<Settings>, logger: Logger = cre
     await cleanup.close();
     throw error;
   }
+}
+
+/** Validates the settings. Only an embedded member may have no client address, so the schema of the flags rejects that. */
+function settingsOf(given: Partial<Settings>): Settings {
+  const { "listen-client-urls": urls, ...others } = given;
+  return Array.isArray(urls) && urls.length === 0 ? { ...readSettings(others, {}), "listen-client-urls": [] } : readSettings(given, {});
 }
 
 /** Resolves after the first successful read barrier. Never settles if the member stops before. */

@@ -34,9 +34,10 @@ export function lazyMetrics(sources: () => Promise<MetricsSources>): Metrics {
 }
 
 /** Collects everything that the metrics read. */
-export function metricsSources(local: LocalMember, { main }: Apis, listeners: Listeners): MetricsSources {
+export function metricsSources(local: LocalMember, { main, namespaces }: Apis, listeners: Listeners): MetricsSources {
   const { replica, measures, limits, version, transport, consensus, pauses } = local;
   const { grpc } = listeners;
+  const stores = () => [main, ...(namespaces?.served() ?? [])];
   return {
     replica,
     measures,
@@ -55,11 +56,11 @@ export function metricsSources(local: LocalMember, { main }: Apis, listeners: Li
     roundTrips: () => transport.roundTrips(),
     descriptorsMax: limits.filesMax,
     longestPauseMs: () => pauses.longestMs,
-    watchStreams: () => main.grpc.watch.streamCount,
+    watchStreams: () => stores().reduce((sum, store) => sum + store.grpc.watch.streamCount, 0),
     grpc: () => grpc.counts(),
     grpcTraffic: () => grpc.traffic,
     clientCalls: () => grpc.clientCalls(),
-    v2: main.v2Counters,
+    v2: { actions: () => sumByAction(stores().flatMap(({ v2Counters }) => [...v2Counters.actions()])) },
   };
 }
 
@@ -82,6 +83,17 @@ async function usageOf(
     connection_bytes: { used: buffers.bytes, refused: buffers.closed },
     kept_reply_bytes: { used: replyMemory.budget.used },
   };
+}
+
+type ActionCount = readonly [action: string, done: number, refused: number];
+
+function sumByAction(counts: readonly ActionCount[]): Iterable<ActionCount> {
+  const sums = new Map<string, ActionCount>();
+  for (const [action, done, refused] of counts) {
+    const [, doneSoFar = 0, refusedSoFar = 0] = sums.get(action) ?? [];
+    sums.set(action, [action, doneSoFar + done, refusedSoFar + refused]);
+  }
+  return sums.values();
 }
 
 function sumOf(listeners: readonly HttpListener[]): ReturnType<MetricsSources["listeners"]> {

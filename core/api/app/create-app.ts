@@ -28,6 +28,8 @@ export interface AppDeps extends Pick<PipelineOptions, "bodyBytesMax" | "onError
   readonly pageUrls?: () => readonly string[];
   /** See `RouteTable`. */
   readonly counting?: RouteTable;
+  /** Counters shared with another store. Default: new ones. */
+  readonly healthCounts?: HealthCounts;
   /** Whose JSON `/health` and `/version` have. Default: 3.4. */
   readonly release?: GatewayRelease | undefined;
 }
@@ -44,7 +46,7 @@ export interface App {
 
 /** Creates the routes and the app of a store. */
 export function createApp(deps: AppDeps): App {
-  const healthCounts: HealthCounts = { success: 0, failures: 0, checks: [] };
+  const healthCounts: HealthCounts = deps.healthCounts ?? { success: 0, failures: 0, checks: [] };
   const routes = [
     ...deps.routes,
     ...healthRoutes(deps.member, healthCounts, deps.release),

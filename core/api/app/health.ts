@@ -81,8 +81,11 @@ export function healthRoutes(member: Member, counts: HealthCounts, release: Gate
     ["livez", LIVE],
     ["readyz", READY],
   ] as const) {
-    const checks = known.map(([name, check]) => ({ check, count: { type, name, passed: 0, failed: 0, isPassed: false } }));
-    counts.checks.push(...checks.map(({ count }) => count));
+    const checks = known.map(([name, check]) => {
+      let count = counts.checks.find((one) => one.type === type && one.name === name);
+      if (count === undefined) counts.checks.push((count = { type, name, passed: 0, failed: 0, isPassed: false }));
+      return { check, count };
+    });
     const add = (path: string, asked: typeof checks): void => {
       routes.push({ method: "*", path, kind: "unary", handle: onlyGet((request) => report(member, request, asked)) });
     };

@@ -16,7 +16,7 @@ import { OPERATIONS, type V1Operation } from "../v1/operations.ts";
 export type QuorateApp<E extends Env = {}> = Hono<E, HonoSchema<V1Operation | typeof description>>;
 
 /** Handles a request whose path is relative to the mount point. */
-type StoreHandler<E extends Env> = (request: Request, env: E["Bindings"]) => Response | Promise<Response>;
+type StoreHandler<E extends Env> = (request: Request, env: E["Bindings"], context: Context<E>) => Response | Promise<Response>;
 
 /** Hono takes the first match, so literal segments must precede parameters. `{` sorts after all their characters. */
 const ORDERED = [...OPERATIONS, description].sort((a, b) => Number(a.path > b.path) - Number(a.path < b.path));
@@ -76,11 +76,11 @@ async function forward<E extends Env>(context: Context<E>, ownPath: string, hand
   const request = await withUnreadBody(context.req);
   const segments = pathAndQuery(request.url).path.split("/");
   const depth = mountDepth(context.req, ownPath, segments);
-  if (depth === 0) return handle(request, context.env);
+  if (depth === 0) return handle(request, context.env, context);
   const inner = atPath(request, `/${segments.slice(depth + 1).join("/")}`);
   const mount = segments.slice(0, depth + 1).join("/");
   mounts.set(inner, mount);
-  return withBase(await handle(inner, context.env), mount);
+  return withBase(await handle(inner, context.env, context), mount);
 }
 
 /** If middleware has read the body, Hono has a copy of it. */

@@ -179,6 +179,8 @@ class FetchExchange extends Exchange {
       // The host would add a content type to an empty body.
       return new Response(body === EMPTY || isBodiless(this.method, status) ? null : toUint8Array(body), { status, headers });
     }
+    // Compression middleware would hold back the events of a watch until its buffer is full.
+    if (typeof body === "function" && this.header("accept-encoding") !== undefined) headers.append("cache-control", "no-transform");
     const isHead = this.method === "HEAD";
     const hungUp = isHead ? AbortSignal.abort() : (listener?.finished ?? this.#request.signal);
     const stream = typeof body === "function" ? streamOf(body, hungUp, listener) : streamOfChunks(body, hungUp);

@@ -1,0 +1,133 @@
+/** Hono's built-in middleware in front of a store, on each runtime. */
+import { on, once } from "node:events";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { WebSocket } from "ws";
+import { freePort } from "../helpers/free-port.ts";
+import { runtime } from "../helpers/runtimes.ts";
+import { startMiniflare } from "../helpers/start-miniflare.ts";
+import { workerd } from "../helpers/start-quorate-worker.ts";
+import { type ServerProcess, startServer } from "../helpers/start-server.ts";
+import { tempDir } from "../helpers/temp-dir.ts";
+import { untilTrue } from "../helpers/until-ready.ts";
+import { BODY_BYTES_MAX, ORIGIN, TOKEN } from "./middleware.ts";
+
+type Host = Pick<ServerProcess, "url" | "output" | "stop">;
+
+async function startProgram(name: "node" | "deno", mode: string): Promise<Host> {
+  const { command, args } = runtime(name)!;
+  const [port, dataDir] = [await freePort(), tempDir("embedding")];
+  return startServer({ name, command, args: [...args, join(import.meta.dirname, "host.ts"), mode, String(port), dataDir], port, dataDir });
+}
+
+async function startWorker(): Promise<Host> {
+  let output = "";
+  const worker = await startMiniflare({
+    entry: join(import.meta.dirname, "worker.ts"),
+    fromSource: true,
+    vars: { OPEN: "true", CORS: ORIGIN },
+    onOutput: (text) => void (output += text),
+  });
+  return { url: (await worker.ready).origin, output: () => output, stop: () => worker.dispose() };
+}
+
+const AUTHORIZED = { authorization: `Bearer ${TOKEN}`, origin: ORIGIN };
+
+for (const [name, mode] of [
+  ["node", "own"],
+  ["node", "mounted"],
+  ["deno", "own"],
+  ["deno", "mounted"],
+  ["workerd", "mounted"],
+] as const) {
+  const isMissing = (name === "workerd" ? workerd : runtime(name)) === undefined;
+  describe.skipIf(isMissing)(
+    `${name}, ${mode === "own" ? "on its own listener" : "mounted without a port"} (skipped if not installed)`,
+    () => {
+      let host: Host;
+      let base: string;
+      beforeAll(async () => {
+        host = await (name === "workerd" ? startWorker() : startProgram(name, mode));
+        base = host.url + (mode === "own" ? "" : "/store");
+      });
+      afterAll(() => host.stop());
+      const send = (path: string, init: RequestInit = {}): Promise<Response> => fetch(base + path, { headers: AUTHORIZED, ...init });
+      const put = (key: string, body: string): Promise<Response> => send(`/v1/kv/${encodeURIComponent(key)}`, { method: "PUT", body });
+
+      test("logger sees requests and their status", async () => {
+        await put("logged", "1");
+        await untilTrue(() => /--> PUT \S*\/v1\/kv\/logged \S*201/.test(host.output()), { what: () => host.output() });
+      });
+
+      test.each([
+        ["PUT", "/v1/kv/a", 201],
+        ["PUT", "/ns/shop/v1/kv/a", 201],
+        ["PUT", "/v2/keys/a?value=1", 201],
+        ["POST", "/v3/kv/put", 200],
+        ["POST", "/unknown", 404],
+      ])("bearerAuth guards %s %s", async (method, path, status) => {
+        const init = { method, body: '{"key":"Yg=="}' };
+        expect((await send(path, { ...init, headers: {} })).status).toBe(401);
+        expect((await send(path, init)).status).toBe(status);
+      });
+
+      test("cors answers preflights, and its header appears once", async () => {
+        const preflight = await send("/v1/kv/a", {
+          method: "OPTIONS",
+          headers: { origin: ORIGIN, "access-control-request-method": "PUT" },
+        });
+        expect(preflight.status).toBe(204);
+        for (const { headers } of [preflight, await put("cors", "1")]) expect(headers.get("access-control-allow-origin")).toBe(ORIGIN);
+      });
+
+      test("bodyLimit applies with and without Content-Length", async () => {
+        const chunked = (text: string) =>
+          send("/v1/kv/limited", { method: "PUT", body: new Blob([text]).stream(), duplex: "half" } as RequestInit);
+        const large = "x".repeat(BODY_BYTES_MAX + 1);
+        expect((await chunked("small")).status).toBe(201);
+        expect((await chunked(large)).status).toBe(413);
+        expect((await put("limited", large)).status).toBe(413);
+        expect(await (await send("/v1/kv/limited")).text()).toBe("small");
+      });
+
+      test("compress compresses a large response", async () => {
+        const value = "x".repeat(4_000);
+        await put("/large", value);
+        const response = await send("/v2/keys/large");
+        expect(response.headers.get("content-encoding")).toBe("gzip");
+        expect(await response.json()).toMatchObject({ node: { value } });
+      });
+
+      test.each([
+        ["v1 as server-sent events", "/v1/watch?key=/w", { headers: { ...AUTHORIZED, accept: "text/event-stream" } }, "fresh"],
+        ["v1 as JSON lines", "/v1/watch?key=/w", { headers: { ...AUTHORIZED, accept: "application/x-ndjson" } }, "fresh"],
+        ["v2", "/v2/keys/w?wait=true&stream=true", {}, "fresh"],
+        ["v3", "/v3/watch", { method: "POST", body: JSON.stringify({ create_request: { key: btoa("/w") } }) }, btoa("fresh")],
+      ])("compress does not buffer a watch of %s", async (_, path, init, expected) => {
+        let [text, isDone] = ["", false];
+        const read = async (): Promise<void> => {
+          const response = await send(path, init);
+          expect(response.headers.get("content-encoding")).not.toBe("gzip");
+          for await (const chunk of response.body!.pipeThrough(new TextDecoderStream())) if ((text += chunk).includes(expected)) return;
+        };
+        // Not every API reports that its watch is open, so the write is repeated.
+        const write = () => untilTrue(async () => (await put("/w", "fresh")).ok && isDone, { what: () => `an event after ${text}` });
+        await Promise.all([read().finally(() => (isDone = true)), write()]);
+        expect(text).toContain(expected);
+      });
+
+      test.each(["", "/ns/shop"])("a WebSocket at %s/v1/watch passes the middleware, and gets events", async (prefix) => {
+        const url = `${base.replace("http", "ws")}${prefix}/v1/watch?key=socket`;
+        await expect(once(new WebSocket(url), "open")).rejects.toThrow("401");
+        const socket = new WebSocket(url, { headers: AUTHORIZED });
+        const messages = on(socket, "message", { close: ["close"] });
+        await messages.next();
+        await send(`${prefix}/v1/kv/socket`, { method: "PUT", body: "fresh" });
+        expect(String((await messages.next()).value)).toContain("fresh");
+        socket.send("not JSON");
+        expect(String((await messages.next()).value)).toContain("error");
+        socket.terminate();
+      });
+    },
+  );
+}
