@@ -27,12 +27,12 @@ describe("memory for incomplete messages", () => {
     const reader = readerOf(held);
     for (let at = 0; at < 3; at++) {
       expect(reader.read(MESSAGE.subarray(0, 4))).toHaveLength(0);
-      expect(held.add(3)).toBe(false);
+      expect(held.tryReserve(3)).toBe(false);
       expect(reader.read(MESSAGE.subarray(4, 6))).toHaveLength(0);
-      expect(held.add(1)).toBe(false);
+      expect(held.tryReserve(1)).toBe(false);
       reader.release();
     }
-    expect(held.add(6)).toBe(true);
+    expect(held.tryReserve(6)).toBe(true);
   });
 
   test("is not needed for complete messages", () => {
@@ -47,7 +47,7 @@ describe("memory for incomplete messages", () => {
     expect(() => readerOf(one).read(MESSAGE.subarray(0, 9))).toThrow("etcdserver: too many requests");
     readerOf(other).read(MESSAGE.subarray(0, 9));
     expect(() => readerOf(other).read(MESSAGE.subarray(0, 9))).toThrow("etcdserver: too many requests");
-    expect([one.add(2), other.add(2)]).toEqual([true, false]);
+    expect([one.tryReserve(2), other.tryReserve(2)]).toEqual([true, false]);
   });
 
   test("holds only the bytes of the message", () => {
