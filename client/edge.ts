@@ -143,7 +143,7 @@ class EdgeReplica {
     return ageMs >= 0 && ageMs <= this.#maxAgeMs; // the clock may have been set back
   }
 
-  /** Forwards a request that cannot be answered from the cache, including streams. @param read its body, if that was read already */
+  /** Forwards a request that cannot be served from the cache, including streams. @param read its body, if that was read already */
   #forward(request: Request, { pathname, search }: URL, read?: Uint8Array): Promise<Response> {
     const { method, signal } = request;
     const body = read ?? request.body;

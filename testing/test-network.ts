@@ -10,7 +10,7 @@ import type { VirtualTime } from "./virtual-time.ts";
  * - `none`: it gets a response.
  * - `loseRequest`: the connection breaks before the request arrives; nothing is done.
  * - `loseReply`: the request is carried out, and the connection breaks before the response; a write has an unknown outcome.
- * - `page`: a proxy answers with a page of its own and status 200, such as one to sign in. The request does not reach the store.
+ * - `page`: a proxy responds with its own page and status 200, such as a login page. The request does not reach the store.
  * - `blank`: like `page`, but the page is empty.
  * - `halfReply`: the request is carried out, and the connection breaks in the middle of the response.
  * - `twice`: the request arrives twice, as if a proxy had repeated it; the client gets the second response.

@@ -43,7 +43,7 @@ export class TestStore implements AsyncDisposable {
   readonly time: VirtualTime;
   readonly #member: MemoryMember;
   readonly #seed: number;
-  readonly #answer: Answer;
+  readonly #handler: Answer;
   readonly #bugs: unknown[] = [];
   #clients = 0;
 
@@ -69,7 +69,7 @@ export class TestStore implements AsyncDisposable {
       authenticator,
       wallMs,
       monotonicMs,
-      after: (ms, act) => time.after(ms, act),
+      after: (ms, callback) => time.after(ms, callback),
       randomBytes: (count) => randomBytes(prng, count),
       onInternalError: onBug,
       maxRequestBytes: BODY_BYTES_MAX,
@@ -79,14 +79,14 @@ export class TestStore implements AsyncDisposable {
     };
     const routes = v1Routes(deps);
     const jobs = [new ScheduleDuty(v1Services(deps)), new CheckDuty(v1Services(deps))];
-    const look = (): void => {
+    const poll = (): void => {
       for (const job of jobs) void job.tick();
-      time.after(DUTY_LOOK_MS, look);
+      time.after(DUTY_LOOK_MS, poll);
     };
-    look();
+    poll();
     const access = { corsOrigins: [], hosts: ["*"] };
     const { app } = createApp({ member: member.replica, routes, access, bodyBytesMax: BODY_BYTES_MAX, onError: onBug });
-    this.#answer = (request) => app.fetch(request);
+    this.#handler = (request) => app.fetch(request);
   }
 
   /** Starts an empty store. */
@@ -102,7 +102,7 @@ export class TestStore implements AsyncDisposable {
   client({ clockOffMs = 0, ...options }: Omit<ConnectOptions, "platform" | "fetch"> & { readonly clockOffMs?: number } = {}): TestClient {
     const { time } = this;
     const prng = new Xoshiro128(this.#seed, `client ${this.#clients++}`);
-    const network = new TestNetwork(time, this.#answer, () => ({ date: new Date(STARTED_AT + time.now).toUTCString() }));
+    const network = new TestNetwork(time, this.#handler, () => ({ date: new Date(STARTED_AT + time.now).toUTCString() }));
     const platform = {
       monotonicMs: () => time.now,
       wallMs: () => STARTED_AT + time.now + clockOffMs,

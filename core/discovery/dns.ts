@@ -6,7 +6,8 @@
  *     /skydns/example/svc/web/i1:text   {"text":"id=i1 zone=eu-1","ttl":1}
  *
  * With the domain `svc.example`, this is the instance `i1` of the service `web`: `web.svc.example` has the records of all its instances, and
- * `i1.web.svc.example` those of this one. `_web._tcp.svc.example` is the same, for programs that ask by the rules of RFC 2782. Only services whose names are labels in lower case have a name in DNS.
+ * `i1.web.svc.example` those of this one. `_web._tcp.svc.example` is the same, for SRV queries (RFC 2782).
+ * Only services whose names are labels in lower case have a name in DNS.
  * Source: CoreDNS, plugin/etcd.
  */
 import { type Bytes, EMPTY, ascii } from "../bytes/bytes.ts";

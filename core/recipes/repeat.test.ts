@@ -13,7 +13,7 @@ beforeEach(async () => {
 });
 afterEach(() => lab.close());
 
-describe("repeat()", () => {
+describe("withRetries()", () => {
   test("retries with exponential backoff until it gets a response", async () => {
     const attempts: number[] = [];
     const answer = await lab.run(

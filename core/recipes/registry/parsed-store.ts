@@ -24,7 +24,7 @@ export const isLongEntry = ({ value }: KeyValue): boolean => value.length > LONG
 interface Parsing {
   readonly value: Bytes;
   readonly steps: Sliced<Value | undefined>;
-  done?: { readonly said: Value | undefined };
+  done?: { readonly data: Value | undefined };
 }
 
 /** All watchers of a registry get the same value at about the same time. Only one is cached, since it takes twenty times its size. */
@@ -43,11 +43,11 @@ export function* parsedKey(kv: KeyValue): Sliced<EntryKey> {
   const parsing = last?.value === value ? last : (last = { value, steps: objectInSteps(value) });
   while (parsing.done === undefined) {
     const step = parsing.steps.next();
-    if (step.done === true) parsing.done = { said: step.value };
+    if (step.done === true) parsing.done = { data: step.value };
     yield;
   }
-  const { said } = parsing.done;
-  return { key, lease, version, createRevision, modRevision, ...(said === undefined ? { value: EMPTY } : { value, said }) };
+  const { data } = parsing.done;
+  return { key, lease, version, createRevision, modRevision, ...(data === undefined ? { value: EMPTY } : { value, data }) };
 }
 
 /** The same as `objectIn`. */

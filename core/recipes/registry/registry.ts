@@ -91,7 +91,7 @@ export const LEFT = ".left";
 /** A key of a registry. */
 export interface EntryKey extends KeyValue {
   /** Its value, if the store has parsed it already. A member does so in steps for long ones. */
-  readonly said?: Value | undefined;
+  readonly data?: Value | undefined;
   /** Its entry, if the store has one that its readers share. */
   readonly entry?: Entry | undefined;
 }
@@ -99,11 +99,11 @@ export interface EntryKey extends KeyValue {
 /** undefined if the key or its value is not an entry. */
 export function entryIn(
   prefix: Bytes,
-  { key, value, lease, createRevision, modRevision, entry, said = objectIn(value) }: EntryKey,
+  { key, value, lease, createRevision, modRevision, entry, data = objectIn(value) }: EntryKey,
 ): Entry | undefined {
   const segment = key.slice(prefix.length) as Bytes;
   if (segment === LEFT || segment === "" || segment.includes("/")) return undefined;
-  return entry ?? (said && { id: nameOfSegment(segment), value: said, lease, incarnation: createRevision, revision: modRevision });
+  return entry ?? (data && { id: nameOfSegment(segment), value: data, lease, incarnation: createRevision, revision: modRevision });
 }
 
 /** @throws QuorateError `badField` */
@@ -134,8 +134,8 @@ export async function derivedSecret({ prefix, id }: Pick<RosterPlace, "prefix" |
 }
 
 /** An entry's value without the fields that the registry adds. */
-export function saidBy({ owner: _, replaceable: __, ...said }: Value): Value {
-  return said;
+export function saidBy({ owner: _, replaceable: __, ...data }: Value): Value {
+  return data;
 }
 
 /**
@@ -149,11 +149,11 @@ export async function enroll(
   session: Session,
   { replaces = false, onlyOn }: EnrollOptions = {},
 ): Promise<Enrolled> {
-  const { prefix, id, secret, merge = (said: Value) => said, anew = false } = target;
+  const { prefix, id, secret, merge = (data: Value) => data, anew = false } = target;
   const key = rosterKey(prefix, id);
   const owner = await ownerOf(secret);
   const mark = secret.startsWith(REPLACEABLE) ? { owner, replaceable: true } : { owner };
-  const textOf = (said: Value): Bytes => utf8Encode(stringify({ ...said, ...mark }));
+  const textOf = (data: Value): Bytes => utf8Encode(stringify({ ...data, ...mark }));
   const read = rangeOp(oneKey(key));
   let current: KeyValue | undefined;
   let bytes = textOf(value);

@@ -80,10 +80,10 @@ export function termsOf({ url: text, interval = "10s", timeout, failAfter = 3 }:
 
 /** Keeps the result of the check when an instance is changed or registered again, as long as the same URL is checked. */
 export function keepVerdict(value: Value, current: Value): Value {
-  const { checked: _, ...said } = value;
-  const [url, former] = [said, current].map(({ check }) => (check as Partial<ServiceCheck> | null | undefined)?.url);
+  const { checked: _, ...data } = value;
+  const [url, former] = [data, current].map(({ check }) => (check as Partial<ServiceCheck> | null | undefined)?.url);
   const isSame = url !== undefined && url === former;
-  return isSame && current["checked"] !== undefined ? { ...said, checked: current["checked"] } : said;
+  return isSame && current["checked"] !== undefined ? { ...data, checked: current["checked"] } : data;
 }
 
 /** Combines the status that an instance reports with the result of its check, which can only make it worse. */
@@ -154,12 +154,12 @@ export class ServiceChecks {
   }
 
   /** To be called with each instance that is new or has changed. */
-  see({ key, value, createRevision, said = objectIn(value) }: Pick<EntryKey, "key" | "value"> & Partial<EntryKey>): void {
-    const check = said?.["check"];
+  see({ key, value, createRevision, data = objectIn(value) }: Pick<EntryKey, "key" | "value"> & Partial<EntryKey>): void {
+    const check = data?.["check"];
     if (check === undefined) return void this.#watched.delete(key);
     const text = stringify(check);
     const before = this.#watched.get(key);
-    const verdict = said?.["checked"] as Partial<Verdict> | undefined;
+    const verdict = data?.["checked"] as Partial<Verdict> | undefined;
     if (before?.text === text && before.createRevision === createRevision) {
       before.verdict = verdict;
       return;
@@ -241,10 +241,10 @@ export class ServiceChecks {
     if (isKnown || this.#watched.get(key) !== one) return;
     const { store } = this.#context;
     const [kv]: readonly EntryKey[] = (await store.range(readOf(oneKey(key)))).kvs;
-    const said = kv && (kv.said ?? objectIn(kv.value));
-    if (kv === undefined || said === undefined) return void this.#watched.delete(key); // deleted
-    if (stringify(said["check"]) !== one.text) return this.see(kv);
-    const value = utf8Encode(stringify({ ...said, checked: verdict }));
+    const data = kv && (kv.data ?? objectIn(kv.value));
+    if (kv === undefined || data === undefined) return void this.#watched.delete(key); // deleted
+    if (stringify(data["check"]) !== one.text) return this.see(kv);
+    const value = utf8Encode(stringify({ ...data, checked: verdict }));
     const same = [modifiedAt(key, kv.modRevision), isAt("lease", oneKey(key), kv.lease as Bytes)];
     const { succeeded } = await store.txn(txnOf(same, [putOp(key, value, kv.lease)], []));
     if (succeeded) one.verdict = verdict;

@@ -39,19 +39,19 @@ export class SharedKey implements EntryKey {
   }
 
   /** Adopts a value that was parsed elsewhere. */
-  parsed({ value, said }: EntryKey): void {
-    [this.value, this.#data] = [value, said];
+  parsed({ value, data }: EntryKey): void {
+    [this.value, this.#data] = [value, data];
   }
 
-  get said(): Value | undefined {
+  get data(): Value | undefined {
     return this.#data === null ? (this.#data = objectIn(this.value)) : this.#data;
   }
 
   get entry(): Entry | undefined {
     if (this.#entry !== null) return this.#entry;
-    const { key, value, lease, version, createRevision, modRevision, said } = this;
+    const { key, value, lease, version, createRevision, modRevision, data } = this;
     const prefix = key.slice(0, key.lastIndexOf("/") + 1) as Bytes;
-    this.#entry = entryIn(prefix, { key, value, lease, version, createRevision, modRevision, said });
+    this.#entry = entryIn(prefix, { key, value, lease, version, createRevision, modRevision, data });
     if (this.#entry !== undefined) keysOfEntries.set(this.#entry, this);
     return this.#entry;
   }

@@ -130,7 +130,7 @@ test("an unreleased hold expires after a day without use, unless its signal was 
   used!.guard(txnOf([], []));
   await lab.advance(10 * 3_600_000);
   expect(lab.keys("/quorate/locks/").map(({ key }) => key.split("/")[3])).toEqual(["used", "watched", "working"]);
-  expect(() => forgotten!.guard(txnOf([], []))).toThrow(/nobody has used it/);
+  expect(() => forgotten!.guard(txnOf([], []))).toThrow(/it has not been used/);
   expect([both.signal.aborted, signal.aborted, session.over.aborted]).toEqual([true, false, false]);
   finish();
   await lab.run(working);

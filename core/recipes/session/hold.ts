@@ -205,7 +205,7 @@ export class Hold {
 export function endIfForgotten({ host }: RecipeContext, session: Session): () => void {
   let usedMs = host.monotonicMs();
   session.beforeRenewal = () => {
-    if (host.monotonicMs() - usedMs > LEAKED_MS) session.lose("nobody has used it for a day");
+    if (host.monotonicMs() - usedMs > LEAKED_MS) session.lose("it has not been used for a day");
   };
   return () => void (usedMs = host.monotonicMs());
 }
