@@ -13,7 +13,6 @@ import { grpcServices } from "../core/api/grpc/services.ts";
 import type { ApiRequest } from "../core/api/http/exchange.ts";
 import type { SocketRoutes } from "../core/api/http/pipeline.ts";
 import type { Metrics } from "../core/api/metrics-port.ts";
-import { DenseBodies } from "../core/api/v1/framework/dense-bodies.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { CHRONICLE_LOOK_MS, Chronicle } from "../core/api/v1/history/cluster-event-log.ts";
 import { CheckDuty } from "../core/api/v1/jobs/health-check-job.ts";
@@ -200,7 +199,6 @@ function sharedV1Deps(local: LocalMember, cleanup: CleanupStack): SharedV1Deps {
     chronicle: () => chronicle.notes,
     factsOf: (id) => askFacts(id, { own: local.facts, ownId: replica.memberId, clock, transport }),
     replyMemory: local.replyMemory,
-    denseBodies: new DenseBodies(after),
   };
 }
 

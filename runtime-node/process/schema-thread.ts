@@ -1,7 +1,7 @@
 /** Checks a value against a JSON Schema in a thread of its own. There is one at a time, since each needs a core and 10 MB. */
 import { createRequire } from "node:module";
 import { Worker } from "node:worker_threads";
-import { NamedLines } from "../../core/api/named-lines.ts";
+import { Semaphore } from "../../core/flow/semaphore.ts";
 import { type SchemaHost, TooSlow, type Validation, type Verdict } from "../../core/api/v1/operations/config/schema-checks.ts";
 
 /** As `validate` in schema-checks.ts. The first message says that the time begins. */
@@ -13,10 +13,10 @@ const { valid, errors } = new Validator(schema, draft).validate(instance);
 parentPort.postMessage({ verdict: valid ? null : (errors.at(-1)?.error ?? "the value does not match the schema") });
 `;
 
-const threads = new NamedLines();
+const threads = new Semaphore(1);
 
 /** See `SchemaHost`. */
-export const validateAside: SchemaHost["validateAside"] = (validation, msMax) => threads.run("", () => inThread(validation, msMax));
+export const validateAside: SchemaHost["validateAside"] = (validation, msMax) => threads.run(() => inThread(validation, msMax));
 
 function inThread(validation: Validation, msMax: number): ReturnType<SchemaHost["validateAside"]> {
   const library = createRequire(import.meta.url).resolve("@cfworker/json-schema");

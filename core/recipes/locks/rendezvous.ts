@@ -11,7 +11,7 @@ import { QuorateError, errBadField, errConflict } from "../../errors.ts";
 import type { KeyValue, LeaseId, Operation, RangeResult } from "../../store/command.ts";
 import type { WatchEvent } from "../../store/watch/watcher.ts";
 import type { AsOf, RecipeContext } from "../client-port.ts";
-import { inLine } from "../in-line.ts";
+import { withPermit } from "../permits.ts";
 import { prefixOf } from "../names.ts";
 import { type RepeatOptions, commit, readKeys } from "../repeat.ts";
 import { createdAt, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
@@ -131,7 +131,7 @@ interface Joined {
 
 /** Adds the session to the round that is gathering, unless it is already in a round. */
 function join(context: RecipeContext, round: Gathering, session: Session): Promise<Joined> {
-  return inLine(context.host, round.prefix, () => joinSerialized(context, round, session));
+  return withPermit(context.host, round.prefix, () => joinSerialized(context, round, session));
 }
 
 async function joinSerialized(context: RecipeContext, round: Gathering, session: Session): Promise<Joined> {

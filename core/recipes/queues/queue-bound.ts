@@ -5,7 +5,7 @@
 import { EMPTY } from "../../bytes/bytes.ts";
 import type { Compare, Operation } from "../../store/command.ts";
 import type { CallOptions, RecipeContext } from "../client-port.ts";
-import { type LineOptions, inLine } from "../in-line.ts";
+import { withPermit } from "../permits.ts";
 import { type LastSeen, remember } from "../last-seen.ts";
 import { queueKey } from "./queue-keys.ts";
 import { settingsIn, settingsOp } from "./queue-settings.ts";
@@ -54,10 +54,10 @@ export async function whenAdding<T>(
   context: RecipeContext,
   name: string,
   work: () => Promise<T>,
-  options: CallOptions & LineOptions,
+  options: CallOptions & { readonly priority?: "high" },
 ): Promise<T> {
   const { maxLength } = await boundOf(context, name, options);
-  return maxLength === null ? work() : inLine(context.host, queueKey(name, "len"), work, options);
+  return maxLength === null ? work() : withPermit(context.host, queueKey(name, "len"), work, { priority: options.priority ?? "normal" });
 }
 
 /** To be called if the conditions were not met. */

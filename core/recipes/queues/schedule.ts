@@ -215,7 +215,7 @@ async function fireOrStop(context: RecipeContext, schedule: ScheduleState, nextT
   try {
     const own = options.contextOf?.(schedule) ?? context;
     if (schedule.nextAtMs !== null && schedule.nextAtMs > own.host.clockMs()) return schedule.nextAtMs;
-    return await whenAdding(own, schedule.queue, () => fire(own, schedule, nextTick, options), { ...options, isUrgent: true });
+    return await whenAdding(own, schedule.queue, () => fire(own, schedule, nextTick, options), { ...options, priority: "high" });
   } catch (error) {
     if (!isQuorateError(error) || !STOPPING.has(error.code)) throw error;
     const { name, modRevision, ...stored } = schedule;

@@ -22,7 +22,6 @@ import { Router } from "../../http/router.ts";
 import { SERIALIZABLE, readAsAsked } from "../../local-reads.ts";
 import { CheckedCall } from "./checked-call.ts";
 import type { Sliced } from "../../../recipes/slices.ts";
-import { DenseBodies } from "./dense-bodies.ts";
 import { FIELD_MESSAGES, badField } from "./field-messages.ts";
 import { isDense, parseJson, parseJsonInSteps } from "./json-body.ts";
 import { limitLists } from "./long-lists.ts";
@@ -74,7 +73,6 @@ interface Head {
 
 export class Dispatcher {
   readonly #services: V1Services;
-  readonly #denseBodies: DenseBodies;
   readonly #repeatedRequests: RepeatedRequests;
   readonly #recipeOptions: MemberStoreOptions;
   readonly #router: Router<Entry>;
@@ -84,7 +82,6 @@ export class Dispatcher {
     this.#services = services;
     this.#repeatedRequests = new RepeatedRequests(services);
     const { maxTxnOps, minLeaseTtlSeconds, pause, scheduler } = services;
-    this.#denseBodies = services.denseBodies ?? new DenseBodies(services.after);
     this.#recipeOptions = {
       maxTxnOps: Math.max(maxTxnOps, RECIPE_OPS_MAX),
       minLeaseTtlSeconds,

@@ -1,5 +1,5 @@
 /** Lists with megabytes of values, for which hundreds of clients may ask at the same time without filling the heap. */
-import { inLine } from "../../../recipes/in-line.ts";
+import { withPermit } from "../../../recipes/permits.ts";
 import { txnOf } from "../../../recipes/requests.ts";
 import type { KeyList, Operation, RangeOpResult, Steps } from "../../../store/command.ts";
 import type { StoreView } from "../../../store/store-view.ts";
@@ -37,5 +37,5 @@ export function countedJson<T>(
     return list.isLong ? longJson(call, { prepare, value: () => list }) : lazyJson(call, list);
   };
   const line = `${call.query.limit > FEW_MESSAGES ? "long" : "short"} list ${call.params.name}`;
-  return inLine(call.services.host, line, reply, { width: READS_AT_ONCE });
+  return withPermit(call.services.host, line, reply, { permits: READS_AT_ONCE });
 }

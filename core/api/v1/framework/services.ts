@@ -7,9 +7,8 @@ import type { SeenFacts } from "../../../replica/member-facts.ts";
 import type { TransportStats } from "../../../replica/transport-port.ts";
 import type { Authenticator } from "../../auth/authenticator.ts";
 import type { OnInternalError } from "../../http/error-table.ts";
-import type { HostWithLines } from "../../../recipes/in-line.ts";
-import { NamedLines } from "../../named-lines.ts";
-import type { DenseBodies } from "./dense-bodies.ts";
+import type { HostWithSemaphore } from "../../../recipes/permits.ts";
+import { KeyedSemaphore } from "../../../flow/semaphore.ts";
 import type { Note } from "../history/cluster-event-log.ts";
 import type { SchemaHost } from "../operations/config/schema-checks.ts";
 import type { ReplyMemory } from "../../reply-memory.ts";
@@ -57,8 +56,6 @@ export interface V1Deps extends MemberStoreOptions {
   readonly factsOf?: ((memberId: string) => Promise<SeenFacts | undefined>) | undefined;
   /** Default: replies keep as much as they need. */
   readonly replyMemory?: ReplyMemory | undefined;
-  /** For stores that share a heap. Default: one of its own. */
-  readonly denseBodies?: DenseBodies | undefined;
   /** Limits the time that checking values against a schema may take. Default: no limit. */
   readonly schemas?: SchemaHost | undefined;
 }
@@ -68,14 +65,14 @@ export interface V1Services extends V1Deps {
   readonly host: Host;
 }
 
-/** Duties have services of their own, and stand in the same lines as requests. */
-const linesOfMembers = new WeakMap<object, NamedLines>();
+/** Background jobs have their own services, but share the semaphore with requests. */
+const semaphores = new WeakMap<object, KeyedSemaphore>();
 
 export function v1Services(deps: V1Deps): V1Services {
   const { member, monotonicMs, randomBytes, after, scheduler } = deps;
-  const lines = linesOfMembers.get(member) ?? new NamedLines();
-  linesOfMembers.set(member, lines);
-  const host: HostWithLines = {
+  const semaphore = semaphores.get(member) ?? new KeyedSemaphore(scheduler.meters.recipes);
+  semaphores.set(member, semaphore);
+  const host: HostWithSemaphore = {
     monotonicMs,
     clockMs: () => member.time().dueMs,
     randomBytes,
@@ -94,7 +91,7 @@ export function v1Services(deps: V1Deps): V1Services {
         signal?.addEventListener("abort", stop);
       }),
     background: () => {}, // a server keeps running anyway
-    inLine: lines.run,
+    semaphore,
     inTurns: (entries, steps) => scheduleSteps(scheduler, entries, steps),
   };
   return { ...deps, host };

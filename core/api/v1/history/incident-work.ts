@@ -6,7 +6,7 @@ import { type Bytes, prefixEnd } from "../../../bytes/bytes.ts";
 import { isQuorateError } from "../../../errors.ts";
 import type { RecipeContext } from "../../../recipes/client-port.ts";
 import { type Kind, type Line, linesOf, waitsIn } from "../../../recipes/locks/holders.ts";
-import { inLine } from "../../../recipes/in-line.ts";
+import { withPermit } from "../../../recipes/permits.ts";
 import { kindPrefix, nameOfSegment, prefixOf, segmentOf } from "../../../recipes/names.ts";
 import { gateIn } from "../../../recipes/queues/queue-gate.ts";
 import { queueKey } from "../../../recipes/queues/queue-keys.ts";
@@ -94,7 +94,7 @@ export function workOf(services: V1Services, caller: Caller, signal?: AbortSigna
     const [failing, held, still] = [await look.failing(), await look.held(), await look.still()];
     return { failing: listed(failing), held: listed(held), still: listed(still) };
   };
-  return inLine(services.host, "incident", find, { width: LOOKS_AT_ONCE });
+  return withPermit(services.host, "incident", find, { permits: LOOKS_AT_ONCE });
 }
 
 const listed = <T>(all: readonly T[]): Listed<T> => ({ count: all.length, first: all.slice(0, LISTED_MAX) });

@@ -2,7 +2,7 @@
 import * as z from "zod";
 import { errContended, errLimited, errNothingThere, errPermissionDenied } from "../../../errors.ts";
 import { type Rate, rateOf } from "../../../recipes/counters/gcra.ts";
-import { inLine } from "../../../recipes/in-line.ts";
+import { withPermit } from "../../../recipes/permits.ts";
 import { type Taken, limitRule, setLimit, takeFromLimit } from "../../../recipes/counters/limit.ts";
 import { prefixOf } from "../../../recipes/names.ts";
 import { idempotencyKey } from "../framework/conditions.ts";
@@ -84,7 +84,7 @@ const take = operation({
     const idempotency = headers["idempotency-key"];
     const decide = () => takeFromLimit(context, name, subject, { n, reserve, rule, idempotencyKey: idempotency, signal });
     // Decisions about one subject are made one after another, so that they do not fail each other's comparisons.
-    const taken = await inLine(call.services.host, `limit ${JSON.stringify([name, subject])}`, decide);
+    const taken = await withPermit(call.services.host, `limit ${JSON.stringify([name, subject])}`, decide);
     const fields = limitHeaders(taken);
     const { retryAfterMs, remaining, limit: rate, resetMs, revision } = taken;
     const details = { retryAfterMs, remaining, limit: rate, resetMs, revision };

@@ -4,7 +4,7 @@
  * cannot be combined, such as those of different users, are sent a few at a time.
  */
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
-import { inLine } from "../../../../recipes/in-line.ts";
+import { withPermit } from "../../../../recipes/permits.ts";
 import { type TakeMessagesOptions, type TakenMessages, takeMessages } from "../../../../recipes/queues/queue-take.ts";
 import { type Client, KeyedBatcher, type SendBatch } from "../../../../flow/keyed-batcher.ts";
 
@@ -16,7 +16,7 @@ const CONCURRENT_TAKES = 2;
 
 /** Limits the concurrent takes of a queue. */
 export const inTakeLine = <T>({ host }: RecipeContext, name: string, take: () => Promise<T>): Promise<T> =>
-  inLine(host, `take ${name}`, take, { width: CONCURRENT_TAKES });
+  withPermit(host, `take ${name}`, take, { permits: CONCURRENT_TAKES });
 
 export class QueueTakes {
   /** An item is the number of messages that a request wants. */
