@@ -41,7 +41,7 @@ export class HttpListener {
     const { buffers, scheduler, onHttp2 } = options;
     const { tracker } = this;
     const times = (this.#times = { ...LISTENER_TIMES, ...options.times });
-    const context: Http1Context = { ...options, tracker, times, largeRequests: new LargeRequests() };
+    const context: Http1Context = { ...options, tracker, times, largeRequests: new LargeRequests(options.scheduler.meters.large_requests) };
     const nodeRequests = new NodeRequests(context, options.webSockets);
     this.#fastPath = new FastPathServer(context);
     this.acceptor = new Acceptor({

@@ -10,7 +10,7 @@ import { GrpcClient } from "../../test/helpers/grpc-client.ts";
 import { startQuorate } from "../../test/helpers/start-quorate.ts";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
-import { USER_ADD_REQUEST } from "../../core/api/v3/codec/auth-messages.ts";
+import { USER_ADD_REQUEST, USER_ADD_RESPONSE } from "../../core/api/v3/codec/auth-messages.ts";
 
 const JSON_TYPE = { "content-type": "application/json" };
 const FORM = { "content-type": "application/x-www-form-urlencoded" };
@@ -78,7 +78,7 @@ describe("requests beyond a limit are refused, and leave no stack trace in the l
 test("the metrics report the queues of the scheduler and the semaphores", async () => {
   server = await startQuorate();
   const client = new GrpcClient(server.url);
-  const add = { request: USER_ADD_REQUEST, reply: m.PUT_RESPONSE }; // both responses start with the header
+  const add = { request: USER_ADD_REQUEST, reply: USER_ADD_RESPONSE };
   await Promise.all([..."abcd"].map((name) => client.ask("/etcdserverpb.Auth/UserAdd", add, { name, password: "secret" })));
   client.close();
   const metrics = await (await fetch(`${server.url}/metrics`)).text();
