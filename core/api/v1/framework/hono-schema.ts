@@ -65,9 +65,7 @@ type Endpoint<Route extends RouteTypes, Types extends Route["types"] & {} = Rout
     }
 );
 
-/** The `Schema` parameter of `Hono` for a union of operations. */
-export type HonoSchema<Routes extends RouteTypes> = {
-  [Path in Routes["path"] as HonoPath<Path>]: {
-    [Route in Extract<Routes, { path: Path }> as `$${Lowercase<Route["method"]>}`]: Endpoint<Route>;
-  };
-};
+type Methods<Routes extends RouteTypes> = { [Route in Routes as `$${Lowercase<Route["method"]>}`]: Endpoint<Route> };
+
+/** The `Schema` parameter of `Hono` for a union of operations. `AtPath` is the union of those that share a path. */
+export type HonoSchema<Routes extends RouteTypes> = { [AtPath in Routes as HonoPath<AtPath["path"]>]: Methods<AtPath> };
