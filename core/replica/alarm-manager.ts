@@ -83,9 +83,9 @@ export class AlarmKeeper {
     this.#freeSince ??= now;
     if (now - this.#freeSince < ROOM_MS) return;
     this.#freeSince = null;
-    onNotice("info", "there is room again: the alarm NOSPACE is withdrawn");
+    onNotice("info", "space is available again: disarming the alarm NOSPACE");
     const alarm = { memberId: memberId(), alarm: "nospace" } as const;
-    background("withdrawing the alarm NOSPACE", () => propose({ kind: "alarm", action: "deactivate", alarm }));
+    background("disarming the alarm NOSPACE", () => propose({ kind: "alarm", action: "deactivate", alarm }));
   }
 
   /**

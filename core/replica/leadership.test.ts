@@ -10,7 +10,7 @@ test("without a leader, large requests leave memory for small ones, and all rele
   const leadership = new Leadership({
     consensus: {} as Consensus,
     clock: { monotonicMs: () => nowMs, wallMs: () => nowMs },
-    goOn: () => {},
+    throwIfStopped: () => {},
     leaderlessBytesMax: 2 * MIB,
     onNewLeader: () => {},
     onNotice: () => {},

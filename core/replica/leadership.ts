@@ -10,7 +10,7 @@ export interface LeadershipOptions {
   readonly consensus: Consensus;
   readonly clock: Clock;
   /** @throws QuorateError stopped, if the member is stopping */
-  readonly goOn: () => void;
+  readonly throwIfStopped: () => void;
   /** See `ReplicaOptions`. */
   readonly leaderlessBytesMax: number;
   readonly onNewLeader: () => void;
@@ -131,10 +131,10 @@ export class Leadership {
   }
 
   async #untilAnswered(request: unknown, here: () => Promise<unknown>, signal: AbortSignal | undefined): Promise<unknown> {
-    const { clock, consensus, goOn } = this.#options;
+    const { clock, consensus, throwIfStopped } = this.#options;
     const deadline = clock.monotonicMs() + FORWARD_MS_MAX;
     for (;;) {
-      goOn();
+      throwIfStopped();
       if (this.#leading) {
         const done = await here();
         if (done !== undefined) return done;
@@ -173,7 +173,7 @@ export class Leadership {
   /** Resolves at the next tick or change of leader. @throws QuorateError stopped */
   async untilTick(): Promise<void> {
     await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    this.#options.goOn();
+    this.#options.throwIfStopped();
   }
 
   /** Wakes all callers of `untilTick`, which then check again. Called at every tick and when the member stops. */

@@ -38,7 +38,7 @@ export interface ProposalsOptions {
   /** Measures the queue of heavy writes. */
   readonly meter?: QueueMeter | undefined;
   /** @throws QuorateError stopped, if the member is stopping */
-  readonly goOn: () => void;
+  readonly throwIfStopped: () => void;
 }
 
 /** A command with its attributes. */
@@ -118,8 +118,8 @@ export class Proposals {
 
   /** @returns the index of the entry; null if nothing was proposed, because this member does not lead, or not fully yet */
   #propose(body: Proposal, resolve: Waiter["resolve"], reject: Waiter["reject"]): Index | null {
-    const { consensus, time, goOn, keyspaceOf } = this.#options;
-    goOn();
+    const { consensus, time, throwIfStopped, keyspaceOf } = this.#options;
+    throwIfStopped();
     const { store, lessor, quota } = keyspaceOf(body);
     const inner = unwrap(body);
     store.cost.check(inner, body.session);

@@ -103,7 +103,7 @@ describe("history", () => {
   test("one key can be overwritten forever: the oldest history is compacted, and recent history remains", async () => {
     await host.start(DEFAULT);
     for (let n = 0; n < 1_000; n++) await host.put(keyOf(1));
-    const { store, stats } = host.replica;
+    const { store, stats } = host.replica.defaultKeyspace;
     expect(store.revision - store.compactedRevision).toBeGreaterThan(50);
     expect(store.sizeBytes()).toBeLessThan(QUOTA_BYTES);
     expect(stats.compactionsForSpace).toBeGreaterThan(0);

@@ -73,7 +73,7 @@ export class Replica implements Member {
     const store = this.#store;
     this.#appliedIndex = store.appliedIndex;
     const { clock } = options;
-    const goOn = (): void => {
+    const throwIfStopped = (): void => {
       if (this.#isStopped) throw errStopped();
     };
     const background = this.#background.bind(this);
@@ -90,7 +90,7 @@ export class Replica implements Member {
     this.#leadership = new Leadership({
       consensus: this.#consensus,
       clock,
-      goOn,
+      throwIfStopped,
       leaderlessBytesMax: options.leaderlessBytesMax ?? Infinity,
       onNewLeader: () => void this.stats.leaderChanges++,
       // A stopping leader transfers leadership, which need not be logged.
@@ -127,7 +127,7 @@ export class Replica implements Member {
       admitAuth: (command) => this.#authLimit.admit(command),
       meter: options.meters?.heavy_writes,
       pause: options.pause,
-      goOn,
+      throwIfStopped,
     });
     this.#snapshots = new SnapshotTaker({
       consensus: this.#consensus,
@@ -137,7 +137,7 @@ export class Replica implements Member {
       entriesMax: options.snapshotEntries,
       bytesMax: options.snapshotLogBytes ?? SNAPSHOT_LOG_BYTES,
       position: () => ({ clusterId: this.clusterId, index: this.#appliedIndex, term: this.#appliedTerm }),
-      goOn,
+      throwIfStopped,
       onTaken: (taken) => options.onNotice("info", "snapshot taken", taken),
     });
     this.#membership = new Membership({

@@ -21,7 +21,7 @@ async function afterSnapshot(tookMs: number) {
     entriesMax: ENTRIES_MAX,
     bytesMax: BYTES_MAX,
     position: () => ({ clusterId: "1", index: 1, term: 1 }),
-    goOn: () => {},
+    throwIfStopped: () => {},
     onTaken: () => {},
   });
   await taker.take();

@@ -24,7 +24,7 @@ export interface SnapshotTakerOptions {
   /** Identifies the current state: the cluster, and the last applied entry. */
   readonly position: () => { readonly clusterId: string; readonly index: Index; readonly term: Term };
   /** Called between slices. @throws QuorateError stopped, if the member is stopping */
-  readonly goOn: () => void;
+  readonly throwIfStopped: () => void;
   readonly onTaken: (taken: { readonly index: Index; readonly bytes: number; readonly millis: number }) => void;
 }
 
@@ -111,7 +111,7 @@ export class SnapshotTaker {
     for (const chunk of frozen.chunks(write)) {
       if (chunk.length > 0) yield chunk;
       await this.#options.pause();
-      this.#options.goOn();
+      this.#options.throwIfStopped();
     }
   }
 }

@@ -24,7 +24,7 @@ export interface TimeKeeperOptions {
   /** Whether all entries of earlier terms are applied here. */
   readonly isCaughtUp: () => boolean;
   readonly propose: (command: CommandBody, session: CommandSession) => Promise<unknown>;
-  /** See `Leadership.ask`. */
+  /** See `Leadership.call`. */
   readonly askLeader: (request: unknown, here: () => Promise<unknown>) => Promise<unknown>;
   /** Runs a task in the background. Its errors are logged. */
   readonly background: (what: string, job: () => Promise<unknown>) => void;

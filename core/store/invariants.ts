@@ -22,7 +22,7 @@ export function checkRevision({ revision, kvs, note, time, parts }: RevisionReco
   const earlier = revision - 1 > Math.max(1, versions.compactedRevision) ? versions.origin(revision - 1).time : 0;
   assert(time >= earlier, () => `the time of the store went back from ${earlier} to ${time}`);
   const partsMatch = parts === undefined || (parts.length === kvs.length && kvs.every(({ key }, at) => parts.key(at) === key));
-  assert(partsMatch, () => `revision ${revision} changes ${kvs.length} keys, but a watch would be told of ${parts?.length} or of others`);
+  assert(partsMatch, () => `revision ${revision} changes ${kvs.length} keys, but a watch would receive ${parts?.length} or different ones`);
   const path = note?.path;
   const isNoted = path === undefined || kvs.some(({ key }) => pathOfKey(key) === path || isBelow(pathOfKey(key), path));
   assert(isNoted, () => `revision ${revision} has a note about ${path}, but did not change it`);
@@ -57,7 +57,7 @@ export function checkWritable({ revision, kvs, note }: RevisionRecord, writable:
   const singleKeys = new Set(writable.filter(({ end }) => end === "").map(({ key }) => key));
   for (const { key } of kvs) {
     const isChecked = singleKeys.has(key) || writable.some((range) => isInRange(key, range));
-    assert(isChecked, () => `revision ${revision} changes ${JSON.stringify(key)}, for which no permission was asked`);
+    assert(isChecked, () => `revision ${revision} changes ${JSON.stringify(key)}, without a permission check`);
   }
 }
 

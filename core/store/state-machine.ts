@@ -267,7 +267,7 @@ export class StateMachine extends StoreReader {
         const before = this.state.rules;
         this.state.setVersion(Math.max(before, command.rules));
         // Otherwise the same log would mean something else from here on.
-        assert(this.state.rules >= before, () => `the rules fell from ${before} to ${this.state.rules}`);
+        assert(this.state.rules >= before, () => `the state-machine version fell from ${before} to ${this.state.rules}`);
         return DONE;
       }
       default:

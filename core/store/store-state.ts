@@ -208,6 +208,6 @@ export class StoreState {
     this.keys.check();
     this.alarms.check();
     for (const [name, { state }] of this.namespaces.all())
-      assert(state.rules === this.rules, () => `namespace ${name} follows rules ${state.rules} instead of ${this.rules}`);
+      assert(state.rules === this.rules, () => `namespace ${name} has version ${state.rules} instead of ${this.rules}`);
   }
 }

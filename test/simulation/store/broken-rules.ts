@@ -292,7 +292,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     replace: ";",
   },
   {
-    says: "for which no permission was asked",
+    says: "without a permission check",
     file: "auth/touched-keys.ts",
     find: "end: prefixEnd(operation.prefix) }, operation);",
     replace: "end: EMPTY }, operation);",
@@ -473,7 +473,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     replace: "this.#clockMs = command.time;",
   },
   {
-    says: "the rules fell",
+    says: "the state-machine version fell",
     file: MACHINE,
     find: "this.#rules = Math.max(before, command.rules);",
     replace: "this.#rules = command.rules;",
