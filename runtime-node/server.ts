@@ -70,7 +70,7 @@ export async function startServer(given: Partial<Settings>, options: ServerOptio
   const cleanup = new CleanupStack();
   try {
     const local = await openMember(settings, resolveLimits(settings, logger), logger, cleanup);
-    const metrics = lazyMetrics(async () => metricsSources(local, apis, await listening));
+    const metrics = lazyMetrics(local.scheduler, async () => metricsSources(local, apis, await listening));
     const apis: Apis = buildApis(local, metrics, cleanup);
     const app = new MemberApp({ ...apis.http, store: apis.main.served, namespaces: apis.namespaces }, appOptions);
     const listening: Promise<Listeners> = openListeners(local, apis, app, cleanup);

@@ -2,6 +2,7 @@
  * One call on one HTTP/2 stream: messages in both directions, and a status at the end. The status goes into the headers if nothing was sent
  * before, and into the trailers otherwise. A call ends once; later writes are dropped.
  */
+import { setImmediate as nextIteration } from "node:timers/promises";
 import type { Buffer } from "node:buffer";
 import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
 import type { OnInternalError } from "../../core/api/http/error-table.ts";
@@ -21,7 +22,7 @@ import type { Semaphore } from "../../core/flow/semaphore.ts";
 import { type Packer, claimedSize, unpack, unpackUpTo } from "./compression.ts";
 import { type GrpcStatus, OK, encodeMessage, statusOf } from "./grpc-status.ts";
 import { type Message, MessageReader, type Messages } from "./message-reader.ts";
-import { type Scheduler, BATCH_ITEMS } from "../../core/flow/scheduler.ts";
+import { type Scheduler, WORK_CLASSES } from "../../core/flow/scheduler.ts";
 import type { Asker } from "../../core/api/requester.ts";
 
 /** Bytes of messages since the start, including their prefixes. */
@@ -177,11 +178,11 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
 
   async #deliver(messages: Messages): Promise<void> {
     const { scheduler } = this.#host;
-    let index = 0;
+    let count = 0;
     for (const message of messages) {
-      // Admitted in batches: beside a flood, a stream would otherwise get only one message per iteration.
-      const batch = Math.min(BATCH_ITEMS, messages.length - index);
-      if (index++ % BATCH_ITEMS === 0 && !scheduler.tryRun("message", batch)) await scheduler.yield("message", this.#host, batch);
+      // One stream takes at most half of the budget, so that its burst does not starve lease renewals on other streams.
+      if (++count % (WORK_CLASSES.message.tasksMax / 2) === 0) await nextIteration();
+      if (!scheduler.tryRun("message")) await scheduler.yield("message", this.#host);
       if (this.#over) return;
       const wait = this.#handle(message);
       if (wait !== undefined) await wait;

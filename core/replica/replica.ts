@@ -24,13 +24,13 @@ import { Leadership } from "./leadership.ts";
 import { Proposals } from "./proposals.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
 import { RulesKeeper } from "./version-monitor.ts";
-import { SliceWork, joined } from "./slice-work.ts";
 import { SnapshotTaker } from "./snapshot-taker.ts";
 import type { StoreTime } from "./store-clock.ts";
 import { TimeKeeper } from "./time-keeper.ts";
 import { Keyspace, type KeyspaceHost } from "./keyspace.ts";
 import { ReplicaStats } from "./stats.ts";
 import type { SessionRow } from "../store/state-storage-port.ts";
+import { BackgroundTask, batchSteps } from "../flow/background-task.ts";
 
 /** After a batch that took this long to apply, queued writes run before watchers are notified. */
 const LONG_BATCH_MS = 20;
@@ -62,8 +62,8 @@ export class Replica implements Member {
   #stopping = false;
   #tickRemainderMs = 0;
   /** Notifies watchers, and frees the memory of compacted history. */
-  readonly #telling: SliceWork;
-  readonly #freeing: SliceWork;
+  readonly #telling: BackgroundTask;
+  readonly #freeing: BackgroundTask;
   #tickedAt: number | null = null;
 
   constructor(options: ReplicaOptions) {
@@ -77,10 +77,10 @@ export class Replica implements Member {
       if (this.#isStopped) throw errStopped();
     };
     const background = this.#background.bind(this);
-    const inSlices = (slice: () => boolean, isOver: () => boolean): SliceWork =>
-      new SliceWork({ slice, isOver, pause: options.pause, onFailed: (error) => this.#fail(error) });
+    const inSlices = (slice: () => boolean, isOver: () => boolean): BackgroundTask =>
+      new BackgroundTask({ slice, isOver, pause: options.pause, onFailed: (error) => this.#fail(error) });
     this.#telling = inSlices(
-      joined(() => store.flushSlice(), FLUSH_SLICES, clock),
+      batchSteps(() => store.flushSlice(), FLUSH_SLICES, clock),
       () => this.#failure !== null,
     );
     this.#freeing = inSlices(
@@ -446,7 +446,7 @@ export class Replica implements Member {
     for (const { quota } of this.#keyspaces.values()) quota.tick(now);
     this.#versionMonitor.tick(now, this.#leadership.leading);
     this.#freeCompacted();
-    if (this.#telling.rest === null) this.#telling.run(); // a new v2 watch may have a long history to read
+    if (this.#telling.pending === null) this.#telling.run(); // a new v2 watch may have a long history to read
     if (this.#snapshots.isDue || this.#consensus.lacksSnapshot) this.#background("taking a snapshot", () => this.takeSnapshot());
   }
 
@@ -460,7 +460,7 @@ export class Replica implements Member {
   }
 
   #freeCompacted(): void {
-    if (this.#freeing.rest === null && this.#freeing.run()) for (const keyspace of this.#keyspaces.values()) keyspace.compactionFreed();
+    if (this.#freeing.pending === null && this.#freeing.run()) for (const keyspace of this.#keyspaces.values()) keyspace.compactionFreed();
   }
 
   /** Stores a snapshot of the current state, and drops the log before it. */
@@ -521,7 +521,7 @@ export class Replica implements Member {
   async stop(): Promise<void> {
     this.#stopping = true;
     this.#wake();
-    await Promise.all([this.#snapshots.idle(), this.#freeing.rest]);
+    await Promise.all([this.#snapshots.idle(), this.#freeing.pending]);
     await this.#consensus.stop();
     this.#proposals.abandon(errStopped());
   }

@@ -8,12 +8,13 @@ import type { Listeners } from "../listening.ts";
 import type { LocalMember } from "../open-member.ts";
 import { restAfterLoading } from "../timing.ts";
 import type { MetricsSources } from "../../adapters/prometheus/metrics-sources.ts";
+import type { Scheduler } from "../../core/flow/scheduler.ts";
 
 /** Content type of Prometheus' text format, as in etcd. */
 const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
 /** Loads the metrics library on the first scrape, which shortens startup. */
-export function lazyMetrics(sources: () => Promise<MetricsSources>): Metrics {
+export function lazyMetrics(scheduler: Scheduler, sources: () => Promise<MetricsSources>): Metrics {
   let loading: Promise<Metrics> | undefined;
   // Loading, setting up and the first page take tens of milliseconds each.
   const load = async (): Promise<Metrics> => {
@@ -27,7 +28,7 @@ export function lazyMetrics(sources: () => Promise<MetricsSources>): Metrics {
     contentType: METRICS_CONTENT_TYPE,
     render: async () => {
       const metrics = await (loading ??= load());
-      await local.scheduler.pause("metrics"); // a page takes milliseconds, and hundreds may be asked for at once
+      await scheduler.pause("metrics"); // a page takes milliseconds, and hundreds may be asked for at once
       return metrics.render();
     },
   };

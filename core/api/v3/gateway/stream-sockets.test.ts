@@ -9,6 +9,7 @@ import { RouteTable } from "../../http/route-table.ts";
 import type { TextSocket } from "../../v1/operations/watch-socket.ts";
 import { watchHandler } from "../watch/watch-json.ts";
 import { StreamSockets } from "./stream-sockets.ts";
+import { instantScheduler } from "../../../../testing/instant-scheduler.ts";
 
 class FakeSocket implements TextSocket {
   readonly received: Record<string, unknown>[] = [];
@@ -32,11 +33,7 @@ async function open(
   const member = new LocalMember();
   const { watch } = localV3(member);
   const errors: unknown[] = [];
-  const handle = watchHandler(
-    watch,
-    (error) => errors.push(error),
-    () => Promise.resolve(),
-  );
+  const handle = watchHandler(watch, (error) => errors.push(error), instantScheduler());
   const table = new RouteTable([{ method: "POST", path: "/v3/watch", kind: "stream", handle, ...route }]);
   const sockets = new StreamSockets(table, (error) => errors.push(error));
   expect([sockets.isAt("/v3/watch"), sockets.isAt("/v3/kv/put"), sockets.isAt("/v1/watch")]).toEqual([true, false, false]);

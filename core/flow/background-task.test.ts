@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { SliceWork, joined } from "./slice-work.ts";
+import { BackgroundTask, batchSteps } from "./background-task.ts";
 
 /** Work of so many slices, whose pauses the test ends. */
 function workOf(slices: number) {
   const state = { done: 0 };
   const pauses: (() => void)[] = [];
-  const work = new SliceWork({
+  const work = new BackgroundTask({
     slice: () => ++state.done >= slices,
     pause: () => new Promise((resolve) => pauses.push(resolve)),
     isOver: () => false,
@@ -21,10 +21,10 @@ test("work that is left for later begins after a pause, and is completed", async
   expect(state.done).toBe(0);
   await endPause();
   await endPause();
-  expect([state.done, work.rest]).toEqual([2, null]);
+  expect([state.done, work.pending]).toEqual([2, null]);
 });
 
-test("whoever keeps up does a slice only if the background has done none meanwhile", async () => {
+test("keepUp() runs a slice only if the background has run none meanwhile", async () => {
   const { work, state, endPause } = workOf(10);
   work.keepUp();
   work.keepUp();
@@ -50,6 +50,6 @@ test.each([
   ["the work ends", 0, 3, [true, 3]],
 ])("small slices are joined, but not many if %s", (_, eachMs, slices, expected) => {
   let done = 0;
-  const slice = joined(() => ++done === slices, 5, { monotonicMs: () => done * eachMs });
+  const slice = batchSteps(() => ++done === slices, 5, { monotonicMs: () => done * eachMs });
   expect([slice(), done]).toEqual(expected);
 });
