@@ -15,7 +15,7 @@ import {
 import { type KeysAsOf, readUnder } from "../../core/recipes/follow.ts";
 import { Lasting } from "../../core/recipes/lasting.ts";
 import { rosterIn } from "../../core/recipes/registry/registry.ts";
-import { unsliced } from "../../core/recipes/slices.ts";
+import { unsliced } from "../../core/flow/steps.ts";
 import { randomLease } from "../../core/recipes/session/session.ts";
 import { Registration, type RegistrationOptions } from "./registration.ts";
 

@@ -11,7 +11,6 @@ import type {
   OperationResult,
   RangeRequest,
   RangeResult,
-  Steps,
   TxnRequest,
   TxnResult,
   CommandSession,
@@ -30,6 +29,7 @@ import { searchInSlices, unlimitedRanges } from "./sliced-search.ts";
 import { WatchReader } from "./watch-reader.ts";
 import type { Scheduler, Pause } from "../flow/scheduler.ts";
 import type { Asker } from "./requester.ts";
+import type { Steps } from "../flow/steps.ts";
 
 export interface MemberStoreOptions {
   /** Maximum number of operations, and of comparisons, in a transaction. */

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { gate } from "../../test/helpers/gate.ts";
 import type { Backlog } from "./chunk-throttle.ts";
-import { converted } from "../recipes/slices.ts";
+import { converted } from "../flow/steps.ts";
 import { WORK_CLASSES } from "../flow/scheduler.ts";
 import { scheduleRead, scheduleSteps, BUDGET_BYTES, type Read } from "./scheduled-reads.ts";
 import { ManualLoop } from "../../test/helpers/manual-loop.ts";

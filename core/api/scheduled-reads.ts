@@ -3,7 +3,7 @@
  * which would block the member for seconds and trigger an election. Light reads bypass the queue.
  */
 import { errWaitCanceled } from "../errors.ts";
-import type { Sliced } from "../recipes/slices.ts";
+import type { Steps } from "../flow/steps.ts";
 import type { KeyList } from "../store/command.ts";
 import { FEW_BYTES } from "../store/mvcc/read-budget.ts";
 import { hasLeft, type Asker, flowOf } from "./requester.ts";
@@ -100,7 +100,7 @@ function runAndCharge<T>(scheduler: Scheduler, host: ReadHost, { read, isLight, 
 }
 
 /** Runs a computation in time slices, each of which is scheduled as a read. @param entries how many it handles */
-export async function scheduleSteps<T>(scheduler: Scheduler, entries: number, steps: Sliced<T>, isOfWrite = false): Promise<T> {
+export async function scheduleSteps<T>(scheduler: Scheduler, entries: number, steps: Steps<T>, isOfWrite = false): Promise<T> {
   let isLight = entries <= FEW_ENTRIES;
   const read = (): IteratorResult<unknown, T> => {
     for (let count = 1, endMs = scheduler.monotonicMs() + SLICE_MS; ; count++) {

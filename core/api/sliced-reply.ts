@@ -1,7 +1,6 @@
 /** Responses that are encoded in time slices, from a revision that the store retains for them. */
 import { type Bytes, EMPTY } from "../bytes/bytes.ts";
 import { QuorateError, errWaitCanceled } from "../errors.ts";
-import type { Steps } from "../store/command.ts";
 import type { ResponseReservation } from "../flow/memory-budget.ts";
 import type { RequestSource } from "./http/exchange.ts";
 import { UNTHROTTLED } from "./chunk-throttle.ts";
@@ -9,6 +8,7 @@ import type { ReplyMemory } from "./reply-memory.ts";
 import type { Scheduler, Pause } from "../flow/scheduler.ts";
 import type { Flow } from "../flow/fair-queue.ts";
 import { flowOf } from "./requester.ts";
+import type { Steps } from "../flow/steps.ts";
 
 /** How long history is retained for one response. A slower client gets the remainder only if no compaction removes it. */
 export const HOLD_MS_MAX = 60_000;

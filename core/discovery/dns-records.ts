@@ -3,7 +3,7 @@ import { type Bytes, ascii, toUint8Array } from "../bytes/bytes.ts";
 import { crc32 } from "../bytes/crc32.ts";
 import { utf8Encode } from "../bytes/utf8.ts";
 import type { Instance } from "../recipes/registry/services.ts";
-import type { Sliced } from "../recipes/slices.ts";
+import type { Steps } from "../flow/steps.ts";
 import { type KeyValue, NO_LEASE } from "../store/command.ts";
 import { inService, wholeWeights } from "./instances.ts";
 
@@ -24,7 +24,7 @@ export function* recordsOf(
   instances: readonly Instance[],
   preferredZone: string | undefined,
   take: (record: KeyValue) => void,
-): Sliced<void> {
+): Steps<void> {
   const usable = yield* inService(instances);
   const weights = wholeWeights(usable, WEIGHT_MAX);
   for (const [at, instance] of usable.entries()) {

@@ -4,7 +4,7 @@ import { utf8Decode, utf8Encode } from "../bytes/utf8.ts";
 import { keysUnder, oneKey, putOp, readOf, txnOf } from "../recipes/requests.ts";
 import { kindPrefix } from "../recipes/names.ts";
 import { servicePrefix, servicesIn } from "../recipes/registry/services.ts";
-import { unsliced } from "../recipes/slices.ts";
+import { unsliced } from "../flow/steps.ts";
 import { StateMachine } from "../store/state-machine.ts";
 import type { RangeRequest } from "../store/command.ts";
 import { LongRange, atOnce } from "../store/mvcc/long-range.ts";

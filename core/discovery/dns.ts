@@ -16,8 +16,8 @@ import { overlay } from "../overlay.ts";
 import { kindPrefix } from "../recipes/names.ts";
 import { keysUnder, readOf } from "../recipes/requests.ts";
 import { servicePrefix, servicesIn } from "../recipes/registry/services.ts";
-import { type Sliced, converted, unsliced } from "../recipes/slices.ts";
-import type { KeyValue, RangeRequest, RangeResult, Steps } from "../store/command.ts";
+import { type Steps, converted, unsliced } from "../flow/steps.ts";
+import type { KeyValue, RangeRequest, RangeResult } from "../store/command.ts";
 import { ComputedRange } from "../store/mvcc/computed-range.ts";
 import { isInRange } from "../store/mvcc/key-range.ts";
 import { LongRange, atOnce } from "../store/mvcc/long-range.ts";
@@ -129,10 +129,10 @@ function respond(query: Query, stored: readonly KeyValue[], instances: readonly 
 }
 
 /** The records in the range, in byte order. Each step takes about a millisecond. */
-function* recordsIn(query: Query, stored: readonly KeyValue[], instances: readonly KeyValue[]): Sliced<readonly KeyValue[]> {
+function* recordsIn(query: Query, stored: readonly KeyValue[], instances: readonly KeyValue[]): Steps<readonly KeyValue[]> {
   const byName = new Map<Bytes, KeyValue>();
   const take = (record: KeyValue): void => void (isInRange(record.key, query.request) && byName.set(record.key, record));
-  const collect = function* (): Sliced<void> {
+  const collect = function* (): Steps<void> {
     yield* converted(stored, take);
     for (const [service, own] of yield* servicesIn(instances)) {
       if (LABEL.test(service)) yield* recordsOf(ascii(`${query.base}${service}/`), own, query.preferredZone, take);

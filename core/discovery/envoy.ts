@@ -2,7 +2,7 @@
  * Endpoints for Envoy, which polls them over REST (`api_type: REST` in the `eds_config` of a cluster).
  * Source: Envoy's documentation of the xDS REST protocol, and envoy/config/endpoint/v3.
  */
-import { type Sliced, converted } from "../recipes/slices.ts";
+import { type Steps, converted } from "../flow/steps.ts";
 import { type Catalogue, hostKind, inService, wholeWeights } from "./instances.ts";
 
 export const ENDPOINTS_TYPE = "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment";
@@ -21,7 +21,7 @@ export interface LoadAssignment {
 }
 
 /** @param names the requested services; unregistered ones have no endpoints. Empty: all services */
-export function* loadAssignments(services: Catalogue, names: readonly string[]): Sliced<LoadAssignment[]> {
+export function* loadAssignments(services: Catalogue, names: readonly string[]): Steps<LoadAssignment[]> {
   const assignments: LoadAssignment[] = [];
   for (const name of names.length > 0 ? names : services.keys()) {
     // Envoy refuses a whole reply if one endpoint has a host name or no port.

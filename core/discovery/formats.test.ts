@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { Instance } from "../recipes/registry/services.ts";
-import { unsliced } from "../recipes/slices.ts";
+import { unsliced } from "../flow/steps.ts";
 import { loadAssignments } from "./envoy.ts";
 import { type Catalogue, hostKind, inService, wholeWeights } from "./instances.ts";
 import { memberTargets, serviceTargets } from "./prometheus.ts";

@@ -3,7 +3,7 @@
  * address nor a host name is omitted, so that it cannot inject into a URL or a record.
  */
 import type { Instance } from "../recipes/registry/services.ts";
-import { type Sliced, converted } from "../recipes/slices.ts";
+import { type Steps, converted } from "../flow/steps.ts";
 
 /** Instances by the name of their service, in the order of the names. */
 export type Catalogue = ReadonlyMap<string, readonly Instance[]>;
@@ -41,7 +41,7 @@ export function authorityOf({ address, port }: Pick<Instance, "address" | "port"
 }
 
 /** The routable instances: passing ones, or ones with a warning if none is passing, as in `pickInstance`. Weight 0 is excluded. */
-export function* inService(instances: readonly Instance[]): Sliced<readonly Instance[]> {
+export function* inService(instances: readonly Instance[]): Steps<readonly Instance[]> {
   const reachable = yield* converted(instances, (one) => (one.weight > 0 && hostKind(one.address) !== undefined ? one : undefined));
   const passing = reachable.filter(({ status }) => status === "passing");
   return passing.length > 0 ? passing : reachable.filter(({ status }) => status === "warning");

@@ -5,7 +5,7 @@
 import { isNoted, namesOf, note } from "../json/dense-values.ts";
 import type { PeerInfo } from "../replica/member.ts";
 import type { Instance } from "../recipes/registry/services.ts";
-import type { Sliced } from "../recipes/slices.ts";
+import type { Steps } from "../flow/steps.ts";
 import { type Catalogue, authorityOf, hostKind } from "./instances.ts";
 
 /** Targets that have the same labels. */
@@ -17,7 +17,7 @@ export interface TargetGroup {
 const META = "__meta_quorate_";
 
 /** All instances, including unhealthy ones, whose metrics help to diagnose them. */
-export function* serviceTargets(services: Catalogue): Sliced<TargetGroup[]> {
+export function* serviceTargets(services: Catalogue): Steps<TargetGroup[]> {
   const groups: TargetGroup[] = [];
   for (const [name, instances] of services) {
     for (const one of instances) {
@@ -28,7 +28,7 @@ export function* serviceTargets(services: Catalogue): Sliced<TargetGroup[]> {
   return groups;
 }
 
-function* labelsOf(service: string, { id, scheme, zone, version, status, tags, meta }: Instance): Sliced<Record<string, string>> {
+function* labelsOf(service: string, { id, scheme, zone, version, status, tags, meta }: Instance): Steps<Record<string, string>> {
   const labels: Record<string, string> = { [`${META}service`]: service, [`${META}instance`]: id, [`${META}status`]: status };
   if (scheme === "http" || scheme === "https") labels["__scheme__"] = scheme;
   if (zone !== undefined) labels[`${META}zone`] = zone;

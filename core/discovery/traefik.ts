@@ -3,7 +3,7 @@
  * user's own files and name a service `api@http`.
  * Source: doc.traefik.io/traefik/providers/http, and the reference of the dynamic configuration.
  */
-import { type Sliced, converted } from "../recipes/slices.ts";
+import { type Steps, converted } from "../flow/steps.ts";
 import { type Catalogue, authorityOf, inService, wholeWeights } from "./instances.ts";
 
 interface Server {
@@ -28,7 +28,7 @@ const WEIGHT_MAX = 1_000_000;
  */
 const NOT_IN_YAML = /[\p{Cc}\p{Zl}\p{Zp}\uFEFF\uFFFE\uFFFF]/u;
 
-export function* traefikConfig(services: Catalogue): Sliced<TraefikConfig> {
+export function* traefikConfig(services: Catalogue): Steps<TraefikConfig> {
   const entries: [string, Service][] = [];
   for (const [name, instances] of services) {
     if (NOT_IN_YAML.test(name)) continue;

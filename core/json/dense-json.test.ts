@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Random } from "../../test/differential/random.ts";
 import { isNoted, isWritable, namesOf, stringify } from "./dense-values.ts";
-import { unsliced } from "../recipes/slices.ts";
+import { unsliced } from "../flow/steps.ts";
 import { faultOf, parseInRuns, shapeOf } from "./dense-json.ts";
 
 const NAMES = [

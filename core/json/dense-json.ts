@@ -5,7 +5,7 @@
 import type { Bytes } from "../bytes/bytes.ts";
 import { note } from "./dense-values.ts";
 import { QUOTE, endOfString, isClosing, isOpening } from "../json-text.ts";
-import type { Sliced } from "../recipes/slices.ts";
+import type { Steps } from "../flow/steps.ts";
 import { JsonScanner } from "./json-scanner.ts";
 
 /** Number of characters that are parsed or looked at without a break. */
@@ -24,7 +24,7 @@ export interface Shape {
 }
 
 /** @param depthMax it stops at the first level beyond this */
-export function* shapeOf(text: string, depthMax: number, stepChars = STEP_CHARS): Sliced<Shape> {
+export function* shapeOf(text: string, depthMax: number, stepChars = STEP_CHARS): Steps<Shape> {
   const [open, long]: [number[], Set<number>] = [[], new Set()];
   let [depth, looks] = [0, 0];
   for (let at = 0; at < text.length && depth <= depthMax; at++) {
@@ -41,7 +41,7 @@ export function* shapeOf(text: string, depthMax: number, stepChars = STEP_CHARS)
 }
 
 /** @returns what is wrong with a text; undefined if it is JSON */
-export function* faultOf(text: string, stepChars = STEP_CHARS): Sliced<string | undefined> {
+export function* faultOf(text: string, stepChars = STEP_CHARS): Steps<string | undefined> {
   const scanner = new JsonScanner();
   for (let from = 0; from < text.length; from += stepChars) {
     const end = scanner.scan(text.slice(from, from + stepChars) as Bytes, 0); // only ASCII has a meaning to it
@@ -53,12 +53,12 @@ export function* faultOf(text: string, stepChars = STEP_CHARS): Sliced<string | 
 }
 
 /** The same as `JSON.parse` returns. @param text valid JSON @param long see `Shape` */
-export function* parseInRuns(text: string, long: Shape["long"], stepChars = STEP_CHARS): Sliced<unknown> {
+export function* parseInRuns(text: string, long: Shape["long"], stepChars = STEP_CHARS): Steps<unknown> {
   const start = text.search(/\S/);
   if (!long.has(start)) return JSON.parse(text);
   return (yield* longAt(start)).whole;
 
-  function* longAt(opening: number): Sliced<{ readonly whole: Whole; readonly closing: number }> {
+  function* longAt(opening: number): Steps<{ readonly whole: Whole; readonly closing: number }> {
     const whole: Whole = text[opening] === "[" ? [] : {};
     const names: string[] = [];
     /** Where the entries begin that are not in `whole` yet, and where the last of them does. */

@@ -3,7 +3,7 @@
  * So whoever builds such a value in steps also notes its names and its text, which all later users share. It remains an ordinary value, but must
  * not be changed.
  */
-import type { Sliced } from "../recipes/slices.ts";
+import type { Steps } from "../flow/steps.ts";
 
 interface Notes {
   /** Empty for a list. */
@@ -46,7 +46,7 @@ export function stringify(value: unknown): string {
  * Notes a list or an object of JSON values, of which the long ones are noted already.
  * @param added the names of an object, each once, in the order in which they were added
  */
-export function* note(whole: object, added: readonly string[]): Sliced<void> {
+export function* note(whole: object, added: readonly string[]): Steps<void> {
   const isList = Array.isArray(whole);
   const names = yield* inOwnOrder(added);
   const count = isList ? whole.length : names.length;
@@ -70,7 +70,7 @@ export function* note(whole: object, added: readonly string[]): Sliced<void> {
 }
 
 /** An object has the names that are indexes first, in ascending order. */
-function* inOwnOrder(added: readonly string[]): Sliced<readonly string[]> {
+function* inOwnOrder(added: readonly string[]): Steps<readonly string[]> {
   const [indexes, others]: [number[], string[]] = [[], []];
   for (const name of added) {
     if (/^(?:0|[1-9]\d*)$/.test(name) && Number(name) <= INDEX_MAX) indexes.push(Number(name));

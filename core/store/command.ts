@@ -6,6 +6,7 @@ import type { Bytes } from "../bytes/bytes.ts";
 import type { AuthChange, CommandAuth } from "./auth/auth-change.ts";
 import type { V2Command, V2Result } from "./v2-tree/v2-command.ts";
 import type { QuorateError } from "../errors.ts";
+import type { Steps } from "../flow/steps.ts";
 
 /** A signed 64-bit number in decimal, as in etcd's JSON API. Negative ids are allowed. */
 export type LeaseId = string;
@@ -210,9 +211,6 @@ export function commandWithin({
 }: Extract<Command, { readonly kind: "namespace" }>): OwnCommand {
   return { ...command, ...attributes };
 }
-
-/** @internal Work that yields between steps. A yielded number is the change in its memory use, in bytes. */
-export type Steps<Result = void> = Generator<number | void, Result, void>;
 
 /** Keys to be read one after the other. An array is such a list. */
 export interface KeyList extends Iterable<KeyValue> {

@@ -1,6 +1,7 @@
 /** Detects results with too many or too large keys to handle without yielding. */
-import type { DeleteResult, KeyList, KeyValue, RangeResult, Result, Steps, TxnResult } from "./command.ts";
+import type { DeleteResult, KeyList, KeyValue, RangeResult, Result, TxnResult } from "./command.ts";
 import { ReadBudget } from "./mvcc/read-budget.ts";
+import type { Steps } from "../flow/steps.ts";
 
 /** Below both limits, encoding a result takes a few milliseconds at most. */
 const KEYS_AT_ONCE = 1_000;

@@ -1,7 +1,7 @@
 /** Reads a store. Nothing here changes replicated state. */
 import { assert } from "../invariant.ts";
 import { parseAuthor } from "./author.ts";
-import type { Alarm, LeaseId, RangeRequest, RangeResult, Steps, TxnRequest, TxnResult, CommandSession, Outcome } from "./command.ts";
+import type { Alarm, LeaseId, RangeRequest, RangeResult, TxnRequest, TxnResult, CommandSession, Outcome } from "./command.ts";
 import type { FrozenHash } from "./hash.ts";
 import { viewOfLease } from "./lease/lease-keys.ts";
 import { type LeaseList, idsOf, listLeases } from "./lease/lease-list.ts";
@@ -21,6 +21,7 @@ import type { WatchStats } from "./watch/watch-hub.ts";
 import type { WatchOptions, Watcher } from "./watch/watcher.ts";
 import type { StoreState } from "./store-state.ts";
 import { CommandCost } from "./command-cost.ts";
+import type { Steps } from "../flow/steps.ts";
 
 /** The read side of `StateMachine`. See `StoreView` for most methods. */
 export class StoreReader implements StoreView {

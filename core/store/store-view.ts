@@ -4,18 +4,7 @@
  */
 import type { AuthView } from "./auth/auth-store.ts";
 import type { Author } from "./author.ts";
-import type {
-  Alarm,
-  KeyValue,
-  LeaseId,
-  RangeRequest,
-  RangeResult,
-  Steps,
-  TxnRequest,
-  TxnResult,
-  CommandSession,
-  Outcome,
-} from "./command.ts";
+import type { Alarm, KeyValue, LeaseId, RangeRequest, RangeResult, TxnRequest, TxnResult, CommandSession, Outcome } from "./command.ts";
 import type { FrozenHash } from "./hash.ts";
 import type { LeaseList } from "./lease/lease-list.ts";
 import type { ReadBudget } from "./mvcc/read-budget.ts";
@@ -26,6 +15,7 @@ import type { V2TreeView } from "./v2-tree/v2-tree-view.ts";
 import type { WatchCount } from "./watch/watch-count.ts";
 import type { WatchOptions, Watcher } from "./watch/watcher.ts";
 import type { CommandCost } from "./command-cost.ts";
+import type { Steps } from "../flow/steps.ts";
 
 /** A lease as seen by clients. */
 export interface LeaseView {

@@ -16,7 +16,7 @@ import {
   subscribeConfig,
 } from "./config.ts";
 import { acknowledgeConfig, configRollout, whenRolledOut } from "./rollout.ts";
-import { type Sliced, unsliced } from "../slices.ts";
+import { type Steps, unsliced } from "../../flow/steps.ts";
 
 let lab: RecipeLab;
 beforeEach(async () => {
@@ -268,7 +268,7 @@ describe("a rollout", () => {
 test("schema validation runs only when the host schedules it", async () => {
   const { store, host } = context();
   const steps: string[] = [];
-  const inTurns = <T>(entries: number, work: Sliced<T>): Promise<T> => {
+  const inTurns = <T>(entries: number, work: Steps<T>): Promise<T> => {
     steps.push(`turn for ${entries}`);
     return Promise.resolve(unsliced(work));
   };

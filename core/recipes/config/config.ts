@@ -19,7 +19,7 @@ import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
 import { putIfChanged } from "../put-if-changed.ts";
 import { commit, isCompacted, readKeys } from "../repeat.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
-import { type Sliced, converted, inSlices } from "../slices.ts";
+import { type Steps, converted, inSlices } from "../../flow/steps.ts";
 import { jsonOf, storedIn } from "../stored.ts";
 import { whenAborted } from "../when-aborted.ts";
 
@@ -247,7 +247,7 @@ function* afterEvents(
   prefix: Bytes,
   before: ReadonlyMap<string, ConfigEntry>,
   events: readonly WatchEvent[],
-): Sliced<[entries: ReadonlyMap<string, ConfigEntry>, changes: ReadonlyMap<string, Bytes | null>]> {
+): Steps<[entries: ReadonlyMap<string, ConfigEntry>, changes: ReadonlyMap<string, Bytes | null>]> {
   const entries = new Map(before);
   const changes = new Map<string, Bytes | null>();
   for (const { type, kv } of events) {
@@ -425,7 +425,7 @@ function differences(now: ConfigSnapshot, old: ConfigSnapshot): ConfigChange[] {
   return [...back.map(([key, { value }]) => ({ key, value })), ...gone.map((key) => ({ key, value: null }))];
 }
 
-function* entriesIn(prefix: Bytes, kvs: readonly (KeyValue & { config?: ConfigEntry })[]): Sliced<ReadonlyMap<string, ConfigEntry>> {
+function* entriesIn(prefix: Bytes, kvs: readonly (KeyValue & { config?: ConfigEntry })[]): Steps<ReadonlyMap<string, ConfigEntry>> {
   const entries = new Map<string, ConfigEntry>();
   for (const kv of kvs) {
     const name = keyIn(prefix, kv.key);

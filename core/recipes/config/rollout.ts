@@ -15,7 +15,7 @@ import { commit } from "../repeat.ts";
 import { foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../requests.ts";
 import { within } from "../scope.ts";
 import { withSharedLease } from "../session/shared-lease.ts";
-import { converted, inSlices } from "../slices.ts";
+import { converted, inSlices } from "../../flow/steps.ts";
 import type { WaitOptions } from "../locks/acquisition.ts";
 
 const KIND = "config-acks";

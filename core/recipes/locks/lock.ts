@@ -13,7 +13,7 @@ import { firstOp, joinEmptyLine, leaseLine } from "./wait-queue.ts";
 import { prefixOf } from "../names.ts";
 import { commit, readKeys } from "../repeat.ts";
 import { createdAt, deleteOp, foundAt, keysUnder, oneKey, readOf, txnOf } from "../requests.ts";
-import { converted, inSlices } from "../slices.ts";
+import { converted, inSlices } from "../../flow/steps.ts";
 import { placeValue, saidIn } from "../stored.ts";
 import {
   type LeaveOptions,

@@ -14,7 +14,7 @@ import { prefixOf, revisionAt } from "../names.ts";
 import { type Numbered, type NumberedKeys, findNumbered, joinNumbered, numberedLine } from "./numbered-wait-queue.ts";
 import { commit, readKeys } from "../repeat.ts";
 import { createdAt, deleteOp, foundAt, keysUnder, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
-import { converted, inSlices } from "../slices.ts";
+import { converted, inSlices } from "../../flow/steps.ts";
 import { placeValue, saidIn } from "../stored.ts";
 import {
   type Entered,

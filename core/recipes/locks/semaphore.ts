@@ -21,7 +21,7 @@ import { type Numbered, type NumberedKeys, besideKey, findNumbered, joinNumbered
 import { commit, isCompacted, readKeys } from "../repeat.ts";
 import { createdAt, foundAt, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 import type { Session } from "../session/session.ts";
-import { converted, inSlices } from "../slices.ts";
+import { converted, inSlices } from "../../flow/steps.ts";
 import { errForeignValue, placeValue, saidIn } from "../stored.ts";
 import {
   type Entered,

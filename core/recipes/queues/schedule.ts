@@ -17,7 +17,7 @@ import { PRIORITY_DEFAULT, queueKey, suffixOf } from "./queue-keys.ts";
 import { putWithin } from "./queue.ts";
 import { commit, readKeys } from "../repeat.ts";
 import { appendOp, deleteOp, isAt, keysUnder, modifiedAt, oneKey, putOp, readOf, txnOf } from "../requests.ts";
-import { converted, inSlices } from "../slices.ts";
+import { converted, inSlices } from "../../flow/steps.ts";
 import { objectIn } from "../stored.ts";
 
 const KIND = "schedules";

@@ -16,7 +16,7 @@ import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
 import { putAt } from "../put-at.ts";
 import { commit } from "../repeat.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../requests.ts";
-import { type Sliced, converted, inSlices } from "../slices.ts";
+import { type Steps, converted, inSlices } from "../../flow/steps.ts";
 import { storedIn } from "../stored.ts";
 
 const KIND = "tasks";
@@ -123,7 +123,7 @@ export async function taskState(context: RecipeContext, name: string, options: R
   const [spec] = foundAt(result, 0);
   const [start, marked] = [keyOf(name, "p/").length, keyOf(name, "w/").length];
   const reports = new Map<string, Progress>();
-  const read = function* (): Sliced<WorkerState[]> {
+  const read = function* (): Steps<WorkerState[]> {
     for (const kv of foundAt(result, 1)) yield void reports.set(kv.key.slice(start), storedIn<Progress>(kv, "the report of a worker", []));
     return yield* converted(foundAt(result, 2), ({ key }): WorkerState => {
       const segment = key.slice(marked);

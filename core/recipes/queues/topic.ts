@@ -19,7 +19,7 @@ import { putOwnAt } from "../put-at.ts";
 import { commit, readKeys, repeat } from "../repeat.ts";
 import { appendOp, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 import { type SharedLease, withSharedLease } from "../session/shared-lease.ts";
-import { converted, inSlices } from "../slices.ts";
+import { converted, inSlices } from "../../flow/steps.ts";
 import { errForeignValue, storedIn } from "../stored.ts";
 
 const KIND = "topics";

@@ -11,7 +11,7 @@ import { type FollowOptions, type KeysAsOf, tagOf } from "../follow.ts";
 import { prefixOf } from "../names.ts";
 import { highest } from "./rendezvous-hash.ts";
 import { type Entry, type Happened, type Roster, readRoster, watchRoster } from "./registry.ts";
-import { type Sliced, converted, inSlices, unsliced } from "../slices.ts";
+import { type Steps, converted, inSlices, unsliced } from "../../flow/steps.ts";
 import { openScope, within } from "../scope.ts";
 import type { WaitOptions } from "../locks/acquisition.ts";
 
@@ -212,7 +212,7 @@ export function assign(keys: Iterable<string>, { members }: Pick<View, "members"
 /** @internal */
 export const viewOf = (registry: Roster): View => unsliced(membersIn(registry));
 
-function* membersIn({ entries, revision }: Roster): Sliced<View> {
+function* membersIn({ entries, revision }: Roster): Steps<View> {
   const members = (yield* converted(entries.values(), memberOf)).sort(byId);
   return { revision, members, etag: tagOf(members) };
 }

@@ -5,7 +5,7 @@ import { localServices } from "../../../test/helpers/local-services.ts";
 import { ascii } from "../../bytes/bytes.ts";
 import { keysUnder, oneKey, putOp, readOf, txnOf } from "../requests.ts";
 import { entryIn } from "./registry.ts";
-import { unsliced } from "../slices.ts";
+import { unsliced } from "../../flow/steps.ts";
 import type { ApiRequest, Handler } from "../../api/http/exchange.ts";
 import { MemberStore } from "../../api/member-store.ts";
 import { parsedKeys, parsedStore } from "./parsed-store.ts";

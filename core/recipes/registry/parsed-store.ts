@@ -10,7 +10,7 @@ import { overlay } from "../../overlay.ts";
 import type { Host, Store, WatchBatch } from "../client-port.ts";
 import type { EntryKey, Value } from "./registry.ts";
 import { type SharedKey, SharedKeys } from "./shared-entries.ts";
-import { type Sliced, converted, inSlices } from "../slices.ts";
+import { type Steps, converted, inSlices } from "../../flow/steps.ts";
 import type { KeyValue, OperationResult } from "../../store/command.ts";
 import { faultOf, parseInRuns, shapeOf } from "../../json/dense-json.ts";
 
@@ -23,7 +23,7 @@ export const isLongEntry = ({ value }: KeyValue): boolean => value.length > LONG
 /** A parse in progress, which all of its readers advance. */
 interface Parsing {
   readonly value: Bytes;
-  readonly steps: Sliced<Value | undefined>;
+  readonly steps: Steps<Value | undefined>;
   done?: { readonly data: Value | undefined };
 }
 
@@ -31,14 +31,14 @@ interface Parsing {
 let last: Parsing | undefined;
 
 /** Returns the keys with their long values parsed. A long value that is not an object is dropped. */
-export function* parsedKeys(kvs: readonly KeyValue[]): Sliced<EntryKey[]> {
+export function* parsedKeys(kvs: readonly KeyValue[]): Steps<EntryKey[]> {
   const all: EntryKey[] = [...kvs];
   for (const [at, kv] of kvs.entries()) if (isLongEntry(kv)) all[at] = yield* parsedKey(kv);
   return all;
 }
 
 /** One long key, as `parsedKeys` returns it. */
-export function* parsedKey(kv: KeyValue): Sliced<EntryKey> {
+export function* parsedKey(kv: KeyValue): Steps<EntryKey> {
   const { key, value, lease, version, createRevision, modRevision } = kv;
   const parsing = last?.value === value ? last : (last = { value, steps: objectInSteps(value) });
   while (parsing.done === undefined) {
@@ -51,7 +51,7 @@ export function* parsedKey(kv: KeyValue): Sliced<EntryKey> {
 }
 
 /** The same as `objectIn`. */
-function* objectInSteps(value: Bytes): Sliced<Value | undefined> {
+function* objectInSteps(value: Bytes): Steps<Value | undefined> {
   const text = utf8Decode(value);
   if (!/^\s*\{/.test(text)) return undefined;
   const { depth, long } = yield* shapeOf(text, NESTING_MAX);
@@ -68,7 +68,7 @@ const SHARED_MAX = 10_000;
 
 const isUnparsed = (kv: SharedKey): boolean => isLongEntry(kv) && !kv.isParsed;
 
-function* parseLong(kvs: readonly SharedKey[]): Sliced<void> {
+function* parseLong(kvs: readonly SharedKey[]): Steps<void> {
   for (const kv of kvs) {
     if (!isUnparsed(kv)) continue;
     const parsed = yield* parsedKey(kv);

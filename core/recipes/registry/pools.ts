@@ -12,7 +12,7 @@ import { type FollowOptions, type KeysAsOf, readUnder, tagOf } from "../follow.t
 import { prefixOf } from "../names.ts";
 import { type PickOptions, Picker } from "./picker.ts";
 import { type Entry, type Roster, type Value, readRoster, rosterIn, saidBy, watchRoster } from "./registry.ts";
-import { type Sliced, converted, inSlices, unsliced } from "../slices.ts";
+import { type Steps, converted, inSlices, unsliced } from "../../flow/steps.ts";
 
 const KIND = "lb";
 
@@ -167,7 +167,7 @@ export class Pool {
   }
 }
 
-function* stateOf({ entries, revision }: Roster): Sliced<PoolState> {
+function* stateOf({ entries, revision }: Roster): Steps<PoolState> {
   // Cached on the entry, as in services.ts.
   const nodes = yield* converted(entries.values(), (entry: Entry & { node?: PoolNode }) => {
     try {

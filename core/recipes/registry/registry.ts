@@ -23,7 +23,7 @@ import { nameOfSegment, segmentOf } from "../names.ts";
 import { commit, readKeys } from "../repeat.ts";
 import { createdAt, deleteOp, foundAt, isAt, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 import type { Session } from "../session/session.ts";
-import { type Sliced, inSlices } from "../slices.ts";
+import { type Steps, inSlices } from "../../flow/steps.ts";
 import { objectIn } from "../stored.ts";
 import { putForSession } from "../locks/acquisition.ts";
 
@@ -251,7 +251,7 @@ export async function readRoster(context: RecipeContext, prefix: Bytes, options:
 }
 
 /** Builds a registry from its keys. */
-export function* rosterIn(prefix: Bytes, { kvs, revision }: KeysAsOf): Sliced<Roster> {
+export function* rosterIn(prefix: Bytes, { kvs, revision }: KeysAsOf): Steps<Roster> {
   const entries = new Map<string, Entry>();
   for (const kv of kvs) {
     const entry = entryIn(prefix, kv);
@@ -289,7 +289,7 @@ function* afterEvents(
   prefix: Bytes,
   earlier: Roster["entries"],
   events: readonly WatchEvent[],
-): Sliced<Pick<Roster, "entries"> & { readonly changes: readonly RosterChange[] }> {
+): Steps<Pick<Roster, "entries"> & { readonly changes: readonly RosterChange[] }> {
   const entries = new Map(earlier);
   const left = events.find(({ type, kv }) => type === "put" && kv.key === prefix + LEFT)?.kv.value;
   const changes: RosterChange[] = [];

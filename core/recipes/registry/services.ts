@@ -24,7 +24,7 @@ import {
   watchRoster,
 } from "./registry.ts";
 import { type ServiceCheck, type Verdict, statusWith, termsOf } from "./service-check.ts";
-import { type Sliced, converted, inSlices } from "../slices.ts";
+import { type Steps, converted, inSlices } from "../../flow/steps.ts";
 
 const KIND = "services";
 
@@ -163,7 +163,7 @@ function chosenFrom(services: ReadonlyMap<string, readonly Instance[]>, filter: 
 }
 
 /** @param kvs keys of instances, in the order of the keys */
-export function* servicesIn(kvs: readonly KeyValue[]): Sliced<ReadonlyMap<string, readonly Instance[]>> {
+export function* servicesIn(kvs: readonly KeyValue[]): Steps<ReadonlyMap<string, readonly Instance[]>> {
   const start = kindPrefix(KIND).length;
   const services = new Map<string, Instance[]>();
   for (const kv of kvs) {
@@ -243,7 +243,7 @@ function instanceIn(entry: Entry & { instance?: Instance | undefined }): Instanc
   return (entry.instance ??= instanceOf(entry));
 }
 
-function* listOf({ entries, revision }: Roster, filter: ServiceFilter): Sliced<ServiceList> {
+function* listOf({ entries, revision }: Roster, filter: ServiceFilter): Steps<ServiceList> {
   const instances = yield* converted(entries.values(), (entry) => chosen(filter, instanceIn(entry)));
   return { instances, revision, etag: tagOf(instances) };
 }

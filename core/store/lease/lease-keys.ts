@@ -1,11 +1,12 @@
 /** Lists the keys of a lease with many or long keys. Sorting them and checking read access to each can take 100 ms. */
 import type { Bytes } from "../../bytes/bytes.ts";
-import type { LeaseId, Steps } from "../command.ts";
+import type { LeaseId } from "../command.ts";
 import { sortInSlices } from "../mvcc/sliced-sort.ts";
 import type { AuthView } from "../auth/auth-store.ts";
 import type { LeaseTable } from "../state-storage-port.ts";
 import type { LeaseView } from "../store-view.ts";
 import type { Right } from "./key-set.ts";
+import type { Steps } from "../../flow/steps.ts";
 
 /** From this number on, the keys of a lease are listed in steps. */
 export const MANY_LEASED_KEYS = 1_000;

@@ -1,6 +1,7 @@
 /** Lists explicitly granted leases, of which there may be a million. Users see only leases whose keys they may read. */
-import type { LeaseId, Steps } from "../command.ts";
+import type { LeaseId } from "../command.ts";
 import type { LeaseTable } from "../state-storage-port.ts";
+import type { Steps } from "../../flow/steps.ts";
 
 /** Number of leases scanned and keys checked per step. */
 const STEP_COST = 2_000;

@@ -1,10 +1,11 @@
 /** A range request over keys that are derived from stored keys. Both the derivation and the request run in slices. */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { firstIndex } from "../../first-index.ts";
-import type { KeyRange, KeyValue, RangeRequest, Steps } from "../command.ts";
+import type { KeyRange, KeyValue, RangeRequest } from "../command.ts";
 import type { HeldRevision } from "../version-store-port.ts";
 import { boundsOf } from "./key-range.ts";
 import { LongRange, type SizeOf } from "./long-range.ts";
+import type { Steps } from "../../flow/steps.ts";
 
 /** Keys that take long to compute. */
 export interface Computation {

@@ -3,12 +3,13 @@
  * deletion. It references their blocks directly, which the garbage collector frees after the last reader.
  */
 import { assert } from "../../invariant.ts";
-import type { KeyList, KeyValue, Steps } from "../command.ts";
+import type { KeyList, KeyValue } from "../command.ts";
 import type { WithoutValues } from "../version-store-port.ts";
 import type { VersionRefs } from "./place-runs.ts";
 import { withoutValue } from "./range-request.ts";
 import { type Rank, type Ranked, type Sorting, firstInOrder } from "./sorted-keys.ts";
 import { type Block, POSITION_BITS, POSITION_MASK, type VersionRef, compareFieldAt, fieldAt, versionAt } from "./version-block.ts";
+import type { Steps } from "../../flow/steps.ts";
 
 /** How the versions are listed. */
 export interface KeptForm {

@@ -6,12 +6,13 @@
  */
 import { type Bytes, EMPTY, ZERO, successor } from "../../bytes/bytes.ts";
 import { assert, must } from "../../invariant.ts";
-import type { KeyList, KeyRange, KeyValue, RangeRequest, Steps } from "../command.ts";
+import type { KeyList, KeyRange, KeyValue, RangeRequest } from "../command.ts";
 import type { HeldRevision, VersionStore, WithoutValues } from "../version-store-port.ts";
 import { type RangePlan, isFiltered, limitOf, passes, planOf, restOf, withoutValue } from "./range-request.ts";
 import { ReadBudget } from "./read-budget.ts";
 import { RANKS, type Ranked, firstInOrder } from "./sorted-keys.ts";
 import { isLive } from "./version.ts";
+import type { Steps } from "../../flow/steps.ts";
 
 /** Sizes of slices. One of them takes about a millisecond. */
 export interface SliceLimits {

@@ -1,7 +1,8 @@
 /** Sorts many keys in steps with little memory: only the sort field is retained, and only for keys that may be in the result. */
 import type { Bytes } from "../../bytes/bytes.ts";
-import type { KeyValue, RangeRequest, SortTarget, Steps } from "../command.ts";
+import type { KeyValue, RangeRequest, SortTarget } from "../command.ts";
 import { sortPositions } from "./sliced-sort.ts";
+import type { Steps } from "../../flow/steps.ts";
 
 /** The sort order and limit of a request. */
 export interface Sorting extends Pick<RangeRequest, "sortTarget" | "sortOrder"> {

@@ -3,13 +3,14 @@
  * collected without their values, which may not fit into memory. Each value is read when it is encoded.
  */
 import { EMPTY } from "../../bytes/bytes.ts";
-import type { KeyValue, LeaseId, Steps } from "../command.ts";
+import type { KeyValue, LeaseId } from "../command.ts";
 import { foundAgain } from "../mvcc/long-range.ts";
 import type { HeldRevision } from "../version-store-port.ts";
 import type { V2Node } from "./v2-command.ts";
 import { errV2ListingTooDeep } from "./v2-errors.ts";
 import { type ListedSource, type NodeSource, fileNode, readChildren } from "./v2-nodes.ts";
 import type { Lease } from "../state-storage-port.ts";
+import type { Steps } from "../../flow/steps.ts";
 
 /** Keys per slice, which takes about a millisecond, and the number of bytes that count as one more key. */
 const SLICE_KEYS = 1_000;

@@ -13,7 +13,7 @@ import { isCompacted, repeat } from "../../../core/recipes/repeat.ts";
 import { keysUnder, oneKey, readOf } from "../../../core/recipes/requests.ts";
 import { entryIn } from "../../../core/recipes/registry/registry.ts";
 import { type Instance, instanceOf, servicePrefix } from "../../../core/recipes/registry/services.ts";
-import { unsliced } from "../../../core/recipes/slices.ts";
+import { unsliced } from "../../../core/flow/steps.ts";
 import type { KeyRange, KeyValue } from "../../../core/store/command.ts";
 import { Refusal } from "./inserted.ts";
 

@@ -2,7 +2,7 @@
 import * as z from "zod";
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
-import { type Sliced, inSlices, unsliced } from "../../../recipes/slices.ts";
+import { type Steps, inSlices, unsliced } from "../../../flow/steps.ts";
 import { openApiOf } from "./openapi.ts";
 import { operation } from "./operation.ts";
 import { OPERATIONS } from "../operations.ts";
@@ -10,7 +10,7 @@ import { bytes } from "./reply.ts";
 
 /** The encoded documents by version, and the work on them. Every request advances it, whichever store of the process it is for. */
 const documents = new Map<string, Bytes>();
-const making = new Map<string, Sliced<void>>();
+const making = new Map<string, Steps<void>>();
 
 /** `GET /v1/openapi.json`. */
 export const description = operation({
@@ -26,9 +26,9 @@ export const description = operation({
   },
 });
 
-const described = (version: string): Sliced<Record<string, unknown>> => openApiOf([...OPERATIONS, description], version);
+const described = (version: string): Steps<Record<string, unknown>> => openApiOf([...OPERATIONS, description], version);
 
-function* make(version: string): Sliced<void> {
+function* make(version: string): Steps<void> {
   const document = yield* described(version);
   documents.set(version, utf8Encode(`${JSON.stringify(document)}\n`));
 }

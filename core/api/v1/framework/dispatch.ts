@@ -21,7 +21,7 @@ import { NAMESPACE_HEADER } from "../../http/choose-namespace.ts";
 import { Router } from "../../http/router.ts";
 import { SERIALIZABLE, readAsAsked } from "../../local-reads.ts";
 import { CheckedCall } from "./checked-call.ts";
-import type { Sliced } from "../../../recipes/slices.ts";
+import type { Steps } from "../../../flow/steps.ts";
 import { FIELD_MESSAGES, badField } from "./field-messages.ts";
 import { isDense, parseJson, parseJsonInSteps } from "./json-body.ts";
 import { limitLists } from "./long-lists.ts";
@@ -211,7 +211,7 @@ export class Dispatcher {
     return new CheckedCall({ params, query, headers, body, request, member, store, once, context, services });
   }
 
-  *#longBodyOf({ body: schema, inSteps }: Operation, { body }: ApiRequest): Sliced<unknown> {
+  *#longBodyOf({ body: schema, inSteps }: Operation, { body }: ApiRequest): Steps<unknown> {
     const json = yield* parseJsonInSteps(body, "body");
     yield;
     if (inSteps === undefined) return checkedBody(schema as z.ZodType, json, body.length);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { type Bytes, EMPTY, ascii } from "../../../bytes/bytes.ts";
 import { NESTING_MAX, isNestedDeeper } from "../../../json-text.ts";
-import { unsliced } from "../../../recipes/slices.ts";
+import { unsliced } from "../../../flow/steps.ts";
 import { isJson, parseJson, parseJsonInSteps, withoutMark } from "./json-body.ts";
 
 const lists = (depth: number, inside = ""): string => "[".repeat(depth) + inside + "]".repeat(depth);

@@ -3,7 +3,7 @@ import { type Bytes, EMPTY, toUint8Array } from "../../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../../bytes/utf8.ts";
 import { type QuorateError, errBadField } from "../../../errors.ts";
 import { NESTING_MAX, isNestedDeeper } from "../../../json-text.ts";
-import type { Sliced } from "../../../recipes/slices.ts";
+import type { Steps } from "../../../flow/steps.ts";
 import { STEP_CHARS, faultOf, parseInRuns, shapeOf } from "../../../json/dense-json.ts";
 
 const errTooDeep = (place: string): QuorateError => errBadField(place, `${place}: must not be nested deeper than ${NESTING_MAX}`);
@@ -18,7 +18,7 @@ export function parseJson(text: Bytes, place: string): unknown {
 }
 
 /** The same in steps, for a long text. */
-export function* parseJsonInSteps(text: Bytes, place: string): Sliced<unknown> {
+export function* parseJsonInSteps(text: Bytes, place: string): Steps<unknown> {
   const decoded = textOf(text, place);
   const shape = yield* shapeOf(decoded, NESTING_MAX);
   if (shape.depth > NESTING_MAX) throw errTooDeep(place);
@@ -29,7 +29,7 @@ export function* parseJsonInSteps(text: Bytes, place: string): Sliced<unknown> {
 }
 
 /** Whether a text has so many entries that it takes long to parse, and much memory. */
-export function* isDense(text: Bytes): Sliced<boolean> {
+export function* isDense(text: Bytes): Steps<boolean> {
   return text.length > STEP_CHARS && (yield* shapeOf(text, NESTING_MAX)).isDense;
 }
 
@@ -42,7 +42,7 @@ function parsed(text: string, place: string): unknown {
 }
 
 /** Whether a text is JSON that can be a part of a reply. */
-export function* isJson(text: string): Sliced<boolean> {
+export function* isJson(text: string): Steps<boolean> {
   const shape = text.length > STEP_CHARS ? yield* shapeOf(text, NESTING_MAX) : undefined;
   if (shape === undefined ? isNestedDeeper(text, NESTING_MAX) : shape.depth > NESTING_MAX) return false;
   if (shape?.isDense === true) return (yield* faultOf(text)) === undefined;
@@ -76,7 +76,7 @@ const MARKS = [
  * For values that are any bytes, but usually JSON: programs that save text may add a byte order mark, which JSON must not have.
  * @returns JSON in UTF-8 without a mark; anything else as it is
  */
-export function* withoutMark(value: Bytes): Sliced<Bytes> {
+export function* withoutMark(value: Bytes): Steps<Bytes> {
   const encoding = MARKS.find(([mark]) => value.startsWith(mark))?.[1];
   if (encoding === undefined) return value;
   const text = new TextDecoder(encoding).decode(toUint8Array(value));

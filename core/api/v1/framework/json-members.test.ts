@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { unsliced } from "../../../recipes/slices.ts";
+import { unsliced } from "../../../flow/steps.ts";
 import { membersOf } from "./json-members.ts";
 
 const membersIn = (text: string) => [...unsliced(membersOf(text))];

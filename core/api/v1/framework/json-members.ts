@@ -1,6 +1,6 @@
 /** Cuts values out of a JSON text, so that they are stored as they were written: a parser would round numbers, and reorder names. */
 import { endOfString } from "../../../json-text.ts";
-import type { Sliced } from "../../../recipes/slices.ts";
+import type { Steps } from "../../../flow/steps.ts";
 
 /** Number of characters that are looked at without a break. */
 const STEP_CHARS = 4_096;
@@ -9,7 +9,7 @@ const STEP_CHARS = 4_096;
  * The members of an object, without white space, and with only those escapes that JSON requires. Of equal names, the last one counts.
  * @param text a valid JSON object
  */
-export function* membersOf(text: string): Sliced<Map<string, string>> {
+export function* membersOf(text: string): Steps<Map<string, string>> {
   const members = new Map<string, string>();
   let [depth, name, kept, from, breakAt] = [0, "", "", 0, STEP_CHARS];
   /** Keeps the text before `at`, and goes on at `next`. */

@@ -1,11 +1,12 @@
 /** Lists with megabytes of values, for which hundreds of clients may ask at the same time without filling the heap. */
 import { withPermit } from "../../../recipes/permits.ts";
 import { txnOf } from "../../../recipes/requests.ts";
-import type { KeyList, Operation, RangeOpResult, Steps } from "../../../store/command.ts";
+import type { KeyList, Operation, RangeOpResult } from "../../../store/command.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import type { ApiReply } from "../../http/exchange.ts";
 import { LazyList, lazyJson, longJson } from "./long-json.ts";
 import type { Call } from "./operation.ts";
+import type { Steps } from "../../../flow/steps.ts";
 
 /** Executes a range operation in the present state. Many or large keys stay where the store has them, until each is needed. */
 export function keptKeys(store: StoreView, range: Operation): { readonly kvs: KeyList; readonly more: boolean } {

@@ -2,13 +2,13 @@
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
 import { isNoted, stringify } from "../../../json/dense-values.ts";
-import type { Steps } from "../../../store/command.ts";
 import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
 import { hasLeft } from "../../requester.ts";
 import { type HeldContent, SlicedReply } from "../../sliced-reply.ts";
 import { json } from "./reply.ts";
 import type { V1Services } from "./services.ts";
 import { scheduleRead } from "../../scheduled-reads.ts";
+import type { Steps } from "../../../flow/steps.ts";
 
 /** Up to this length and size, a list is encoded at once. */
 const LONG = 1_000;

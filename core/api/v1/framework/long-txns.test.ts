@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { rangeOf } from "../../../../test/contract/version-store-port.ts";
 import { LocalMember } from "../../../../test/helpers/local-member.ts";
 import { localServices } from "../../../../test/helpers/local-services.ts";
-import { unsliced } from "../../../recipes/slices.ts";
+import { unsliced } from "../../../flow/steps.ts";
 import type { ApiRequest } from "../../http/exchange.ts";
 import { FIELD_MESSAGES, badField } from "./field-messages.ts";
 import { checkTxnsSize, txnInSteps } from "./long-txns.ts";

@@ -6,7 +6,7 @@ import type * as z from "zod";
 import { utf8Encode } from "../../../bytes/utf8.ts";
 import { isNoted, namesOf } from "../../../json/dense-values.ts";
 import { errRequestTooLarge } from "../../../errors.ts";
-import type { Sliced } from "../../../recipes/slices.ts";
+import type { Steps } from "../../../flow/steps.ts";
 import type { Compare, Operation, TxnRequest } from "../../../store/command.ts";
 import { FIELD_MESSAGES, badField } from "./field-messages.ts";
 import { limitEntries } from "./long-lists.ts";
@@ -28,13 +28,13 @@ function checked<T>(schema: z.ZodType<T>, json: unknown, path: Path): T {
 }
 
 /** The same as `txnIn` makes of a transaction. @throws QuorateError badField */
-export function* txnInSteps(json: unknown, path: Path = []): Sliced<TxnRequest> {
+export function* txnInSteps(json: unknown, path: Path = []): Steps<TxnRequest> {
   const txn = yield* listsInSteps(txnIn, json, path);
   return checked(TXN_NESTING, txn, path);
 }
 
 /** The same for a batch. @param schema that of its body */
-export function* batchInSteps(schema: z.ZodType<{ txns: TxnRequest[] }>, json: unknown): Sliced<{ txns: TxnRequest[] }> {
+export function* batchInSteps(schema: z.ZodType<{ txns: TxnRequest[] }>, json: unknown): Steps<{ txns: TxnRequest[] }> {
   if (!isObject(json) || !Array.isArray(json["txns"])) return checked(schema, json, []);
   // One too many is enough to be refused.
   checked(schema, { ...json, txns: json["txns"].slice(0, BATCH_MAX + 1).map(() => ({})) }, []);
@@ -44,7 +44,7 @@ export function* batchInSteps(schema: z.ZodType<{ txns: TxnRequest[] }>, json: u
 }
 
 /** @param schema for all but the entries of the lists */
-function* listsInSteps<T extends object>(schema: z.ZodType<T>, json: unknown, path: Path): Sliced<T> {
+function* listsInSteps<T extends object>(schema: z.ZodType<T>, json: unknown, path: Path): Steps<T> {
   if (!isObject(json)) return checked(schema, json, path);
   const long = LISTS.filter((name) => Array.isArray(json[name]));
   const txn = checked(schema, { ...json, ...Object.fromEntries(long.map((name) => [name, []])) }, path);
@@ -66,10 +66,10 @@ function* listsInSteps<T extends object>(schema: z.ZodType<T>, json: unknown, pa
  * Keys and values count with their bytes, however base64 and escapes lengthen them.
  * @param bytes size of the text @throws QuorateError requestTooLarge
  */
-export function* checkTxnsSize(json: unknown, bytes: number, maxRequestBytes: number): Sliced<void> {
+export function* checkTxnsSize(json: unknown, bytes: number, maxRequestBytes: number): Steps<void> {
   if (bytes <= maxRequestBytes) return;
   let size = 0;
-  function* add(part: unknown, name: string): Sliced<void> {
+  function* add(part: unknown, name: string): Steps<void> {
     if (typeof part === "string") size += name === "base64" ? 0.75 * part.length : utf8Encode(part).length;
     else if (Array.isArray(part)) {
       size += part.length;
@@ -90,7 +90,7 @@ export function* checkTxnsSize(json: unknown, bytes: number, maxRequestBytes: nu
  * Refuses an object with very many fields, all of which a schema would list as unknown. Only `json` has fields that the client chooses.
  * @throws QuorateError badField
  */
-export function* limitFields(json: unknown, path: Path = []): Sliced<void> {
+export function* limitFields(json: unknown, path: Path = []): Steps<void> {
   if (!isNoted(json)) return; // it is short
   if (!Array.isArray(json)) limitEntries(json, path);
   for (const name of Array.isArray(json) ? json.keys() : namesOf(json)) {

@@ -1,6 +1,6 @@
 /** Creates the OpenAPI 3.1 document of v1 from the same schemas that validate requests. */
 import * as z from "zod";
-import type { Sliced } from "../../../recipes/slices.ts";
+import type { Steps } from "../../../flow/steps.ts";
 import { SERIALIZABLE } from "../../local-reads.ts";
 import { flagParam } from "./fields.ts";
 import { BYTES, type Operation, type ReplyDoc } from "./operation.ts";
@@ -10,7 +10,7 @@ import { IDEMPOTENCY_KEY } from "../idempotency/idempotency-key.ts";
 type Json = Record<string, unknown>;
 
 /** Builds the document, yielding after each operation. */
-export function* openApiOf(operations: readonly Operation[], version: string): Sliced<Json> {
+export function* openApiOf(operations: readonly Operation[], version: string): Steps<Json> {
   const paths: Record<string, Json> = {};
   const shared: Json = {};
   for (const operation of operations) {

@@ -27,7 +27,7 @@ import type { RecipeContext } from "../../../recipes/client-port.ts";
 import type { Member } from "../../../replica/member.ts";
 import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
 import type { MemberStore } from "../../member-store.ts";
-import type { Sliced } from "../../../recipes/slices.ts";
+import type { Steps } from "../../../flow/steps.ts";
 import { wantsEvents } from "./waiting.ts";
 import type { ClientInput, ClientOutput, RouteTypes } from "./hono-schema.ts";
 import { requireLeader } from "./require-leader.ts";
@@ -93,7 +93,7 @@ export interface OperationSpec<P extends z.ZodObject, Q extends z.ZodObject, H e
    * Validates a large body incrementally, with the same result as `body`. The JSON text may then exceed the request size limit by the
    * overhead of base64 and escapes. Default: the body is validated in one step, within the limits of long-lists.ts.
    */
-  readonly inSteps?: (json: unknown) => Sliced<BodyOf<B>>;
+  readonly inSteps?: (json: unknown) => Steps<BodyOf<B>>;
   readonly replies: Readonly<Record<number, ReplyDoc>>;
   readonly handle: (call: Call<z.output<P>, z.output<Q>, z.output<H>, BodyOf<B>>) => Promise<ApiReply> | ApiReply;
 }

@@ -14,7 +14,7 @@ import { queueState } from "../../../recipes/queues/queue-state.ts";
 import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
 import { configRollout } from "../../../recipes/config/rollout.ts";
 import { servicesIn } from "../../../recipes/registry/services.ts";
-import { converted, inSlices, unsliced } from "../../../recipes/slices.ts";
+import { converted, inSlices, unsliced } from "../../../flow/steps.ts";
 import { topicProgress } from "../../../recipes/queues/topic.ts";
 import type { KeyRange, KeyValue, RangeRequest } from "../../../store/command.ts";
 import type { StoreView } from "../../../store/store-view.ts";

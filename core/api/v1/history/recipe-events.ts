@@ -12,7 +12,7 @@ import { isItem } from "../../../recipes/queues/queue-keys.ts";
 import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
 import { LEFT, entryIn } from "../../../recipes/registry/registry.ts";
 import { instanceOf } from "../../../recipes/registry/services.ts";
-import { inSlices } from "../../../recipes/slices.ts";
+import { inSlices } from "../../../flow/steps.ts";
 import { objectIn, saidIn } from "../../../recipes/stored.ts";
 import { type KeyRange, type KeyValue, NO_LEASE } from "../../../store/command.ts";
 import type { StoreView } from "../../../store/store-view.ts";

@@ -5,7 +5,7 @@ import { errBadField, errCompacted } from "../../../errors.ts";
 import { nameOfSegment } from "../../../recipes/names.ts";
 import { isCompacted } from "../../../recipes/repeat.ts";
 import { keysUnder, readOf } from "../../../recipes/requests.ts";
-import { converted, inSlices } from "../../../recipes/slices.ts";
+import { converted, inSlices } from "../../../flow/steps.ts";
 import type { KeyRange } from "../../../store/command.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import { checkCurrent, mayRead } from "../../auth/authorised-member.ts";

@@ -6,7 +6,7 @@ import type { Bytes } from "../../../bytes/bytes.ts";
 import { isQuorateError } from "../../../errors.ts";
 import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
 import { ServiceChecks } from "../../../recipes/registry/service-check.ts";
-import { inSlices } from "../../../recipes/slices.ts";
+import { inSlices } from "../../../flow/steps.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
 import type { KeyValue } from "../../../store/command.ts";
 import { someKeysOf } from "../../../store/lease/lease-keys.ts";

@@ -4,7 +4,7 @@ import { EMPTY } from "../../../bytes/bytes.ts";
 import { type ErrorDetails, errBadField, errLeaseNotFound, errStaleHolder, isReason } from "../../../errors.ts";
 import { oneKey, txnOf } from "../../../recipes/requests.ts";
 import { randomLease } from "../../../recipes/session/session.ts";
-import type { Compare, LeaseId, Steps } from "../../../store/command.ts";
+import type { Compare, LeaseId } from "../../../store/command.ts";
 import { LateLease } from "../../../store/lease/lease-keys.ts";
 import { ONE_COMMAND } from "../../../store/sessions.ts";
 import { beginningOf } from "../idempotency/start-revision.ts";
@@ -15,6 +15,7 @@ import { type Call, operation } from "../framework/operation.ts";
 import { pastChanges } from "../history/past-changes.ts";
 import { empty, json } from "../framework/reply.ts";
 import { bytesOut, bytesToJson } from "../framework/wire.ts";
+import type { Steps } from "../../../flow/steps.ts";
 
 /** A shorter time between the clocks of two members says nothing about the order of events. */
 const CLOCK_SKEW_MS_MAX = 1_000;

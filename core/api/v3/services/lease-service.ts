@@ -5,7 +5,7 @@
 import { errLeaseTtlTooLarge, errPermissionDenied, isQuorateError } from "../../../errors.ts";
 import type { Member } from "../../../replica/member.ts";
 import type { Bytes } from "../../../bytes/bytes.ts";
-import { type LeaseId, NO_LEASE, type Steps } from "../../../store/command.ts";
+import { type LeaseId, NO_LEASE } from "../../../store/command.ts";
 import { LateLease } from "../../../store/lease/lease-keys.ts";
 import type { LeaseList } from "../../../store/lease/lease-list.ts";
 import type { StoreView } from "../../../store/store-view.ts";
@@ -24,6 +24,7 @@ import type {
 import { headerOf } from "./response-header.ts";
 import { scheduleRead, BUDGET_BYTES } from "../../scheduled-reads.ts";
 import type { Asker } from "../../requester.ts";
+import type { Steps } from "../../../flow/steps.ts";
 
 /** In seconds, about 285 years. This is etcd's limit. */
 const TTL_MAX = 9_000_000_000;

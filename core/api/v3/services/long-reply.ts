@@ -14,7 +14,6 @@ import {
   NO_LEASE,
   type OperationResult,
   type RangeResult,
-  type Steps,
   type TxnResult,
 } from "../../../store/command.ts";
 import { slicesOfKeys } from "../../../store/lease/lease-keys.ts";
@@ -38,6 +37,7 @@ import {
 } from "../codec/messages.ts";
 import { fieldHead, protobufEncoder, varintBytes } from "../codec/protobuf-codec.ts";
 import { innerHeader } from "./response-header.ts";
+import type { Steps } from "../../../flow/steps.ts";
 
 /** The largest message that etcd's clients accept and etcd sends, in protobuf. */
 const REPLY_BYTES_MAX = 2 ** 31 - 1;

@@ -3,7 +3,7 @@ import type { Bytes } from "../../../../bytes/bytes.ts";
 import { utf8Decode } from "../../../../bytes/utf8.ts";
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
 import type { ConfigSnapshot } from "../../../../recipes/config/config.ts";
-import { type Sliced, converted, inSlices } from "../../../../recipes/slices.ts";
+import { type Steps, converted, inSlices } from "../../../../flow/steps.ts";
 import { isJson } from "../../framework/json-body.ts";
 import { membersOf } from "../../framework/json-members.ts";
 import { JsonText, Listing } from "../../framework/long-json.ts";
@@ -12,13 +12,13 @@ import { JsonText, Listing } from "../../framework/long-json.ts";
 export const ENTRY_BYTES = 1_024;
 
 /** The texts of the values that the body of a PATCH sets. */
-export function* valuesToSet(body: string): Sliced<ReadonlyMap<string, string>> {
+export function* valuesToSet(body: string): Steps<ReadonlyMap<string, string>> {
   return yield* membersOf((yield* membersOf(body)).get("set") ?? "{}");
 }
 
 /** All values, with the revision of each. */
 export function snapshotToJson({ host }: RecipeContext, { revision, entries }: ConfigSnapshot): Promise<Listing> {
-  const convert = function* (): Sliced<Listing> {
+  const convert = function* (): Steps<Listing> {
     const revisions = new Map<string, number>();
     for (const [key, entry] of entries) yield void revisions.set(key, entry.revision);
     return new Listing({ revision, ...(yield* valuesOf(entries, ({ value }) => value)), revisions }, 2);
@@ -32,7 +32,7 @@ export function snapshotToJson({ host }: RecipeContext, { revision, entries }: C
 
 /** The values that a revision has set, and the keys that it has deleted. */
 export function changeToJson({ host }: RecipeContext, revision: number, all: ReadonlyMap<string, Bytes | null>): Promise<Listing> {
-  const convert = function* (): Sliced<Listing> {
+  const convert = function* (): Steps<Listing> {
     const deleted = yield* converted(all, ([key, value]) => (value === null ? key : undefined));
     return new Listing({ revision, ...(yield* valuesOf(all, (value) => value)), deleted }, 2);
   };
@@ -51,7 +51,7 @@ function sizeOf<T>(entries: ReadonlyMap<string, T>, valueOf: (entry: T) => Bytes
 }
 
 /** @param valueOf returns null for entries that are left out */
-function* valuesOf<T>(entries: ReadonlyMap<string, T>, valueOf: (entry: T) => Bytes | null): Sliced<object> {
+function* valuesOf<T>(entries: ReadonlyMap<string, T>, valueOf: (entry: T) => Bytes | null): Steps<object> {
   const [values, others] = [new Map<string, JsonText>(), new Map<string, string>()];
   for (const [key, entry] of entries) {
     const value = valueOf(entry);

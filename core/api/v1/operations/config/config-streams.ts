@@ -8,7 +8,7 @@ import { type ConfigSnapshot, configPrefix, keyIn, readConfig } from "../../../.
 import { byRevision, isHistoryGone } from "../../../../recipes/follow.ts";
 import { isCompacted, readKeys } from "../../../../recipes/repeat.ts";
 import { keysUnder, oneKey, readOf } from "../../../../recipes/requests.ts";
-import { type Sliced, inSlices } from "../../../../recipes/slices.ts";
+import { type Steps, inSlices } from "../../../../flow/steps.ts";
 import type { WatchEvent } from "../../../../store/watch/watcher.ts";
 import { changeToJson, snapshotToJson } from "./config-json.ts";
 import type { ServerEvent } from "../../framework/waiting.ts";
@@ -95,7 +95,7 @@ async function isInHistory({ context, namespace, signal }: ConfigStream, revisio
 }
 
 /** The new values by key; null for a deleted one. */
-function* changesIn(prefix: Bytes, events: readonly WatchEvent[]): Sliced<ReadonlyMap<string, Bytes | null>> {
+function* changesIn(prefix: Bytes, events: readonly WatchEvent[]): Steps<ReadonlyMap<string, Bytes | null>> {
   const changes = new Map<string, Bytes | null>();
   for (const { type, kv } of events) {
     const key = keyIn(prefix, kv.key);

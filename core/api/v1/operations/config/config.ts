@@ -13,7 +13,7 @@ import {
   setConfigSchema,
 } from "../../../../recipes/config/config.ts";
 import type { AsOf, RecipeContext } from "../../../../recipes/client-port.ts";
-import { inSlices } from "../../../../recipes/slices.ts";
+import { inSlices } from "../../../../flow/steps.ts";
 import { type Rollout, acknowledgeConfig, configRollout, isRolledOut, whenRolledOut } from "../../../../recipes/config/rollout.ts";
 import { ENTRY_BYTES, snapshotToJson, valuesToSet } from "./config-json.ts";
 import { configEvents, newestConfigEvents } from "./config-streams.ts";

@@ -9,7 +9,7 @@ import { errBadField } from "../../../../errors.ts";
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
 import { tagOf } from "../../../../recipes/follow.ts";
 import { type ServiceCatalogue, type ServiceList, listAllServices, listServices } from "../../../../recipes/registry/services.ts";
-import { inSlices } from "../../../../recipes/slices.ts";
+import { inSlices } from "../../../../flow/steps.ts";
 import { checkUser } from "../../../auth/before-proposing.ts";
 import { nameOf } from "../../../auth/caller.ts";
 import { callerOf } from "../../framework/dispatch.ts";
