@@ -7,7 +7,7 @@
  * with the outcome `unknown`, as from a member that was lost.
  */
 import { type LockPort, webLocks } from "../adapters/idb-storage/idb-log-storage.ts";
-import { problemReply } from "../core/api/v1/framework/problem.ts";
+import { problemReply } from "../core/api/http/problem.ts";
 import { QuorateError, errStorageFailed, errTimeout } from "../core/errors.ts";
 import { BrowserMember } from "./browser-member.ts";
 import type { TabMessage } from "./tab-messages.ts";

@@ -1,5 +1,5 @@
 /** Namespaces of a member on Node, over HTTP. */
-import { type IncomingMessage, request } from "node:http";
+import { request } from "node:http";
 import { once } from "node:events";
 import { type IncomingHttpHeaders, type OutgoingHttpHeaders, connect as connectHttp2 } from "node:http2";
 import { join } from "node:path";
@@ -170,14 +170,14 @@ test("that is full refuses writes, and the others go on", async () => {
 });
 
 test("cannot be created without end by requests for names that do not exist", () => {
-  const found = { stop: () => {} } as ServedNamespace;
+  const found = { served: {}, stop: () => {} } as ServedNamespace;
   const namespaces = new ServedNamespaces({
     ...{ names: null, hostSuffix: null, max: 2 },
     replica: { namespaces: () => [{ name: "there" } as Keyspace], forgetNamespace: () => expect.unreachable() },
     open: () => ({ tick: () => {}, serve: () => found, isUnused: () => false, retire: () => {} }),
   });
-  const of = (name: string) => namespaces.of({ url: `/ns/${name}/v1`, rawHeaders: [] as string[] } as IncomingMessage);
-  expect([of("a"), of("b"), of("a"), of("there")]).toEqual([found, found, found, found]);
+  const of = (name: string) => namespaces.storeOf(name);
+  expect([of("a"), of("b"), of("a"), of("there")]).toEqual(Array(4).fill(found.served));
   expect(of("c")).toMatchObject({ status: 429 });
 });
 
@@ -188,15 +188,15 @@ test("only count if somebody with access has asked for them", () => {
     replica: { namespaces: () => [], forgetNamespace: (name) => void dropped.push(name) },
     open: (name) => ({
       tick: () => {},
-      serve: () => ({ stop: () => {} }) as ServedNamespace,
+      serve: () => ({ served: {}, stop: () => {} }) as ServedNamespace,
       isUnused: () => name.startsWith("stranger"),
       retire: () => {},
     }),
   });
-  const of = (name: string) => namespaces.of({ url: `/ns/${name}/v1`, rawHeaders: [] as string[] } as IncomingMessage);
+  const of = (name: string) => namespaces.storeOf(name);
   const wanted = ["a", "b", "c"].map((name) => of(name));
   for (let n = 0; n < 100; n++) expect(of(`stranger-${n}`)).not.toHaveProperty("status");
-  expect(["a", "b", "c"].map((name) => of(name))).toEqual(wanted);
+  expect(["a", "b", "c"].map((name) => wanted.indexOf(of(name)))).toEqual([0, 1, 2]);
   expect(dropped).toEqual(Array.from({ length: 84 }, (_, n) => `stranger-${n}`));
 });
 

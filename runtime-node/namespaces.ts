@@ -9,7 +9,7 @@ import {
 import type { HttpStore } from "../core/api/http/pipeline.ts";
 import type { GrpcStore } from "../adapters/grpc/grpc-server.ts";
 import type { ApiReply } from "../core/api/http/exchange.ts";
-import { faultProblem } from "../core/api/v1/framework/problem.ts";
+import { faultProblem } from "../core/api/http/problem.ts";
 import type { StoreCounters } from "../core/api/v2/store-counters.ts";
 import { type ErrorCode, QuorateError } from "../core/errors.ts";
 import type { ErrorReason } from "../core/error-reasons.ts";

@@ -7,7 +7,7 @@ import type { ApiReply, ApiRequest } from "../core/api/http/exchange.ts";
 import { pathAndQuery } from "../core/api/http/exchange-fetch.ts";
 import { RequestCredentials } from "../core/api/v1/framework/request-credentials.ts";
 import type { V1Sockets } from "../core/api/v1/routes.ts";
-import type { KeptWatch, TextSocket } from "../core/api/v1/operations/watch-socket.ts";
+import type { KeptWatch, ResumableSocket } from "../core/api/v1/operations/watch-socket.ts";
 import { EMPTY } from "../core/bytes/bytes.ts";
 import { errBadField } from "../core/errors.ts";
 
@@ -109,7 +109,7 @@ export class HibernatingSockets {
     listeners?.closed();
   }
 
-  #textSocket(socket: HibernatableWebSocket, opener: Opener): TextSocket {
+  #textSocket(socket: HibernatableWebSocket, opener: Opener): ResumableSocket {
     const listeners: Listeners = { message: () => {}, closed: () => {} };
     this.#listeners.set(socket, listeners);
     keep(socket, { ...opener, watches: [] });

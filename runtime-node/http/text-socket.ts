@@ -1,6 +1,6 @@
 /** An open WebSocket of the library `ws`: sends only as fast as its client reads, and lets messages that come in crowds take turns. */
 import type { RawData, WebSocket } from "ws";
-import type { TextSocket } from "../../core/api/v1/operations/watch-socket.ts";
+import type { TextSocket } from "../../core/api/http/text-socket.ts";
 import type { Scheduler } from "../../core/flow/scheduler.ts";
 
 /** With more unsent bytes than this, nothing is written until the client has read. */

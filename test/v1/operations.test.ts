@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import * as z from "zod";
 import { OPERATIONS } from "../../core/api/v1/operations.ts";
-import { problemSchema } from "../../core/api/v1/framework/problem.ts";
+import { problemSchema } from "../../core/api/http/problem.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
 import type { SampleServer } from "./sample.ts";

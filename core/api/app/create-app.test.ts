@@ -223,10 +223,10 @@ describe("exchanges over Fetch", () => {
 
   test("method, path, query, headers and body arrive as sent, bytes as bytes", async () => {
     const { ask } = await setUp({
-      routes: route(({ method, path, query, header, body }) => ({
+      routes: route((request) => ({
         status: 201,
-        headers: { "x-seen": `${method} ${path} ${query} ${header("x-one")} ${header("x-two")}` },
-        body: (body + "\xff") as Bytes,
+        headers: { "x-seen": `${request.method} ${request.path} ${request.query} ${request.header("x-one")} ${request.header("x-two")}` },
+        body: (request.body + "\xff") as Bytes,
       })),
     });
     const sent = new Uint8Array([0, 127, 128, 255]);

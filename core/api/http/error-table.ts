@@ -2,11 +2,9 @@
  * Whether a write may have happened in spite of an error, and how etcd's gateway reports one. The HTTP status follows from the code as in etcd 3.4's gateway
  * (grpc-gateway 1.9: FailedPrecondition is 412 there, 400 from etcd 3.5 on). The v2 view has its own numbers and statuses, next to its replies.
  */
-import type { Bytes } from "../../bytes/bytes.ts";
 import type { ErrorReason } from "../../error-reasons.ts";
-import { CODES, type ErrorCode, QuorateError, isQuorateError } from "../../errors.ts";
-import type { ApiReply, Credentials, RequestSource } from "./exchange.ts";
-import { quoteText } from "../v3/codec/json-codec.ts";
+import { type ErrorCode, QuorateError, isQuorateError } from "../../errors.ts";
+import type { Credentials, RequestSource } from "./exchange.ts";
 
 /** After an error with one of these reasons, a write may have had its effect. After all others, nothing was changed. */
 const UNKNOWN: ReadonlySet<ErrorReason> = new Set<ErrorReason>([
@@ -78,9 +76,8 @@ export function statusText(status: number): string {
 export type OnInternalError = (error: unknown, source?: RequestSource) => void;
 
 /** A request that knows its source. */
-type Sourced = Pick<Credentials, "source">;
+export type Sourced = Pick<Credentials, "source">;
 
-const JSON_TYPE = Object.freeze({ "content-type": "application/json" });
 const BUG = new QuorateError("internal", "internal", "internal error; the log of the server has the details");
 
 /**
@@ -90,17 +87,4 @@ export function asQuorateError(error: unknown, onInternalError: OnInternalError,
   if (isQuorateError(error)) return error;
   onInternalError(error, request.source);
   return BUG;
-}
-
-/** The reply of etcd's gateway to a failed request: `{"error", "message", "code"}`, with the message twice. */
-export function v3Error(error: unknown, onInternalError: OnInternalError, request: Sourced): ApiReply {
-  const { code, message } = asQuorateError(error, onInternalError, request);
-  return v3ErrorReply(code, message);
-}
-
-/** The same for a code and a message. */
-export function v3ErrorReply(code: ErrorCode, message: string): ApiReply {
-  const text = quoteText(message);
-  const body = `{"error":${text},"message":${text},"code":${CODES[code]}}` as Bytes;
-  return { status: STATUS[code], headers: JSON_TYPE, body };
 }

@@ -4,7 +4,7 @@
  */
 import { type Bytes, EMPTY, ascii } from "../../bytes/bytes.ts";
 import type { ApiReply } from "./exchange.ts";
-import { faultProblem } from "../v1/framework/problem.ts";
+import { faultProblem } from "./problem.ts";
 
 const PLAIN = Object.freeze({ "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" });
 const JSON_TYPE = Object.freeze({ "content-type": "application/json" });

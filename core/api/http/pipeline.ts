@@ -12,7 +12,7 @@ import type { Access } from "./access.ts";
 import { DEFAULT_NAMESPACE, NAMESPACE_HEADER, type NamespaceRules, chooseNamespace, withoutNamespace } from "./choose-namespace.ts";
 import type { ApiReply, ApiRequest, Route } from "./exchange.ts";
 import { internalErrorReply, textPage, unknownPathPage } from "./pages.ts";
-import { faultProblem } from "../v1/framework/problem.ts";
+import { faultProblem } from "./problem.ts";
 import { type HeaderList, ReplyHeaders } from "./reply-headers.ts";
 import { type RouteTable, type TableRoute, countReply, withinRoom } from "./route-table.ts";
 import type { TextSocket } from "./text-socket.ts";
@@ -108,6 +108,7 @@ export class Pipeline {
   routeToStore(exchange: Exchange): Destination | ApiReply {
     const { store: main, namespaces } = this.#options;
     const { method, path: fullPath } = exchange;
+    if (!fullPath.startsWith("/") && method !== "OPTIONS") return textPage(400, "400 Bad Request\n"); // such as the target of CONNECT
     if (namespaces !== undefined) exchange.path = withoutNamespace(fullPath);
     const wrongHost = main.access.anyHost || exchange.isSecure ? undefined : main.access.refuseHost(exchange.header("host"));
     if (wrongHost !== undefined) return wrongHost;
@@ -202,7 +203,6 @@ function upgrade(exchange: Exchange, sockets: SocketRoutes): Destination {
 
 function unrouted(exchange: Exchange, table: RouteTable): ApiReply {
   const { path } = exchange;
-  if (!path.startsWith("/")) return textPage(400, "400 Bad Request\n"); // such as the target of CONNECT
   const decoded = decodePath(path);
   return (decoded === undefined ? undefined : redirectUnclean(decoded, exchange)) ?? unknownPathPage(path, table.knows(path));
 }

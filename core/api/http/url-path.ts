@@ -1,7 +1,6 @@
 /** Decodes, cleans and redirects request paths like Go's `ServeMux` (https://pkg.go.dev/net/http#ServeMux). */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import type { ApiReply, ApiRequest } from "./exchange.ts";
-import { CORS } from "../v2/replies.ts";
 
 /** @param path as sent @returns the decoded path; undefined if it has an invalid escape */
 export function decodePath(path: string): Bytes | undefined {
@@ -53,8 +52,8 @@ export function redirectUnclean(path: Bytes, { method, query }: Pick<ApiRequest,
 export function redirectTo(path: Bytes, method: string, query: string): ApiReply {
   const location = encodePath(path) + (query === "" ? "" : "?" + query.replace(/[^\x21-\x7e]/g, hexEscape));
   const page = `<a href="${escapeHtml(location)}">Moved Permanently</a>.\n\n`;
-  if (method !== "GET" && method !== "HEAD") return { status: 301, headers: { ...CORS, location }, body: ascii("") };
-  const headers = { ...CORS, "content-type": "text/html; charset=utf-8", location };
+  if (method !== "GET" && method !== "HEAD") return { status: 301, headers: { location }, body: ascii("") };
+  const headers = { "content-type": "text/html; charset=utf-8", location };
   return { status: 301, headers, body: ascii(method === "GET" ? page : "") };
 }
 

@@ -2,15 +2,17 @@
 import { errInternal, isQuorateError } from "../../errors.ts";
 import type { ApiReply, ApiRequest, Handler, Route } from "../http/exchange.ts";
 import { notFoundPage } from "../http/pages.ts";
+import type { SocketRoutes } from "../http/pipeline.ts";
 import { nameOf } from "../auth/caller.ts";
 import { checkUser } from "../auth/before-proposing.ts";
 import { Dispatcher, callerOf, checkedQuery, entryOf, memberFor, routerOf } from "./framework/dispatch.ts";
 import { MemberStore } from "../member-store.ts";
 import { description } from "./framework/description.ts";
 import { OPERATIONS } from "./operations.ts";
-import { problemReply } from "./framework/problem.ts";
+import { problemReply } from "../http/problem.ts";
 import { type WatchAsked, type Watching, checkWatch, watchOperation } from "./operations/watch.ts";
-import { type KeptWatch, type TextSocket, WatchSocket } from "./operations/watch-socket.ts";
+import { type KeptWatch, WatchSocket } from "./operations/watch-socket.ts";
+import type { TextSocket } from "../http/text-socket.ts";
 import { type V1Deps, v1Services } from "./framework/services.ts";
 
 const router = routerOf([...OPERATIONS, description]);
@@ -30,12 +32,8 @@ export function v1Routes(deps: V1Deps): Route[] {
 }
 
 /** Serves WebSockets, for hosts that support them. */
-export interface V1Sockets {
-  /** Whether a GET of this path can be upgraded to a WebSocket. */
-  isAt(path: string): boolean;
-  /** Call this before the upgrade. @returns a function that takes over the socket, or the reply that refuses the upgrade */
-  open(request: ApiRequest): Promise<((socket: TextSocket) => void) | ApiReply>;
-  /** The same for a socket that was open before the member was suspended. @param request contains the credentials of the client */
+export interface V1Sockets extends SocketRoutes {
+  /** Like `open`, for a socket that was open before the member was suspended. @param request contains the credentials of the client */
   resume(request: ApiRequest, watches: readonly KeptWatch[]): Promise<((socket: TextSocket) => void) | ApiReply>;
 }
 

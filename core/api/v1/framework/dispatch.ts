@@ -32,7 +32,7 @@ import { MemberStore, type MemberStoreOptions } from "../../member-store.ts";
 import { hasSerializable } from "./openapi.ts";
 import { BYTES, type Operation } from "./operation.ts";
 import { parsedStore, sharedStore } from "../../../recipes/registry/parsed-store.ts";
-import { problemReply } from "./problem.ts";
+import { problemReply } from "../../http/problem.ts";
 import {
   IDEMPOTENCY_KEY,
   commandSession,

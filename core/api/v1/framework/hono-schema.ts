@@ -2,7 +2,7 @@
 import type { ClientErrorStatusCode, ServerErrorStatusCode } from "hono/utils/http-status";
 import type * as z from "zod";
 import type { Bytes } from "../../../bytes/bytes.ts";
-import type { problemSchema } from "./problem.ts";
+import type { problemSchema } from "../../http/problem.ts";
 
 /** Converts a declared path to Hono's syntax: `{name}` becomes `:name`, and `{key*}` becomes `:key{.*}`. */
 export const honoPath = (path: string): string => path.replace(/\{(\w+)\}/g, ":$1").replace(/\{(\w+)\*\}/, ":$1{.*}");

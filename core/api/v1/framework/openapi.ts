@@ -4,7 +4,7 @@ import type { Steps } from "../../../flow/steps.ts";
 import { SERIALIZABLE } from "../../local-reads.ts";
 import { flagParam } from "./fields.ts";
 import { BYTES, type Operation, type ReplyDoc } from "./operation.ts";
-import { PROBLEM_TYPE, problemSchema } from "./problem.ts";
+import { PROBLEM_TYPE, problemSchema } from "../../http/problem.ts";
 import { IDEMPOTENCY_KEY } from "../idempotency/idempotency-key.ts";
 
 type Json = Record<string, unknown>;

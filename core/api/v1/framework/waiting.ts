@@ -7,7 +7,7 @@ import { errInternal, errNoLeader, errWaitCanceled, isQuorateError, isReason } f
 import type { ApiReply, ApiRequest, ReplySink } from "../../http/exchange.ts";
 import { SinkWriter } from "../../http/sink-writer.ts";
 import { Listing, isLarge, jsonSteps } from "./long-json.ts";
-import { problemOf } from "./problem.ts";
+import { problemOf } from "../../http/problem.ts";
 import type { V1Services } from "./services.ts";
 import { scheduleChunks } from "./scheduled-events.ts";
 

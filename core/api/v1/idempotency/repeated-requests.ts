@@ -17,7 +17,7 @@ import { formatOutcome, isRequestSession } from "../../../store/sessions.ts";
 import type { ApiReply } from "../../http/exchange.ts";
 import type { Call, RepeatPolicy } from "../framework/operation.ts";
 import { withBodies, withoutBodies } from "./queue-replies.ts";
-import { problemOf, problemReply } from "../framework/problem.ts";
+import { problemOf, problemReply } from "../../http/problem.ts";
 import { json } from "../framework/reply.ts";
 import type { V1Services } from "../framework/services.ts";
 

@@ -9,7 +9,7 @@ import { idempotencyKey } from "../framework/conditions.ts";
 import { manages } from "../framework/dispatch.ts";
 import { durationField, nameParam } from "../framework/fields.ts";
 import { type ReplyDoc, operation } from "../framework/operation.ts";
-import { problemReply } from "../framework/problem.ts";
+import { problemReply } from "../../http/problem.ts";
 import { etagOf, json } from "../framework/reply.ts";
 
 const params = z.object({ name: nameParam });

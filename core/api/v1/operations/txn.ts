@@ -17,7 +17,7 @@ import { flagParam } from "../framework/fields.ts";
 import { InParts, longJson } from "../framework/long-json.ts";
 import { BATCH_MAX, batchInSteps, txnInSteps } from "../framework/long-txns.ts";
 import { type Call, operation } from "../framework/operation.ts";
-import { problemOf, problemSchema } from "../framework/problem.ts";
+import { problemOf, problemSchema } from "../../http/problem.ts";
 import { json } from "../framework/reply.ts";
 import { txnIn, txnOut, txnToJson } from "../framework/wire.ts";
 import { scheduleRead } from "../../scheduled-reads.ts";

@@ -3,7 +3,8 @@ import { settle } from "../../../../test/helpers/stream-call.ts";
 import { EMPTY } from "../../../bytes/bytes.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
 import type { Watching } from "./watch.ts";
-import { type TextSocket, WatchSocket } from "./watch-socket.ts";
+import { WatchSocket } from "./watch-socket.ts";
+import type { TextSocket } from "../../http/text-socket.ts";
 import { instantScheduler } from "../../../../testing/instant-scheduler.ts";
 
 const scheduler = instantScheduler();

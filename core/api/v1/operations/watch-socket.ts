@@ -26,30 +26,15 @@ import {
 import type { V1Services } from "../framework/services.ts";
 import { FIELD_MESSAGES, badField } from "../framework/field-messages.ts";
 import { isLarge, jsonSteps } from "../framework/long-json.ts";
-import { problemOf } from "../framework/problem.ts";
+import { problemOf } from "../../http/problem.ts";
 import type { ServerEvent } from "../framework/waiting.ts";
 import { type WatchAsked, type Watching, changesOf, checkWatch, isLongAgo } from "./watch.ts";
 import { bytesField } from "../framework/wire.ts";
 import { scheduleChunks } from "../framework/scheduled-events.ts";
+import type { TextSocket } from "../../http/text-socket.ts";
 
-/** A text WebSocket, as any host can provide it. */
-export interface TextSocket {
-  /** Size from which on messages do not arrive. Default: unlimited. */
-  readonly messageBytesMax?: number;
-  /** Resolves when the client is ready for more, or gone. Does nothing on a closed socket. */
-  send(text: string): Promise<void>;
-  /**
-   * Like `send`, for a part of a message (RFC 6455 section 5.4). Whole messages wait for its last part. Left out if the host cannot do that.
-   */
-  sendPart?(text: string, isLast: boolean): Promise<void>;
-  /** @param code as in RFC 6455 section 7.4.1 */
-  close(code: number, reason: string): void;
-  /** Sets the only listener. */
-  onMessage(listener: (text: string) => void): void;
-  /** Sets the only listener. It is called once, immediately if the socket is closed already. */
-  onClose(listener: () => void): void;
-  /** Stops the arrival of messages, or lets it go on. Left out if the host cannot do that. */
-  hold?(isHeld: boolean): void;
+/** A WebSocket that may outlive its member. */
+export interface ResumableSocket extends TextSocket {
   /**
    * Stores what the socket watches, on hosts that can suspend a member while its sockets stay open. `resume` gets the last stored value.
    * @throws QuorateError badField if it is too large to be stored
@@ -105,7 +90,7 @@ const id = z.string().max(ID_CHARS_MAX);
 const messageIn = z.union([z.strictObject({ id, watch: watchIn }), z.strictObject({ id, cancel: z.literal(true) })]);
 
 export class WatchSocket {
-  readonly #socket: TextSocket;
+  readonly #socket: ResumableSocket;
   readonly #watching: Watching;
   readonly #services: SocketServices;
   readonly #isLink: boolean;
@@ -117,7 +102,7 @@ export class WatchSocket {
   #last: Promise<unknown> = Promise.resolve();
 
   /** @param isLink whether a presigned link opened the socket, so that only the watch in its query is allowed */
-  constructor(socket: TextSocket, watching: Watching, services: SocketServices, isLink = false) {
+  constructor(socket: ResumableSocket, watching: Watching, services: SocketServices, isLink = false) {
     this.#isLink = isLink;
     this.#socket = socket;
     this.#watching = watching;

@@ -4,7 +4,7 @@
  * Source: grpc-gateway 1.9, runtime/context.go.
  */
 import { QuorateError } from "../../../errors.ts";
-import { v3ErrorReply } from "../../http/error-table.ts";
+import { v3ErrorReply } from "./error-reply.ts";
 import type { ApiReply, ApiRequest, Handler, ReplySink, Route } from "../../http/exchange.ts";
 import { Cancellation } from "../services/cancellation.ts";
 import { streamError } from "./stream.ts";

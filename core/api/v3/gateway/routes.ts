@@ -6,7 +6,7 @@
  */
 import { ascii } from "../../../bytes/bytes.ts";
 import { unreachable } from "../../../invariant.ts";
-import { v3Error } from "../../http/error-table.ts";
+import { v3Error } from "./error-reply.ts";
 import type { ApiReply, ApiRequest, Handler, Route } from "../../http/exchange.ts";
 import { methodNotAllowedPage, textPage, unknownPathPage } from "../../http/pages.ts";
 import { decodePath, redirectTo, redirectUnclean } from "../../http/url-path.ts";

@@ -6,7 +6,7 @@ import { untilTrue } from "../../../../test/helpers/until-ready.ts";
 import { type Bytes, ascii } from "../../../bytes/bytes.ts";
 import type { ApiRequest, Route } from "../../http/exchange.ts";
 import { RouteTable } from "../../http/route-table.ts";
-import type { TextSocket } from "../../v1/operations/watch-socket.ts";
+import type { TextSocket } from "../../http/text-socket.ts";
 import { watchHandler } from "../watch/watch-json.ts";
 import { StreamSockets } from "./stream-sockets.ts";
 import { instantScheduler } from "../../../../testing/instant-scheduler.ts";

@@ -9,7 +9,7 @@ import { utf8Decode, utf8Encode } from "../../../bytes/utf8.ts";
 import type { ApiRequest, ReplySink } from "../../http/exchange.ts";
 import type { RouteTable, TableRoute } from "../../http/route-table.ts";
 import { SinkWriter } from "../../http/sink-writer.ts";
-import type { TextSocket } from "../../v1/operations/watch-socket.ts";
+import type { TextSocket } from "../../http/text-socket.ts";
 import { Cancellation } from "../services/cancellation.ts";
 
 /** Close codes of RFC 6455 section 7.4.1. */

@@ -5,7 +5,8 @@
  */
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { CODES, isQuorateError } from "../../../errors.ts";
-import { type OnInternalError, asQuorateError, statusOf, statusText, v3Error, v3ErrorReply } from "../../http/error-table.ts";
+import { type OnInternalError, asQuorateError, statusOf, statusText } from "../../http/error-table.ts";
+import { v3Error, v3ErrorReply } from "./error-reply.ts";
 import type { ApiReply, Credentials } from "../../http/exchange.ts";
 import { quoteText } from "../codec/json-codec.ts";
 

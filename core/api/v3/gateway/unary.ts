@@ -3,7 +3,8 @@
  * synchronously.
  */
 import type { Authenticator } from "../../auth/authenticator.ts";
-import { type OnInternalError, v3Error } from "../../http/error-table.ts";
+import type { OnInternalError } from "../../http/error-table.ts";
+import { v3Error } from "./error-reply.ts";
 import type { ApiReply, ApiRequest, Handler } from "../../http/exchange.ts";
 import { encodeLate, forgetful } from "../../http/late-replies.ts";
 import { readAsAsked } from "../../local-reads.ts";

@@ -1,8 +1,8 @@
-/** How the core reads a body with Node's `Request`, which is what requests over HTTP/2 are. */
+/** How the core reads a body with Node's `Request`. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { readBody } from "../../core/api/http/exchange-fetch.ts";
-import { collectGarbage } from "../process/memory-poller.ts";
+import { readBody } from "../core/api/http/exchange-fetch.ts";
+import { collectGarbage } from "./process/memory-poller.ts";
 
 test("the chunks of a body are not kept, since each takes a hundred times the memory of one byte", async () => {
   const bytes = 100;

@@ -4,11 +4,11 @@
  * same request may succeed later.
  */
 import * as z from "zod";
-import { utf8Encode } from "../../../bytes/utf8.ts";
-import type { ErrorReason } from "../../../error-reasons.ts";
-import type { ErrorCode, QuorateError } from "../../../errors.ts";
-import { mayHaveHappened, statusOf, statusText } from "../../http/error-table.ts";
-import type { ApiReply } from "../../http/exchange.ts";
+import { utf8Encode } from "../../bytes/utf8.ts";
+import type { ErrorReason } from "../../error-reasons.ts";
+import type { ErrorCode, QuorateError } from "../../errors.ts";
+import { mayHaveHappened, statusOf, statusText } from "./error-table.ts";
+import type { ApiReply } from "./exchange.ts";
 
 export const PROBLEM_TYPE = "application/problem+json";
 
