@@ -22,15 +22,15 @@ interface HeapNode {
 /** Implements `LeaseDeadlines` in memory. */
 export class LeaseClock implements LeaseDeadlines {
   readonly areStored = false;
-  #terms = new LeaseMap<HeapNode>();
+  #nodes = new LeaseMap<HeapNode>();
   /** Min-heap by deadline. */
   #heap: HeapNode[] = [];
 
   /** Sets or renews the deadline of a lease. @param exactly on the monotonic clock, in milliseconds */
   set(id: LeaseId, exactly: number): void {
     const deadline = Math.ceil(exactly); // whole numbers need less than half of the memory
-    let node = this.#terms.get(id);
-    if (node === undefined) this.#terms.set(id, (node = { id, deadline, at: this.#heap.length }));
+    let node = this.#nodes.get(id);
+    if (node === undefined) this.#nodes.set(id, (node = { id, deadline, at: this.#heap.length }));
     node.deadline = deadline;
     this.#sift(node, node.at);
   }
@@ -59,20 +59,20 @@ export class LeaseClock implements LeaseDeadlines {
   settled(): undefined {}
 
   delete(id: LeaseId): void {
-    const node = this.#terms.get(id);
+    const node = this.#nodes.get(id);
     if (node === undefined) return;
-    this.#terms.delete(id);
+    this.#nodes.delete(id);
     const last = this.#heap.pop()!;
     if (last !== node) this.#sift(last, node.at);
   }
 
   clear(): void {
-    this.#terms = new LeaseMap();
+    this.#nodes = new LeaseMap();
     this.#heap = [];
   }
 
   deadline(id: LeaseId): number | undefined {
-    return this.#terms.get(id)?.deadline;
+    return this.#nodes.get(id)?.deadline;
   }
 
   /** Removes and returns the lease that expired first, if any has expired by `now`. `set` adds it again. */

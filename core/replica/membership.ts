@@ -126,7 +126,7 @@ export class Membership {
   /** See `Cluster.reconfigure`. `add` also fails with listenFailed if this member cannot accept peer connections. */
   async reconfigure(change: ClusterChange): Promise<PeerInfo | undefined> {
     const { consensus, readBarrier } = this.#options;
-    if (change.op === "moveLeader") return void (await this.#moveLeader(change.id));
+    if (change.op === "moveLeader") return this.#moveLeader(change.id);
     this.#requireRaft(change.op === "add" ? undefined : change.id);
     const id = (await this.#sendToLeader(change)) as NodeId;
     // Wait until the local list shows the change. A member that has removed itself gets no more entries.
@@ -141,7 +141,7 @@ export class Membership {
    * knows which member gives up leadership.
    * @throws QuorateError badLeaderTransferee, notLeader, leaderTransferTimeout
    */
-  async #moveLeader(to: NodeId): Promise<void> {
+  async #moveLeader(to: NodeId): Promise<undefined> {
     const { consensus, monotonicMs, untilTick } = this.#options;
     const target = this.#member(to);
     if (!consensus.status().leading) throw errNotLeader();

@@ -19,7 +19,7 @@ export interface AuditRecord extends RequestSource {
   readonly user: string | null;
   /** Whether the request used a scoped token. */
   readonly scoped?: true;
-  /** What a platform calls the job or function that signed in with its identity. */
+  /** Subject of the platform identity that signed in. */
   readonly identity?: string;
   /** Left out for the default store. */
   readonly namespace?: string;
@@ -40,7 +40,7 @@ export type Audit = (record: AuditRecord) => void;
 /** The client of a request. */
 export type Whose = Pick<AuditRecord, "user" | "scoped" | "identity"> & RequestSource;
 
-/** Maximum number of keys in a record, and the length together at which they end. Further ones are left out. */
+/** Maximum number and total length of the keys in a record. Further ones are left out. */
 const KEYS_MAX = 200;
 const KEY_BYTES_MAX = 1024 * 1024;
 
@@ -48,25 +48,25 @@ const CLUSTER_OPERATIONS = { remove: "memberRemove", update: "memberUpdate", pro
 
 export class AuditedMember extends ForwardingMember {
   readonly #audit: Audit;
-  readonly #whose: Whose;
-  readonly #everything: Pick<StoreView, "lease">;
+  readonly #client: Whose;
+  readonly #unrestricted: Pick<StoreView, "lease">;
 
-  /** @param everything the store without restrictions: a client can revoke a lease with keys that it may not read */
-  constructor(member: Member, audit: Audit, whose: Whose, everything: Pick<StoreView, "lease"> = member.store) {
+  /** @param unrestricted the store without restrictions: a client can revoke a lease with keys that it may not read */
+  constructor(member: Member, audit: Audit, client: Whose, unrestricted: Pick<StoreView, "lease"> = member.store) {
     super(member);
-    this.#everything = everything;
+    this.#unrestricted = unrestricted;
     this.#audit = audit;
-    this.#whose = whose;
+    this.#client = client;
   }
 
   override async propose<B extends CommandBody>(body: B, attributes?: ProposalAttributes): Promise<Applied<ResultOf<B["kind"]>>> {
     try {
       const applied = await this.inner.propose(body, attributes);
       const done = this.#written(body, applied.result);
-      if (done !== undefined) this.#audit({ ...this.#whose, ...done, revision: applied.revision });
+      if (done !== undefined) this.#audit({ ...this.#client, ...done, revision: applied.revision });
       return applied;
     } catch (error) {
-      this.#audit({ ...this.#whose, ...(this.#written(body, undefined) ?? { operation: body.kind }), error: reasonOf(error) });
+      this.#audit({ ...this.#client, ...(this.#written(body, undefined) ?? { operation: body.kind }), error: reasonOf(error) });
       throw error;
     }
   }
@@ -82,7 +82,7 @@ export class AuditedMember extends ForwardingMember {
     let bytes = 0;
     touchCommand(
       branchOf(body, result),
-      (lease) => someKeysOf(this.#everything.lease(lease), KEYS_MAX),
+      (lease) => someKeysOf(this.#unrestricted.lease(lease), KEYS_MAX),
       (need, range) => {
         if (need !== "write" || keys.length >= KEYS_MAX || bytes >= KEY_BYTES_MAX) return;
         keys.push(textOf(range));
@@ -102,7 +102,7 @@ export class AuditedMember extends ForwardingMember {
   /** Audited, because it exports all data. */
   override snapshot(write?: StateWriter): AsyncIterable<Uint8Array> {
     const snapshot = this.inner.snapshot(write);
-    this.#audit({ ...this.#whose, operation: "snapshot" });
+    this.#audit({ ...this.#client, operation: "snapshot" });
     return snapshot;
   }
 
@@ -110,13 +110,13 @@ export class AuditedMember extends ForwardingMember {
     return this.#audited("defragment", this.memberId, () => this.inner.defragment());
   }
 
-  async #audited<T>(operation: string, subject: string, act: () => Promise<T>): Promise<T> {
+  async #audited<T>(operation: string, subject: string, run: () => Promise<T>): Promise<T> {
     try {
-      const done = await act();
-      this.#audit({ ...this.#whose, operation, subject });
+      const done = await run();
+      this.#audit({ ...this.#client, operation, subject });
       return done;
     } catch (error) {
-      this.#audit({ ...this.#whose, operation, subject, error: reasonOf(error) });
+      this.#audit({ ...this.#client, operation, subject, error: reasonOf(error) });
       throw error;
     }
   }

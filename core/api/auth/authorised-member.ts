@@ -1,6 +1,6 @@
 /**
- * A member restricted to the rights of one caller. Proposals carry the caller's name. Access to keys is checked when they are applied, all
- * other rights before (before-proposing.ts). Reads are checked immediately. Created for each request while authentication is on.
+ * A member restricted to one caller's permissions. Proposals carry the caller's name. Access to keys is checked when they are applied, all
+ * other permissions before (before-proposing.ts). Reads are checked immediately. Created for each request while authentication is on.
  */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { errAuthOldRevision, errInvalidAuthToken, errPermissionDenied, isQuorateError } from "../../errors.ts";
@@ -26,7 +26,7 @@ import { changesOf } from "./scoped-changes.ts";
 import { ForwardingMember } from "../../replica/forwarding.ts";
 
 /** Commands that scoped tokens can allow. All others are refused. */
-const OF_SCOPES: ReadonlySet<CommandBody["kind"]> = new Set<CommandBody["kind"]>([
+const SCOPED_COMMANDS: ReadonlySet<CommandBody["kind"]> = new Set<CommandBody["kind"]>([
   "put",
   "append",
   "delete",
@@ -35,8 +35,8 @@ const OF_SCOPES: ReadonlySet<CommandBody["kind"]> = new Set<CommandBody["kind"]>
   "leaseGrant",
   "leaseRevoke",
 ]);
-/** Commands that require rights for keys. Others require the role `root`, and for them the age of the token does not matter, as in etcd. */
-const OF_KEYS: ReadonlySet<CommandBody["kind"]> = new Set<CommandBody["kind"]>(["put", "append", "delete", "txn"]);
+/** Commands that require key permissions. Others require the role `root`, and for them the age of the token does not matter, as in etcd. */
+const KEY_COMMANDS: ReadonlySet<CommandBody["kind"]> = new Set<CommandBody["kind"]>(["put", "append", "delete", "txn"]);
 
 const ONLY_READ: readonly Need[] = ["read"];
 
@@ -55,7 +55,7 @@ export class AuthorisedMember extends ForwardingMember {
   }
 
   /**
-   * Users and roles may change between the proposal and its place in the log. The command is then proposed again and checked against the
+   * Users and roles may change between the proposal and its position in the log. The command is then proposed again and checked against the
    * new ones.
    */
   override async propose<B extends CommandBody>(body: B, attributes: ProposalAttributes = {}): Promise<Applied<ResultOf<B["kind"]>>> {
@@ -64,9 +64,9 @@ export class AuthorisedMember extends ForwardingMember {
     const { store } = this.inner;
     if (!store.auth.enabled) return this.inner.propose(body, attributes);
     const own = withAuthor(body, user, { auth: store.auth, scope: this.#caller.scope });
-    const known = OF_KEYS.has(body.kind) ? this.#caller.revision : undefined;
+    const known = KEY_COMMANDS.has(body.kind) ? this.#caller.revision : undefined;
     for (;;) {
-      const behind = this.#unlessBehind(user, () => checkProposal(store, user, own));
+      const behind = this.#checkOrCatchUp(user, () => checkProposal(store, user, own));
       if (behind !== undefined) await behind;
       const auth = { user, revision: known ?? store.auth.revision };
       try {
@@ -79,8 +79,8 @@ export class AuthorisedMember extends ForwardingMember {
     }
   }
 
-  /** Runs a check. If it refuses a user, this member may not know the latest rights yet, so it catches up and checks again. */
-  #unlessBehind(user: string, check: () => void): Promise<void> | undefined {
+  /** Runs a check. If it refuses a user, this member may have stale permissions, so it catches up and checks again. */
+  #checkOrCatchUp(user: string, check: () => void): Promise<void> | undefined {
     try {
       check();
       return undefined;
@@ -95,7 +95,7 @@ export class AuthorisedMember extends ForwardingMember {
   #checkScope(body: CommandBody): void {
     const { scope } = this.#caller;
     if (scope === undefined) return;
-    if (!OF_SCOPES.has(body.kind)) throw errPermissionDenied();
+    if (!SCOPED_COMMANDS.has(body.kind)) throw errPermissionDenied();
     const { store } = this.inner;
     const keysOf: KeysOf = (lease) => keysToCheck(store.lease(lease), changerIn(scope, store));
     touchCommand(body, keysOf, (need, range, by, compare) => {
@@ -110,7 +110,7 @@ export class AuthorisedMember extends ForwardingMember {
     const { store } = this.inner;
     const user = nameOf(this.#caller);
     const { scope } = this.#caller;
-    await this.#unlessBehind(user, () => checkLease(store, user, id));
+    await this.#checkOrCatchUp(user, () => checkLease(store, user, id));
     if (scope !== undefined) this.#checkScopeOfLease(scope, id);
     return this.inner.keepAlive(id, signal);
   }
@@ -123,7 +123,7 @@ export class AuthorisedMember extends ForwardingMember {
   override async leaseRemainingSeconds(id: LeaseId): Promise<number> {
     const { auth } = this.inner.store;
     const user = nameOf(this.#caller);
-    await this.#unlessBehind(user, () => checkUser(auth, user));
+    await this.#checkOrCatchUp(user, () => checkUser(auth, user));
     return this.inner.leaseRemainingSeconds(id);
   }
 
@@ -188,7 +188,7 @@ function checkScope(scope: Scope, need: Need, range: KeyRange): void {
   if (!scope.permits(need, range)) throw errPermissionDenied();
 }
 
-/** Ends a watch with the right to it. Whoever goes on as after a compaction is told the reason by the next read or watch. */
+/** Closes a watch as compacted when its permission is revoked. The client's next read or watch then gets the real error. */
 function whilePermitted(store: StoreView, right: LastingRight, range: KeyRange, watcher: Watcher): Watcher {
   return {
     take: (bytesMax) => {
@@ -249,7 +249,7 @@ function authorisedStore(store: StoreView, caller: Caller): StoreView {
       checkRead(store.auth, caller, options);
       return whilePermitted(store, new LastingRight(store.auth, caller), options, store.watch(options));
     },
-    /** Only administrators are told more than the name of a user. */
+    /** Only administrators see more of the author than the user name. */
     origin: (revision) => {
       const origin = store.origin(revision);
       const isAllowed = origin.author === null || (caller.scope === undefined && isAdministrator(store.auth, nameOf(caller)));
