@@ -36,10 +36,11 @@ export class Packer {
   pack(message: Bytes, client?: Pick<Asker, "isGone">): Bytes | Promise<Bytes> {
     if (message.length < COMPRESS_BYTES_MIN) return grpcMessage(message);
     if (message.length <= SYNC_BYTES_MAX) return framed(gzipSync(Buffer.from(message, "latin1")));
-    return this.#pending.tryReserve(message.length) ? this.#compressAsync(message, client) : grpcMessage(message);
+    return this.#pending.used < this.#pending.limit ? this.#compressAsync(message, client) : grpcMessage(message);
   }
 
   async #compressAsync(message: Bytes, client?: Pick<Asker, "isGone">): Promise<Bytes> {
+    this.#pending.charge(message.length);
     try {
       return await this.#thread.run(async () =>
         client?.isGone?.() === true ? grpcMessage(message) : framed(await gzipAsync(Buffer.from(message, "latin1"))),

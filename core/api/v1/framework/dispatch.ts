@@ -148,8 +148,9 @@ export class Dispatcher {
     if (!isLong) return await this.#call(entry, head, bodyOf(operation, request));
     const read = (): Promise<unknown> => scheduleSteps(this.#services.scheduler, Infinity, this.#longBodyOf(operation, request), true);
     const use = (body: unknown): Promise<ApiReply> => this.#call(entry, head, body);
-    return (await scheduleSteps(this.#services.scheduler, 1, isDense(request.body), true))
-      ? this.#denseBodies.run(read, use)
+    const { replyMemory, scheduler, after } = this.#services;
+    return replyMemory !== undefined && (await scheduleSteps(scheduler, 1, isDense(request.body), true))
+      ? replyMemory.handleDense(read, use, after)
       : use(await read());
   }
 
