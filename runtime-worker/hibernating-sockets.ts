@@ -2,9 +2,8 @@
  * WebSockets that stay open while their Durable Object sleeps, at no cost except for messages. The platform stores the watches of each
  * socket and the last revision that was sent. The next instance continues from there with the stored revisions.
  */
-import type { Access } from "../core/api/http/access.ts";
-import type { ApiReply, ApiRequest } from "../core/api/http/exchange.ts";
-import { pathAndQuery } from "../core/api/http/exchange-fetch.ts";
+import type { ApiRequest } from "../core/api/http/exchange.ts";
+import { type ConnectionFacts, pathAndQuery } from "../core/api/http/exchange-fetch.ts";
 import { RequestCredentials } from "../core/api/v1/framework/request-credentials.ts";
 import type { V1Sockets } from "../core/api/v1/routes.ts";
 import type { KeptWatch, ResumableSocket } from "../core/api/v1/operations/watch-socket.ts";
@@ -41,7 +40,6 @@ interface Listeners {
 
 export interface SocketsOptions {
   readonly sockets: V1Sockets;
-  readonly access: Access;
   readonly onError: (error: unknown) => void;
 }
 
@@ -53,34 +51,19 @@ export class HibernatingSockets {
     this.#options = options;
   }
 
-  /** Whether the request opens a WebSocket. */
-  accepts(request: Request): boolean {
-    return request.headers.get("upgrade")?.toLowerCase() === "websocket" && this.#options.sockets.isAt(pathAndQuery(request.url).path);
-  }
-
   /**
+   * Returns `ConnectionFacts.upgrade` for a request.
    * @param user whose rights the socket has, whatever the request contains
    * @param accept passes the socket to the platform
-   * @returns an error response, or the client's end of the socket
    */
-  async open(
-    request: Request,
-    user: string | undefined,
-    accept: (socket: HibernatableWebSocket) => void,
-  ): Promise<ApiReply | HibernatableWebSocket> {
-    const refusal = this.#options.access.refuseSocket({
-      method: request.method,
-      path: pathAndQuery(request.url).path,
-      header: (name) => (name === "host" ? new URL(request.url).host : (request.headers.get(name) ?? undefined)),
-    });
-    if (refusal !== undefined) return refusal;
-    const asked = requestOf(pathAndQuery(request.url), (name) => request.headers.get(name) ?? undefined, user);
-    const opened = await this.#options.sockets.open(asked);
-    if (typeof opened !== "function") return opened;
-    const { 0: client, 1: server } = new WebSocketPair();
-    accept(server);
-    opened(this.#textSocket(server, { authorization: new RequestCredentials(asked).header("authorization"), user }));
-    return client;
+  upgradeFor(request: Request, user: string | undefined, accept: (socket: HibernatableWebSocket) => void): ConnectionFacts["upgrade"] {
+    return (onSocket) => {
+      const opening = requestOf(pathAndQuery(request.url), (name) => request.headers.get(name) ?? undefined, user);
+      const { 0: client, 1: server } = new WebSocketPair();
+      accept(server);
+      onSocket(this.#textSocket(server, { authorization: new RequestCredentials(opening).header("authorization"), user }));
+      return new Response(null, { status: 101, webSocket: client });
+    };
   }
 
   /** Continues the sockets of a previous instance. */

@@ -227,6 +227,7 @@ export class NamespaceMember {
     return createApp({
       member: this.replica,
       routes,
+      sockets: this.sockets,
       access: { corsOrigins: settings.corsOrigins, hosts: ["*"], corsSetting: "the variable CORS" },
       pageUrls: () => [], // there are no other members
       bodyBytesMax: bodyBytesMaxFor(settings.maxRequestBytes),

@@ -2,7 +2,6 @@
  * A namespace as a Durable Object. It passes the platform's events to the member. Only worker.ts sends requests to it.
  */
 import { atPath, originOf, pathAndQuery, toResponse, withBase } from "../core/api/http/exchange-fetch.ts";
-import type { ApiReply } from "../core/api/http/exchange.ts";
 import { closedReply } from "../core/api/http/pages.ts";
 import { Access } from "../core/api/http/access.ts";
 import { hasTables } from "../adapters/durable-object-storage/schema.ts";
@@ -90,10 +89,8 @@ export class QuorateNamespace {
         this.#state.abort(error.message);
       },
     });
-    const { sockets: watches, app } = member;
     const sockets = new HibernatingSockets({
-      sockets: watches,
-      access: app.access,
+      sockets: member.sockets,
       onError: (error) => onError(error, { what: "a WebSocket" }),
     });
     await sockets.resume(this.#state.getWebSockets());
@@ -151,11 +148,8 @@ export class QuorateNamespace {
 
   /** @param user whose rights the request has, whatever it contains. undefined: those of its credentials */
   async #answer(request: Request, { member, sockets }: Open, user: string | undefined): Promise<Response> {
-    if (sockets.accepts(request)) {
-      const opened = await sockets.open(request, user, (socket) => this.#state.acceptWebSocket(socket));
-      return "status" in opened ? toResponse(opened, request, member.app.access) : new Response(null, { status: 101, webSocket: opened });
-    }
-    const connection = { isSecure: request.url.startsWith("https:"), certificateName: user, from: addressIn(request) };
+    const upgrade = sockets.upgradeFor(request, user, (socket) => this.#state.acceptWebSocket(socket));
+    const connection = { isSecure: request.url.startsWith("https:"), certificateName: user, from: addressIn(request), upgrade };
     const reply = await member.app.app.fetch(request, connection);
     // Tell v1 clients to watch with a WebSocket, because the object can sleep behind a WebSocket but not behind a stream.
     if (reply.headers.has(TIME)) reply.headers.set("quorate-watch", "websocket");

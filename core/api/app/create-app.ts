@@ -5,7 +5,7 @@ import { EMPTY, ascii } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import type { Route } from "../http/exchange.ts";
 import { type ConnectionFacts, serveFetch } from "../http/exchange-fetch.ts";
-import { Pipeline, type PipelineOptions } from "../http/pipeline.ts";
+import { Pipeline, type PipelineOptions, type SocketRoutes } from "../http/pipeline.ts";
 import { type HealthCounts, healthRoutes, onlyGet } from "./health.ts";
 import type { Metrics } from "../metrics-port.ts";
 import { RouteTable } from "../http/route-table.ts";
@@ -18,6 +18,8 @@ export interface AppDeps extends Pick<PipelineOptions, "bodyBytesMax" | "onError
   readonly member: Member;
   /** Routes of the views: v1, v2, v3. */
   readonly routes: readonly Route[];
+  /** Default: no WebSockets. */
+  readonly sockets?: SocketRoutes;
   /** Left out if `/metrics` is served elsewhere or not at all. */
   readonly metrics?: Metrics;
   readonly access: AccessOptions;
@@ -35,7 +37,7 @@ export interface AppDeps extends Pick<PipelineOptions, "bodyBytesMax" | "onError
 }
 
 export interface App {
-  /** Serves this store alone, without namespaces or WebSockets. */
+  /** Serves this store alone, without namespaces. */
   readonly pipeline: Pipeline;
   /** That pipeline behind the Fetch API. */
   readonly app: { readonly fetch: (request: Request, connection?: ConnectionFacts) => Promise<Response> };
@@ -59,7 +61,7 @@ export function createApp(deps: AppDeps): App {
     hasUsers: () => member.store.auth.enabled,
     clientUrls: deps.pageUrls ?? (() => member.members().flatMap(({ clientUrls }) => clientUrls)),
   });
-  const pipeline = new Pipeline({ ...deps, store: { table, access } });
+  const pipeline = new Pipeline({ ...deps, store: { table, access, sockets: deps.sockets } });
   return { pipeline, app: { fetch: (request, connection) => serveFetch(pipeline, request, connection) }, table, access, healthCounts };
 }
 

@@ -173,12 +173,17 @@ export class Pipeline {
 
   /** Handles an error after the reply has started. Expected errors, such as the one for a slow reader, are not logged. */
   abort(exchange: Exchange, error: unknown): void {
-    if (!isQuorateError(error)) this.#options.onError(error, exchange);
+    if (!isQuorateError(error)) this.#report(error, exchange);
     exchange.abort();
   }
 
+  /** Hosts log what they get, so they get neither the headers nor the body. */
+  #report(error: unknown, { method, path, source }: Exchange): void {
+    this.#options.onError(error, { method, path, source });
+  }
+
   #fail(exchange: Exchange, error: unknown, startMs: number | undefined): void {
-    this.#options.onError(error, exchange);
+    this.#report(error, exchange);
     this.reply(exchange, internalErrorReply(exchange.path), startMs);
   }
 }
