@@ -27,7 +27,7 @@ export interface Listeners {
 
 /** Starts to accept connections, and advertises the client URLs to the cluster. */
 export async function openListeners(local: LocalMember, apis: Apis, app: MemberApp, cleanup: CleanupStack): Promise<Listeners> {
-  const { settings, limits, onNotice, room, buffers, tls, scheduler } = local;
+  const { settings, limits, onNotice, requestBudget, buffers, tls, scheduler } = local;
   const { pipeline } = app;
   const host = hostOf(process.versions);
   const listeners: HttpListener[] = [];
@@ -47,7 +47,7 @@ export async function openListeners(local: LocalMember, apis: Apis, app: MemberA
   const common = {
     scheduler,
     connectionsMax: limits.max.connections,
-    room,
+    requestBudget,
     buffers,
     runtime: host.name,
     fastPath: settings["http-fast-path"],

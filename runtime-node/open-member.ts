@@ -180,7 +180,7 @@ function guardMemory(
 ) {
   const { memory, shares, quota, namespaceQuota, max } = limits;
   const onNotice = noticesTo(logger);
-  const room = new MemoryBudget(max.incomplete_bytes);
+  const requestBudget = new MemoryBudget(max.incomplete_bytes);
   const onFull = throttleLog(
     (reason, connections) => onNotice("warn", "closed client connections", { connections, reason }),
     () => clock.monotonicMs(),
@@ -202,7 +202,7 @@ function guardMemory(
     onNotice,
   });
   cleanup.defer(() => guard.close());
-  return { room, buffers, replyMemory, shedders };
+  return { requestBudget, buffers, replyMemory, shedders };
 }
 
 /**

@@ -143,7 +143,7 @@ export class GrpcCall implements Asker, Credentials, ReplySink, StreamHandler {
   }
 
   /** The budget for the request message while it is being handled. */
-  get room(): MemoryBudget {
+  get requestBudget(): MemoryBudget {
     return this.#host.heldBytes;
   }
 

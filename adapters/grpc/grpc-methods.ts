@@ -69,7 +69,8 @@ function unary<Request, Reply>(method: UnaryMethod<Request, Reply>, deps: Method
   const answerTo = (call: GrpcCall, text: Bytes) => method.call(decode(text), calledBy(call, text, deps));
   return (call) =>
     readOne(call, (text) => {
-      const answer = text.length <= FREE_BYTES ? answerTo(call, text) : withReservation(call.room, text.length, () => answerTo(call, text));
+      const answer =
+        text.length <= FREE_BYTES ? answerTo(call, text) : withReservation(call.requestBudget, text.length, () => answerTo(call, text));
       if (answer === undefined) return call.fail(errTooManyRequests());
       if (!(answer instanceof Promise) && !(answer instanceof LongReply)) return call.reply(encode(answer));
       Promise.resolve(answer)

@@ -80,7 +80,7 @@ export class FastPathConnection implements Keeper {
   constructor(socket: Socket, context: Http1Context, handOver: () => void) {
     this.socket = socket;
     this.context = context;
-    this.#reservation = new Reservation(context.room);
+    this.#reservation = new Reservation(context.requestBudget);
     this.#handOver = handOver;
     socket.on("data", this.#onData).on("end", this.#onEnd).on("error", ignore); // `close` follows an error
   }

@@ -558,14 +558,14 @@ describe("close()", () => {
 });
 
 test("an incomplete body for which there is no room is refused at once, and one that is completed gives its room back", async () => {
-  const room = new MemoryBudget(7_000);
-  await fixture.start({ room, times: { check: 600_000 } });
+  const requestBudget = new MemoryBudget(7_000);
+  await fixture.start({ requestBudget, times: { check: 600_000 } });
   const begun = `POST /echo HTTP/1.1\r\n${HEAD}Content-Length: 9001\r\n\r\n${"x".repeat(9_000)}`;
   const first = open().send(begun);
-  await expect.poll(() => room.used).toBeGreaterThan(0);
+  await expect.poll(() => requestBudget.used).toBeGreaterThan(0);
   await open().send(begun).receive("429 Too Many Requests");
   await first.send("y").receive("xy");
-  expect(room.used).toBe(0);
+  expect(requestBudget.used).toBe(0);
 });
 
 test("the streams of hundreds of clients that leave together end in turns", async () => {

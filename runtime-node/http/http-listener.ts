@@ -15,7 +15,7 @@ import type { WebSockets } from "./web-sockets.ts";
 
 export interface HttpListenerOptions
   extends
-    Pick<Http1Context, "pipeline" | "scheduler" | "room" | "buffers">,
+    Pick<Http1Context, "pipeline" | "scheduler" | "requestBudget" | "buffers">,
     Pick<AcceptorOptions, "runtime" | "connectionsMax" | "tls" | "onTls" | "onRefused" | "onDropped"> {
   /** If false, `node:http` parses all HTTP/1 requests. */
   readonly fastPath: boolean;

@@ -21,7 +21,7 @@ import type { ListenerTimes } from "./limits.ts";
 export interface Http1Context {
   readonly pipeline: Pipeline;
   /** For incomplete bodies and messages, and for long headers. */
-  readonly room: MemoryBudget;
+  readonly requestBudget: MemoryBudget;
   readonly buffers: ConnectionBuffers;
   readonly tls?: ServerTls | undefined;
   readonly tracker: ConnectionTracker;
@@ -65,8 +65,8 @@ export abstract class Http1Exchange extends Exchange {
     return this.#context.tls?.certificateNameOf(this.socket);
   }
 
-  get room(): MemoryBudget {
-    return this.#context.room;
+  get requestBudget(): MemoryBudget {
+    return this.#context.requestBudget;
   }
 
   /** A client that half-closes the connection counts as disconnected, as in etcd. */

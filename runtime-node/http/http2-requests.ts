@@ -47,7 +47,7 @@ class Http2Exchange extends Exchange implements StreamHandler {
   readonly isSecure: boolean;
   readonly from: string | undefined;
   readonly certificateName: string | undefined;
-  readonly room: ApiRequest["room"];
+  readonly requestBudget: ApiRequest["requestBudget"];
   readonly whenReading: ApiRequest["whenReading"];
   readonly #stream: Http2Stream;
   readonly #pipeline: Pipeline;
@@ -63,7 +63,7 @@ class Http2Exchange extends Exchange implements StreamHandler {
     this.isSecure = "encrypted" in socket;
     this.from = addressOf(socket);
     this.certificateName = tls?.certificateNameOf(socket);
-    this.room = limits?.room;
+    this.requestBudget = limits?.requestBudget;
     this.whenReading = limits && (() => this.#orClosed(limits.whenReading?.()));
     this.#stream = stream;
     this.#pipeline = pipeline;

@@ -81,7 +81,7 @@ export class NodeExchange extends Http1Exchange {
       if (bytes === length) return this.#bodyComplete(destination);
       if (bytes > pipeline.bodyBytesMax) return this.#refuseBody(bodyTooLargeReply(this.path));
       if (this.#reservation === undefined) request.once("close", () => this.#stopReading());
-      if (!(this.#reservation ??= new Reservation(this.room)).tryGrow(chunk.length)) this.#refuseBody(noRoomReply(this.path));
+      if (!(this.#reservation ??= new Reservation(this.requestBudget)).tryGrow(chunk.length)) this.#refuseBody(noRoomReply(this.path));
     });
     if (Number.isNaN(length)) request.on("end", () => incomplete.has(this) && this.#bodyComplete(destination));
   }

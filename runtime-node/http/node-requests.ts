@@ -109,7 +109,7 @@ export class NodeRequests {
     const { socket } = request;
     const bytes = headBytesOf(request);
     if (bytes <= FREE_BYTES || socket.destroyed) return true;
-    const reservation = new Reservation(this.#context.room);
+    const reservation = new Reservation(this.#context.requestBudget);
     if (!reservation.tryGrow(bytes)) return false;
     const release = (): void => {
       socket.off("close", release);

@@ -67,7 +67,7 @@ export function metricsSources(local: LocalMember, { main, namespaces }: Apis, l
 
 /** Returns the usage of each limit. The connection limit applies per address, so the busiest address is reported. */
 async function usageOf(
-  { replica, replyMemory, room, buffers }: LocalMember,
+  { replica, replyMemory, requestBudget, buffers }: LocalMember,
   { grpc, http: listeners }: Listeners,
 ): Promise<Record<string, Usage>> {
   const connections = await Promise.all(listeners.map((listener) => listener.acceptor.connections()));
@@ -80,7 +80,7 @@ async function usageOf(
     },
     calls: { used: calls, refused: callsRefused },
     buffered_bytes: { used: unsentBytes },
-    incomplete_bytes: { used: room.used, refused: room.refused },
+    incomplete_bytes: { used: requestBudget.used, refused: requestBudget.refused },
     connection_bytes: { used: buffers.bytes, refused: buffers.closed },
     kept_reply_bytes: { used: replyMemory.budget.used },
   };

@@ -103,7 +103,7 @@ export class Fixture {
       runtime: "Node",
       fastPath: true,
       connectionsMax: 100,
-      room: new MemoryBudget(Infinity),
+      requestBudget: new MemoryBudget(Infinity),
       buffers: new ConnectionBuffers({ bytesMax: Infinity }),
       ...options,
     });

@@ -26,7 +26,7 @@ export interface ConnectionFacts {
 
 /** Carries what `Request` and `Response` cannot, between one of the server's own listeners and the store behind the middleware. */
 export interface ListenerLink {
-  readonly exchange: Pick<ApiRequest, "isGone" | "hasLeft" | "whenReading" | "room">;
+  readonly exchange: Pick<ApiRequest, "isGone" | "hasLeft" | "whenReading" | "requestBudget">;
   /** Fires when the listener no longer reads the response. */
   readonly finished: AbortSignal;
   /** Set by the store: whether its reply ends by itself, unlike a watch. */
@@ -95,7 +95,7 @@ class FetchExchange extends Exchange {
   readonly from: string | undefined;
   readonly certificateName: string | undefined;
   readonly whenReading: ApiRequest["whenReading"];
-  room: ApiRequest["room"];
+  requestBudget: ApiRequest["requestBudget"];
   readonly response: Promise<Response>;
   readonly #request: Request;
   readonly #upgrade: ConnectionFacts["upgrade"];
@@ -146,7 +146,7 @@ class FetchExchange extends Exchange {
   }
 
   streamBody(): undefined {
-    this.room = this.#listener?.exchange.room; // only here, because a listener has already reserved memory for a whole body
+    this.requestBudget = this.#listener?.exchange.requestBudget; // only here, because a listener has already reserved memory for a whole body
     this.chunks = this.#chunks();
   }
 

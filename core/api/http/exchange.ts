@@ -82,7 +82,7 @@ export interface ApiRequest extends Credentials {
   /** See `Asker`. Left out if the connection has one reply at a time. */
   readonly whenReading?: (() => Promise<void> | undefined) | undefined;
   /** For the incomplete messages of a streaming route. Left out if the host has no limit. */
-  readonly room?: MemoryBudget | undefined;
+  readonly requestBudget?: MemoryBudget | undefined;
 }
 
 /** Receives a streaming reply. */

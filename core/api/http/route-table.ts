@@ -69,7 +69,7 @@ export const withinRoom =
   (request) =>
     request.body.length <= FREE_BYTES
       ? handle(request)
-      : (withReservation(request.room, request.body.length, () => handle(request)) ?? noRoomReply(request.path));
+      : (withReservation(request.requestBudget, request.body.length, () => handle(request)) ?? noRoomReply(request.path));
 
 export class RouteTable {
   readonly #router = new Router<TableRoute>();

@@ -20,7 +20,7 @@ export class StreamBody<T> {
 
   /** Waits for the first message. @param bytesMax maximum size of a message @throws QuorateError badJson, requestTooLarge, tooManyRequests */
   static async open<T>(request: ApiRequest, decode: JsonDecoder<T>, bytesMax: number): Promise<StreamBody<T>> {
-    const messages = jsonMessages(request.chunks ?? noChunks(), decode, bytesMax, request.room);
+    const messages = jsonMessages(request.chunks ?? noChunks(), decode, bytesMax, request.requestBudget);
     const { done, value } = await messages.next();
     return new StreamBody(done ? undefined : value, messages);
   }
