@@ -7,7 +7,6 @@ import { type RunningServer, startServer } from "./server.ts";
 
 const directory = tempDir("keyspaces");
 const logger = createLogger("fatal", false);
-const info = vi.spyOn(logger, "info");
 const POLL = { timeout: 20_000 };
 let server: RunningServer;
 
@@ -64,6 +63,7 @@ test("an alarm of a namespace shows in the metrics, and only in its own health a
 });
 
 test("a namespace counts and logs compaction for space", async () => {
+  const info = vi.spyOn(logger, "info");
   for (let n = 0; n < 12; n++) await send("/ns/busy/v1/kv/k", { method: "PUT", body: "x".repeat(100_000) });
   const [puts, compactions] = await metrics('quorate_namespace_put_total{namespace="busy"}', "quorate_compactions_for_space_total");
   expect(puts).toBe(12);

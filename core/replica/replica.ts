@@ -62,7 +62,7 @@ export class Replica implements Member {
   #stopping = false;
   #tickRemainderMs = 0;
   /** Notifies watchers, and frees the memory of compacted history. */
-  readonly #telling: BackgroundTask;
+  readonly #notifying: BackgroundTask;
   readonly #freeing: BackgroundTask;
   #tickedAt: number | null = null;
 
@@ -79,7 +79,7 @@ export class Replica implements Member {
     const background = this.#background.bind(this);
     const inSlices = (slice: () => boolean, isOver: () => boolean): BackgroundTask =>
       new BackgroundTask({ slice, isOver, pause: options.pause, onFailed: (error) => this.#fail(error) });
-    this.#telling = inSlices(
+    this.#notifying = inSlices(
       batchSteps(() => store.flushSlice(), FLUSH_SLICES, clock),
       () => this.#failure !== null,
     );
@@ -320,8 +320,8 @@ export class Replica implements Member {
       this.#snapshots.count(entry);
       if (entry.kind === "data") this.#proposals.settle(entry, this.#applyOne(entry));
     }
-    if (this.#options.clock.monotonicMs() - beganMs < LONG_BATCH_MS) this.#telling.keepUp();
-    else this.#telling.runLater();
+    if (this.#options.clock.monotonicMs() - beganMs < LONG_BATCH_MS) this.#notifying.keepUp();
+    else this.#notifying.runLater();
     this.#proposals.release();
   }
 
@@ -361,7 +361,7 @@ export class Replica implements Member {
     this.#appliedTerm = meta.term;
     this.#snapshots.restored();
     this.#time.restored();
-    this.#telling.run(); // notify watchers now; the next entry may take a while
+    this.#notifying.run(); // notify watchers now; the next entry may take a while
   }
 
   /** The sessions of the default store and all namespaces. */
@@ -446,7 +446,7 @@ export class Replica implements Member {
     for (const { quota } of this.#keyspaces.values()) quota.tick(now);
     this.#versionMonitor.tick(now, this.#leadership.leading);
     this.#freeCompacted();
-    if (this.#telling.pending === null) this.#telling.run(); // a new v2 watch may have a long history to read
+    if (this.#notifying.pending === null) this.#notifying.run(); // a new v2 watch may have a long history to read
     if (this.#snapshots.isDue || this.#consensus.lacksSnapshot) this.#background("taking a snapshot", () => this.takeSnapshot());
   }
 
