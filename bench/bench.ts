@@ -1,7 +1,7 @@
 /**
  * `npm run bench`: measures Quorate and the installed etcd side by side, and prints one table at the end. `npm run bench -- put watch` runs
  * only these workloads. `--rounds N` and `--seconds N` set the effort, and `--json FILE` also writes the rows to a file.
- * docs/performance.md explains the results.
+ * `--case TEXT` selects cases of `bystander` and `extremes` by name. docs/performance.md explains the results.
  */
 import { writeFileSync } from "node:fs";
 import { cpus } from "node:os";
@@ -37,12 +37,17 @@ import { GRPC_FAN_OUTS, JSON_FAN_OUTS, watchFanOut } from "./workloads/watch-fan
 
 const { values, positionals } = scriptArguments(import.meta.filename, {
   allowPositionals: true,
-  options: { rounds: { type: "string", default: "3" }, seconds: { type: "string", default: "3" }, json: { type: "string" } },
+  options: {
+    rounds: { type: "string", default: "3" },
+    seconds: { type: "string", default: "3" },
+    json: { type: "string" },
+    case: { type: "string", default: "" },
+  },
 });
 const rounds = positive("rounds", values.rounds);
 const seconds = positive("seconds", values.seconds);
 const progress: Progress = (text) => process.stderr.write(`  ${text}\n`);
-const effort = { rounds, seconds, progress };
+const effort = { rounds, seconds, progress, only: values.case };
 
 /** Runs `work` if the machine has what it needs. */
 const ifPresent =

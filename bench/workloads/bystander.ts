@@ -23,6 +23,8 @@ import type { Progress, Row } from "../row.ts";
 /** How long the bystander goes on writing after the other client has its answer, because some work is done later. */
 const AFTER_MS = 500;
 const WAIT_MS_MAX = 100;
+/** The extremes have no latency target, but a member that stalls for the default election timeout would lose its leadership. */
+const ELECTION_TIMEOUT_MS = 1_000;
 const IN_CLUSTER = "three members: range of all keys at the leader";
 
 /** Each has a new server. */
@@ -42,6 +44,8 @@ const EXTREMES = [
 
 interface Effort {
   readonly rounds: number;
+  /** Runs only the cases whose names contain this. */
+  readonly only: string;
   readonly progress: Progress;
 }
 
@@ -49,21 +53,21 @@ type Waits = [name: string, ms: number][];
 
 /** Each kind of long work with 200,000 keys. The last row has three members, and a writer at each. */
 export const bystander = (effort: Effort): Promise<Row[]> =>
-  inRounds(effort, async (contender) => {
-    const waits = await waitsDuring(KEY_WORKS, contender, effort.progress);
-    return contender.name === "earlier" ? waits : [...waits, [IN_CLUSTER, await inCluster(contender)]];
+  inRounds(effort, WAIT_MS_MAX, async (contender) => {
+    const waits = await waitsDuring(KEY_WORKS, contender, effort);
+    return contender.name === "earlier" || !IN_CLUSTER.includes(effort.only) ? waits : [...waits, [IN_CLUSTER, await inCluster(contender)]];
   });
 
 /** The same kinds at their limits, and floods of requests. A round takes a quarter of an hour for each server. */
 export const bystanderAtExtremes = (effort: Effort): Promise<Row[]> =>
-  inRounds(effort, async (contender) => {
+  inRounds(effort, ELECTION_TIMEOUT_MS, async (contender) => {
     const waits: Waits = [];
-    for (const works of EXTREMES) waits.push(...(await waitsDuring(works, contender, effort.progress)));
+    for (const works of EXTREMES) waits.push(...(await waitsDuring(works, contender, effort)));
     return waits;
   });
 
 /** Medians, since on a shared machine the disk alone sometimes takes longer than the goal. */
-async function inRounds({ rounds }: Effort, measure: (contender: Contender) => Promise<Waits>): Promise<Row[]> {
+async function inRounds({ rounds }: Effort, atMost: number, measure: (contender: Contender) => Promise<Waits>): Promise<Row[]> {
   const all = contenders().map((contender) => ({ contender, waits: new Map<string, number[]>() }));
   for (let round = 0; round < rounds; round++) {
     for (const { contender, waits } of all) {
@@ -76,17 +80,23 @@ async function inRounds({ rounds }: Effort, measure: (contender: Contender) => P
     measure: "longest wait of a write ms",
     ours: wait,
     etcd: theirs?.get(name),
-    target: { of: "ours", atMost: WAIT_MS_MAX },
+    target: { of: "ours", atMost },
   }));
 }
 
 /** The longest wait during each work that the contender has, by its name. */
-export function waitsDuring(works: readonly Work[], contender: Contender, progress: Progress): Promise<Waits> {
+async function waitsDuring(all: readonly Work[], contender: Contender, { only, progress }: Effort): Promise<Waits> {
+  const works = all.slice(0, all.findLastIndex(({ name }) => name.includes(only)) + 1);
+  if (works.length === 0) return [];
   const ours = contender.name === "quorate";
   return withServers([contender], ours ? [...RECIPE_FLAGS, ...DEPARTURE_FLAGS] : [], async ([server]) => {
     const waits: Waits = [];
     for (const work of works.filter(({ onlyOurs }) => ours || onlyOurs !== true)) {
       const end = await work.prepare?.(server!);
+      if (!work.name.includes(only)) {
+        await end?.(); // skipped cases are still prepared, because later ones use their data
+        continue;
+      }
       const { serverMs, diskMs } = await longestWait(server!, ours ? work : evenIfRefused(work, progress)).finally(() => end?.());
       waits.push([work.name, serverMs]);
       const pause = ours ? `, longest pause at least ${Math.round(await longestPause(server!))} ms` : "";
