@@ -1,8 +1,8 @@
 /**
- * Sends requests to the cluster: to the member that served the page, and if it does not respond, to the others. Retries follow the rules of
- * the client library. "Copy as curl" shows the same requests.
+ * Sends requests to the member that served the page, and fails over to the others. Retries follow the rules of the client library. "Copy as
+ * curl" shows the same requests.
  *
- * Without a leader, members can only answer reads from their own data (`?serializable`). Reads then ask for that, and the page says so.
+ * Without a leader, reads fall back to a member's local data (`?serializable`), and the page shows a warning.
  */
 import { signal as valueSignal } from "@preact/signals";
 import { isQuorateError } from "../client/client.ts";
@@ -31,30 +31,27 @@ export interface ApiCall {
   /** The request is a transaction that fails if its conditions are not met. */
   readonly conditional?: boolean;
   /**
-   * For requests that cannot have conditions: asked just before the request is sent. If something has changed since the user decided, it
-   * returns what, and the request is not sent.
+   * Client-side precondition for requests that cannot be conditional, checked just before sending. If it returns a description of a change
+   * made since the user confirmed, the request is not sent.
    */
   readonly unless?: () => Promise<string | undefined>;
   /** URL of the member that must handle the request. Default: any member. */
   readonly at?: string;
 }
 
-/** Time after which another member is asked instead. */
-const LOOK_MS = 1_000;
-/**
- * Timeout if no other member can be asked or none was faster. Hashing a password takes a second, and large values are slow on bad
- * connections.
- */
+/** Timeout before failing over to another member. */
+const FAILOVER_MS = 1_000;
+/** Timeout if failover is impossible or did not help. Hashing a password takes a second, and large values are slow on bad connections. */
 const WAIT_MS = 15_000;
 
-/** Number of requests to a certain member. */
+/** Number of attempts for a request to a specific member. */
 const ATTEMPTS_AT = 3;
 
-/** A POST request to the v3 gateway that changes nothing. */
+/** A read-only request to the v3 gateway. */
 export const ask = (path: string, body: object = {}): ApiCall => ({ method: "POST", path: `/v3/${path}`, body, repeatable: true });
-/** A POST request to the v3 gateway that changes something. */
+/** A mutating request to the v3 gateway. */
 export const act = (path: string, body: object): ApiCall => ({ method: "POST", path: `/v3/${path}`, body });
-/** An operation that succeeds only if the key still has a revision. @param key in base64 @param revision 0: the key must not exist */
+/** Wraps an operation in a compare-and-swap on the key's revision. @param key in base64 @param revision 0: the key must not exist */
 export const actIfUnchanged = (key: string, revision: string, operation: object): ApiCall => ({
   ...act("kv/txn", { compare: [{ key, target: "MOD", result: "EQUAL", mod_revision: revision }], success: [operation] }),
   conditional: true,
@@ -66,8 +63,8 @@ const WIRES = { v1: watchingWire, v3: etcdWire } as const;
 const ANY = "-" as Bytes;
 
 /**
- * Watches use a WebSocket, which all tabs share. Browsers open only six HTTP/1.1 connections to a server for all tabs together: with a stream
- * in each tab, the seventh would never load. Where a proxy blocks WebSockets, short requests ask for changes.
+ * Watches use a WebSocket that all tabs share. Browsers allow six HTTP/1.1 connections per server across all tabs: with a stream in each
+ * tab, the seventh would never load. If a proxy blocks WebSockets, watches fall back to polling.
  */
 function watchingWire(): HttpWire {
   const wire = v1Wire();
@@ -84,10 +81,10 @@ function watchingWire(): HttpWire {
   };
 }
 
-/** Whether none of the members that respond knows a leader. */
+/** Whether no reachable member has a leader. */
 export const isLeaderless = valueSignal(false);
 
-/** URLs of the members to ask. */
+/** URLs of the members that receive requests. */
 export const endpoints = valueSignal<readonly string[]>([STORE]);
 let hasFoundMembers = false;
 /** By API, timeout and member. */
@@ -102,10 +99,10 @@ function storeFor(call: ApiCall, attemptMs: number): ReturnType<typeof openStore
   const id = `${api} ${attemptMs} ${call.at ?? ""}`;
   let store = stores.get(id);
   if (store === undefined) {
-    const asked = call.at === undefined ? endpoints.value : [call.at];
-    // A member that is gone should not be asked for long whether it is.
+    const targets = call.at === undefined ? endpoints.value : [call.at];
+    // Limit the retries, so that a dead member is detected quickly.
     const retry = { attemptMs, ...(call.at === undefined ? {} : { attempts: ATTEMPTS_AT }) };
-    ({ store } = openStore({ endpoints: asked, wire: WIRES[api](), token: () => token.value, retry }, (url, signal) =>
+    ({ store } = openStore({ endpoints: targets, wire: WIRES[api](), token: () => token.value, retry }, (url, signal) =>
       sharedSocketBody(url, endpoints.value, signal),
     ));
     stores.set(id, store);
@@ -117,15 +114,15 @@ function storeFor(call: ApiCall, attemptMs: number): ReturnType<typeof openStore
  * Sets the members to fail over to. Only members that respond should be included: a browser does not report whether a write that failed to
  * connect was carried out, so such writes cannot be retried safely.
  */
-export function learnEndpoints(answering: readonly string[]): void {
-  const valid = answering.filter((url) => URL.canParse(url)).map((url) => new URL(url).href.replace(/\/+$/, ""));
-  const wanted = [...new Set(valid)].toSorted(); // in the same order for all who tell
+export function learnEndpoints(reachable: readonly string[]): void {
+  const valid = reachable.filter((url) => URL.canParse(url)).map((url) => new URL(url).href.replace(/\/+$/, ""));
+  const wanted = [...new Set(valid)].toSorted(); // the same order for all callers
   if (wanted.length === 0 || wanted.join() === endpoints.value.join()) return;
   stores.clear();
   endpoints.value = wanted;
 }
 
-/** A member's own list is good enough: it can only be outdated for a moment, and without a quorum there is no other. */
+/** A serializable read suffices: it is only briefly stale, and it works without a quorum. */
 export const MEMBER_LIST = ask("cluster/member/list?serializable");
 
 export interface Answering {
@@ -134,14 +131,12 @@ export interface Answering {
   readonly leader?: string | undefined;
 }
 
-/**
- * Notes which members respond. Those that know a leader are used from now on. If none does, reads are answered by the members themselves.
- */
-export function learnFrom(answering: readonly Answering[]): void {
-  if (answering.length === 0) return;
+/** Updates the endpoints, preferring members that have a leader. If none has one, reads become serializable. */
+export function learnFrom(reachable: readonly Answering[]): void {
+  if (reachable.length === 0) return;
   hasFoundMembers = true;
-  const led = answering.filter(({ leader = "0" }) => leader !== "0");
-  learnEndpoints((led.length === 0 ? answering : led).flatMap(({ urls }) => urls));
+  const led = reachable.filter(({ leader = "0" }) => leader !== "0");
+  learnEndpoints((led.length === 0 ? reachable : led).flatMap(({ urls }) => urls));
   isLeaderless.value = led.length === 0;
 }
 
@@ -150,78 +145,77 @@ interface Listed {
 }
 
 /**
- * Where to ask a member. One that is alone is asked where it has just answered: mounted in somebody's own server, it does not know its
- * address there.
- * @param members all of the cluster
+ * URLs of a member. A single member keeps its current endpoint: when mounted in a host application, it does not know its own URL.
+ * @param members all members of the cluster
  */
 export function addressesOf({ clientURLs = [] }: Listed, members: readonly Listed[]): readonly string[] {
   return members.length === 1 && endpoints.value.length === 1 ? endpoints.value : clientURLs;
 }
 
-const looks = new OneForAll<readonly Answering[]>();
-/** What a page that looks at the members itself has last found, and when. Nobody else asks for it within this time. */
+const sharedPoll = new OneForAll<readonly Answering[]>();
+/** Time and result of the last member poll by a page. `probeMembers` reuses it for `RECENT_MS`. */
 export const pageLook = { ms: -Infinity, count: 0 };
 const RECENT_MS = 1_500;
 
-/** Finds out who responds, for all tabs together. @returns the number of members that do @throws QuorateError if none does */
+/** Probes the members once for all tabs. @returns the number of reachable members @throws QuorateError if there is none */
 export async function lookForMembers(signal: AbortSignal): Promise<number> {
   if (performance.now() - pageLook.ms < RECENT_MS) return pageLook.count;
-  const answering = await looks.get(`members ${STORE} ${token.value}`, whoAnswers, signal);
-  learnFrom(answering);
-  return answering.length;
+  const reachable = await sharedPoll.get(`members ${STORE} ${token.value}`, findReachable, signal);
+  learnFrom(reachable);
+  return reachable.length;
 }
 
 /** The last list of members. */
 let lastListed: readonly Listed[] = [];
 
-async function whoAnswers(signal: AbortSignal): Promise<readonly Answering[]> {
+async function findReachable(signal: AbortSignal): Promise<readonly Answering[]> {
   let failure: Error | undefined;
   try {
     ({ members: lastListed } = await send<{ readonly members: readonly Listed[] }>(MEMBER_LIST, signal));
   } catch (error) {
-    // Perhaps only the leader was asked, and it is gone. The others may respond all the same.
+    // The request may have gone only to a dead leader. Other members may still respond.
     if (lastListed.length === 0 || !isTransient(error)) throw error;
     failure = error as Error;
   }
   const members = lastListed;
-  const soon = AbortSignal.any([signal, AbortSignal.timeout(LOOK_MS)]);
-  const answers = members.map(async (member): Promise<Answering> => {
+  const soon = AbortSignal.any([signal, AbortSignal.timeout(FAILOVER_MS)]);
+  const probes = members.map(async (member): Promise<Answering> => {
     const urls = addressesOf(member, members);
     if (urls[0] === undefined) throw new Error("not started yet");
     return { urls, leader: (await send<{ readonly leader?: string }>({ ...ask("maintenance/status"), at: urls[0] }, soon)).leader };
   });
-  const results = await Promise.allSettled(answers);
-  const answering = results.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
-  if (answering.length === 0 && failure !== undefined) throw failure;
-  return answering;
+  const results = await Promise.allSettled(probes);
+  const reachable = results.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
+  if (reachable.length === 0 && failure !== undefined) throw failure;
+  return reachable;
 }
 
 /** The store for watches. */
-export const theStore = () => storeFor({ method: "GET", path: "/v1/watch" }, LOOK_MS);
+export const theStore = () => storeFor({ method: "GET", path: "/v1/watch" }, FAILOVER_MS);
 
 /** Sends a request. @throws QuorateError @throws Error if a condition is not met */
 export async function send<T>(call: ApiCall, signal?: AbortSignal): Promise<T> {
   const changed = await call.unless?.();
   if (changed !== undefined) throw new Error(`Nothing was changed, because ${changed}.`);
-  const reply = await answerTo<T>(call, signal);
+  const reply = await responseTo<T>(call, signal);
   if (call.conditional === true && (reply as { readonly succeeded?: boolean }).succeeded !== true) {
     throw new Error("Nothing was changed, because it has changed in the meantime.");
   }
   return reply;
 }
 
-async function answerTo<T>(call: ApiCall, signal: AbortSignal | undefined): Promise<T> {
-  const ask = (attemptMs: number, over = signal): Promise<T> => storeFor(call, attemptMs).call(wired<T>(call), over);
-  if (!isRepeatable(call) || call.at !== undefined) return ask(WAIT_MS);
+async function responseTo<T>(call: ApiCall, signal: AbortSignal | undefined): Promise<T> {
+  const attempt = (attemptMs: number, over = signal): Promise<T> => storeFor(call, attemptMs).call(wired<T>(call), over);
+  if (!isRepeatable(call) || call.at !== undefined) return attempt(WAIT_MS);
   // While many tabs open at once, their requests wait for each other.
-  if (call === MEMBER_LIST) return ask(hasFoundMembers ? LOOK_MS : WAIT_MS);
-  if (!isRead(call)) return patiently(ask);
-  // A read that waits for a leader is given up as soon as it is known that there is none.
+  if (call === MEMBER_LIST) return attempt(hasFoundMembers ? FAILOVER_MS : WAIT_MS);
+  if (!isRead(call)) return withFailover(attempt);
+  // Cancel a linearizable read as soon as the cluster is known to have no leader.
   const led = new AbortController();
   const stop = isLeaderless.subscribe((isSo) => void (isSo && led.abort()));
   try {
     if (!led.signal.aborted)
-      return await patiently((ms) => ask(ms, AbortSignal.any([led.signal, ...(signal === undefined ? [] : [signal])])));
+      return await withFailover((ms) => attempt(ms, AbortSignal.any([led.signal, ...(signal === undefined ? [] : [signal])])));
   } catch (error) {
     if (!led.signal.aborted || signal?.aborted === true) throw error;
   } finally {
@@ -232,16 +226,16 @@ async function answerTo<T>(call: ApiCall, signal: AbortSignal | undefined): Prom
 }
 
 /**
- * Asks another member soon. If none was faster, waits longer. If there is no other, to ask again would only take longer: a request that is
- * given up costs its connection, and the next one waits for a new one behind those of all other tabs.
+ * Fails over after a short timeout, then retries with a long one. A single endpoint gets the long timeout at once: cancelling a request
+ * closes its connection, and the retry would queue for a new one behind all other tabs.
  */
-async function patiently<T>(ask: (attemptMs: number) => Promise<T>): Promise<T> {
-  if (endpoints.value.length === 1) return ask(WAIT_MS);
+async function withFailover<T>(attempt: (attemptMs: number) => Promise<T>): Promise<T> {
+  if (endpoints.value.length === 1) return attempt(WAIT_MS);
   try {
-    return await ask(LOOK_MS);
+    return await attempt(FAILOVER_MS);
   } catch (error) {
     if (!isQuorateError(error) || error.reason !== "timeout") throw error;
-    return ask(WAIT_MS);
+    return attempt(WAIT_MS);
   }
 }
 

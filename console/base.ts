@@ -1,4 +1,4 @@
-/** Where the page and its store are: below any path, if the store is mounted in somebody's own server. */
+/** Base URLs of the console and its store. They can have any path prefix if the store is mounted in a host application. */
 
 /** Path of the console, such as `/console/`. All scripts are in its folder `assets`. */
 export const ROOT = new URL("../", import.meta.url).pathname;

@@ -49,7 +49,7 @@ export function partOf(bytes: Bytes, from: number, to: number): Bytes {
   return bytes.slice(start, end) as Bytes;
 }
 
-/** A key in a URL: text as it is, binary data as `~` and hexadecimal digits. So are `.` and `..`, which browsers remove from paths. */
+/** Encodes a key as a path segment. Binary data becomes `~` and hex digits, as do `.` and `..`, which browsers remove from paths. */
 export function placeOf(key: Bytes): string {
   const text = textOf(key);
   if (text !== undefined && !/^(?:~.*|\.\.?)$/s.test(text)) return encodeURIComponent(text);

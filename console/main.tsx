@@ -2,10 +2,10 @@
 import { render } from "preact";
 import { Shell } from "./shell.tsx";
 
-/** By then, the first page has what it needs. */
-const LATER_MS = 2_000;
+/** Long enough for the first page to finish loading. */
+const PRELOAD_DELAY_MS = 2_000;
 
 render(<Shell />, document.getElementById("app")!);
 
-// The page for incidents is needed when the member that has its code may be gone.
-setTimeout(() => void import("./pages/incident.tsx").catch(() => {}), LATER_MS);
+// Preload the incident page: during an incident, the member that serves its code may be down.
+setTimeout(() => void import("./pages/incident.tsx").catch(() => {}), PRELOAD_DELAY_MS);

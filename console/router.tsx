@@ -6,11 +6,11 @@ import { place } from "./state.ts";
 /** Time within which the scroll position is restored after going back, if the page gets long enough. */
 const SCROLL_MS = 2_000;
 
-const placeShown = (): string => location.pathname + location.search;
+const shownLocation = (): string => location.pathname + location.search;
 
 history.scrollRestoration = "manual";
 addEventListener("popstate", () => {
-  place.value = placeShown();
+  place.value = shownLocation();
   scrollBack(entryNow().scrolled ?? 0);
 });
 
@@ -28,7 +28,7 @@ const entryNow = (): Entry => (history.state as Entry | null) ?? {};
 export function goTo(path: string, entry: Entry = {}): void {
   history.replaceState({ ...entryNow(), scrolled: scrollY }, "");
   history.pushState(entry, "", ROOT + path);
-  place.value = placeShown();
+  place.value = shownLocation();
   scrollTo(0, 0);
 }
 

@@ -52,13 +52,13 @@ describe("pages that share a store", () => {
     const writing = second.fetch("/v1/locks/busy?wait=20s", { method: "POST" });
     await new Promise((resolve) => setTimeout(resolve, 100));
     await first.close();
-    const told = await writing;
-    expect([told.status, await told.json()]).toEqual([503, expect.objectContaining({ outcome: "unknown" })]);
+    const response = await writing;
+    expect([response.status, await response.json()]).toEqual([503, expect.objectContaining({ outcome: "unknown" })]);
     await second.fetch("/v1/kv/later", { method: "PUT", body: "here" });
     expect(await reading).toBe("here");
   });
 
-  test("pass on a stream as it arrives, and stop it when it is no longer read", async () => {
+  test("forward a stream as it arrives, and cancel it when it is no longer read", async () => {
     const [first, second] = [await open(), await open()];
     const watching = await second.fetch("/v1/watch?prefix=w&after=1", { headers: { accept: "text/event-stream" } });
     const reader = watching.body!.pipeThrough(new TextDecoderStream()).getReader();
@@ -83,8 +83,8 @@ describe("pages that share a store", () => {
   });
 
   test("report a storage failure, and continue with the stored data when it can be opened again", async () => {
-    const notices: string[] = [];
-    const page = openStore({ database, onNotice: (_, message) => void notices.push(message) });
+    const logged: string[] = [];
+    const page = openStore({ database, onNotice: (_, message) => void logged.push(message) });
     pages.push(page);
     await page.fetch("/v1/kv/a", { method: "PUT", body: "1" });
     const put = IDBObjectStore.prototype.put;
@@ -97,7 +97,7 @@ describe("pages that share a store", () => {
     expect([after.status, await after.json()]).toMatchObject([500, { detail: expect.stringContaining("the disk is gone") }]);
     IDBObjectStore.prototype.put = put;
     await expect.poll(async () => text(page.fetch("/v1/kv/a"))).toBe("1");
-    expect(notices.filter((message) => message.startsWith("the storage failed"))).toHaveLength(1);
+    expect(logged.filter((message) => message.startsWith("the storage failed"))).toHaveLength(1);
   });
 
   test("store users and passwords in the same format as members on Node", async () => {

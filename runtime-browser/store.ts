@@ -39,9 +39,9 @@ export interface BrowserStore {
 /** Time without a message after which the page that runs the store is considered gone. A page that is not blocked responds immediately. */
 const SILENCE_MS = 3_000;
 /** Delay before a page that could not open the store tries again. */
-const AGAIN_MS = 1_000;
-/** Interval between requests for the page that runs the store. */
-const ASK_MS = 250;
+const RETRY_MS = 1_000;
+/** Interval between broadcasts to discover the page that runs the store. */
+const DISCOVERY_MS = 250;
 
 export function openStore(options: StoreOptions = {}): BrowserStore {
   return new SharedStore(options);
@@ -70,7 +70,7 @@ class SharedStore implements BrowserStore {
   #writer: string | null = null;
   #waiting: (() => void)[] = [];
   #lastMessageMs = 0;
-  /** Why this page could not run the store when it was its turn. null: it has not been its turn, or it runs the store. */
+  /** Why this page could not open the store while it held the lock. null: it has not held the lock, or it runs the store. */
   #failure: QuorateError | null = null;
   readonly ready: Promise<void>;
 
@@ -82,7 +82,7 @@ class SharedStore implements BrowserStore {
     this.#channel.addEventListener("message", (event: MessageEvent<TabMessage>) => this.#received(event.data));
     this.#post({ kind: "who" });
     this.ready = this.#writerKnown().then(() => {});
-    void this.#waitForTurn();
+    void this.#competeForLock();
   }
 
   get isWriter(): boolean {
@@ -103,7 +103,7 @@ class SharedStore implements BrowserStore {
       if (writer === null) return problem(this.#failure!);
       if (this.#member !== null) return this.#member.fetch(withBody(request, body));
       try {
-        return await this.#ask(writer, request, body);
+        return await this.#forward(writer, request, body);
       } catch (error) {
         if (!(error instanceof WriterGone)) throw error;
         if (request.method === "GET" || request.method === "HEAD") continue;
@@ -125,22 +125,22 @@ class SharedStore implements BrowserStore {
   // ---- Running the store
 
   /** Waits for the lock, and runs the store until this page is closed. After a failure, the page queues for the lock again. */
-  async #waitForTurn(): Promise<void> {
+  async #competeForLock(): Promise<void> {
     const { database } = this.#options;
     while (!this.#over.signal.aborted) {
       try {
-        await navigator.locks.request(`quorate turn ${database}`, { signal: this.#over.signal }, () => this.#turn());
+        await navigator.locks.request(`quorate turn ${database}`, { signal: this.#over.signal }, () => this.#runStore());
       } catch (error) {
         if (this.#over.signal.aborted) return;
         this.#failure = error instanceof QuorateError ? error : errStorageFailed(database, "opening", error);
         this.#options.onNotice("warn", "the store could not be opened in this page; retrying", { error: String(error) });
       }
       for (const resume of this.#waiting.splice(0)) resume();
-      await sleep(AGAIN_MS);
+      await sleep(RETRY_MS);
     }
   }
 
-  async #turn(): Promise<void> {
+  async #runStore(): Promise<void> {
     const failed = new AbortController();
     const member = await this.#open(failed);
     this.#failure = null;
@@ -173,18 +173,18 @@ class SharedStore implements BrowserStore {
 
   // ---- Sending requests to the page that runs the store
 
-  /** @returns the page that runs the store. null: it was this page's turn, but the store could not be opened */
+  /** @returns the page that runs the store. null: this page acquired the lock, but could not open the store */
   async #writerKnown(): Promise<string | null> {
     while (this.#writer === null) {
       this.#over.signal.throwIfAborted();
       if (this.#failure !== null) return null;
       this.#post({ kind: "who" });
-      await Promise.race([new Promise<void>((resolve) => this.#waiting.push(resolve)), sleep(ASK_MS)]);
+      await Promise.race([new Promise<void>((resolve) => this.#waiting.push(resolve)), sleep(DISCOVERY_MS)]);
     }
     return this.#writer;
   }
 
-  #ask(writer: string, request: Request, body: Uint8Array | null): Promise<Response> {
+  #forward(writer: string, request: Request, body: Uint8Array | null): Promise<Response> {
     const id = crypto.randomUUID();
     const { pathname, search } = new URL(request.url);
     return new Promise((resolve, reject) => {

@@ -1,7 +1,7 @@
 /** Messages between pages of one origin over a BroadcastChannel. All pages receive all messages, so each message names its recipient. */
 
 export type TabMessage =
-  /** Sent by the page that runs the store, when it starts and when it is asked. */
+  /** Sent by the page that runs the store, at startup and in response to `who`. */
   | { readonly kind: "here"; readonly writer: string }
   /** Asks which page runs the store. */
   | { readonly kind: "who" }

@@ -44,16 +44,16 @@ const EXITS = `
 - 126, 127: the program cannot be started, or does not exist.
 `;
 
-/** Number of commands from which on a flag or argument is described once, above all of them. */
+/** A flag or argument shared by this many commands is described once, at the top. */
 const SHARED_BY = 2;
-/** Descriptions of arguments that say more than their names. */
-const TELLING = /--|[;:]/;
+/** Matches argument descriptions that add information to the name. */
+const INFORMATIVE = /--|[;:]/;
 /** Commands whose flags are those of etcdctl: users know them, and `--help` describes them. */
 const OF_ETCDCTL: ReadonlySet<string> = new Set(
   "put get del txn watch compact lease member move-leader alarm defrag auth user role".split(" "),
 );
 /** Words that add nothing to the name of a command. */
-const SMALL = new Set(["a", "all", "from", "of", "the", "to"]);
+const STOP_WORDS = new Set(["a", "all", "from", "of", "the", "to"]);
 
 /** The text of docs/reference/cli.md. */
 export async function cliPage(): Promise<string> {
@@ -81,7 +81,7 @@ export async function cliPage(): Promise<string> {
 /** A command with its flags, or a group with its commands. */
 function sectionOf(group: Command, shared: ReadonlySet<string>): string[] {
   const isNamed = (term: string): boolean => term.startsWith("`-") && (shared.has(term) || OF_ETCDCTL.has(group.name()));
-  /** What a command does, and the flags that are only named. */
+  /** The description of a command, and the flags that are listed by name only. */
   const summary = (command: Command): string => {
     const flags = termsOf(command).filter(isNamed);
     const named = flags.map((term) => term.split(": ")[0]!).join(", ");
@@ -97,7 +97,7 @@ function sectionOf(group: Command, shared: ReadonlySet<string>): string[] {
     `- \`${usageOf(part)}\`: ${summary(part)}`.replace(/: $/, ""),
     ...items(part).map((item) => `  - ${item}`),
   ]);
-  return [title, ...parts]; // which say what the group is for
+  return [title, ...parts]; // the subcommands describe the group
 }
 
 /** The name with the arguments. */
@@ -112,7 +112,7 @@ function repeatsName(command: Command): boolean {
   return command
     .description()
     .split(" ")
-    .every((word) => SMALL.has(word) || name.includes(word.replace(/s$/, "")));
+    .every((word) => STOP_WORDS.has(word) || name.includes(word.replace(/s$/, "")));
 }
 
 function sentence(command: Command): string {
@@ -123,7 +123,7 @@ function sentence(command: Command): string {
 /** The flags of a command, and the arguments that need a description, each as an item of a list. */
 const termsOf = (command: Command): string[] => [
   ...command.registeredArguments
-    .filter(({ description }) => TELLING.test(description.replace(DEFAULT, "")))
+    .filter(({ description }) => INFORMATIVE.test(description.replace(DEFAULT, "")))
     .map((one) => termOf(one.name(), one)),
   ...command.options.map((one) => termOf(one.flags, one)),
 ];
@@ -131,14 +131,14 @@ const termsOf = (command: Command): string[] => [
 /** The default in a description, if it stands at its end or before the variable. */
 const DEFAULT = / \(default: ([^()]+)\)/;
 
-/** A flag with its value as one word, which works too, such as `--ttl=SECONDS`, and its default. */
+/** A flag in the form `--ttl=SECONDS`, with its default. */
 function termOf(name: string, one: Argument | Option): string {
   const [, described] = DEFAULT.exec(one.description) ?? [];
   const value =
     described ??
     one.defaultValueDescription ??
     (typeof one.defaultValue === "boolean" ? undefined : (one.defaultValue as string | undefined));
-  const isWord = value !== undefined && !value.includes(" "); // such as 5s, and not what happens without the flag
+  const isWord = value !== undefined && !value.includes(" "); // a literal such as 5s, not a description
   return `\`${name.replace(/ <(.+)>$/, "=$1")}\`${isWord ? ` (${value})` : ""}: ${one.description.replace(DEFAULT, "")}`;
 }
 

@@ -31,10 +31,10 @@ client-transport-security: { cert-file: /etc/quorate/server.pem, key-file: /etc/
 - SIGHUP reloads the file and the certificates. A new \`log-level\` applies at once, other settings after a restart. An invalid file changes nothing, and an empty one is invalid.
 `;
 
-/** Values whose form the description of a setting, its default or the head of the page already tells. */
+/** Value formats that are evident from the description, the default or the page's introduction. */
 const PLAIN = /^(a (path|name|text|whole number|duration|domain)|the zone|true or false|one or more of http|.*separated by commas$)/;
 
-/** What a dagger says in a description. */
+/** The sentence that a dagger replaces in a description. */
 const SAME = " Use the same value on each member.";
 
 /** The text of docs/reference/configuration.md. */

@@ -25,12 +25,12 @@ Runs three members on this machine, and prints their status every second.
                 (default: ${PORTS.join(",")})`;
 const MEMBERS: readonly Member[] = import.meta.main ? membersAt(portsFrom(process.argv.slice(2))) : [];
 const SCRIPT = fileURLToPath(new URL("../runtime-node/quorate.js", import.meta.url));
-const LINE_MS = 1_000;
+const STATUS_MS = 1_000;
 const ANSWER_MS = 500;
 /** Time that members have to shut down before they are killed. */
 const END_MS = 5_000;
 
-/** Reads the command line. Ends the process if it asks for help or is wrong. */
+/** Parses the command line. Exits after `--help` or a usage error. */
 function portsFrom(args: readonly string[]): readonly number[] {
   const end = (message: string, code: number): never => {
     (code === 0 ? console.log : console.error)(message);
@@ -120,7 +120,7 @@ export function describeStatuses(statuses: ReadonlyMap<string, Status | null>): 
   return `leader ${leader.padEnd(4)}  term ${newest?.term ?? "?"}  commit ${commit}  revision ${newest?.revision ?? "?"}  lag: ${lags.join(", ")}`;
 }
 
-async function tell(): Promise<void> {
+async function printStatus(): Promise<void> {
   const statuses = await Promise.all(MEMBERS.map(async (member) => [member.name, await statusOf(member)] as const));
   console.log(describeStatuses(new Map(statuses)));
 }
@@ -161,11 +161,11 @@ if (import.meta.main) {
   console.log(`Three members: ${MEMBERS.map(({ name, client }) => `${name} on ${client}`).join(", ")}; data in ./quorate.dev`);
   console.log("Commands: kill a, start a, pause a, go a. Ctrl-C stops all members.");
   MEMBERS.forEach(start);
-  const telling = setInterval(() => void tell(), LINE_MS);
+  const statusTimer = setInterval(() => void printStatus(), STATUS_MS);
   createInterface({ input: process.stdin }).on("line", obey);
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.once(signal, () => {
-      clearInterval(telling);
+      clearInterval(statusTimer);
       end();
     });
   }

@@ -27,10 +27,10 @@ const ENTRIES: Readonly<Record<string, string>> = {
   unstorage: "quorate-client/stores/unstorage",
 };
 
-/** For `await using`. The bundler drops this line of core/recipes/client-port.ts, which says more. */
+/** For `await using`. The bundler drops this directive from core/recipes/client-port.ts, where it is explained. */
 const DISPOSABLE = '/// <reference lib="esnext.disposable" preserve="true" />\n';
 
-/** Where the entries are in a folder. */
+/** Paths of the entry points in a folder. */
 function inputs(folder: string, ending: string): Record<string, string> {
   return Object.fromEntries(Object.entries(ENTRIES).map(([name, source]) => [name, join(folder, source + ending)]));
 }
@@ -57,11 +57,11 @@ copyFileSync(join(ROOT, "LICENSE"), join(FOLDER, "LICENSE"));
 
 await build(
   { input: inputs(ROOT, ".ts"), platform: "neutral", treeshake: { moduleSideEffects: false }, plugins: [withoutRecipesFile] },
-  // Tools give a folder named node_modules a meaning of its own.
+  // Tools treat a folder named node_modules specially.
   { preserveModulesRoot: ROOT, entryFileNames: ({ name }) => `${name.replace(/^.*node_modules\//, "vendor/")}.js` },
 );
 
-// The declarations are those of the compiler.
+// Declarations come from the compiler's output.
 const DECLARATIONS = join(ROOT, ".tsbuild");
 execFileSync(process.execPath, [join(ROOT, "node_modules", "typescript", "bin", "tsc"), "-b", FOLDER], { stdio: "inherit" });
 await build(

@@ -1,9 +1,9 @@
 /**
- * Bundles the command `quorate` for the package, into `dist/quorate`. Run by `npm run build`. A command reads a few files then instead of
- * hundreds, and only those parts of libraries that are used. A put takes a third of the processor time, and a member a fifth less memory.
+ * Bundles the `quorate` command into `dist/quorate`. Run by `npm run build`. It then loads a few tree-shaken files instead of hundreds: a
+ * put takes a third of the CPU time, and a member a fifth less memory.
  *
- * Modules of Node are not imported but asked for with `getBuiltinModule`. An import evaluates every export of a module, and some of them load
- * other modules: that of `node:http` its own `fetch`.
+ * Node's modules are loaded with `getBuiltinModule`, because an import evaluates every export and some of them load further modules. For
+ * example, `node:http` loads `fetch`.
  */
 import { mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { isBuiltin } from "node:module";
@@ -16,7 +16,7 @@ const FOLDER = join(ROOT, "dist", "quorate");
 const SEPARATE = ["@peculiar/x509", "reflect-metadata", "yaml"];
 /** An import as esbuild prints it. */
 const IMPORT = /^import (?:(?<whole>\w+)(?:, )?)?(?:\* as (?<space>\w+)|\{(?<names>[^}]*)\})? from "(?<from>[^"]+)";$/gm;
-/** For libraries that look for optional ones. */
+/** For libraries that `require` optional dependencies. */
 const REQUIRE = `const require = process.getBuiltinModule("node:module").createRequire(import.meta.url);\n`;
 
 /** Replaces the imports of Node's modules. */
@@ -32,7 +32,7 @@ function withoutImports(code: string): string {
   });
 }
 
-/** The licences of the libraries in the bundle, which their authors want to go with each copy. */
+/** The licences of the bundled libraries, which must accompany each copy. */
 function licencesOf(inputs: readonly string[]): string {
   const folders = new Set(inputs.flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []));
   return [...folders]
@@ -69,7 +69,7 @@ for (const { path, text } of outputFiles) {
   const { code } = await transform(text, { format: "esm", target: "node22.18" });
   const ready = withoutImports(code);
   if (/^import[^"]*"node:/m.test(ready)) throw new Error(`${basename(path)} still imports a module of Node`);
-  // V8 keeps the text in memory, so spaces go. Lines stay short, so that a stack trace names a place that can be found.
+  // V8 retains the source in memory, so whitespace is removed. Lines stay short to keep stack traces usable.
   const short = await transform(ready, { format: "esm", target: "node22.18", minifyWhitespace: true, lineLimit: 100 });
   writeFileSync(path, ready.includes("typeof require") ? REQUIRE + short.code : short.code);
 }

@@ -1,6 +1,6 @@
 /**
- * Puts the version into the compiled Worker. Run by `npm run build`. The sources import package.json, of which the compiler would leave a
- * copy in `dist`, and bundlers would take that for the description of the package.
+ * Inlines the version into the compiled Worker. Run by `npm run build`. The sources import package.json, so the compiler would copy it to
+ * `dist`, where bundlers would mistake it for the package manifest.
  */
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

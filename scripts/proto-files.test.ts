@@ -46,8 +46,8 @@ describe("the .proto files", () => {
   const skip = spawnSync("protoc", ["--version"]).status !== 0;
   test.skipIf(skip)(`give the same descriptors with protoc as reflection${skip ? " (skipped: no protoc on the path)" : ""}`, () => {
     const out = join(tempDir("protoc"), "all.pb");
-    const told = spawnSync("protoc", ["-I", PROTO_FOLDER, "--descriptor_set_out", out, ...paths], { encoding: "utf8" });
-    expect(told.stderr).toBe("");
+    const result = spawnSync("protoc", ["-I", PROTO_FOLDER, "--descriptor_set_out", out, ...paths], { encoding: "utf8" });
+    expect(result.stderr).toBe("");
     const set = message<{ file: readonly object[] }>("google.protobuf.FileDescriptorSet", { file: many(() => FILE, "file", 1) });
     const { file } = protobufDecoder(set)(readFileSync(out, "latin1") as Bytes);
     const ours = describeServices(services);

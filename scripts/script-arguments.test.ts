@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { runCommand } from "../test/helpers/run-command.ts";
 import { tempDir } from "../test/helpers/temp-dir.ts";
 
-test("the comment at the top of a script is its help, also after a mistake", async () => {
+test("the comment at the top of a script is its help, also after a usage error", async () => {
   const file = join(tempDir("script"), "script.ts");
   writeFileSync(
     file,

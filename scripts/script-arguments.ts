@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { type ParseArgsConfig, parseArgs } from "node:util";
 
-/** Reads the command line. `--help` and mistakes print the help and end the process. @param script its `import.meta.filename` */
+/** Parses the command line. Prints the help and exits after `--help` or a usage error. @param script its `import.meta.filename` */
 export function scriptArguments<T extends ParseArgsConfig>(script: string, config: T): ReturnType<typeof parseArgs<T>> {
   const [, comment = ""] = /^\/\*\*(.*?)\*\//s.exec(readFileSync(script, "utf8")) ?? [];
   const help = comment.replaceAll(/^ \* ?/gm, "").trim();

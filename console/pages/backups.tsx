@@ -1,4 +1,4 @@
-/** Takes a backup of the whole store, and checks it. Checks backups that were taken before, too. */
+/** Takes and verifies a backup of the whole store. Also verifies existing backup files. */
 import { useEffect, useRef, useState } from "preact/hooks";
 import { Failure, Nothing } from "../parts/failure.tsx";
 import { Icon } from "../parts/icon.tsx";
@@ -7,7 +7,7 @@ import { saveFile } from "../parts/save-file.ts";
 import { checkBackup, piecesOf, takeBackup } from "../parts/cluster/take-backup.ts";
 import { size } from "../parts/units.ts";
 
-/** What is going on with a backup. */
+/** Progress of a backup. */
 type State =
   | { readonly is: "nothing" }
   | { readonly is: "running"; readonly name: string; readonly bytes: number }

@@ -101,8 +101,8 @@ function Namespace({ name }: { readonly name: string }) {
   const reload = (): void => setReloads(reloads + 1);
   const byKey = new Map(values.map((value) => [value.key, value]));
   const keys = [...byKey.keys()];
-  const begun = [...drafts.value.keys()].filter((place) => place.startsWith(draftPlace(path, "")));
-  const names = new Set([...keys, ...begun.map((place) => decodeURIComponent(place.slice(place.indexOf("#") + 1)))]);
+  const draftPaths = [...drafts.value.keys()].filter((draft) => draft.startsWith(draftPlace(path, "")));
+  const names = new Set([...keys, ...draftPaths.map((draft) => decodeURIComponent(draft.slice(draft.indexOf("#") + 1)))]);
   names.delete(""); // the form for a new value is shown separately
   const cards = [...names];
   const hasDraft = (key: string): boolean => drafts.value.has(draftPlace(path, key));
@@ -132,7 +132,7 @@ function Namespace({ name }: { readonly name: string }) {
         }
       </Paged>
       {rollout !== undefined && <Consumers rollout={rollout} />}
-      <GoBack path={path} prefix={prefix} now={values} onDone={reload} />
+      <Rollback path={path} prefix={prefix} now={values} onDone={reload} />
     </>
   );
 }
@@ -184,7 +184,7 @@ function Consumers({ rollout }: { readonly rollout: Rollout }) {
   );
 }
 
-interface GoBackProps {
+interface RollbackProps {
   readonly path: string;
   readonly prefix: string;
   readonly now: readonly Value[];
@@ -192,10 +192,10 @@ interface GoBackProps {
 }
 
 /**
- * Shows the difference between the current values and those at an earlier revision, and can publish the earlier ones again: exactly the
- * difference that is shown, or nothing, if a value has changed since.
+ * Shows the diff to an earlier revision and offers a rollback. The rollback applies exactly that diff, and fails if a value has changed
+ * since.
  */
-function GoBack({ path, prefix, now, onDone }: GoBackProps) {
+function Rollback({ path, prefix, now, onDone }: RollbackProps) {
   const [to, setTo] = useState("");
   const load = async (signal: AbortSignal) => {
     if (!/^[1-9]\d*$/.test(to)) return undefined;

@@ -1,6 +1,6 @@
 /**
- * The page for an emergency: what is wrong, since when, what still works and what to do next, as the member that answers sees it. Below are
- * the facts for whoever looks for the cause.
+ * The incident page: what is wrong, since when, what still works and what to do next, as seen by the responding member, followed by
+ * diagnostic details.
  */
 import { useRef } from "preact/hooks";
 import { type Incident as Report, type IncidentMember, aheadText, incidentText, stillText } from "../../client/incident.ts";
@@ -25,20 +25,20 @@ import { Link } from "../router.tsx";
 import { token } from "../state.ts";
 
 const EVERY_MS = 2_000;
-/** Services, locks and consumers are looked at less often, because there may be thousands. */
-const WORK_EVERY = 5;
+/** Services, locks and consumers are polled less often, because there may be thousands. */
+const FULL_REPORT_EVERY = 5;
 const REPORT: ApiCall = { method: "GET", path: "/v1/incident" };
 
-const looks = new OneForAll<Report>();
+const sharedPoll = new OneForAll<Report>();
 
-/** Reads the report, and from time to time also what takes longer to find. */
+/** Polls the brief report, and periodically the more expensive full one. */
 function reader(): (signal: AbortSignal) => Promise<Report> {
   let [count, before] = [0, undefined as Report | undefined];
   return (signal) =>
-    looks.get(
+    sharedPoll.get(
       `incident ${STORE} ${token.value}`,
       async (over) => {
-        const isBrief = before !== undefined && count % WORK_EVERY !== 0;
+        const isBrief = before !== undefined && count % FULL_REPORT_EVERY !== 0;
         const found = await send<Report>(isBrief ? { ...REPORT, path: `${REPORT.path}?brief` } : REPORT, over);
         count++;
         return (before = { ...workIn(before), ...found });
@@ -47,7 +47,7 @@ function reader(): (signal: AbortSignal) => Promise<Report> {
     );
 }
 
-/** What a brief report leaves out. */
+/** The fields that a brief report omits. */
 function workIn(report: Report | undefined): Pick<Report, "failing" | "held" | "still"> {
   if (report?.failing === undefined || report.held === undefined || report.still === undefined) return {};
   const { failing, held, still } = report;
@@ -57,12 +57,12 @@ function workIn(report: Report | undefined): Pick<Report, "failing" | "held" | "
 export function Incident() {
   const read = useRef<ReturnType<typeof reader>>();
   const { last: report, error } = usePoll((read.current ??= reader()), EVERY_MS);
-  const heardMs = useRef(0);
-  if (error === undefined && report !== undefined) heardMs.current = Date.now();
+  const lastResponseMs = useRef(0);
+  if (error === undefined && report !== undefined) lastResponseMs.current = Date.now();
   if (report === undefined && error === undefined) return insteadOf({}, "the report") ?? null;
   return (
     <>
-      {error !== undefined && (isTransient(error) ? <Silence sinceMs={heardMs.current} /> : <Failure error={error} />)}
+      {error !== undefined && (isTransient(error) ? <Unreachable sinceMs={lastResponseMs.current} /> : <Failure error={error} />)}
       {report !== undefined && (
         <>
           {error === undefined ? (
@@ -74,15 +74,15 @@ export function Incident() {
               </Nothing>
             )
           )}
-          <Facts report={report} />
+          <Details report={report} />
         </>
       )}
     </>
   );
 }
 
-/** No member answers this browser, so the page can only say what it knows itself. */
-function Silence({ sinceMs }: { readonly sinceMs: number }) {
+/** Shown when this browser cannot reach any member. */
+function Unreachable({ sinceMs }: { readonly sinceMs: number }) {
   return (
     <section class="verdict bad" aria-label="What is wrong">
       <p role="alert">
@@ -114,14 +114,14 @@ function Silence({ sinceMs }: { readonly sinceMs: number }) {
   );
 }
 
-/** If the cluster is well, what else goes wrong has the same colour as a warning. */
+/** In a healthy cluster, application problems are shown as warnings. */
 const STATES = { ok: "warn", warning: "warn", bad: "bad" } as const;
 
 const failingText = (count: number): string => counted(count, "instance fails its check", "instances fail their checks");
 const standingText = (count: number): string => counted(count, "consumer stands still", "consumers stand still");
 
-/** What goes wrong in the programs that use the store. */
-function troublesIn({ failing, held, still }: Report): readonly string[] {
+/** Problems of the applications that use the store. */
+function applicationProblems({ failing, held, still }: Report): readonly string[] {
   const deadlocked = held?.first.filter(({ deadlock }) => deadlock).length ?? 0;
   return [
     ...(failing === undefined || failing.count === 0 ? [] : [failingText(failing.count)]),
@@ -134,7 +134,7 @@ const LIST = new Intl.ListFormat("en");
 
 function Verdict({ report }: { readonly report: Report }) {
   const { state, summary, since, works, next, members, seenBy, time = Date.now() } = report;
-  const troubles = state === "ok" ? troublesIn(report) : [];
+  const troubles = state === "ok" ? applicationProblems(report) : [];
   const isWell = state === "ok" && troubles.length === 0;
   return (
     <section class={`verdict ${isWell ? "good" : STATES[state]}`} aria-label="What is wrong">
@@ -186,7 +186,7 @@ function save(report: Report): void {
   saveFile(`incident-${at.toISOString().slice(0, 19).replaceAll(":", "")}.txt`, incidentText(report, at.getTime()));
 }
 
-function Facts({ report }: { readonly report: Report }) {
+function Details({ report }: { readonly report: Report }) {
   const { members, alarms = [], failing, held, still } = report;
   const isQuiet = [failing, held, still].every((list) => list?.count === 0);
   return (

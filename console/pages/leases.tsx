@@ -24,7 +24,7 @@ export function Leases({ rest }: { readonly rest: string }) {
   return <OneLease key={rest} id={BigInt(`0x${rest}`).toString()} />;
 }
 
-/** Each lease needs its own request, so only those of one page are looked at, and not all of them each time. @param wanted page, from 0 */
+/** Each lease needs its own request, so only one page is loaded, partly from a cache. @param wanted page, from 0 */
 async function leasesNow(wanted: number, signal: AbortSignal) {
   const { leases = [] } = await send<{ readonly leases?: readonly { readonly ID: string }[] }>(LEASES, signal);
   const page = Math.min(wanted, Math.max(0, Math.ceil(leases.length / ROWS) - 1)); // many may have expired

@@ -27,7 +27,7 @@ import { Link } from "../router.tsx";
 type Line = AnyLine<StoredKey>;
 type Place = AnyPlace<StoredKey>;
 
-/** Blocked holders that are named. */
+/** Maximum number of blocked holders listed. */
 const CHAINS_MAX = 20;
 const ALL_KINDS = Object.keys(KINDS) as Kind[];
 /** All at one revision, because deadlocks span several locks. */
@@ -37,11 +37,11 @@ export function Locks() {
   const [wanted, setWanted] = useState("");
   const polled = useKeys(PREFIXES);
   const { value, error } = polled;
-  const lines = useMemo(() => (value?.keys ?? []).flatMap((keys, at) => linesOf(ALL_KINDS[at]!, keys)), [value]);
-  const { rings, chains } = useMemo(() => waitsIn(lines), [lines]);
+  const queues = useMemo(() => (value?.keys ?? []).flatMap((keys, at) => linesOf(ALL_KINDS[at]!, keys)), [value]);
+  const { rings, chains } = useMemo(() => waitsIn(queues), [queues]);
   if (value === undefined) return insteadOf(polled, "locks");
   // Contended locks come first: they are the reason to open this page.
-  const found = lines
+  const found = queues
     .filter((line) => isFound(line, wanted))
     .toSorted((a, b) => Number(isWaitedFor(b)) - Number(isWaitedFor(a)) || byName(a, b));
   return (
@@ -65,11 +65,11 @@ export function Locks() {
           {chains.length > CHAINS_MAX && <p>and {counted(chains.length - CHAINS_MAX, "more", "more")}</p>}
         </section>
       )}
-      {lines.length > 0 && <Filter label="Name, owner or session" value={wanted} onInput={setWanted} />}
-      {lines.length === 0 && (
+      {queues.length > 0 && <Filter label="Name, owner or session" value={wanted} onInput={setWanted} />}
+      {queues.length === 0 && (
         <Empty example="quorate lock deploy -- ./deploy.sh">There are no locks, elections, semaphores or barriers.</Empty>
       )}
-      {lines.length > 0 && found.length === 0 && <Nothing>No matches among {lines.length}.</Nothing>}
+      {queues.length > 0 && found.length === 0 && <Nothing>No matches among {queues.length}.</Nothing>}
       {found.length > 0 && (
         <Paged items={found.flatMap(partsOf)} what="holder or waiter" many="holders and waiters">
           {(parts) => (
@@ -78,8 +78,8 @@ export function Locks() {
               hasBodies
               columns={["Name", "State", "Owner", "Session", { number: "Fence" }, "Expires in", { hidden: "Actions" }]}
             >
-              {inLines(parts).map(({ line, places }) => (
-                <LineRows key={`${line.kind}/${line.name}`} line={line} places={places} />
+              {groupByQueue(parts).map(({ line, places }) => (
+                <QueueRows key={`${line.kind}/${line.name}`} line={line} places={places} />
               ))}
             </Table>
           )}
@@ -99,7 +99,7 @@ function isFound({ name, places }: Line, wanted: string): boolean {
   return name.includes(wanted) || places.some(({ owner, session }) => owner.includes(wanted) || session.includes(wanted));
 }
 
-/** A place with its line, for the pages of a long list: a single lock can have thousands of waiters. */
+/** A participant with its wait queue. Pagination is by participant, because one lock can have thousands of waiters. */
 interface Part {
   readonly line: Line;
   readonly at: number;
@@ -107,14 +107,14 @@ interface Part {
 
 const partsOf = (line: Line): Part[] => line.places.map((_, at) => ({ line, at }));
 
-/** The places of a page, by line. */
-function inLines(parts: readonly Part[]): { readonly line: Line; readonly places: readonly number[] }[] {
+/** Groups the participants of a page by wait queue. */
+function groupByQueue(parts: readonly Part[]): { readonly line: Line; readonly places: readonly number[] }[] {
   const places = new Map<Line, number[]>();
   for (const { line, at } of parts) places.set(line, [...(places.get(line) ?? []), at]);
   return [...places].map(([line, own]) => ({ line, places: own }));
 }
 
-function LineRows({ line, places }: { readonly line: Line; readonly places: readonly number[] }) {
+function QueueRows({ line, places }: { readonly line: Line; readonly places: readonly number[] }) {
   const { kind, name } = line;
   const holding = line.places.filter(({ holds }) => holds).length;
   return (
@@ -168,7 +168,7 @@ function EndSession({ place }: { readonly place: Place }) {
   );
 }
 
-/** Opens the barrier only if it is still the same closing that was shown. */
+/** Opens the barrier, unless it has been reopened and closed again since it was displayed. */
 function Open({ name, place }: { readonly name: string; readonly place: Place }) {
   const key = base64Of(place.stored.key);
   return (

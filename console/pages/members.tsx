@@ -15,7 +15,7 @@ const TONES = { leader: "good", follower: "", learner: "", down: "bad" } as cons
 /** Releases change rarely. */
 const RELEASES_MS = 10_000;
 
-/** The release of each member, by ID. Its status has only the release of etcd that it works like. */
+/** Quorate version of each member, by ID. The status only reports the emulated etcd version. */
 async function releasesNow(signal: AbortSignal): Promise<ReadonlyMap<string, string>> {
   const { members, seenBy, version: own } = await send<Incident>({ method: "GET", path: "/v1/incident?brief" }, signal);
   return new Map([[seenBy, own], ...members.flatMap(({ id, version }) => (version === undefined ? [] : [[id, version] as const]))]);

@@ -1,8 +1,8 @@
 /**
- * The time machine: the store as it was, what has changed since, and the way back.
+ * The time machine: earlier states of the store, the changes since, and undo.
  *
- * Query: `at` is the revision or time of the state that is shown, `to` that of a later one to compare it with, and `asked` what the user has
- * typed to get there. `oldest` means that this may have been an earlier state, which is no longer kept.
+ * Query: `at` is the revision or time shown, `to` a later one to compare it with, and `asked` the user's original input. `oldest` means
+ * that the requested state may be earlier and already compacted.
  */
 import { useState } from "preact/hooks";
 import { momentIn } from "../../client/moments.ts";
@@ -30,7 +30,7 @@ const VIEWS = {
 type View = keyof typeof VIEWS;
 
 /** Most mistakes are noticed sooner. */
-const BEGIN = "1h ago";
+const DEFAULT_TIME = "1h ago";
 const SHORTCUTS = ["10m ago", "1h ago", "yesterday"];
 
 /** Paths: `past/VIEW`, `past/changes/PREFIX`, `past/keys/PREFIX`, `past/key/KEY`, `past/deleted/TEXT`. */
@@ -39,23 +39,23 @@ export function Past({ rest }: { readonly rest: string }) {
   const [form, of] = slash < 0 ? [rest || "changes", ""] : [rest.slice(0, slash), rest.slice(slash + 1)];
   const shown: View = form === "key" ? "keys" : form in VIEWS ? (form as View) : "changes";
   const { query } = placeNow();
-  /** Counts how often the user has asked, because the store may have changed in the meantime. */
-  const [looks, setLooks] = useState(0);
-  const [at, to] = [query.get("at") ?? BEGIN, query.get("to") ?? ""];
+  /** Each submission reloads the data, because the store may have changed. */
+  const [reloads, setReloads] = useState(0);
+  const [at, to] = [query.get("at") ?? DEFAULT_TIME, query.get("to") ?? ""];
   const load = async (signal: AbortSignal) => ({
     from: await momentAt(momentIn(at), signal),
     to: to === "" ? undefined : await momentAt(momentIn(to), signal),
   });
-  const polled = usePoll(load, Infinity, `${at}\n${to}\n${looks}`);
+  const polled = usePoll(load, Infinity, `${at}\n${to}\n${reloads}`);
   const { value: moments } = polled;
   const span = moments && { from: moments.from.revision, to: moments.to?.revision };
   return (
     <>
-      <Choose key={`${at} ${to}`} asked={query.get("asked") ?? at} until={to} onShown={() => setLooks(looks + 1)} />
+      <Choose key={`${at} ${to}`} asked={query.get("asked") ?? at} until={to} onShown={() => setReloads(reloads + 1)} />
       {moments === undefined ? (
         insteadOf(polled, "the state")
       ) : (
-        <Told moment={moments.from} asked={query.get("asked")} isOldest={query.has("oldest")} />
+        <MomentSummary moment={moments.from} asked={query.get("asked")} isOldest={query.has("oldest")} />
       )}
       {span !== undefined && (
         <>
@@ -79,7 +79,7 @@ interface ChooseProps {
   readonly onShown: () => void;
 }
 
-/** Times are typed as people say them. The path of the page then has the revision, so that a link to it always shows the same. */
+/** Accepts times such as "1h ago". The URL gets the resolved revision, so that links are stable. */
 function Choose({ asked, until, onShown }: ChooseProps) {
   const [from, setFrom] = useState(asked);
   const [to, setTo] = useState(until);
@@ -89,7 +89,7 @@ function Choose({ asked, until, onShown }: ChooseProps) {
       const { revision, oldest } = await momentAt(momentIn(since));
       const later = to.trim() === "" ? undefined : String((await momentAt(momentIn(to, new Date(), "until"))).revision);
       const { rest } = placeNow();
-      // What follows the view is one segment, because browsers would resolve the dots of a key such as `a/../b`.
+      // The key is encoded as one segment, because browsers would resolve the dots in `a/../b`.
       const [view = "", ...of] = rest.split("/");
       const page = of.length === 0 ? view || "changes" : `${view}/${encodeURIComponent(of.join("/"))}`;
       goTo(pastPlace(page, { at: String(revision), to: later, asked: since.trim(), oldest: oldest ? "" : undefined }));
@@ -119,13 +119,13 @@ function Choose({ asked, until, onShown }: ChooseProps) {
   );
 }
 
-interface ToldProps {
+interface MomentSummaryProps {
   readonly moment: Moment;
   readonly asked: string | null;
   readonly isOldest: boolean;
 }
 
-function Told({ moment, asked, isOldest }: ToldProps) {
+function MomentSummary({ moment, asked, isOldest }: MomentSummaryProps) {
   const { revision, time, until, oldest, latestRevision } = moment;
   return (
     <>

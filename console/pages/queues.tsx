@@ -15,7 +15,7 @@ import { Table } from "../parts/table.tsx";
 import { counted, duration } from "../parts/units.ts";
 import { Link } from "../router.tsx";
 
-/** Delayed messages become visible, and others return, without a change of a key. */
+/** Polling is needed because delays and visibility timeouts expire without a key change. */
 const EVERY_MS = 5_000;
 const PEEKED = 20;
 /** Length of the excerpt of a message body. */
@@ -27,9 +27,9 @@ interface Message {
   readonly deliveries: number;
   readonly priority: number;
   readonly reason?: string;
-  /** Of a message in flight. */
+  /** Set for a message in flight. */
   readonly consumer?: string;
-  /** When it is delivered again, in milliseconds since 1970. */
+  /** Redelivery time, in milliseconds since 1970. */
   readonly until?: number;
 }
 
@@ -142,7 +142,7 @@ function OneQueue({ name }: { readonly name: string }) {
       {dead.length === 0 ? (
         <Nothing>There are no dead messages.</Nothing>
       ) : (
-        <Messages of="Dead" messages={dead} again={(id) => <Again path={path} id={id} onDone={reload} />} />
+        <Messages of="Dead" messages={dead} again={(id) => <Redeliver path={path} id={id} onDone={reload} />} />
       )}
       {/* The count can be older than the list, and then a purge would be refused. */}
       {dead.length > 0 && state.dead > 0 && (
@@ -169,15 +169,14 @@ function OneQueue({ name }: { readonly name: string }) {
   );
 }
 
-/** Deletes the dead messages, unless there are other ones than those that were counted. */
+/** Deletes the dead messages, unless they have changed since they were counted. */
 function purge(name: string, { revision }: QueueState): ApiCall {
   const dead = rangeUnder(queueKey(name, "x/"));
   const compare = [{ ...dead, target: "MOD", result: "LESS", mod_revision: String(revision + 1) }];
   return { ...act("kv/txn", { compare, success: [{ request_delete_range: dead }] }), conditional: true };
 }
 
-/** Delivers one dead message again. */
-function Again({ path, id, onDone }: { readonly path: string; readonly id: string; readonly onDone: () => void }) {
+function Redeliver({ path, id, onDone }: { readonly path: string; readonly id: string; readonly onDone: () => void }) {
   return (
     <Confirm
       ask="Deliver again …"

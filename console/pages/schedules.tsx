@@ -33,7 +33,7 @@ export function Schedules() {
   const polled = usePoll((signal) => send<readonly Schedule[]>(SCHEDULES, signal), EVERY_MS, "", reloads);
   const { value, error } = polled;
   if (value === undefined) return insteadOf(polled, "schedules");
-  // Those that have stopped are the reason to open this page.
+  // Stopped schedules come first: they are the reason to open this page.
   const all = value.toSorted((a, b) => Number(a.problem === null) - Number(b.problem === null) || (a.next ?? 0) - (b.next ?? 0));
   return (
     <>

@@ -1,4 +1,4 @@
-/** What happened, the latest first: leaders, members, locks, configuration, rollouts, queues, services and alarms. */
+/** Cluster events, newest first: leaders, members, locks, configuration, rollouts, queues, services and alarms. */
 import { useRef, useState } from "preact/hooks";
 import { isQuorateError } from "../../client/client.ts";
 import { type ApiCall, send } from "../api.ts";
@@ -13,7 +13,7 @@ import { When } from "../parts/when.tsx";
 import { Link, placeNow } from "../router.tsx";
 
 const EVERY_MS = 5_000;
-/** A member notes what it has seen a little later, with the time at which it happened. */
+/** A member logs events with a short delay, but with their original time. */
 const LATE_SECONDS = 10;
 const PAGE = 100;
 const NEW_MAX = 1_000;
@@ -30,11 +30,11 @@ interface Entry {
 
 interface Page {
   readonly entries: readonly Entry[];
-  /** Time before which there are older ones. null: there are none. */
+  /** Time cursor for older events. null: there are none. */
   readonly next: number | null;
 }
 
-/** What the page has read so far. */
+/** The events loaded so far. */
 interface Known extends Page {
   /** By the monotonic clock. */
   readonly readMs: number;
@@ -57,8 +57,8 @@ type Kind = keyof typeof KINDS;
 /** Paths: `timeline` and `timeline/NAME`. Query: `kind`. */
 export function Timeline({ rest }: { readonly rest: string }) {
   const name = nameAt(rest);
-  const asked = placeNow().query.get("kind") ?? "";
-  const kind = asked in KINDS ? asked : "";
+  const requested = placeNow().query.get("kind") ?? "";
+  const kind = requested in KINDS ? requested : "";
   const placeOf = (of: string): string => `timeline${rest === "" ? "" : `/${placeNamed(name)}`}${of === "" ? "" : `?kind=${of}`}`;
   return (
     <>
@@ -134,7 +134,7 @@ function Entries({ kind, name }: { readonly kind: string; readonly name: string 
       ) : (
         <ol class="happenings" aria-label="What happened">
           {found.map((one) => (
-            <Happening key={keyOf(one)} of={one} />
+            <EventRow key={keyOf(one)} of={one} />
           ))}
         </ol>
       )}
@@ -149,14 +149,14 @@ function Entries({ kind, name }: { readonly kind: string; readonly name: string 
 
 const keyOf = ({ time, kind, name, text }: Entry): string => JSON.stringify([time, kind, name, text]);
 
-/** Puts new entries before those that are known. Some are in both. */
+/** Prepends new entries, without duplicates. */
 function joined(fresh: readonly Entry[], before: readonly Entry[]): readonly Entry[] {
-  const there = new Set(before.map(keyOf));
-  const added = fresh.filter((one) => !there.has(keyOf(one)));
+  const existing = new Set(before.map(keyOf));
+  const added = fresh.filter((one) => !existing.has(keyOf(one)));
   return added.length === 0 ? before : [...added, ...before].toSorted((a, b) => b.time - a.time || (b.revision ?? 0) - (a.revision ?? 0));
 }
 
-function Happening({ of: { time, kind, name, text, tone, revision, by } }: { readonly of: Entry }) {
+function EventRow({ of: { time, kind, name, text, tone, revision, by } }: { readonly of: Entry }) {
   const who = by?.user ?? by?.address;
   return (
     <li class={tone ?? ""} data-kind={kind}>

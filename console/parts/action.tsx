@@ -71,19 +71,19 @@ interface ConfirmProps extends ActionProps {
 }
 
 /**
- * An action with a confirmation dialog, because it affects others or cannot be undone. The dialog keeps what it showed when it was opened,
- * also if the page behind it changes: the user confirms that, and nothing else.
+ * An action with a confirmation dialog, because it affects others or cannot be undone. The dialog captures its props when it opens, so the
+ * user confirms exactly what is shown even if the page changes.
  */
 export function Confirm(props: ConfirmProps) {
   const { ask, askFor, danger = true } = props;
-  const [asked, setAsked] = useState<ConfirmProps | undefined>(undefined);
+  const [captured, setCaptured] = useState<ConfirmProps | undefined>(undefined);
   if (readOnly.value === "yes") return null;
   return (
     <>
-      <button type="button" class={danger ? "danger" : ""} aria-label={askFor} title={askFor} onClick={() => setAsked(props)}>
+      <button type="button" class={danger ? "danger" : ""} aria-label={askFor} title={askFor} onClick={() => setCaptured(props)}>
         {ask}
       </button>
-      {asked !== undefined && <Question {...asked} danger={danger} onClose={() => setAsked(undefined)} />}
+      {captured !== undefined && <Question {...captured} danger={danger} onClose={() => setCaptured(undefined)} />}
     </>
   );
 }

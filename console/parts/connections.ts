@@ -1,17 +1,17 @@
 /**
- * The WebSockets that all tabs of a browser share. This runs in a worker that the tabs have in common: a tab asks for a watch, and gets what
- * arrives for it. So it does not matter which tabs are closed, frozen or signed out.
+ * The WebSockets that all tabs of a browser share. This runs in a SharedWorker: a tab opens a watch and receives its messages, regardless
+ * of which other tabs are closed, frozen or signed out.
  *
- * A WebSocket carries the watches of one token at one path, because the member gives each of them what its owner may read.
+ * Each WebSocket carries the watches of one token at one path, because the member authorises them by the connection's token.
  */
 
-/** What a tab sends. */
+/** Messages from a tab to the worker. */
 export type FromTab =
   /** Opens a watch. */
   | OpenWatch
-  /** Ends one. */
+  /** Closes a watch. */
   | { readonly close: number }
-  /** The tab still runs. Sent after each `pong`. */
+  /** Heartbeat of the tab, sent after each `pong`. */
   | { readonly isHere: true }
   /** The tab is closed. */
   | { readonly isGone: true };
@@ -21,7 +21,7 @@ export interface OpenWatch {
   readonly open: number;
   /** URL for watches of the member to use, if there is no connection yet. */
   readonly at: string;
-  /** Those of all members that respond. A connection to one of them is as good. */
+  /** Watch URLs of all reachable members. An existing connection to any of them is reused. */
   readonly others: readonly string[];
   /** Empty: none. */
   readonly token: string;
@@ -29,7 +29,7 @@ export interface OpenWatch {
   readonly watch: object;
 }
 
-/** What arrived for a watch. null: it has ended, and has to be opened again. */
+/** A message for a watch. null: the watch was closed and must be reopened. */
 export interface ToTab {
   readonly id: number;
   readonly line: string | null;
@@ -38,11 +38,11 @@ export interface ToTab {
 /** The part of `MessagePort` that is used. */
 export type TabPort = Pick<MessagePort, "postMessage" | "onmessage">;
 
-/** The host of a sleeping store answers pings without waking it. */
+/** Pings do not wake a hibernating store: its host responds to them. */
 const PING_MS = 20_000;
-/** Pings after which a silent tab has crashed or is frozen. If it continues, it learns that its watches have ended. */
+/** Missed pings after which a tab counts as crashed or frozen. If it resumes, it finds that its watches were closed. */
 const SILENT_PINGS_MAX = 6;
-/** A page that follows another one often watches the same member. */
+/** Idle connections stay open briefly, because the next page often watches the same member. */
 const UNUSED_MS = 5_000;
 /** Limit of the server. */
 const WATCHES_MAX = 100;
@@ -51,7 +51,7 @@ interface Tab {
   readonly port: TabPort;
   /** The connection of each watch. */
   readonly watches: Map<number, Connection>;
-  /** Number of pongs since the tab has answered. */
+  /** Number of pongs since the tab's last heartbeat. */
   silentPings: number;
 }
 
@@ -75,39 +75,39 @@ export class Connections {
     };
   }
 
-  #watch(tab: Tab, asked: OpenWatch): void {
-    let connection = [...this.#open].find((one) => one.isFor(asked));
+  #watch(tab: Tab, request: OpenWatch): void {
+    let connection = [...this.#open].find((one) => one.isFor(request));
     if (connection === undefined) {
-      const { at, token } = asked;
+      const { at, token } = request;
       const url = at.replace("http", "ws") + (token === "" ? "" : `?token=${encodeURIComponent(token)}`);
-      this.#open.add((connection = new Connection(asked, this.#connect(url), (closed) => this.#open.delete(closed))));
+      this.#open.add((connection = new Connection(request, this.#connect(url), (closed) => this.#open.delete(closed))));
     }
-    connection.begin(tab, asked);
+    connection.begin(tab, request);
   }
 }
 
-/** Ends the watches of a tab, which is told in case it continues. */
+/** Closes the watches of a tab, and notifies it in case it resumes. */
 function leave(tab: Tab): void {
   for (const [id, connection] of tab.watches) {
     connection.end(tab, id);
-    tell(tab, id, null);
+    notify(tab, id, null);
   }
 }
 
-const tell = ({ port }: Tab, id: number, line: string | null): void => port.postMessage({ id, line } satisfies ToTab);
+const notify = ({ port }: Tab, id: number, line: string | null): void => port.postMessage({ id, line } satisfies ToTab);
 
 class Connection {
   readonly #at: string;
   readonly #token: string;
   readonly #socket: WebSocket;
   readonly #onClosed: (self: Connection) => void;
-  /** By the ID that the member knows. */
+  /** By the watch ID sent to the member. */
   readonly #watches = new Map<string, { readonly tab: Tab; readonly id: number }>();
   readonly #pings: ReturnType<typeof setInterval>;
   #unused: ReturnType<typeof setTimeout> | undefined;
   #count = 0;
-  #isHeard = true;
-  /** What is sent as soon as the connection is open. */
+  #hasReceived = true;
+  /** Messages queued until the connection opens. */
   #waiting: string[] | undefined = [];
 
   constructor({ at, token }: OpenWatch, socket: WebSocket, onClosed: (self: Connection) => void) {
@@ -158,30 +158,30 @@ class Connection {
   }
 
   #take(text: string): void {
-    this.#isHeard = true;
-    if (text === "pong") return this.#tellAll(text);
+    this.#hasReceived = true;
+    if (text === "pong") return this.#notifyAll(text);
     const { id: name, event } = JSON.parse(text) as { readonly id: string; readonly event: string };
     const watch = this.#watches.get(name);
-    if (watch === undefined) return; // it was ended here
-    tell(watch.tab, watch.id, text);
+    if (watch === undefined) return; // already closed locally
+    notify(watch.tab, watch.id, text);
     if (event !== "end" && event !== "error") return;
     this.#forget(name);
-    tell(watch.tab, watch.id, null);
+    notify(watch.tab, watch.id, null);
   }
 
-  /** The timers of tabs in the background are slow, so the pings for their watches come from here. */
+  /** Background tabs have throttled timers, so the worker sends the pings. */
   #ping(): void {
-    if (!this.#isHeard) return this.#close();
-    this.#isHeard = false;
+    if (!this.#hasReceived) return this.#close();
+    this.#hasReceived = false;
     if (this.#waiting === undefined) this.#socket.send("ping");
   }
 
-  #tellAll(line: string): void {
+  #notifyAll(line: string): void {
     for (const tab of new Set([...this.#watches.values()].map((one) => one.tab))) if (++tab.silentPings > SILENT_PINGS_MAX) leave(tab);
-    for (const { tab, id } of this.#watches.values()) tell(tab, id, line);
+    for (const { tab, id } of this.#watches.values()) notify(tab, id, line);
   }
 
-  /** Also if the member no longer answers, in which case the socket itself would take minutes to end. */
+  /** Also called for an unresponsive member, whose socket would take minutes to time out. */
   #close(): void {
     this.#socket.onopen = this.#socket.onmessage = this.#socket.onclose = null;
     this.#socket.close();
@@ -190,7 +190,7 @@ class Connection {
     this.#onClosed(this);
     for (const { tab, id } of this.#watches.values()) {
       tab.watches.delete(id);
-      tell(tab, id, null);
+      notify(tab, id, null);
     }
     this.#watches.clear();
   }

@@ -1,7 +1,7 @@
 /** Copies texts to the clipboard. */
 import { toast } from "./toasts.tsx";
 
-/** @param done says that it was copied. Browsers have no clipboard on plain HTTP: there, the text itself is shown */
+/** @param done confirmation message. On plain HTTP, browsers have no clipboard, so the text is shown instead */
 export async function copyText(text: string, done: string): Promise<void> {
   try {
     await navigator.clipboard.writeText(text);

@@ -17,7 +17,7 @@ export function Dialog({ title, onClose, children }: DialogProps) {
     const before = document.activeElement;
     dialog.current?.showModal();
     return () => {
-      // What had it may be gone, for example with the row that the dialog has deleted.
+      // The previously focused element may be gone, for example with the row that the dialog deleted.
       const back = before instanceof HTMLElement && before.isConnected ? before : document.getElementById("main");
       back?.focus({ preventScroll: true });
     };

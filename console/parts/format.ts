@@ -38,7 +38,7 @@ export async function jsonOf(text: string): Promise<string> {
   return json.replace(new RegExp(`"${DIGITS}(-?\\d+)"`, "g"), "$1");
 }
 
-/** Marks a whole number in JSON that is written as a string first, because `JSON.stringify` knows no large ones. */
+/** Marks an integer that is temporarily written as a string, because `JSON.stringify` does not support BigInt. */
 const DIGITS = "\ue000int:";
 
 /** Converts JSON to YAML. */

@@ -1,10 +1,10 @@
-/** Keeps the focus where the user works when a button is replaced by a form, and the other way round. */
+/** Preserves the focus when a button is replaced by a form, or the reverse. */
 import type { RefObject } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 
 /**
  * @param isOpen whether the form is shown
- * @returns for the element that has the button or the form. It must accept the focus (`tabIndex`)
+ * @returns a ref for the container of the button or form, which must be focusable (`tabIndex`)
  */
 export function useKeptFocus<T extends HTMLElement>(isOpen: boolean): RefObject<T> {
   const box = useRef<T>(null);
@@ -12,7 +12,7 @@ export function useKeptFocus<T extends HTMLElement>(isOpen: boolean): RefObject<
   useLayoutEffect(() => {
     if (before.current === isOpen) return;
     before.current = isOpen;
-    // It is lost if the element that had it was removed.
+    // The focus falls back to the body when its element is removed.
     if (document.activeElement !== document.body) return;
     const field = isOpen ? box.current?.querySelector<HTMLElement>("input, textarea") : undefined;
     (field ?? box.current)?.focus();

@@ -1,6 +1,6 @@
 /**
- * Names and other short texts from users, which may contain anything: a thousand characters, line breaks, spaces at the ends, or writing
- * from right to left. They stay what they are, and change nothing around them.
+ * Names and other user-supplied text, which may be very long or contain line breaks, surrounding spaces or right-to-left script. It is
+ * shown unchanged and isolated from the surrounding layout.
  */
 
 /** Right-to-left letters, and characters that change the direction of text. */
@@ -9,14 +9,14 @@ const DIRECTED = /[\u0590-\u08ff\u200e\u200f\u202a-\u202e\u2066-\u2069\ufb1d-\uf
 const HAS_HIDDEN = /^\s|\s$|[\p{Cc}\u200b\u202a-\u202e\u2066-\u2069\ufeff]/u;
 /** Invisible characters that reorder the text after them, so that a name looks like another one. */
 const REORDERING = /[\u202a-\u202e\u2066-\u2069]/g;
-/** Characters from which on a text may be cut off in a table, so that the whole text is offered as a tooltip. */
+/** Length from which a table may truncate a text, so that it needs a tooltip. */
 const LONG = 80;
 
 export function Name({ text }: { readonly text: string }) {
-  // A screen reader would say nothing of spaces, and a link of them would have no name.
-  const said = text !== "" && text.trim() === "" ? ({ role: "img", "aria-label": "only spaces" } as const) : {};
+  // Screen readers skip spaces, so a link of only spaces would have no name.
+  const aria = text !== "" && text.trim() === "" ? ({ role: "img", "aria-label": "only spaces" } as const) : {};
   return (
-    <bdi class={HAS_HIDDEN.test(text) ? "name framed" : "name"} title={text.length > LONG ? text : undefined} {...said}>
+    <bdi class={HAS_HIDDEN.test(text) ? "name framed" : "name"} title={text.length > LONG ? text : undefined} {...aria}>
       {text.replace(REORDERING, (char) => `\\u${char.charCodeAt(0).toString(16)}`)}
     </bdi>
   );

@@ -1,4 +1,4 @@
-/** Pages that are offered: those that the user may use. Each of the others would only say that it may not be read. */
+/** The pages that the user may use. The others are hidden, since they would only show a permission error. */
 import { signal } from "@preact/signals";
 import { isQuorateError } from "../../client/client.ts";
 import { KINDS } from "../../core/recipes/locks/holders.ts";
@@ -16,7 +16,7 @@ const readsAny =
   async (): Promise<boolean> =>
     (await Promise.all(kinds.map((kind) => readableIn(kindPrefix(kind))))).some((ranges) => ranges.length > 0);
 
-/** Who can use a page. Every user can use the others. */
+/** Access check of each restricted page. */
 const NEEDED: Partial<Readonly<Record<Path, () => Promise<boolean>>>> = {
   backups: async () => {
     await send(ask("auth/user/list"));
@@ -33,7 +33,7 @@ const refused = signal<ReadonlySet<Path>>(new Set());
 
 export const isOffered = (path: Path): boolean => !refused.value.has(path);
 
-// Without a token, either everybody may do everything, or the user has yet to sign in.
+// Without a token, either authentication is off or the user has yet to sign in.
 token.subscribe((now) => {
   refused.value = new Set();
   if (now === "") return;

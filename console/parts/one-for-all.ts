@@ -1,16 +1,16 @@
 /**
- * Lets one tab ask for all. Browsers open only six HTTP/1.1 connections to a server for all tabs together. If each tab on a screen asked
- * every second, twenty of them would keep a slow server's connections busy, and no further tab could load.
+ * Lets one tab poll on behalf of all. Browsers allow six HTTP/1.1 connections per server across all tabs, so twenty tabs that poll a slow
+ * server every second would prevent further tabs from loading.
  *
- * The tab that was opened first asks, and sends the answers to the others. If it falls silent, because it was closed, hidden or gets no
- * answers itself, the others ask until one that was opened before them is heard.
+ * The oldest tab polls and broadcasts the results. If it stops, because it is closed, hidden or gets no responses, each other tab polls
+ * until it receives a result from an older one.
  */
 
-/** After this much silence, a tab asks for itself. Longer than the pause between two requests and the time that they take. */
+/** A tab polls by itself after this long without a broadcast. Longer than the polling interval plus the request time. */
 const SILENCE_MS = 3_000;
 
-interface Answer<T> {
-  /** When the tab that asked was opened. */
+interface Broadcast<T> {
+  /** When the sending tab was opened. */
   readonly openedMs: number;
   readonly value: T;
 }
@@ -19,10 +19,10 @@ export class OneForAll<T> {
   readonly #openedMs: number;
   #name: string | undefined;
   #channel: BroadcastChannel | undefined;
-  #heardMs = -Infinity;
-  /** The last answer of another tab, until it is used. */
-  #answer: Answer<T> | undefined;
-  #onAnswer = (): void => {};
+  #receivedMs = -Infinity;
+  /** The last unconsumed broadcast of another tab. */
+  #broadcast: Broadcast<T> | undefined;
+  #onBroadcast = (): void => {};
 
   /** @param openedMs when this tab was opened */
   constructor(openedMs = performance.timeOrigin) {
@@ -30,27 +30,27 @@ export class OneForAll<T> {
   }
 
   /**
-   * Returns the next answer of an older tab, or else asks.
-   * @param name only tabs that use the same name hear each other. It is never sent, so it may contain a secret that they share
-   * @param ask its result must be data that tabs can send each other
+   * Returns the next result of an older tab, or else sends the request.
+   * @param name of the BroadcastChannel. It is never transmitted, so it may contain a secret that the tabs share
+   * @param request its result must support structured cloning
    */
-  async get(name: string, ask: (signal: AbortSignal) => Promise<T>, signal: AbortSignal): Promise<T> {
+  async get(name: string, request: (signal: AbortSignal) => Promise<T>, signal: AbortSignal): Promise<T> {
     this.#join(name);
-    if (this.#answer === undefined) await this.#nextAnswer();
+    if (this.#broadcast === undefined) await this.#nextBroadcast();
     signal.throwIfAborted();
-    const heard = this.#answer;
-    this.#answer = undefined;
-    if (heard !== undefined && performance.now() - this.#heardMs < SILENCE_MS) return heard.value;
-    const value = await ask(signal);
-    if (this.#name === name) this.#channel?.postMessage({ openedMs: this.#openedMs, value } satisfies Answer<T>);
+    const received = this.#broadcast;
+    this.#broadcast = undefined;
+    if (received !== undefined && performance.now() - this.#receivedMs < SILENCE_MS) return received.value;
+    const value = await request(signal);
+    if (this.#name === name) this.#channel?.postMessage({ openedMs: this.#openedMs, value } satisfies Broadcast<T>);
     return value;
   }
 
   /** Leaves the channel. */
   close(): void {
     this.#channel?.close();
-    this.#channel = this.#name = this.#answer = undefined;
-    this.#heardMs = -Infinity;
+    this.#channel = this.#name = this.#broadcast = undefined;
+    this.#receivedMs = -Infinity;
   }
 
   #join(name: string): void {
@@ -58,21 +58,21 @@ export class OneForAll<T> {
     this.close();
     this.#name = name;
     this.#channel = new BroadcastChannel(name);
-    this.#channel.onmessage = ({ data }: MessageEvent<Answer<T>>) => {
+    this.#channel.onmessage = ({ data }: MessageEvent<Broadcast<T>>) => {
       if (data.openedMs >= this.#openedMs) return;
-      this.#answer = data;
-      this.#heardMs = performance.now();
-      this.#onAnswer();
+      this.#broadcast = data;
+      this.#receivedMs = performance.now();
+      this.#onBroadcast();
     };
   }
 
-  /** Waits until an older tab sends an answer or has been silent for too long. */
-  async #nextAnswer(): Promise<void> {
-    const leftMs = this.#heardMs + SILENCE_MS - performance.now();
+  /** Waits for a broadcast from an older tab, or for the timeout. */
+  async #nextBroadcast(): Promise<void> {
+    const leftMs = this.#receivedMs + SILENCE_MS - performance.now();
     if (leftMs <= 0) return;
     await new Promise<void>((resolve) => {
       const timer = setTimeout(resolve, leftMs);
-      this.#onAnswer = () => {
+      this.#onBroadcast = () => {
         clearTimeout(timer);
         resolve();
       };

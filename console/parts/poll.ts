@@ -12,7 +12,7 @@ export interface Polled<T> {
 }
 
 /** Delay before a retry, also for values that are otherwise requested only once. */
-const AGAIN_MS = 2_000;
+const RETRY_MS = 2_000;
 
 /**
  * Calls `request` repeatedly and returns the latest result.
@@ -34,12 +34,12 @@ export function usePoll<T>(
   useEffect(() => {
     const controller = new AbortController();
     let timer: ReturnType<typeof setTimeout> | undefined;
-    let isAsking = false;
+    let isInFlight = false;
     const load = async (): Promise<void> => {
       clearTimeout(timer);
-      isAsking = true;
+      isInFlight = true;
       const asOf = newest.current;
-      let pauseMs = everyMs;
+      let delayMs = everyMs;
       try {
         const value = await request(controller.signal);
         if (controller.signal.aborted) return;
@@ -47,18 +47,18 @@ export function usePoll<T>(
       } catch (error) {
         if (controller.signal.aborted) return;
         setPolled((before) => ({ ...before, key, error }));
-        pauseMs = Math.min(everyMs, AGAIN_MS);
+        delayMs = Math.min(everyMs, RETRY_MS);
       }
-      isAsking = false;
+      isInFlight = false;
       if (newest.current !== asOf) whenVisible();
-      else if (pauseMs < Infinity) timer = setTimeout(whenVisible, pauseMs);
+      else if (delayMs < Infinity) timer = setTimeout(whenVisible, delayMs);
     };
     /** A tab in the background waits until the user returns to it. */
     const whenVisible = (): void => {
       if (document.hidden) document.addEventListener("visibilitychange", whenVisible, { once: true });
       else void load();
     };
-    onChange.current = () => void (isAsking || whenVisible());
+    onChange.current = () => void (isInFlight || whenVisible());
     void load();
     return () => {
       controller.abort();
@@ -81,7 +81,7 @@ export function usePoll<T>(
 }
 
 interface Result<T> {
-  /** Key of the last request that was answered, successfully or not. */
+  /** Key of the last completed request, successful or not. */
   readonly key: string | number;
   readonly last?: T;
   /** Key that `last` belongs to. */

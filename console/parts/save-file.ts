@@ -1,4 +1,4 @@
-/** Saves something as a file of the browser's user. */
+/** Offers content as a file download. */
 export function saveFile(name: string, content: BlobPart): void {
   const url = URL.createObjectURL(new Blob([content]));
   Object.assign(document.createElement("a"), { href: url, download: name }).click();

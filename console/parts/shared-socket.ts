@@ -9,13 +9,13 @@ import type { FromTab, OpenWatch, ToTab } from "./connections.ts";
 declare const WORKER_SCRIPT: string;
 
 const encoder = new TextEncoder();
-/** What arrives for each watch. */
+/** Message handler of each watch. */
 const readers = new Map<number, (line: string | null) => void>();
 let count = 0;
 /** null: this browser has none. */
 let worker: MessagePort | null | undefined;
 
-const tell = (message: FromTab): void => worker?.postMessage(message);
+const post = (message: FromTab): void => worker?.postMessage(message);
 
 function openWorker(): MessagePort | null {
   try {
@@ -25,10 +25,10 @@ function openWorker(): MessagePort | null {
       for (const read of readers.values()) read(null);
     };
     shared.port.onmessage = ({ data: { id, line } }: MessageEvent<ToTab>) => {
-      if (line === "pong") tell({ isHere: true });
+      if (line === "pong") post({ isHere: true });
       readers.get(id)?.(line);
     };
-    addEventListener("pagehide", () => tell({ isGone: true }));
+    addEventListener("pagehide", () => post({ isGone: true }));
     return shared.port;
   } catch {
     return null;
@@ -53,11 +53,11 @@ export function sharedSocketBody(url: string, members: readonly string[], signal
         controller.close();
       };
       const close = (): void => {
-        tell({ close: id });
+        post({ close: id });
         end();
       };
       readers.set(id, (line) => (line === null ? end() : controller.enqueue(encoder.encode(`${line}\n`))));
-      tell({ open: id, ...askedIn(url, members) });
+      post({ open: id, ...watchRequestOf(url, members) });
       signal.addEventListener("abort", close);
       if (signal.aborted) close();
     },
@@ -65,7 +65,7 @@ export function sharedSocketBody(url: string, members: readonly string[], signal
 }
 
 /** The watch that a URL describes, as a message. */
-function askedIn(url: string, members: readonly string[]): Omit<OpenWatch, "open"> {
+function watchRequestOf(url: string, members: readonly string[]): Omit<OpenWatch, "open"> {
   const [at = "", query = ""] = url.split("?");
   const fields = new Map(query.split("&").map((field) => field.split("=") as [string, string]));
   const token = decodeURIComponent(fields.get("token") ?? "");

@@ -1,6 +1,6 @@
 /**
- * A table with a header. If it is wider than the screen, it scrolls by itself instead of the page. On a phone, each row is a card, and its cells
- * say themselves what they are.
+ * A table with a header. If it is wider than the screen, it scrolls instead of the page. On a phone, each row is a card with labelled
+ * cells.
  */
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
@@ -19,13 +19,13 @@ interface TableProps {
 export function Table({ label, columns, children, hasBodies = false }: TableProps) {
   const table = useRef<HTMLTableElement>(null);
   useLayoutEffect(() => labelCells(table.current!, columns.map(titleOf)));
-  // Browsers take the focus from a row that is moved, and some tables are sorted by what changes.
+  // A row loses the focus when it moves, and some tables are sorted by live values.
   const focused = document.activeElement;
   useLayoutEffect(() => {
     const hasLostFocus = document.activeElement === document.body;
     // Its dialog stays open, but is no longer modal: Escape would not close it.
     const dialog = table.current!.querySelector<HTMLDialogElement>("dialog[open]:not(:modal)");
-    dialog?.removeAttribute("open"); // `close` would tell its owner
+    dialog?.removeAttribute("open"); // `close()` would fire the close handler
     dialog?.showModal();
     if (hasLostFocus && table.current!.contains(focused)) (focused as HTMLElement).focus({ preventScroll: true });
   });
@@ -43,7 +43,7 @@ export function Table({ label, columns, children, hasBodies = false }: TableProp
 
 const titleOf = (column: Column): string => (typeof column === "string" ? column : "number" in column ? column.number : "");
 
-/** Writes the title of its column to each cell, for the style sheet. A cell that spans several rows stands in all of them. */
+/** Labels each cell with its column title, for the style sheet. Accounts for cells that span several rows. */
 function labelCells(table: HTMLTableElement, titles: readonly string[]): void {
   for (const body of table.tBodies) {
     let spanned = 0; // number of further rows that the first cell covers

@@ -1,4 +1,4 @@
-/** Points in time as the clock of the reader shows them. */
+/** Timestamps in the user's local time. */
 
 interface WhenProps {
   /** Milliseconds since 1970. */

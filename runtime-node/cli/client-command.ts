@@ -1,6 +1,6 @@
 /**
- * The frame of all client commands: it reads the settings, connects to the cluster, runs the command, reports errors in one line, and sets
- * the documented exit code. The file of a command defines its syntax, its requests and its output.
+ * Shared runner of all client commands: it reads the settings, connects to the cluster, runs the command, reports errors in one line, and
+ * sets the documented exit code. Each command's file defines its syntax, requests and output.
  */
 import { Command, type CommandOptions } from "commander";
 import { type QuorateError, isQuorateError } from "../../core/errors.ts";
@@ -14,10 +14,10 @@ import { askEach } from "./connection/each-endpoint.ts";
 import { CommandError, EXIT, runnerExit } from "./exit-codes.ts";
 import { Printer } from "./output/printer.ts";
 
-/** Time for members to answer when a timeout is being explained. Their status is local, so it comes quickly. */
-const LOOK_MS = 500;
+/** Timeout of the status requests that diagnose a failed request. It can be short, because the status is read locally. */
+const PROBE_MS = 500;
 
-/** What a running command gets. */
+/** The context of a running command. */
 export interface Run {
   readonly settings: ClientSettings;
   readonly cluster: Cluster;
@@ -32,7 +32,7 @@ export class ClientCommand extends Command {
   examples: readonly string[] = [];
   notes = "";
 
-  /** Adds a subcommand. Without examples of its own, it gets those of the group that call it. */
+  /** Adds a subcommand. If it has no examples, it inherits the group's examples that use it. */
   override addCommand(part: Command, options?: CommandOptions): this {
     const name = `${this.name()} ${part.name()}`;
     part.showHelpAfterError(helpAt(name));
@@ -64,12 +64,12 @@ export function newCommand(name: string, description: string, examples: readonly
 
 /**
  * Sets the action of a command that needs a cluster.
- * @param act gets the positional arguments and the command's own options
+ * @param action gets the positional arguments and the command's own options
  * @param runsProgram whether these arguments run a program whose exit code is returned. Failures then have the codes of `RUNNER_EXIT`
  */
 export function onCluster<Flags extends object>(
   command: Command,
-  act: (run: Run, args: readonly string[], flags: Flags) => Promise<void>,
+  action: (run: Run, args: readonly string[], flags: Flags) => Promise<void>,
   runsProgram: (args: readonly string[]) => boolean = () => false,
 ): Command {
   return command.action(async () => {
@@ -79,10 +79,10 @@ export function onCluster<Flags extends object>(
       const cluster = await Cluster.open(settings);
       const end = new AbortController();
       try {
-        await act({ settings, cluster, print: new Printer(settings), signal: end.signal }, command.args, command.opts<Flags>());
+        await action({ settings, cluster, print: new Printer(settings), signal: end.signal }, command.args, command.opts<Flags>());
       } catch (error) {
         if (!isQuorateError(error) || error.reason !== "timeout") throw error;
-        throw new CommandError(await whyNoAnswer(cluster, error));
+        throw new CommandError(await explainTimeout(cluster, error));
       } finally {
         end.abort();
         cluster.close();
@@ -102,9 +102,12 @@ export function settingsOf(command: Command): ClientSettings {
  * Runs an action, reports an expected error in one line, and sets the exit code. Rethrows unexpected errors, which are bugs.
  * @param exitCode changes the code for an error
  */
-export async function told(act: () => Promise<void>, exitCode: (code: number, error: unknown) => number = (code) => code): Promise<void> {
+export async function told(
+  action: () => Promise<void>,
+  exitCode: (code: number, error: unknown) => number = (code) => code,
+): Promise<void> {
   try {
-    await act();
+    await action();
   } catch (error) {
     if (!isExpected(error)) throw error;
     process.exitCode = exitCode(codeFor(error), error);
@@ -125,9 +128,9 @@ function codeFor(error: Expected): number {
 }
 
 /** Explains a timeout by the status of the members. */
-async function whyNoAnswer(cluster: Cluster, error: QuorateError): Promise<string> {
+async function explainTimeout(cluster: Cluster, error: QuorateError): Promise<string> {
   const { endpoints, commandTimeoutMs } = cluster.settings;
-  const members = await askEach<StatusReply>(cluster, endpoints, "maintenance/status", {}, AbortSignal.timeout(LOOK_MS));
+  const members = await askEach<StatusReply>(cluster, endpoints, "maintenance/status", {}, AbortSignal.timeout(PROBE_MS));
   const problems = members.flatMap((one) => {
     if (!("reply" in one)) return [`${one.endpoint} does not respond`];
     return (one.reply.leader ?? "0") === "0" ? [`${one.endpoint} has no leader`] : [];

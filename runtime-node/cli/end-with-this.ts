@@ -1,11 +1,11 @@
 /**
- * Ends a command together with this process, if that ends without being able to do it itself: by SIGKILL, for lack of memory, or because of
- * a bug. No signal tells of that, but the system then closes the pipe to a small shell, which ends the command.
+ * Terminates a command if this process dies without cleanup (SIGKILL, out of memory, a crash). The command gets no signal in that case, but
+ * the OS closes the pipe to a watchdog shell, which then kills it.
  */
 import { spawn } from "node:child_process";
 import type { Socket } from "node:net";
 
-/** Reads the process group of the command, and then a line if there is nothing left to do. Some systems only sleep for whole seconds. */
+/** Reads the command's process group. A second line means that it exited normally. Some systems only sleep for whole seconds. */
 const SHELL = `
 read -r group && ! read -r over || exit
 kill -s TERM -- "-$group"
@@ -13,7 +13,7 @@ sleep 0.4 || sleep 1
 kill -s KILL -- "-$group"`;
 
 export interface Guard {
-  /** Sets the process group that ends with this process. */
+  /** Sets the process group to kill when this process dies. */
   watch(group: number): void;
   /** The command has ended. */
   close(): void;
@@ -21,7 +21,7 @@ export interface Guard {
 
 /** Starts the shell, before the command. Without a shell, as on Windows, the command is not guarded. */
 export function startGuard(): Guard {
-  // In a process group of its own, so that signals to this one do not end it.
+  // In a separate process group, so that signals to ours do not kill it.
   const shell = spawn("sh", ["-c", SHELL], { stdio: ["pipe", "ignore", "ignore"], detached: true });
   shell.on("error", () => {});
   shell.stdin.on("error", () => {});

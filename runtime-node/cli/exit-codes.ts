@@ -20,22 +20,22 @@ export const EXIT = {
 
 /**
  * Exit codes for failures of Quorate in commands that run a program and return its exit code, such as `quorate lock NAME -- PROGRAM`.
- * Programs rarely use these numbers: they are those of `timeout` and `env`, and 126 and 127 those of shells. With 128, `EXIT.usage`, they
- * are the only ones below those of signals.
+ * Programs rarely use these numbers, which follow `timeout`, `env` and shells (126, 127). The only other one is 128, `EXIT.usage`; higher
+ * codes mean signals.
  */
 export const RUNNER_EXIT = {
-  /** What the program needs was lost while it was running, and it was ended. */
+  /** The lock or leadership was lost while the program was running, so it was terminated. */
   lost: 123,
-  /** What the program needs was not available in time. The program was not started. */
+  /** The lock or leadership was not acquired in time. The program was not started. */
   unavailable: 124,
-  /** Any other failure, such as a store that does not answer. The program was not started, or has ended. */
+  /** Any other failure, such as an unreachable store. The program was not started, or has exited. */
   failed: 125,
   /** The program was found, but cannot be started. */
   notExecutable: 126,
   notFound: 127,
 } as const;
 
-/** The exit code for a failure of a command that runs a program. @param code the one of a command that runs none */
+/** The exit code for a failure of a command that runs a program. @param code the ordinary code from `EXIT` */
 export function runnerExit(code: number, error: unknown): number {
   if (code >= RUNNER_EXIT.lost) return code;
   return isQuorateError(error) && error.reason === "held" ? RUNNER_EXIT.unavailable : RUNNER_EXIT.failed;

@@ -4,9 +4,9 @@ import { readPassword } from "./commands/auth/password.ts";
 import type { Input } from "./standard-input.ts";
 import { transactionOf } from "./commands/keys/txn.ts";
 
-/** The pieces that arrive, and then, if the pipe stays open, nothing more. */
-async function* pipe(pieces: readonly (string | Buffer)[], isOpen = false): Input & AsyncGenerator {
-  for (const piece of pieces) yield Buffer.from(piece as string);
+/** Yields the chunks, then blocks if the pipe stays open. */
+async function* pipe(chunks: readonly (string | Buffer)[], isOpen = false): Input & AsyncGenerator {
+  for (const chunk of chunks) yield Buffer.from(chunk as string);
   if (isOpen) throw new Error("it was read further than needed");
 }
 
@@ -17,11 +17,11 @@ const formsOf = (text: string): Buffer[] => [
   Buffer.from(text.replaceAll("\n", "\r")),
 ];
 
-/** Cuts characters and line ends in two. */
+/** Splits multi-byte characters and line endings across chunks. */
 const inBytes = (bytes: Buffer): Buffer[] => [bytes.subarray(0, 4), ...Array.from(bytes.subarray(4), (byte) => Buffer.of(byte))];
 
 describe("readPassword()", () => {
-  test("returns the only line, in each encoding that is marked", async () => {
+  test("returns the only line, in each detectable encoding", async () => {
     for (const form of [...formsOf("\npäss word\n"), "päss word", "päss word\n\n"]) {
       expect(await readPassword(pipe([form]))).toBe("päss word");
       expect(await readPassword(pipe(inBytes(Buffer.from(form as string))))).toBe("päss word");
@@ -40,15 +40,15 @@ describe("readPassword()", () => {
     [Buffer.from("\np\xe4ss\n", "latin1"), "standard input is not UTF-8 text: line 2 has the byte 0xE4"],
     ["\n \n", "standard input is empty"],
     ["", "standard input is empty"],
-  ])("refuses %j, since it is not clear what is meant", async (input, message) => {
+  ])("refuses %j as ambiguous", async (input, message) => {
     await expect(readPassword(pipe([input]))).rejects.toThrow(message);
   });
 });
 
 describe("transactionOf()", () => {
   const TEXT = '# once\nversion("a") = "1"\n\nput a ü\nget a\n\nget a\n\n';
-  const read = (pieces: readonly (string | Buffer)[], isOpen?: boolean): Promise<object[][]> =>
-    transactionOf(() => {}, pipe(pieces, isOpen));
+  const read = (chunks: readonly (string | Buffer)[], isOpen?: boolean): Promise<object[][]> =>
+    transactionOf(() => {}, pipe(chunks, isOpen));
   const sizes = async (text: string): Promise<number[]> => (await read([text])).map((part) => part.length);
 
   test("returns the same for each form of a file", async () => {
@@ -65,10 +65,10 @@ describe("transactionOf()", () => {
     }
   });
 
-  test("asks for each part, and needs no end of the pipe behind the third one", async () => {
-    const asked: string[] = [];
-    await transactionOf((question) => asked.push(question), pipe(["\n", "put a 1\n\n", "\n"], true));
-    expect(asked).toEqual(["compares:\n", "success requests (get, put, del):\n", "failure requests (get, put, del):\n"]);
+  test("prompts for each part, and does not wait for EOF after the third", async () => {
+    const prompts: string[] = [];
+    await transactionOf((question) => prompts.push(question), pipe(["\n", "put a 1\n\n", "\n"], true));
+    expect(prompts).toEqual(["compares:\n", "success requests (get, put, del):\n", "failure requests (get, put, del):\n"]);
   });
 
   test("accepts a file without the empty lines at its end", async () => {

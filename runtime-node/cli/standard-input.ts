@@ -11,9 +11,9 @@ export async function readStandardInput(what: string): Promise<Buffer> {
   if (process.stdin.isTTY) throw new CommandError(`missing ${what}: pass it as an argument or on standard input`, EXIT.usage);
   // Node would read nothing, without an error.
   if (fstatSync(0).isDirectory()) throw new CommandError("standard input is a directory: choose a file in it", EXIT.input);
-  const pieces: Buffer[] = [];
-  for await (const piece of process.stdin) pieces.push(piece as Buffer);
-  return Buffer.concat(pieces);
+  const chunks: Buffer[] = [];
+  for await (const chunk of process.stdin) chunks.push(chunk as Buffer);
+  return Buffer.concat(chunks);
 }
 
 /**
@@ -23,23 +23,23 @@ export async function readStandardInput(what: string): Promise<Buffer> {
  */
 export async function* linesOfStandardInput(input: Input = process.stdin): AsyncGenerator<string[], void, void> {
   const { decodeText, encodingOf, withPlainLineEnds } = await import("../config/saved-text.ts");
-  const pieces: Buffer[] = [];
+  const chunks: Buffer[] = [];
   let decoder: TextDecoder | undefined;
   let [rest, endsInReturn] = ["", false];
-  const add = (piece?: Buffer): void => {
+  const add = (chunk?: Buffer): void => {
     try {
-      decoder ??= new TextDecoder(encodingOf(pieces[0] ?? Buffer.alloc(0)), { fatal: true });
-      const text = decoder.decode(piece, { stream: piece !== undefined });
+      decoder ??= new TextDecoder(encodingOf(chunks[0] ?? Buffer.alloc(0)), { fatal: true });
+      const text = decoder.decode(chunk, { stream: chunk !== undefined });
       rest += withPlainLineEnds(endsInReturn ? text.replace(/^\n/, "") : text);
       if (text !== "") endsInReturn = text.endsWith("\r"); // half a character gives no text
     } catch (error) {
-      decodeText(Buffer.concat(pieces), (why) => new CommandError(`standard input ${why}`, EXIT.input));
+      decodeText(Buffer.concat(chunks), (why) => new CommandError(`standard input ${why}`, EXIT.input));
       throw error;
     }
   };
-  for await (const piece of input) {
-    pieces.push(piece as Buffer);
-    add(piece as Buffer);
+  for await (const chunk of input) {
+    chunks.push(chunk as Buffer);
+    add(chunk as Buffer);
     const lines = rest.split("\n");
     rest = lines.pop()!;
     if (lines.length > 0) yield lines;

@@ -11,7 +11,7 @@ const LOOPBACK = /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/;
 const PORT_MAX = 65_535;
 const isLocal = (url: string): boolean => LOOPBACK.test(new URL(url).hostname);
 
-/** Text that a shell reads as one word. */
+/** Quotes text for a shell. */
 const word = (text: string): string => (/^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
 
 /** The port of an address. URLs leave out the default of their scheme. */
@@ -19,29 +19,29 @@ function portOf(url: URL): number {
   return Number(url.port || (url.protocol === "https:" ? 443 : 80));
 }
 
-/** The address on which to listen for a URL. A name may stand for an address that only others see, so all addresses take its place. */
+/** The listen address for a URL. A host name may resolve to a non-local address, so it is replaced by 0.0.0.0. */
 function listenUrl(url: URL, port = portOf(url), protocol = url.protocol): string {
   const host = isIP(url.hostname.replace(/^\[|\]$/g, "")) !== 0 || url.hostname === "localhost" ? url.hostname : "0.0.0.0";
   return `${protocol}//${host}:${port}`;
 }
 
 /**
- * Flags with the addresses for clients. They have the scheme of the other members, and the same distance between the ports, if
- * there is such a port. Empty if the others serve only their own machine, as by default.
+ * Flags for the client URLs. They use the other members' scheme and, if the result is valid, their offset between peer and client port.
+ * Empty if the others listen only on loopback, as by default.
  */
-function clientFlags(own: URL, others: readonly StartedMember[]): string[] {
+function clientFlags(peerUrl: URL, others: readonly StartedMember[]): string[] {
   const like = others.find(({ peerUrls, clientUrls }) => peerUrls.length > 0 && clientUrls.length > 0);
-  if (like === undefined || (isLocal(like.clientUrls[0]!) && !isLocal(own.href))) return [];
+  if (like === undefined || (isLocal(like.clientUrls[0]!) && !isLocal(peerUrl.href))) return [];
   const [client, peer] = [new URL(like.clientUrls[0]!), new URL(like.peerUrls[0]!)];
-  const alike = portOf(own) + portOf(client) - portOf(peer);
-  const port = alike > 0 && alike <= PORT_MAX ? alike : portOf(own) - 1;
-  const [listened, reached] = [listenUrl(own, port, client.protocol), `${client.protocol}//${own.hostname}:${port}`];
+  const alike = portOf(peerUrl) + portOf(client) - portOf(peer);
+  const port = alike > 0 && alike <= PORT_MAX ? alike : portOf(peerUrl) - 1;
+  const [listened, reached] = [listenUrl(peerUrl, port, client.protocol), `${client.protocol}//${peerUrl.hostname}:${port}`];
   return ["--listen-client-urls", listened, ...(listened === reached ? [] : ["--advertise-client-urls", reached])];
 }
 
 /** @param others the members that have been started */
 export function startCommand(name: string, peerUrls: readonly string[], others: readonly StartedMember[]): string {
-  const own = new URL(peerUrls[0]!);
+  const peerUrl = new URL(peerUrls[0]!);
   const members = [...others, { name, peerUrls }].flatMap((one) => one.peerUrls.map((url) => `${one.name}=${url}`));
   const parts = [
     "quorate",
@@ -54,7 +54,7 @@ export function startCommand(name: string, peerUrls: readonly string[], others: 
     peerUrls.map((url) => listenUrl(new URL(url))).join(","),
     "--initial-advertise-peer-urls",
     peerUrls.join(","),
-    ...clientFlags(own, others),
+    ...clientFlags(peerUrl, others),
     "--initial-cluster-state",
     "existing",
     "--initial-cluster",
@@ -63,7 +63,7 @@ export function startCommand(name: string, peerUrls: readonly string[], others: 
   return parts.map(word).join(" ");
 }
 
-/** What the command does not contain, because only the operator knows it: one sentence each. */
+/** Steps that the operator must add to the command, one sentence each. */
 export function startAdvice(peerUrls: readonly string[], others: readonly StartedMember[]): string[] {
   const advice: string[] = [];
   if (peerUrls.some((url) => url.startsWith("https:")))

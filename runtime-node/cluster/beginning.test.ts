@@ -15,10 +15,10 @@ const OPTIONS: BeginningOptions = {
 };
 
 test("joining fails at once if --initial-cluster names no other member", async () => {
-  const notices: string[] = [];
-  const joining = beginningOf({ ...OPTIONS, onNotice: (message) => notices.push(message) }, null);
+  const logged: string[] = [];
+  const joining = beginningOf({ ...OPTIONS, onNotice: (message) => logged.push(message) }, null);
   await expect(joining).rejects.toThrow(/--initial-cluster-state is existing, but --initial-cluster names no other member/);
-  expect(notices).toEqual([]);
+  expect(logged).toEqual([]);
 });
 
 test("joining is retried for a while, and the error lists the members that were tried", async () => {

@@ -18,7 +18,7 @@ export interface BeginningOptions {
   readonly name: string;
   readonly token: string;
   readonly peerUrls: readonly string[];
-  /** Asks the member at an address for the list of members. @throws if there is no answer */
+  /** Fetches the member list from a peer. @throws if it does not respond */
   readonly greet: (url: string) => Promise<Greeting>;
   readonly newDiskId: () => string;
   readonly pause: (ms: number) => Promise<void>;
@@ -27,7 +27,7 @@ export interface BeginningOptions {
 
 /** How many times a joining member tries to reach the cluster, and the pause between attempts. */
 const JOIN_ATTEMPTS = 30;
-const JOIN_PAUSE_MS = 1_000;
+const JOIN_RETRY_MS = 1_000;
 
 /**
  * Determines identity and first configuration of a member without a log.
@@ -53,15 +53,15 @@ async function found(options: BeginningOptions, known: Identity | null): Promise
       "the data directory was created with another --initial-cluster or --initial-cluster-token; it holds no data yet, so delete it",
     );
   }
-  if (known === null) await refuseSecondLife(options, clusterId, memberId);
+  if (known === null) await refuseSecondBootstrap(options, clusterId, memberId);
   return { identity: known ?? { clusterId, memberId, diskId: options.newDiskId() }, founding, joinIndex: 0, bootstrapPeers: [] };
 }
 
 /**
- * Refuses a first member that has run before and now has an empty disk: it has forgotten its votes and what it acknowledged. Members that
- * can be reached now report this; the others recognise the new disk later (`MemberMeta.diskId`).
+ * Refuses a founding member that has run before and now has an empty disk: it has lost its votes and acknowledged entries. Reachable
+ * members report this now; the others detect the new disk later (`MemberMeta.diskId`).
  */
-async function refuseSecondLife(options: BeginningOptions, clusterId: string, memberId: string): Promise<void> {
+async function refuseSecondBootstrap(options: BeginningOptions, clusterId: string, memberId: string): Promise<void> {
   const others = options.initialCluster.filter(({ name }) => name !== options.name).flatMap(({ peerUrls }) => peerUrls);
   const answers = await Promise.allSettled(others.map((url) => options.greet(url)));
   for (const answer of answers) {
@@ -78,13 +78,13 @@ async function refuseSecondLife(options: BeginningOptions, clusterId: string, me
 }
 
 async function join(options: BeginningOptions, known: Identity | null): Promise<Beginning> {
-  const greeting = await greetAny(options);
-  const members = membersIn(greeting);
+  const response = await fetchFromAnyPeer(options);
+  const members = membersIn(response);
   const self =
     known === null
       ? members.find(({ meta }) => sameUrls(meta.peerUrls, options.peerUrls))
       : members.find(({ id }) => id === known.memberId);
-  if (self === undefined || (known !== null && known.clusterId !== greeting.clusterId)) {
+  if (self === undefined || (known !== null && known.clusterId !== response.clusterId)) {
     throw new QuorateError(
       "failedPrecondition",
       "notAdded",
@@ -99,15 +99,15 @@ async function join(options: BeginningOptions, known: Identity | null): Promise<
     );
   }
   return {
-    identity: known ?? { clusterId: greeting.clusterId, memberId: self.id, diskId: options.newDiskId() },
+    identity: known ?? { clusterId: response.clusterId, memberId: self.id, diskId: options.newDiskId() },
     founding: [],
-    joinIndex: greeting.configIndex,
+    joinIndex: response.configIndex,
     bootstrapPeers: members.filter(({ id }) => id !== self.id).map(({ id, meta }) => ({ id, urls: meta.peerUrls })),
   };
 }
 
-/** Gets the list of members from the first member in `--initial-cluster` that answers. They may still be starting. */
-async function greetAny(options: BeginningOptions): Promise<Greeting> {
+/** Fetches the member list from the first peer in `--initial-cluster` that responds. Peers may still be starting. */
+async function fetchFromAnyPeer(options: BeginningOptions): Promise<Greeting> {
   const urls = options.initialCluster.filter(({ name }) => name !== options.name).flatMap(({ peerUrls }) => peerUrls);
   if (urls.length === 0) {
     throw new QuorateError(
@@ -127,7 +127,7 @@ async function greetAny(options: BeginningOptions): Promise<Greeting> {
       }
     }
     options.onNotice("no member in --initial-cluster responds yet; trying again", { problems });
-    await options.pause(JOIN_PAUSE_MS);
+    await options.pause(JOIN_RETRY_MS);
   }
   throw new QuorateError("unavailable", "noPeer", `no member in --initial-cluster responded: ${problems.join("; ")}`);
 }

@@ -6,7 +6,7 @@ import { removeTempDir, tempDir } from "../../test/helpers/temp-dir.ts";
 import { readSettings } from "../config/config.ts";
 import { refuseEtcdDirectory } from "./etcd-directory.ts";
 
-test("no member starts in the directory of an etcd member, or in a part of it", () => {
+test("a member refuses to start in an etcd data directory or its subdirectory", () => {
   const directory = tempDir("foreign");
   const start = (path: string) => () => refuseEtcdDirectory(readSettings({ "data-dir": path }, {}));
   const member = join(directory, "member");

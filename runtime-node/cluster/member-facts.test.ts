@@ -8,8 +8,8 @@ let now = 1_000;
 const clock = { wallMs: () => now, monotonicMs: () => now };
 const own = (): Promise<MemberFacts> => ownFacts({ clock, version: "1.2.3", directory: ".", slowestWriteMs: () => 1.6, status });
 
-/** Asks member 2, which answers after 100 ms. */
-const ask = (answer: () => unknown, id = "2") =>
+/** Queries member 2, which responds after 100 ms. */
+const query = (respond: () => unknown, id = "2") =>
   askFacts(id, {
     own,
     ownId: "1",
@@ -17,26 +17,26 @@ const ask = (answer: () => unknown, id = "2") =>
     transport: {
       call: async () => {
         now += 100;
-        return answer();
+        return respond();
       },
     },
   });
 
-test("a member tells its own facts, with the space on its disk", async () => {
-  const facts = await ask(() => expect.unreachable(), "1");
+test("a member reports its own status, with its free disk space", async () => {
+  const facts = await query(() => expect.unreachable(), "1");
   expect(facts).toMatchObject({ ...STATUS, version: "1.2.3", slowestWriteMs: 2, aheadMs: 0 });
   expect(facts!.freeBytes).toBeGreaterThan(0);
 });
 
-test("the clock of another one is compared with the middle of the request", async () => {
-  const said = await own();
-  expect(await ask(() => ({ ...said, clockMs: now + 4_950 }))).toMatchObject({ version: "1.2.3", aheadMs: 5_000, tookMs: 100 });
+test("a peer's clock is compared with the midpoint of the request", async () => {
+  const reported = await own();
+  expect(await query(() => ({ ...reported, clockMs: now + 4_950 }))).toMatchObject({ version: "1.2.3", aheadMs: 5_000, tookMs: 100 });
 });
 
 test.each([
   ["refuses the question, as those of earlier releases do", () => Promise.reject(new Error("not the leader"))],
   ["says something else", () => ({ version: 3 })],
   ["says nothing", () => null],
-])("a member that %s is one without facts", async (_, answer) => {
-  expect(await ask(answer)).toBeUndefined();
+])("a member that %s has no status", async (_, respond) => {
+  expect(await query(respond)).toBeUndefined();
 });

@@ -1,11 +1,11 @@
-/** Notices that a member was started with the data directory of another one, for example because two disks were exchanged. */
+/** Detects that a member was started with another member's data directory, for example after two disks were swapped. */
 import { QuorateError } from "../../core/errors.ts";
 import type { ConsensusMember } from "../../core/replica/consensus-port.ts";
 import { sameUrls } from "./initial-cluster.ts";
 
 /**
- * A member takes its identity from its data directory, and the others look for it at the address that they know. So it would run at the
- * wrong address, and nobody could reach it. Name and address must both be those of another member, because either may have been changed.
+ * A member's identity comes from its data directory, so with the wrong one its peers would dial the wrong address. The check fails only if
+ * both name and address match another member, because either may have been changed on purpose.
  * @param id the member to which the directory belongs
  * @param started the name and the peer URLs with which it was started
  * @throws QuorateError otherMember

@@ -2,25 +2,25 @@ import { describe, expect, test } from "vitest";
 import { peerNotices } from "./peer-notices.ts";
 
 function setup() {
-  const said: unknown[] = [];
+  const logged: unknown[] = [];
   let now = 0;
-  const notices = peerNotices(
-    (level, message, details) => said.push([level, message, details]),
+  const log = peerNotices(
+    (level, message, details) => logged.push([level, message, details]),
     () => now,
   );
-  return { said, notices, pass: (ms: number) => (now += ms) };
+  return { said: logged, notices: log, pass: (ms: number) => (now += ms) };
 }
 
 describe("peerNotices()", () => {
   test("logs refused connections once per second and address, and counts the others", () => {
-    const { said, notices, pass } = setup();
-    for (let n = 0; n < 50; n++) notices.onRefused({ remote: "10.0.0.1", member: String(n), reason: "another cluster" });
-    notices.onRefused({ remote: "10.0.0.2", reason: "no hello" });
+    const { said: logged, notices: log, pass } = setup();
+    for (let n = 0; n < 50; n++) log.onRefused({ remote: "10.0.0.1", member: String(n), reason: "another cluster" });
+    log.onRefused({ remote: "10.0.0.2", reason: "no hello" });
     pass(1000);
-    notices.onRefused({ remote: "10.0.0.1", member: "7", reason: "no hello" });
-    notices.onRefused({ remote: "10.0.0.1", member: "8", reason: "no hello" });
+    log.onRefused({ remote: "10.0.0.1", member: "7", reason: "no hello" });
+    log.onRefused({ remote: "10.0.0.1", member: "8", reason: "no hello" });
     const text = "refused a connection from another member";
-    expect(said).toEqual([
+    expect(logged).toEqual([
       ["warn", text, { remote: "10.0.0.1", member: "0", reason: "another cluster" }],
       ["warn", text, { remote: "10.0.0.2", reason: "no hello" }],
       ["warn", text, { remote: "10.0.0.1", member: "7", reason: "no hello", leftOut: 49 }],
@@ -28,28 +28,28 @@ describe("peerNotices()", () => {
   });
 
   test("remembers a limited number of addresses", () => {
-    const { said, notices } = setup();
-    for (let n = 0; n < 1001; n++) notices.onRefused({ remote: `address ${n}`, reason: "no hello" });
-    notices.onRefused({ remote: "address 1", reason: "no hello" }); // still known
-    expect(said).toHaveLength(1001);
-    notices.onRefused({ remote: "address 0", reason: "no hello" });
-    expect(said).toHaveLength(1002);
+    const { said: logged, notices: log } = setup();
+    for (let n = 0; n < 1001; n++) log.onRefused({ remote: `address ${n}`, reason: "no hello" });
+    log.onRefused({ remote: "address 1", reason: "no hello" }); // still known
+    expect(logged).toHaveLength(1001);
+    log.onRefused({ remote: "address 0", reason: "no hello" });
+    expect(logged).toHaveLength(1002);
   });
 
   test("names the setting if a peer is not trusted, without Node's advice", () => {
-    const { said, notices } = setup();
+    const { said: logged, notices: log } = setup();
     const advice = "unable to verify the first certificate; if the root CA is installed locally, try running Node.js with --use-system-ca";
-    for (const problem of [advice, "self-signed certificate in certificate chain"]) notices.onPeer({ id: "5", urls: [] }, problem);
+    for (const problem of [advice, "self-signed certificate in certificate chain"]) log.onPeer({ id: "5", urls: [] }, problem);
     const message = "no connection to member 5: its certificate is not from an authority in --peer-trusted-ca-file of this member";
-    expect(said).toEqual([0, 1].map(() => ["warn", message, { urls: [] }]));
+    expect(logged).toEqual([0, 1].map(() => ["warn", message, { urls: [] }]));
   });
 
   test("logs connections to a peer, and why they fail", () => {
-    const { said, notices } = setup();
+    const { said: logged, notices: log } = setup();
     const peer = { id: "5", urls: ["https://b:2380"] };
-    notices.onPeer(peer, "certificate has expired");
-    notices.onPeer(peer, null);
-    expect(said).toEqual([
+    log.onPeer(peer, "certificate has expired");
+    log.onPeer(peer, null);
+    expect(logged).toEqual([
       ["warn", "no connection to member 5: certificate has expired", { urls: ["https://b:2380"] }],
       ["info", "connected to member 5", { urls: ["https://b:2380"] }],
     ]);

@@ -4,9 +4,9 @@ import { hexId } from "../../core/bytes/hex-id.ts";
 import type { PeerAddress } from "../../core/replica/transport-port.ts";
 import { throttleRefusals } from "../observability/log-throttle.ts";
 
-const WHOM_IT_TRUSTS = "its certificate is not from an authority in --peer-trusted-ca-file of this member";
+const UNTRUSTED_MESSAGE = "its certificate is not from an authority in --peer-trusted-ca-file of this member";
 
-type Notice = (level: "info" | "warn", message: string, details: Record<string, unknown>) => void;
+type Log = (level: "info" | "warn", message: string, details: Record<string, unknown>) => void;
 
 export interface PeerNotices {
   onPeer(peer: PeerAddress, problem: string | null): void;
@@ -18,12 +18,12 @@ const NOT_TRUSTED =
   /(self-signed certificate( in certificate chain)?|unable to (verify the first|get (local )?issuer) certificate)(; if the root CA .*?--use-system-ca)?/g;
 
 /** @param monotonicMs a clock with any origin */
-export function peerNotices(notice: Notice, monotonicMs: () => number): PeerNotices {
+export function peerNotices(log: Log, monotonicMs: () => number): PeerNotices {
   return {
     onPeer({ id, urls }, problem) {
-      if (problem === null) notice("info", `connected to member ${hexId(id)}`, { urls });
-      else notice("warn", `no connection to member ${hexId(id)}: ${problem.replace(NOT_TRUSTED, WHOM_IT_TRUSTS)}`, { urls });
+      if (problem === null) log("info", `connected to member ${hexId(id)}`, { urls });
+      else log("warn", `no connection to member ${hexId(id)}: ${problem.replace(NOT_TRUSTED, UNTRUSTED_MESSAGE)}`, { urls });
     },
-    onRefused: throttleRefusals((refusal) => notice("warn", "refused a connection from another member", { ...refusal }), monotonicMs),
+    onRefused: throttleRefusals((refusal) => log("warn", "refused a connection from another member", { ...refusal }), monotonicMs),
   };
 }

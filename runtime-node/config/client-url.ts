@@ -1,7 +1,7 @@
 /** Parses the addresses in the settings, and formats them for clients. */
 import { networkInterfaces } from "node:os";
 
-/** What a Unix socket has in the place of a host. */
+/** Placeholder host and port of a Unix socket. */
 const NO_HOST = { host: "", port: 0 } as const;
 
 export interface ClientUrl {

@@ -1,4 +1,4 @@
-/** The error for invalid settings. It is alone here, so that client commands can report it without loading the settings of a member. */
+/** A separate module, so that client commands can report this error without loading the server's settings schema. */
 
 /** An invalid setting. The message is meant for the user. */
 export class ConfigError extends Error {

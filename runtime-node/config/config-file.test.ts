@@ -28,7 +28,7 @@ describe("a settings file", () => {
     });
   });
 
-  test("lists can stand on several lines", () => {
+  test("lists can span several lines", () => {
     const text =
       "name: a\ninitial-advertise-peer-urls: http://x:1\ninitial-cluster: |\n  a=http://x:1,\n  b=http://y:1\ncors: >\n  x,\n  y\n";
     expect(settingsOf(text)).toMatchObject({ cors: ["x", "y"], "initial-cluster": "a=http://x:1,\nb=http://y:1" });
@@ -43,7 +43,7 @@ describe("a settings file", () => {
     expect(settingsOf("name: 007\ninitial-cluster-token: 1e3\n")).toMatchObject({ name: "007", "initial-cluster-token": "1e3" });
   });
 
-  test("can be saved by any editor: with a mark, in UTF-16, and with other line ends", () => {
+  test("can be saved by any editor: with a BOM, in UTF-16, and with other line endings", () => {
     const path = join(tempDir("config"), "q.yaml");
     const text = "# données\nname: é\nclient-transport-security:\n  cert-file: C:\\a b.pem\nlog-level: warn\n";
     const expected = { name: "é", "cert-file": "C:\\a b.pem", "log-level": "warn" };
@@ -100,7 +100,7 @@ describe("a settings file", () => {
     });
   });
 
-  test("with nothing but comments sets nothing, and says so; an empty one is refused", () => {
+  test("with only comments sets nothing and warns; an empty one is refused", () => {
     const found = parseConfig("# name: a\n---\n", "q.yaml");
     expect(found).toMatchObject({ values: {}, warnings: ["q.yaml has no settings, only comments: the defaults apply"] });
     expect(parseConfig("name: a", "q.yaml").warnings).toEqual([]);
@@ -109,7 +109,7 @@ describe("a settings file", () => {
       expect(() => settingsOf(text)).toThrow("q.yaml is empty: add settings, or start without --config-file to use the defaults");
   });
 
-  test("may have lines without a value, and ask for what the server does anyway, as in etcd's sample", () => {
+  test("may have empty values and etcd options that match the server's behaviour, as in etcd's sample", () => {
     const file = parseConfig('name:\ncors:\nwal-dir:\nproxy: "off"\nlogger: zap\nlog-outputs: [stderr]\nsnapshot-count: 5\n', "q.yaml");
     expect([file.values, file.warnings]).toEqual([
       { "log-outputs": "stderr", "snapshot-count": "5" },
@@ -117,7 +117,7 @@ describe("a settings file", () => {
     ]);
   });
 
-  test("may be that of an etcd, with its names in sections and its nanoseconds", () => {
+  test("may be an etcd file, with its sections and durations in nanoseconds", () => {
     const text = [
       "experimental-watch-progress-notify-interval: 5000000000",
       "grpc-keepalive-min-time: 0",

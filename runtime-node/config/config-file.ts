@@ -43,18 +43,18 @@ export function readConfigFile(path: string): FileSettings {
 
 /** Parses the text of a settings file. @param text with \n as line end @param path for messages */
 export function parseConfig(text: string, path: string): FileSettings {
-  // Probably a failed copy. A member with the default settings would found a cluster of its own.
+  // Probably a failed copy. With the default settings, the member would bootstrap a new cluster.
   if (text.trim() === "") throw new ConfigError(`${path} is empty: add settings, or start without --config-file to use the defaults`);
   const lines = new LineCounter();
   const document = parseDocument(text, { lineCounter: lines, prettyErrors: false });
   const lineAt = (offset = 0): number => lines.linePos(offset).line;
-  const place = (offset?: number): string => `${path} line ${lineAt(offset)}`;
+  const location = (offset?: number): string => `${path} line ${lineAt(offset)}`;
   const problemAt = (offset: number | undefined, why: string): string => {
     const advice = adviceAt(text, lineAt(offset));
-    return `${place(offset)}: ${why}${advice === undefined ? "" : ` (${advice})`}`;
+    return `${location(offset)}: ${why}${advice === undefined ? "" : ` (${advice})`}`;
   };
   const [broken] = document.errors;
-  if (broken !== undefined) throw new ConfigError(`${place(broken.pos[0])}: ${problemIn(text, lineAt(broken.pos[0]), broken)}`);
+  if (broken !== undefined) throw new ConfigError(`${location(broken.pos[0])}: ${problemIn(text, lineAt(broken.pos[0]), broken)}`);
   const values: Partial<Record<SettingName, string>> = {};
   const places = new Map<SettingName, string>();
   // Collected and reported together, since a file written for etcd may have several.
@@ -84,8 +84,8 @@ export function parseConfig(text: string, path: string): FileSettings {
           continue;
         }
         const before = places.get(setting);
-        if (before !== undefined) throw new ConfigError(`${place(offset)}: ${name} is already set: ${before}`);
-        const at = `${place(offset)}: ${name}`;
+        if (before !== undefined) throw new ConfigError(`${location(offset)}: ${name} is already set: ${before}`);
+        const at = `${location(offset)}: ${name}`;
         places.set(setting, at);
         const text = isNested(setting) ? JSON.stringify(partsOf(value, at)) : valueOf(value, at);
         // As in etcd, whose files have nanoseconds where flags have a unit.
@@ -105,10 +105,10 @@ export function parseConfig(text: string, path: string): FileSettings {
 
 const isNothing = (value: unknown): boolean => value === null || (isScalar(value) && value.value === null);
 
-/** As in etcd, letter case does not matter. Variables have underscores in the place of dashes. */
+/** Names are case-insensitive, as in etcd, and may use underscores like variables. */
 const plainName = (name: string): string => name.trim().toLowerCase().replaceAll("_", "-");
 
-/** @param problem adds the place to a message */
+/** @param problem adds the location to a message */
 function nameOf(prefix: string, written: string, problem: (why: string) => string): SettingName {
   const name = flagOf(prefix, written);
   const found = SETTING_NAMES.find((one) => one === name);
@@ -127,7 +127,7 @@ function valueOf(value: unknown, what: string): string {
   throw new ConfigError(`${what} is invalid; expected text, a number, true or false, or a list of these`);
 }
 
-/** Converts a YAML value with parts. Each part is a text in the end, as it was written. @throws ConfigError */
+/** Converts a nested YAML value. Scalars become strings with their original spelling. @throws ConfigError */
 function partsOf(value: unknown, what: string): unknown {
   if (isSeq(value)) return value.items.map((item) => partsOf(item, what));
   if (!isMap(value)) return valueOf(value, what);

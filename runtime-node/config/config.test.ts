@@ -92,12 +92,12 @@ describe("readSettings()", () => {
     ]);
   });
 
-  test("the line ends of a file of variables are not a part of its values", () => {
+  test("line endings from an env file are stripped", () => {
     const variables = { QUORATE_NAME: "a\r", QUORATE_DATA_DIR: "/a b \r", QUORATE_MAX_TXN_OPS: "7\r", QUORATE_LOG_LEVEL: "\r" };
     expect(read({}, variables)).toMatchObject({ name: "a", "data-dir": "/a b ", "max-txn-ops": 7, "log-level": "info" });
   });
 
-  test("the quotes in a file of variables are not a part of its values", () => {
+  test("quotes from an env file are stripped", () => {
     const variables = {
       QUORATE_NAME: '"a b"',
       QUORATE_LISTEN_CLIENT_URLS: "'http://127.0.0.1:1,http://127.0.0.1:2'",
@@ -123,7 +123,7 @@ describe("readSettings()", () => {
   test.each(["true", "T", "1"])("%s is true", (text) => expect(read({ "enable-v2": text })["enable-v2"]).toBe(true));
   test.each(["false", "F", "0"])("%s is false", (text) => expect(read({ "enable-v2": text })["enable-v2"]).toBe(false));
 
-  test("values that stand for the default in etcd do so here, whatever a variable says", () => {
+  test("values that mean the default in etcd do so here, and override variables", () => {
     const empty = { "cert-file": "", "peer-trusted-ca-file": "", "listen-metrics-urls": "", "peer-cert-allowed-cn": "" };
     expect(read({ ...empty, "snapshot-count": "0", "auth-token-ttl": "0" }, { ETCD_CERT_FILE: "a.pem" })).toEqual(read());
   });
@@ -211,11 +211,11 @@ test.each([
   ["-1h", undefined],
 ])("parseDuration() of %s", (text, millis) => expect(parseDuration(text)).toBe(millis));
 
-test("flags of etcd that ask for what the server does anyway are accepted", () => {
+test("etcd flags that match the server's behaviour are accepted", () => {
   const refuse = (name: string): never => {
     throw new Error(name);
   };
-  const asked = [
+  const given = [
     "--logger",
     "zap",
     "--name",
@@ -227,7 +227,7 @@ test("flags of etcd that ask for what the server does anyway are accepted", () =
     "--metrics=extensive",
     "--wal-dir=",
   ];
-  expect(withoutMet(asked, refuse)).toEqual(["--name", "a", "--data-dir=b"]);
+  expect(withoutMet(given, refuse)).toEqual(["--name", "a", "--data-dir=b"]);
   const ofLaterReleases = [
     "--feature-gates=InitialCorruptCheck=true,CompactHashCheck=false,PriorityRequest=true",
     "--experimental-initial-corrupt-check",

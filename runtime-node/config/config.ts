@@ -5,7 +5,7 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { closest, distance } from "fastest-levenshtein";
-import { toDotPath } from "zod/v4/core"; // by `z.core`, the bundle would get all of it, and texts in 50 languages
+import { toDotPath } from "zod/v4/core"; // `z.core` would pull the whole namespace and 50 locales into the bundle
 import type { KeepAliveTimes } from "../../adapters/grpc/grpc-connection.ts";
 import type { AutoCompactionPolicy } from "../../core/replica/auto-compaction.ts";
 import { CLIENT_VARIABLES } from "../cli/connection/client-variables.ts";
@@ -59,21 +59,23 @@ export function readSettings(
       source.set(name, file.places.get(name) ?? name);
     }
   }
-  for (const [name, place] of source) {
+  for (const [name, location] of source) {
     const value = given[name];
     if (standsForDefault(name, value)) delete given[name];
     if (typeof value === "string" && hasTypographicQuotes(value.trim()))
-      throw new ConfigError(`${place} is ${value}, with typographic quotes, which would be a part of it: type " instead`);
+      throw new ConfigError(`${location} is ${value}, with typographic quotes, which would be a part of it: type " instead`);
     if (typeof value === "string" && /(?![\t\n\r])\p{Cc}/u.test(value))
-      throw new ConfigError(`${place} is ${JSON.stringify(value)}, which has a control character: remove it`);
+      throw new ConfigError(`${location} is ${JSON.stringify(value)}, which has a control character: remove it`);
   }
   const parsed = settingsSchema.safeParse(given);
   if (!parsed.success) {
     const { path, code, message } = parsed.error.issues[0]!;
     const name = path[0] as SettingName;
-    const place = source.get(name) ?? `--${name}`;
+    const location = source.get(name) ?? `--${name}`;
     const isPart = isNested(name) && (path.length > 1 || code !== "invalid_type");
-    throw new ConfigError(isPart ? `${place}${toDotPath(path.slice(1))}: ${message}` : refusal(place, given[name], metaOf(name).wants));
+    throw new ConfigError(
+      isPart ? `${location}${toDotPath(path.slice(1))}: ${message}` : refusal(location, given[name], metaOf(name).wants),
+    );
   }
   // These depend on several settings, so the schema cannot check them.
   compactionPolicy(parsed.data, source.get("auto-compaction-retention"));
@@ -82,17 +84,17 @@ export function readSettings(
   return parsed.data;
 }
 
-/** Settings that etcd leaves out if they are empty, as `--cert-file=$CERT` is in a unit without TLS. */
+/** Settings that etcd ignores if empty, such as `--cert-file=$CERT` in a systemd unit without TLS. */
 const MAY_BE_EMPTY = /-file$|-allowed-(?:cn|hostname)$|^(?:listen-metrics-urls|listen-client-http-urls|cipher-suites|tls-max-version)$/;
 const MAY_BE_ZERO = /^(?:snapshot-count|auth-token-ttl)$/;
 
-/** Whether etcd takes this value for no value at all. */
+/** Whether etcd treats this value as unset. */
 function standsForDefault(name: SettingName, value: unknown): boolean {
   if (metaOf(name).ours === true) return false;
   return (value === "" && MAY_BE_EMPTY.test(name)) || (value === "0" && MAY_BE_ZERO.test(name));
 }
 
-/** The variable that has a setting: ours, or else etcd's. */
+/** The variable that provides a setting: ours, or else etcd's. */
 function variableIn(environment: Readonly<Record<string, string | undefined>>, name: SettingName): string {
   const names = [variableOf(name), ...etcdVariablesOf(name)];
   return names.find((variable) => (environment[variable] ?? "").trim() !== "") ?? names[0]!;
@@ -104,7 +106,7 @@ function etcdVariablesOf(name: SettingName): string[] {
   return [name, formerName(name)].flatMap((one) => (one === undefined ? [] : `ETCD_${one.toUpperCase().replaceAll("-", "_")}`));
 }
 
-/** What the server does with the variables of etcd that are set, for the log. */
+/** How the server treats each etcd variable that is set, for the log. */
 export function etcdVariables(environment: Readonly<Record<string, string | undefined>>): { taken: string[]; ignored: string[] } {
   const taken = SETTING_NAMES.map((name) => variableIn(environment, name)).filter((name) => name.startsWith("ETCD_"));
   const ignored = Object.entries(environment).flatMap(([variable, value = ""]) => {
@@ -121,7 +123,7 @@ function checkMoved(variable: string, written: string, path: string): void {
   // Earlier releases did not read this variable, and used the usual directory.
   if (variable.startsWith("ETCD_") && existsSync(usual) && resolve(path) !== resolve(usual))
     throw new ConfigError(`${variable} is ${path}, but there is data in ${resolve(usual)}: say with --data-dir which of them to use`);
-  // Earlier releases took quotes around a variable for a part of the path.
+  // Earlier releases treated quotes around the value as part of the path.
   if (written === path || !existsSync(written)) return;
   throw new ConfigError(`there is a directory ${written}, with quotes in its name, for which ${variable} stood: move it to ${path}`);
 }
@@ -171,7 +173,7 @@ export function variableMeant(name: string): string | undefined {
   return distance(name, nearest) <= 2 ? nearest : undefined;
 }
 
-/** Maximum size of keys, values and history, in bytes. @param fitting what the memory can hold, which is the default */
+/** Maximum size of keys, values and history, in bytes. @param fitting the default, derived from the available memory */
 export function quotaBytes(settings: Settings, fitting: number): number {
   const given = settings["quota-backend-bytes"];
   if (given === 0) return fitting;
@@ -183,11 +185,11 @@ export function keepAliveTimes(settings: Settings): KeepAliveTimes {
   const millis = (name: "grpc-keepalive-min-time" | "grpc-keepalive-interval" | "grpc-keepalive-timeout"): number =>
     parseDuration(settings[name])!;
   const [intervalMs, timeoutMs] = [millis("grpc-keepalive-interval"), millis("grpc-keepalive-timeout")];
-  const asked = intervalMs > 0 && timeoutMs > 0;
+  const isConfigured = intervalMs > 0 && timeoutMs > 0;
   return {
     minTimeMs: millis("grpc-keepalive-min-time") || 5 * 60_000,
-    intervalMs: asked ? Math.max(intervalMs, PING_INTERVAL_MS_MIN) : 2 * 60 * 60_000,
-    timeoutMs: asked ? timeoutMs : 20_000,
+    intervalMs: isConfigured ? Math.max(intervalMs, PING_INTERVAL_MS_MIN) : 2 * 60 * 60_000,
+    timeoutMs: isConfigured ? timeoutMs : 20_000,
   };
 }
 

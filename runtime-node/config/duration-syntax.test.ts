@@ -1,4 +1,4 @@
-/** Every place that reads a duration accepts the same text. */
+/** All duration parsers accept the same syntax. */
 import { expect, test } from "vitest";
 import { momentIn } from "../../client/moments.ts";
 import { durationField } from "../../core/api/v1/framework/fields.ts";

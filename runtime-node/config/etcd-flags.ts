@@ -1,11 +1,11 @@
 /**
- * Flags of etcd 3.4 to 3.7 that are not settings here, because the feature does not exist or has no meaning. A value that asks for what the
- * server does anyway is accepted. Others are refused with the reason, so that nobody relies on a setting without effect.
- * Source of the names: https://etcd.io/docs/v3.4/op-guide/configuration/ and `etcd --help` of the later releases
+ * Flags of etcd 3.4 to 3.7 that are not settings here, because the feature does not exist or does not apply. A value that matches the
+ * server's fixed behaviour is accepted. Others are refused with the reason, so that no setting is silently ignored. Source of the names:
+ * https://etcd.io/docs/v3.4/op-guide/configuration/ and `etcd --help` of the later releases
  */
 import type { SettingName } from "./settings.ts";
 
-/** With it, the flag only tunes how etcd does something: whatever it says, the data is as safe, and clients see no difference. */
+/** Any value is accepted: the flag only tunes etcd's internals, and affects neither durability nor clients. */
 const ANY = /^/;
 const TRUE = /^(?:1|t|true)$/i;
 const FALSE = /^(?:0|f|false)$/i;
@@ -74,7 +74,7 @@ const FLAGS: ReadonlyMap<string, { readonly reason: string; readonly met: RegExp
   ROWS.flatMap(([reason, met, names]) => names.split(" ").map((name) => [name, { reason, met }] as const)),
 );
 
-/** Flags that can stand alone. As in Go, their value only counts after `=`. */
+/** Boolean flags. As in Go, they take a value only after `=`. */
 const SWITCHES: ReadonlySet<string> = new Set(
   [
     "pre-vote initial-election-tick-advance unsafe-no-fsync debug enable-log-rotation disable-log-sampling enable-pprof enable-grpc-gateway",
@@ -91,7 +91,7 @@ export function whyNotTaken(name: string): string | undefined {
   return FLAGS.get(name)?.reason;
 }
 
-/** Whether the server does what this flag asks for. An empty value asks for nothing. @param name without dashes */
+/** Whether the server's behaviour already satisfies this flag. Always true for an empty value. @param name without dashes */
 export function isMet(name: string, value: string): boolean {
   const plain = value.trim();
   const flag = FLAGS.get(name);
@@ -114,8 +114,8 @@ export function formerName(name: SettingName): string | undefined {
 }
 
 /**
- * Removes flags that ask for what the server does anyway, and gives those of earlier releases their present name.
- * @param refuse called for a flag that it does not do
+ * Removes flags that the server already satisfies, and maps former flag names to current ones.
+ * @param refuse called for an unsupported flag
  */
 export function withoutMet(args: readonly string[], refuse: (name: string, reason: string) => never): string[] {
   const left: string[] = [];

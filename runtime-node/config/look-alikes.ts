@@ -1,6 +1,6 @@
 /**
- * Characters that word processors, web pages and Asian keyboards put in the place of those on a plain keyboard. They look the same, so a
- * message has to name them.
+ * Unicode characters that word processors, web pages and Asian keyboards substitute for ASCII. They look the same, so error messages must
+ * name them.
  */
 
 const KINDS: readonly (readonly [pattern: RegExp, name: string, instead: string])[] = [
@@ -28,8 +28,8 @@ export function lookAlikeIn(text: string): string | undefined {
 export const hasTypographicQuotes = (text: string): boolean => /^[“”„‟‘’‚‛«»]|[“”„‟‘‚‛«»]$/.test(text);
 
 /**
- * Text of a fixed syntax, such as a number or a keyword, in plain letters and without white space around it. Not for names, paths and
- * passwords, in which a full-width letter is a letter of its own.
+ * Normalises and trims text with a fixed syntax, such as a number or keyword. Not for names, paths and passwords, in which full-width
+ * letters are distinct.
  */
 export function plainText(text: string): string {
   return text.trim().replaceAll(/[\uff01-\uff5e]/g, (letter) => String.fromCharCode(letter.charCodeAt(0) - 0xfee0));

@@ -5,7 +5,7 @@
 import { isUtf8 } from "node:buffer";
 import { TextDecoder } from "node:util";
 
-/** Enough of a file for `encodingOf()`. */
+/** Number of leading bytes that `encodingOf()` needs. */
 export const MARK_BYTES = 4;
 
 /**
@@ -22,8 +22,8 @@ export function encodingOf(begin: Buffer): "utf-8" | "utf-16le" | "utf-16be" | "
 
 /**
  * Decodes a file.
- * @param refuse makes the error from the reason, which continues the name of the file
- * @returns text without a byte order mark, and with \n as the only line end
+ * @param refuse creates the error from a reason, which follows the file name in the message
+ * @returns text without a byte order mark, and with \n line endings
  */
 export function decodeText(bytes: Buffer, refuse: (why: string) => Error): string {
   const encoding = encodingOf(bytes);
@@ -42,7 +42,7 @@ export function withPlainLineEnds(text: string): string {
   return text.includes("\r") ? text.replaceAll(/\r*\n|\r/g, "\n") : text;
 }
 
-/** Says where a file stops being UTF-8. @param bytes which are not */
+/** Describes the first invalid byte. @param bytes must be invalid UTF-8 */
 export function notUtf8(bytes: Buffer): string {
   let [number, from] = [1, 0];
   for (let end = bytes.indexOf(10); end >= 0 && isUtf8(bytes.subarray(from, end)); end = bytes.indexOf(10, from)) {

@@ -1,13 +1,11 @@
-/**
- * Kinds of settings: how each reads its value from text, as flags and variables have it, and what it expects, for errors and for the page.
- */
+/** Setting types: how each parses the text of a flag or variable, and how errors and the reference page describe it. */
 import * as z from "zod";
 import { isDomain } from "../../core/discovery/instances.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
 import { plainText } from "./look-alikes.ts";
 import { parseSize } from "./size.ts";
 
-/** What a setting expects. */
+/** Describes the expected value of a setting. */
 export interface ValueMeta {
   /** In upper case, as shown in `--help`. */
   readonly placeholder: string;
@@ -85,7 +83,7 @@ const httpUrl = z.preprocess(
 export const httpUrls = () =>
   list(httpUrl, "URLS", "one or more of http://HOST:PORT or https://HOST:PORT, separated by commas, without a path");
 
-/** The same, or the file of a Unix socket. Go's URLs do not tell a relative path from a host. */
+/** An HTTP URL or a Unix socket. Go's URLs do not distinguish a relative path from a host. */
 const clientUrl = z.union([httpUrl, z.preprocess(trimmed, z.string().regex(/^unixs?:\/\/[^?#]+$/))]);
 
 export const clientUrls = () =>
@@ -95,7 +93,7 @@ export const clientUrls = () =>
     "one or more of http://HOST:PORT, https://HOST:PORT, unix://PATH or unixs://PATH, separated by commas, without a path after a port",
   );
 
-/** A value with parts of its own. Flags and variables have it as JSON, and the settings file as nested YAML. */
+/** A structured value: JSON in flags and variables, nested YAML in the settings file. */
 export const nested = <T extends z.ZodType>(parts: T, wants: string) => describedAs(z.preprocess(valueFromJson, parts), "JSON", wants);
 
 function numberFromText(value: unknown, placeholder: string): unknown {

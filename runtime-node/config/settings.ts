@@ -311,7 +311,7 @@ export const settingsSchema = z.strictObject({
   ...SETTINGS.Tracing,
 });
 
-/** What a setting is for, and what it expects. */
+/** Description and expected value of a setting. */
 export interface SettingMeta extends ValueMeta {
   readonly group: Group;
   readonly description: string;
@@ -344,7 +344,7 @@ export function variableOf(name: SettingName): string {
   return "QUORATE_" + name.toUpperCase().replaceAll("-", "_");
 }
 
-/** Whether a value has parts of its own. */
+/** Whether the setting has a structured value. */
 export function isNested(name: SettingName): boolean {
   return metaOf(name).placeholder === "JSON";
 }

@@ -62,7 +62,7 @@ describe("signedTokensOf()", () => {
     [`jwt,sign-method=ES256,priv-key=${ec.priv},ttl=soon`, '--auth-token has the ttl "soon"'],
     [`jwt,sign-method=ES256,priv-key=${ec.priv},ttl=0s`, '--auth-token has the ttl "0s"'],
     [`jwt,sign-method=ES256,priv-key=${ec.priv},key=x`, '--auth-token has "key=x"'],
-  ])("refuses %s", async (text, told) => {
-    await expect(read(text)).rejects.toThrow(told);
+  ])("refuses %s", async (text, message) => {
+    await expect(read(text)).rejects.toThrow(message);
   });
 });

@@ -36,7 +36,7 @@ describe("--trusted-issuers", () => {
     expect(flag(settings)).toEqual(settings);
   });
 
-  test("is printed as it can be read", () => {
+  test("is printed in a form that can be read back", () => {
     const path = join(tempDir("issuers"), "q.yaml");
     writeFileSync(path, FILE);
     const { stdout } = spawnSync(process.execPath, [QUORATE_SCRIPT, "serve", "--config-file", path, "--print-config"], {
@@ -55,11 +55,11 @@ describe("--trusted-issuers", () => {
     [{ ...ISSUER, rules: [RULE, { ...RULE, claims: { sub: "*" } }] }, "[0].rules[1].claims.sub: must not be * alone"],
     [{ ...ISSUER, rules: [{ ...RULE, allow: ["locks:a"] }] }, '[0].rules[0].allow: "locks:a" is invalid: it must have the form'],
     [{ ...ISSUER, rules: [{ ...RULE, role: "root" }] }, '[0].rules[0]: Unrecognized key: "role"'],
-  ])("refuses a wrong part, and names it: %j", (issuer, told) => {
-    expect(() => flag([issuer])).toThrow(`--trusted-issuers${told}`);
+  ])("refuses an invalid field, and names it: %j", (issuer, message) => {
+    expect(() => flag([issuer])).toThrow(`--trusted-issuers${message}`);
   });
 
-  test("refuses what is no list, and an issuer that is there twice", () => {
+  test("refuses a value that is not a list, and duplicate issuers", () => {
     expect(() => readSettings({ "trusted-issuers": "github" }, {})).toThrow('--trusted-issuers is "github"; expected a list of issuers');
     expect(() => flag([ISSUER, ISSUER])).toThrow("--trusted-issuers: must name each issuer once");
   });

@@ -1,4 +1,4 @@
-/** The setting `--trusted-issuers`: platforms whose jobs and functions may sign in with the identity that they got there. */
+/** The setting `--trusted-issuers`: platforms whose jobs and functions may sign in with their workload identity. */
 import { readFile } from "node:fs/promises";
 import * as z from "zod";
 import { isKeyUrl } from "../../adapters/jwt/key-url.ts";
@@ -27,7 +27,7 @@ export const trustedIssuers = z
     z.strictObject({
       issuer: z.string().refine(isKeyUrl, "must be an https URL"),
       audience: filled,
-      keys: filled.refine((place) => !/^https?:/i.test(place) || isKeyUrl(place), "must be a path or an https URL").optional(),
+      keys: filled.refine((location) => !/^https?:/i.test(location) || isKeyUrl(location), "must be a path or an https URL").optional(),
       rules: z.array(rule).min(1, "must not be empty"),
     }),
   )
@@ -42,7 +42,7 @@ function refuseBadEntries(allow: readonly string[], context: z.RefinementCtx): v
   }
 }
 
-/** Creates what checks the identities. @returns undefined if no issuer is trusted, so that the library for it is not loaded */
+/** Creates the identity verifier. @returns undefined if no issuer is trusted, in which case its library is not loaded */
 export async function identitiesOf(
   issuers: z.output<typeof trustedIssuers> | undefined,
   { logger, wallMs, monotonicMs }: { readonly logger: Logger; readonly wallMs: () => number; readonly monotonicMs: () => number },

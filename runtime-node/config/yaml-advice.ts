@@ -1,7 +1,7 @@
-/** Finds the usual typing errors in a line of YAML, whose parser only says which rule of the grammar they break. */
+/** Diagnoses common YAML typos, for which the parser only reports the violated grammar rule. */
 import { lookAlikeIn } from "./look-alikes.ts";
 
-/** What the parser has noticed but does not say in plain words, by its code. */
+/** Plain explanation of a parser error code. */
 function causeOf(code: string, line: string): string | undefined {
   if (code === "MULTIPLE_DOCS") return "there are several documents in it: remove the line --- between them";
   if (code !== "BLOCK_AS_IMPLICIT_KEY") return undefined;
@@ -9,7 +9,7 @@ function causeOf(code: string, line: string): string | undefined {
   return hasTwoColons ? "the value has a colon: put it in quotes" : "the next line is indented, although this one already has a value";
 }
 
-/** Describes an error of the parser in the words of somebody who wrote the file. @param text the whole file @param number of the line */
+/** Describes a parser error for the author of the file. @param text the whole file @param number of the line */
 export function problemIn(text: string, number: number, { code, message }: { readonly code: string; readonly message: string }): string {
   const cause = causeOf(code, text.split("\n")[number - 1] ?? "");
   const advice = adviceAt(text, number);
@@ -21,7 +21,7 @@ export function adviceAt(text: string, number: number): string | undefined {
   const lines = text.split("\n");
   const own = whatIsWrongIn(lines[number - 1] ?? "");
   if (own !== undefined) return own;
-  // After a heading, the parser notices only in the next line that something is wrong.
+  // The parser reports a stray heading only on the following line.
   const before = lines.findLastIndex((line, at) => at < number - 1 && line.trim() !== "");
   return before >= 0 && isTitle(lines[before]!) ? `line ${before + 1} ${TITLE}` : undefined;
 }

@@ -4,7 +4,7 @@
  */
 import { type Document, type Node, Pair, YAMLMap, YAMLSeq, isAlias, isMap, isScalar, isSeq } from "yaml";
 
-/** An alias can stand for a node that has many aliases itself, or for its own parent, so a short file can describe endless values. */
+/** Nested or recursive aliases let a short file expand without bound. */
 const ALIASES_MAX = 1_000;
 
 /** Creates the error for a problem at an offset in the text. */
@@ -33,7 +33,7 @@ export function expandAliases(documents: readonly Document[], refuse: Refuse): u
   return documents.map((document) => expand(document.contents, document));
 }
 
-/** A mapping's own keys override merged ones wherever they stand, and in a list of merged mappings the earlier one wins. */
+/** A mapping's own keys override merged ones regardless of order, and in a list of merged mappings the earlier one wins. */
 function merged(pairs: readonly Pair[], refuse: Refuse): Pair[] {
   const names = new Set(pairs.filter((pair) => !isMerge(pair)).map(nameOf));
   return pairs.flatMap((pair) => {

@@ -18,7 +18,7 @@ function databaseOf(elements: readonly { key: Bytes; value: Bytes }[]): Buffer {
   return Buffer.concat([...writer.finish()]);
 }
 
-// One element a leaf: a branch has up to 100 children, and none may have only one.
+// One element per leaf: a branch has up to 100 children, and must have more than one.
 test.each([0, 1, 2, 99, 100, 101, 102, 103, 201, 202, 203])("a tree of %i leaves", (leaves) => {
   const value = "v".repeat(32_000) as Bytes;
   const keys = Array.from({ length: leaves }, (_, at) => String(at).padStart(8, "0") as Bytes);

@@ -43,9 +43,9 @@ interface Page {
 
 /** A key with its value, which follows it. */
 export class Element {
-  /** The memory of its page. */
+  /** The buffer of its page. */
   page: Buffer = NOTHING;
-  /** Where key and value begin there, and where the value ends. */
+  /** Offsets in the page: start of the key, start and end of the value. */
   keyAt = 0;
   valueAt = 0;
   end = 0;
@@ -63,8 +63,8 @@ export class Element {
 }
 
 /**
- * Goes through the elements of a tree in ascending order, and stands for the present one. A database has millions, so there is no object for
- * each. Their memory is only valid until anything else of the file is read.
+ * A cursor over the elements of a tree in ascending order. A database has millions, so the cursor itself represents the current one. Its
+ * buffer is valid only until the next read from the file.
  */
 export class ElementReader extends Element {
   readonly #file: InputFile;
@@ -84,9 +84,9 @@ export class ElementReader extends Element {
     this.#leaves = leaves;
   }
 
-  /** Goes to the next element. @returns false at the end @throws CommandError for a damaged page */
+  /** Advances to the next element. @returns false at the end @throws CommandError for a damaged page */
   next(): boolean {
-    while (this.#read === this.#count) if (!this.#turn()) return false;
+    while (this.#read === this.#count) if (!this.#nextPage()) return false;
     const view = this.#view;
     const { page, keyAt: lastAt, valueAt: lastEnd } = this;
     const head = HEADER_BYTES + this.#read * ELEMENT_BYTES;
@@ -107,7 +107,7 @@ export class ElementReader extends Element {
   }
 
   /** @returns false if there is no other page */
-  #turn(): boolean {
+  #nextPage(): boolean {
     if (this.#count > 0) this.#last = Buffer.from(this.key);
     const { value: leaf } = this.#leaves.next();
     if (leaf === undefined) return false;

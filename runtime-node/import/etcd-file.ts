@@ -24,10 +24,7 @@ import { hashInThread } from "./hash-thread.ts";
 import { type InputFile, PASSING_BYTES_MAX } from "./input-file.ts";
 import { VersionReader, revisionIn } from "./version-reader.ts";
 
-/**
- * What is done about the hash at the end of a file: it must be there and match; it must match if it is there, since the database of a member
- * has none; or nothing.
- */
+/** Policy for the trailing hash: required, verified if present (a member's database has none), or skipped. */
 export type HashCheck = "required" | "ifThere" | "skipped";
 
 const HASH_BYTES = 32;
@@ -40,7 +37,7 @@ export class EtcdFile {
   readonly #bolt: BoltFile;
   /** SHA-256 of the database, which a snapshot has at its end; undefined for a member's own. */
   readonly hash: Buffer | undefined;
-  /** The last revision at which a compaction was begun; -1 if there was none. */
+  /** Revision of the last compaction that was started; -1 if there was none. */
   readonly compactedRevision: number;
 
   /** Opens a database. @param check `elsewhere`: the caller verifies the hash @throws CommandError if the file is damaged or belongs to another program */
@@ -61,7 +58,7 @@ export class EtcdFile {
     while (version.next()) yield version.isDeletion ? makeTombstone(version.kv.key, version.revision) : version.kv.kv;
   }
 
-  /** The same without making objects of them. */
+  /** Like `versions`, but as a cursor that allocates no objects. */
   placedVersions(): VersionReader {
     return new VersionReader(this.#file, this.#bolt.reader("key"));
   }
@@ -87,12 +84,12 @@ export class EtcdFile {
     };
   }
 
-  /** The pieces of the part that only Quorate has; none in a file that has never been here. See own-part.ts. */
+  /** The chunks of the Quorate-specific section; none in a file that did not originate from Quorate. */
   *ownPart(): Generator<Uint8Array, void, void> {
     for (const { value } of this.#bolt.elements(OWN_BUCKET)) yield value;
   }
 
-  /** Index of the last entry of the log that is in the database; 0 if it does not say. */
+  /** Index of the last log entry applied to the database; 0 if not recorded. */
   get appliedIndex(): number {
     const index = this.#fact("meta", "consistent_index");
     return index?.length === 8 ? Number(index.readBigUInt64BE()) : 0;
@@ -141,9 +138,9 @@ function statedHash(file: InputFile): Buffer | undefined {
 }
 
 /**
- * Opens a database and reads it. The hash of a large one is verified meanwhile, so `read` must not change anything.
- * @param bytesMin from this size on, a thread is worth its start
- * @throws CommandError for a wrong hash, whatever `read` has made of the damage; otherwise what `read` throws
+ * Opens and reads a database. The hash of a large one is verified concurrently, so `read` must have no side effects.
+ * @param bytesMin minimum size for hashing in a worker thread
+ * @throws CommandError for a wrong hash, which takes precedence over errors from `read`
  */
 export async function readVerified<T>(
   file: InputFile,

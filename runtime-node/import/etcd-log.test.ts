@@ -1,4 +1,4 @@
-/** Logs as etcd writes them, with what crashes and changes of the leader leave in them. test/cli/etcd-files.test.ts reads that of a killed etcd. */
+/** etcd WALs, including the effects of crashes and leader changes. test/cli/etcd-files.test.ts reads the WAL of a killed etcd. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, test } from "vitest";
@@ -55,7 +55,7 @@ class Log {
     return this.#record(ENTRY, encodeEntry({ type, index, data })).#record(STATE, ascii("\x18\x01"));
   }
 
-  /** @param change what a crash or a disk does to the file */
+  /** @param change simulates a crash or disk corruption */
   save(change: (bytes: Buffer) => Buffer = (bytes) => bytes): void {
     if (this.#parts.length > 0) writeFileSync(join(directory, this.#name), change(Buffer.concat([...this.#parts, Buffer.alloc(4096)])));
     this.#parts = [];
@@ -70,7 +70,7 @@ test("returns the requests after an index, over several files, with their users"
   expect(readEtcdLog(directory, 4)).toMatchObject([{ body: { kind: "put", key: "e" }, auth: { user: "ann", revision: 0 } }]);
 });
 
-test("a log that is elsewhere, or lacks entries, is not taken for one without writes", () => {
+test("a missing or incomplete log is not mistaken for an empty one", () => {
   expect(() => readEtcdLog(join(directory, "missing"), 0)).toThrow(/no log in .*missing.* --wal-dir/);
   expect(() => readEtcdLog(directory, 0)).toThrow("there is no log in");
   new Log().file(0).put(1, "a").put(2, "b").put(5, "e").put(6, "f").save();
@@ -79,7 +79,7 @@ test("a log that is elsewhere, or lacks entries, is not taken for one without wr
   expect(keysAfter(4)).toEqual(["e", "f"]);
 });
 
-test("entries that a new leader has replaced do not count, nor do changes of members and requests of v2", () => {
+test("entries overwritten by a new leader, membership changes and v2 requests are ignored", () => {
   const ofV2 = (delimitedField(2, ascii("PUT")) + delimitedField(3, ascii("/0/members")) + delimitedField(4, ascii("{}"))) as Bytes;
   new Log().file(0).put(1, "a").put(2, "old").put(3, "old").put(2, "new").entry(3, ofV2).entry(4, ascii("x"), 1).save();
   expect(keysAfter(0)).toEqual(["a", "new"]);
@@ -98,7 +98,7 @@ test("a record that was not written completely ends the log, and damage before t
   expect(() => keysAfter(0)).toThrow(/\.wal is damaged: the record at byte \d+ does not match its checksum/);
 });
 
-test("changes of users that only the log has cannot be taken over", () => {
+test("user changes that are only in the log cannot be imported", () => {
   new Log()
     .file(0)
     .entry(1, (header + delimitedField(1100, delimitedField(1, ascii("bob")))) as Bytes)

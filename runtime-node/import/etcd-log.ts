@@ -40,7 +40,7 @@ const FRAME_BYTES = 8;
 /** Types of records. */
 const ENTRY = 2;
 const CRC = 4;
-/** Type of the entries with requests. Others change the members. */
+/** Type of the entries with requests. The others are membership changes. */
 const NORMAL = 0;
 const NAME = /^[0-9a-f]{16}-([0-9a-f]{16})\.wal$/;
 
@@ -78,7 +78,7 @@ const HEADER: MessageTable<Header> = message("etcdserverpb.RequestHeader", {
 /** A request of v3. Those of v2 have another form, without a header. */
 const HEADED = message<{ header: Header | null }>("etcdserverpb.InternalRaftRequest", { header: one(() => HEADER, "header", 100) });
 
-/** The requests that are executed again. At most one is set. */
+/** The requests that are replayed. At most one is set. */
 interface Request {
   readonly put: PutRequestMessage | null;
   readonly deleteRange: DeleteRangeRequestMessage | null;
@@ -98,7 +98,7 @@ const REQUEST: MessageTable<Request> = message("etcdserverpb.InternalRaftRequest
   authEnable: one(() => AUTH_ENABLE_REQUEST, "auth_enable", 1000),
 });
 
-/** Field numbers of the other requests that change users and roles. With these, all releases note in the database how far it is. */
+/** Field numbers of the other requests that change users and roles. For these, all releases record the applied index in the database. */
 const AUTH_CHANGES = [1011, 1100, 1101, 1103, 1104, 1105, 1200, 1201, 1203, 1204];
 const AUTH_REQUEST = message<Record<string, Bytes | null>>(
   "etcdserverpb.InternalRaftRequest",
@@ -129,7 +129,7 @@ export function readEtcdLog(directory: string, after: number): LoggedCommand[] {
     // A new leader may have replaced the last entries.
     while (entries.length > 0 && entries.at(-1)!.index >= entry.index) entries.pop();
     if (entry.index <= after) continue;
-    // A member that was killed after it got a snapshot from its leader has that in another file, and finishes when it starts.
+    // A member killed after receiving a snapshot from its leader has it in a separate file, and installs it at the next start.
     if (entry.index > (entries.at(-1)?.index ?? after) + 1)
       throw errUnfinished(directory, `does not have all entries between ${after} and ${entry.index}`);
     entries.push(entry);
@@ -185,7 +185,7 @@ function recordOf(content: Buffer): WalRecord | undefined {
   }
 }
 
-/** For what only etcd can bring into the database. */
+/** For changes that only etcd itself can apply to the database. */
 const errUnfinished = (directory: string, why: string): CommandError =>
   new CommandError(`${directory} ${why}: start this etcd once, stop it, and try again`, EXIT.input);
 

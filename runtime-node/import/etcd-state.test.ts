@@ -1,4 +1,4 @@
-/** What etcd's format can hold comes back whole, whatever a store has been through. test/cli/etcd-files.test.ts does the same with real etcds. */
+/** Any state that etcd's format can represent survives a round trip. test/cli/etcd-files.test.ts does the same with real etcd. */
 import { createHash } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { scaled } from "../../test/helpers/depth.ts";
@@ -28,7 +28,7 @@ function fileOf(state: StateMachine): Buffer {
 
 const read = (bytes: Buffer): Promise<StateMachine> => readEtcdState(new EtcdFile(InputFile.of("it", bytes)));
 
-/** All that readers can see of keys, leases and users. */
+/** The observable state of keys, leases and users. */
 function seen(state: StateMachine): object {
   const plain = ({ contentType: _, ...kv }: KeyValue): object => kv;
   const revisions = Array.from({ length: state.revision }, (_, at) => at + 1).filter((at) => at >= state.compactedRevision);
@@ -44,7 +44,7 @@ function seen(state: StateMachine): object {
 }
 
 describe("an etcd's state", () => {
-  test("of any history comes back as it was", async () => {
+  test("round-trips for any history", async () => {
     for (let seed = 1; seed <= LOGS; seed++) {
       const state = new StateMachine({ quotaBytes: 1e9 });
       const log = new RandomLog(seed, state);
@@ -58,7 +58,7 @@ describe("an etcd's state", () => {
       copy.check();
       expect(seen(copy), `seed ${seed}`).toEqual(seen(state));
       expect(fileOf(copy).equals(file), `seed ${seed}`).toBe(true);
-      // It goes on like any other.
+      // The copy remains usable.
       copy.raiseRevision(copy.revision + 10);
       copy.check();
     }
@@ -75,7 +75,7 @@ describe("an etcd's state", () => {
   test.each([
     [12, 100_000],
     [5_000, 200],
-  ])("has a role with %i keys of %i bytes, which is written in small pieces", async (count, bytes) => {
+  ])("has a role with %i keys of %i bytes, which is written in small chunks", async (count, bytes) => {
     const state = new StateMachine({ quotaBytes: 1e9 });
     const apply = (change: AuthChange): void =>
       expect(withoutVerify(() => state.apply({ kind: "auth", change, time: 1 }, { index: state.appliedIndex + 1, term: 1 })).ok).toBe(true);
@@ -83,8 +83,8 @@ describe("an etcd's state", () => {
     for (let n = 0; n < count; n++)
       apply({ op: "roleGrant", name: "large", permission: { type: "read", key: ascii(`${n}/`.padEnd(bytes, "k")), end: EMPTY } });
     expect(seen(await read(fileOf(state)))).toEqual(seen(state));
-    const pieces = state.freeze({ clusterId: "7", index: state.appliedIndex, term: 1 }).chunks(writeEtcdSnapshot);
-    expect(Math.max(...Array.from(pieces, ({ length }) => length))).toBeLessThanOrEqual(256 * 1024);
+    const chunks = state.freeze({ clusterId: "7", index: state.appliedIndex, term: 1 }).chunks(writeEtcdSnapshot);
+    expect(Math.max(...Array.from(chunks, ({ length }) => length))).toBeLessThanOrEqual(256 * 1024);
   });
 
   test("has no lease for keys whose lease is gone, and no alarm", async () => {

@@ -1,6 +1,6 @@
 /**
- * Reads the whole state of an etcd: every version of every key with its revision, leases, users and roles. Nothing in it depends on time or
- * chance, so members that are restored from the same file on several machines have the same state.
+ * Reads the whole state of an etcd: every version of every key with its revision, leases, users and roles. The result is deterministic, so
+ * members restored from the same file have the same state.
  */
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -56,14 +56,14 @@ export async function readEtcdDirectory(directory: string, database: InputFile):
   const commands = readEtcdLog(join(directory, "member/wal"), file.appliedIndex);
   if (commands.length === 0) return savedEtcd(file, database);
   const state = await readEtcdState(file);
-  // What etcd has refused is refused again.
+  // Commands that failed in etcd fail again on replay.
   for (const { body, auth } of commands) state.apply({ ...body, auth, time: 0 }, { index: 0, term: 1 });
   return savedInMemory(aboutOf(database, hashOf(database), state.hash()), state);
 }
 
 /**
  * Reads a snapshot of etcd.
- * @param hasRows false if only the totals are wanted, which need no room on a disk
+ * @param hasRows false to compute only the totals, which needs no temporary disk space
  * @throws CommandError for damage
  */
 export function readEtcdSnapshot(database: InputFile, check?: HashCheck, hasRows = true): Promise<SavedState> {
@@ -82,10 +82,15 @@ async function savedEtcd(file: EtcdFile, database: InputFile, hasRows = true): P
   const leases = leasesOf(file);
   const versions = new EtcdVersions(file, leases, hasRows ? database : null);
   const { revision, compactedRevision } = versions.totals;
-  const { header: own, sessions, namespaces, auth: ownAuth } = await ownPartOf(file, (options) => new VersionTotaller(options));
-  const part = { versions: versions.totals, leases, alarms: [], sessions, auth: authOf(file, ownAuth) };
-  // Neither cluster nor log of the state are known.
-  const header = { clusterId: "0", index: 0, term: 0, revision, compactedRevision, clockMs: own.clockMs, rules: own.rules };
+  const {
+    header: extension,
+    sessions,
+    namespaces,
+    auth: extensionAuth,
+  } = await readExtension(file, (options) => new VersionTotaller(options));
+  const part = { versions: versions.totals, leases, alarms: [], sessions, auth: authOf(file, extensionAuth) };
+  // The cluster ID and log position are unknown.
+  const header = { clusterId: "0", index: 0, term: 0, revision, compactedRevision, clockMs: extension.clockMs, rules: extension.rules };
   const hashes = [...namespaces].map(([name, within]) => [name, within.header.hash] as const);
   const hash = snapshotHash({ ...part, header, namespaces: hashes });
   return savedState(aboutOf(database, file.hash ?? hashOf(database), hash), { ...part, header: { ...header, hash }, namespaces }, () => {
@@ -94,7 +99,7 @@ async function savedEtcd(file: EtcdFile, database: InputFile, hasRows = true): P
   });
 }
 
-/** Whether a process has locked a file, as a running etcd does with its database. Only Linux says so. */
+/** Whether a process has locked a file, as a running etcd does with its database. Only detected on Linux. */
 function isLocked(path: string): boolean {
   if (!existsSync(LOCKS)) return false;
   const { dev, ino } = statSync(path);
@@ -109,15 +114,15 @@ export async function readEtcdState(file: EtcdFile): Promise<StateMachine> {
   const versions = loadVersions(file, file.compactedRevision, leases) ?? loadVersions(file, lastGap(file), leases);
   // The quota applies to later writes, not to existing data.
   const state = new StateMachine({ quotaBytes: Number.MAX_SAFE_INTEGER });
-  const own = await ownPartOf(file, (options) => new VersionLoader(options));
-  state.adopt({ ...own, versions: versions!, leases, alarms: [], auth: authOf(file, own.auth) });
+  const extension = await readExtension(file, (options) => new VersionLoader(options));
+  state.adopt({ ...extension, versions: versions!, leases, alarms: [], auth: authOf(file, extension.auth) });
   return state;
 }
 
-type OwnPart<V> = Pick<SnapshotState<V>, "sessions" | "auth" | "namespaces"> & Pick<ForeignState, "header">;
+type Extension<V> = Pick<SnapshotState<V>, "sessions" | "auth" | "namespaces"> & Pick<ForeignState, "header">;
 
-/** What only Quorate has, if the state has been here before. @param sinkOf takes the versions in namespaces */
-async function ownPartOf<V extends { readonly hash: number }>(file: EtcdFile, sinkOf: SinkMaker<V>): Promise<OwnPart<V>> {
+/** The Quorate-specific section, if the file originated from Quorate. @param sinkOf receives the versions in namespaces */
+async function readExtension<V extends { readonly hash: number }>(file: EtcdFile, sinkOf: SinkMaker<V>): Promise<Extension<V>> {
   for (const _ of file.ownPart()) return readSnapshotInto(file.ownPart(), sinkOf);
   return { header: { index: 0, clockMs: 0, rules: FIRST_RULES }, sessions: new MemorySessionTable(), auth: null, namespaces: new Map() };
 }
@@ -134,8 +139,7 @@ function loadVersions(file: EtcdFile, compacted: number, leases: MemoryLeaseTabl
 }
 
 /**
- * The last revision without versions. A file whose revision was raised without a compaction has such gaps. What is older can only be kept as
- * a compaction would keep it.
+ * The last revision without versions. A revision bump without a compaction leaves such gaps. Older history must be treated as compacted.
  */
 function lastGap(file: EtcdFile): number {
   let [gap, last] = [file.compactedRevision, Math.max(1, file.compactedRevision)];
@@ -159,10 +163,10 @@ function leasesOf(file: EtcdFile): MemoryLeaseTable {
 
 /**
  * Users and roles as `AuthStore.dump` returns them; null if there never were any.
- * @param own has the key of tokens
+ * @param extension auth state from the Quorate-specific section, which has the token key
  */
-export function authOf(file: EtcdFile, own: string | null = null): string | null {
-  const { tokenKey } = own === null ? {} : (JSON.parse(own) as Partial<AuthState>);
+export function authOf(file: EtcdFile, extension: string | null = null): string | null {
+  const { tokenKey } = extension === null ? {} : (JSON.parse(extension) as Partial<AuthState>);
   const { enabled, revision } = file.auth;
   const permissionOf = ({ permType, key, rangeEnd }: PermissionMessage): Permission => {
     const type = PERMISSION_TYPES[permType];
@@ -171,11 +175,11 @@ export function authOf(file: EtcdFile, own: string | null = null): string | null
   };
   const roles = file.roles().map(({ name, permissions }): Role => ({ name, permissions: merged(permissions.map(permissionOf)) }));
   const known = new Set(["root", ...roles.map(({ name }) => name)]);
-  const users = file.users().map(({ name, password, roles: own, options }): User => {
+  const users = file.users().map(({ name, password, roles: extension, options }): User => {
     const hash = options?.noPassword === true || password === "" ? null : password;
-    return { name, hash, roles: [...new Set(own)].filter((role) => known.has(role)).toSorted() };
+    return { name, hash, roles: [...new Set(extension)].filter((role) => known.has(role)).toSorted() };
   });
-  if (enabled && !users.some(({ name, roles: own }) => name === "root" && own.includes("root")))
+  if (enabled && !users.some(({ name, roles: extension }) => name === "root" && extension.includes("root")))
     throw file.damage("users have to authenticate, but there is no administrator");
   const isNew = users.length + roles.length === 0 && revision <= 1;
   if (isNew && tokenKey === undefined) return null;

@@ -1,6 +1,6 @@
 /**
- * The versions of an etcd database as a snapshot takes them: without what etcd keeps although nobody can read it any more, and with the newest
- * version of a key only on a lease that exists. `HistoryLoader` does the same for a store in memory.
+ * Converts the versions of an etcd database for a snapshot: drops versions that are no longer readable, and detaches current keys from
+ * missing leases. `HistoryLoader` does the same for an in-memory store.
  */
 import { EMPTY } from "../../core/bytes/bytes.ts";
 import { must } from "../../core/invariant.ts";
@@ -18,7 +18,7 @@ import { type NewestSums, VersionOrder } from "./version-order.ts";
 import type { PlacedVersion } from "./version-reader.ts";
 
 const SPARE_KEYS = 100;
-/** Far longer than the longest request that an etcd takes. */
+/** Far above etcd's request size limit. */
 const KEY_BYTES_MAX = 1 << 24;
 
 export interface EtcdTotals extends VersionTotals {
@@ -34,8 +34,8 @@ export class EtcdVersions {
   /** The last revision of the file. */
   #revision = 0;
   /**
-   * The last revision without versions, at least the compacted one. A file whose revision was raised without a compaction has such gaps. What is
-   * older can only be kept as a compaction would keep it.
+   * The last revision without versions, at least the compacted one. A revision bump without a compaction leaves such gaps. Older history
+   * must be treated as compacted.
    */
   #gap = 0;
   /** Whether there are versions of the compacted revision. */
@@ -70,12 +70,12 @@ export class EtcdVersions {
     return isDeletion ? 0 : storedVersionHash(kv, this.#leaseOf(kv));
   }
 
-  /** Reads the versions again for each part of the keys, so that few are in memory, and none on a disk. */
+  /** Makes one pass per key partition, which bounds memory without using the disk. */
   #count(versions: number, keysMax: number): NewestSums {
     const parts = Math.ceil(versions / keysMax);
     const total = { keyCount: 0, hash: 0 };
     for (let part = 0; part < parts; part++) {
-      const sums = new KeySums(Math.min(versions, 1.2 * keysMax) + SPARE_KEYS); // the parts are not quite equal
+      const sums = new KeySums(Math.min(versions, 1.2 * keysMax) + SPARE_KEYS); // partitions vary in size
       const version = this.#file.placedVersions();
       while (version.next()) {
         const { view, keyAt, keyEnd } = version.kv;
@@ -98,7 +98,7 @@ export class EtcdVersions {
     if (revision === this.#file.compactedRevision) this.#hasCompacted = true;
   }
 
-  /** If there is no such lease, nothing would ever delete the key, so it gets none. */
+  /** A key whose lease does not exist would never expire, so it is detached. */
   #leaseOf({ lease }: { readonly lease: LeaseId }): LeaseId {
     return lease === NO_LEASE || this.#leases.get(lease) !== undefined ? lease : NO_LEASE;
   }

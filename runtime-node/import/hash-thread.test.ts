@@ -12,7 +12,7 @@ import { InputFile } from "./input-file.ts";
 
 const sha256 = (bytes: Buffer): Buffer => createHash("sha256").update(bytes).digest();
 
-/** Larger than what the thread reads at once. */
+/** Larger than the thread's read buffer. */
 function database(): Buffer {
   const state = new StateMachine({ quotaBytes: 1e9 });
   state.apply({ ...putOf("key", "v".repeat(600_000)), time: 0 }, { index: 1, term: 1 });

@@ -15,7 +15,7 @@ parentPort.postMessage(hash.digest("hex"));
 /**
  * The hash of the first bytes of a file.
  * @param descriptor must stay open until the promise is settled
- * @returns undefined if the thread has failed, as it does where a process may not have any, or does not share its files with them
+ * @returns undefined if the thread fails, as on runtimes that forbid threads or do not share file descriptors with them
  */
 export function hashInThread(descriptor: number, end: number): Promise<Buffer | undefined> {
   return new Promise<Buffer | undefined>((resolve) => {

@@ -11,10 +11,10 @@ import { MARK_BYTES, encodingOf, notUtf8, withPlainLineEnds } from "../config/sa
 import { OverflowFile } from "./overflow-file.ts";
 
 /** Size of a read when the whole file is read in order. */
-const PIECE_BYTES = 1 << 20;
-/** Small reads that follow each other are answered from one of up to this size. */
+const CHUNK_BYTES = 1 << 20;
+/** Maximum read-ahead for small sequential reads. */
 const WINDOW_BYTES = 256 * 1024;
-/** Longer reads do not look ahead. */
+/** Longer reads bypass the read-ahead window. */
 export const PASSING_BYTES_MAX = WINDOW_BYTES / 2;
 /** Maximum length of a string in the JavaScript engine. */
 const TEXT_MAX = 2 ** 29 - 32;
@@ -26,11 +26,11 @@ export class InputFile {
   readonly #whole: Buffer | undefined;
   /** Undefined if the content is in memory. */
   readonly descriptor: number | undefined;
-  /** What was read ahead for `passingBytes`, and where that begins. */
+  /** The read-ahead window of `borrowBytes`, and its position in the file. */
   #window: Buffer = Buffer.alloc(0);
   #windowAt = 0;
   #windowEnd = 0;
-  /** How much was asked of it. */
+  /** Bytes requested from the current window. */
   #used = 0;
   /** For longer reads. */
   #long: Buffer = Buffer.alloc(0);
@@ -76,12 +76,12 @@ export class InputFile {
     }
   }
 
-  /** Whether the system has room to keep all that was read of it in memory. */
+  /** Whether the file is likely to fit in the page cache. */
   get isCached(): boolean {
     return this.#whole !== undefined || freeMemory() > 2 * this.size;
   }
 
-  /** Room for what has to be sorted, until this file is closed. */
+  /** Temporary storage for sorting, valid until this file is closed. */
   overflow(): OverflowFile {
     return (this.#overflow ??= new OverflowFile(this.#scratch));
   }
@@ -103,9 +103,8 @@ export class InputFile {
   }
 
   /**
-   * The same for many small reads, of which most follow each other. They share their memory, because it would take longer to free than to
-   * read.
-   * @returns valid until the next call
+   * Like `bytes`, for many small, mostly sequential reads. They share a buffer, because garbage collection would cost more than the reads.
+   * @returns a view that is valid until the next call
    */
   passingBytes(from: number, length: number): Buffer {
     if (this.#whole !== undefined) return this.bytes(from, length);
@@ -116,7 +115,7 @@ export class InputFile {
     }
     if (from < this.#windowAt || from + length > this.#windowEnd) {
       if (this.#window.length === 0) this.#window = Buffer.allocUnsafeSlow(WINDOW_BYTES);
-      // Reads that follow each other get ever more at once, and others little that nobody wants.
+      // Adaptive read-ahead: the window grows for sequential reads and stays small for random ones.
       const size = this.#within(from, Math.max(length, Math.min(WINDOW_BYTES, 2 * this.#used)));
       this.#used = 0;
       this.#windowAt = from;
@@ -127,12 +126,12 @@ export class InputFile {
     return this.#window.subarray(at, Math.min(at + length, this.#windowEnd - this.#windowAt));
   }
 
-  /** The length of a read without what is after the end. */
+  /** Clamps the length of a read to the end of the file. */
   #within(from: number, length: number): number {
     return Math.max(0, Math.min(length, this.size - from));
   }
 
-  /** Fills memory from the file. @returns the part that was filled */
+  /** Fills a buffer from the file. @returns the part that was filled */
   #read(from: number, bytes: Buffer): Buffer {
     let done = 0;
     while (done < bytes.length) {
@@ -143,17 +142,17 @@ export class InputFile {
     return bytes.subarray(0, done);
   }
 
-  /** The bytes in [from, to), in pieces. */
+  /** The bytes in [from, to), in chunks. */
   *pieces(from = 0, to = this.size): Generator<Buffer, void, void> {
-    for (let at = from; at < to; at += PIECE_BYTES) yield this.bytes(at, Math.min(PIECE_BYTES, to - at));
+    for (let at = from; at < to; at += CHUNK_BYTES) yield this.bytes(at, Math.min(CHUNK_BYTES, to - at));
   }
 
   /** Lines without their line ends. @throws CommandError if the file is not text */
   *lines(): Generator<string, void, void> {
     const decoder = this.#decoder();
     let rest = "";
-    for (const piece of this.pieces()) {
-      const lines = decoder(piece, true).split("\n");
+    for (const chunk of this.pieces()) {
+      const lines = decoder(chunk, true).split("\n");
       if (rest.length + lines[0]!.length > TEXT_MAX) throw this.#tooLong();
       lines[0] = rest + lines[0]!;
       rest = lines.pop()!;
@@ -180,8 +179,8 @@ export class InputFile {
       try {
         return withPlainLineEnds(decoder.decode(bytes, { stream }));
       } catch {
-        // The line is searched only in files of a size that people write.
-        throw refuse(encoding === "utf-8" && this.size <= PIECE_BYTES ? `: ${notUtf8(this.bytes(0, this.size))}` : undefined);
+        // Locate the invalid line only in files small enough to be hand-written.
+        throw refuse(encoding === "utf-8" && this.size <= CHUNK_BYTES ? `: ${notUtf8(this.bytes(0, this.size))}` : undefined);
       }
     };
   }
@@ -191,7 +190,7 @@ export class InputFile {
   }
 }
 
-/** What the process may still use; that of the machine where the runtime does not say. */
+/** Memory available to the process, or the machine's free memory if the runtime does not report that. */
 const freeMemory = (): number => (process as Partial<typeof process>).availableMemory?.() ?? freemem();
 
 const isPacked = (file: InputFile): boolean => file.bytes(0, 2).toString("hex") === "1f8b";

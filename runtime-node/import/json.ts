@@ -29,7 +29,7 @@ export function readJson(file: InputFile): Source {
       for (const line of file.lines()) {
         number++;
         if (line.trim() === "") continue;
-        if (isFirst && isBegin(line)) return yield* entriesIn(file.text(), file.name);
+        if (isFirst && startsDocument(line)) return yield* entriesIn(file.text(), file.name);
         isFirst = false;
         yield* entriesIn(line, `${file.name}, line ${number}`);
       }
@@ -37,18 +37,17 @@ export function readJson(file: InputFile): Source {
   };
 }
 
-/** Whether a line is the begin of a document that has more lines, rather than a whole text. */
-const isBegin = (line: string): boolean => /[[{,:]\s*$/.test(line);
+/** Whether a line starts a multi-line document. */
+const startsDocument = (line: string): boolean => /[[{,:]\s*$/.test(line);
 
 /**
- * Whether a file has keys of a store, by its first JSON text, rather than any other JSON. Other text is left to the reader, which says what
- * is wrong with it.
+ * Whether the first JSON value is a store export rather than arbitrary JSON. Invalid JSON is left to the reader, which reports the error.
  * @param first the first line that is not empty
  */
 export function isExport(file: InputFile, first: string): boolean {
   let found: unknown;
   try {
-    found = JSON.parse(isBegin(first) ? file.text() : first) as unknown;
+    found = JSON.parse(startsDocument(first) ? file.text() : first) as unknown;
   } catch {
     return true;
   }
@@ -61,31 +60,31 @@ export function isExport(file: InputFile, first: string): boolean {
   return typeof (one["key"] ?? one["Key"]) === "string" && (names.has("value") || names.size === 1);
 }
 
-/** Reads the keys in a JSON text. @param place for messages */
-function* entriesIn(text: string, place: string): Entries {
-  const found = parse(text, place);
+/** Reads the keys in a JSON text. @param location for messages */
+function* entriesIn(text: string, location: string): Entries {
+  const found = parse(text, location);
   const kvs = (found as { kvs?: unknown } | null)?.kvs;
   if (Array.isArray(found)) {
-    const keyEncoding = encodingOfKeys(found, place);
-    for (const [at, one] of found.entries()) yield* entryOf(one, `${place}, entry ${at + 1}`, keyEncoding);
-  } else if (isTree(found)) yield* nodesIn(found.node, place);
+    const keyEncoding = encodingOfKeys(found, location);
+    for (const [at, one] of found.entries()) yield* entryOf(one, `${location}, entry ${at + 1}`, keyEncoding);
+  } else if (isTree(found)) yield* nodesIn(found.node, location);
   else if (Array.isArray(kvs)) {
-    for (const [at, one] of kvs.entries()) yield* entryOf(one, `${place}, entry ${at + 1}`, "base64");
-  } else if (!isEmptyRange(found)) yield* entryOf(found, place, "base64");
+    for (const [at, one] of kvs.entries()) yield* entryOf(one, `${location}, entry ${at + 1}`, "base64");
+  } else if (!isEmptyRange(found)) yield* entryOf(found, location, "base64");
 }
 
 /**
  * Consul writes an array with keys as plain text. Lines of `quorate export` that a program has put into an array have base64.
  * @throws CommandError if the keys can be either
  */
-function encodingOfKeys(found: readonly unknown[], place: string): "utf8" | "base64" {
+function encodingOfKeys(found: readonly unknown[], location: string): "utf8" | "base64" {
   const all = found.map((one) => (one ?? {}) as Record<string, unknown>);
   const keys = all.map(({ key, Key }) => key ?? Key);
   const isConsul = all.some((one) => ["flags", "Flags", "CreateIndex"].some((name) => name in one));
   if (isConsul || !keys.every((key) => key !== "" && isBase64(key))) return "utf8";
   if (keys.length === 0 || keys.some((key) => String(key).endsWith("="))) return "base64";
   throw new CommandError(
-    `${place}: the key ${JSON.stringify(keys[0])} can be text or base64. For text, add "flags": 0 to an entry, as Consul does; for base64, write one object per line, as quorate export does`,
+    `${location}: the key ${JSON.stringify(keys[0])} can be text or base64. For text, add "flags": 0 to an entry, as Consul does; for base64, write one object per line, as quorate export does`,
     EXIT.input,
   );
 }
@@ -97,7 +96,7 @@ const isEmptyRange = (found: unknown): boolean => typeof found === "object" && f
 const isTitle = (line: string): boolean =>
   /^(\[[A-Za-z][\w .-]*\]|[^[\]{}":]*\p{L}[^[\]{}":]*\s[^[\]{}":]+|[-=*]{2,}[^"{[]+)\s*$/u.test(line);
 
-function parse(text: string, place: string): unknown {
+function parse(text: string, location: string): unknown {
   try {
     return JSON.parse(text) as unknown;
   } catch (error) {
@@ -108,23 +107,23 @@ function parse(text: string, place: string): unknown {
     const advice =
       isExtra || isTitle(first) ? `: remove the line ${JSON.stringify(first.trim())}${isExtra ? "" : " if it is a title"}` : "";
     throw new CommandError(
-      `${place} is not valid JSON${advice}: ${why}. See quorate import --help for the supported formats; etcdctl needs -w json`,
+      `${location} is not valid JSON${advice}: ${why}. See quorate import --help for the supported formats; etcdctl needs -w json`,
       EXIT.input,
     );
   }
 }
 
-function* entryOf(one: unknown, place: string, keyEncoding: "utf8" | "base64"): Entries {
+function* entryOf(one: unknown, location: string, keyEncoding: "utf8" | "base64"): Entries {
   const { Key, Value, Flags = 0 } = (one ?? {}) as { readonly [name in "Key" | "Value" | "Flags"]?: unknown };
   const { key = Key, value = Value, flags = Flags, lease = 0, ttl } = (one ?? {}) as Written;
-  if (typeof key !== "string" || key === "") throw new CommandError(`${place} has no key`, EXIT.input);
-  if (keyEncoding === "base64" && !isBase64(key)) throw new CommandError(`${place}: the key is not valid base64`, EXIT.input);
-  if (!isBase64(value ?? "")) throw new CommandError(`${place}: the value is not valid base64`, EXIT.input);
+  if (typeof key !== "string" || key === "") throw new CommandError(`${location} has no key`, EXIT.input);
+  if (keyEncoding === "base64" && !isBase64(key)) throw new CommandError(`${location}: the key is not valid base64`, EXIT.input);
+  if (!isBase64(value ?? "")) throw new CommandError(`${location}: the value is not valid base64`, EXIT.input);
   const pair = { key: keyEncoding === "base64" ? key : Buffer.from(key).toString("base64"), value: (value ?? "") as string };
   if (typeof lease === "string" && ttl !== undefined) {
     const ttlSeconds = Number(ttl);
     if (!/^[1-9][0-9]*$/.test(lease) || !Number.isSafeInteger(ttlSeconds) || ttlSeconds < 1)
-      throw new CommandError(`${place}: the lease needs a decimal ID and a ttl in whole seconds`, EXIT.input);
+      throw new CommandError(`${location}: the lease needs a decimal ID and a ttl in whole seconds`, EXIT.input);
     yield { ...pair, lease: { id: lease, ttlSeconds } };
   } else {
     yield pair;

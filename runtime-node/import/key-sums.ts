@@ -1,6 +1,6 @@
 /**
- * Counts the keys of a history, and sums the hashes of their newest versions, without keeping the keys: each takes 13 bytes, whatever its length.
- * Keys are told apart by 64 bits of hashes. Two of 3,000,000 are taken for one with a chance of 1 in 4,000,000, so use it for what is only shown.
+ * Counts the keys of a history and sums the hashes of their newest versions, using 13 bytes per key. Keys are identified by a 64-bit hash.
+ * With 3,000,000 keys, the probability of a collision is 1 in 4,000,000, so use the result only for display.
  */
 import { hashPart } from "../../core/store/mvcc/version.ts";
 import type { PlacedVersion } from "./version-reader.ts";
@@ -10,7 +10,7 @@ export const KEYS_MAX = 2_500_000;
 /** Seeds of the two hashes. Any other numbers would do. */
 const SEEDS = [0x2545f491, 0x9e3779b9] as const;
 
-/** An open hash table, which is never full (Knuth, "The Art of Computer Programming", volume 3, section 6.4). */
+/** An open-addressing hash table that never fills up (Knuth, "The Art of Computer Programming", volume 3, section 6.4). */
 export class KeySums {
   /** The two hashes of a key, and that of its newest version, or 0. */
   readonly #words: Int32Array;
@@ -20,7 +20,7 @@ export class KeySums {
   /** Modulo 2^32. */
   hash = 0;
 
-  /** @param keys the most that will be added */
+  /** @param keys maximum number of keys */
   constructor(keys: number) {
     const places = 2 ** Math.ceil(Math.log2((keys * 4) / 3));
     this.#words = new Int32Array(places * 3);
@@ -31,15 +31,15 @@ export class KeySums {
   /** Adds the next version of a key. @param hash that of the version */
   add({ kv: { view, keyAt, keyEnd }, isDeletion }: PlacedVersion, hash: number): void {
     const words = this.#words;
-    const first = hashPart(SEEDS[0], view, keyAt, keyEnd) | 1; // 0 stands for an empty place
+    const first = hashPart(SEEDS[0], view, keyAt, keyEnd) | 1; // 0 marks an empty slot
     const second = hashPart(SEEDS[1], view, keyAt, keyEnd);
-    let place = (second ^ (second >>> 15)) & this.#mask;
-    while (words[place * 3] !== 0 && (words[place * 3] !== first || words[place * 3 + 1] !== second)) place = (place + 1) & this.#mask;
-    const at = place * 3;
+    let slot = (second ^ (second >>> 15)) & this.#mask;
+    while (words[slot * 3] !== 0 && (words[slot * 3] !== first || words[slot * 3 + 1] !== second)) slot = (slot + 1) & this.#mask;
+    const at = slot * 3;
     words[at] = first;
     words[at + 1] = second;
-    this.keyCount += (isDeletion ? 0 : 1) - this.#isLive[place]!;
-    this.#isLive[place] = isDeletion ? 0 : 1;
+    this.keyCount += (isDeletion ? 0 : 1) - this.#isLive[slot]!;
+    this.#isLive[slot] = isDeletion ? 0 : 1;
     const now = isDeletion ? 0 : hash | 0;
     this.hash = (this.hash + now - words[at + 2]!) | 0;
     words[at + 2] = now;

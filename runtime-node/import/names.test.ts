@@ -1,4 +1,4 @@
-/** YAML, plain JSON and `.env` files: the keys that they become, and what is refused because it could mean two things. */
+/** YAML, plain JSON and `.env` files: the resulting keys, and ambiguous input that is refused. */
 import { gzipSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
 import { InputFile } from "./input-file.ts";
@@ -73,7 +73,7 @@ describe("a file of names and values", () => {
     ["JSON with tabs", JSON_TEXT.replaceAll("  ", "\t"), KEYS],
     ["YAML", YAML_TEXT, KEYS],
     ["variables", ENV_TEXT, VARIABLES],
-  ])("in %s becomes the same keys in each encoding that is marked, and with any line ends", async (_, text, keys) => {
+  ])("in %s yields the same keys in each detectable encoding, and with any line endings", async (_, text, keys) => {
     for (const end of ["\n", "\r\n", "\r"]) {
       const saved = text.replaceAll("\n", end);
       const utf16 = Buffer.from(`\ufeff${saved}`, "utf16le");
@@ -88,7 +88,7 @@ describe("a file of names and values", () => {
     expect(await read("a: {b: 1}\nc.d: 2", { separator: "." })).toEqual({ "a.b": "1", "c.d": "2" });
   });
 
-  test("is recognised by its name if its content does not tell", async () => {
+  test("is recognised by its name if its content is ambiguous", async () => {
     expect(await read("a: 1", { name: "x/.env.local", format: "yaml" })).toEqual({ a: "1" });
     expect(await read("NAME: a=b", { name: "x.YAML" })).toEqual({ NAME: "a=b" });
     await expect(read("NAME: a=b", { name: "x/.env.local" })).rejects.toThrow("x/.env.local, line 1: expected NAME=VALUE");
@@ -121,7 +121,7 @@ describe("a file of names and values", () => {
     await expect(read(text)).rejects.toThrow(message);
   });
 
-  test("cannot describe endless keys by its aliases", async () => {
+  test("cannot expand without bound through aliases", async () => {
     const nine = (text: string): string =>
       Array(9)
         .fill(text)

@@ -11,7 +11,7 @@ import { expandAliases } from "../config/yaml-aliases.ts";
 import type { InputFile } from "./input-file.ts";
 import type { Source } from "./source.ts";
 
-/** Keys with their values, and the lines in which they are, to name both of two that collide. */
+/** Keys with their values and line numbers, so that an error for a duplicate can name both lines. */
 class Found {
   readonly #file: InputFile;
   readonly #values = new Map<string, { readonly value: string | Uint8Array; readonly line: number }>();

@@ -1,23 +1,23 @@
 /**
- * Bytes that are written once, in order, and then read from any place: in memory while they are few, and in a temporary file otherwise. The
- * file has no name, so nothing is left of it, however the process ends.
+ * Append-only storage with random reads, which spills from memory to a temporary file. The file is unlinked, so nothing remains even after
+ * a crash.
  */
 import { randomUUID } from "node:crypto";
 import { closeSync, openSync, readSync, unlinkSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { CommandError, EXIT } from "../cli/exit-codes.ts";
 
-/** Size from which on a file is used. */
+/** Threshold for spilling to the file. */
 const MEMORY_BYTES_MAX = 8 << 20;
 
 export class OverflowFile {
   readonly #folder: string;
   readonly #memoryMax: number;
-  #pieces: Buffer[] = [];
+  #chunks: Buffer[] = [];
   #descriptor: number | null = null;
   #size = 0;
 
-  /** @param folder for the file, which has room for as much as is written */
+  /** @param folder for the file; needs enough free space for all data */
   constructor(folder: string, memoryMax = MEMORY_BYTES_MAX) {
     this.#folder = folder;
     this.#memoryMax = memoryMax;
@@ -29,7 +29,7 @@ export class OverflowFile {
 
   /** Appends bytes, which the caller may change afterwards. @throws CommandError if the file cannot be written */
   append(bytes: Buffer): void {
-    if (this.#descriptor === null && this.#size + bytes.length <= this.#memoryMax) this.#pieces.push(Buffer.from(bytes));
+    if (this.#descriptor === null && this.#size + bytes.length <= this.#memoryMax) this.#chunks.push(Buffer.from(bytes));
     else this.#write(bytes);
     this.#size += bytes.length;
   }
@@ -38,8 +38,8 @@ export class OverflowFile {
     try {
       if (this.#descriptor === null) {
         this.#descriptor = openWithoutName(this.#folder);
-        for (const piece of this.#pieces) writeWhole(this.#descriptor, piece);
-        this.#pieces = [];
+        for (const chunk of this.#chunks) writeWhole(this.#descriptor, chunk);
+        this.#chunks = [];
       }
       writeWhole(this.#descriptor, bytes);
     } catch (error) {
@@ -48,13 +48,13 @@ export class OverflowFile {
     }
   }
 
-  /** Fills memory with what begins at a position. @returns number of bytes, which is smaller only at the end */
+  /** Fills a buffer from a position. @returns the number of bytes read, which is short only at the end */
   read(at: number, into: Buffer): number {
     if (this.#descriptor !== null) return readWhole(this.#descriptor, at, into);
     let [done, begin] = [0, 0];
-    for (const piece of this.#pieces) {
-      if (at + done < begin + piece.length && done < into.length) done += piece.copy(into, done, at + done - begin);
-      begin += piece.length;
+    for (const chunk of this.#chunks) {
+      if (at + done < begin + chunk.length && done < into.length) done += chunk.copy(into, done, at + done - begin);
+      begin += chunk.length;
     }
     return done;
   }
@@ -62,7 +62,7 @@ export class OverflowFile {
   close(): void {
     if (this.#descriptor !== null) closeSync(this.#descriptor);
     this.#descriptor = null;
-    this.#pieces = [];
+    this.#chunks = [];
   }
 }
 

@@ -10,11 +10,11 @@ const WRITTEN = { header: { revision: "2" } };
 afterEach(() => vi.restoreAllMocks());
 
 /** Records the requests to a store. Time advances with each write. */
-async function askedFor(pairs: Iterable<Pair>, writeMs = 0): Promise<string[]> {
-  const asked: string[] = [];
+async function requestsFor(pairs: Iterable<Pair>, writeMs = 0): Promise<string[]> {
+  const requests: string[] = [];
   let nowMs = 0;
   vi.spyOn(performance, "now").mockImplementation(() => nowMs);
-  const note = (text: string) => (): Promise<object> => (asked.push(text), Promise.resolve(WRITTEN));
+  const note = (text: string) => (): Promise<object> => (requests.push(text), Promise.resolve(WRITTEN));
   const cluster = {
     store: {
       grant: (id: string, ttl: number) => note(`grant ${id} ${ttl}`)(),
@@ -26,17 +26,17 @@ async function askedFor(pairs: Iterable<Pair>, writeMs = 0): Promise<string[]> {
     },
   };
   await putEntries(cluster as unknown as Cluster, pairs, () => {});
-  return asked;
+  return requests;
 }
 
 const pairs = (count: number, more: Partial<Pair> = {}): Pair[] =>
   Array.from({ length: count }, (_, n) => ({ key: Buffer.from(`${n}`).toString("base64"), value: "", ...more }));
 
 test("putEntries() respects the limits of transactions, and writes a key only once in each", async () => {
-  expect(await askedFor([])).toEqual([]);
-  expect(await askedFor(pairs(201))).toEqual(["kv/txn 100", "kv/txn 100", "kv/put"]);
-  expect(await askedFor(pairs(5, { value: "a".repeat(200_000) }))).toEqual(["kv/txn 2", "kv/txn 2", "kv/put"]);
-  expect(await askedFor([...pairs(3), ...pairs(2)])).toEqual(["kv/txn 3", "kv/txn 2"]);
+  expect(await requestsFor([])).toEqual([]);
+  expect(await requestsFor(pairs(201))).toEqual(["kv/txn 100", "kv/txn 100", "kv/put"]);
+  expect(await requestsFor(pairs(5, { value: "a".repeat(200_000) }))).toEqual(["kv/txn 2", "kv/txn 2", "kv/put"]);
+  expect(await requestsFor([...pairs(3), ...pairs(2)])).toEqual(["kv/txn 3", "kv/txn 2"]);
 });
 
 test("putEntries() grants each lease once, before its keys, and renews it during the import", async () => {
@@ -45,7 +45,7 @@ test("putEntries() grants each lease once, before its keys, and renews it during
     { id: "8", ttlSeconds: 60 },
   ].flatMap((lease) => pairs(2, { lease }));
   const eight = Array<string>(8).fill("kv/txn 100");
-  expect(await askedFor([...leased, ...pairs(1_700)], 1_500)).toEqual([
+  expect(await requestsFor([...leased, ...pairs(1_700)], 1_500)).toEqual([
     ...["grant 7 6", "kv/txn 2", "grant 8 60", "kv/txn 2", "renew 7", ...eight, "renew 7", ...eight],
     ...["renew 7", "renew 8", "kv/txn 100"],
   ]);

@@ -18,7 +18,7 @@ const REQUEST_BYTES = 1.5 * 1024 * 1024;
 /** Number of concurrent transactions, which the store writes to disk together. */
 const TRANSACTIONS_AT_ONCE = 8;
 /** How often to check for leases that need to be renewed. */
-const LOOK_EVERY_MS = 500;
+const RENEWAL_CHECK_MS = 500;
 
 /**
  * Writes all pairs. Safe to repeat.
@@ -77,7 +77,7 @@ class GrantedLeases {
       this.#granted.set(id, { ttlMs: ttlSeconds * 1000, renewedMs: performance.now() });
     });
     const nowMs = performance.now();
-    if (nowMs - this.#lookedMs < LOOK_EVERY_MS) return;
+    if (nowMs - this.#lookedMs < RENEWAL_CHECK_MS) return;
     this.#lookedMs = nowMs;
     const due = [...this.#granted].filter(([, { ttlMs, renewedMs }]) => nowMs - renewedMs > ttlMs / 3);
     await forEachAtOnce(due, async ([id, lease]) => {

@@ -1,4 +1,4 @@
-/** Brings users and roles into a running store, with their permissions and the hashes of their passwords. */
+/** Imports users and roles into a running store, with their permissions and password hashes. */
 import { encodeBase64 } from "../../core/bytes/base64.ts";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { isQuorateError } from "../../core/errors.ts";
@@ -8,8 +8,8 @@ import type { Cluster } from "../cli/commands/cluster/cluster.ts";
 export type Users = Pick<AuthView, "userNames" | "user" | "roleNames" | "role">;
 
 /**
- * Adds all users and roles. Those that exist keep their passwords, and get further roles and permissions.
- * @returns false if nothing was changed: an etcd takes no hashes, and the caller has to be an administrator
+ * Adds all users and roles. Existing ones keep their passwords, and gain the imported roles and permissions.
+ * @returns false if nothing was changed, because the store is etcd, which accepts no hashes, or the caller is not an administrator
  */
 export async function putUsers(cluster: Cluster, users: Users): Promise<boolean> {
   if (!(await takesHashes(cluster))) return false;
@@ -29,7 +29,7 @@ export async function putUsers(cluster: Cluster, users: Users): Promise<boolean>
   return true;
 }
 
-/** Asks for an impossible user, which every store refuses. Only Quorate refuses the hash, and only for administrators. */
+/** Probes with an invalid user, which every store refuses. Only Quorate complains about the hash, and only to administrators. */
 async function takesHashes(cluster: Cluster): Promise<boolean> {
   const impossible = { name: "", hashedPassword: "?", options: { no_password: true } };
   return cluster.call("auth/user/add", impossible).then(

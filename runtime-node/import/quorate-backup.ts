@@ -1,5 +1,5 @@
 /**
- * Reads keys from a file of `quorate snapshot save`, to bring some of them back in a running store. `quorate snapshot restore` starts a new
+ * Reads keys from a file of `quorate snapshot save`, to import some of them into a running store. `quorate snapshot restore` starts a new
  * cluster instead.
  */
 import { readBackup } from "../snapshot/backup-file.ts";

@@ -42,7 +42,7 @@ describe("readSource()", () => {
     ["lines of quorate export in an array", '[{"key":"YQ==","value":"MQ=="},{"key":"YWJj","value":""}]', ["a=1", "abc="]],
     ["nothing", "", []],
     ["white space", "\r\n \n", []],
-  ])("takes %s, in any encoding that is marked, and packed", async (_, text, expected) => {
+  ])("accepts %s in any detectable encoding, and compressed", async (_, text, expected) => {
     const windows = text.replaceAll("\n", "\r\n");
     const littleEndian = Buffer.from(`\ufeff${windows}`, "utf16le");
     for (const bytes of [
@@ -82,7 +82,7 @@ describe("readSource()", () => {
     ['{"key":"YQ==","value":""}\n\xc3', "it is neither a supported file nor UTF-8 text: line 2 has the byte 0xC3"],
     ["\x1f\x8b no gzip", "it cannot be decompressed: "],
     ["           QSNP", "it is damaged: "],
-  ])("names the place in %j", async (text, message) => {
+  ])("reports the error location in %j", async (text, message) => {
     await expect(read(Buffer.from(text, "latin1"))).rejects.toThrow(message);
   });
 
@@ -99,7 +99,7 @@ describe("readSource()", () => {
     file.close();
   });
 
-  test("lets what expires in a tree of v2 expire with its directory", async () => {
+  test("nodes of a v2 tree expire with their directory", async () => {
     const node = {
       key: "/a",
       dir: true,

@@ -36,9 +36,9 @@ const OTHERS: readonly (readonly [RegExp, string])[] = [
   [/^PK[^ -~]/, "a ZIP archive or a workbook: import the text file in it"],
 ];
 
-/** Larger files are exports of a store: nobody writes so much by hand. */
+/** Larger files are assumed to be store exports rather than hand-written. */
 const NAMES_BYTES_MAX = 16 * 1024 * 1024;
-/** Formats that have other rules than those that resemble them. */
+/** Unsupported formats that could be mistaken for supported ones. */
 const OTHER_NAMES = /\.(csv|tsv|toml|ini|properties|xml)(\.gz)?$/i;
 
 /** Opens a source. @param format undefined: detect it @throws CommandError or QuorateError for a damaged or unknown file */
@@ -57,15 +57,15 @@ function formatOf(file: InputFile): Format {
   return file.size > NAMES_BYTES_MAX ? "json" : textFormatOf(file);
 }
 
-/** Lines that tell nothing: empty ones, comments, and the begin of a YAML document. */
-const isSilent = (line: string): boolean => /^\s*(#.*|---\s*)?$/.test(line);
+/** Lines that format detection skips: empty lines, comments and YAML document markers. */
+const isIgnorable = (line: string): boolean => /^\s*(#.*|---\s*)?$/.test(line);
 
 function textFormatOf(file: InputFile): Format {
   const name = basename(file.name).replace(/\.gz$/i, "");
   let first: string | undefined;
   for (const line of file.lines()) {
     first ??= line.trim() === "" ? undefined : line;
-    if (isSilent(line)) continue;
+    if (isIgnorable(line)) continue;
     if (/^\s*[[{]/.test(line) && line === first) return isExport(file, line) ? "json" : "yaml";
     if (/\.ya?ml$/i.test(name)) return "yaml";
     if (/^\.env(\.|$)|\.env$/i.test(name)) return "env";

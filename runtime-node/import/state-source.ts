@@ -5,7 +5,7 @@ import { NO_LEASE } from "../../core/store/command.ts";
 import type { SavedState } from "../snapshot/saved-state.ts";
 import type { LeftOut, Pair, Source } from "./source.ts";
 
-/** @param what the state is of, such as "Quorate backup" */
+/** @param what describes the source, such as "Quorate backup" */
 export function sourceOf(saved: SavedState, what: string): Source {
   return {
     about: `${what} at revision ${saved.header.revision}`,

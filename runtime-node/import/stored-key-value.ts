@@ -1,18 +1,18 @@
 /**
- * Decodes `mvccpb.KeyValue`, of which a database has millions. Only numbers are kept of each, so that whoever needs no more than these and the
- * places of key and value makes no objects.
+ * Decodes `mvccpb.KeyValue`, of which a database has millions. It stores only the numeric fields and the offsets of key and value, so
+ * callers that need no more allocate nothing.
  */
 import { type Bytes, EMPTY, bytesFrom } from "../../core/bytes/bytes.ts";
 import { errMalformed } from "../../core/bytes/msgpack.ts";
 import { type LeaseId, NO_LEASE } from "../../core/store/command.ts";
 import { type ReadVersion, type StoredVersion, readVersionOf } from "../../core/store/mvcc/version.ts";
 
-/** From this length on, a view of bytes takes less time to make than a string. */
+/** From this length on, a byte view is cheaper to create than a string. */
 const VIEWED_BYTES_MIN = 128;
 const VARINT = 0;
 const DELIMITED = 2;
 
-/** The message that was read last. Places are those in its memory. */
+/** The last decoded message. Offsets refer to its buffer. */
 export class KeyValueReader implements StoredVersion {
   bytes: Buffer = Buffer.alloc(0);
   view = new DataView(this.bytes.buffer);
@@ -51,7 +51,7 @@ export class KeyValueReader implements StoredVersion {
     const from = this.#at;
     const to = from + length;
     if (to > this.#end) throw errMalformed("it is cut off");
-    // Without destructuring, which makes arrays.
+    // No destructuring, which allocates arrays.
     if (field === 1) {
       this.keyAt = from;
       this.keyEnd = to;
@@ -85,7 +85,7 @@ export class KeyValueReader implements StoredVersion {
     throw errMalformed("a number is too long");
   }
 
-  /** The exact text of an ID. Its bits are collected in three numbers, because each step with a BigInt would take longer than all of these. */
+  /** The exact decimal ID. Its bits are accumulated in three numbers, because BigInt arithmetic per byte would be much slower. */
   #id(): LeaseId {
     let low = 0;
     let middle = 0;
@@ -108,7 +108,7 @@ export class KeyValueReader implements StoredVersion {
     return this.bytes[this.#at++]!;
   }
 
-  /** Makes it the deletion of its key, of which a database has only that. */
+  /** Turns the message into a tombstone, for which the database stores only the key. */
   delete(revision: number): void {
     this.modRevision = revision;
     this.createRevision = this.version = 0;
@@ -120,7 +120,7 @@ export class KeyValueReader implements StoredVersion {
     return this.keyAt === this.keyEnd ? EMPTY : bytesFrom(this.bytes, this.keyAt, this.keyEnd);
   }
 
-  /** The whole version. Its value is valid as long as the memory of the message. */
+  /** The whole version. Its value is valid as long as the message's buffer. */
   get kv(): ReadVersion {
     const { bytes, valueAt, valueEnd } = this;
     const value = valueEnd - valueAt < VIEWED_BYTES_MIN ? bytesFrom(bytes, valueAt, valueEnd) : bytes.subarray(valueAt, valueEnd);

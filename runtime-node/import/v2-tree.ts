@@ -1,4 +1,4 @@
-/** Reads what etcd's v2 API answers to `/v2/keys/?recursive=true`. The nodes become what they are here: see docs/ARCHITECTURE.md. */
+/** Converts etcd's response to `/v2/keys/?recursive=true` to Quorate's representation of v2 nodes: see docs/ARCHITECTURE.md. */
 import { createHash } from "node:crypto";
 import { ownLeaseId } from "../../core/store/lease/shared-lease-ids.ts";
 import { CommandError, EXIT } from "../cli/exit-codes.ts";
@@ -23,24 +23,25 @@ export function isTree(found: unknown): found is Tree {
 }
 
 /**
- * @param place for messages
- * @param around the lease of the directory, which deletes everything in it
+ * @param location for messages
+ * @param parentLease the lease of the directory, which deletes everything in it
  */
-export function* nodesIn(node: unknown, place: string, around?: Lease): Generator<Pair, void, void> {
+export function* nodesIn(node: unknown, location: string, parentLease?: Lease): Generator<Pair, void, void> {
   const { key = "", dir = false, value = "", nodes = [], ttl } = (node ?? {}) as Node;
   const isRoot = key === "" || key === "/";
   if (typeof key !== "string" || !(isRoot || key.startsWith("/")) || typeof value !== "string" || !Array.isArray(nodes))
-    throw new CommandError(`${place}: ${JSON.stringify(key)} is not a node of the v2 API`, EXIT.input);
-  const lease = ttl === undefined ? around : leaseOf(key, ttl, place);
+    throw new CommandError(`${location}: ${JSON.stringify(key)} is not a node of the v2 API`, EXIT.input);
+  const lease = ttl === undefined ? parentLease : leaseOf(key, ttl, location);
   const name = dir === true ? `${key}/` : key;
   if (!isRoot) yield { key: base64(name), value: base64(value), ...(lease === undefined ? {} : { lease }) };
-  for (const one of nodes) yield* nodesIn(one, place, lease);
+  for (const one of nodes) yield* nodesIn(one, location, lease);
 }
 
 /** Importing again uses the same lease. */
-function leaseOf(key: string, ttl: unknown, place: string): Lease {
+function leaseOf(key: string, ttl: unknown, location: string): Lease {
   const ttlSeconds = Number(ttl);
-  if (!Number.isSafeInteger(ttlSeconds) || ttlSeconds < 1) throw new CommandError(`${place}: the ttl of ${key} is not valid`, EXIT.input);
+  if (!Number.isSafeInteger(ttlSeconds) || ttlSeconds < 1)
+    throw new CommandError(`${location}: the ttl of ${key} is not valid`, EXIT.input);
   const id = createHash("sha256").update(key).digest().readBigUInt64BE() >> 1n;
   return { id: ownLeaseId(id), ttlSeconds };
 }

@@ -41,11 +41,11 @@ test.each([
   ["runs that were written in order", { versions: 100, bytes: 1 << 22, valueBytes: 32_768 }, 10_000, true],
   ["one run that was written in order", { versions: 1_000, bytes: 1 << 22, valueBytes: 32_768 }, 10_000, true],
 ])("versions come in order of key and revision: %s", (_, limits, memoryMax, isOrdered = false) => {
-  const chance = new Chance(1, "order");
+  const random = new Chance(1, "order");
   const versions = Array.from({ length: 500 }, (_none, at) => ({
-    key: ascii(isOrdered ? `k${1_000 + Math.floor(at / 3)}` : "k".repeat(chance.int(0, 3)) + chance.int(0, 40)),
+    key: ascii(isOrdered ? `k${1_000 + Math.floor(at / 3)}` : "k".repeat(random.int(0, 3)) + random.int(0, 40)),
     revision: at + 2,
-    value: "v".repeat(chance.pick([0, 1, 100, 2_000, 40_000])),
+    value: "v".repeat(random.pick([0, 1, 100, 2_000, 40_000])),
   }));
   const file = new OverflowFile(tempDir("order"), memoryMax);
   // Long values are read from the database.
@@ -86,7 +86,7 @@ test.each([
   file.close();
 });
 
-test("a folder without room for a temporary file is named", () => {
+test("the error names the folder if the temporary file cannot be written", () => {
   const file = new OverflowFile("/nowhere", 10);
   file.append(Buffer.alloc(10));
   expect(() => file.append(Buffer.alloc(1))).toThrow("sorting the keys needs a temporary file in /nowhere");

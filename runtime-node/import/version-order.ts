@@ -1,10 +1,9 @@
 /**
- * Sorts the versions of an etcd database by their keys, which is the order of our snapshots. The database has them in the order of their
- * revisions.
+ * Sorts the versions of an etcd database from revision order into key order, as our snapshots need.
  *
- * There can be more than the memory holds, so they are sorted in runs, which are merged when they are read (external merge sort; Knuth, "The
- * Art of Computer Programming", volume 3, section 5.4). The first merge compares the keys and notes from which run each version came, so that
- * the next one only follows the notes. A single run stays in memory.
+ * They may not fit in memory, so they are sorted in runs, which are merged on reading (external merge sort; Knuth, "The Art of Computer
+ * Programming", volume 3, section 5.4). The first merge compares keys and records each version's run in a merge log, which the next merge
+ * only replays. A single run stays in memory.
  */
 import { compareParts } from "../../core/bytes/compare-parts.ts";
 import { MsgpackWriter } from "../../core/bytes/msgpack.ts";
@@ -26,18 +25,15 @@ import {
 import type { PlacedVersion } from "./version-reader.ts";
 import { WrittenOrder } from "./written-order.ts";
 
-/** Small enough for the caches of a processor, in which the versions are sorted. The longest key must fit. */
+/** Small enough to sort within the CPU caches. The longest key must fit. */
 const LIMITS = { versions: 1 << 19, bytes: 24 << 20 } as const;
-/**
- * From these lengths on, finding a value again costs less than copying it twice: if the system still has the database in memory, and if each may
- * need a disk to move.
- */
-const FOUND_BYTES = { cached: 2 * 1024, onDisk: 32 * 1024 } as const;
+/** Value sizes from which rereading is cheaper than copying twice: with the database in the page cache, and with a disk seek per value. */
+const REREAD_BYTES = { cached: 2 * 1024, onDisk: 32 * 1024 } as const;
 
-/** What becomes of a version. */
+/** Whether a version is dropped, historical or current. */
 const FATE = { dropped: 0, older: 1, newest: 2 } as const;
 type Fate = (typeof FATE)[keyof typeof FATE];
-/** A note is the number of the run, whether the version before has the same key, of those that are left, and the fate. */
+/** A merge log entry packs the run number, whether the previous retained version has the same key, and the fate. */
 const FATE_MASK = 3;
 const SAME_KEY = 4;
 const RUN_SHIFT = 3;
@@ -57,15 +53,15 @@ export class VersionOrder {
   readonly #builder: RunBuilder;
   /** The order of a single run. */
   #only: Uint32Array | null = null;
-  /** For each version in order. */
-  readonly #notes = new Notes();
+  /** One entry per version, in sorted order. */
+  readonly #mergeLog = new MergeLog();
   /** Complete after `choose`. */
   readonly written = new WrittenOrder();
 
-  /** @param database where the versions are from */
+  /** @param database the source of the versions */
   constructor(
     database: Database,
-    limits: RunLimits = { ...LIMITS, valueBytes: database.isCached ? FOUND_BYTES.cached : FOUND_BYTES.onDisk },
+    limits: RunLimits = { ...LIMITS, valueBytes: database.isCached ? REREAD_BYTES.cached : REREAD_BYTES.onDisk },
   ) {
     this.#database = database;
     this.#builder = new RunBuilder(limits);
@@ -76,7 +72,7 @@ export class VersionOrder {
     const number = this.written.add(version.revision);
     if (this.#builder.add(version, hash, isOrphan, number)) return;
     this.#runs.push(this.#builder.writeTo(this.#database.overflow()));
-    assert(this.#builder.add(version, hash, isOrphan, number), () => "a version has no room in an empty run");
+    assert(this.#builder.add(version, hash, isOrphan, number), () => "a version does not fit in an empty run");
   }
 
   #readers(): RunReader[] {
@@ -84,7 +80,7 @@ export class VersionOrder {
     return this.#runs.map((run) => new FileRun(this.#database.overflow(), run));
   }
 
-  /** Ends adding, and drops what nobody can read any more. @param compactedRevision that of the new store */
+  /** Finishes the input, and drops versions that are no longer readable. @param compactedRevision of the new store */
   choose(compactedRevision: number): NewestSums {
     if (this.#runs.length === 0) this.#only = this.#builder.sorted();
     else {
@@ -94,18 +90,18 @@ export class VersionOrder {
     const heap = new RunHeap(this.#readers());
     const key = new HeldKey();
     const sums = { keyCount: 0, hash: 0 };
-    let isKeyLeft = false;
-    // The last version. Without objects, of which there would be millions.
+    let isKeyRetained = false;
+    // The previous version, in scalars to avoid millions of allocations.
     let [run, flags, hash, revision] = [-1, 0, 0, 0];
-    // Where its revision has written the key first. After a compaction, only the last time counts.
+    // Sequence number of the revision's first write to the key. After a compaction, only the last write counts.
     let number = 0;
     let left = 0;
     const decide = (next: number): void => {
       const isDeletion = (flags & DELETION) !== 0;
       const fate = fateOf(revision, isDeletion, next, compactedRevision);
-      this.#notes.add((run << RUN_SHIFT) | (isKeyLeft ? SAME_KEY : 0) | fate);
+      this.#mergeLog.add((run << RUN_SHIFT) | (isKeyRetained ? SAME_KEY : 0) | fate);
       if (fate !== FATE.dropped) {
-        isKeyLeft = true;
+        isKeyRetained = true;
         this.written.rank(number, ++left);
       }
       if (fate !== FATE.newest || isDeletion) return;
@@ -119,7 +115,7 @@ export class VersionOrder {
       if (run >= 0) decide(isSame ? next : 0);
       if (!isSame) {
         key.hold(first.reader);
-        isKeyLeft = false;
+        isKeyRetained = false;
       }
       if (!isSame || next !== revision || next <= compactedRevision) number = view.getUint32(at + 32, true);
       run = first.run;
@@ -145,20 +141,20 @@ export class VersionOrder {
       to: 0,
       hash: undefined as number | undefined,
     };
-    const notes = this.#notes;
+    const notes = this.#mergeLog;
     for (let next = 0; next < notes.count; next++) {
-      const note = notes.at(next);
-      const reader = readers[note >>> RUN_SHIFT]!;
+      const entry = notes.at(next);
+      const reader = readers[entry >>> RUN_SHIFT]!;
       reader.next();
-      const fate = note & FATE_MASK;
+      const fate = entry & FATE_MASK;
       if (fate === FATE.dropped) continue;
       const { view, at } = reader;
       const flags = view.getUint32(at + 20, true);
-      version.hasSameKey = (note & SAME_KEY) !== 0;
+      version.hasSameKey = (entry & SAME_KEY) !== 0;
       version.isLive = (flags & DELETION) === 0;
       const from = at + HEAD_BYTES;
       const restAt = view.getUint32(at + 12, true);
-      // An older version keeps the name of a lease that is gone. The newest one would never be deleted, so it gets none.
+      // An older version retains the ID of a missing lease. The newest one would never expire, so it is detached.
       const hasNoLease = fate === FATE.newest && (flags & ORPHAN) !== 0;
       // The hash was computed without such a lease.
       version.hash = hasNoLease || (flags & ORPHAN) === 0 ? view.getInt32(at + 4, true) : undefined;
@@ -177,15 +173,15 @@ export class VersionOrder {
     }
   }
 
-  /** Makes a version of which a part is elsewhere or different. */
+  /** Rebuilds a version whose value is only in the database, or whose lease is removed. */
   #assemble(into: MsgpackWriter, { view, at }: RunReader, hasNoLease: boolean): void {
     const from = at + HEAD_BYTES;
-    const isAway = (view.getUint32(at + 20, true) & AWAY) !== 0;
-    const end = from + view.getUint32(at, true) - (isAway ? PLACE_BYTES : 0);
+    const isExternal = (view.getUint32(at + 20, true) & AWAY) !== 0;
+    const end = from + view.getUint32(at, true) - (isExternal ? PLACE_BYTES : 0);
     const leaseAt = from + view.getUint32(at + 16, true);
     into.cut(0);
     into.copy(view, from, leaseAt);
-    if (isAway) {
+    if (isExternal) {
       into.raw(this.#database.passingBytes(view.getFloat64(end, true), view.getUint32(end + 8, true)));
     }
     if (hasNoLease) into.nil();
@@ -193,7 +189,7 @@ export class VersionOrder {
   }
 }
 
-/** Whether anybody can still read a version. @param next the revision of the one after it of the same key; 0 if there is none */
+/** Whether a version is still readable. @param next revision of the key's next version; 0 if there is none */
 function fateOf(revision: number, isDeletion: boolean, next: number, compactedRevision: number): Fate {
   if (revision <= compactedRevision && isDeletion) return FATE.dropped;
   if (next === 0) return FATE.newest;
@@ -210,7 +206,7 @@ function compareKeys({ view, at }: RunReader, { view: otherView, at: otherAt }: 
   return compareParts(view, keyAt, keyEnd, otherView, otherFrom + otherView.getUint32(otherAt + 8, true), otherEnd);
 }
 
-/** A copy of a key, whose memory is needed for others. */
+/** A copy of a key whose buffer will be reused. */
 class HeldKey {
   readonly #key = new MsgpackWriter(256);
 
@@ -246,7 +242,7 @@ class RunHeap {
     return this.#heads[0];
   }
 
-  /** Goes to the next version of the first run. */
+  /** Advances the first run. */
   advance(): void {
     const first = this.#heads[0]!;
     if (!first.reader.next()) {
@@ -277,19 +273,19 @@ const isBefore = (one: Head, other: Head): boolean => {
   return order < 0 || (order === 0 && one.run < other.run);
 };
 
-/** Numbers in a part of the memory of `Notes`. */
+/** Base-2 logarithm of the entries per chunk of `MergeLog`. */
 const PART_BITS = 16;
 const PART_MASK = (1 << PART_BITS) - 1;
 
-/** Millions of small numbers. */
-class Notes {
+/** A chunked array for millions of small integers. */
+class MergeLog {
   readonly #parts: Uint16Array[] = [];
   count = 0;
 
-  add(note: number): void {
-    assert(note < 1 << 16, () => `there are ${note >>> RUN_SHIFT} runs`);
+  add(entry: number): void {
+    assert(entry < 1 << 16, () => `there are ${entry >>> RUN_SHIFT} runs`);
     if ((this.count & PART_MASK) === 0) this.#parts.push(new Uint16Array(PART_MASK + 1));
-    this.#parts[this.count >>> PART_BITS]![this.count & PART_MASK] = note;
+    this.#parts[this.count >>> PART_BITS]![this.count & PART_MASK] = entry;
     this.count++;
   }
 

@@ -1,11 +1,11 @@
-/** Reads the versions of an etcd database without making objects of them: there can be millions. */
+/** Reads the versions of an etcd database without allocating an object for each: there can be millions. */
 import { REVISION_BYTES } from "../../core/api/etcd-file/etcd-schema.ts";
 import { isQuorateError } from "../../core/errors.ts";
 import type { Element, ElementReader } from "./bolt-file.ts";
 import type { InputFile } from "./input-file.ts";
 import { KeyValueReader } from "./stored-key-value.ts";
 
-/** A version with its place. The same object stands for one after the other. */
+/** A version with its location. The object is reused for each version. */
 export interface PlacedVersion {
   readonly element: Element;
   readonly kv: KeyValueReader;
@@ -13,7 +13,7 @@ export interface PlacedVersion {
   readonly isDeletion: boolean;
 }
 
-/** Goes through all versions in the order of their revisions, and stands for the present one. */
+/** A cursor over all versions in revision order. */
 export class VersionReader implements PlacedVersion {
   readonly element: ElementReader;
   readonly kv = new KeyValueReader();
@@ -21,7 +21,7 @@ export class VersionReader implements PlacedVersion {
   isDeletion = false;
   readonly #file: InputFile;
 
-  /** @param element those of the bucket "key" */
+  /** @param element a cursor over the bucket "key" */
   constructor(file: InputFile, element: ElementReader) {
     this.#file = file;
     this.element = element;

@@ -15,11 +15,11 @@ import { packVersion } from "../../core/store/packed-version.ts";
 import type { PlacedVersion } from "./version-reader.ts";
 import type { OverflowFile } from "./overflow-file.ts";
 
-/** How much a run has at most. */
+/** Capacity of a run. */
 export interface RunLimits {
   readonly versions: number;
   readonly bytes: number;
-  /** Longer values stay where they are. */
+  /** Longer values are not copied from the database. */
   readonly valueBytes: number;
 }
 
@@ -31,16 +31,16 @@ export const AWAY = 2;
 export const ORPHAN = 4;
 
 export const HEAD_BYTES = 36;
-/** Size of what is at the end if the value is left out. */
+/** Size of the position and length that replace an omitted value. */
 export const PLACE_BYTES = 12;
-/** More than a version has besides its key and its value. */
+/** Upper bound on the size of a version without its key and value. */
 const OTHER_BYTES_MAX = 128;
-/** After this number of versions in the order of their keys, the next ones are expected to follow too. */
+/** After this many versions in key order, the input is assumed to continue in order. */
 const FOLLOWING_MIN = 32;
-/** Values that are read again in their order cost less than copies of them from this length on. */
+/** Value size from which a sequential reread is cheaper than a copy. */
 const FOLLOWING_BYTES = 64;
 /** Size of a write. */
-const PIECE_BYTES = 1 << 20;
+const CHUNK_BYTES = 1 << 20;
 /** Size of a read. There is one buffer for each run. */
 const WINDOW_BYTES = 64 * 1024;
 
@@ -52,26 +52,26 @@ export interface Run {
 
 /** The versions of a run in order. */
 export interface RunReader {
-  /** The memory of the current version, and where it is. */
+  /** Buffer and offset of the current version. */
   readonly view: DataView;
   readonly at: number;
-  /** Goes to the next version. @returns false at the end */
+  /** Advances to the next version. @returns false at the end */
   next(): boolean;
 }
 
-/** Collects the versions of one run after the other, always in the same memory. */
+/** Builds one run at a time, reusing its buffer. */
 export class RunBuilder {
   readonly #limits: RunLimits;
   readonly #followingBytes: number;
   readonly #rows: MsgpackWriter;
   #count = 0;
-  /** Where the key of each version is. */
+  /** Offset of each version's key. */
   readonly #keys: Uint32Array;
   readonly #keyEnds: Uint32Array;
   readonly #places: Uint32Array;
   /** Whether all versions of the run came in the order of their keys. */
   #isOrdered = true;
-  /** How many of the last versions did. */
+  /** Number of consecutive recent versions in key order. */
   #following = 0;
 
   constructor(limits: RunLimits) {
@@ -82,16 +82,16 @@ export class RunBuilder {
     [this.#places, this.#keys, this.#keyEnds] = [new Uint32Array(versions), new Uint32Array(versions), new Uint32Array(versions)];
   }
 
-  /** @returns false if the run is full. A new one has room for every version with a shorter key than its memory */
+  /** @returns false if the run is full. An empty run accepts any version whose key is shorter than its buffer */
   add({ element, kv, isDeletion, revision }: PlacedVersion, hash: number, isOrphan: boolean, number: number): boolean {
     const rows = this.#rows;
     const valueBytes = kv.valueEnd - kv.valueAt;
     const isNext = this.#follows(kv);
     const hasValue = valueBytes <= (isNext && this.#following >= FOLLOWING_MIN ? this.#followingBytes : this.#limits.valueBytes);
     const keyBytes = kv.keyEnd - kv.keyAt;
-    const place = rows.length;
+    const offset = rows.length;
     const needed = keyBytes + (hasValue ? valueBytes : 0) + OTHER_BYTES_MAX;
-    if (this.#count === this.#limits.versions || place + needed > this.#limits.bytes) return false;
+    if (this.#count === this.#limits.versions || offset + needed > this.#limits.bytes) return false;
     this.#following = isNext ? this.#following + 1 : 0;
     this.#isOrdered &&= isNext;
     rows.gap(HEAD_BYTES);
@@ -101,26 +101,26 @@ export class RunBuilder {
     if (!hasValue) rows.gap(PLACE_BYTES);
     const { view } = rows;
     const keyAt = begin + MsgpackWriter.headOf(keyBytes);
-    view.setUint32(place, rows.length - begin, true);
-    view.setUint32(place + 4, hash, true);
-    view.setUint32(place + 8, keyAt - begin, true);
-    view.setUint32(place + 12, keyAt - begin + keyBytes, true);
-    view.setUint32(place + 16, leaseAt - begin, true);
-    view.setUint32(place + 20, (isDeletion ? DELETION : 0) | (hasValue ? 0 : AWAY) | (isOrphan ? ORPHAN : 0), true);
-    view.setFloat64(place + 24, revision, true);
-    view.setUint32(place + 32, number, true);
+    view.setUint32(offset, rows.length - begin, true);
+    view.setUint32(offset + 4, hash, true);
+    view.setUint32(offset + 8, keyAt - begin, true);
+    view.setUint32(offset + 12, keyAt - begin + keyBytes, true);
+    view.setUint32(offset + 16, leaseAt - begin, true);
+    view.setUint32(offset + 20, (isDeletion ? DELETION : 0) | (hasValue ? 0 : AWAY) | (isOrphan ? ORPHAN : 0), true);
+    view.setFloat64(offset + 24, revision, true);
+    view.setUint32(offset + 32, number, true);
     if (!hasValue) {
       view.setFloat64(end, element.pageAt + kv.valueAt, true);
       view.setUint32(end + 8, valueBytes, true);
     }
     const index = this.#count++;
-    this.#places[index] = place;
+    this.#places[index] = offset;
     this.#keys[index] = keyAt;
     this.#keyEnds[index] = keyAt + keyBytes;
     return true;
   }
 
-  /** Whether a version belongs after the last one, and not somewhere before it. */
+  /** Whether a version sorts after the previous one. */
   #follows({ view, keyAt, keyEnd }: PlacedVersion["kv"]): boolean {
     const last = this.#count - 1;
     return last < 0 || compareParts(this.#rows.view, this.#keys[last]!, this.#keyEnds[last]!, view, keyAt, keyEnd) <= 0;
@@ -142,7 +142,7 @@ export class RunBuilder {
     return new MemoryRun(this.#rows.view, sorted);
   }
 
-  /** Sorts the run, and empties the memory for the next one. */
+  /** Sorts and writes the run, and clears the buffer for the next one. */
   writeTo(file: OverflowFile): Run {
     const from = file.size;
     if (this.#isOrdered) file.append(Buffer.from(this.#rows.view.buffer, this.#rows.view.byteOffset, this.#rows.length));
@@ -155,20 +155,20 @@ export class RunBuilder {
 
   #writeSorted(file: OverflowFile): void {
     const { view } = this.#rows;
-    const piece = new MsgpackWriter(PIECE_BYTES);
+    const chunk = new MsgpackWriter(CHUNK_BYTES);
     const flush = (): void => {
-      file.append(Buffer.from(piece.view.buffer, piece.view.byteOffset, piece.length));
-      piece.cut(0);
+      file.append(Buffer.from(chunk.view.buffer, chunk.view.byteOffset, chunk.length));
+      chunk.cut(0);
     };
-    for (const place of this.sorted()) {
-      const end = place + HEAD_BYTES + view.getUint32(place, true);
-      if (piece.length + end - place > PIECE_BYTES && piece.length > 0) flush();
-      piece.copy(view, place, end);
+    for (const offset of this.sorted()) {
+      const end = offset + HEAD_BYTES + view.getUint32(offset, true);
+      if (chunk.length + end - offset > CHUNK_BYTES && chunk.length > 0) flush();
+      chunk.copy(view, offset, end);
     }
     flush();
   }
 
-  /** Ends the use of the builder. */
+  /** Releases the builder's memory. */
   free(): void {
     freeMemory(this.#rows.view.buffer);
   }
@@ -198,7 +198,7 @@ export class FileRun implements RunReader {
   readonly #to: number;
   #window = Buffer.allocUnsafeSlow(WINDOW_BYTES);
   view = new DataView(this.#window.buffer);
-  /** Position in the file of the window, and how much it has. */
+  /** File position and length of the window. */
   #windowAt: number;
   #filled = 0;
   at = 0;

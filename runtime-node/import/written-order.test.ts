@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { WrittenOrder } from "./written-order.ts";
 
-test("the order of writing follows from the ranks of the keys", () => {
+test("the write order follows from the ranks of the keys", () => {
   const written = new WrittenOrder();
   // Revision 2 has written "b"; 3 "c", "a" and "d"; 4 "a" and "b"; 5 "e", which is left out, and "d".
   const keys = [..."b", ..."cad", ..."ab", ..."ed"];
@@ -13,7 +13,7 @@ test("the order of writing follows from the ranks of the keys", () => {
   expect([...written.ofLast(0)]).toEqual([]);
 });
 
-test("the order of writing of more versions than one part of the memory holds", () => {
+test("the write order can span several chunks", () => {
   const written = new WrittenOrder();
   const count = 2 ** 16 + 10;
   for (let number = 0; number < count; number++) written.rank(written.add(7), count - number);

@@ -1,18 +1,18 @@
 /**
- * In which order each revision has written its keys. A snapshot says so by the places of the keys in byte order, which are known only when the
- * versions are sorted. Takes four bytes for each version.
+ * The order in which each revision wrote its keys. A snapshot encodes it by the keys' ranks in byte order, which are known only after
+ * sorting. Uses four bytes per version.
  */
 
-/** Versions in a part of the memory. */
+/** Base-2 logarithm of the versions per chunk. */
 const PART_BITS = 16;
 const PART_MASK = (1 << PART_BITS) - 1;
-/** Marks the first version of a revision: the sign. */
+/** The sign bit marks the first version of a revision. */
 const FIRST = 1 << 31;
 /** The order of a revision that wrote one key. */
 const ONE_KEY: readonly number[] = [0];
 
 export class WrittenOrder {
-  /** For each version in the order of writing: its rank among all by their keys, or 0 if it is left out, and `FIRST`. */
+  /** For each version in write order: its rank in key order (0 if dropped), and `FIRST`. */
   readonly #parts: Int32Array[] = [];
   #part = new Int32Array(0);
   #count = 0;

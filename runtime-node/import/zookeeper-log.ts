@@ -62,9 +62,9 @@ const TYPE = {
  * @throws CommandError for missing or damaged logs
  */
 export function changesSince(snapshot: string): ZooKeeperChanges | undefined {
-  const begun = /^snapshot\.([0-9a-f]+)(\.gz)?$/.exec(basename(snapshot))?.[1];
-  if (begun === undefined) return undefined;
-  const since = BigInt(`0x${begun}`);
+  const startZxid = /^snapshot\.([0-9a-f]+)(\.gz)?$/.exec(basename(snapshot))?.[1];
+  if (startZxid === undefined) return undefined;
+  const since = BigInt(`0x${startZxid}`);
   const logs = readdirSync(dirname(snapshot))
     .flatMap((name) => (/^log\.[0-9a-f]+(\.gz)?$/.test(name) ? [{ name, first: BigInt(`0x${name.split(".")[1]}`) }] : []))
     .toSorted((a, b) => (a.first < b.first ? -1 : 1));

@@ -78,12 +78,12 @@ export class ZooKeeperReader {
 }
 
 /** Source: RFC 1950, section 9. */
-export function adler32(pieces: Iterable<Buffer>): bigint {
+export function adler32(chunks: Iterable<Buffer>): bigint {
   let [low, high] = [1, 0];
-  for (const piece of pieces) {
-    for (let from = 0; from < piece.length; from += SUMS_MAX) {
-      const to = Math.min(piece.length, from + SUMS_MAX);
-      for (let at = from; at < to; at++) high += low += piece[at]!;
+  for (const chunk of chunks) {
+    for (let from = 0; from < chunk.length; from += SUMS_MAX) {
+      const to = Math.min(chunk.length, from + SUMS_MAX);
+      for (let at = from; at < to; at++) high += low += chunk[at]!;
       [low, high] = [low % 65521, high % 65521];
     }
   }

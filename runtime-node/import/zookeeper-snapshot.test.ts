@@ -83,18 +83,18 @@ describe("readZooKeeperSnapshot()", () => {
     const folder = tempDir("zookeeper");
     const [first, log] = [join(folder, "snapshot.0.gz"), unpacked("log.1.gz")];
     copyFileSync(join(FIXTURES, "snapshot.0.gz"), first);
-    const place = log.lastIndexOf("stays");
+    const offset = log.lastIndexOf("stays");
     writeFileSync(join(folder, "log.1b"), "");
     const { "/session": _, ...before } = NODES;
     // ZooKeeper preallocates files, unless that is turned off.
-    for (const torn of [log.subarray(0, place), Buffer.from(log).fill(0, place)]) {
+    for (const torn of [log.subarray(0, offset), Buffer.from(log).fill(0, offset)]) {
       writeFileSync(join(folder, "log.1"), torn);
       expect(read(first)).toEqual({ about: expect.stringContaining("at zxid 0x18"), nodes: before, leftOut: LEFT_OUT });
     }
     rmSync(join(folder, "log.1"));
     expect(() => read(first)).toThrow("start with zxid 0x1b, and earlier ones are missing");
     const changed = Buffer.from(log);
-    changed.write("stain", place);
+    changed.write("stain", offset);
     writeFileSync(join(folder, "log.1"), changed);
     expect(() => read(first)).toThrow(/log\.1 is damaged: the checksum at byte \d+ does not match the transaction after it/);
   });

@@ -31,8 +31,8 @@ export interface RelayOptions {
 /** Paths that are forwarded. Metrics are not, since they belong to one member. */
 const PATHS = /^\/(v1|v2|v3|v3beta)\/|^\/(version|health|livez|readyz)$/;
 
-/** Headers that belong to one connection (RFC 9110 section 7.6.1) or are created again for the next one. */
-const OF_ONE_CONNECTION = [
+/** Hop-by-hop headers (RFC 9110 section 7.6.1), and headers that are regenerated for the next hop. */
+const HOP_BY_HOP = [
   ...["connection", "keep-alive", "proxy-authenticate", "proxy-authorization", "proxy-connection", "te", "trailer", "transfer-encoding"],
   ...["upgrade", "host", "content-length", "expect", "accept-encoding"],
 ];
@@ -75,19 +75,19 @@ class Relayer {
   }
 
   async answer(request: Request): Promise<Response> {
-    const own = (reply: ApiReply): Response => toResponse(reply, request, this.#access);
+    const localResponse = (reply: ApiReply): Response => toResponse(reply, request, this.#access);
     const { method, headers } = request;
     const { path, query } = pathAndQuery(request.url);
     if (headers.get("content-type")?.startsWith("application/grpc") === true) return noGrpc();
-    if (!PATHS.test(path)) return own(unknownPathPage(path, false));
-    if (headers.has("upgrade")) return own(noUpgradeReply(path));
+    if (!PATHS.test(path)) return localResponse(unknownPathPage(path, false));
+    if (headers.has("upgrade")) return localResponse(noUpgradeReply(path));
     let body: Relayed["body"] = null;
     try {
       const read = await readBody(request, this.#options.bodyBytesMax);
-      if (read === undefined) return own(bodyTooLargeReply(path));
+      if (read === undefined) return localResponse(bodyTooLargeReply(path));
       if (request.body !== null) body = toUint8Array(read);
     } catch {
-      return own(lostReply(path)); // the client disconnected, so nobody reads this
+      return localResponse(lostReply(path)); // never read: the client has disconnected
     }
     const isRead = ["GET", "HEAD", "OPTIONS"].includes(method) || /^\/v3(beta)?\/kv\/range$/.test(path);
     const waits = new URLSearchParams(query).has("wait") || headers.get("accept")?.includes("text/event-stream") === true;
@@ -99,8 +99,8 @@ class Relayer {
       isRead,
       attemptMs: isRead && !waits ? this.#options.attemptMs : undefined,
     });
-    if (reply === "unreachable") return own(unreachableReply(path));
-    return reply === "lost" ? own(lostReply(path)) : reply;
+    if (reply === "unreachable") return localResponse(unreachableReply(path));
+    return reply === "lost" ? localResponse(lostReply(path)) : reply;
   }
 
   async #passOn(relayed: Relayed): Promise<Response | "unreachable" | "lost"> {
@@ -109,11 +109,11 @@ class Relayer {
       const endpoint = this.#endpoints.choose(tried);
       tried.add(endpoint);
       try {
-        const answer = await this.#ask(endpoint, relayed);
-        // The member has no leader or is shutting down, so another one may answer.
-        if (answer.status !== 503 || !relayed.isRead || tried.size === this.#endpoints.count) return replyOf(answer);
+        const response = await this.#sendTo(endpoint, relayed);
+        // The member has no leader or is shutting down, so try another one.
+        if (response.status !== 503 || !relayed.isRead || tried.size === this.#endpoints.count) return replyOf(response);
         this.#endpoints.failed(endpoint);
-        await answer.body?.cancel();
+        await response.body?.cancel();
       } catch (error) {
         if (relayed.request.signal.aborted) return "lost"; // aborted by the client, not a failure of the member
         this.#endpoints.failed(endpoint);
@@ -123,12 +123,12 @@ class Relayer {
     return "unreachable";
   }
 
-  async #ask(endpoint: Endpoint, { request, pathAndQuery: at, headers, body, attemptMs }: Relayed): Promise<Response> {
+  async #sendTo(endpoint: Endpoint, { request, pathAndQuery: at, headers, body, attemptMs }: Relayed): Promise<Response> {
     const late = new AbortController();
     const timer = attemptMs === undefined ? undefined : setTimeout(() => late.abort(), attemptMs);
     const sentMs = platform.monotonicMs();
     try {
-      const answer = await this.#options.fetch(endpoint.url + at, {
+      const response = await this.#options.fetch(endpoint.url + at, {
         method: request.method,
         headers,
         body,
@@ -137,7 +137,7 @@ class Relayer {
       });
       // The duration of a waiting request says nothing about the speed of the member.
       if (attemptMs !== undefined) this.#endpoints.responded(endpoint, platform.monotonicMs() - sentMs);
-      return answer;
+      return response;
     } finally {
       clearTimeout(timer);
     }
@@ -151,20 +151,20 @@ function passedOn(given: Headers): Headers {
   return headers;
 }
 
-function replyOf(answer: Response): Response {
-  const headers = withoutConnection(answer.headers);
-  const length = answer.headers.get("content-length");
-  const packed = answer.headers.get("content-encoding") ?? "identity";
+function replyOf(response: Response): Response {
+  const headers = withoutConnection(response.headers);
+  const length = response.headers.get("content-length");
+  const packed = response.headers.get("content-encoding") ?? "identity";
   // If a proxy has compressed the reply, `fetch` has already decompressed it.
   if (packed !== "identity") headers.delete("content-encoding");
   else if (length !== null) headers.set("content-length", length);
-  return new Response(answer.body, { status: answer.status, headers });
+  return new Response(response.body, { status: response.status, headers });
 }
 
 function withoutConnection(given: Headers): Headers {
   const headers = new Headers(given);
   const named = (given.get("connection") ?? "").split(",").map((name) => name.trim());
-  for (const name of [...OF_ONE_CONNECTION, ...named.filter((one) => /^[\w-]+$/.test(one))]) headers.delete(name);
+  for (const name of [...HOP_BY_HOP, ...named.filter((one) => /^[\w-]+$/.test(one))]) headers.delete(name);
   return headers;
 }
 

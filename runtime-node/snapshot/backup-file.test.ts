@@ -45,7 +45,7 @@ test.each([
   [2, 1_400_000],
   [300, 16_000],
   [20_000, 256],
-])("a backup of %i different values of %i bytes is intact, although its reader uses the same memory for all", async (keys, bytes) => {
+])("a backup of %i different values of %i bytes is intact, although its reader reuses one buffer", async (keys, bytes) => {
   const state = new StateMachine({ quotaBytes: 1e9 });
   for (let n = 0; n < keys; n++) state.apply({ ...putOf(`key ${n}`, "".padEnd(bytes, `${n} `)), time: 2_000 }, { index: 1 + n, term: 2 });
   writeBackup(path, state);
@@ -89,8 +89,8 @@ test("files of other formats are recognised", async () => {
   const bolt = Buffer.alloc(4096);
   bolt.writeUInt32LE(0xed0cdaed, 16);
   expect(await faultOf(bolt)).toMatchObject({ reason: "notSnapshot", message: expect.stringContaining("an etcd database") as string });
-  const kept = Buffer.concat([Buffer.from("QSNP"), Buffer.alloc(100)]);
-  expect(await faultOf(kept)).toMatchObject({
+  const stored = Buffer.concat([Buffer.from("QSNP"), Buffer.alloc(100)]);
+  expect(await faultOf(stored)).toMatchObject({
     reason: "notSnapshot",
     message: expect.stringContaining("a file of a data directory") as string,
   });

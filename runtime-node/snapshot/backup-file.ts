@@ -71,10 +71,10 @@ function refuseOtherKinds(path: string, start: Buffer): void {
 
 /** @param read number of bytes read so far, used if the error has no position */
 function errDamagedBackup(path: string, error: QuorateError, read: number): QuorateError {
-  const place = /at byte ([0-9]+)(?: of the snapshot|$)/.exec(error.message)?.[1];
-  const offset = place === undefined ? read : Number(place);
-  const told = place === undefined ? `, at byte ${read}` : "";
-  return new QuorateError("dataLoss", "damaged", `${path} is damaged: ${error.message.replace(/^malformed data: /, "")}${told}`, {
+  const position = /at byte ([0-9]+)(?: of the snapshot|$)/.exec(error.message)?.[1];
+  const offset = position === undefined ? read : Number(position);
+  const suffix = position === undefined ? `, at byte ${read}` : "";
+  return new QuorateError("dataLoss", "damaged", `${path} is damaged: ${error.message.replace(/^malformed data: /, "")}${suffix}`, {
     file: path,
     offset,
   });

@@ -29,7 +29,7 @@ export function refuseInterrupted(directory: string): void {
   );
 }
 
-/** Whether a restore has left this, perhaps as another user. Browsers and other programs also use the name, for files. */
+/** Whether the path was left by a restore, perhaps of another user. Browsers and other programs use the same suffix, but for files. */
 function isUnfinished(part: string): boolean {
   try {
     return readdirSync(part).every((name) => OUR_NAMES.test(name));

@@ -18,11 +18,11 @@ const fileSystem = new NodeFileSystem();
 const OLD_CLUSTER = "4660"; // hex 1234
 const MEMBER = "1";
 let dir = "";
-let place = "";
+let dataPath = "";
 
 beforeEach(() => {
   dir = tempDir("force");
-  place = join(dir, "data");
+  dataPath = join(dir, "data");
   return () => removeTempDir(dir);
 });
 
@@ -32,10 +32,10 @@ async function survivor(puts: number, commit: number, members = ["1", "2", "3"])
   const [alarm] = state.alarms();
   state.apply({ kind: "alarm", action: "deactivate", alarm: alarm!, time: 2000 }, { index: 8, term: 2 }); // it would refuse the puts
   await writeNewMember({
-    directory: place,
+    directory: dataPath,
     identity: { clusterId: OLD_CLUSTER, memberId: MEMBER, diskId: "9" },
     members: members.map((id) => ({ id, meta: { name: `m${id}`, peerUrls: [`http://10.0.0.${id}:2380`], clientUrls: [] } })),
-    snapshot: (place) => snapshotOf(state, place),
+    snapshot: (dataPath) => snapshotOf(state, dataPath),
     fileSystem,
   });
   const entries = Array.from({ length: puts }, (_, at): Entry => {
@@ -46,14 +46,14 @@ async function survivor(puts: number, commit: number, members = ["1", "2", "3"])
 }
 
 async function append(entries: readonly Entry[], commit: number): Promise<void> {
-  const storage = new FileLogStorage({ directory: place, fileSystem });
+  const storage = new FileLogStorage({ directory: dataPath, fileSystem });
   await storage.open();
   await storage.append({ entries, hard: { term: 3, vote: null, commit } }, true);
   await storage.close();
 }
 
 const force = (): Promise<ForcedNewCluster> =>
-  forceNewCluster({ directory: place, name: "left", peerUrls: ["http://10.0.0.1:2380"], fileSystem, bumpRevision: 500 });
+  forceNewCluster({ directory: dataPath, name: "left", peerUrls: ["http://10.0.0.1:2380"], fileSystem, bumpRevision: 500 });
 
 async function open(directory: string): Promise<{ recovered: Recovered; state: StateMachine }> {
   const storage = new FileLogStorage({ directory, fileSystem });
@@ -73,10 +73,10 @@ test("all data on the disk becomes a cluster with one member, including uncommit
   expect(done).toMatchObject({ clusterIdBefore: OLD_CLUSTER, memberId: MEMBER, membersLeftBehind: 2, amnesiac: false });
   expect([done.entriesKept, done.entriesUncertain]).toEqual([5, 2]);
   expect(done.revision).toEqual({ revisionBefore: 11, revisionAfter: 511 });
-  expect(done.keptDirectory).toBe(`${place}.before-1234`);
+  expect(done.keptDirectory).toBe(`${dataPath}.before-1234`);
   expect(names()).toEqual(["data", "data.before-1234"]);
 
-  const { recovered, state } = await open(place);
+  const { recovered, state } = await open(dataPath);
   expect(recovered.identity).toMatchObject({ clusterId: done.clusterId, memberId: MEMBER });
   expect(recovered.identity!.diskId).not.toBe("9");
   expect(done.clusterId).not.toBe(OLD_CLUSTER);
@@ -98,9 +98,9 @@ test("all data on the disk becomes a cluster with one member, including uncommit
 test("a second run does nothing, since the member is the only one", async () => {
   await survivor(1, 2);
   const done = await force();
-  const before = readFileSync(join(place, "identity"), "utf8");
+  const before = readFileSync(join(dataPath, "identity"), "utf8");
   expect(await force()).toEqual({ kind: "alone", clusterId: done.clusterId });
-  expect([names(), readFileSync(join(place, "identity"), "utf8").split("\n")[1]]).toEqual([
+  expect([names(), readFileSync(join(dataPath, "identity"), "utf8").split("\n")[1]]).toEqual([
     ["data", "data.before-1234"],
     before.split("\n")[1],
   ]);
@@ -108,7 +108,7 @@ test("a second run does nothing, since the member is the only one", async () => 
 
 test("the newest configuration is used, whether committed or not", async () => {
   await survivor(0, 1, ["1"]);
-  const { recovered } = await open(place);
+  const { recovered } = await open(dataPath);
   const joint = applyChange(recovered.snapshot!.config, { add: [{ id: "2", meta: "{}", as: "voter" }] }) as Config;
   await append([{ term: 3, index: 2, kind: "config", data: encodeConfig(joint) }], 1);
   expect(await force()).toMatchObject({ kind: "made", membersLeftBehind: 1 });
@@ -117,19 +117,19 @@ test("the newest configuration is used, whether committed or not", async () => {
 test("a flag left on the command line does not remove members that were added since", async () => {
   await survivor(1, 2);
   const first = await force();
-  const { recovered } = await open(place);
+  const { recovered } = await open(dataPath);
   const grown = applyChange(recovered.snapshot!.config, { add: [{ id: "2", meta: "{}", as: "voter" }] }) as Config;
   await append([{ term: 3, index: 2, kind: "config", data: encodeConfig(grown) }], 2);
   await expect(force()).rejects.toMatchObject({ reason: "exists", message: expect.stringContaining("Start without the flag") as string });
-  expect((await open(place)).recovered.identity?.clusterId).toBe(first.clusterId);
-  renameSync(`${place}.before-1234`, join(dir, "away"));
+  expect((await open(dataPath)).recovered.identity?.clusterId).toBe(first.clusterId);
+  renameSync(`${dataPath}.before-1234`, join(dir, "away"));
   expect(await force()).toMatchObject({ kind: "made", clusterIdBefore: first.clusterId });
 });
 
 test("two remaining members become two clusters", async () => {
   const ids = new Set<string>();
   for (let n = 0; n < 3; n++) {
-    place = join(dir, `data-${n}`);
+    dataPath = join(dir, `data-${n}`);
     await survivor(1, 2);
     ids.add((await force()).clusterId);
   }
@@ -145,40 +145,41 @@ class CrashingFileSystem extends NodeFileSystem {
   }
   override rename(from: string, to: string): Promise<void> {
     // Only count renames of directories next to the data directory, not those of files by the storage.
-    if (from.startsWith(place) && !from.slice(place.length).includes("/") && this.#left-- === 0) return Promise.reject(new Error("crash"));
+    if (from.startsWith(dataPath) && !from.slice(dataPath.length).includes("/") && this.#left-- === 0)
+      return Promise.reject(new Error("crash"));
     return super.rename(from, to);
   }
 }
 
 test("after a crash before any rename, the next run produces the same state", async () => {
   for (let renames = 0; renames < 3; renames++) {
-    place = join(dir, `crash-${renames}`);
+    dataPath = join(dir, `crash-${renames}`);
     await survivor(5, 4);
-    const options = { directory: place, name: "left", peerUrls: ["http://10.0.0.1:2380"], bumpRevision: 500 };
+    const options = { directory: dataPath, name: "left", peerUrls: ["http://10.0.0.1:2380"], bumpRevision: 500 };
     await expect(forceNewCluster({ ...options, fileSystem: new CrashingFileSystem(renames) })).rejects.toThrowError("crash");
-    expect(existsSync(place)).toBe(renames < 2);
-    expect(await finishNewCluster(place, fileSystem)).toBe(renames === 2);
+    expect(existsSync(dataPath)).toBe(renames < 2);
+    expect(await finishNewCluster(dataPath, fileSystem)).toBe(renames === 2);
     const again = await forceNewCluster({ ...options, fileSystem });
     expect([renames, again.kind]).toEqual([renames, renames === 2 ? "alone" : "made"]);
-    const { state, recovered } = await open(place);
+    const { state, recovered } = await open(dataPath);
     expect([state.revision, state.keyCount(), recovered.snapshot!.config.voters]).toEqual([511, 7, [MEMBER]]);
     expect(names().filter((name) => name.startsWith(`crash-${renames}`))).toEqual([`crash-${renames}`, `crash-${renames}.before-1234`]);
-    expect(await finishNewCluster(place, fileSystem)).toBe(false);
+    expect(await finishNewCluster(dataPath, fileSystem)).toBe(false);
   }
 });
 
 test("refuses a directory without a member, without data or in use, and an existing directory from an earlier run", async () => {
   await expect(force()).rejects.toMatchObject({ reason: "nothingToRecover" });
   expect(names()).toEqual([]);
-  const empty = new FileLogStorage({ directory: place, fileSystem });
+  const empty = new FileLogStorage({ directory: dataPath, fileSystem });
   await empty.open();
   await empty.initialise({ clusterId: OLD_CLUSTER, memberId: MEMBER, diskId: "9" });
   await expect(force()).rejects.toMatchObject({ reason: "locked" });
   await empty.close();
   await expect(force()).rejects.toMatchObject({ reason: "nothingToRecover" });
-  renameSync(place, join(dir, "empty"));
+  renameSync(dataPath, join(dir, "empty"));
   await survivor(1, 2);
-  mkdirSync(`${place}.before-1234`);
+  mkdirSync(`${dataPath}.before-1234`);
   await expect(force()).rejects.toMatchObject({ reason: "exists" });
-  expect((await open(place)).recovered.identity?.clusterId).toBe(OLD_CLUSTER);
+  expect((await open(dataPath)).recovered.identity?.clusterId).toBe(OLD_CLUSTER);
 });

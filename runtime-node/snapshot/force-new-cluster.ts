@@ -73,9 +73,9 @@ export type ForcedNewCluster =
  * @returns whether there was a swap to finish
  */
 export async function finishNewCluster(directory: string, fileSystem: FileSystem): Promise<boolean> {
-  const { place, ready } = namesOf(directory);
-  if (existsSync(place) || !existsSync(ready)) return false;
-  await renameDurably(fileSystem, ready, place);
+  const { place: dataPath, ready } = namesOf(directory);
+  if (existsSync(dataPath) || !existsSync(ready)) return false;
+  await renameDurably(fileSystem, ready, dataPath);
   return true;
 }
 
@@ -86,16 +86,16 @@ export async function finishNewCluster(directory: string, fileSystem: FileSystem
  */
 export async function forceNewCluster(options: ForceNewClusterOptions): Promise<ForcedNewCluster> {
   const { fileSystem, name, peerUrls } = options;
-  const { place, part, ready } = namesOf(options.directory);
-  await finishNewCluster(place, fileSystem);
-  await refuseMountPoint(place);
-  const { recovered, identity, state } = await readMember(place, fileSystem);
+  const { place: dataPath, part, ready } = namesOf(options.directory);
+  await finishNewCluster(dataPath, fileSystem);
+  await refuseMountPoint(dataPath);
+  const { recovered, identity, state } = await readMember(dataPath, fileSystem);
   const { clusterId: clusterIdBefore, memberId } = identity;
   const config = newestConfig(recovered);
   if (config === null || isAlone(config, memberId)) return { kind: "alone", clusterId: clusterIdBefore };
 
-  await refuseSecondTime(place);
-  const keptDirectory = `${place}.before-${BigInt(clusterIdBefore).toString(16)}`;
+  await refuseSecondTime(dataPath);
+  const keptDirectory = `${dataPath}.before-${BigInt(clusterIdBefore).toString(16)}`;
   const revision = beginNewLife(state, options.bumpRevision ?? BUMP_REVISION_DEFAULT);
   const clusterId = clusterIdOf([memberId, clusterIdBefore, randomId()]);
   await removeLeftover(fileSystem, part);
@@ -105,7 +105,7 @@ export async function forceNewCluster(options: ForceNewClusterOptions): Promise<
       directory: part,
       identity: { clusterId, memberId, diskId: randomId() },
       members: [{ id: memberId, meta: { name, peerUrls, clientUrls: [] } }],
-      snapshot: (place) => snapshotOf(state, place),
+      snapshot: (dataPath) => snapshotOf(state, dataPath),
       fileSystem,
     });
     await renameDurably(fileSystem, part, ready);
@@ -113,8 +113,8 @@ export async function forceNewCluster(options: ForceNewClusterOptions): Promise<
     await rm(part, { recursive: true, force: true });
     throw error;
   }
-  await renameDurably(fileSystem, place, keptDirectory);
-  await renameDurably(fileSystem, ready, place);
+  await renameDurably(fileSystem, dataPath, keptDirectory);
+  await renameDurably(fileSystem, ready, dataPath);
 
   const { entries, hard, repairs } = recovered;
   return {
@@ -133,21 +133,21 @@ export async function forceNewCluster(options: ForceNewClusterOptions): Promise<
 }
 
 function namesOf(directory: string): { place: string; part: string; ready: string } {
-  const place = resolve(directory);
-  return { place, part: `${place}.new-cluster.part`, ready: `${place}.new-cluster` };
+  const dataPath = resolve(directory);
+  return { place: dataPath, part: `${dataPath}.new-cluster.part`, ready: `${dataPath}.new-cluster` };
 }
 
 /**
  * Refuses a second use. A flag that was left on the command line must not remove members that were added since. The directory kept by the
  * first run shows that there was one, until it is moved away.
  */
-async function refuseSecondTime(place: string): Promise<void> {
-  const kept = (await readdir(dirname(place))).find((name) => name.startsWith(`${basename(place)}.before-`));
-  if (kept === undefined) return;
+async function refuseSecondTime(dataPath: string): Promise<void> {
+  const previous = (await readdir(dirname(dataPath))).find((name) => name.startsWith(`${basename(dataPath)}.before-`));
+  if (previous === undefined) return;
   const message =
-    `--force-new-cluster was already used for ${place}, and the cluster has other members again. Start without the flag. ` +
-    `If a majority has been lost once more, move ${kept} away first`;
-  throw new QuorateError("alreadyExists", "exists", message, { directory: `${dirname(place)}/${kept}` });
+    `--force-new-cluster was already used for ${dataPath}, and the cluster has other members again. Start without the flag. ` +
+    `If a majority has been lost once more, move ${previous} away first`;
+  throw new QuorateError("alreadyExists", "exists", message, { directory: `${dirname(dataPath)}/${previous}` });
 }
 
 /** Reads all data on the disk into one state, and closes the directory. */

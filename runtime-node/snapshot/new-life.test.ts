@@ -4,7 +4,7 @@ import type { StoreCommand } from "../../core/store/command.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
 import { beginNewLife } from "./new-life.ts";
 
-test("namespaces begin a new life too: without the alarms of the old members, and with revisions that nobody has seen", () => {
+test("namespaces are also reset for the new cluster: alarms are cleared and revisions are bumped", () => {
   const state = new StateMachine({ quotaBytes: 1e9 });
   let index = 0;
   const apply = (command: StoreCommand) => state.apply({ kind: "namespace", name: "a", command, time: 0 }, { index: ++index, term: 1 });

@@ -19,7 +19,7 @@ import type { SnapshotPlace, StateWriter } from "../../core/store/snapshot/snaps
 import type { StateMachine } from "../../core/store/state-machine.ts";
 
 /** Position of the state in the new log. */
-const PLACE = { index: 1, term: 1 } as const;
+const POSITION = { index: 1, term: 1 } as const;
 
 export interface RevisionChange {
   readonly revisionBefore: number;
@@ -41,7 +41,7 @@ export function raisedRevision(revisionBefore: number, bump: number): RevisionCh
  */
 export function beginNewLife(state: StateMachine, bump: number): RevisionChange {
   const change = raisedRevision(state.revision, bump);
-  const entry = { index: state.appliedIndex, term: PLACE.term };
+  const entry = { index: state.appliedIndex, term: POSITION.term };
   for (const store of [state, ...state.namespaces().map(([, within]) => within)]) {
     for (const alarm of [...store.alarms()]) store.apply({ kind: "alarm", action: "deactivate", alarm, time: store.clockMs }, entry);
   }
@@ -50,8 +50,8 @@ export function beginNewLife(state: StateMachine, bump: number): RevisionChange 
 }
 
 /** The snapshot of a state in memory. */
-export function* snapshotOf(state: StateMachine, place: SnapshotPlace, write?: StateWriter): Generator<Uint8Array, void, void> {
-  const frozen = state.freeze(place);
+export function* snapshotOf(state: StateMachine, position: SnapshotPlace, write?: StateWriter): Generator<Uint8Array, void, void> {
+  const frozen = state.freeze(position);
   try {
     yield* frozen.chunks(write);
   } finally {
@@ -59,7 +59,7 @@ export function* snapshotOf(state: StateMachine, place: SnapshotPlace, write?: S
   }
 }
 
-/** No member waits for this log yet, and the small steps of a running one would take a third of the time. */
+/** Large writes: no member depends on this log yet, and the small steps of a running member would take a third of the time. */
 const PACE = { writeBytes: 1 << 20, syncBytes: 32 << 20 } as const;
 
 export interface NewMember {
@@ -69,7 +69,7 @@ export interface NewMember {
   /** All voters of the new cluster, including this member. */
   readonly members: readonly { readonly id: string; readonly meta: MemberMeta }[];
   /** Returns the chunks of the snapshot with which the log begins. */
-  readonly snapshot: (place: SnapshotPlace) => Iterable<Uint8Array>;
+  readonly snapshot: (position: SnapshotPlace) => Iterable<Uint8Array>;
   readonly fileSystem: FileSystem;
 }
 
@@ -82,9 +82,9 @@ export async function writeNewMember({ directory, identity, members, snapshot, f
   try {
     await storage.initialise(identity);
     // This has the format of a replica's snapshot IDs: members that were restored from one file have the same bytes under the same ID.
-    const id = `${PLACE.term}-${PLACE.index}`;
-    const writer = await storage.createSnapshot({ ...PLACE, config, configIndex: PLACE.index, size: 0, id });
-    for (const chunk of snapshot({ clusterId: identity.clusterId, ...PLACE })) if (chunk.length > 0) await writer.write(chunk);
+    const id = `${POSITION.term}-${POSITION.index}`;
+    const writer = await storage.createSnapshot({ ...POSITION, config, configIndex: POSITION.index, size: 0, id });
+    for (const chunk of snapshot({ clusterId: identity.clusterId, ...POSITION })) if (chunk.length > 0) await writer.write(chunk);
     await writer.commit();
     await storage.append({ hard, entries: [] }, true);
   } finally {

@@ -1,5 +1,5 @@
 /**
- * Opens what `quorate snapshot restore` and `status` accept: a backup of Quorate, a snapshot of etcd, and the data directory of a stopped etcd
+ * Opens the input of `quorate snapshot restore` and `status`: a Quorate backup, an etcd snapshot, or the data directory of a stopped etcd
  * member.
  */
 import { statSync } from "node:fs";
@@ -16,13 +16,13 @@ import type { SavedState } from "./saved-state.ts";
 export interface OpenOptions {
   /** For snapshots of etcd. */
   readonly hashCheck: HashCheck;
-  /** See `InputFile.open`. Undefined if only the totals are wanted, and users: a snapshot of etcd then needs no room on a disk. */
+  /** See `InputFile.open`. Undefined to read only totals and users, for which an etcd snapshot needs no temporary disk space. */
   readonly scratch?: string;
 }
 
 /**
  * Reads and verifies a saved state.
- * @param use the state can be read until this has ended
+ * @param use the state is readable until this callback completes
  * @throws QuorateError `notFound`, `notSnapshot`, and as `readBackup`; CommandError for damaged files of etcd
  */
 export async function withSavedState<T>(

@@ -1,4 +1,4 @@
-/** A restore that reads the saved state piece by piece gives the same bytes as one that has all of it in memory. */
+/** A streaming restore produces the same bytes as an in-memory one. */
 import { createHash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -27,7 +27,7 @@ import type { SavedState } from "./saved-state.ts";
 
 const LOGS = 16;
 const ENTRIES = 250;
-const PLACE = { clusterId: "7", index: 1, term: 1 };
+const POSITION = { clusterId: "7", index: 1, term: 1 };
 
 /** A state with a random history; every second one has namespaces with histories of their own. */
 function stateOf(seed: number): StateMachine {
@@ -43,7 +43,7 @@ function stateOf(seed: number): StateMachine {
     const other = others[count % 9];
     if (other === undefined) continue;
     const { time, session: _session, auth: _auth, author: _author, ...within } = other.log.next().command;
-    if (within.kind === "alarm") continue; // only the whole store has some
+    if (within.kind === "alarm") continue; // alarms are only generated for the default store
     state.apply({ kind: "namespace", name: other.name, command: within as StoreCommand, time }, { index, term });
   }
   return state;
@@ -56,20 +56,20 @@ function bytesOf(state: StateMachine, write?: StateWriter): Buffer {
   return bytes;
 }
 
-/** @param whole reads the same into memory */
+/** @param whole loads the same state into memory */
 async function expectSame(saved: SavedState, whole: () => Promise<StateMachine>, what: string): Promise<void> {
   for (const bump of [0, 1_000]) {
     const state = await whole();
     expect([saved.header.hash, saved.header.revision, saved.keyCount], what).toEqual([state.hash(), state.revision, state.keyCount()]);
     beginNewLife(state, bump);
-    const expected = Buffer.concat([...snapshotOf(state, PLACE, (source) => writeSnapshot(source, true))]);
-    const renewed = Buffer.concat([...saved.renewed(PLACE, bump)]);
+    const expected = Buffer.concat([...snapshotOf(state, POSITION, (source) => writeSnapshot(source, true))]);
+    const renewed = Buffer.concat([...saved.renewed(POSITION, bump)]);
     expect(renewed.equals(expected), `${what}, raised by ${bump}`).toBe(true);
     await new StateMachine({ quotaBytes: 1e9 }).restore(Readable.from([renewed]));
   }
 }
 
-test("of a backup", async () => {
+test("streaming restore of a backup", async () => {
   for (let seed = 1; seed <= LOGS; seed++) {
     const snapshot = bytesOf(stateOf(seed));
     const seal = new Seal(createHash("sha256"));
@@ -84,7 +84,7 @@ test("of a backup", async () => {
   }
 });
 
-test("of an etcd's snapshot", async () => {
+test("streaming restore of an etcd snapshot", async () => {
   for (let seed = 1; seed <= LOGS; seed++) {
     const database = bytesOf(stateOf(seed), writeEtcdSnapshot);
     const file = (): InputFile => InputFile.of("it", database);
@@ -107,7 +107,7 @@ test("the totals of an etcd's snapshot are the same however many keys are counte
   expect(totals.slice(1)).toEqual([totals[0], totals[0]]);
 });
 
-test("of an etcd without transactions, whatever was compacted", async () => {
+test("streaming restore of an etcd without transactions, at any compacted revision", async () => {
   const writes: readonly CommandBody[] = [
     putOf("a", "1"),
     putOf("b", "1"),
@@ -125,7 +125,7 @@ test("of an etcd without transactions, whatever was compacted", async () => {
   }
 });
 
-test("of an etcd's snapshot that is larger than what is read at once", async () => {
+test("streaming restore of an etcd snapshot larger than the read buffer", async () => {
   const state = new StateMachine({ quotaBytes: 1e9 });
   ["c", "a", "b", "a", "d"].forEach((key, at) => {
     state.apply({ ...putOf(key, `${at}`.repeat(100_000)), time: 0 }, { index: at + 1, term: 1 });
@@ -137,9 +137,9 @@ test("of an etcd's snapshot that is larger than what is read at once", async () 
   file.close();
 });
 
-test("of an etcd whose revision was raised without a compaction", async () => {
+test("streaming restore of an etcd whose revision was bumped without a compaction", async () => {
   const snapshot = gunzipSync(readFileSync(new URL("../import/fixtures/etcd-snapshot.db.gz", import.meta.url)));
-  // Without the names of the compaction, the revisions that it has deleted are missing.
+  // Without the compaction's metadata keys, the compacted revisions appear as a gap.
   const text = snapshot.toString("latin1", 0, snapshot.length - HASH_BYTES).replaceAll("finishedCompactRev", "einishedCompactRev");
   const file = (): InputFile => InputFile.of("it", Buffer.from(text.replaceAll("scheduledCompactRev", "rcheduledCompactRev"), "latin1"));
   expect(new EtcdFile(file()).compactedRevision).toBe(-1);

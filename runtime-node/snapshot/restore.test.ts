@@ -173,7 +173,7 @@ describe("refuses without leaving files behind:", () => {
   });
 });
 
-test("takes a snapshot of etcd without its checksum, or with a wrong one, only with --skip-hash-check", async () => {
+test("accepts an etcd snapshot with a missing or wrong checksum only with --skip-hash-check", async () => {
   const whole = gunzipSync(readFileSync(new URL("../import/fixtures/etcd-snapshot.db.gz", import.meta.url)));
   const wrong = Buffer.from(whole).fill(0, whole.length - 1);
   for (const [name, content, fault] of [

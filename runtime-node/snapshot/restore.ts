@@ -34,11 +34,11 @@ export interface RestoreOptions {
   readonly initialCluster: readonly NamedMember[];
   readonly token: string;
   /**
-   * Amount to add to the revision; 0 keeps revision and history. Default: `BUMP_REVISION_DEFAULT`, but 0 for the data of an etcd, which is
-   * mostly taken to move the store when nobody writes any more. etcd's own restore has the same default.
+   * Amount to add to the revision; 0 keeps revision and history. Default: `BUMP_REVISION_DEFAULT`, but 0 for etcd data, which is usually
+   * migrated after writes have stopped. etcd's own restore has the same default.
    */
   readonly bumpRevision: number | undefined;
-  /** Whether a snapshot of etcd is also taken without the hash at its end, or with a wrong one. */
+  /** Accept an etcd snapshot whose trailing hash is missing or wrong. */
   readonly skipHashCheck?: boolean | undefined;
   readonly fileSystem: FileSystem;
 }
@@ -70,7 +70,7 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
   await options.fileSystem.makeDirectory(dirname(directory));
   // The folder for temporary files is often small, and in memory.
   const opening = { hashCheck: options.skipHashCheck === true ? "skipped" : "required", scratch: dirname(directory) } as const;
-  // Reading takes as long as writing, and a start after an interruption has to see it.
+  // Created before the slow read, so that a member started after an interruption detects the unfinished restore.
   const part = partOf(directory);
   await options.fileSystem.makeDirectory(part);
   try {
@@ -102,7 +102,7 @@ async function restoreInto(directory: string, saved: SavedState, self: NamedMemb
       directory: part,
       identity: { clusterId, memberId, diskId: randomId() },
       members,
-      snapshot: (place) => saved.renewed(place, bumpRevision),
+      snapshot: (position) => saved.renewed(position, bumpRevision),
       fileSystem,
     });
     await renameDurably(fileSystem, part, directory);

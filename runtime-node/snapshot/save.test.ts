@@ -31,11 +31,11 @@ afterEach(async () => {
 });
 
 /** Starts a fake member with given responses. @returns its endpoint */
-function member(answer: (reply: ServerResponse) => void): Promise<string> {
+function member(respond: (reply: ServerResponse) => void): Promise<string> {
   server = createServer((request, reply) => {
     request.resume();
     if (request.method !== "POST" || request.url !== "/v3/maintenance/snapshot") reply.writeHead(404);
-    answer(reply);
+    respond(reply);
   });
   return new Promise((resolve) =>
     server!.listen(0, "127.0.0.1", () => resolve(`http://127.0.0.1:${(server!.address() as AddressInfo).port}`)),
@@ -95,13 +95,13 @@ describe("reports the reason and leaves no file behind after", () => {
     ["bytes that lack the end", (reply) => reply.end(messages(whole.subarray(0, -30)).join("")), /is damaged: .* at byte \d+/],
     ["more after the end", (reply) => reply.end(messages(whole).join("") + message(whole, 0)), /is damaged: .* at byte \d+/],
   ];
-  test.each(cases)("%s", async (_what, answer, told) => {
-    const endpoint = await member(answer);
+  test.each(cases)("%s", async (_what, respond, expected) => {
+    const endpoint = await member(respond);
     const error = await save(endpoint).then(
       () => new Error("it was saved"),
       (caught: unknown) => caught as Error,
     );
-    expect(error.message).toMatch(told);
+    expect(error.message).toMatch(expected);
     expect(error.message).toContain(endpoint);
     expect(readdirSync(dir)).toEqual([]);
   });
@@ -147,7 +147,7 @@ test("overwrites neither an existing file nor the temporary file of another save
   expect([readFileSync(`${file}.part`, "utf8"), existsSync(file)]).toEqual(["theirs", false]);
 });
 
-test("a large file for etcd is verified where it is saved, although there is no room for temporary files", async () => {
+test("a large file for etcd is verified in place, without space for temporary files", async () => {
   const state = new StateMachine({ quotaBytes: 1e9 });
   const put = { value: ascii("v".repeat(3_000)), lease: "0", prevKv: false, ignoreValue: false, ignoreLease: false, time: 0 };
   for (let index = 1; index <= 3_000; index++) state.apply({ kind: "put", ...put, key: ascii(`k${index}`) }, { index, term: 1 });

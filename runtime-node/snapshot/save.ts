@@ -19,11 +19,11 @@ import { type Access, downloadSnapshot } from "./snapshot-download.ts";
 export interface SaveOptions extends Access {
   readonly file: string;
   readonly fileSystem: FileSystem;
-  /** Called with the size of each written piece. */
+  /** Called with the size of each written chunk. */
   readonly onBytes?: (more: number) => void;
 }
 
-/** What was saved. The rest of the state is only in the file. */
+/** Summary of the saved state. */
 export type Saved = Pick<SavedState, "header" | "bytes" | "auth" | "isOfEtcd">;
 
 /**
@@ -54,13 +54,13 @@ export async function saveSnapshot({ file, fileSystem, onBytes = () => {}, ...ac
   }
 }
 
-async function fill(out: OpenFile, pieces: AsyncIterable<Buffer>, onBytes: (more: number) => void): Promise<void> {
+async function fill(out: OpenFile, chunks: AsyncIterable<Buffer>, onBytes: (more: number) => void): Promise<void> {
   let at = 0;
   try {
-    for await (const piece of pieces) {
-      await writeWhole(out, piece, at);
-      at += piece.length;
-      onBytes(piece.length);
+    for await (const chunk of chunks) {
+      await writeWhole(out, chunk, at);
+      at += chunk.length;
+      onBytes(chunk.length);
     }
     await out.sync();
   } finally {

@@ -8,11 +8,11 @@ import { writeSnapshot } from "../../core/store/snapshot/snapshot-writer.ts";
 import type { SnapshotHeader, SnapshotPlace } from "../../core/store/snapshot/snapshot.ts";
 import type { LeaseTable } from "../../core/store/state-storage-port.ts";
 
-/** What is known of the file itself. */
+/** Metadata of the file. */
 export interface SavedFile {
   /** Size of the file. */
   readonly bytes: number;
-  /** Differs for different files: a SHA-256 in hexadecimal digits. */
+  /** Identifies the content: a SHA-256 in hexadecimal digits. */
   readonly contentHash: string;
   readonly isOfEtcd: boolean;
 }
@@ -25,11 +25,11 @@ export interface SavedState extends SavedFile {
   /** The newest version of each key that exists, in byte order. Each is only valid until the next one. The file must still be open. */
   newest(): Iterable<ReadVersion>;
   /**
-   * The first snapshot of a new cluster with this state. It has copies of the versions whatever its rules are, because a new cluster takes
-   * the newest ones at once. Call it once; the file must still be open.
+   * The first snapshot of a new cluster with this state. Key versions are copied regardless of the state-machine version, because a new
+   * cluster adopts the latest one immediately. Call it once; the file must still be open.
    * @param bump see `renewedSnapshot`
    */
-  renewed(place: SnapshotPlace, bump: number): Iterable<Uint8Array>;
+  renewed(position: SnapshotPlace, bump: number): Iterable<Uint8Array>;
 }
 
 /** @param rows called each time that the state is read */
@@ -43,6 +43,6 @@ export function savedState(file: SavedFile, totals: SavedTotals, rows: () => Sav
     auth,
     leases: totals.leases,
     newest: () => unpacked(newestOf(rows().versions())),
-    renewed: (place, bump) => writeSnapshot(renewedSnapshot(totals, rows(), place, bump), true),
+    renewed: (position, bump) => writeSnapshot(renewedSnapshot(totals, rows(), position, bump), true),
   };
 }

@@ -15,10 +15,10 @@ import { connectionProblem } from "../cli/connection/connection-problem.ts";
 
 const SNAPSHOT = "/v3/maintenance/snapshot";
 const AUTHENTICATE = "/v3/auth/authenticate";
-/** The answer to a login when authentication is off; requests then need no token. */
-const NOT_ASKED = "etcdserver: authentication is not enabled";
+/** The login error when authentication is off; requests then need no token. */
+const AUTH_DISABLED = "etcdserver: authentication is not enabled";
 /** Time without any data after which the member is considered dead. */
-const QUIET_MS = 30_000;
+const IDLE_TIMEOUT_MS = 30_000;
 /** Maximum length of a message. A member sends blobs of about 64 to 320 KiB, which base64 makes a third longer. */
 const LINE_CHARACTERS_MAX = 16 * 1024 * 1024;
 /** Maximum length of a reply that is not a stream. */
@@ -40,7 +40,7 @@ export interface Access {
 
 /**
  * Downloads a snapshot.
- * @returns its bytes in pieces, in order; the member sends no faster than they are consumed
+ * @returns its chunks in order, with backpressure on the member
  * @throws QuorateError `snapshotFailed` with the endpoint and the reason
  */
 export async function* downloadSnapshot(access: Access): AsyncGenerator<Buffer, void, undefined> {
@@ -48,7 +48,7 @@ export async function* downloadSnapshot(access: Access): AsyncGenerator<Buffer, 
   let received = 0;
   try {
     const token = await tokenFor(access);
-    const reply = await ask(access, SNAPSHOT, "{}", token);
+    const reply = await post(access, SNAPSHOT, "{}", token);
     if (reply.statusCode !== 200) throw new Error(await refusal(reply));
     let complete = false;
     for await (const line of linesOf(reply)) {
@@ -69,20 +69,20 @@ export async function* downloadSnapshot(access: Access): AsyncGenerator<Buffer, 
 /** Gets a token for the requests. @returns undefined if none is needed @throws Error with the member's message if the login fails */
 async function tokenFor(access: Access): Promise<string | undefined> {
   if (access.login === undefined) return access.token;
-  const reply = await ask(access, AUTHENTICATE, JSON.stringify(access.login));
+  const reply = await post(access, AUTHENTICATE, JSON.stringify(access.login));
   const text = await textUpTo(reply, ERROR_CHARACTERS_MAX);
   if (reply.statusCode === 200) return (JSON.parse(text) as { token: string }).token;
-  if (text.includes(NOT_ASKED)) return undefined;
-  throw new Error(`the login with --user failed: ${told(reply, text)}`);
+  if (text.includes(AUTH_DISABLED)) return undefined;
+  throw new Error(`the login with --user failed: ${describeReply(reply, text)}`);
 }
 
-function ask({ endpoint, tls, signal, format = "quorate" }: Access, path: string, body: string, token?: string): Promise<IncomingMessage> {
+function post({ endpoint, tls, signal, format = "quorate" }: Access, path: string, body: string, token?: string): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const url = new URL(endpoint.replace(/\/+$/, "") + path);
     const options = {
       method: "POST",
       agent: false as const,
-      timeout: QUIET_MS,
+      timeout: IDLE_TIMEOUT_MS,
       headers: {
         "content-type": "application/json",
         "content-length": Buffer.byteLength(body),
@@ -93,7 +93,7 @@ function ask({ endpoint, tls, signal, format = "quorate" }: Access, path: string
     };
     const secure = url.protocol === "https:";
     const sent = secure ? requestHttps(url, { ...options, ...tls }, resolve) : requestHttp(url, options, resolve);
-    sent.on("timeout", () => sent.destroy(new Error(`no data received for ${QUIET_MS / 1000} s`)));
+    sent.on("timeout", () => sent.destroy(new Error(`no data received for ${IDLE_TIMEOUT_MS / 1000} s`)));
     sent.on("error", (error) => reject(connectionProblem(error, secure && tls?.cert !== undefined)));
     sent.end(body);
   });
@@ -103,8 +103,8 @@ async function* linesOf(reply: IncomingMessage): AsyncGenerator<string, void, un
   reply.setEncoding("latin1");
   let rest: string[] = [];
   let held = 0;
-  for await (const piece of reply as AsyncIterable<string>) {
-    const lines = piece.split("\n");
+  for await (const chunk of reply as AsyncIterable<string>) {
+    const lines = chunk.split("\n");
     const unfinished = lines.pop()!;
     for (const line of lines) {
       const whole = rest.join("") + line;
@@ -133,11 +133,11 @@ function parseMessage(line: string): { blob: Buffer; last: boolean } {
 }
 
 async function refusal(reply: IncomingMessage): Promise<string> {
-  return `the member replied ${told(reply, await textUpTo(reply, ERROR_CHARACTERS_MAX))}`;
+  return `the member replied ${describeReply(reply, await textUpTo(reply, ERROR_CHARACTERS_MAX))}`;
 }
 
 /** The status and the member's own message, if there is one. */
-function told({ statusCode }: IncomingMessage, text: string): string {
+function describeReply({ statusCode }: IncomingMessage, text: string): string {
   const [, message] = /"message":("(?:[^"\\]|\\.)*")/.exec(text) ?? [];
   return `${statusCode} ${message === undefined ? text.trim().slice(0, 500) : (JSON.parse(message) as string)}`;
 }
@@ -145,8 +145,8 @@ function told({ statusCode }: IncomingMessage, text: string): string {
 async function textUpTo(reply: IncomingMessage, charactersMax: number): Promise<string> {
   let text = "";
   reply.setEncoding("utf8");
-  for await (const piece of reply as AsyncIterable<string>) {
-    text += piece;
+  for await (const chunk of reply as AsyncIterable<string>) {
+    text += chunk;
     if (text.length > charactersMax) break;
   }
   return text;

@@ -1,4 +1,4 @@
-/** A saved state that had to be completed, by the log of its member, and so is in memory. */
+/** A saved state that is held in memory, because its member's log had to be replayed onto it. */
 import { ZERO } from "../../core/bytes/bytes.ts";
 import { readOf } from "../../core/recipes/requests.ts";
 import { writeSnapshot } from "../../core/store/snapshot/snapshot-writer.ts";
@@ -15,9 +15,9 @@ export function savedInMemory(file: SavedFile, state: StateMachine): SavedState 
     auth,
     leases,
     newest: () => state.range(readOf({ key: ZERO, end: ZERO })).kvs,
-    renewed(place, bump) {
+    renewed(position, bump) {
       beginNewLife(state, bump);
-      return snapshotOf(state, place, (source) => writeSnapshot(source, true));
+      return snapshotOf(state, position, (source) => writeSnapshot(source, true));
     },
   };
 }

@@ -1,7 +1,4 @@
-/**
- * Finds certificates and keys in files as people have them: PEM in any text encoding, between other text, indented or with the line ends of
- * another system, and DER, the same bytes without text.
- */
+/** Finds certificates and keys in DER or PEM files. PEM may have any text encoding, indentation, line endings and surrounding text. */
 import { encodingOf } from "../config/saved-text.ts";
 
 export interface PemBlock {
@@ -18,7 +15,7 @@ export function pemBlocks(content: Buffer): PemBlock[] {
   // Text outside of the blocks can be in any code page, so it is not decoded as UTF-8.
   const encoding = encodingOf(content);
   const text = encoding.startsWith("utf-16") ? new TextDecoder(encoding).decode(content) : content.toString("latin1");
-  // Files made from a variable or from JSON can have a backslash and an n in the place of each line end.
+  // Files generated from a variable or from JSON can have a literal `\n` instead of each line ending.
   return [...text.replaceAll(/\\r|\\n/g, "\n").matchAll(BLOCK)].map(([, label, body]) => {
     const lines = body!.split(/[\r\n]+/).flatMap((line) => line.trim() || []);
     // A key with a passphrase has headers, which an empty line ends.

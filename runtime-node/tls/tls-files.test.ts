@@ -48,7 +48,7 @@ describe.skipIf(!hasOpenssl())("readTlsFiles()", () => {
     expect(options.ca).toHaveLength(2);
   });
 
-  test("accepts the same files in UTF-16, with a mark, indented, in DER and and with escaped line ends", () => {
+  test("accepts the same files in UTF-16, with a BOM, indented, in DER and with escaped line endings", () => {
     const [cert, key] = [text(issued.cert), text(issued.key)];
     const forms: ((pem: string) => Buffer)[] = [
       (pem) => Buffer.from(`\ufeff${pem}`),
@@ -69,14 +69,14 @@ describe.skipIf(!hasOpenssl())("readTlsFiles()", () => {
     }
   });
 
-  test("puts the certificate of the key first, and its issuer behind it", () => {
+  test("puts the certificate of the key first, followed by its issuer", () => {
     const chain = write("chain.pem", text(authority.cert) + text(issued.cert));
     const { options, certificate } = read({ cert: chain, key: issued.key });
     expect(certificate?.subject).toBe("CN=one");
     expect(options.cert).toBe(read({ cert: write("ordered.pem", text(issued.cert) + text(authority.cert)), key: issued.key }).options.cert);
   });
 
-  test("names what is in a file in the place of a certificate or a key", () => {
+  test("reports what a file contains instead of a certificate or a key", () => {
     const swapped = { cert: issued.key, key: issued.cert };
     expect(() => read(swapped)).toThrow(
       "which contains no PEM certificate but PRIVATE KEY: are the files for certificate and key swapped?",

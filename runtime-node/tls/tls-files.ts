@@ -40,15 +40,15 @@ export interface TlsMaterial {
 export function readTlsFiles(files: TlsFiles, base: SecureContextOptions, nowMs: number): TlsMaterial {
   const options: SecureContextOptions = { ...base };
   const warnings: string[] = [];
-  let own: X509Certificate | undefined;
+  let leaf: X509Certificate | undefined;
   const found = files.cert === undefined ? [] : certificatesOf(files.cert);
   const key = files.key === undefined ? undefined : privateKey(files.key);
   if (files.cert !== undefined) {
-    own = key === undefined ? found[0]! : found.find((one) => one.checkPrivateKey(key));
-    if (own === undefined)
+    leaf = key === undefined ? found[0]! : found.find((one) => one.checkPrivateKey(key));
+    if (leaf === undefined)
       throw refusal(files.key!, `which is not the key of the certificate in --${files.cert.flag} ${quoted(files.cert.path)}`);
-    options.cert = chainOf(own, found).join("");
-    warnings.push(...ageOf(own, files.cert, nowMs));
+    options.cert = chainOf(leaf, found).join("");
+    warnings.push(...ageOf(leaf, files.cert, nowMs));
   }
   if (key !== undefined) options.key = key.export({ format: "pem", type: "pkcs8" });
   if (files.ca !== undefined) {
@@ -66,7 +66,7 @@ export function readTlsFiles(files: TlsFiles, base: SecureContextOptions, nowMs:
     const why = `TLS does not accept: ${(error as Error).message}`;
     throw blamed === undefined ? new ConfigError(why) : refusal(blamed, `which ${why}`);
   }
-  return { options, warnings, ...(own === undefined ? {} : { certificate: { subject: lineOf(own.subject), validTo: own.validTo } }) };
+  return { options, warnings, ...(leaf === undefined ? {} : { certificate: { subject: lineOf(leaf.subject), validTo: leaf.validTo } }) };
 }
 
 const quoted = (text: string): string => JSON.stringify(text);
@@ -84,11 +84,11 @@ function read(file: TlsFile): Buffer {
   }
 }
 
-/** The certificate, its issuer, the issuer of that, and so on, then all others. TLS needs this order; a file can have any. */
-function chainOf(own: X509Certificate, found: readonly X509Certificate[]): X509Certificate[] {
-  const chain = [own];
-  const others = found.filter((one) => one !== own);
-  for (let last = own; ;) {
+/** Orders certificates from the leaf up its issuer chain, then all others. TLS needs this order; a file can have any. */
+function chainOf(leaf: X509Certificate, found: readonly X509Certificate[]): X509Certificate[] {
+  const chain = [leaf];
+  const others = found.filter((one) => one !== leaf);
+  for (let last = leaf; ;) {
     const at = others.findIndex((one) => last.checkIssued(one));
     if (at < 0) return [...chain, ...others];
     chain.push((last = others.splice(at, 1)[0]!));
@@ -117,7 +117,7 @@ function privateKey(file: TlsFile): KeyObject {
   if (block === undefined && !isDer(content)) throw refusal(file, `which contains no PEM private key${insteadOf(blocks, content)}`);
   if (block !== undefined && (block.label.startsWith("ENCRYPTED") || /^Proc-Type: *4, *ENCRYPTED/m.test(block.text)))
     throw refusal(file, "which is encrypted: use a key without a passphrase, such as one that openssl pkey -in FILE -out NEW writes");
-  // DER does not name its kind.
+  // DER has no label for the key type.
   const forms =
     block === undefined ? ["PRIVATE KEY", "EC PRIVATE KEY", "RSA PRIVATE KEY"].map((label) => derAsPem(label, content)) : [block.text];
   let problem: unknown;
@@ -131,7 +131,7 @@ function privateKey(file: TlsFile): KeyObject {
   throw refusal(file, `whose private key cannot be read: ${(problem as Error).message}`);
 }
 
-/** Says what a file has in the place of what it should have, if that is known. */
+/** Describes the unexpected content of a file, if it is recognised. */
 function insteadOf(blocks: readonly PemBlock[], content: Buffer): string {
   if (content.length === 0) return ": it is empty";
   const labels = [...new Set(blocks.map(({ label }) => label))];

@@ -37,7 +37,7 @@ export async function clientTls(settings: Settings, host: TlsHost): Promise<List
   }
   const secure = listened.find(({ url }) => parseClientUrl(url).secure);
   if (secure === undefined) return undefined;
-  if (settings["auto-tls"]) files = { ...files, ...(await ownFiles(settings, host, "auto-tls", files)) };
+  if (settings["auto-tls"]) files = { ...files, ...(await selfSignedFiles(settings, host, "auto-tls", files)) };
   if (files.cert === undefined)
     throw new ConfigError(`--${secure.flag} has ${secure.url}, which requires --cert-file and --key-file, or --auto-tls`);
   const source = new TlsSource({ name: "clients", files, base: baseOf(settings), notice: host.notice, nowMs: host.nowMs });
@@ -54,7 +54,7 @@ export async function memberTls(settings: Settings, host: TlsHost): Promise<Memb
   if (secure > 0 && secure < urls.length) throw new ConfigError("--listen-peer-urls mixes http and https; use only one of them");
   const flags = { cert: "peer-cert-file", key: "peer-key-file", ca: "peer-trusted-ca-file", crl: "peer-crl-file" } as const;
   let files = filesOf(settings, flags);
-  const own = filesOf(settings, { ...flags, cert: "peer-client-cert-file", key: "peer-client-key-file" });
+  const clientFiles = filesOf(settings, { ...flags, cert: "peer-client-cert-file", key: "peer-client-key-file" });
   needAuthority(settings, files, ["peer-client-cert-auth", "peer-cert-allowed-cn", "peer-cert-allowed-hostname"], "peer-trusted-ca-file");
   if (settings["peer-cert-allowed-cn"] !== undefined && settings["peer-cert-allowed-hostname"] !== undefined) {
     throw new ConfigError("--peer-cert-allowed-cn and --peer-cert-allowed-hostname cannot be used together");
@@ -62,14 +62,14 @@ export async function memberTls(settings: Settings, host: TlsHost): Promise<Memb
   const isWanted =
     settings["peer-auto-tls"] && [...urls, ...settings["initial-advertise-peer-urls"]].some((url) => url.startsWith("https:"));
   const isSelfMade = isWanted && files.cert === undefined;
-  if (isWanted) files = { ...files, ...(await ownFiles(settings, host, "peer-auto-tls", files)) };
+  if (isWanted) files = { ...files, ...(await selfSignedFiles(settings, host, "peer-auto-tls", files)) };
   if (secure > 0 && files.cert === undefined) {
     throw new ConfigError("--listen-peer-urls is https, which requires --peer-cert-file and --peer-key-file, or --peer-auto-tls");
   }
   if (files.cert === undefined && files.ca === undefined) return undefined;
   const sourceOf = (name: string, of: TlsFiles): TlsSource =>
     new TlsSource({ name, files: of, base: baseOf(settings), notice: host.notice, nowMs: host.nowMs });
-  const client = own.cert === undefined ? undefined : sourceOf("connections to members", own);
+  const client = clientFiles.cert === undefined ? undefined : sourceOf("connections to members", clientFiles);
   return new MemberTls({ source: sourceOf("members", files), client }, settings, isSelfMade);
 }
 
@@ -96,7 +96,7 @@ function needAuthority(settings: Settings, { ca }: TlsFiles, rules: readonly Set
 }
 
 /** Directory of self-signed certificates within the data directory, as in etcd, and the addresses that they cover. */
-const OWN = {
+const SELF_SIGNED = {
   "auto-tls": {
     folder: "client",
     addresses: ["listen-client-urls", "listen-client-http-urls", "advertise-client-urls", "listen-metrics-urls"],
@@ -105,8 +105,8 @@ const OWN = {
 } as const;
 
 /** Finds or creates self-signed certificates, unless certificate files are set. */
-async function ownFiles(settings: Settings, host: TlsHost, flag: keyof typeof OWN, given: TlsFiles): Promise<TlsFiles> {
-  const { folder, addresses } = OWN[flag];
+async function selfSignedFiles(settings: Settings, host: TlsHost, flag: keyof typeof SELF_SIGNED, given: TlsFiles): Promise<TlsFiles> {
+  const { folder, addresses } = SELF_SIGNED[flag];
   if (given.cert !== undefined) {
     host.notice("warn", `--${flag} has no effect, because a certificate is set: ${given.cert.path}`);
     return {};

@@ -29,7 +29,7 @@ export class TlsSource {
   /** @throws ConfigError for an unusable file */
   constructor(options: TlsSourceOptions) {
     this.#options = options;
-    this.#seen = this.#look();
+    this.#seen = this.#fingerprint();
     this.#material = readTlsFiles(options.files, options.base, options.nowMs());
     for (const warning of this.#material.warnings) options.notice("warn", warning);
   }
@@ -42,7 +42,7 @@ export class TlsSource {
 
   /** Reloads the files if one of them has changed. */
   refresh(): void {
-    const seen = this.#look();
+    const seen = this.#fingerprint();
     if (seen === this.#seen) return;
     this.#seen = seen;
     const { files, base, name, notice, nowMs } = this.#options;
@@ -61,7 +61,7 @@ export class TlsSource {
   }
 
   /** Identifies the state of the files. It also changes if a symbolic link is switched to another file, as Kubernetes does with secrets. */
-  #look(): string {
+  #fingerprint(): string {
     const { cert, key, ca, crl } = this.#options.files;
     return [cert, key, ca, crl].map((file) => (file === undefined ? "" : stateOf(file))).join(" ");
   }

@@ -1,6 +1,6 @@
 /**
- * Signing in with a name and a password. Only a leader can issue a token. Without one, the page keeps both in memory and sends them with each
- * request of the v1 API, which a member can check alone, until there is a leader.
+ * Sign-in with name and password. Only a leader can issue a token. Until there is one, the page holds the credentials in memory and sends
+ * them with each v1 request, because a member can verify them locally.
  */
 import { decodeBase64, encodeBase64 } from "../../../core/bytes/base64.ts";
 import { EMPTY } from "../../../core/bytes/bytes.ts";
@@ -11,15 +11,15 @@ import { hasPassword, token } from "../../state.ts";
 import { usePoll } from "../poll.ts";
 
 const EVERY_MS = 3_000;
-const LOOK_MS = 2_000;
+const PROBE_MS = 2_000;
 
-/** @returns what is sent as the token @throws Error, QuorateError */
+/** @returns the token, or Basic credentials @throws Error, QuorateError */
 export async function logIn(name: string, password: string): Promise<string> {
   if (await hasLeader()) return tokenFor(name, password);
   const basic = `Basic ${encodeBase64(utf8Encode(`${name}:${password}`))}`;
   const { ok } = await fetch(`${STORE}/v1/incident?brief`, { headers: { authorization: basic } });
   if (!ok) throw new Error("Wrong user name or password.");
-  isLeaderless.value = true; // members tell the page only once it has a token
+  isLeaderless.value = true; // the status poll needs credentials, so it has not detected this yet
   return basic;
 }
 
@@ -27,10 +27,10 @@ async function tokenFor(name: string, password: string): Promise<string> {
   return (await send<{ readonly token: string }>(act("auth/authenticate", { name, password }))).token;
 }
 
-/** Members say at once if they know no leader. Whatever else happens is reported by the request for a token. */
+/** The health check reports a missing leader immediately. Other errors surface in the token request. */
 async function hasLeader(): Promise<boolean> {
   try {
-    const reply = await fetch(`${STORE}/health`, { signal: AbortSignal.timeout(LOOK_MS) });
+    const reply = await fetch(`${STORE}/health`, { signal: AbortSignal.timeout(PROBE_MS) });
     return !(await reply.text()).includes("NO LEADER");
   } catch {
     return true;

@@ -13,9 +13,9 @@ export function SignIn() {
   const submit = async (): Promise<void> => {
     const { name, password } = fields;
     try {
-      const own = fields.token.trim();
-      const fresh = own || (await logIn(name, password));
-      user.value = own === "" ? name : "";
+      const enteredToken = fields.token.trim();
+      const fresh = enteredToken || (await logIn(name, password));
+      user.value = enteredToken === "" ? name : "";
       token.value = fresh;
       signingIn.value = false;
     } catch (failure) {
@@ -38,7 +38,7 @@ export function SignIn() {
           type="password"
           hint="For example, from the Access page. Replaces user name and password."
           value={fields.token}
-          onInput={(own) => setFields({ ...fields, token: own })}
+          onInput={(enteredToken) => setFields({ ...fields, token: enteredToken })}
         />
         {error !== undefined && <Failure error={error} />}
         <div class="bar">
@@ -54,7 +54,7 @@ export function SignIn() {
 
 /** Signing out discards unsaved changes, so it asks for confirmation if there are any. */
 export function SignOut() {
-  const [isAsking, setAsking] = useState(false);
+  const [isConfirming, setConfirming] = useState(false);
   const signOut = (): void => {
     forgetDrafts();
     user.value = "";
@@ -62,15 +62,15 @@ export function SignOut() {
   };
   return (
     <>
-      <button onClick={() => (unsaved.value.length > 0 ? setAsking(true) : signOut())}>Sign out</button>
-      {isAsking && (
-        <Dialog title="Sign out?" onClose={() => setAsking(false)}>
+      <button onClick={() => (unsaved.value.length > 0 ? setConfirming(true) : signOut())}>Sign out</button>
+      {isConfirming && (
+        <Dialog title="Sign out?" onClose={() => setConfirming(false)}>
           <p>Your unsaved changes will be lost: {unsaved.value.map(([, { title }]) => title).join(", ")}.</p>
           <div class="bar">
             <button class="danger" onClick={signOut}>
               Sign out
             </button>
-            <button autofocus onClick={() => setAsking(false)}>
+            <button autofocus onClick={() => setConfirming(false)}>
               Cancel
             </button>
           </div>

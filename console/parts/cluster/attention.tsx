@@ -18,7 +18,7 @@ import { CONFIG, type Rollout, rolloutsNow, upToDate } from "../recipes/rollouts
 import { counted } from "../units.ts";
 import { type KeysAt, useKeys } from "../keys/use-keys.ts";
 
-/** Between two looks at queues and rollouts, which need a request for each name. */
+/** Polling interval for queues and rollouts, which need one request per name. */
 const PACE_MS = 5_000;
 const PREFIXES = ["/quorate/services/", "/quorate/locks/", "/quorate/rw/"];
 /** Problems shown. If there are more, they have a common cause, and a longer list would not help to find it. */
@@ -80,7 +80,7 @@ const notAll = (count: number, page: "queues" | "config"): readonly Problem[] =>
         },
       ];
 
-/** Problems in the programs that use the store, as far as they are known. */
+/** Known problems of the applications that use the store. */
 function useWork(): { readonly problems: readonly Problem[]; readonly isKnown: boolean; readonly error: unknown } {
   const keys = useKeys(PREFIXES);
   const queues = useLive({ prefix: kindPrefix("queues") }, queueStates, { paceMs: PACE_MS });

@@ -8,7 +8,7 @@ import { Choice } from "../form.tsx";
 import { type Point, lookAtMetrics } from "./member-metrics.ts";
 import { usePoll } from "../poll.ts";
 
-/** A page of metrics is the most that the console asks a member for again and again. */
+/** Metrics are the largest response that the console polls. */
 const EVERY_MS = 4_000;
 
 const perSecond = (count: number): string => `${count.toFixed(count < 10 ? 1 : 0)}/s`;

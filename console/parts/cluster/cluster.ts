@@ -1,4 +1,4 @@
-/** State of the cluster. Each member is asked separately, so that one that does not respond is noticed. */
+/** State of the cluster. Each member is polled separately, to detect unreachable ones. */
 import { errNoLeader, isQuorateError } from "../../../core/errors.ts";
 import { isTransient } from "../../../core/recipes/repeat.ts";
 import { MEMBER_LIST, addressesOf, ask, learnFrom, pageLook, send } from "../../api.ts";
@@ -9,9 +9,9 @@ import { type Polled, usePoll } from "../poll.ts";
 
 const EVERY_MS = 1_000;
 /** Time after which the page shows what is known, even if some members have not responded yet. */
-const ANSWER_MS = 700;
-/** Time after which a member counts as down, so that a slow member does not. */
-const GONE_MS = 2_500;
+const PARTIAL_RESULT_MS = 700;
+/** Timeout after which a member counts as down. Long enough for a slow member. */
+const DOWN_MS = 2_500;
 const NO_LEADER = errNoLeader().message;
 const STATUS = ask("maintenance/status");
 
@@ -39,9 +39,9 @@ export type Role = "leader" | "follower" | "learner" | "down";
 export interface MemberState {
   readonly id: string;
   readonly name: string;
-  /** As the member advertises them. */
+  /** Advertised client URLs. */
   readonly urls: readonly string[];
-  /** Those that this page uses. */
+  /** URLs that this page uses. */
   readonly asked: readonly string[];
   readonly role: Role;
   /** Also known while it is down. Learners do not count for the quorum. */
@@ -67,16 +67,16 @@ export interface ClusterState {
 
 /** State of the cluster, updated every second. */
 export function useCluster(): Polled<ClusterState> {
-  return usePoll(lookTogether, EVERY_MS);
+  return usePoll(pollShared, EVERY_MS);
 }
 
-const looks = new OneForAll<ClusterState>();
+const sharedPoll = new OneForAll<ClusterState>();
 
-async function lookTogether(signal: AbortSignal): Promise<ClusterState> {
-  const state = await looks.get(`cluster ${STORE} ${token.value}`, look, signal);
-  const answering = state.members.flatMap(({ asked, status }) => (status === undefined ? [] : [{ urls: asked, leader: status.leader }]));
-  learnFrom(answering);
-  Object.assign(pageLook, { ms: performance.now(), count: answering.length });
+async function pollShared(signal: AbortSignal): Promise<ClusterState> {
+  const state = await sharedPoll.get(`cluster ${STORE} ${token.value}`, readCluster, signal);
+  const reachable = state.members.flatMap(({ asked, status }) => (status === undefined ? [] : [{ urls: asked, leader: status.leader }]));
+  learnFrom(reachable);
+  Object.assign(pageLook, { ms: performance.now(), count: reachable.length });
   return state;
 }
 
@@ -88,7 +88,7 @@ async function readStatus(ID: string, at: string | undefined, signal: AbortSigna
   if (at === undefined || pending.has(ID)) return;
   pending.add(ID);
   try {
-    statusOf.set(ID, await send<Status>({ ...STATUS, at }, AbortSignal.any([signal, AbortSignal.timeout(GONE_MS)])));
+    statusOf.set(ID, await send<Status>({ ...STATUS, at }, AbortSignal.any([signal, AbortSignal.timeout(DOWN_MS)])));
   } catch {
     if (!signal.aborted) statusOf.delete(ID); // the member is shown as down
   } finally {
@@ -99,11 +99,11 @@ async function readStatus(ID: string, at: string | undefined, signal: AbortSigna
 /** The last member list. It is still shown during an election, when the cluster cannot return one. */
 let lastMembers: readonly MemberInfo[] = [];
 
-async function look(signal: AbortSignal): Promise<ClusterState> {
-  const waitMs = lastMembers.length === 0 ? GONE_MS : ANSWER_MS;
+async function readCluster(signal: AbortSignal): Promise<ClusterState> {
+  const waitMs = lastMembers.length === 0 ? DOWN_MS : PARTIAL_RESULT_MS;
   const soon = AbortSignal.any([signal, AbortSignal.timeout(waitMs)]);
   const listed = send<{ readonly members: readonly MemberInfo[] }>(MEMBER_LIST, soon).catch((error: unknown) => {
-    // For example, the session has expired. Members refuse to give their status then too. If there was no answer in time, others may respond.
+    // A permanent error, such as an expired session, also fails the status requests. After a timeout, other members may respond.
     if (lastMembers.length === 0 || (isQuorateError(error) && !isTransient(error))) throw error;
     return { members: lastMembers };
   });
@@ -124,11 +124,11 @@ async function look(signal: AbortSignal): Promise<ClusterState> {
       urls: member.clientURLs ?? [],
       asked: addressesOf(member, infos),
       role: roleOf(status, term),
-      // The list has a new voter as one from the start. It has no vote before it has started and caught up.
+      // The member list shows a new voter as a voter, but it cannot vote until it has started and caught up.
       isLearner: status === undefined ? member.isLearner === true || !member.name : status.isLearner === true,
       status,
       behind: status === undefined ? undefined : index - Number(status.raftIndex ?? 0),
-      // That there is no leader is shown on every page.
+      // Every page already reports a missing leader.
       problems: (status?.errors ?? []).filter((error) => alarmIn(error).length === 0 && error !== NO_LEADER),
     };
   });

@@ -1,4 +1,4 @@
-/** How many instances of each service have which status. */
+/** Instance counts by service and status. */
 import type { Instance } from "../recipes/instances.ts";
 
 export interface Health {
@@ -7,7 +7,7 @@ export interface Health {
   readonly warning: number;
 }
 
-/** Looks at each instance once, because there may be thousands of services. */
+/** Counts in a single pass, because there may be thousands of services. */
 export function healthOf(instances: readonly Pick<Instance, "service" | "status">[]): ReadonlyMap<string, Health> {
   const found = new Map<string, Health>();
   for (const { service, status } of instances) {

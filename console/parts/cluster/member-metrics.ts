@@ -1,7 +1,7 @@
 /** Load of a member, from its `/metrics`. Values are kept while the console is open, so that charts continue after a page change. */
 import { type Sample, quantileBetween, samplesIn, sumOf } from "./samples.ts";
 
-/** How long values are kept. */
+/** Retention of chart points. */
 export const KEPT_MS = 300_000;
 
 export interface Point {
@@ -17,13 +17,13 @@ export interface Point {
   readonly syncP99: number | undefined;
 }
 
-interface Look {
+interface Scrape {
   readonly atMs: number;
   readonly samples: readonly Sample[];
 }
 
 interface Seen {
-  readonly last: Look;
+  readonly last: Scrape;
   readonly points: readonly Point[];
 }
 
@@ -41,15 +41,15 @@ export async function lookAtMetrics(at: string, signal: AbortSignal): Promise<re
   if (reply === undefined) throw new Error(`The member at ${new URL(at).host} is not responding.`);
   if (reply.status === 404) throw new Error("This store has no metrics of its own. On Workers, the platform has them.");
   if (!reply.ok) throw new Error(`The member at ${new URL(at).host} returned no metrics (status ${reply.status}).`);
-  const look = { samples: samplesIn(await reply.text()), atMs: performance.now() };
+  const scrape = { samples: samplesIn(await reply.text()), atMs: performance.now() };
   const before = seen.get(at);
   const points =
-    before === undefined ? [] : [...before.points, pointOf(before.last, look)].filter(({ atMs }) => atMs > look.atMs - KEPT_MS);
-  seen.set(at, { last: look, points });
+    before === undefined ? [] : [...before.points, pointOf(before.last, scrape)].filter(({ atMs }) => atMs > scrape.atMs - KEPT_MS);
+  seen.set(at, { last: scrape, points });
   return points;
 }
 
-function pointOf(before: Look, after: Look): Point {
+function pointOf(before: Scrape, after: Scrape): Point {
   const seconds = (after.atMs - before.atMs) / 1_000;
   const rate = (name: string): number => Math.max(0, sumOf(after.samples, name) - sumOf(before.samples, name)) / seconds;
   const within = (name: string, share: number) => quantileBetween(before.samples, after.samples, name, share);

@@ -1,6 +1,6 @@
 /**
- * Backups in the browser. A file ends with the SHA-256 of all that comes before, and its size is a multiple of 512 bytes without that: see
- * docs/formats/snapshot.md. This shows whether each byte is as the member has sent it.
+ * Backups in the browser. A file is a multiple of 512 bytes followed by their SHA-256 (docs/formats/snapshot.md), which is used to verify
+ * its integrity.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { linesOf } from "../../../client/lines.ts";
@@ -56,7 +56,7 @@ export async function takeBackup(onBytes: (bytes: number) => void, signal: Abort
     whole.push(new Blob(part));
     [part, partBytes] = [[], 0];
   };
-  const kept = async function* (): AsyncGenerator<Uint8Array, void, void> {
+  const buffered = async function* (): AsyncGenerator<Uint8Array, void, void> {
     for await (const chunk of download(signal)) {
       part.push(chunk);
       if ((partBytes += chunk.length) > PART_BYTES) keep();
@@ -64,7 +64,7 @@ export async function takeBackup(onBytes: (bytes: number) => void, signal: Abort
     }
     keep();
   };
-  await checkBackup(kept(), onBytes);
+  await checkBackup(buffered(), onBytes);
   return new Blob(whole);
 }
 
@@ -74,12 +74,12 @@ interface Message {
   readonly message?: string;
 }
 
-/** Asks one member after the other until one answers. Each of them has the whole store. */
-async function fromAnyMember(ask: (at: string) => Promise<Response>): Promise<Response> {
+/** Tries the members in order until one responds. Each has the whole store. */
+async function fromAnyMember(request: (at: string) => Promise<Response>): Promise<Response> {
   let failure: unknown;
   for (const at of endpoints.value) {
     try {
-      return await ask(at);
+      return await request(at);
     } catch (error) {
       failure = error;
     }

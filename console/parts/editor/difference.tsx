@@ -54,7 +54,7 @@ interface ChangesProps {
   readonly after: EditedText;
 }
 
-/** What a save would change. To compare long texts takes so much time that it happens only on request. */
+/** Preview of a save. Long texts are slow to diff, so they are compared only on request. */
 export function Changes({ title, before, after }: ChangesProps) {
   const [compared, setCompared] = useState<EditedText | undefined>(undefined);
   const isLong = Math.max(before.length, after.length) > LONG;

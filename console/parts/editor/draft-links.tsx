@@ -9,8 +9,8 @@ export function DraftLinks() {
   return (
     <nav class="drafts" aria-label="Unsaved changes">
       <span aria-hidden="true">Unsaved changes</span>
-      {unsaved.value.map(([place, { title }]) => (
-        <Link key={place} to={place}>
+      {unsaved.value.map(([path, { title }]) => (
+        <Link key={path} to={path}>
           <Icon name="draft" />
           <Name text={title} />
         </Link>

@@ -24,14 +24,14 @@ export interface Draft {
 /** Drafts by path within the console, oldest first. If a page has several, the path ends in `#` and a name. */
 export const drafts = signal<ReadonlyMap<string, Draft>>(new Map());
 
-/** Drafts whose loss would lose changes. */
+/** Drafts with unsaved changes. */
 export const unsaved = computed(() => [...drafts.value].filter(([, { text, begun }]) => begun === undefined || !isSameText(text, begun)));
 
 /** @param draft undefined removes the draft, because it was saved or discarded */
-export function setDraft(place: string, draft: Draft | undefined): void {
+export function setDraft(path: string, draft: Draft | undefined): void {
   const next = new Map(drafts.value);
-  if (draft === undefined) next.delete(place);
-  else next.set(place, draft);
+  if (draft === undefined) next.delete(path);
+  else next.set(path, draft);
   drafts.value = next;
 }
 

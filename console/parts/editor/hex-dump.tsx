@@ -20,7 +20,7 @@ export function HexDump({ bytes }: { readonly bytes: Bytes }) {
 }
 
 function lineAt(bytes: Bytes, at: number): string {
-  const own = bytes.slice(at, at + LINE);
-  const digits = [...own].map((char) => char.charCodeAt(0).toString(16).padStart(2, "0")).join(" ");
-  return `${at.toString(16).padStart(8, "0")}  ${digits.padEnd(LINE * 3)} ${own.replace(/[^\x20-\x7e]/g, "·")}`;
+  const row = bytes.slice(at, at + LINE);
+  const digits = [...row].map((char) => char.charCodeAt(0).toString(16).padStart(2, "0")).join(" ");
+  return `${at.toString(16).padStart(8, "0")}  ${digits.padEnd(LINE * 3)} ${row.replace(/[^\x20-\x7e]/g, "·")}`;
 }

@@ -25,7 +25,7 @@ export function withBreaksOf(stored: string, edited: string): string {
   const [old, lines] = [stored.split(BREAK), edited.split("\n")];
   let same = 0;
   while (same < old.length && same < lines.length && old[same] === lines[same]) same++;
-  // Lines at the end are the same as long as they are counted from there.
+  // The common suffix is matched by counting lines from the end.
   const offset = old.length - lines.length;
   let end = lines.length;
   while (end > same && end + offset > same && old[end - 1 + offset] === lines[end - 1]) end--;

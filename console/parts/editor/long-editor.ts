@@ -73,7 +73,7 @@ export function openLongEditor(host: HTMLElement, { label, text, readOnly, onTex
       selection: { anchor, head },
       extensions: [
         EditorView.lineWrapping,
-        // The field can be focused in any case, but programs that check accessibility do not know that.
+        // The field is focusable anyway, but accessibility checkers do not detect that.
         EditorView.contentAttributes.of({ "aria-label": label, tabindex: "0" }),
         EditorView.updateListener.of(({ docChanged, state, transactions }) => {
           if (docChanged && !transactions.some((transaction) => transaction.annotation(replaced))) onText(state.doc);
@@ -87,7 +87,7 @@ export function openLongEditor(host: HTMLElement, { label, text, readOnly, onTex
       ],
     }),
   });
-  // Dialogs return the focus to the element that had it, which is the host for everything outside of it.
+  // Dialogs restore the focus to the active element, which outside the shadow tree is the host.
   host.focus = () => view.focus();
   if (selected !== undefined) {
     view.focus();

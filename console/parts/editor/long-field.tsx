@@ -17,7 +17,7 @@ export interface Opener {
  */
 export function useLongEditor(length: number, id: string): Opener | "loading" | undefined {
   const isLong = length > LONG;
-  // If the text gets long while the user edits it, they keep the text field until the editor is there.
+  // If the text grows long during editing, the text field stays until the editor has loaded.
   const [opener, setOpener] = useState<Opener | "loading" | undefined>(isLong ? "loading" : undefined);
   const isWanted = useRef(false);
   isWanted.current ||= isLong;
@@ -43,7 +43,7 @@ export function LongField({ open, selection, text, ...options }: Opener & Omit<L
   const editor = useRef<LongEditor | null>(null);
   const onText = useRef(options.onText);
   onText.current = options.onText;
-  // In layout effects, so that no letter is typed between the rendering of a text and its comparison with that of the editor.
+  // Layout effects, so that no keystroke falls between rendering a text and comparing it with the editor's.
   useLayoutEffect(() => {
     editor.current = open(host.current!, { ...options, text, selected: selection.from, onText: (next) => onText.current(next) });
     selection.from = undefined;

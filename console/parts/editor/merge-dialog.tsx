@@ -1,4 +1,4 @@
-/** A button that merges the user's edit with that of somebody else, and asks about the lines that both have changed. */
+/** A button that merges the user's edit with a concurrent one, and lets the user resolve conflicts. */
 import { useMemo, useState } from "preact/hooks";
 import { Nothing } from "../failure.tsx";
 import { type Choice, isConflict, merge, mergedText } from "./merge.ts";
@@ -6,7 +6,7 @@ import { OpenDialog } from "../open-dialog.tsx";
 import { counted } from "../units.ts";
 
 interface MergeProps {
-  /** The text that both have edited. */
+  /** The common ancestor of both edits. */
   readonly base: string;
   readonly mine: string;
   readonly theirs: string;
@@ -24,10 +24,10 @@ export function Merge(props: MergeProps) {
 const CHOICES = { mine: "Mine", theirs: "Theirs", both: "Both" } as const;
 
 function Merging({ base, mine, theirs, onMerged, close }: MergeProps & { readonly close: () => void }) {
-  const pieces = useMemo(() => merge(base, mine, theirs), [base, mine, theirs]);
+  const hunks = useMemo(() => merge(base, mine, theirs), [base, mine, theirs]);
   const [choices, setChoices] = useState<readonly (Choice | undefined)[]>([]);
-  if (pieces === undefined) return <Nothing>The versions are too different to merge. Choose one of them.</Nothing>;
-  const conflicts = pieces.filter(isConflict);
+  if (hunks === undefined) return <Nothing>The versions are too different to merge. Choose one of them.</Nothing>;
+  const conflicts = hunks.filter(isConflict);
   const isDone = conflicts.every((_, at) => choices[at] !== undefined);
   return (
     <>
@@ -70,7 +70,7 @@ function Merging({ base, mine, theirs, onMerged, close }: MergeProps & { readonl
           disabled={!isDone}
           onClick={() => {
             close();
-            onMerged(mergedText(pieces, choices as readonly Choice[]));
+            onMerged(mergedText(hunks, choices as readonly Choice[]));
           }}
         >
           Merge

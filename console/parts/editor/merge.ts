@@ -1,7 +1,4 @@
-/**
- * Merges two edits of one text, line by line: what only one of them has changed is taken over, and where both have changed the same lines
- * differently, somebody has to choose.
- */
+/** Line-based three-way merge. Lines that the two edits changed differently are conflicts for the user to resolve. */
 import { diffArrays } from "diff";
 
 /** Timeout, because very different texts take long to compare. */
@@ -10,10 +7,10 @@ const COMPARE_MS = 500;
 /** A part of the merged text. */
 export type Piece =
   | { readonly lines: readonly string[] }
-  /** Both have changed these lines. Either may be empty: the lines were deleted. */
+  /** A conflict. An empty side means that the lines were deleted. */
   | { readonly mine: readonly string[]; readonly theirs: readonly string[] };
 
-export const isConflict = (piece: Piece): piece is Extract<Piece, { readonly mine: unknown }> => "mine" in piece;
+export const isConflict = (hunk: Piece): hunk is Extract<Piece, { readonly mine: unknown }> => "mine" in hunk;
 
 /** Lines [from, to) of the original text that were replaced. */
 interface Change {
@@ -22,19 +19,19 @@ interface Change {
   readonly lines: readonly string[];
 }
 
-/** @param base the text that both have edited @returns undefined if the texts are too different */
+/** @param base the common ancestor @returns undefined if the texts are too different */
 export function merge(base: string, mine: string, theirs: string): readonly Piece[] | undefined {
   const lines = base.split("\n");
   const [own, other] = [mine, theirs].map((text) => changesOf(lines, text.split("\n")));
   if (own === undefined || other === undefined) return undefined;
-  const pieces: Piece[] = [];
+  const hunks: Piece[] = [];
   const [left, right] = [[...own], [...other]];
   let at = 0;
   while (left.length > 0 || right.length > 0) {
     const from = Math.min(left[0]?.from ?? Infinity, right[0]?.from ?? Infinity);
     const [a, b] = [[] as Change[], [] as Change[]];
     let to = from;
-    // Changes that touch each other belong together.
+    // Adjacent or overlapping changes form one hunk.
     for (let isMore = true; isMore;) {
       isMore = false;
       for (const [all, taken] of [
@@ -48,15 +45,15 @@ export function merge(base: string, mine: string, theirs: string): readonly Piec
         isMore = true;
       }
     }
-    if (from > at) pieces.push({ lines: lines.slice(at, from) });
+    if (from > at) hunks.push({ lines: lines.slice(at, from) });
     at = to;
     const [before, after] = [a, b].map((changes) => applied(lines, from, to, changes)) as [string[], string[]];
-    if (a.length === 0 || isSame(before, after)) pieces.push({ lines: after });
-    else if (b.length === 0) pieces.push({ lines: before });
-    else pieces.push({ mine: before, theirs: after });
+    if (a.length === 0 || isSame(before, after)) hunks.push({ lines: after });
+    else if (b.length === 0) hunks.push({ lines: before });
+    else hunks.push({ mine: before, theirs: after });
   }
-  if (at < lines.length) pieces.push({ lines: lines.slice(at) });
-  return pieces;
+  if (at < lines.length) hunks.push({ lines: lines.slice(at) });
+  return hunks;
 }
 
 function changesOf(base: readonly string[], edited: readonly string[]): Change[] | undefined {
@@ -90,13 +87,13 @@ function applied(lines: readonly string[], from: number, to: number, changes: re
 export type Choice = "mine" | "theirs" | "both";
 
 /** The merged text. @param choices for the conflicts, in their order */
-export function mergedText(pieces: readonly Piece[], choices: readonly Choice[]): string {
+export function mergedText(hunks: readonly Piece[], choices: readonly Choice[]): string {
   let conflict = 0;
-  return pieces
-    .flatMap((piece) => {
-      if (!isConflict(piece)) return piece.lines;
+  return hunks
+    .flatMap((hunk) => {
+      if (!isConflict(hunk)) return hunk.lines;
       const choice = choices[conflict++];
-      return choice === "both" ? [...piece.theirs, ...piece.mine] : piece[choice ?? "mine"];
+      return choice === "both" ? [...hunk.theirs, ...hunk.mine] : hunk[choice ?? "mine"];
     })
     .join("\n");
 }

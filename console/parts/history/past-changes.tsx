@@ -1,4 +1,4 @@
-/** What differs between two states of the store, who has changed it, and the way back. */
+/** The diff between two states of the store, with authors and undo. */
 import { useState } from "preact/hooks";
 import { isQuorateError } from "../../../client/client.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
@@ -28,7 +28,7 @@ interface PastChangesProps {
   readonly prefix: Bytes;
 }
 
-const changesPlace = (folder: Bytes): string => pastPlace(`changes/${placeOf(folder)}`);
+const changesPath = (folder: Bytes): string => pastPlace(`changes/${placeOf(folder)}`);
 
 export function PastChanges({ span, prefix }: PastChangesProps) {
   const [reloads, setReloads] = useState(0);
@@ -43,7 +43,7 @@ export function PastChanges({ span, prefix }: PastChangesProps) {
   return (
     <>
       <div class="bar">
-        <KeyPath name={prefix} placeFor={changesPlace} />
+        <KeyPath name={prefix} placeFor={changesPath} />
         <span class="apart">
           <AsCurl call={call} />
           {changes !== undefined && changes.length > 0 && (
@@ -86,10 +86,10 @@ export function PastChanges({ span, prefix }: PastChangesProps) {
   );
 }
 
-/** If an error means that the user may not read all of it: links to the changes of what the user may read. */
+/** After a permission error, links to the changes in the ranges that the user may read. */
 export function OwnPast({ error }: { readonly error: unknown }) {
   if (!isQuorateError(error) || error.reason !== "permissionDenied") return null;
-  return <OwnKeys placeFor={(key, isFolder) => (isFolder ? changesPlace(key) : pastPlace(`key/${placeOf(key)}`))} />;
+  return <OwnKeys placeFor={(key, isFolder) => (isFolder ? changesPath(key) : pastPlace(`key/${placeOf(key)}`))} />;
 }
 
 /** The folders with the most changes: a mistake often concerns one of them. */
@@ -106,7 +106,7 @@ function Folders({ changes, prefix }: { readonly changes: readonly Change[]; rea
     <ul class="parts" aria-label="Folders with changes">
       {most.map(([folder, count]) => (
         <li key={folder} class="mono">
-          <Link to={changesPlace(folder)}>
+          <Link to={changesPath(folder)}>
             <Name text={shown(folder.slice(prefix.length) as Bytes)} />
           </Link>
           <small>{count.toLocaleString("en")}</small>

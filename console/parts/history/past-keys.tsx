@@ -1,4 +1,4 @@
-/** Keys as they were at an earlier revision: folders, and the page of one key with who has changed it. */
+/** Keys at an earlier revision: folders, and the page of one key with the authors of its changes. */
 import { useState } from "preact/hooks";
 import { isQuorateError } from "../../../client/client.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
@@ -25,8 +25,8 @@ const HISTORY_MAX = 50;
 /** Characters of a value that are shown. */
 const SHOWN_MAX = 20_000;
 
-const folderPlace = (folder: Bytes): string => pastPlace(`keys/${placeOf(folder)}`);
-const keyPlace = (key: Bytes): string => pastPlace(`key/${placeOf(key)}`);
+const folderPath = (folder: Bytes): string => pastPlace(`keys/${placeOf(folder)}`);
+const keyPath = (key: Bytes): string => pastPlace(`key/${placeOf(key)}`);
 
 export function PastKeys({ span, prefix }: { readonly span: Span; readonly prefix: Bytes }) {
   const from = placeNow().query.get("from");
@@ -38,10 +38,10 @@ export function PastKeys({ span, prefix }: { readonly span: Span; readonly prefi
   const { value: page, error } = polled;
   return (
     <>
-      <KeyPath name={prefix} placeFor={folderPlace} />
+      <KeyPath name={prefix} placeFor={folderPath} />
       {page === undefined && insteadOf(polled, "keys")}
       {isQuorateError(error) && error.reason === "permissionDenied" && (
-        <OwnKeys placeFor={(key, isPrefix) => (isPrefix ? folderPlace(key) : keyPlace(key))} />
+        <OwnKeys placeFor={(key, isPrefix) => (isPrefix ? folderPath(key) : keyPath(key))} />
       )}
       {page?.rows.length === 0 && <Nothing>There were no keys {prefix === "" ? "then" : "with this prefix"}.</Nothing>}
       {page !== undefined && page.rows.length > 0 && (
@@ -52,7 +52,7 @@ export function PastKeys({ span, prefix }: { readonly span: Span; readonly prefi
               <tr key={key} data-past={shown(key)}>
                 <th scope="row" class="mono long">
                   <Icon name={isFolder(row) ? "folder" : "key"} />
-                  <Link to={isFolder(row) ? folderPlace(key) : keyPlace(key)}>
+                  <Link to={isFolder(row) ? folderPath(key) : keyPath(key)}>
                     <Name text={shown(key.slice(prefix.length) as Bytes) || "(empty)"} />
                   </Link>
                 </th>
@@ -64,12 +64,12 @@ export function PastKeys({ span, prefix }: { readonly span: Span; readonly prefi
       )}
       {page !== undefined && (from !== null || page.next !== null) && (
         <div class="bar">
-          <button disabled={from === null} onClick={() => goToPartBefore(folderPlace(prefix))}>
+          <button disabled={from === null} onClick={() => goToPartBefore(folderPath(prefix))}>
             Previous
           </button>
           <button
             disabled={page.next === null}
-            onClick={() => page.next !== null && goTo(`${folderPlace(prefix)}&from=${placeOf(page.next)}`, { isNextPart: true })}
+            onClick={() => page.next !== null && goTo(`${folderPath(prefix)}&from=${placeOf(page.next)}`, { isNextPart: true })}
           >
             Next
           </button>
@@ -98,7 +98,7 @@ export function PastKey({ span, name }: { readonly span: Span; readonly name: By
   if (seen === undefined) {
     return (
       <>
-        <KeyPath name={name} placeFor={folderPlace} />
+        <KeyPath name={name} placeFor={folderPath} />
         {insteadOf(polled, "the key")}
       </>
     );
@@ -108,7 +108,7 @@ export function PastKey({ span, name }: { readonly span: Span; readonly name: By
   return (
     <>
       <div class="bar">
-        <KeyPath name={name} placeFor={folderPlace} />
+        <KeyPath name={name} placeFor={folderPath} />
         <span class="apart">
           <Link to={`keys/key/${placeOf(name)}`}>Now</Link>
           <BringBack wanted={{ key: name }} since={span.from} what={inText(shown(name))} onDone={() => setReloads(reloads + 1)} />

@@ -38,9 +38,9 @@ function byNamespace(keys: readonly StoredKey[]): ReadonlyMap<string, readonly S
   const found = new Map<string, StoredKey[]>();
   for (const stored of keys) {
     const [, , , segment = ""] = stored.key.split("/");
-    const own = found.get(segment);
-    if (own === undefined) found.set(segment, [stored]);
-    else own.push(stored);
+    const group = found.get(segment);
+    if (group === undefined) found.set(segment, [stored]);
+    else group.push(stored);
   }
   return found;
 }
@@ -148,7 +148,7 @@ export function PastLocks({ span }: PastProps) {
   const polled = usePoll(load, Infinity, span.from);
   const { value } = polled;
   if (value === undefined) return <Missing polled={polled} what="locks" />;
-  const places = value.flatMap(({ kind, name, places: own }) => own.map((place) => ({ kind, name, place })));
+  const places = value.flatMap(({ kind, name, places: group }) => group.map((participant) => ({ kind, name, place: participant })));
   if (places.length === 0) return <Nothing>Nobody held a lock then, or waited for one.</Nothing>;
   return (
     <Paged items={places} what="holder or waiter" many="holders and waiters">

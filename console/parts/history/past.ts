@@ -1,4 +1,4 @@
-/** Earlier states of the store, as the pages of the time machine ask for them. */
+/** Requests for earlier states of the store, used by the time machine pages. */
 import { type BytesMessage, bytesOf } from "../../../client/v1-messages.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { type ApiCall, send } from "../../api.ts";
@@ -11,7 +11,7 @@ export interface Moment {
   readonly time?: number;
   /** When the next revision was written. Missing for the latest. */
   readonly until?: number;
-  /** Whether an earlier one was asked for, which is no longer kept. */
+  /** Whether the requested state was earlier and has been compacted. */
   readonly oldest: boolean;
   readonly oldestRevision: number;
   readonly latestRevision: number;
@@ -34,7 +34,7 @@ export interface Span {
  */
 export function pastPlace(page: string, change: Readonly<Record<string, string | undefined>> = {}): string {
   const query = new URLSearchParams(placeNow().query);
-  query.delete("from"); // the part of a long list
+  query.delete("from"); // reset the pagination
   for (const [name, value] of Object.entries(change)) {
     if (value === undefined) query.delete(name);
     else query.set(name, value);
@@ -42,7 +42,7 @@ export function pastPlace(page: string, change: Readonly<Record<string, string |
   return `past/${page}?${query}`;
 }
 
-/** Who has made a change. Only administrators are told more than the name. */
+/** The author of a change. Only administrators see more than the name. */
 export interface By {
   readonly user?: string;
   readonly token?: string;
@@ -50,7 +50,7 @@ export interface By {
   readonly requestId?: string;
 }
 
-/** One key that is not the same in two states. */
+/** A key that differs between two states. */
 export interface Change {
   readonly key: Bytes;
   readonly change: "created" | "changed" | "deleted";
@@ -84,7 +84,7 @@ export function diffCall(wanted: Wanted, { from, to }: Span, ...flags: readonly 
   return { method: "GET", path: `/v1/diff?${[queryOf(wanted), `since=${from}`, ...until, ...flags].join("&")}` };
 }
 
-/** Reads what differs between two states. @param call see `diffCall` @throws QuorateError */
+/** Reads the diff between two states. @param call see `diffCall` @throws QuorateError */
 export async function changesIn(call: ApiCall, signal: AbortSignal): Promise<readonly Change[]> {
   const { changes } = await send<DiffMessage>(call, signal);
   return changes.map(({ key, before, after, ...rest }) => ({

@@ -1,6 +1,6 @@
 /**
- * Brings keys back as they were at an earlier revision, in one transaction. The dialog first shows what that changes; if one of the keys has
- * changed since, nothing happens.
+ * Restores keys to an earlier revision in one transaction. The dialog previews the changes; the restore fails if one of the keys has
+ * changed since.
  */
 import { type BytesMessage, bytesMessage, bytesOf } from "../../../client/v1-messages.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
@@ -37,7 +37,7 @@ interface BringBackProps {
   readonly wanted: Wanted;
   /** Revision of the earlier state. */
   readonly since: number;
-  /** What is brought back, for the title. */
+  /** Description of the keys, for the title. */
   readonly what: string;
   readonly label?: string;
   readonly onDone?: () => void;

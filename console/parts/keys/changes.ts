@@ -1,7 +1,4 @@
-/**
- * Shows keys as they change: reads them, and again after a change. The watch starts at the revision that was read, so that no change is missed
- * between the two.
- */
+/** Live views of keys, which reload after each change. The watch starts at the revision that was read, so that no change is missed. */
 import { useEffect, useRef, useState } from "preact/hooks";
 import { type Bytes, ZERO, successor } from "../../../core/bytes/bytes.ts";
 import { isQuorateError } from "../../../core/errors.ts";
@@ -15,42 +12,41 @@ import { type Polled, usePoll } from "../poll.ts";
 import type { Range } from "./ranges.ts";
 
 /** Changes within this time are reported together. */
-const TOGETHER_MS = 150;
-/** Time between two reads while keys change all the time. */
+const BATCH_MS = 150;
+/** Minimum interval between reads while keys change continuously. */
 const PACE_MS = 1_000;
-const AGAIN_MS = 2_000;
+const RETRY_MS = 2_000;
 
 /** A single key, all keys with a prefix, or a range. */
 export type Watched = { readonly key: Bytes } | { readonly prefix: Bytes } | Range;
 
-/** What was read, and the revision of the store at that time. */
+/** A result with the revision at which it was read. */
 export interface Seen {
   readonly asOf: number;
 }
 
 export interface LiveOptions {
-  /** What `load` depends on, besides the keys. */
+  /** Dependencies of `load` besides the keys. */
   readonly key?: string;
-  /** Pause between two reads if nothing changes, for what also depends on the time. Default: no further read. */
+  /** Polling interval for data that also depends on the time. Default: no polling. */
   readonly everyMs?: number;
   /** Minimum time between two reads. */
   readonly paceMs?: number;
-  /** When it grows, something else has changed. */
+  /** Increment it to force a reload. */
   readonly changes?: number;
 }
 
 /**
- * The member sends one change, which is enough to know that the page is outdated, and the next one after the page has read the keys again. So
- * a page costs little, however many changes there are.
- * @param load reads what the page shows of the keys
+ * The watch closes after the first change and reopens after the reload, so the cost of a page does not depend on the write rate.
+ * @param load reads the page's data
  */
 export function useLive<T extends Seen>(keys: Watched, load: (signal: AbortSignal) => Promise<T>, options: LiveOptions = {}): Polled<T> {
   const { key = "", everyMs = Infinity, paceMs = PACE_MS, changes: more = 0 } = options;
   const [changes, setChanges] = useState(0);
-  const begun = useRef({ changes, ms: -Infinity });
+  const lastLoad = useRef({ changes, ms: -Infinity });
   const of = JSON.stringify([keys, key]);
   const timed = async (signal: AbortSignal) => {
-    const now = (begun.current = { changes: newest.current, ms: performance.now() });
+    const now = (lastLoad.current = { changes: newest.current, ms: performance.now() });
     return { read: await load(signal), changes: now.changes };
   };
   const newest = useRef(changes);
@@ -62,8 +58,8 @@ export function useLive<T extends Seen>(keys: Watched, load: (signal: AbortSigna
     let timer: ReturnType<typeof setTimeout> | undefined;
     const changed = (): void => {
       end();
-      const pauseMs = Math.max(TOGETHER_MS, begun.current.ms + paceMs - performance.now());
-      timer ??= setTimeout(() => setChanges((before) => before + 1), pauseMs);
+      const delayMs = Math.max(BATCH_MS, lastLoad.current.ms + paceMs - performance.now());
+      timer ??= setTimeout(() => setChanges((before) => before + 1), delayMs);
     };
     const end = followReadable(keys, changed, changed, value.read.asOf);
     return () => {
@@ -96,7 +92,7 @@ export function followReadable(
   return () => over.abort();
 }
 
-/** The revision of the store, for what is read afterwards from an API that does not say it. */
+/** The current revision, for a subsequent read from an API that does not report one. */
 export async function revisionNow(prefix: Bytes, signal: AbortSignal): Promise<number> {
   const { header } = await send<RangeMessage>(ask("kv/range", { ...rangeUnder(prefix), count_only: true }), signal);
   return Number(header.revision);
@@ -118,7 +114,7 @@ export function follow(
   const over = new AbortController();
   const { signal } = over;
   const range = rangeOf(keys);
-  /** Fires when other members respond than before. The one that is watched may be gone without having said so. */
+  /** Aborts when the set of reachable members changes: the watched member may have died without closing the connection. */
   let moved = new AbortController();
   const stop = endpoints.subscribe(() => moved.abort());
   const run = async (): Promise<void> => {
@@ -126,28 +122,28 @@ export function follow(
     let [hasFailed, gap] = [false, undefined as unknown];
     while (!signal.aborted) {
       moved = new AbortController();
-      const turn = AbortSignal.any([signal, moved.signal]);
+      const attempt = AbortSignal.any([signal, moved.signal]);
       try {
         if (from === undefined || hasFailed) {
-          const now = await theStore().range(readOf(range, { limit: 1, keysOnly: true }), { signal: turn, serializable: true });
+          const now = await theStore().range(readOf(range, { limit: 1, keysOnly: true }), { signal: attempt, serializable: true });
           from ??= now.revision;
         }
         hasFailed = false;
         onState(undefined);
         if (gap !== undefined) onGap(gap);
         gap = undefined;
-        for await (const batch of theStore().watch({ ...range, startRevision: from + 1, signal: turn })) {
+        for await (const batch of theStore().watch({ ...range, startRevision: from + 1, signal: attempt })) {
           onBatch(batch);
           from = batch.revision;
         }
       } catch (error) {
-        if (turn.aborted) continue;
+        if (attempt.aborted) continue;
         onState(error);
         hasFailed = true;
-        // After any other error, the watch goes on where it was.
+        // After any other error, the watch resumes from its last revision.
         if (isQuorateError(error) && error.reason === "compacted") [from, gap] = [undefined, error];
       }
-      if (!turn.aborted) await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
+      if (!attempt.aborted) await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     }
     stop();
   };

@@ -1,4 +1,4 @@
-/** Finds deleted keys by a part of their names, and brings them back. */
+/** Finds deleted keys by a part of their names, and restores them. */
 import { useState } from "preact/hooks";
 import { type BytesMessage, bytesOf } from "../../../client/v1-messages.ts";
 import { type Bytes, EMPTY, ZERO, prefixEnd, successor } from "../../../core/bytes/bytes.ts";
@@ -109,7 +109,7 @@ const callFor = (wanted: Wanted, text: string): ApiCall => ({
   path: `/v1/deletions?${queryOf(wanted)}&plain&gone${text === "" ? "" : `&contains=${encodeURIComponent(text)}`}`,
 });
 
-/** What a user with few rights may search: keys and folders. Other ranges cannot be asked for. */
+/** The keys and prefixes that a restricted user may search. The API accepts no other ranges. */
 async function readable(): Promise<readonly Wanted[]> {
   const found = (await readableUnder(EMPTY)).flatMap(({ key, end }): readonly Wanted[] => {
     if (key === ZERO && end === ZERO) return [ALL];
@@ -123,7 +123,7 @@ interface Found {
   readonly deletions: readonly Deletion[];
 }
 
-/** A key may have been deleted several times. Only the last time has the value that somebody misses. */
+/** A key may have been deleted several times. Only its last value is offered. */
 function latestOf(deletions: readonly Deletion[]): readonly (Omit<Deletion, "key"> & { readonly name: Bytes })[] {
   const found = new Map<Bytes, Deletion>();
   for (const deletion of deletions.toSorted((a, b) => b.revision - a.revision)) {

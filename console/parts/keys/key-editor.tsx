@@ -80,21 +80,21 @@ export function KeyEditor({ name }: { readonly name: Bytes }) {
   const isReadBack = saved === undefined || seen.asOf >= Number(saved.revision);
   const now: Saved = isReadBack ? { ...read, revision: kv?.mod_revision ?? "0" } : saved;
   const base = now.revision;
-  const place = `keys/key/${placeOf(name)}`;
-  const draft = isReadOnly ? undefined : drafts.value.get(place);
+  const path = `keys/key/${placeOf(name)}`;
+  const draft = isReadOnly ? undefined : drafts.value.get(path);
   const typed: Typed = draft === undefined ? now : { ...draft, form: draft.form ?? "text" };
   const { form, text } = typed;
   const isConflict = draft !== undefined && draft.base !== base;
   const write = (next: Typed, from = draft?.base ?? base): void => {
     const isAsItIs = base !== "0" && isSameText(next.text, now.text) && next.form === now.form && next.stored === now.stored;
-    setDraft(place, isAsItIs ? undefined : { ...next, title: shown(name), base: from });
+    setDraft(path, isAsItIs ? undefined : { ...next, title: shown(name), base: from });
   };
   const type = (next: EditedText): void => write({ ...typed, text: next });
   const onSaved = (revision: string): void => {
     setSaved({ ...typed, ...(form === "text" ? { stored: toStore(typed) } : {}), revision });
-    const newest = drafts.value.get(place);
+    const newest = drafts.value.get(path);
     // Edits made while the save was in progress are based on the saved revision.
-    setDraft(place, newest === undefined || newest.text === text ? undefined : { ...newest, base: revision });
+    setDraft(path, newest === undefined || newest.text === text ? undefined : { ...newest, base: revision });
   };
   return (
     <div class="editor" data-editor>
@@ -107,11 +107,11 @@ export function KeyEditor({ name }: { readonly name: Bytes }) {
         </span>
       </div>
       {error !== undefined && <Failure error={error} />}
-      <Facts kv={kv} bytes={bytes.length} />
+      <Metadata kv={kv} bytes={bytes.length} />
       {isConflict && (
         <div class="failure" role="alert">
           <span>Someone else {kv === null ? "deleted this key" : `changed this key at revision ${base}`} while you were editing.</span>
-          <button onClick={() => setDraft(place, undefined)}>Use theirs</button>
+          <button onClick={() => setDraft(path, undefined)}>Use theirs</button>
           <button onClick={() => write(typed, base)}>Keep mine</button>
           {kv !== null && form === "text" && now.form === "text" && draft.stored !== undefined && (
             <Merge
@@ -129,7 +129,7 @@ export function KeyEditor({ name }: { readonly name: Bytes }) {
         <div class="bar">
           <Save name={name} typed={typed} base={draft?.base ?? base} disabled={draft === undefined || isConflict} onSaved={onSaved} />
           {form === "text" && <FormatButton text={text} onFormatted={type} />}
-          {draft !== undefined && <button onClick={() => setDraft(place, undefined)}>Discard</button>}
+          {draft !== undefined && <button onClick={() => setDraft(path, undefined)}>Discard</button>}
         </div>
       )}
       {draft !== undefined && <Changes title="Unsaved changes" before={now.text} after={text} />}
@@ -144,7 +144,7 @@ export function KeyEditor({ name }: { readonly name: Bytes }) {
   );
 }
 
-function Facts({ kv, bytes }: { readonly kv: KeyValueMessage | null; readonly bytes: number }) {
+function Metadata({ kv, bytes }: { readonly kv: KeyValueMessage | null; readonly bytes: number }) {
   if (kv === null) return <Nothing>This key does not exist. Saving a value creates it.</Nothing>;
   return (
     <dl class="line">

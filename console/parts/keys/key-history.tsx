@@ -32,14 +32,14 @@ interface HistoryProps {
 
 export function KeyHistory({ name, newest, asOf, onRestore }: HistoryProps) {
   const [known, setKnown] = useState<Known>({ versions: [], end: "" });
-  // Of a deleted key, there is nothing else to show.
+  // A deleted key has only its history to show.
   const [wanted, setWanted] = useState(newest === null ? 1 : 0);
   useEffect(() => {
     if (wanted === 0) return;
     const over = new AbortController();
     const versions = known.versions.length > 0 || newest === null ? known.versions : [newest];
     const before = versions.length === 0 ? asOf + 1 : Number(versions.at(-1)!.mod_revision);
-    void lookBack(name, before, versions.at(-1), over.signal).then((more) => {
+    void loadEarlier(name, before, versions.at(-1), over.signal).then((more) => {
       if (!over.signal.aborted) setKnown({ versions: [...versions, ...more.versions], end: more.end });
     });
     return () => over.abort();
@@ -86,7 +86,7 @@ const inWords = ({ value = "" }: KeyValueMessage): string => textOf(bytesOf(valu
 /** @param before previous version, for the difference. undefined: not loaded */
 function Version({ kv, before }: { readonly kv: KeyValueMessage; readonly before: KeyValueMessage | undefined }) {
   const [isOpen, setOpen] = useState(false);
-  const text = useMemo(() => inWords(kv), [kv]); // the page is drawn for each letter that the user types
+  const text = useMemo(() => inWords(kv), [kv]); // the page renders on each keystroke
   const excerpt = text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)} …` : text;
   if (before === undefined) return <span class="mono">{excerpt}</span>;
   return (
@@ -101,13 +101,13 @@ function Version({ kv, before }: { readonly kv: KeyValueMessage; readonly before
  * Loads earlier versions one by one, each by reading the key at the revision before the next version.
  * @param before revision before which the versions were written @param last the version of that revision, if the key existed
  */
-async function lookBack(name: Bytes, before: number, last: KeyValueMessage | undefined, signal: AbortSignal): Promise<Known> {
+async function loadEarlier(name: Bytes, before: number, last: KeyValueMessage | undefined, signal: AbortSignal): Promise<Known> {
   const versions: KeyValueMessage[] = [];
   let [at, created] = [before - 1, last];
   let deletions: readonly number[] | undefined;
   try {
     while (versions.length < AT_A_TIME) {
-      // A first version can only follow a deletion. So can the state of a key that does not exist.
+      // Before version 1, or for a missing key, any earlier history ends with a deletion.
       if (created === undefined || created.version === "1") {
         deletions ??= await deletionsOf(name, signal);
         const deleted = deletions.find((revision) => revision <= at);

@@ -5,7 +5,7 @@ import { Link } from "../../router.tsx";
 import { Name } from "../name.tsx";
 
 interface KeyPathProps {
-  /** Of a folder or a key. The last part of a key is not a link. */
+  /** A folder or a key. The last segment of a key is not a link. */
   readonly name: Bytes;
   /** View in which the links open. */
   readonly form?: "tree" | "list" | "live";

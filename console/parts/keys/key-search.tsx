@@ -39,19 +39,19 @@ interface Search {
   readonly error?: unknown;
 }
 
-const BEGUN: Search = { found: [], looked: 0, isOver: false };
+const INITIAL: Search = { found: [], looked: 0, isOver: false };
 
 export function KeySearch({ text }: { readonly text: string }) {
   const isInValues = placeNow().query.has("values");
   const [typed, setTyped] = useState(text);
-  const [search, setSearch] = useState<Search>(BEGUN);
+  const [search, setSearch] = useState<Search>(INITIAL);
   const go = (inValues: boolean): void => goTo(`keys/search/${placeNamed(typed)}${inValues ? "?values" : ""}`);
   useEffect(() => setTyped(text), [text]); // restores the text after going back
   useEffect(() => {
     if (text === "") return;
     const over = new AbortController();
-    setSearch(BEGUN);
-    void look(text, isInValues, over.signal, setSearch);
+    setSearch(INITIAL);
+    void scan(text, isInValues, over.signal, setSearch);
     return () => over.abort();
   }, [text, isInValues]);
   return (
@@ -125,10 +125,10 @@ function finderOf(text: string): (bytes: Bytes) => number {
   return (bytes) => bytes.replace(/[A-Z]+/g, (capitals) => capitals.toLowerCase()).indexOf(wanted);
 }
 
-async function look(text: string, inValues: boolean, signal: AbortSignal, tell: (search: Search) => void): Promise<void> {
+async function scan(text: string, inValues: boolean, signal: AbortSignal, onProgress: (search: Search) => void): Promise<void> {
   const find = finderOf(text);
   const whole = rangeUnder("" as Bytes);
-  let { found, looked } = BEGUN;
+  let { found, looked } = INITIAL;
   try {
     // All pages are read at the same revision, so that no key is missed or found twice.
     for (let [key, revision, more] = [whole.key, "0", true]; more && found.length < FOUND_MAX;) {
@@ -146,10 +146,10 @@ async function look(text: string, inValues: boolean, signal: AbortSignal, tell: 
       more = reply.more === true;
       const last = kvs.at(-1);
       if (last !== undefined) key = base64Of((bytesOf(last.key) + "\0") as Bytes);
-      tell({ found, looked, isOver: false });
+      onProgress({ found, looked, isOver: false });
     }
-    tell({ found, looked, isOver: true });
+    onProgress({ found, looked, isOver: true });
   } catch (error) {
-    if (!signal.aborted) tell({ found, looked, isOver: true, error });
+    if (!signal.aborted) onProgress({ found, looked, isOver: true, error });
   }
 }

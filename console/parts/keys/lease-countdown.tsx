@@ -1,4 +1,4 @@
-/** Time until a lease expires. The page counts down by itself, and asks the cluster from time to time to notice renewals. */
+/** Time until a lease expires. The page counts down locally, and polls the cluster to detect renewals. */
 import { signal as valueSignal } from "@preact/signals";
 import { ask, isLeaderless, send } from "../../api.ts";
 import { Link } from "../../router.tsx";
@@ -33,23 +33,20 @@ export async function lifeOf(id: string, signal: AbortSignal): Promise<LeaseLife
   return { endsMs: TTL === "-1" ? undefined : performance.now() + Number(TTL) * 1_000, grantedSeconds: Number(grantedTTL), keys };
 }
 
-/** What was read last of each lease, until it is read again. */
-const lives = new Map<string, { readonly life: LeaseLife; readonly untilMs: number }>();
+/** Cached status of each lease. */
+const cache = new Map<string, { readonly life: LeaseLife; readonly untilMs: number }>();
 // The next user may not be allowed to read the same keys.
-token.subscribe(() => lives.clear());
+token.subscribe(() => cache.clear());
 
-/**
- * The same, but read again only when it matters: a lease that has most of its time left does not expire soon, and its holder has renewed it
- * by then.
- */
+/** Cached variant of `readLeaseStatus`: a lease with most of its TTL left cannot expire soon, so it need not be read again yet. */
 export async function recentLifeOf(id: string, signal: AbortSignal): Promise<LeaseLife> {
   const nowMs = performance.now();
-  const known = lives.get(id);
+  const known = cache.get(id);
   if (known !== undefined && nowMs < known.untilMs) return known.life;
   const life = await lifeOf(id, signal);
   const spareMs = (life.endsMs ?? 0) - nowMs - (life.grantedSeconds * 1_000) / 2;
-  for (const [other, { untilMs }] of lives) if (untilMs + EVERY_MS_MAX < nowMs) lives.delete(other);
-  lives.set(id, { life, untilMs: nowMs + Math.min(EVERY_MS_MAX, Math.max(EVERY_MS / 2, spareMs)) });
+  for (const [other, { untilMs }] of cache) if (untilMs + EVERY_MS_MAX < nowMs) cache.delete(other);
+  cache.set(id, { life, untilMs: nowMs + Math.min(EVERY_MS_MAX, Math.max(EVERY_MS / 2, spareMs)) });
   return life;
 }
 
@@ -67,7 +64,7 @@ export function LeaseCountdown({ id }: { readonly id: string }) {
 
 export function Life({ life: { endsMs, grantedSeconds } }: { readonly life: LeaseLife }) {
   if (endsMs === undefined) return <span class="life">expired</span>;
-  // Only a leader lets leases expire. The next one starts with at most the full time.
+  // Only a leader expires leases. The next leader restarts them with at most their full TTL.
   if (isLeaderless.value) return <span class="life">not before there is a leader</span>;
   const left = Math.max(0, Math.round((endsMs - now.value) / 1_000));
   return (

@@ -12,7 +12,7 @@ import { Name } from "../name.tsx";
 import { Table } from "../table.tsx";
 
 /** Maximum number of changes shown. */
-const KEPT = 200;
+const CHANGES_MAX = 200;
 /** Bytes of a value shown in the list. */
 const SHOWN_MAX = 160;
 
@@ -36,7 +36,7 @@ export function LiveChanges({ prefix }: { readonly prefix: Bytes }) {
       const at = new Date().toLocaleTimeString("en-GB");
       setSeen((before) => {
         last = Math.max(last, before[0]?.id ?? 0);
-        return [...events.map((event) => ({ id: ++last, at, event })).toReversed(), ...before].slice(0, KEPT);
+        return [...events.map((event) => ({ id: ++last, at, event })).toReversed(), ...before].slice(0, CHANGES_MAX);
       });
     };
     return follow(

@@ -9,8 +9,8 @@ import { ownPermissions } from "./own-ranges.ts";
 import { type Permission, permissionText } from "../auth/permission.ts";
 import { usePoll } from "../poll.ts";
 
-/** @param placeFor path of the page that shows a key, or a folder. Default: of its current state */
-export function OwnKeys({ placeFor = currentPlace }: { readonly placeFor?: (key: Bytes, isFolder: boolean) => string }) {
+/** @param placeFor path of the page for a key or folder. Default: the page of its current state */
+export function OwnKeys({ placeFor = currentPath }: { readonly placeFor?: (key: Bytes, isFolder: boolean) => string }) {
   const { value = [] } = usePoll(ownPermissions, Infinity);
   const readable = value.filter(({ permType }) => permType !== "WRITE");
   if (readable.length === 0) return null;
@@ -33,7 +33,7 @@ export function OwnKeys({ placeFor = currentPlace }: { readonly placeFor?: (key:
   );
 }
 
-const currentPlace = (key: Bytes, isFolder: boolean): string => `keys/${isFolder ? "tree" : "key"}/${placeOf(key)}`;
+const currentPath = (key: Bytes, isFolder: boolean): string => `keys/${isFolder ? "tree" : "key"}/${placeOf(key)}`;
 
 const isPrefix = ({ key = "", range_end = "" }: Permission): boolean =>
   range_end !== "" && bytesOf(range_end) === prefixEnd(bytesOf(key) as Bytes);

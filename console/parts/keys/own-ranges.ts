@@ -1,6 +1,6 @@
 /**
- * Which keys a user with few rights may read. Pages then show those instead of an error, and are offered if there are any. The server checks
- * every request by itself.
+ * The key ranges that a restricted user may read. Pages show these instead of an error, and are hidden if there are none. The server still
+ * authorises every request.
  */
 import { type Bytes, EMPTY, ZERO, prefixEnd, successor } from "../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
@@ -16,13 +16,13 @@ const ALL: Range = { key: ZERO, end: ZERO };
 /** The keys that the user may read, for each token. */
 const known = new Map<string, Promise<readonly Range[]>>();
 
-function ownRanges(): Promise<readonly Range[]> {
+function readableRanges(): Promise<readonly Range[]> {
   const of = token.value;
   let found = known.get(of);
   if (found === undefined) {
     known.clear();
     known.set(of, (found = of === "" ? Promise.resolve([ALL]) : findRanges()));
-    // The next page asks again.
+    // Failures are not cached.
     found.catch(() => void known.delete(of));
   }
   return found;
@@ -55,10 +55,14 @@ export async function ownPermissions(signal?: AbortSignal): Promise<readonly Per
   return all.flatMap(({ perm = [] }) => perm);
 }
 
-/** Where recipes keep their keys, if that differs from the name of their kind in a scoped token. */
-const PLACES: Readonly<Record<string, readonly string[]>> = { rwlocks: ["rw"], semaphores: ["sem"], config: ["config", "config-acks"] };
+/** Key prefixes of the recipes whose prefix differs from their kind in a scoped token. */
+const RECIPE_PREFIXES: Readonly<Record<string, readonly string[]>> = {
+  rwlocks: ["rw"],
+  semaphores: ["sem"],
+  config: ["config", "config-acks"],
+};
 
-/** The keys that a scoped token is for: see docs/tokens.md. A token that was narrowed several times has the least in its last part. */
+/** The key ranges of a scoped token: see docs/tokens.md. If it was narrowed several times, its last restriction is the narrowest. */
 async function scopeOf(text: string): Promise<readonly Range[]> {
   const { isScopedToken, readToken } = await import("../../../client/tokens.ts");
   if (!isScopedToken(text)) return [];
@@ -66,17 +70,19 @@ async function scopeOf(text: string): Promise<readonly Range[]> {
   return allowed.flatMap((entry) => {
     const [kind, name] = [entry.slice(0, entry.indexOf(":")), entry.slice(entry.indexOf(":") + 1, entry.lastIndexOf(":"))];
     const isWild = name.endsWith("*");
-    const own = decodeURIComponent(name.replace(/\*$/, ""));
-    if (kind === "kv") return isWild ? under(utf8Encode(own)) : rangeOf(utf8Encode(own), EMPTY);
-    return (PLACES[kind] ?? [kind]).map((at) => under(utf8Encode(`/quorate/${at}/${encodeURIComponent(own)}${isWild ? "" : "/"}`)));
+    const decoded = decodeURIComponent(name.replace(/\*$/, ""));
+    if (kind === "kv") return isWild ? under(utf8Encode(decoded)) : rangeOf(utf8Encode(decoded), EMPTY);
+    return (RECIPE_PREFIXES[kind] ?? [kind]).map((at) =>
+      under(utf8Encode(`/quorate/${at}/${encodeURIComponent(decoded)}${isWild ? "" : "/"}`)),
+    );
   });
 }
 
 const under = (prefix: Bytes): Range => ({ key: prefix || ZERO, end: prefixEnd(prefix) });
 
 /**
- * The keys with a prefix that the user may read.
- * @returns all of them if the user may read none, so that the answer to the request says so
+ * The readable ranges under a prefix.
+ * @returns the whole prefix if none is readable, so that the request fails with a permission error
  * @throws QuorateError
  */
 export async function readableUnder(prefix: Bytes): Promise<readonly [Range, ...Range[]]> {
@@ -87,8 +93,8 @@ export async function readableUnder(prefix: Bytes): Promise<readonly [Range, ...
 /** @throws QuorateError */
 export async function readableIn(prefix: Bytes): Promise<readonly Range[]> {
   const whole = under(prefix);
-  const isBefore = (a: Bytes, b: Bytes): boolean => (a === ZERO ? false : b === ZERO || a < b); // of two ends
-  const parts = (await ownRanges()).map(({ key, end }) => ({
+  const isBefore = (a: Bytes, b: Bytes): boolean => (a === ZERO ? false : b === ZERO || a < b); // compares range ends
+  const parts = (await readableRanges()).map(({ key, end }) => ({
     key: key > whole.key ? key : whole.key,
     end: isBefore(end, whole.end) ? end : whole.end,
   }));

@@ -1,15 +1,14 @@
 /** Ranges of keys. */
 import { type Bytes, EMPTY, ZERO } from "../../../core/bytes/bytes.ts";
 
-/** Keys from one on, before another. An end of one zero byte means all that follow. */
+/** The half-open range [key, end). An end of one zero byte means no upper bound. */
 export interface Range {
   readonly key: Bytes;
   readonly end: Bytes;
 }
 
 /**
- * Returns the same keys in ranges that have none in common, in order. Several roles of a user can allow the same keys, which would otherwise be
- * shown several times. Each range is a part of one that was given.
+ * Converts ranges to sorted, disjoint ones, each within an input range. A user's roles can overlap, which would otherwise show keys twice.
  */
 export function apart(ranges: readonly Range[]): readonly Range[] {
   const found: Range[] = [];

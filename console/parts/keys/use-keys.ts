@@ -10,7 +10,7 @@ import { readableUnder } from "./own-ranges.ts";
 import { type Polled, usePoll } from "../poll.ts";
 
 /** Changes within this time are shown together, also those of keys that were written together. */
-const TOGETHER_MS = 250;
+const BATCH_MS = 250;
 
 export interface StoredKey {
   readonly key: Bytes;
@@ -50,10 +50,10 @@ export function useKeys(prefixes: readonly string[]): Polled<KeysAt> {
         (batch) => {
           for (const { type, kv } of batch.events) {
             if (type === "delete") found[at]!.delete(kv.key);
-            else found[at]!.set(kv.key, keptKey(kv));
+            else found[at]!.set(kv.key, toStoredKey(kv));
           }
           revision = Math.max(revision, batch.revision);
-          timer ??= setTimeout(show, TOGETHER_MS);
+          timer ??= setTimeout(show, BATCH_MS);
         },
         () => setGaps((before) => before + 1),
         revision,
@@ -90,6 +90,6 @@ function storedKey({ key, value = "", create_revision, mod_revision, lease }: Ke
   return { key: bytesOf(key), value: bytesOf(value), created: Number(create_revision), revision: mod_revision, lease };
 }
 
-function keptKey({ key, value, createRevision, modRevision, lease }: WatchBatch["events"][number]["kv"]): StoredKey {
+function toStoredKey({ key, value, createRevision, modRevision, lease }: WatchBatch["events"][number]["kv"]): StoredKey {
   return { key, value, created: createRevision, revision: String(modRevision), lease: lease === "0" ? undefined : lease };
 }

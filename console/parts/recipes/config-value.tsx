@@ -16,18 +16,18 @@ import { Merge } from "../editor/merge-dialog.tsx";
 import { Name, inText } from "../name.tsx";
 import { toast } from "../toasts.tsx";
 
-/** Long texts are read when the user has not typed for this time, others after each letter. */
-const PAUSE_MS = 300;
+/** Long texts are parsed after this idle time, short ones on each keystroke. */
+const DEBOUNCE_MS = 300;
 
 export type Notation = "json" | "yaml";
 
-interface Place {
+interface ValueLocation {
   /** URL-encoded name of the namespace. */
   readonly path: string;
   readonly onDone: () => void;
 }
 
-interface ValueProps extends Place {
+interface ValueProps extends ValueLocation {
   readonly name: string;
   /** As JSON. undefined: the value was deleted, but there is a draft for it. */
   readonly value: string | undefined;
@@ -55,14 +55,14 @@ function useText(json: string, notation: Notation): string {
 export function ConfigValue({ path, name, value, revision, notation, onDone }: ValueProps) {
   const now = useMemo(() => (value === undefined ? "" : spacedJson(value)), [value]);
   const text = useText(now, notation);
-  const place = draftPlace(path, name);
-  const draft = readOnly.value === "yes" ? undefined : drafts.value.get(place);
-  // The user may have chosen another notation since. Lines can only be merged with those of the same one.
+  const draftId = draftPlace(path, name);
+  const draft = readOnly.value === "yes" ? undefined : drafts.value.get(draftId);
+  // The user may have switched notation since. A merge needs all texts in the same notation.
   const { begun: first = "" } = draft ?? {};
   const theirs = useText(now, first === "" ? notation : isJson(first) ? "json" : "yaml");
   const write = (next: EditedText, base = Number(draft?.base ?? revision), begun = draft?.begun ?? text): void =>
-    setDraft(place, { title: `${decodeURIComponent(path)}: ${name}`, text: next, begun, base: String(base) });
-  const close = (): void => setDraft(place, undefined);
+    setDraft(draftId, { title: `${decodeURIComponent(path)}: ${name}`, text: next, begun, base: String(base) });
+  const close = (): void => setDraft(draftId, undefined);
   const box = useKeptFocus<HTMLElement>(draft !== undefined);
   /** Revision published from here. Until it has been read back, the value shown is outdated. */
   const [published, setPublished] = useState(0);
@@ -129,7 +129,7 @@ export function ConfigValue({ path, name, value, revision, notation, onDone }: V
   );
 }
 
-interface EditorProps extends Pick<Place, "path"> {
+interface EditorProps extends Pick<ValueLocation, "path"> {
   readonly name: string;
   /** Revision that the value must still have when it is published. 0: it must not exist. */
   readonly base: number;
@@ -146,13 +146,13 @@ function Editor({ path, name, base, now, text, onText, onClose, onPublished }: E
   const [read, setRead] = useState<{ readonly of: EditedText; readonly json: string; readonly error?: unknown }>({ of: "", json: "" });
   useEffect(() => {
     let isOver = false;
-    const look = (): void =>
+    const parse = (): void =>
       void jsonOf(String(text)).then(
         (json) => void (isOver || setRead({ of: text, json })),
         (error: unknown) => void (isOver || setRead({ of: text, json: "", error })),
       );
-    const timer = text.length > LONG ? setTimeout(look, PAUSE_MS) : undefined;
-    if (timer === undefined) look();
+    const timer = text.length > LONG ? setTimeout(parse, DEBOUNCE_MS) : undefined;
+    if (timer === undefined) parse();
     return () => {
       isOver = true;
       clearTimeout(timer);
@@ -191,19 +191,19 @@ function Editor({ path, name, base, now, text, onText, onClose, onPublished }: E
   );
 }
 
-export function NewValue({ path, taken, onDone }: Place & { readonly taken: readonly string[] }) {
-  const place = draftPlace(path, "");
-  const draft = drafts.value.get(place);
+export function NewValue({ path, taken, onDone }: ValueLocation & { readonly taken: readonly string[] }) {
+  const draftId = draftPlace(path, "");
+  const draft = drafts.value.get(draftId);
   const box = useKeptFocus<HTMLElement>(draft !== undefined);
   if (readOnly.value === "yes") return null;
   const title = `${decodeURIComponent(path)}: new value`;
-  const close = (): void => setDraft(place, undefined);
+  const close = (): void => setDraft(draftId, undefined);
   if (draft === undefined) {
     return (
       <button
         ref={box as RefObject<HTMLButtonElement>}
         class="primary"
-        onClick={() => setDraft(place, { title, name: "", text: "", begun: "", base: "0" })}
+        onClick={() => setDraft(draftId, { title, name: "", text: "", begun: "", base: "0" })}
       >
         New value
       </button>
@@ -212,7 +212,7 @@ export function NewValue({ path, taken, onDone }: Place & { readonly taken: read
   const { name = "" } = draft;
   return (
     <section ref={box} class="card" aria-label="New value" data-editor>
-      <Field label="Name" mono value={name} onInput={(next) => setDraft(place, { ...draft, name: next })} />
+      <Field label="Name" mono value={name} onInput={(next) => setDraft(draftId, { ...draft, name: next })} />
       {taken.includes(name) && <Failure error={new Error(`${name} already exists.`)} />}
       <Editor
         path={path}
@@ -220,7 +220,7 @@ export function NewValue({ path, taken, onDone }: Place & { readonly taken: read
         base={0}
         now=""
         text={draft.text}
-        onText={(text) => setDraft(place, { ...draft, text })}
+        onText={(text) => setDraft(draftId, { ...draft, text })}
         onClose={close}
         onPublished={onDone}
       />

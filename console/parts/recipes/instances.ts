@@ -13,7 +13,7 @@ export interface Instance extends Pick<Registered, "id" | "status" | "checked"> 
   readonly version: string;
 }
 
-/** Of the keys that are still shown: there may be thousands, of which few change at a time. */
+/** Parse cache: there may be thousands of keys, of which few change at a time. */
 const known = new WeakMap<StoredKey, readonly Instance[]>();
 
 /** Returns an empty list for keys that are not instances, such as the note about the last instance that left. */

@@ -11,19 +11,19 @@ export const NAMES_MAX = 50;
 /** @param kind segment after `/quorate/` */
 export const namesOf = async (kind: string, signal: AbortSignal): Promise<readonly string[]> => (await namesAt(kind, signal)).names;
 
-/** The same, and the revision of the store when the first name was read. */
+/** Like `namesOf`, with the revision at which the first name was read. */
 export async function namesAt(kind: string, signal: AbortSignal): Promise<{ readonly names: readonly string[]; readonly asOf: number }> {
   const names: string[] = [];
   let asOf = 0;
   const prefix = kindPrefix(kind);
   for (const { key: first, end } of await readableUnder(prefix)) {
     for (let key = first; names.length < NAMES_MAX && key < end;) {
-      const asked = { key: base64Of(key), range_end: base64Of(end), limit: 1, keys_only: true };
-      const { header, kvs } = await send<RangeMessage>(ask("kv/range", asked), signal);
+      const request = { key: base64Of(key), range_end: base64Of(end), limit: 1, keys_only: true };
+      const { header, kvs } = await send<RangeMessage>(ask("kv/range", request), signal);
       asOf ||= Number(header.revision);
       if (kvs?.[0] === undefined) break;
       const [, , , segment = ""] = bytesOf(kvs[0].key).split("/");
-      if (!names.includes(nameIn(segment))) names.push(nameIn(segment)); // a user may read several parts of one
+      if (!names.includes(nameIn(segment))) names.push(nameIn(segment)); // several readable ranges can belong to one name
       key = prefixEnd((prefix + segment + "/") as Bytes);
     }
   }

@@ -25,8 +25,8 @@ export async function queueStates(signal: AbortSignal): Promise<{ readonly queue
   const { names, asOf } = await namesAt("queues", signal);
   const queues = await Promise.all(
     names.map(async (name) => {
-      const asked = send<QueueState>(getQueue(encodeURIComponent(name)), signal);
-      return { name, state: await asked.catch(unlessUnknown) };
+      const request = send<QueueState>(getQueue(encodeURIComponent(name)), signal);
+      return { name, state: await request.catch(unlessUnknown) };
     }),
   );
   return { queues, asOf };

@@ -11,7 +11,7 @@ export interface Rollout {
   readonly consumers: Readonly<Record<string, number>>;
 }
 
-/** Of the keys of all namespaces, and of those of `config-acks`, which say what consumers use. */
+/** Prefix of all namespaces and of `config-acks`, which records the revision that each consumer uses. */
 export const CONFIG = utf8Encode("/quorate/config");
 
 /** @param path after `/v1/config/` */

@@ -1,6 +1,6 @@
 /**
  * Chooses a healthy member if there are several endpoints. A member that is down would delay a command until its timeout, and one without a
- * leader cannot answer. So the status of all members is requested at once, and the command continues with the first healthy one.
+ * leader cannot serve it. So all members are probed concurrently, and the command uses the first healthy one.
  */
 import type { Fetch } from "../../../client/http-store.ts";
 
@@ -14,29 +14,29 @@ const STATUS = "/v3/maintenance/status";
  */
 export function fetchWhoAnswers(fetch: Fetch, urls: readonly string[], waitMs: number): Fetch {
   const well = new Set<string>();
-  const asked = new Map<string, Promise<void>>();
-  const look = async (url: string): Promise<void> => {
+  const probes = new Map<string, Promise<void>>();
+  const checkStatus = async (url: string): Promise<void> => {
     try {
       const reply = await fetch(url + STATUS, { method: "POST", body: "{}", signal: AbortSignal.timeout(waitMs) });
       const text = await reply.text();
-      // A member that refuses the status request may still answer the command.
+      // A member that refuses the status request may still serve the command.
       if (reply.ok && ((JSON.parse(text) as { leader?: string }).leader ?? "0") === "0") throw new Error("it has no leader");
       well.add(url);
     } finally {
-      asked.delete(url);
+      probes.delete(url);
     }
   };
-  const ask = (url: string): Promise<void> => {
-    const answer = asked.get(url) ?? look(url);
-    asked.set(url, answer);
+  const probe = (url: string): Promise<void> => {
+    const answer = probes.get(url) ?? checkStatus(url);
+    probes.set(url, answer);
     return answer;
   };
   let first: Promise<void> | undefined;
   return async (url, init) => {
-    await (first ??= Promise.any(urls.map(ask)).catch(() => {}));
+    await (first ??= Promise.any(urls.map(probe)).catch(() => {}));
     const member = urls.find((one) => url.startsWith(`${one}/`));
     if (well.size === 0 || member === undefined || well.has(member)) return fetch(url, init);
-    ask(member).catch(() => {}); // it may be healthy by the next request
+    probe(member).catch(() => {}); // it may be healthy by the next request
     throw Object.assign(new Error("it has not responded yet"), { code: "ECONNREFUSED" });
   };
 }

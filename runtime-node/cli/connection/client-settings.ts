@@ -111,7 +111,7 @@ export function readClientSettings(
   const text = (name: Name): string | undefined => {
     const { variable, flags: flag } = ROWS[name] as SettingRow;
     const given = flags[name];
-    // A file of variables that was saved on Windows leaves a carriage return at the end of each value.
+    // An env file saved on Windows leaves a carriage return at the end of each value.
     const written = variable === undefined ? undefined : environment[variable]?.replace(/[\r\n]+$/, "");
     const set = written === undefined || name === "password" ? written : withoutQuotes(written); // a password may have quotes
     const value = given ?? (set === "" ? undefined : set) ?? context[name];
@@ -168,12 +168,12 @@ const isAddress = (endpoint: string, secure: boolean): boolean =>
   isSocketEndpoint(endpoint) || (URL.canParse(urlOf(endpoint, secure)) && !/^(?!https?:)[a-z]+:\/\//i.test(endpoint));
 
 /** Whether endpoints without a scheme use https: if there are any TLS settings. */
-export function isSecure(said: {
+export function isSecure(settings: {
   readonly cacert?: string | undefined;
   readonly cert?: string | undefined;
   readonly insecureSkipTlsVerify: boolean;
 }): boolean {
-  return said.cacert !== undefined || said.cert !== undefined || said.insecureSkipTlsVerify;
+  return settings.cacert !== undefined || settings.cert !== undefined || settings.insecureSkipTlsVerify;
 }
 
 /**

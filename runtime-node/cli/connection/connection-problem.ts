@@ -27,14 +27,14 @@ const HUNG_UP = /socket hang up|disconnected before secure TLS/;
  * @returns the same error, or a clearer one with it as its cause
  */
 export function connectionProblem(error: Error, withCertificate: boolean): Error {
-  const said = `${(error as NodeJS.ErrnoException).code} ${error.message}`;
-  const wordsOf = (problems: typeof UNSENT): string | undefined => problems.find(([pattern]) => pattern.test(said))?.[1];
+  const description = `${(error as NodeJS.ErrnoException).code} ${error.message}`;
+  const wordsOf = (problems: typeof UNSENT): string | undefined => problems.find(([pattern]) => pattern.test(description))?.[1];
   const unsent = wordsOf(UNSENT);
   // This code tells the client that nothing was sent.
   if (unsent !== undefined) return Object.assign(new Error(unsent, { cause: error }), { code: "ECONNREFUSED" });
   const refused = wordsOf(REFUSED);
   if (refused !== undefined) return new Error(refused, { cause: error });
   // Node's servers close the connection without a reason if they do not trust a certificate.
-  if (!withCertificate || !HUNG_UP.test(said)) return error;
+  if (!withCertificate || !HUNG_UP.test(description)) return error;
   return new Error("the server closed the connection; if it does not trust the certificate in --cert, its log says so", { cause: error });
 }

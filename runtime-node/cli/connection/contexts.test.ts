@@ -15,14 +15,14 @@ test("readContexts() accepts a file that Notepad has saved, and names a broken o
   expect(() => readContexts(environment)).toThrow(`cannot read the contexts in ${path}: `);
 });
 
-test("a context is used from any directory, and only if somebody has added it", () => {
+test("a context works from any directory, and exists only if it was added", () => {
   const environment = { XDG_CONFIG_HOME: tempDir("contexts") };
   writeContexts(environment, { contexts: { a: asStored({ endpoints: "b:1", cacert: "ca.pem" }) } });
   expect(contextValues("a", environment)).toEqual({ endpoints: "b:1", cacert: resolve("ca.pem") });
   expect(() => contextValues("constructor", environment)).toThrow('unknown context "constructor"; existing contexts: a');
 });
 
-test("readClientSettings() ignores the carriage returns and quotes that a file of variables leaves in them", () => {
+test("readClientSettings() ignores carriage returns and quotes from an env file", () => {
   const quoted = { QUORATE_ENDPOINTS: '"HTTP://a:1"', QUORATE_USER: "'ann'", QUORATE_PASSWORD: '"secret"' };
   expect(readClientSettings({}, quoted)).toMatchObject({ login: { name: "ann", password: '"secret"' }, endpoints: ["HTTP://a:1"] });
   const variables = { QUORATE_USER: "ann:secret \r", QUORATE_ENDPOINTS: "a:1\r", QUORATE_TOKEN: "\r" };

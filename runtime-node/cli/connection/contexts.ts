@@ -33,7 +33,7 @@ export function readContexts(environment: Environment): Contexts {
   const path = contextsFile(environment);
   try {
     const found = JSON.parse(readFileSync(path, "utf8").replace(/^\ufeff/, "")) as Partial<Contexts> | null;
-    // Without a prototype, so that there is no context named `constructor` unless somebody adds it.
+    // No prototype, so that `constructor` is not mistaken for a context.
     return { ...found, contexts: Object.assign(Object.create(null) as Record<string, ContextValues>, found?.contexts) };
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return { contexts: {} };
@@ -41,7 +41,7 @@ export function readContexts(environment: Environment): Contexts {
   }
 }
 
-/** The settings as they mean the same in every directory: with absolute paths of files. */
+/** Makes file paths absolute, so that the settings work from any directory. */
 export function asStored(values: ContextValues): ContextValues {
   const isPath = (name: string): boolean => name === "cacert" || name === "cert" || name === "key";
   return Object.fromEntries(

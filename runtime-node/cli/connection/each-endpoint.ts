@@ -27,13 +27,13 @@ export function askEach<T>(
 ): Promise<Asked<T>[]> {
   return Promise.all(
     endpoints.map(async (endpoint): Promise<Asked<T>> => {
-      const begunMs = performance.now();
+      const startMs = performance.now();
       try {
         const reply = await cluster.callAt<T>(endpoint, path, message, { repeatable: true, signal });
-        return { endpoint, reply, tookMs: performance.now() - begunMs };
+        return { endpoint, reply, tookMs: performance.now() - startMs };
       } catch (error) {
         if (!isQuorateError(error) && !(signal?.aborted === true && error instanceof Error)) throw error;
-        return { endpoint, error: error.message, tookMs: performance.now() - begunMs };
+        return { endpoint, error: error.message, tookMs: performance.now() - startMs };
       }
     }),
   );

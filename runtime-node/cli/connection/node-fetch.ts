@@ -1,7 +1,7 @@
 /**
- * `fetch` on Node's own HTTP client, for two reasons. The built-in `fetch` would need another library for custom certificates and for
- * connections that end with the command. And loading it, as also the classes `Response` and `Headers`, takes as long as the rest of a short
- * command, so the replies are plain objects with only what `client/http-store.ts` and the commands read.
+ * `fetch` on top of `node:http`. The built-in `fetch` would need another library for custom certificates and for closing connections on
+ * exit. Also, loading it (or `Response` and `Headers`) doubles the run time of a short command, so responses are plain objects with only
+ * the members that `client/http-store.ts` and the commands use.
  */
 import type { Agent as HttpAgent, ClientRequest, IncomingMessage, RequestOptions } from "node:http";
 import type { Agent as HttpsAgent, AgentOptions } from "node:https";
@@ -36,15 +36,17 @@ export function nodeFetch(tls: AgentOptions): NodeFetch {
     const shared = (secureAgent ??= new TlsAgent({ ...tls, keepAlive: true }));
     return (url, options, answered) => request(url, { ...options, agent: shared }, answered);
   };
-  const fetch = async (asked: string, { method = "GET", headers = {}, body, signal }: RequestInit): Promise<Reply> => {
-    const { url, ...at } = placeOf(asked);
+  const fetch = async (requested: string, { method = "GET", headers = {}, body, signal }: RequestInit): Promise<Reply> => {
+    const { url, ...at } = placeOf(requested);
     const secure = url.startsWith("https:");
     const send = secure ? await secureSender() : sendPlain;
     return new Promise((resolve, reject) => {
       const options = { ...at, method, headers: headers as Record<string, string>, ...(signal ? { signal } : {}) };
       const sent = send(url, options, (reply) => resolve(replyOf(reply)));
       sent.on("error", (error) =>
-        reject(signal?.aborted === true ? (signal.reason as Error) : told(connectionProblem(error, secure && tls.cert !== undefined))),
+        reject(
+          signal?.aborted === true ? (signal.reason as Error) : withMessage(connectionProblem(error, secure && tls.cert !== undefined)),
+        ),
       );
       sent.end(body as string | undefined);
     });
@@ -76,7 +78,7 @@ function replyOf(reply: IncomingMessage): Reply {
 }
 
 /** After several addresses failed, Node's error has no message of its own. */
-function told(error: Error): Error {
+function withMessage(error: Error): Error {
   if (!(error instanceof AggregateError) || error.message !== "") return error;
   const errors = error.errors as Error[];
   return new AggregateError(errors, errors.map(({ message }) => message).join("; "));

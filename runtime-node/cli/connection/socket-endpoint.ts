@@ -1,6 +1,6 @@
 /**
- * Endpoints that are Unix sockets: `unix://PATH` and `unixs://PATH`. The client library knows only URLs of HTTP, so that the path of the file
- * takes the place of a host in them, which `nodeFetch` reads again.
+ * Unix socket endpoints: `unix://PATH` and `unixs://PATH`. The client library accepts only HTTP URLs, so the socket path is encoded as a
+ * host name, which `nodeFetch` decodes.
  */
 
 const ENDPOINT = /^unix(s?):\/\/([^?#]+)$/s;
@@ -10,13 +10,13 @@ const HOST = /^(https?:\/\/)([0-9a-f]+)\.socket\.invalid(?=\/|$)/;
 /** Whether an endpoint is a Unix socket. */
 export const isSocketEndpoint = (endpoint: string): boolean => ENDPOINT.test(endpoint);
 
-/** The URL that stands for an endpoint; undefined if it is no Unix socket. */
+/** Encodes a Unix socket endpoint as an HTTP URL; undefined for other endpoints. */
 export function urlOfSocket(endpoint: string): string | undefined {
   const [, tls, path] = ENDPOINT.exec(endpoint) ?? [];
   return path === undefined ? undefined : `http${tls}://${Buffer.from(path).toString("hex")}.socket.invalid`;
 }
 
-/** Where to send a request. @param url may have a host that stands for a socket */
+/** The destination of a request. @param url its host may encode a socket path */
 export function placeOf(url: string): { readonly url: string; readonly socketPath?: string } {
   const [whole = "", scheme, path] = HOST.exec(url) ?? [];
   if (path === undefined) return { url };

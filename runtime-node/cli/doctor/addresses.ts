@@ -12,17 +12,17 @@ const LISTENERS = ["listen-client-urls", "listen-peer-urls", "listen-metrics-url
 /** Checks each address on which a member with these settings would listen. */
 export async function ownAddresses(settings: Settings): Promise<Finding[]> {
   const wanted = LISTENERS.flatMap((flag) =>
-    // The file of a Unix socket is free for whoever may write there.
+    // Unix sockets need only write permission, not a free port.
     (settings[flag] ?? []).filter((url) => !url.startsWith("unix")).map((url) => ({ flag, ...hostAndPort(url) })),
   );
   // Several settings may have the same address.
   const distinct = new Map(wanted.map((one) => [`${one.host}:${one.port}`, one]));
-  return Promise.all([...distinct].map(([address, { flag, host, port }]) => ownAddress(address, flag, host, port)));
+  return Promise.all([...distinct].map(([address, { flag, host, port }]) => checkAddress(address, flag, host, port)));
 }
 
-async function ownAddress(address: string, flag: string, host: string, port: number): Promise<Finding> {
+async function checkAddress(address: string, flag: string, host: string, port: number): Promise<Finding> {
   const what = `address ${address}`;
-  const code = await whyNotListened(host, port);
+  const code = await listenError(host, port);
   if (code === undefined) return { what, state: "ok", found: "free" };
   const other = `choose another one with --${flag}`;
   if (code === "EADDRNOTAVAIL") return { what, state: "bad", found: `not an address of this machine: ${other}` };
@@ -40,7 +40,7 @@ async function ownAddress(address: string, flag: string, host: string, port: num
 }
 
 /** Tries to listen on an address. @returns the code of the system's error; undefined if it works */
-function whyNotListened(host: string, port: number): Promise<string | undefined> {
+function listenError(host: string, port: number): Promise<string | undefined> {
   return new Promise((resolve) => {
     const server = createServer();
     server.once("error", (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message));

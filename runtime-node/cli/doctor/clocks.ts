@@ -5,10 +5,10 @@
 import type { Cluster } from "../commands/cluster/cluster.ts";
 import type { Finding } from "./finding.ts";
 
-/** Difference from which etcd's members log warnings about each other. */
+/** Clock skew at which etcd logs a warning. */
 const DIFFERENCE_MS_MAX = 1_000;
 /** Number of requests. The fastest reply is the most accurate; the first request also opens the connection. */
-const ASKED = 4;
+const SAMPLES = 4;
 
 const ADVICE =
   "Synchronise them with NTP (chrony, systemd-timesyncd). Tokens, certificates, schedules and expiry dates depend on these clocks; leases and locks do not";
@@ -47,16 +47,16 @@ function differenceOf({ fromMs, toMs }: Ahead): string {
 /** Each reply gives a lower and an upper bound; the tightest ones are kept. */
 async function aheadOf(cluster: Cluster, endpoint: string): Promise<Ahead | undefined> {
   let [fromMs, toMs] = [-Infinity, Infinity];
-  for (let n = 0; n < ASKED; n++) {
-    const askedMs = Date.now();
+  for (let n = 0; n < SAMPLES; n++) {
+    const sentMs = Date.now();
     const { headers } = await cluster.headAt(endpoint, "/v1/openapi.json").catch(() => ({ headers: new Headers() }));
     const answeredMs = Date.now();
     const exact = Number(headers.get("quorate-time") ?? Number.NaN);
     // etcd only reports whole seconds.
-    const [saidMs, widthMs] = Number.isNaN(exact) ? [Date.parse(headers.get("date") ?? ""), 1_000] : [exact, 1];
-    if (Number.isNaN(saidMs)) return undefined;
-    fromMs = Math.max(fromMs, saidMs - answeredMs);
-    toMs = Math.min(toMs, saidMs + widthMs - askedMs);
+    const [reportedMs, widthMs] = Number.isNaN(exact) ? [Date.parse(headers.get("date") ?? ""), 1_000] : [exact, 1];
+    if (Number.isNaN(reportedMs)) return undefined;
+    fromMs = Math.max(fromMs, reportedMs - answeredMs);
+    toMs = Math.min(toMs, reportedMs + widthMs - sentMs);
   }
   return { fromMs, toMs };
 }

@@ -83,11 +83,11 @@ export class Mirror {
     );
     if (back !== undefined) throw refused("the source is a mirror of the destination, so changes would circulate forever");
     if (last !== null || overwrite) return;
-    const there = (await this.dest.all(this.destRange, signal)).filter(({ key }) => !key.startsWith(RECORDS));
-    if (there.length > 0) {
-      const first = JSON.stringify(there[0]!.key);
+    const existing = (await this.dest.all(this.destRange, signal)).filter(({ key }) => !key.startsWith(RECORDS));
+    if (existing.length > 0) {
+      const first = JSON.stringify(existing[0]!.key);
       throw refused(
-        `the destination already has ${there.length} keys, the first is ${first}. Use --overwrite to replace them, and to delete those that the source does not have`,
+        `the destination already has ${existing.length} keys, the first is ${first}. Use --overwrite to replace them, and to delete those that the source does not have`,
       );
     }
   }
@@ -113,14 +113,14 @@ export class Mirror {
     await this.#write([], "copying", revision, signal);
     for await (const { kvs, range } of this.source.pages(this.sourceRange, revision, signal)) {
       const wanted = new Map(kvs.filter(({ key }) => !key.startsWith(RECORDS)).map((kv) => [this.destKey(kv.key), kv]));
-      const there = new Map((await this.dest.all(this.#mapped(range), signal)).map((kv) => [kv.key, kv]));
+      const existing = new Map((await this.dest.all(this.#mapped(range), signal)).map((kv) => [kv.key, kv]));
       const steps: Step[] = [];
       for (const [key, kv] of wanted)
-        if (!isSame(kv, there.get(key))) steps.push({ operations: [putting(key, kv)], bytes: sizeOf(kv), revision });
-      for (const key of there.keys()) {
+        if (!isSame(kv, existing.get(key))) steps.push({ operations: [putting(key, kv)], bytes: sizeOf(kv), revision });
+      for (const key of existing.keys()) {
         if (!wanted.has(key) && !key.startsWith(RECORDS)) steps.push({ operations: [deleteOp(oneKey(key))], bytes: key.length, revision });
       }
-      for (const part of together(steps)) await this.#write(part.operations, "copying", revision, signal);
+      for (const part of batchSteps(steps)) await this.#write(part.operations, "copying", revision, signal);
     }
     await this.#write([], "following", revision, signal);
   }
@@ -130,26 +130,26 @@ export class Mirror {
     const stop = (): void => over.abort();
     signal.addEventListener("abort", stop);
     if (signal.aborted) stop();
-    const heard: WatchEvent[] = [];
+    const received: WatchEvent[] = [];
     let wake = (): void => {};
     let isOver = false;
-    const hear = async (): Promise<void> => {
+    const receive = async (): Promise<void> => {
       const watching = { ...this.sourceRange, startRevision: revision + 1, signal: over.signal };
       for await (const { events } of this.source.context.store.watch(watching)) {
-        heard.push(...events);
+        received.push(...events);
         wake();
-        while (heard.length > WAITING_MAX && !over.signal.aborted) await this.source.context.host.sleep(10, over.signal);
+        while (received.length > WAITING_MAX && !over.signal.aborted) await this.source.context.host.sleep(10, over.signal);
       }
     };
-    const hearing = hear().finally(() => ((isOver = true), wake()));
-    hearing.catch(() => {}); // awaited below
+    const receiving = receive().finally(() => ((isOver = true), wake()));
+    receiving.catch(() => {}); // awaited below
     try {
       for (;;) {
-        for (const part of together(stepsOf(heard.splice(0), (kv) => this.destKey(kv.key)))) {
+        for (const part of batchSteps(stepsOf(received.splice(0), (kv) => this.destKey(kv.key)))) {
           await this.#write(part.operations, "following", part.revision, signal);
         }
-        if (heard.length > 0) continue;
-        if (isOver) return await hearing;
+        if (received.length > 0) continue;
+        if (isOver) return await receiving;
         await new Promise<void>((resolve) => (wake = resolve));
       }
     } finally {
@@ -191,8 +191,10 @@ function rangeUnder(prefix: string): KeyRange {
 }
 
 /** Only the v1 API returns content types. */
-export function isSame(wanted: KeyValue, there: KeyValue | undefined): boolean {
-  return there !== undefined && there.value === wanted.value && there.contentType === wanted.contentType && there.lease === NO_LEASE;
+export function isSame(wanted: KeyValue, existing: KeyValue | undefined): boolean {
+  return (
+    existing !== undefined && existing.value === wanted.value && existing.contentType === wanted.contentType && existing.lease === NO_LEASE
+  );
 }
 
 function putting(key: Bytes, { value, contentType }: KeyValue): Operation {
@@ -200,7 +202,7 @@ function putting(key: Bytes, { value, contentType }: KeyValue): Operation {
   return contentType === undefined ? put : ({ ...put, contentType } as Operation);
 }
 
-/** What a key adds to a transaction. */
+/** Bytes that a key adds to a transaction. */
 export const sizeOf = ({ key, value }: KeyValue): number => key.length + value.length;
 
 /** Groups events by revision. */
@@ -221,7 +223,7 @@ function stepsOf(events: readonly WatchEvent[], keyOf: (kv: KeyValue) => Bytes):
  * Combines steps into as few transactions as possible, without splitting a step that fits into one. The parts of a larger step, except for
  * the last, record the previous revision: if the mirror stops in between, it repeats them, which changes nothing.
  */
-function together(steps: readonly Step[]): Step[] {
+function batchSteps(steps: readonly Step[]): Step[] {
   const parts: Step[] = [];
   let keys = new Set<string>();
   for (const step of steps.flatMap(cut)) {

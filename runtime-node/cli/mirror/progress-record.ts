@@ -63,19 +63,19 @@ export class ProgressRecord {
     const count = (this.#last?.count ?? 0) + 1;
     const written: MirrorRecord = { ...next, writer: this.#writer, count };
     const value = utf8Encode(JSON.stringify(written));
-    const look = rangeOp(oneKey(this.#key));
-    const request = txnOf([modifiedAt(this.#key, this.#seen)], [...operations, putOp(this.#key, value)], [look]);
+    const readOp = rangeOp(oneKey(this.#key));
+    const request = txnOf([modifiedAt(this.#key, this.#seen)], [...operations, putOp(this.#key, value)], [readOp]);
     const result = await this.#side
       .untilAnswered(() => store.txn(request, { signal }), signal)
       .catch((error: unknown) => {
         throw isReason(error, "requestTooLarge") ? errTooLarge(operations) : error;
       });
-    const [there] = foundAt(result, 0);
+    const [stored] = foundAt(result, 0);
     // An earlier attempt may have succeeded without a response.
-    const isDone = result.succeeded || there?.value === value;
+    const isDone = result.succeeded || stored?.value === value;
     if (!isDone)
       throw new CommandError("another mirror writes to this destination, or its progress record was deleted: see --status", EXIT.failed);
-    this.#seen = result.succeeded ? result.revision : there!.modRevision;
+    this.#seen = result.succeeded ? result.revision : stored!.modRevision;
     this.#last = written;
     return result.revision;
   }

@@ -55,8 +55,8 @@ export class Side {
    * Retries a request without a time limit, since members restart and leaders change.
    * @throws the signal's reason, or an error that is not temporary
    */
-  untilAnswered<T>(act: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-    return repeat(this.context, act, { signal, until: Infinity });
+  untilAnswered<T>(request: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+    return repeat(this.context, request, { signal, until: Infinity });
   }
 
   read(request: RangeRequest, signal: AbortSignal | undefined): Promise<RangeResult & AsOf> {
@@ -96,8 +96,8 @@ export class Side {
   }
 
   /**
-   * Ends all alarms CORRUPT: `freeze` raises one in the name of the member that it asked, which can be another one each time. If the states
-   * of members really differ, they raise it again within a minute.
+   * Disarms all CORRUPT alarms, because each `freeze` may have raised one for a different member. If the members' states really differ,
+   * they raise it again within a minute.
    */
   async thaw(): Promise<void> {
     const { alarms = [] } = await this.#alarm<AlarmList>("GET", "0");
@@ -133,7 +133,7 @@ export interface Page {
 /** Reads the store's ID. The first mirror creates it. */
 async function identityOf(context: Side["context"]): Promise<string | null> {
   const made = Buffer.from(context.host.randomBytes(12)).toString("hex");
-  const look = rangeOp(oneKey(IDENTITY));
+  const readOp = rangeOp(oneKey(IDENTITY));
   const found = async (request: TxnRequest): Promise<string | undefined> => {
     const result = await repeat(context, () => context.store.txn(request));
     return result.succeeded && request.compare.length > 0 ? made : foundAt(result, 0)[0]?.value;
@@ -141,7 +141,7 @@ async function identityOf(context: Side["context"]): Promise<string | null> {
   try {
     // Reading comes first, because it also works on a frozen or read-only store.
     return (
-      (await found(txnOf([], [look]))) ?? (await found(txnOf([createdAt(IDENTITY, 0)], [putOp(IDENTITY, ascii(made))], [look]))) ?? null
+      (await found(txnOf([], [readOp]))) ?? (await found(txnOf([createdAt(IDENTITY, 0)], [putOp(IDENTITY, ascii(made))], [readOp]))) ?? null
     );
   } catch (error) {
     if (isQuorateError(error) && (error.code === "permissionDenied" || error.reason === "corrupt")) return null;

@@ -19,7 +19,7 @@ export interface Table {
   readonly rows: readonly (readonly string[])[];
 }
 
-/** An answer in the output formats that the command defines. */
+/** A result in the output formats that the command defines. */
 export interface Shown {
   readonly simple: () => Bytes | string;
   /** The message as in the JSON gateway. */

@@ -1,4 +1,4 @@
-/** Which kind of file it is, and with that how values are written in it. */
+/** File types, which determine how values are escaped. */
 import { resolve } from "node:path";
 import { CommandError, EXIT } from "../exit-codes.ts";
 import { type Insert, intoText } from "./inserted.ts";
@@ -27,14 +27,14 @@ const KINDS: Readonly<Record<string, FileKind>> = {
 export const KIND_NAMES = Object.keys(KINDS);
 
 /**
- * Finds the kind of a file.
- * @param said the kind that the user has named. Default: the name of the file tells it
+ * Detects the type of a file.
+ * @param explicit the type given by the user. Default: inferred from the file name
  * @throws CommandError
  */
-export function insertFor(file: string, said: string | undefined): Insert {
-  if (said !== undefined && !Object.hasOwn(KINDS, said))
-    throw new CommandError(`--as is ${JSON.stringify(said)}; expected one of ${KIND_NAMES.join(", ")}`, EXIT.usage);
-  const found = said === undefined ? Object.values(KINDS).find(({ path }) => path.test(resolve(file))) : KINDS[said];
+export function insertFor(file: string, explicit: string | undefined): Insert {
+  if (explicit !== undefined && !Object.hasOwn(KINDS, explicit))
+    throw new CommandError(`--as is ${JSON.stringify(explicit)}; expected one of ${KIND_NAMES.join(", ")}`, EXIT.usage);
+  const found = explicit === undefined ? Object.values(KINDS).find(({ path }) => path.test(resolve(file))) : KINDS[explicit];
   if (found !== undefined) return found.insert;
   throw new CommandError(
     `${file}: the name does not tell how to write values in it. Add --as with one of ${KIND_NAMES.join(", ")}`,

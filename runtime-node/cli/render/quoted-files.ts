@@ -1,28 +1,28 @@
-/** Values in files whose words can have quotes around them: those of nginx, HAProxy and shells, variables (.env), and TOML. */
+/** Escaping for formats with quoted words: nginx, HAProxy, shell, .env and TOML. */
 import { BEGIN, END, type Insert, Refusal, plainOnly, textOf } from "./inserted.ts";
 
-interface Place {
-  /** The quote around it, `#` in a comment, or nothing. */
+interface QuotingContext {
+  /** The enclosing quote, `#` in a comment, or empty. */
   readonly inside: "" | '"' | "'" | "#";
-  /** The word before it, as far as it is written. */
+  /** The part of the current word before the value. */
   readonly word: string;
-  /** The character behind it; empty at the end of the file. */
+  /** The character after the value; empty at the end of the file. */
   readonly next: string;
   /** Whether `unclear` has not occurred yet. */
   readonly isClear: boolean;
 }
 
 interface Language {
-  /** What separates words. */
+  /** Word separators. */
   readonly between: RegExp;
   /** These begin a quote or a comment only where a word begins. Elsewhere they are ordinary characters. */
   readonly onlyFirst: string;
   /** Quotes in which a backslash has a meaning. */
   readonly escapes: string;
-  /** After this, it is not known which quotes are around a place. */
+  /** After a match, the quoting context can no longer be determined. */
   readonly unclear?: RegExp;
-  /** Writes a value that is not in a comment. @throws Refusal */
-  write(value: unknown, place: Place): string;
+  /** Escapes a value outside comments. @throws UnsafeValueError */
+  write(value: unknown, context: QuotingContext): string;
 }
 
 function inserter({ between, onlyFirst, escapes, unclear, write }: Language): Insert {
@@ -30,14 +30,14 @@ function inserter({ between, onlyFirst, escapes, unclear, write }: Language): In
     const clearUntil = unclear === undefined ? -1 : text.search(unclear);
     let written = "";
     let word = 0;
-    let inside: Place["inside"] = "";
+    let inside: QuotingContext["inside"] = "";
     for (let at = 0; at < text.length; at++) {
       const char = text[at]!;
       if (char === BEGIN) {
         const end = text.indexOf(END, at);
         const value = values[Number(text.slice(at + 1, end))];
-        const place = { inside, word: written.slice(word), next: text.charAt(end + 1), isClear: clearUntil < 0 || at < clearUntil };
-        written += inside === "#" ? inComment(value) : write(value, place);
+        const context = { inside, word: written.slice(word), next: text.charAt(end + 1), isClear: clearUntil < 0 || at < clearUntil };
+        written += inside === "#" ? inComment(value) : write(value, context);
         at = end;
         continue;
       }
@@ -70,8 +70,8 @@ function refuse(value: unknown, text: string, characters: RegExp, why: string): 
   if (characters.test(text)) throw new Refusal(value, why);
 }
 
-/** Proxies copy quoted text to where a line has a meaning: into headers, and into requests of health checks. */
-function refuseLines(value: unknown, text: string): void {
+/** Proxies copy quoted text into headers and health check requests, where a line break would allow injection. */
+function refuseLineBreaks(value: unknown, text: string): void {
   refuse(value, text, /\0/, "has a zero byte");
   refuse(value, text, /[\r\n]/, "has a line break, which could begin another header");
 }
@@ -83,7 +83,7 @@ export const intoNginx: Insert = inserter({
   write(value, { inside, word }) {
     const text = textOf(value);
     refuse(value, text, /\$/, "has a dollar sign, which begins a variable of nginx even in quotes");
-    refuseLines(value, text);
+    refuseLineBreaks(value, text);
     if (/^["']?$/.test(word)) refuse(value, text, /^~/, "begins with ~, which makes it a regular expression");
     return inside === "" ? plainOnly(value, "nginx needs quotes for") : withBackslashes(text, /[\\"']/g);
   },
@@ -96,7 +96,7 @@ export const intoHaproxy: Insert = inserter({
   write(value, { inside, word }) {
     const text = textOf(value);
     refuse(value, text, /%/, "has a percent sign, which begins a variable of HAProxy even in quotes");
-    refuseLines(value, text);
+    refuseLineBreaks(value, text);
     if (word === "") refuse(value, text, /^-/, "begins with -, which makes it an option");
     if (word.includes("(")) {
       refuse(value, text, /,/, "has a comma, which begins another argument");

@@ -8,7 +8,7 @@ import { replaceFile } from "./replace-file.ts";
 
 const folder = tempDir("replace-file");
 
-test("a link stays one, and its file gets the content", async () => {
+test("a symbolic link is preserved, and its target gets the content", async () => {
   const [file, link] = [join(folder, "file"), join(folder, "link")];
   writeFileSync(file, "old");
   symlinkSync(file, link);

@@ -1,4 +1,4 @@
-/** Replaces a file as a whole, so that programs see the old content or the new one, and never a part. */
+/** Replaces a file atomically. */
 import { randomUUID } from "node:crypto";
 import { type FileHandle, open, realpath, rename, rm, stat, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
@@ -9,9 +9,9 @@ const unlessAbsent = (error: NodeJS.ErrnoException): undefined => {
 };
 
 /**
- * Writes a file. An existing one keeps its owner, group and mode, and a symbolic link stays one. So does a device or a pipe, such as /dev/stdout,
- * which gets the content.
- * @param mode of a new file. Default: what the process gives to new files
+ * Writes a file, preserving its owner, group and mode. Symbolic links are followed. A device or pipe, such as /dev/stdout, is written to
+ * directly.
+ * @param mode of a new file. Default: according to the umask
  */
 export async function replaceFile(path: string, content: string, mode = 0o666): Promise<void> {
   const former = await stat(path).catch(unlessAbsent);
@@ -37,7 +37,7 @@ export async function replaceFile(path: string, content: string, mode = 0o666): 
 }
 
 async function takeOver(file: FileHandle, { uid, gid, mode }: { uid: number; gid: number; mode: number }): Promise<void> {
-  const own = await file.stat();
-  if (own.uid !== uid || own.gid !== gid) await file.chown(uid, gid);
+  const created = await file.stat();
+  if (created.uid !== uid || created.gid !== gid) await file.chown(uid, gid);
   await file.chmod(mode & 0o7777);
 }

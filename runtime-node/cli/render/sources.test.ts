@@ -23,7 +23,7 @@ afterEach(() => lab.close());
 
 const both = (value: string): Promise<void> => lab.txn(txnOf([], [putOp(ascii("a"), ascii(value)), putOp(ascii("b"), ascii(value))]));
 
-/** A client that is slow, and something that happens between its first read and its second. */
+/** A slow client that calls `between` after its first read and before its second. */
 function clientWith(between: () => Promise<void>): LabClient {
   const client = lab.client();
   client.latencyMs = () => 100;
@@ -39,7 +39,7 @@ test("all sources are read as of one revision", async () => {
   expect((await lab.run(readSources(context, SOURCES))).data.keys).toEqual({ a: "1", b: "1" });
 });
 
-test("they are read again if that revision is compacted meanwhile", async () => {
+test("sources are read again if that revision is compacted meanwhile", async () => {
   const { context } = clientWith(async () => {
     await both("2");
     await lab.compact();
@@ -47,24 +47,21 @@ test("they are read again if that revision is compacted meanwhile", async () => 
   expect((await lab.run(readSources(context, SOURCES))).data.keys).toEqual({ a: "2", b: "2" });
 });
 
-test.each(["json", "yaml", "toml", "xml", "env", "text"])(
-  "a value that is no text is refused by name in a file of the kind %s",
-  async (kind) => {
-    await lab.run(lab.txn(txnOf([], [putOp(ascii("a"), ascii("\u00FFx"))])));
-    const path = join(tempDir("sources"), "page.liquid");
-    const render = async (text: string): Promise<string> => {
-      writeFileSync(path, text);
-      const template = new Template(path, insertFor("", kind));
-      return template.render((await lab.run(readSources(lab.client().context, [...SOURCES, { kind: "under", name: "a" }]))).data);
-    };
-    await expect(render("{{ keys.a }}")).rejects.toThrow("page.liquid: keys.a is not text in UTF-8");
-    await expect(render("{{ under.a[0].value }}")).rejects.toThrow("under.a[0].value is not text in UTF-8");
-    await expect(render("{{ keys.a | upcase }}")).rejects.toThrow("is not text in UTF-8");
-    expect(await render("{% if keys.a %}{{ keys.b }}{% endif %}")).toMatch(/^"?1"?$/);
-  },
-);
+test.each(["json", "yaml", "toml", "xml", "env", "text"])("a binary value is refused by name in a file of type %s", async (kind) => {
+  await lab.run(lab.txn(txnOf([], [putOp(ascii("a"), ascii("\u00FFx"))])));
+  const path = join(tempDir("sources"), "page.liquid");
+  const render = async (text: string): Promise<string> => {
+    writeFileSync(path, text);
+    const template = new Template(path, insertFor("", kind));
+    return template.render((await lab.run(readSources(lab.client().context, [...SOURCES, { kind: "under", name: "a" }]))).data);
+  };
+  await expect(render("{{ keys.a }}")).rejects.toThrow("page.liquid: keys.a is not text in UTF-8");
+  await expect(render("{{ under.a[0].value }}")).rejects.toThrow("under.a[0].value is not text in UTF-8");
+  await expect(render("{{ keys.a | upcase }}")).rejects.toThrow("is not text in UTF-8");
+  expect(await render("{% if keys.a %}{{ keys.b }}{% endif %}")).toMatch(/^"?1"?$/);
+});
 
-test("changes arrive after a quiet time, also those whose history is compacted", async () => {
+test("changes are debounced, and arrive even if their history is compacted", async () => {
   const client = lab.client();
   const end = new AbortController();
   const seen: unknown[] = [];

@@ -1,6 +1,6 @@
 /**
- * What templates and programs get from the store: instances of services, configuration, and keys. Everything is read as of one revision, so
- * that values which were published together are used together.
+ * Input data of templates and programs: service instances, configuration and keys. All are read at one revision, so that values published
+ * together are used together.
  */
 import { type Bytes, ascii } from "../../../core/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../../core/bytes/utf8.ts";
@@ -35,14 +35,14 @@ export interface Snapshot {
 }
 
 export interface FollowSourcesOptions {
-  /** Changes are yielded when nothing has changed for this long, or after ten times as long. */
+  /** Debounce time. Changes are delayed by at most ten times this long. */
   readonly quietMs: number;
   readonly signal: AbortSignal;
 }
 
 interface ReadSourcesOptions {
   readonly signal?: AbortSignal;
-  /** As for `repeat`. */
+  /** As for `withRetries`. */
   readonly until?: number;
 }
 
@@ -52,7 +52,7 @@ export async function readSources(context: RecipeContext, sources: readonly Sour
     try {
       return await readOnce(context, sources, options);
     } catch (error) {
-      if (!isCompacted(error)) throw error; // after the first of them was read
+      if (!isCompacted(error)) throw error; // compacted between two reads
     }
   }
 }
@@ -68,10 +68,7 @@ async function readOnce(context: RecipeContext, sources: readonly Source[], opti
   return { data, revision };
 }
 
-/**
- * Yields all sources, now and after changes. If the store stops answering, it yields nothing until it is back. Ends without an error when the
- * signal fires.
- */
+/** Yields all sources, initially and after changes. Yields nothing during an outage. Returns normally when the signal aborts. */
 export async function* followSources(
   context: RecipeContext,
   sources: readonly Source[],
@@ -98,7 +95,7 @@ export async function* followSources(
       yield seen;
       while (newest <= seen.revision && failure === undefined && !over.aborted) await new Promise<void>((resolve) => (wake = resolve));
       if (failure !== undefined) throw failure;
-      for (let [last, pauses] = [0, 0]; last < newest && pauses < 10; pauses++) {
+      for (let [last, delays] = [0, 0]; last < newest && delays < 10; delays++) {
         last = newest;
         await context.host.sleep(quietMs, over);
       }
@@ -132,7 +129,7 @@ async function watchSource({ store }: RecipeContext, source: Source, after: numb
   }
 }
 
-/** Without a prototype, so that nothing is called `constructor` unless somebody has named it so. */
+/** No prototype, so that `constructor` is not mistaken for an entry. */
 const named = (): Record<string, unknown> => Object.create(null) as Record<string, unknown>;
 
 function rangeOf({ kind, name }: Source): KeyRange {
@@ -153,7 +150,7 @@ function add(data: Data, { kind, name }: Source, kvs: readonly KeyValue[]): void
     case "services":
       return addServices(data.services, kvs);
     case "config":
-      if (name !== undefined) data.config[name] = named(); // then a template that misses a value names it
+      if (name !== undefined) data.config[name] = named(); // so that errors name the missing value, not its namespace
       return addConfig(data.config, kvs);
     case "keys":
       if (kvs[0] !== undefined) data.keys[name!] = textIn(kvs[0].value);
@@ -163,8 +160,8 @@ function add(data: Data, { kind, name }: Source, kvs: readonly KeyValue[]): void
   }
 }
 
-/** The value of a key that is no text. It harms only templates that write it. */
-class NoText {
+/** A value that is not UTF-8. Only templates that output it fail. */
+class BinaryValue {
   toJSON(): never {
     throw new Refusal(this, "is not text in UTF-8");
   }
@@ -174,9 +171,9 @@ class NoText {
   }
 }
 
-function textIn(value: Bytes): string | NoText {
+function textIn(value: Bytes): string | BinaryValue {
   const text = utf8Decode(value);
-  return utf8Encode(text) === value ? text : new NoText();
+  return utf8Encode(text) === value ? text : new BinaryValue();
 }
 
 function keyUnder(prefix: string, { key, value }: KeyValue): object {

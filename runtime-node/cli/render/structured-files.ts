@@ -1,17 +1,16 @@
-/** Values in YAML, JSON, XML and HTML. */
+/** Escaping for YAML, JSON, XML and HTML. */
 import { type Scalar, parseAllDocuments, visit } from "yaml";
 import { BEGIN, type Insert, MARK, Refusal, plainOnly, textOf } from "./inserted.ts";
 
-/** Text without quotes that is read as it is written, wherever it stands. */
+/** Text that is safe without quotes in any position. */
 const PLAIN_YAML = /^[\p{L}\p{N}_./@+-]*[\p{L}\p{N}]$/u;
 
-/** JSON that is YAML too: readers of YAML 1.1 take some of these characters for line breaks, or refuse them. */
+/** JSON that is also valid YAML: YAML 1.1 parsers treat some of these characters as line breaks, or reject them. */
 const jsonText = (value: unknown): string =>
   JSON.stringify(value).replaceAll(/[\x7f-\x9f\u2028\u2029\ufeff]/g, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, "0")}`);
 
 /**
- * The parser says where scalars begin and end, whatever their quotes are. One that is only a value keeps the type of the value; otherwise it
- * is text.
+ * Uses the parser to locate scalars in any quoting style. A scalar that consists of a single value keeps its type; others become strings.
  */
 export const intoYaml: Insert = (text, values) => {
   let written = "";
@@ -28,7 +27,7 @@ export const intoYaml: Insert = (text, values) => {
     const source = node.type === "PLAIN" ? node.source! : String(node.value);
     if (!source.includes(BEGIN)) return;
     const [begin, end] = node.range!;
-    const line = text.slice(begin, end).endsWith("\n") ? "\n" : ""; // of a block
+    const line = text.slice(begin, end).endsWith("\n") ? "\n" : ""; // block scalar
     written += rest(text.slice(from, begin)) + filled(source, node.type === "PLAIN") + line;
     from = end;
   };
@@ -39,7 +38,7 @@ export const intoYaml: Insert = (text, values) => {
   return written + rest(text.slice(from));
 };
 
-/** Every JSON file is one of YAML. */
+/** JSON is a subset of YAML. */
 export const intoJson: Insert = (text, values) => {
   const written = intoYaml(text, values);
   JSON.parse(written);
@@ -49,7 +48,7 @@ export const intoJson: Insert = (text, values) => {
 /** Comments, CDATA, processing instructions, scripts and styles, and tags. */
 const MARKUP =
   /<!--[^]*?-->|<!\[CDATA\[[^]*?\]\]>|<\?[^]*?\?>|<(script|style)\b[^]*?<\/\1\s*>|<\/?[^\s<>"'](?:"[^"]*"|'[^']*'|[^<>"'])*>/gi;
-/** The value of an attribute that is no program. */
+/** A quoted attribute value, except for event handlers. */
 const ATTRIBUTE = /(?<=\s(?!on)[^\s=<>"']+\s*=\s*)(?:"[^"]*"|'[^']*')/gi;
 const ENTITIES: Readonly<Record<string, string>> = { "&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "'": "&#39;" };
 

@@ -1,4 +1,4 @@
-/** What templates write: whatever a value contains, the reader of the file gets that value back, or nothing is written. */
+/** Escaping in templates: either the file's parser returns the original value, or rendering fails. */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ import { NotRendered, Template } from "./template.ts";
 
 const directory = tempDir("template");
 
-/** Values that mean something in one kind of file or another. */
+/** Values with a special meaning in some file type. */
 const HOSTILE = [
   "two words",
   "it's",
@@ -47,7 +47,7 @@ function render(file: string, text: string, data: Data = dataWith("plain")): str
 
 const VALUE = "{{ config.app.value }}";
 
-/** Entities are all that a reader of XML replaces. */
+/** An XML parser replaces only entities. */
 const textInXml = (xml: string): string =>
   xml
     .replaceAll(/&#(\d+);/g, (_, code: string) => String.fromCharCode(Number(code)))
@@ -56,8 +56,8 @@ const textInXml = (xml: string): string =>
     .replaceAll("&quot;", '"')
     .replaceAll("&amp;", "&");
 
-/** The template has the value once; `read` returns what a reader finds there. */
-const PLACES: readonly (readonly [file: string, template: string, read: (text: string) => unknown])[] = [
+/** Each template outputs the value once; `read` parses it back. */
+const CONTEXTS: readonly (readonly [file: string, template: string, read: (text: string) => unknown])[] = [
   ["a.json", `{"a": ${VALUE}, "b": 1}`, (text) => (JSON.parse(text) as { a: string }).a],
   ["a.json", `{\n\t"a": "<${VALUE}>", "b": 1}`, (text) => (JSON.parse(text) as { a: string }).a.slice(1, -1)],
   ["a.yaml", `a: ${VALUE} # comment\nb: 1\n`, (text) => (parseYaml(text) as { a: string }).a],
@@ -78,13 +78,13 @@ function shell(script: string): string {
   return execFileSync("sh", ["-c", script], { encoding: "utf8" }).slice(0, -1);
 }
 
-describe.each(PLACES)("%s with %s", (file, template, read) => {
-  test.each(HOSTILE)("keeps %j", (value) => {
+describe.each(CONTEXTS)("%s with %s", (file, template, read) => {
+  test.each(HOSTILE)("round-trips %j", (value) => {
     expect(read(render(file, template, dataWith(value)))).toBe(value);
   });
 });
 
-/** Not every value can be written here. One that is written has to be read as it is by all readers. */
+/** Some values are refused here. All parsers must agree on the accepted ones. */
 test.each([`A=${VALUE}\nB=1\n`, `A="${VALUE}"\nB=1\n`, `A='${VALUE}'\nB=1\n`])(
   "an .env file with %j is read alike by shells and Node",
   (template) => {
@@ -136,13 +136,13 @@ test.each([
   expect(() => render("a.txt", template)).toThrow(why);
 });
 
-test("a template can say what to write instead of a missing value", () => {
+test("a template can provide a default for a missing value", () => {
   expect(render("a.txt", '{{ config.app.nothing | default: "none" }}{% if services.web %}some{% else %}, empty{% endif %}')).toBe(
     "none, empty",
   );
 });
 
-test("captured text can be changed, and is a value where it is written; raw writes text as it is", () => {
+test("captured text can be filtered and is escaped on output; raw disables escaping", () => {
   const template = `{% capture all %}<${VALUE}>{% endcapture %}{{ all | upcase }} {{ all | raw }}`;
   expect(render("a.html", template)).toBe("&lt;PLAIN&gt; <plain>");
 });
@@ -155,11 +155,11 @@ test.each([
   ["{{ env.HOME | shout }}", "undefined filter: shout (line 1)"],
   ["{% if env.HOME %}", "not closed (line 1)"],
   ['{% cycle config.app.value, "b" %}', 'tag "cycle" not found'],
-])("%s is a mistake that is reported at the start", (template, why) => {
+])("%s is reported as an error at startup", (template, why) => {
   expect(() => render("a.txt", template)).toThrow(why);
 });
 
-test("a template tells what it uses, also in the templates that it includes", () => {
+test("a template lists its sources, including those of included templates", () => {
   mkdirSync(join(directory, "parts"), { recursive: true });
   writeFileSync(join(directory, "parts", "one.liquid"), '{{ keys["/a b"] }}{{ env.HOME }}');
   const path = join(directory, "whole.liquid");
@@ -190,7 +190,7 @@ test("a file whose kind is not known needs --as", () => {
   expect(() => insertFor("/etc/app.conf", "apache")).toThrow('--as is "apache"');
 });
 
-test("templates can be saved by any editor, also those that are included", () => {
+test("templates and their includes can be saved by any editor", () => {
   const text = 'é={{ config.app.value }}\r\n{% render "part.liquid" %}';
   const part = "ü\r\n";
   const path = join(directory, "saved.liquid");

@@ -1,4 +1,4 @@
-/** Templates in the language Liquid. They can compute text from the data that they get, and nothing else: no code runs in them. */
+/** Liquid templates. They can only transform their input data, and cannot run code. */
 import { readFileSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 import { CaptureTag, type Context, Liquid, LiquidError, type Template as Parsed, defaultOptions } from "liquidjs";
@@ -7,7 +7,7 @@ import { decodeText } from "../../config/saved-text.ts";
 import { BEGIN, END, type Insert, MARK, Refusal, textOf } from "./inserted.ts";
 import { type Data, SOURCE_KINDS, type Source } from "./sources.ts";
 
-/** A file cannot be written with the data that there is: a value is missing, or would change the meaning of the file. */
+/** Rendering failed because a value is missing or cannot be escaped safely. */
 export class NotRendered extends Error {}
 
 const VARIABLES = [...SOURCE_KINDS, "env"];
@@ -21,7 +21,7 @@ const SHOWN = 60;
 const textIn = (path: string): string => decodeText(readFileSync(path), (why) => new CommandError(`${path} ${why}`));
 
 export class Template {
-  /** What it uses. */
+  /** The data that the template references. */
   readonly sources: readonly Source[];
   readonly #name: string;
   readonly #insert: Insert;
@@ -30,7 +30,7 @@ export class Template {
   /** Values that have been written since the rendering began. */
   #values: unknown[] = [];
 
-  /** @throws CommandError if it cannot be read, or is wrong */
+  /** @throws CommandError if the template is unreadable or invalid */
   constructor(path: string, insert: Insert) {
     this.#name = basename(path);
     this.#insert = insert;
@@ -42,17 +42,17 @@ export class Template {
       lenientIf: true,
       outputEscape: (value: unknown) => this.#mark(value),
     });
-    // It writes values without `outputEscape`.
+    // This tag bypasses `outputEscape`.
     delete this.#engine.tags["cycle"];
     this.#engine.registerFilter("raw", {
       raw: true,
-      handler: (value: unknown) => textOf(there(value)).replaceAll(NO_CHARACTERS, "\uFFFD"),
+      handler: (value: unknown) => textOf(required(value)).replaceAll(NO_CHARACTERS, "\uFFFD"),
     });
     this.#engine.registerFilter("parse_json", (text: unknown) => JSON.parse(textOf(text)) as unknown);
     const withValues = (text: string): string => text.replaceAll(MARK, (_, number: string) => textOf(this.#values[Number(number)]));
     this.#engine.registerTag(
       "capture",
-      /** Captured text is a value like any other: filters can change it, and it is written as one. */
+      /** Captured text is an ordinary value: filters apply to it, and it is escaped on output. */
       class extends CaptureTag {
         override *render(context: Context): Generator<unknown, void, string> {
           yield* super.render(context);
@@ -85,13 +85,13 @@ export class Template {
   }
 
   #mark(value: unknown): string {
-    this.#values.push(there(value));
+    this.#values.push(required(value));
     return `${BEGIN}${this.#values.length - 1}${END}`;
   }
 }
 
-/** What a filter returns can be nothing, such as the first element of an empty list. @throws Error */
-function there(value: unknown): unknown {
+/** A filter can return nothing, for example `first` of an empty list. @throws Error */
+function required(value: unknown): unknown {
   if (value === undefined || value === null) throw new Error("a value is missing; the filter default can replace it");
   return value;
 }
@@ -101,7 +101,7 @@ function sourceOf([root, name]: readonly unknown[]): Source[] {
   if (root === "env") return [];
   const kind = SOURCE_KINDS.find((one) => one === root);
   if (kind === undefined) throw new Error(`there is no variable ${String(root)}, only ${VARIABLES.join(", ")}`);
-  // The engine reads whatever it does not understand in brackets, such as a name without quotes, as an empty name: `under` would be all keys.
+  // The engine reports an index that it cannot resolve, such as an unquoted name, as empty. For `under`, that would select all keys.
   if (typeof name === "string" && name !== "") return [{ kind, name }];
   if (name !== "" && (kind === "services" || kind === "config")) return [{ kind, name: undefined }];
   throw new Error(`${kind} needs a name in the template itself, in plain quotes, such as ${kind}["/app/"]`);

@@ -1,4 +1,4 @@
-/** Keeps a program running with the newest settings that it works with, until it ends by itself or is told to. */
+/** Supervises a program, running it with the newest working settings until it exits or is stopped. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Hold } from "../../../core/recipes/session/hold.ts";
 import { REFUSED_MS } from "../../../core/recipes/repeat.ts";
@@ -8,22 +8,21 @@ import { type ProgramSettings, isSame } from "./program-settings.ts";
 import { Program, type ProgramOptions } from "./program.ts";
 
 export interface KeepRunningOptions extends ProgramOptions {
-  /** Waits until this instance may restart. Undefined: it need not ask. */
+  /** Waits for a restart permit. Resolves to undefined if restarts are not limited. */
   readonly turn: (signal: AbortSignal) => Promise<Hold | undefined>;
-  /** A program that runs for this long has started well. */
+  /** A program that runs for this long has started successfully. */
   readonly steadyMs: number;
   readonly say: (text: string) => void;
 }
 
-/** The right to restart. */
-interface Turn {
-  /** Undefined if nobody else has to wait. */
+interface RestartPermit {
+  /** Undefined if restarts are not limited. */
   readonly hold: Hold | undefined;
 }
 
 /**
- * Runs the program. If it ends soon after a change, it gets its former settings back, and keeps the turn to restart until a later change works:
- * so the other instances stay as they are.
+ * Runs the program. If it exits soon after a change, its settings are rolled back, and it holds the restart permit until a later change
+ * works. This halts the rollout to other instances.
  * @returns its exit code
  */
 export async function keepRunning(latest: LatestSettings, options: KeepRunningOptions): Promise<number> {
@@ -31,14 +30,14 @@ export async function keepRunning(latest: LatestSettings, options: KeepRunningOp
   let tried = await latest.otherThan(undefined);
   const program = await Program.start(options, tried);
   const stopPassing = passSignalsOn((one) => program.send(one));
-  let turn: Turn | undefined;
+  let turn: RestartPermit | undefined;
   const done = async (): Promise<void> => {
     await turn?.hold?.release();
     turn = undefined;
   };
   try {
-    while (await hasOther(latest, tried, program)) {
-      if (turn === undefined || turn.hold?.signal.aborted === true) turn = await turnOf(program, latest, options);
+    while (await waitForChange(latest, tried, program)) {
+      if (turn === undefined || turn.hold?.signal.aborted === true) turn = await waitForPermit(program, latest, options);
       if (turn === undefined) break; // the program has ended
       tried = latest.current!;
       const former = program.settings;
@@ -62,8 +61,8 @@ export async function keepRunning(latest: LatestSettings, options: KeepRunningOp
   }
 }
 
-/** Waits until there are other settings, or the program has ended. */
-function hasOther(latest: LatestSettings, tried: ProgramSettings, { ended }: Program): Promise<boolean> {
+/** Waits until the settings change or the program exits. */
+function waitForChange(latest: LatestSettings, tried: ProgramSettings, { ended }: Program): Promise<boolean> {
   const change = latest.otherThan(tried).then(
     () => true,
     () => false, // a signal, which the program gets too
@@ -72,11 +71,15 @@ function hasOther(latest: LatestSettings, tried: ProgramSettings, { ended }: Pro
 }
 
 /**
- * Waits for the turn. Whoever had it before may have given it back because of a correction that has not arrived here yet, so the settings are
- * read again.
- * @returns undefined if the program has ended in the meantime
+ * Acquires the restart permit, then refreshes the settings: the previous holder may have released it after a fix that has not arrived here
+ * yet.
+ * @returns undefined if the program has exited in the meantime
  */
-async function turnOf(program: Program, latest: LatestSettings, { turn, say, signal }: KeepRunningOptions): Promise<Turn | undefined> {
+async function waitForPermit(
+  program: Program,
+  latest: LatestSettings,
+  { turn, say, signal }: KeepRunningOptions,
+): Promise<RestartPermit | undefined> {
   const ended = new AbortController();
   const end = (): void => ended.abort();
   program.ended.then(end, end);

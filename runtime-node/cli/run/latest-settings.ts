@@ -1,10 +1,10 @@
-/** The newest settings of a program that can be used. It keeps them while the store does not answer. */
+/** The newest usable settings of a program. They are retained while the store is unreachable. */
 import type { RecipeContext } from "../../../core/recipes/client-port.ts";
 import { REFUSED_MS } from "../../../core/recipes/repeat.ts";
 import { type Snapshot, type Source, followSources, readSources } from "../render/sources.ts";
 import { type ProgramSettings, UnusableSettings, type Wanted, isSame, settingsFor } from "./program-settings.ts";
 
-/** Values that are published one by one are used together. */
+/** Debounce time, so that values published in quick succession are applied together. */
 const QUIET_MS = 200;
 
 export class LatestSettings {
@@ -12,25 +12,25 @@ export class LatestSettings {
   readonly #wanted: Wanted;
   readonly #closed = new AbortController();
   readonly #signal: AbortSignal;
-  readonly #say: (text: string) => void;
+  readonly #log: (text: string) => void;
   readonly #sources: readonly Source[];
   #current: ProgramSettings | undefined;
-  /** As of which the configuration was read last. */
+  /** Revision of the last configuration read. */
   #revision = 0;
   #failure: Error | undefined;
-  #said = "";
+  #lastLogged = "";
   #wake = (): void => {};
 
   /**
-   * @param signal ends it
-   * @param say reports why the newest configuration is not used
+   * @param signal stops watching
+   * @param log reports why the newest configuration is not used
    */
-  constructor(context: RecipeContext, wanted: Wanted, signal: AbortSignal, say: (text: string) => void) {
+  constructor(context: RecipeContext, wanted: Wanted, signal: AbortSignal, log: (text: string) => void) {
     this.#context = context;
     this.#wanted = wanted;
     this.#sources = wanted.namespaces.map((name) => ({ kind: "config", name }));
     this.#signal = AbortSignal.any([signal, this.#closed.signal]);
-    this.#say = say;
+    this.#log = log;
     void this.#follow();
   }
 
@@ -39,7 +39,7 @@ export class LatestSettings {
     return this.#current;
   }
 
-  /** Waits until there are settings other than these. @throws the signal's reason; the error with which the store refused the first ones */
+  /** Waits for settings that differ from `known`. @throws the signal's reason, or the store's error if the first read fails */
   async otherThan(known: ProgramSettings | undefined): Promise<ProgramSettings> {
     for (;;) {
       this.#signal.throwIfAborted();
@@ -49,7 +49,7 @@ export class LatestSettings {
     }
   }
 
-  /** Reads the configuration now, because changes can arrive late. @throws the signal's reason; the error with which the store refuses */
+  /** Reads the configuration now, because watch events can lag. @throws the signal's reason, or the store's error */
   async refresh(signal: AbortSignal): Promise<void> {
     this.#take(await readSources(this.#context, this.#sources, { signal, until: Infinity }));
   }
@@ -65,7 +65,7 @@ export class LatestSettings {
       } catch (error) {
         if (this.#current === undefined) this.#failure = error as Error;
         else {
-          this.#tell(`changes of the configuration do not arrive: ${(error as Error).message}`);
+          this.#logOnce(`changes of the configuration do not arrive: ${(error as Error).message}`);
           await this.#context.host.sleep(REFUSED_MS, this.#signal).catch(() => {});
         }
       }
@@ -78,17 +78,16 @@ export class LatestSettings {
     this.#revision = revision;
     try {
       this.#current = settingsFor(data, this.#wanted);
-      this.#said = "";
+      this.#lastLogged = "";
       this.#wake();
     } catch (error) {
       if (!(error instanceof UnusableSettings)) throw error;
-      this.#tell(`the configuration is not used: ${error.message}`);
+      this.#logOnce(`the configuration is not used: ${error.message}`);
     }
   }
 
-  /** Says the same only once. */
-  #tell(text: string): void {
-    if (text !== this.#said) this.#say(text);
-    this.#said = text;
+  #logOnce(text: string): void {
+    if (text !== this.#lastLogged) this.#log(text);
+    this.#lastLogged = text;
   }
 }

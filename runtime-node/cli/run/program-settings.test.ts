@@ -6,7 +6,7 @@ function settings(config: Record<string, Record<string, unknown>>, wanted: Parti
   return settingsFor(data, { namespaces: Object.keys(config), fileKeys: [], environment: { PATH: "/bin" }, ...wanted });
 }
 
-test("keys become variables, and files if told; a later namespace takes precedence", () => {
+test("keys become variables, or files on request; a later namespace takes precedence", () => {
   const values = { shared: { "db.max-size": 5, colour: "blue" }, app: { colour: "it's\n$red", "2nd": { a: [1] }, cert: "-----" } };
   expect(settings(values, { fileKeys: ["cert"] })).toEqual({
     variables: { DB_MAX_SIZE: "5", COLOUR: "it's\n$red", _2ND: '{"a":[1]}' },
@@ -20,10 +20,10 @@ test.each([
   [{ app: { path: "x" } }, "path would replace the variable PATH, which is set already"],
   [{ app: { ld_preload: "x" } }, "ld_preload would be the variable LD_PRELOAD, which makes programs run other code"],
   [{ app: { a: "\0" } }, "a has a zero byte"],
-])("%j cannot be passed on", (config, why) => {
+])("%j cannot be passed to a program", (config, why) => {
   expect(() => settings(config as unknown as Record<string, Record<string, unknown>>)).toThrow(why);
 });
 
-test("a value for --file has to be there", () => {
+test("a value for --file must exist", () => {
   expect(() => settings({ app: { a: 1 } }, { fileKeys: ["key"] })).toThrow("there is no value key, which --file names");
 });

@@ -1,25 +1,25 @@
-/** What a program gets from configuration: environment variables, and files for values that others should not see. */
+/** Converts configuration to a program's environment variables, and to files for secrets. */
 import type { Data } from "../render/sources.ts";
 
 export interface ProgramSettings {
   readonly variables: Readonly<Record<string, string>>;
-  /** Contents of files, by the variables that have their paths. */
+  /** File contents, by the variable that holds the path. */
   readonly files: Readonly<Record<string, string>>;
 }
 
 export interface Wanted {
-  /** Where two have the same key, the later one counts. */
+  /** Later namespaces take precedence. */
   readonly namespaces: readonly string[];
   /** Keys whose values are passed as files. */
   readonly fileKeys: readonly string[];
-  /** What the program gets anyway. */
+  /** The inherited environment. */
   readonly environment: Readonly<Record<string, string | undefined>>;
 }
 
 /** The configuration cannot be passed to a program. */
 export class UnusableSettings extends Error {}
 
-/** These make a program run other code than its own. */
+/** Variables that allow code injection. */
 const LOADERS = /^(LD_\w+|DYLD_\w+|NODE_OPTIONS|BASH_ENV|PYTHON(PATH|HOME|STARTUP)|PERL5(OPT|LIB)|RUBY(OPT|LIB)|JAVA_TOOL_OPTIONS)$/;
 
 /** Whether two settings, or the same part of both, are equal. */

@@ -1,4 +1,4 @@
-/** A program that runs with settings, and gets new ones: by a restart, or by a signal if only files have changed. */
+/** A running program. New settings are applied by a restart, or by a signal if only files have changed. */
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Job, inBackground } from "../commands/recipes/job.ts";
@@ -11,9 +11,9 @@ export interface ProgramOptions {
   readonly directory: string;
   /** Time between SIGTERM and SIGKILL. */
   readonly graceMs: number;
-  /** What to send if only files have changed. Undefined: restart. */
+  /** Signal to send if only files have changed. Undefined: restart. */
   readonly reload: NodeJS.Signals | undefined;
-  /** After this, the program is not started again. */
+  /** Once aborted, the program is not restarted. */
   readonly signal: AbortSignal;
 }
 
@@ -38,7 +38,7 @@ export class Program {
     return this.#settings;
   }
 
-  /** The exit code. After a restart, it is another promise. */
+  /** The exit code. Each restart replaces the promise. */
   get ended(): Promise<number> {
     return this.#job.ended;
   }
@@ -47,7 +47,7 @@ export class Program {
     this.#job.send(signal);
   }
 
-  /** Gives it other settings, and starts it again if necessary. @throws the reason of the signal */
+  /** Applies new settings, with a restart if necessary. @throws the reason of the signal */
   async change(settings: ProgramSettings): Promise<void> {
     const { reload } = this.#options;
     if (this.#isRunning && reload !== undefined && isSame(settings.variables, this.#settings.variables)) {

@@ -4,7 +4,7 @@ import { isQuorateError } from "../../../../core/errors.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 
-/** The answer to `auth/enable` if the user root does not have the role root. */
+/** The error of `auth/enable` if the user root does not have the role root. */
 const NO_ROOT = "etcdserver: root user does not have root role";
 const ROLE_EXISTS = "etcdserver: role name already exists";
 

@@ -19,11 +19,11 @@ export function command(): Command {
 
 function part(name: string, description: string, action: string): Command {
   return onCluster(newCommand(name, description), async ({ cluster, print }) => {
-    const ask = async (message: object): Promise<AlarmReply> => cluster.call("maintenance/alarm", message, { repeatable: true });
-    const found = await ask({ action: "GET" });
+    const request = async (message: object): Promise<AlarmReply> => cluster.call("maintenance/alarm", message, { repeatable: true });
+    const found = await request({ action: "GET" });
     // An alarm is cleared by its member and type.
     if (action === "DEACTIVATE")
-      for (const { memberID = "0", alarm = "NONE" } of found.alarms ?? []) await ask({ action, memberID, alarm });
+      for (const { memberID = "0", alarm = "NONE" } of found.alarms ?? []) await request({ action, memberID, alarm });
     const { header, alarms = [] } = found;
     print.show({
       simple: () => alarms.map(({ memberID = "0", alarm = "NONE" }) => `memberID:${memberID} alarm:${alarm} \n`).join(""),

@@ -33,10 +33,10 @@ export function command(): Command {
     const took: number[] = [];
     const progress = new Progress("seconds", { show: (ms) => String(Math.floor(ms / 1_000)) });
     progress.total = forMs;
-    const begunMs = performance.now();
-    let [shownMs, failed] = [begunMs, false];
+    const startMs = performance.now();
+    let [shownMs, failed] = [startMs, false];
     const load = async (n: number): Promise<void> => {
-      while (!failed && performance.now() - begunMs < forMs) {
+      while (!failed && performance.now() - startMs < forMs) {
         const sentMs = performance.now();
         if (flags.get === true) await cluster.call("kv/range", { key: name(0) });
         else await cluster.call("kv/put", { key: name(n), value });
@@ -59,7 +59,7 @@ export function command(): Command {
       progress.end();
       await cluster.call("kv/deleterange", rangeOf("quorate-bench/", undefined, { prefix: true }), { repeatable: true });
     }
-    const seconds = (performance.now() - begunMs) / 1_000;
+    const seconds = (performance.now() - startMs) / 1_000;
     took.sort((a, b) => a - b);
     const at = (part: number): string => (took[Math.min(took.length - 1, Math.floor(took.length * part))] ?? 0).toFixed(2);
     const found = { calls: took.length, perSecond: Math.round(took.length / seconds), p50Ms: at(0.5), p99Ms: at(0.99), maxMs: at(1) };

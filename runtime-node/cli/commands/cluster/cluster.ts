@@ -31,13 +31,13 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The answer to a login when authentication is off; requests then need no token. */
-const NOT_ASKED = "etcdserver: authentication is not enabled";
+/** The login error when authentication is off; requests then need no token. */
+const AUTH_DISABLED = "etcdserver: authentication is not enabled";
 
 export class Cluster {
   readonly settings: ClientSettings;
   readonly #net: NodeFetch;
-  /** For requests that any member may answer. */
+  /** For requests that any member may serve. */
   readonly #fetch: Fetch;
   readonly #stores = new Map<string, HttpStore>();
   /** See `#withoutLeader`. */
@@ -74,8 +74,8 @@ export class Cluster {
 
   /** Whether any endpoint serves the v1 API. An etcd does not. */
   async servesV1(): Promise<boolean> {
-    const asked = this.settings.endpoints.map((endpoint) => this.headAt(endpoint, "/v1/openapi.json"));
-    return Promise.any(asked).then(
+    const requests = this.settings.endpoints.map((endpoint) => this.headAt(endpoint, "/v1/openapi.json"));
+    return Promise.any(requests).then(
       ({ ok }) => ok,
       () => false,
     );
@@ -109,8 +109,8 @@ export class Cluster {
   }
 
   /**
-   * Sends a GET request of the v1 API to one endpoint, without retries. It has the name and the password, because a member can check them
-   * alone, while it needs a leader to issue a token.
+   * Sends a v1 GET request to one endpoint, without retries. It carries name and password, which a member can verify locally, whereas
+   * issuing a token needs a leader.
    */
   v1At<T>(endpoint: string, path: string): Promise<T> {
     const { login } = this.settings;
@@ -121,7 +121,7 @@ export class Cluster {
   }
 
   /**
-   * Reads from the v1 API. While no endpoint knows a leader, one of them says what it still knows, and the user is told.
+   * Reads from the v1 API. If no endpoint has a leader, reads one member's local state and prints a warning.
    * @param path with a query @throws QuorateError
    */
   async readV1<T>(path: string): Promise<T> {
@@ -129,17 +129,17 @@ export class Cluster {
     return alone === undefined ? this.v1("GET", path) : this.v1At(alone, `${path}&serializable`);
   }
 
-  /** @returns an endpoint that answers, if none knows a leader */
+  /** @returns a reachable endpoint, if no endpoint has a leader */
   async #withoutLeader(): Promise<string | undefined> {
     const { endpoints, dialTimeoutMs } = this.settings;
     let alone: string | undefined;
-    const asked = endpoints.map(async (endpoint) => {
+    const requests = endpoints.map(async (endpoint) => {
       const reply = await this.#net.fetch(`${this.#urlOf(endpoint)}/health`, { signal: AbortSignal.timeout(dialTimeoutMs) });
       if (!(await reply.text()).includes("NO LEADER")) return;
       alone ??= endpoint;
       throw errNoLeader();
     });
-    await Promise.any(asked).then(
+    await Promise.any(requests).then(
       () => (alone = undefined),
       () => {},
     );
@@ -185,7 +185,7 @@ export class Cluster {
     return store;
   }
 
-  /** @param attempts by default fewer than programs make: whoever has typed a wrong address wants to know it soon */
+  /** @param attempts defaults to fewer than in the client library, so that a mistyped address fails quickly */
   #options(endpoints: readonly string[], wire: OpenOptions["wire"], attempts = Math.max(3, 2 * endpoints.length)) {
     const { token, login, commandTimeoutMs } = this.settings;
     const whose: Token | undefined = login === undefined ? token : () => this.#logIn(endpoints);
@@ -205,13 +205,13 @@ export class Cluster {
       const { store } = openBoundedStore(options);
       return (await this.#call<{ token: string }>(store, "auth/authenticate", this.settings.login!, { repeatable: true })).token;
     } catch (error) {
-      if (isQuorateError(error) && error.message === NOT_ASKED) return "";
+      if (isQuorateError(error) && error.message === AUTH_DISABLED) return "";
       throw error;
     }
   }
 }
 
-/** Opens a store whose calls, including retries, take no longer than one attempt may, so that the user is not left waiting. */
+/** Opens a store in which the attempt timeout bounds each whole call, including retries. */
 function openBoundedStore(options: OpenOptions & { readonly retry: { readonly attemptMs: number } }): ReturnType<typeof openStore> {
   const { store, host } = openStore(options);
   const call = store.call.bind(store);

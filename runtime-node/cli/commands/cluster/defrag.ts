@@ -10,9 +10,9 @@ export function command(): Command {
   return onCluster<{ cluster?: boolean }>(command, async ({ cluster, print }, _, flags) => {
     // One member at a time, since defragmenting can slow it down.
     for (const endpoint of await endpointsOf(cluster, flags.cluster === true)) {
-      const [asked] = await askEach(cluster, [endpoint], "maintenance/defragment", {});
-      if (asked !== undefined && "error" in asked) {
-        tell(`Failed to defragment etcd member[${endpoint}] (${asked.error})`);
+      const [result] = await askEach(cluster, [endpoint], "maintenance/defragment", {});
+      if (result !== undefined && "error" in result) {
+        tell(`Failed to defragment etcd member[${endpoint}] (${result.error})`);
         process.exitCode = 1;
       } else print.write(`Finished defragmenting etcd member[${endpoint}]\n`);
     }

@@ -40,7 +40,7 @@ export function command(): Command {
   command.option("--data-dir <DIR>", "data directory of a member");
   command.withNotes("The exit code is 1 if a check finds a problem that needs action (bad).");
   return onCluster<DoctorFlags>(command, async (run, _, flags) => {
-    const findings = [...(await ofThisMachine(run, flags)), ...(await ofTheCluster(run, flags.configFile !== undefined))];
+    const findings = [...(await checkMachine(run, flags)), ...(await checkCluster(run, flags.configFile !== undefined))];
     run.print.show({
       simple: () => utf8Encode(findings.map((finding) => `${lineText(finding)}\n`).join("")),
       json: () => findings,
@@ -51,7 +51,7 @@ export function command(): Command {
 }
 
 /** @throws ConfigError for an invalid settings file */
-async function ofThisMachine({ settings }: Run, { dataDir, configFile }: DoctorFlags): Promise<Finding[]> {
+async function checkMachine({ settings }: Run, { dataDir, configFile }: DoctorFlags): Promise<Finding[]> {
   const member = configFile === undefined ? undefined : readSettings({}, process.env, readConfigFile(configFile));
   const directory = dataDir ?? member?.["data-dir"];
   const certificates = [settings.cacert, settings.cert, member?.["cert-file"], member?.["peer-cert-file"]];
@@ -64,26 +64,26 @@ async function ofThisMachine({ settings }: Run, { dataDir, configFile }: DoctorF
 }
 
 /** @param early whether the member on this machine may not have been started yet */
-async function ofTheCluster({ cluster, settings }: Run, early: boolean): Promise<Finding[]> {
+async function checkCluster({ cluster, settings }: Run, early: boolean): Promise<Finding[]> {
   const { endpoints } = settings;
-  const [asked, reports] = await Promise.all([
+  const [results, reports] = await Promise.all([
     askEach<StatusReply>(cluster, endpoints, "maintenance/status", {}),
     reportsOf(cluster, endpoints),
   ]);
   // Members without a leader cannot list the cluster.
-  const answering = asked.flatMap((one) => ("reply" in one && (one.reply.leader ?? "0") !== "0" ? [one.endpoint] : []));
+  const answering = results.flatMap((one) => ("reply" in one && (one.reply.leader ?? "0") !== "0" ? [one.endpoint] : []));
   const incident = worstOf([...reports.values()]);
-  const found = members(asked, reports, early);
+  const found = members(results, reports, early);
   if (answering.length === 0) return [...incident, ...found];
   const { members: all = [] } = await cluster.callAt<MembersReply>(answering[0]!, "cluster/member/list", {}, { repeatable: true });
   const clock = await clocks(cluster, answering);
   return [...incident, ...found, ...(clock === undefined ? [] : [clock]), ...(await peerAddresses(all, settings.commandTimeoutMs))];
 }
 
-/** What the members say themselves, by endpoint. An etcd says nothing. */
+/** The members' incident reports, by endpoint. etcd has none. */
 async function reportsOf(cluster: Run["cluster"], endpoints: readonly string[]): Promise<ReadonlyMap<string, Incident>> {
-  const asked = endpoints.map(async (endpoint) => [endpoint, await cluster.v1At<Incident>(endpoint, "/v1/incident")] as const);
-  return new Map((await Promise.allSettled(asked)).flatMap((one) => (one.status === "fulfilled" ? [one.value] : [])));
+  const results = endpoints.map(async (endpoint) => [endpoint, await cluster.v1At<Incident>(endpoint, "/v1/incident")] as const);
+  return new Map((await Promise.allSettled(results)).flatMap((one) => (one.status === "fulfilled" ? [one.value] : [])));
 }
 
 /** The worst of the reports. */
@@ -94,17 +94,17 @@ function worstOf(found: readonly Incident[]): readonly Finding[] {
 
 /** Measures how long it takes to write and sync a small block, which every write of a member waits for. */
 function disk(dataDir: string): Finding {
-  let there = resolve(dataDir);
-  while (!existsSync(there)) there = dirname(there); // the member creates the directory when it starts
-  const folder = mkdtempSync(join(there, "doctor-"));
+  let existing = resolve(dataDir);
+  while (!existsSync(existing)) existing = dirname(existing); // the member creates the directory when it starts
+  const folder = mkdtempSync(join(existing, "doctor-"));
   const took: number[] = [];
   try {
     const file = openSync(join(folder, "sync"), "w");
     for (let n = 0; n < SYNCS; n++) {
-      const begunMs = performance.now();
+      const startMs = performance.now();
       writeSync(file, Buffer.alloc(4_096, n));
       fdatasyncSync(file);
-      took.push(performance.now() - begunMs);
+      took.push(performance.now() - startMs);
     }
     closeSync(file);
   } finally {
@@ -139,9 +139,9 @@ function certificate(path: string): Finding {
 
 const LEADERLESS = "has no leader. Check that a majority of the members is running and can reach each other";
 
-function members(asked: readonly Asked<StatusReply>[], reports: ReadonlyMap<string, Incident>, early: boolean): Finding[] {
-  const leaders = new Set(asked.flatMap((one) => ("reply" in one ? [one.reply.leader ?? "0"] : [])));
-  const each = asked.map((one): Finding => {
+function members(results: readonly Asked<StatusReply>[], reports: ReadonlyMap<string, Incident>, early: boolean): Finding[] {
+  const leaders = new Set(results.flatMap((one) => ("reply" in one ? [one.reply.leader ?? "0"] : [])));
+  const each = results.map((one): Finding => {
     const what = `member ${one.endpoint}`;
     if (!("reply" in one)) {
       // With a user, the status needs a token, which only a leader can issue.

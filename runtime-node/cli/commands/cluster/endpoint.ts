@@ -33,10 +33,10 @@ export function command(): Command {
 }
 
 /** Reports endpoints that failed, and sets the exit code 1 if there are any. @returns the others */
-function told<T>(asked: readonly Asked<T>[], what: string): readonly { readonly endpoint: string; readonly reply: T }[] {
-  const answered = asked.flatMap((one) => ("reply" in one ? [one] : []));
-  for (const one of asked) if ("error" in one) tell(`Failed to get the ${what} of endpoint ${one.endpoint} (${one.error})`);
-  if (answered.length < asked.length) process.exitCode = 1;
+function reportFailures<T>(results: readonly Asked<T>[], what: string): readonly { readonly endpoint: string; readonly reply: T }[] {
+  const answered = results.flatMap((one) => ("reply" in one ? [one] : []));
+  for (const one of results) if ("error" in one) tell(`Failed to get the ${what} of endpoint ${one.endpoint} (${one.error})`);
+  if (answered.length < results.length) process.exitCode = 1;
   return answered;
 }
 
@@ -44,12 +44,12 @@ function told<T>(asked: readonly Asked<T>[], what: string): readonly { readonly 
  * Checks each endpoint with a linearizable read. "permission denied" counts as healthy: the member had to reach a majority to decide it.
  */
 async function healthOf(cluster: Cluster, everywhere: boolean) {
-  const asked = await askEach(cluster, await endpointsOf(cluster, everywhere), "kv/range", { key: base64Of("health") });
-  return asked.map((one) => ({ ...one, why: "error" in one && one.error !== "etcdserver: permission denied" ? one.error : "" }));
+  const results = await askEach(cluster, await endpointsOf(cluster, everywhere), "kv/range", { key: base64Of("health") });
+  return results.map((one) => ({ ...one, why: "error" in one && one.error !== "etcdserver: permission denied" ? one.error : "" }));
 }
 
 /** Time between two checks with --wait. */
-const LOOK_MS = 200;
+const POLL_MS = 200;
 
 function health(): Command {
   const command = newCommand("health", "check whether each member can commit writes");
@@ -61,7 +61,7 @@ function health(): Command {
     const endMs = performance.now() + waitMs;
     let all = await healthOf(cluster, everywhere);
     while (all.some(({ why }) => why !== "") && performance.now() < endMs) {
-      await pause(LOOK_MS);
+      await pause(POLL_MS);
       all = await healthOf(cluster, everywhere);
     }
     const took = (ms: number): string => `${ms.toFixed(3)}ms`;
@@ -118,7 +118,7 @@ function status(): Command {
     newCommand("status", "show the version, database size, leader and log position of each member"),
     async ({ cluster, print }, _, flags) => {
       const endpoints = await endpointsOf(cluster, flags.cluster === true);
-      const all = told(await askEach<StatusReply>(cluster, endpoints, "maintenance/status", {}), "status");
+      const all = reportFailures(await askEach<StatusReply>(cluster, endpoints, "maintenance/status", {}), "status");
       print.show({
         simple: () => all.map(({ endpoint, reply }) => `${rowOf(endpoint, reply).join(", ")}\n`).join(""),
         json: () => all.map(({ endpoint, reply }) => ({ Endpoint: endpoint, Status: reply })),
@@ -150,8 +150,8 @@ function hashKv(): Command {
   command.addOption(new Option("--rev <N>", "hash the history up to this revision").default("0", "the latest"));
   return onCluster<ClusterFlags & { rev: string }>(command, async ({ cluster, print }, _, { cluster: everywhere = false, rev }) => {
     const endpoints = await endpointsOf(cluster, everywhere);
-    const asked = await askEach<HashReply>(cluster, endpoints, "maintenance/hashkv", { revision: wholeOf(rev, "--rev") });
-    const all = told(asked, "hash");
+    const results = await askEach<HashReply>(cluster, endpoints, "maintenance/hashkv", { revision: wholeOf(rev, "--rev") });
+    const all = reportFailures(results, "hash");
     print.show({
       simple: () => all.map(({ endpoint, reply }) => `${endpoint}, ${reply.hash ?? 0}\n`).join(""),
       json: () => all.map(({ endpoint, reply }) => ({ Endpoint: endpoint, HashKV: reply })),

@@ -53,7 +53,7 @@ export function command(): Command {
     const file = directory !== undefined ? openEtcdDatabase(directory) : path !== undefined ? InputFile.open(path) : undefined;
     try {
       const source = directory === undefined ? await sourceIn(file, flags) : await readEtcdMember(directory, file!);
-      const { count, highestNumber } = tell(source, flags);
+      const { count, highestNumber } = scanSource(source, flags);
       if (flags.dryRun === true) {
         if (source.isNamed === true) for (const pair of pairsOf(source, flags)) print.write(utf8Encode(lineOf(pair)));
         return print.write(`${count} keys would be written\n`);
@@ -97,11 +97,11 @@ async function readEtcdMember(directory: string, database: InputFile): Promise<S
 }
 
 /**
- * Reads the whole source and reports on standard error what will differ from it.
- * @returns the number of keys, and the highest `numberIn` them
+ * Scans the whole source and reports on standard error what the import will skip or change.
+ * @returns the number of keys, and their highest `numberIn`
  * @throws CommandError for a damaged file
  */
-function tell(source: Source, flags: ImportFlags): { readonly count: number; readonly highestNumber: number } {
+function scanSource(source: Source, flags: ImportFlags): { readonly count: number; readonly highestNumber: number } {
   let [keys, onLeases, highestNumber] = [0, 0, 0];
   const leftOut = new Map<string, number>();
   for (const entry of wanted(source, flags)) {
@@ -124,7 +124,7 @@ function tell(source: Source, flags: ImportFlags): { readonly count: number; rea
   return { count: keys, highestNumber };
 }
 
-/** Whether everything is imported as it is. Users and roles belong to that. */
+/** Whether the import is unfiltered and unprefixed, and therefore includes users and roles. */
 const isWhole = ({ only, prefix }: ImportFlags): boolean => only === "" && prefix === "";
 
 const countOf = (users: Users): number => users.userNames().length + users.roleNames().length;

@@ -90,8 +90,8 @@ function add(): Command {
     const urls = peerUrlsOf(peerUrls);
     const reply = await cluster.call<MembersReply>("cluster/member/add", { peerURLs: urls, isLearner: learner });
     const id = reply.member?.ID;
-    const own = (one: MemberMessage): string => (one.ID === id ? name! : (one.name ?? ""));
-    const all = (reply.members ?? []).flatMap((one) => (one.peerURLs ?? []).map((url) => `${own(one)}=${url}`));
+    const nameOf = (one: MemberMessage): string => (one.ID === id ? name! : (one.name ?? ""));
+    const all = (reply.members ?? []).flatMap((one) => (one.peerURLs ?? []).map((url) => `${nameOf(one)}=${url}`));
     const lines = [
       `Member ${hexOf(id, 16)} added to ${clusterOf(reply)}`,
       "",

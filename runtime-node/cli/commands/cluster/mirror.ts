@@ -1,4 +1,4 @@
-/** `quorate mirror`: copies keys of one store to another continuously, until a cut-over makes the other one take its place. */
+/** `quorate mirror`: continuously copies keys to another store, until a cut-over to that store. */
 import { type Command, Option } from "commander";
 import { newCommand, onCluster } from "../../client-command.ts";
 import { type ClientSettings, readClientSettings } from "../../connection/client-settings.ts";

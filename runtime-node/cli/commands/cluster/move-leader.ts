@@ -14,8 +14,8 @@ export function command(): Command {
   return onCluster(command, async ({ cluster, print }, [id]) => {
     const targetID = await memberId(cluster, id!, "member ID");
     // Only the leader can transfer leadership.
-    const asked = await askEach<StatusReply>(cluster, cluster.settings.endpoints, "maintenance/status", {});
-    const leader = asked.flatMap((one) => ("reply" in one && one.reply.leader === one.reply.header?.member_id ? [one] : []))[0];
+    const results = await askEach<StatusReply>(cluster, cluster.settings.endpoints, "maintenance/status", {});
+    const leader = results.flatMap((one) => ("reply" in one && one.reply.leader === one.reply.header?.member_id ? [one] : []))[0];
     if (leader === undefined) throw new CommandError(`no leader endpoint given at [${cluster.settings.endpoints.join(" ")}]`, EXIT.usage);
     await cluster.callAt(leader.endpoint, "maintenance/transfer-leadership", { targetID });
     print.write(`Leadership transferred from ${hexOf(leader.reply.leader)} to ${hexOf(targetID)}\n`);

@@ -14,7 +14,7 @@ const HEADS = ["ENDPOINT", "ROLE", "APPLIED", "LAG", "WRITES/S", "SIZE", "TOOK"]
 
 type Answers = readonly Asked<StatusReply>[];
 
-interface Look {
+interface Sample {
   readonly atMs: number;
   readonly answers: Answers;
 }
@@ -32,25 +32,25 @@ export function command(): Command {
     const endpoints = await endpointsOf(cluster, all);
     const { ended, forget } = untilKey();
     try {
-      let before: Look | undefined;
+      let before: Sample | undefined;
       for (let n = 1; !ended.aborted; n++) {
         const atMs = performance.now();
         // A slow member does not delay the table.
         const late = AbortSignal.any([ended, AbortSignal.timeout(EVERY_MS)]);
-        const look = { atMs, answers: await askEach<StatusReply>(cluster, endpoints, "maintenance/status", {}, late) };
+        const sample = { atMs, answers: await askEach<StatusReply>(cluster, endpoints, "maintenance/status", {}, late) };
         if (ended.aborted) return;
-        const table = tableFrom(look, before);
+        const table = tableFrom(sample, before);
         // On a terminal, each table replaces the previous one.
         if (process.stdout.isTTY) process.stdout.write("\x1b[H\x1b[2J");
         print.show({
-          simple: () => Buffer.from(`${summaryOf(look)}\n${tableOf(table)}\n`).toString("latin1"),
+          simple: () => Buffer.from(`${summaryOf(sample)}\n${tableOf(table)}\n`).toString("latin1"),
           json: () => table.rows.map((row) => Object.fromEntries(row.map((cell, at) => [table.heads[at]!.toLowerCase(), cell]))),
           table: () => table,
         });
         if (n === tables) return;
-        before = look;
-        const restMs = Math.max(0, atMs + EVERY_MS - performance.now());
-        await sleep(restMs, undefined, { signal: ended }).catch(() => {}); // ended by a key or signal
+        before = sample;
+        const remainingMs = Math.max(0, atMs + EVERY_MS - performance.now());
+        await sleep(remainingMs, undefined, { signal: ended }).catch(() => {}); // ended by a key or signal
       }
     } finally {
       forget();
@@ -60,21 +60,21 @@ export function command(): Command {
 
 /** Returns a signal that fires on q, ctrl-C or a signal to the process, and a function that restores the terminal. */
 function untilKey(): { readonly ended: AbortSignal; readonly forget: () => void } {
-  const told = untilTold();
+  const shutdown = untilTold();
   const { stdin, stdout } = process;
-  if (!stdin.isTTY || !stdout.isTTY) return { ended: told, forget: () => {} };
+  if (!stdin.isTTY || !stdout.isTTY) return { ended: shutdown, forget: () => {} };
   const key = new AbortController();
   const typed = (keys: Buffer): void => {
     if (keys.includes("q") || keys.includes("\x03")) key.abort();
   };
   stdin.setRawMode(true).on("data", typed);
-  return { ended: AbortSignal.any([key.signal, told]), forget: () => void stdin.off("data", typed).setRawMode(false).pause() };
+  return { ended: AbortSignal.any([key.signal, shutdown]), forget: () => void stdin.off("data", typed).setRawMode(false).pause() };
 }
 
 const applied = (one: Asked<StatusReply> | undefined): number | undefined =>
   one !== undefined && "reply" in one ? Number(one.reply.raftAppliedIndex ?? 0) : undefined;
 
-function summaryOf({ answers }: Look): string {
+function summaryOf({ answers }: Sample): string {
   const replies = answers.flatMap((one) => ("reply" in one ? [one.reply] : []));
   const newest = (of: (reply: StatusReply) => string | undefined): number => Math.max(0, ...replies.map((reply) => Number(of(reply) ?? 0)));
   const counts = `${replies.length} of ${answers.length} members responded`;
@@ -83,7 +83,7 @@ function summaryOf({ answers }: Look): string {
     : `${counts}, term ${newest(({ raftTerm }) => raftTerm)}, revision ${newest(({ header }) => header?.revision)}`;
 }
 
-function tableFrom({ atMs, answers }: Look, before: Look | undefined): Table {
+function tableFrom({ atMs, answers }: Sample, before: Sample | undefined): Table {
   const newest = Math.max(0, ...answers.map((one) => ("reply" in one ? Number(one.reply.raftIndex ?? 0) : 0)));
   const rate = (one: Asked<StatusReply>): string => {
     const [then, now] = [applied(before?.answers.find(({ endpoint }) => endpoint === one.endpoint)), applied(one)];

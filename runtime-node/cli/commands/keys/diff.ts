@@ -1,4 +1,4 @@
-/** `quorate diff`: says which keys are not as they were. */
+/** `quorate diff`: shows the keys that changed since an earlier state. */
 import type { Command } from "commander";
 import { structuredPatch } from "diff";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
@@ -56,7 +56,7 @@ export function command(): Command {
   });
 }
 
-/** Reads the differences. If there are too many, those that nobody has made by hand are left out: on a busy day, they are nearly all. */
+/** Reads the diff. If it is too large, retries without recipe keys, which dominate in a busy store. */
 async function readDiff(cluster: Pick<Cluster, "readV1">, path: string, hasKey: boolean): Promise<Diff> {
   try {
     return await cluster.readV1<Diff>(path);
@@ -68,10 +68,10 @@ async function readDiff(cluster: Pick<Cluster, "readV1">, path: string, hasKey: 
   }
 }
 
-/** Lines that may differ. To compare two texts with thousands would take minutes. */
+/** Maximum edit distance in lines. A diff with thousands would take minutes. */
 const LINES_MAX = 1_000;
 
-/** Lines that went and came, with some of those around them. If most of them did, all. */
+/** Removed and added lines with context. Beyond `LINES_MAX`, both values in full. */
 function valuesOf({ before, after }: Changed): readonly string[] {
   if (before === undefined && after === undefined) return [];
   const [old, fresh] = [contentOf(before), contentOf(after)];

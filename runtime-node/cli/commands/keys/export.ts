@@ -32,9 +32,9 @@ export function command(): Command {
       progress.total ??= Number(reply.count ?? 0);
       const kvs = reply.kvs ?? [];
       const leases = new Set(kvs.flatMap(({ lease }) => (lease === undefined || terms.has(lease) ? [] : lease)));
-      await forEachAtOnce([...leases], async (lease) => void terms.set(lease, await termOf(cluster, lease)));
+      await forEachAtOnce([...leases], async (lease) => void terms.set(lease, await grantedTtl(cluster, lease)));
       const lines = kvs.map((kv) => `${JSON.stringify(lineOf(kv, terms))}\n`).join("");
-      if (lines !== "" && !(await isRead(lines))) return;
+      if (lines !== "" && !(await writeLines(lines))) return;
       progress.add(kvs.length);
       more = reply.more === true;
       const last = kvs.at(-1);
@@ -45,7 +45,7 @@ export function command(): Command {
 }
 
 /** Prints lines, and waits while the reader is slow. @returns false if the reader has closed the pipe, like `| head` */
-async function isRead(lines: string): Promise<boolean> {
+async function writeLines(lines: string): Promise<boolean> {
   try {
     if (!process.stdout.write(lines) && process.stdout.writable) await once(process.stdout, "drain");
     return process.stdout.writable;
@@ -58,8 +58,8 @@ async function isRead(lines: string): Promise<boolean> {
 const lineOf = ({ key, value = "", lease }: KeyValue, terms: ReadonlyMap<string, number | undefined>): object =>
   lease === undefined ? { key, value } : { key, value, lease, ttl: terms.get(lease) };
 
-/** @returns the time to live in seconds; undefined if the lease has ended since the exported revision */
-async function termOf(cluster: Cluster, ID: string): Promise<number | undefined> {
+/** @returns the TTL in seconds; undefined if the lease no longer exists */
+async function grantedTtl(cluster: Cluster, ID: string): Promise<number | undefined> {
   const { grantedTTL } = await cluster.call<{ grantedTTL?: string }>("lease/timetolive", { ID }, { repeatable: true });
   return Number(grantedTTL ?? 0) || undefined;
 }

@@ -1,4 +1,4 @@
-/** `quorate history`: says who has changed a key, and when. */
+/** `quorate history`: shows who changed a key, and when. */
 import type { Command } from "commander";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
@@ -23,7 +23,7 @@ interface Change {
   readonly by?: By;
 }
 
-/** Who has made a change. */
+/** The author of a change. */
 export interface By {
   readonly user?: string;
   readonly token?: string;
@@ -58,7 +58,7 @@ function shown(history: History): Shown {
   };
 }
 
-/** When a change was made. An etcd keeps no times. */
+/** Time of a change. etcd stores no timestamps. */
 export const timeIn = ({ time }: { readonly time: number }): string => (time === 0 ? "in etcd" : new Date(time).toISOString());
 
 export function whoIn({ by }: { readonly by?: By }): string {

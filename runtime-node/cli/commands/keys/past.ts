@@ -1,4 +1,4 @@
-/** What `quorate diff` and `quorate undo` have in common: the keys and the earlier state that they name. */
+/** Arguments shared by `quorate diff` and `quorate undo`: the keys and the earlier state. */
 import type { Command } from "commander";
 import { MOMENTS, momentIn } from "../../../../client/moments.ts";
 import { decodeBase64 } from "../../../../core/bytes/base64.ts";
@@ -36,7 +36,7 @@ export function askedFor(key: string | undefined, { prefix, since }: PastFlags):
   return { ...keys, since: stateOf("--since", since!) };
 }
 
-/** A state that somebody has typed, as the API names it. @param flag for errors @throws CommandError */
+/** Converts a revision or time from the command line to the API's format. @param flag for errors @throws CommandError */
 export function stateOf(flag: string, text: string): string {
   try {
     return momentIn(text, new Date(), flag);
@@ -51,7 +51,7 @@ export function warnIfOldest({ revision, oldest }: Since): void {
     console.error(`Note: revision ${revision} is the oldest state that the store still has. It may be later than the time you gave.`);
 }
 
-/** Text for a line of its own, quoted if it would not be one. */
+/** Formats text as a single line, quoted if necessary. */
 export function lineOf(text: Text): string {
   const bytes = bytesIn(text);
   return typeof text === "string" && inOneLine(text) === text ? text : goQuote(bytes);

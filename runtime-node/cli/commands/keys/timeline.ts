@@ -1,4 +1,4 @@
-/** `quorate timeline`: says what happened, the latest first. */
+/** `quorate timeline`: shows cluster events, newest first. */
 import type { Command } from "commander";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
@@ -50,7 +50,7 @@ export function command(): Command {
     const { kind, since, until } = flags;
     const most = flags.limit === undefined ? LIMIT : wholeOf(flags.limit, "--limit");
     if (most < 1) throw new CommandError(`--limit is ${most}; expected 1 or more`, EXIT.usage);
-    const asked = {
+    const filter = {
       ...(name === undefined ? {} : { name }),
       ...(kind === undefined ? {} : { kind }),
       ...(since === undefined ? {} : { since: stateOf("--since", since) }),
@@ -58,7 +58,7 @@ export function command(): Command {
     };
     const entries: Entry[] = [];
     for (let before: number | null | undefined; before !== null && entries.length < most;) {
-      const query = new URLSearchParams({ ...asked, limit: String(Math.min(PAGE_MAX, Math.max(1, most - entries.length))) });
+      const query = new URLSearchParams({ ...filter, limit: String(Math.min(PAGE_MAX, Math.max(1, most - entries.length))) });
       if (before !== undefined) query.set("before", String(before));
       const page: Page = await cluster.readV1<Page>(`/v1/timeline?${query.toString().replaceAll("+", "%20")}`);
       entries.push(...page.entries);

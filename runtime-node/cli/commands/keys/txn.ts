@@ -43,15 +43,15 @@ const PARTS: readonly (readonly [question: string, read: (line: string) => objec
 ];
 
 /**
- * Reads the three parts. The end of the input also ends the second and third one, since many editors remove empty lines there.
- * @param ask is told the question before each part
+ * Reads the three parts. EOF also terminates the second and third, since many editors remove trailing empty lines.
+ * @param prompt called before each part
  * @returns messages of the JSON gateway: conditions, operations if they hold, and operations otherwise
- * @throws CommandError for an invalid line, and if empty lines leave it open which part the lines belong to
+ * @throws CommandError for an invalid line, or if empty lines make the parts ambiguous
  */
-export async function transactionOf(ask: (question: string) => void, input?: Input): Promise<object[][]> {
+export async function transactionOf(prompt: (question: string) => void, input?: Input): Promise<object[][]> {
   const parts: object[][] = [[]];
   let number = 0;
-  ask(PARTS[0]![0]);
+  prompt(PARTS[0]![0]);
   for await (const lines of linesOfStandardInput(input)) {
     for (const line of lines) {
       number++;
@@ -62,7 +62,7 @@ export async function transactionOf(ask: (question: string) => void, input?: Inp
       if (part === undefined && text !== "") throw tooMany(`line ${number} is behind the third part: ${text}`);
       if (part === undefined) continue;
       if (text !== "") parts.at(-1)!.push(part[1](text));
-      else if (parts.push([]) <= PARTS.length) ask(PARTS[parts.length - 1]![0]);
+      else if (parts.push([]) <= PARTS.length) prompt(PARTS[parts.length - 1]![0]);
     }
     if (parts.length > PARTS.length) break;
   }
@@ -148,7 +148,7 @@ function parse<Flags extends object>(syntax: Command, words: readonly string[]):
 
 /**
  * Splits a line at spaces. Double-quoted words have Go's escapes, single-quoted words are literal.
- * @throws CommandError for a bad escape, a quote without its end, and for a typographic quote that is probably meant as a plain one
+ * @throws CommandError for a bad escape, an unterminated quote, or a typographic quote that is probably meant as a plain one
  */
 export function wordsOf(line: string): string[] {
   const words = /"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\s]\S*/g;

@@ -1,4 +1,4 @@
-/** `quorate undo`: brings keys back as they were. */
+/** `quorate undo`: restores keys to an earlier state. */
 import { randomUUID } from "node:crypto";
 import type { Command } from "commander";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";

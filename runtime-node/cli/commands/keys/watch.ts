@@ -93,7 +93,7 @@ async function interactive(run: Run): Promise<void> {
   const read = async (): Promise<never> => {
     for await (const line of createInterface({ input: process.stdin, signal: run.signal })) {
       try {
-        const watched = lineOf(line);
+        const watched = parseLine(line);
         if (watched !== undefined) void follow(run, watched).catch(fail);
       } catch (error) {
         if (!(error instanceof CommandError || error instanceof CommanderError)) throw error;
@@ -107,7 +107,7 @@ async function interactive(run: Run): Promise<void> {
 }
 
 /** @returns undefined for an empty line or `progress` @throws CommandError or CommanderError for an invalid line */
-function lineOf(line: string): Watched | undefined {
+function parseLine(line: string): Watched | undefined {
   const words = wordsOf(line);
   if (words.length === 0 || words[0] === "progress") return undefined; // etcdctl requests a progress notification here
   if (words[0] !== "watch") throw new CommandError(`Invalid command ${line} (only support watch)`);
@@ -158,14 +158,14 @@ function messageOf({ key, value, createRevision, modRevision, version, lease }: 
   };
 }
 
-/** @param begun the header of the member's status when the watch started; its revision is updated with each batch */
-function show(print: Printer, begun: Header, { events, revision }: WatchBatch): void {
+/** @param initial the header of the member's status when the watch started; its revision is updated with each batch */
+function show(print: Printer, initial: Header, { events, revision }: WatchBatch): void {
   const shown = events.map((event) => ({
     type: typeOf(event),
     kv: messageOf(event.kv),
     prev: event.prev === null ? undefined : messageOf(event.prev),
   }));
-  const header = { ...begun, revision: String(Math.max(revision, Number(begun.revision ?? 0))) };
+  const header = { ...initial, revision: String(Math.max(revision, Number(initial.revision ?? 0))) };
   print.show({
     simple: () =>
       shown

@@ -33,14 +33,14 @@ export function command(): Command {
   command.option("--etcd", "use the election of etcdctl and Go's clients");
   command.withNotes(NOTES);
   const runsProgram = ([, , ...words]: readonly string[]): boolean => words.length > 0;
-  const act: Parameters<typeof onCluster<ElectFlags>>[1] = async ({ cluster, print }, [name, value, ...words], flags) => {
+  const action: Parameters<typeof onCluster<ElectFlags>>[1] = async ({ cluster, print }, [name, value, ...words], flags) => {
     const { listen = false, ttl, etcd = false } = flags;
-    const told = untilTold();
-    const show = (key: string, said: Bytes): void => print.write(`${print.bytes(btoa(key))}\n${print.bytes(btoa(said))}\n`);
+    const shutdown = untilTold();
+    const show = (key: string, proposal: Bytes): void => print.write(`${print.bytes(btoa(key))}\n${print.bytes(btoa(proposal))}\n`);
     const prefix = utf8Encode(`${name}/`);
     if (listen) {
       if (value !== undefined) throw new CommandError("proposal given but -l is set", EXIT.usage);
-      const seen = etcd ? observeUnder(cluster.etcdClient(), prefix, told) : observeElection(cluster.client(), name!, told);
+      const seen = etcd ? observeUnder(cluster.etcdClient(), prefix, shutdown) : observeElection(cluster.client(), name!, shutdown);
       for await (const { leader } of seen) if (leader !== null) show(leader.key, leader.value);
       return;
     }
@@ -49,21 +49,21 @@ export function command(): Command {
     if (behind !== undefined && before.length < 2)
       throw new CommandError("missing value of the leader: quorate elect NAME VALUE -- COMMAND", EXIT.usage);
     if (value === undefined) throw new CommandError("no proposal argument but -l not set", EXIT.usage);
-    const options = { ttl: holdSeconds(ttl), signal: told };
-    const said = utf8Encode(value);
-    const hold = await waitPatiently({ wait: undefined, signal: told }, () =>
-      etcd ? campaignUnder(cluster.etcdClient(), prefix, said, options, name!) : campaign(cluster.client(), name!, said, options),
+    const options = { ttl: holdSeconds(ttl), signal: shutdown };
+    const proposal = utf8Encode(value);
+    const hold = await waitPatiently({ wait: undefined, signal: shutdown }, () =>
+      etcd ? campaignUnder(cluster.etcdClient(), prefix, proposal, options, name!) : campaign(cluster.client(), name!, proposal, options),
     );
     try {
-      told.throwIfAborted(); // the signal came together with the leadership
+      shutdown.throwIfAborted(); // the signal came together with the leadership
       if (words.length > 0) process.exitCode = await runWhileHeld(hold, words, { QUORATE_FENCE: hold.fence.toString() });
       else {
-        show(hold.key, said);
-        await whileHeld(hold, told);
+        show(hold.key, proposal);
+        await whileHeld(hold, shutdown);
       }
     } finally {
       await hold.resign();
     }
   };
-  return onCluster(command, act, runsProgram);
+  return onCluster(command, action, runsProgram);
 }

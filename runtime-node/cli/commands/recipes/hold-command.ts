@@ -1,5 +1,5 @@
 /**
- * Runs a command while a lock or leadership is held, and ends it when that is lost: all of its processes get SIGTERM, and SIGKILL shortly
+ * Runs a command while a lock or leadership is held. If that is lost, all of the command's processes get SIGTERM, and SIGKILL shortly
  * afterwards, before another client can acquire the lock.
  */
 import { constants } from "node:os";
@@ -13,35 +13,34 @@ import { startJob } from "./job.ts";
 
 /** A session counts as lost at least half a second before its lease expires. */
 const KILL_AFTER_MS = 400;
-/** Signals that tell a process to end. */
-const TOLD = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const;
-/** All signals that would end this process while the command continues without the lock, as far as Node lets a program handle them. */
-const PASSED_ON = (
+const SHUTDOWN_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const;
+/** All signals that Node can handle and that would otherwise kill this process, leaving the command running without the lock. */
+const FORWARDED_SIGNALS = (
   [
-    ...TOLD,
+    ...SHUTDOWN_SIGNALS,
     ...["SIGUSR1", "SIGUSR2", "SIGALRM", "SIGVTALRM", "SIGPROF", "SIGABRT", "SIGTRAP", "SIGSYS"],
     ...["SIGXCPU", "SIGXFSZ", "SIGIO", "SIGPWR", "SIGSTKFLT"],
   ] as readonly NodeJS.Signals[]
 ).filter((signal) => signal in constants.signals);
 
-/** Passes all signals on that would end this process while the command continues. @returns a function that stops this */
+/** Forwards the signals that would otherwise kill this process but not the command. @returns a function that stops forwarding */
 export function passSignalsOn(send: (signal: NodeJS.Signals) => void): () => void {
-  for (const signal of PASSED_ON) process.on(signal, send);
+  for (const signal of FORWARDED_SIGNALS) process.on(signal, send);
   return () => {
-    for (const signal of PASSED_ON) process.off(signal, send);
+    for (const signal of FORWARDED_SIGNALS) process.off(signal, send);
   };
 }
 
-/** Time between attempts to join a line again. */
-const AGAIN_MS = 1_000;
+/** Delay before rejoining the wait queue. */
+const RETRY_MS = 1_000;
 
 /** Ignores ctrl-Z while the command runs without the terminal: it would keep running while nothing renews the lease. */
-const notStopped = (): void => {};
+const ignoreSuspend = (): void => {};
 
 /**
- * Waits for a hold. If the store is away for longer than the TTL, the place in line is lost, but nothing else: the client joins again, for as
- * long as it may wait.
- * @param acquire joins the line, and waits for at most the given time
+ * Waits to acquire a hold. An outage longer than the TTL only loses the position in the wait queue, so the client rejoins until its wait
+ * timeout expires.
+ * @param acquire joins the wait queue, and waits for at most the given time
  */
 export async function waitPatiently<T>(
   { wait, signal }: { readonly wait: Duration | undefined; readonly signal: AbortSignal },
@@ -49,17 +48,17 @@ export async function waitPatiently<T>(
 ): Promise<T> {
   const until = wait === undefined ? Infinity : performance.now() + milliseconds(wait, "wait");
   for (
-    let [left, wasInLine] = [wait, false];
+    let [left, wasQueued] = [wait, false];
     ;
     left = wait === undefined ? undefined : Math.max(0, Math.round(until - performance.now()))
   ) {
     try {
       return await acquire(left);
     } catch (error) {
-      wasInLine ||= isQuorateError(error) && error.reason === "sessionLost";
-      const isAway = wasInLine && isQuorateError(error) && (error.reason === "sessionLost" || isTransient(error));
+      wasQueued ||= isQuorateError(error) && error.reason === "sessionLost";
+      const isAway = wasQueued && isQuorateError(error) && (error.reason === "sessionLost" || isTransient(error));
       if (!isAway || performance.now() >= until) throw error;
-      await sleep(AGAIN_MS, undefined, { signal }).catch(() => signal.throwIfAborted());
+      await sleep(RETRY_MS, undefined, { signal }).catch(() => signal.throwIfAborted());
     }
   }
 }
@@ -74,10 +73,10 @@ export async function runWhileHeld(hold: Hold, command: readonly string[], env: 
   const send = (signal: NodeJS.Signals): void => job.send(signal);
   // Installed before the command starts, since a signal can arrive at any time.
   const stopPassing = passSignalsOn(send);
-  process.on("SIGTSTP", notStopped);
-  // After ctrl-Z and fg, the hold is renewed first. If it was lost, the command is ended before it continues.
+  process.on("SIGTSTP", ignoreSuspend);
+  // After ctrl-Z and fg, the hold is renewed first. If it was lost, the command is terminated before it resumes.
   const job = startJob(command, { ...process.env, ...env }, () => hold.renew().catch(() => {}));
-  if (job.hasTerminal) process.off("SIGTSTP", notStopped);
+  if (job.hasTerminal) process.off("SIGTSTP", ignoreSuspend);
   let timer: NodeJS.Timeout | undefined;
   const lost = (): void => {
     send("SIGTERM");
@@ -95,7 +94,7 @@ export async function runWhileHeld(hold: Hold, command: readonly string[], env: 
     clearTimeout(timer);
     hold.signal.removeEventListener("abort", lost);
     stopPassing();
-    process.off("SIGTSTP", notStopped);
+    process.off("SIGTSTP", ignoreSuspend);
   }
 }
 
@@ -103,24 +102,24 @@ function lostError({ signal }: Hold, what: string): CommandError {
   return new CommandError(`the lock or leadership was lost while ${what}: ${(signal.reason as Error).message}`, RUNNER_EXIT.lost);
 }
 
-/** An AbortSignal that fires on SIGINT, SIGTERM, SIGHUP or SIGQUIT, which then no longer end the process by themselves. */
-export function untilTold(signals: readonly NodeJS.Signals[] = TOLD): AbortSignal {
-  const told = new AbortController();
-  for (const signal of signals) process.once(signal, () => told.abort(new CommandError("", 128 + constants.signals[signal])));
-  return told.signal;
+/** An AbortSignal that fires on SIGINT, SIGTERM, SIGHUP or SIGQUIT, which then no longer terminate the process. */
+export function untilTold(signals: readonly NodeJS.Signals[] = SHUTDOWN_SIGNALS): AbortSignal {
+  const shutdown = new AbortController();
+  for (const signal of signals) process.once(signal, () => shutdown.abort(new CommandError("", 128 + constants.signals[signal])));
+  return shutdown.signal;
 }
 
-/** Waits until the process gets a signal to end. @throws QuorateError sessionLost if the hold is lost */
-export async function whileHeld(hold: Hold, told: AbortSignal): Promise<void> {
+/** Waits for a shutdown signal. @throws QuorateError sessionLost if the hold is lost */
+export async function whileHeld(hold: Hold, shutdown: AbortSignal): Promise<void> {
   // A pending promise does not keep the process alive; a timer does.
   const alive = setInterval(() => {}, 60_000);
   try {
     await new Promise<void>((resolve, reject) => {
       const lost = (): void => reject(hold.signal.reason as Error);
       if (hold.signal.aborted) return lost();
-      if (told.aborted) return resolve();
+      if (shutdown.aborted) return resolve();
       hold.signal.addEventListener("abort", lost);
-      told.addEventListener("abort", () => resolve());
+      shutdown.addEventListener("abort", () => resolve());
     });
   } finally {
     clearInterval(alive);

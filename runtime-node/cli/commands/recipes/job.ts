@@ -1,6 +1,6 @@
 /**
- * Runs a command so that it can be ended with all of its processes, and ends together with this process, however that ends. On a terminal,
- * the command runs as the foreground job: editors, password prompts, ctrl-C and ctrl-Z work as without Quorate.
+ * Runs a command so that all of its processes can be terminated, and never outlive this process. On a terminal, the command runs as the
+ * foreground job: editors, password prompts, ctrl-C and ctrl-Z work as without Quorate.
  */
 import { execFileSync, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -21,9 +21,9 @@ export interface Job {
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Starts a command. @param beforeGoingOn is awaited before the command continues after ctrl-Z, which stops this process too */
-export function startJob(command: readonly string[], env: Environment, beforeGoingOn: () => Promise<void>): Job {
-  return process.stdin.isTTY && hasTerminal() ? atTerminal(command, env, beforeGoingOn) : inBackground(command, env);
+/** Starts a command. @param beforeResume is awaited before the command resumes after ctrl-Z, which stops this process too */
+export function startJob(command: readonly string[], env: Environment, beforeResume: () => Promise<void>): Job {
+  return process.stdin.isTTY && hasTerminal() ? atTerminal(command, env, beforeResume) : inBackground(command, env);
 }
 
 /** Whether this process belongs to the foreground job of the terminal. */
@@ -60,9 +60,9 @@ export function inBackground(command: readonly string[], env: Environment, input
 }
 
 /**
- * Only a shell can make a process group the foreground job, and notice that ctrl-Z has stopped it. Over descriptor 3, this one writes the
- * number of the group, and a line each time the group is stopped. A line read from there continues it. The shell's own messages (`Killed`)
- * are hidden.
+ * Only a shell can make a process group the foreground job and detect that ctrl-Z has stopped it. This script writes the group ID to
+ * descriptor 3, then a line each time the group stops, and resumes the group when it reads a line. The shell's own messages (`Killed`) are
+ * hidden.
  */
 const SHELL = `
 exec 4>&2 2>/dev/null
@@ -77,16 +77,16 @@ while kill -0 %%; do
 done
 exit $code`;
 
-function atTerminal(command: readonly string[], env: Environment, beforeGoingOn: () => Promise<void>): Job {
+function atTerminal(command: readonly string[], env: Environment, beforeResume: () => Promise<void>): Job {
   const guard = startGuard();
   const shell = spawn("sh", ["-c", SHELL, "sh", ...command], { stdio: ["inherit", "inherit", "inherit", "pipe"], env });
-  const line = shell.stdio[3] as Duplex;
-  line.on("error", () => {}); // the shell has ended; its exit code is handled below
+  const channel = shell.stdio[3] as Duplex;
+  channel.on("error", () => {}); // the shell has ended; its exit code is handled below
   const group = new Promise<number>((resolve) => {
-    createInterface({ input: line }).on("line", (said) => {
-      if (said !== "stopped") return resolve(Number(said));
+    createInterface({ input: channel }).on("line", (message) => {
+      if (message !== "stopped") return resolve(Number(message));
       process.kill(0, "SIGTSTP"); // stops this process too, until the job is in the foreground again
-      void beforeGoingOn().finally(() => line.write("\n"));
+      void beforeResume().finally(() => channel.write("\n"));
     });
   });
   const ended = new Promise<number>((resolve, reject) => {
@@ -98,7 +98,7 @@ function atTerminal(command: readonly string[], env: Environment, beforeGoingOn:
   return { hasTerminal: true, ended, send: (signal) => void group.then((pid) => sendTo(pid, signal)) };
 }
 
-/** Ctrl-C reached only the command. This passes it on, so that a loop or script around this process ends as well. */
+/** Ctrl-C reached only the command. Propagate it, so that an enclosing loop or script exits as well. */
 function interrupted(): void {
   process.removeAllListeners("SIGINT");
   process.kill(0, "SIGINT");
@@ -121,7 +121,7 @@ const codeOf = (status: number | null, signal: NodeJS.Signals | null): number =>
  * @throws CommandError
  */
 function started<Child>(program: string, start: () => Child): Child {
-  // Such as `quorate lock NAME -- "$JOB"` without a value of the variable.
+  // For example `quorate lock NAME -- "$JOB"` with the variable unset.
   if (program === "") throw new CommandError("the name of the program to run is empty", RUNNER_EXIT.notFound);
   try {
     return start();

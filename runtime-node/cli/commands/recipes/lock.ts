@@ -21,7 +21,7 @@ interface LockFlags {
 }
 
 /** Short waits are not reported. */
-const LOOK_AFTER_MS = 500;
+const REPORT_AFTER_MS = 500;
 
 const NOTES = `
 Without a command, the key of the lock is printed, and the lock is held until SIGINT or SIGTERM.
@@ -58,21 +58,21 @@ export function command(): Command {
       // Otherwise the first word of the command would be taken for the name.
       if (partedArguments(process.argv, command.args).before.length === 0)
         throw new CommandError("missing name of the lock: quorate lock NAME -- COMMAND", EXIT.usage);
-      const told = untilTold();
-      const options = { ttl: holdSeconds(ttl), owner, signal: told };
-      const hold = await waitPatiently({ wait: waitDuration(wait), signal: told }, (left) =>
+      const shutdown = untilTold();
+      const options = { ttl: holdSeconds(ttl), owner, signal: shutdown };
+      const hold = await waitPatiently({ wait: waitDuration(wait), signal: shutdown }, (left) =>
         etcd === true
           ? acquireLockUnder(cluster.etcdClient(), utf8Encode(`${name}/`), { ...options, wait: left }, name!)
-          : tellingHolder(cluster.client(), name!, acquireLock(cluster.client(), name!, { ...options, wait: left })),
+          : reportHolder(cluster.client(), name!, acquireLock(cluster.client(), name!, { ...options, wait: left })),
       );
       try {
-        told.throwIfAborted(); // the signal came together with the lock
+        shutdown.throwIfAborted(); // the signal came together with the lock
         const fence = hold.fence.toString();
         const env = { ETCD_LOCK_KEY: Buffer.from(hold.key, "latin1").toString(), ETCD_LOCK_REV: fence, QUORATE_FENCE: fence };
         if (words.length > 0) process.exitCode = await runWhileHeld(hold, words, env);
         else {
           print.write(`${hold.key}\n\n` as Bytes);
-          await whileHeld(hold, told);
+          await whileHeld(hold, shutdown);
         }
       } finally {
         await hold.release();
@@ -83,9 +83,9 @@ export function command(): Command {
 }
 
 /** On a terminal, prints who holds the lock while this process waits for it. */
-async function tellingHolder<T>(context: RecipeContext, name: string, acquired: Promise<T>): Promise<T> {
+async function reportHolder<T>(context: RecipeContext, name: string, acquired: Promise<T>): Promise<T> {
   if (!process.stderr.isTTY) return acquired;
-  const hasIt = await Promise.race([acquired.then(() => true), sleep(LOOK_AFTER_MS, false)]);
+  const hasIt = await Promise.race([acquired.then(() => true), sleep(REPORT_AFTER_MS, false)]);
   if (!hasIt) {
     // If this request fails, the acquisition reports the problem itself.
     const holder = await lockState(context, name).then(

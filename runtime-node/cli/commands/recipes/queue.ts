@@ -66,23 +66,23 @@ function take(): Command {
     "The exit code is 1 if there is no message. If the program fails, its exit code is returned and the message is delivered again. Signals are passed on to the program, and it is ended if this process is killed.",
   );
   return onCluster<TakeFlags>(command, async (run, [queue, ...words], { follow = false, visibility }) => {
-    const told = untilTold();
+    const shutdown = untilTold();
     const options = { visibilityMs: durationOf(visibility, "--visibility") };
     const context = run.cluster.client();
-    while (!told.aborted) {
+    while (!shutdown.aborted) {
       const taken = await takeMessages(context, queue!, options);
       const [message] = taken.messages;
-      if (message !== undefined && told.aborted) {
-        // The signal came first, so no program starts any more. The next consumer gets the message at once.
+      if (message !== undefined && shutdown.aborted) {
+        // Already shutting down: release the message to the next consumer instead of starting the program.
         await rejectMessage(context, queue!, message.receipt!, { delayMs: 0 });
         break;
       }
       if (message !== undefined) await handle(run, context, queue!, message, words);
       if (!follow && message === undefined) throw new CommandError(`no message is available in ${queue}`);
       if (!follow) return;
-      if (message === undefined) await waitForMessages(context, queue!, taken, told);
+      if (message === undefined) await waitForMessages(context, queue!, taken, shutdown);
     }
-    if (!follow) told.throwIfAborted();
+    if (!follow) shutdown.throwIfAborted();
   });
 }
 
@@ -101,13 +101,13 @@ async function handle(
   process.exitCode = code;
 }
 
-/** Gives back a message whose program cannot be started. @throws the reason */
+/** Rejects a message whose program cannot be started. @throws the reason */
 async function notRun(error: Error, reject: (reason: string) => Promise<unknown>): Promise<never> {
   await reject(error.message);
   throw error;
 }
 
-/** Runs the program. It must not outlive this process, since its message is delivered to somebody else then. */
+/** Runs the program. It must not outlive this process, since its message is then redelivered to another consumer. */
 async function runWith(words: readonly string[], { id, deliveries, body }: Message): Promise<number> {
   const env = { ...process.env, QUORATE_MESSAGE_ID: id, QUORATE_DELIVERIES: String(deliveries) };
   const stopPassing = passSignalsOn((signal) => job.send(signal));

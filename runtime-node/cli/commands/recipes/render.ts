@@ -71,22 +71,22 @@ export function command(): Command {
         }
         return changes.length === 0 || program.length === 0 ? 0 : run(program, signal, timeoutMs);
       };
-      const told = untilTold();
+      const shutdown = untilTold();
       if (once || dryRun) {
-        const { data } = await readSources(cluster.client(), sources, { signal: told });
+        const { data } = await readSources(cluster.client(), sources, { signal: shutdown });
         try {
           if (dryRun) print.write(Buffer.from(changesOf(pages, data).map(differenceIn).join("")).toString("latin1"));
-          else process.exitCode = await write(data, told);
+          else process.exitCode = await write(data, shutdown);
         } catch (error) {
           throw error instanceof NotRendered ? new CommandError(error.message) : error;
         }
         return;
       }
       let problem = "";
-      for await (const { data } of followSources(cluster.client(), sources, { quietMs, signal: told })) {
+      for await (const { data } of followSources(cluster.client(), sources, { quietMs, signal: shutdown })) {
         try {
-          const code = await write(data, told);
-          if (code !== 0 && !told.aborted) tell(`${program[0]} failed with exit code ${code}`);
+          const code = await write(data, shutdown);
+          if (code !== 0 && !shutdown.aborted) tell(`${program[0]} failed with exit code ${code}`);
           problem = "";
         } catch (error) {
           if (!(error instanceof NotRendered)) throw error;
@@ -127,7 +127,7 @@ function contentOf(file: string): string | undefined {
   }
 }
 
-/** Time after which a difference is not shown. Two texts with thousands of different lines would take minutes. */
+/** Diff timeout. Two texts with thousands of different lines would take minutes. */
 const COMPARE_MS = 10_000;
 
 const differenceIn = ({ file, before, content }: Change): string =>
@@ -136,19 +136,19 @@ const differenceIn = ({ file, before, content }: Change): string =>
     timeout: COMPARE_MS,
   }) ?? `${file}: too many lines differ to show them\n`;
 
-/** After this time, somebody may wonder why the files do not change any more. */
+/** A command that runs this long gets a warning, because it blocks file updates. */
 const LONG_MS = 30_000;
 /** A timer for a longer time would fire at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
-/** Time to end after SIGTERM, before SIGKILL. */
+/** Time between SIGTERM and SIGKILL. */
 const GRACE_MS = 5_000;
 
-/** Runs a program until it ends, takes too long, or this process is told to end. @returns its exit code */
+/** Runs a program until it exits or times out, or this process shuts down. @returns its exit code */
 async function run(program: readonly string[], signal: AbortSignal, timeoutMs: number): Promise<number> {
   const job = inBackground(program, process.env);
   const end = (): void => job.send("SIGTERM");
   const timers: NodeJS.Timeout[] = [];
-  const after = (ms: number, act: () => void): void => void (ms <= TIMER_MS_MAX && timers.push(setTimeout(act, ms)));
+  const after = (ms: number, action: () => void): void => void (ms <= TIMER_MS_MAX && timers.push(setTimeout(action, ms)));
   after(timeoutMs, () => {
     tell(`${program[0]} takes longer than --timeout and is ended`);
     end();

@@ -1,4 +1,4 @@
-/** `quorate run`: runs a program with configuration as its environment, and gives it the new one after changes. */
+/** `quorate run`: runs a program with configuration as its environment, and updates it after changes. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
@@ -32,8 +32,8 @@ the next change. With --at-once, it keeps its turn meanwhile, so that the instan
 
 If the program ends by itself, this command ends with its exit code. Signals are passed on to it.`;
 
-/** SIGHUP is not among them: many programs take it to read their files again. */
-const ENDING = ["SIGINT", "SIGTERM", "SIGQUIT"] as const;
+/** Excludes SIGHUP, which many programs use to reload their files. */
+const SHUTDOWN_SIGNALS = ["SIGINT", "SIGTERM", "SIGQUIT"] as const;
 
 const collect = (one: string, before: readonly string[] | undefined): readonly string[] => [...(before ?? []), one];
 
@@ -60,13 +60,22 @@ export function command(): Command {
         throw new CommandError("a namespace and a program are needed: quorate run --config NAMESPACE -- COMMAND", EXIT.usage);
       const [steadyMs, graceMs] = [durationOf(flags.steady, "--steady"), durationOf(flags.grace, "--grace")];
       const reload = signalOf(flags.signal);
-      const signal = untilTold(ENDING);
+      const signal = untilTold(SHUTDOWN_SIGNALS);
       const context = cluster.client();
-      const turn = await turnsOf(context, namespaces, flags.atOnce);
+      const acquirePermit = await restartSemaphore(context, namespaces, flags.atOnce);
       const latest = new LatestSettings(context, { namespaces, fileKeys, environment: process.env }, signal, tell);
       const directory = mkdtempSync(join(process.env["XDG_RUNTIME_DIR"] ?? tmpdir(), "quorate-run-"));
       try {
-        process.exitCode = await keepRunning(latest, { command: program, directory, steadyMs, graceMs, reload, signal, turn, say: tell });
+        process.exitCode = await keepRunning(latest, {
+          command: program,
+          directory,
+          steadyMs,
+          graceMs,
+          reload,
+          signal,
+          turn: acquirePermit,
+          say: tell,
+        });
       } finally {
         latest.close();
         rmSync(directory, { recursive: true, force: true });
@@ -83,10 +92,10 @@ function signalOf(name: string | undefined): NodeJS.Signals | undefined {
   throw new CommandError(`--signal is ${JSON.stringify(name)}; expected a signal such as SIGHUP`, EXIT.usage);
 }
 
-/** Waits for the turn of this instance to restart. */
-type Turns = (signal: AbortSignal) => Promise<Hold | undefined>;
+/** Waits for a permit to restart this instance. */
+type AcquirePermit = (signal: AbortSignal) => Promise<Hold | undefined>;
 
-async function turnsOf(context: RecipeContext, namespaces: readonly string[], atOnce: string | undefined): Promise<Turns> {
+async function restartSemaphore(context: RecipeContext, namespaces: readonly string[], atOnce: string | undefined): Promise<AcquirePermit> {
   if (atOnce === undefined) return () => Promise.resolve(undefined);
   const limit = wholeOf(atOnce, "--at-once");
   const name = `run ${namespaces.join(" ")}`;

@@ -57,7 +57,7 @@ function register(): Command {
     .option("--ttl <SECONDS>", "seconds after which the instance is removed if this process dies", "15");
   command.withNotes(NOTES);
   return onCluster<RegisterFlags>(command, async ({ cluster, print }, [name, id, address], { port, zone, weight, tag, ttl }) => {
-    const told = untilTold();
+    const shutdown = untilTold();
     const info = {
       address: address!,
       ...(port === undefined ? {} : { port: wholeOf(port, "--port") }),
@@ -70,7 +70,7 @@ function register(): Command {
     const alive = setInterval(() => {}, 60_000);
     const { signal } = registration;
     await new Promise<void>((resolve) => {
-      for (const end of [told, signal]) {
+      for (const end of [shutdown, signal]) {
         if (end.aborted) resolve();
         end.addEventListener("abort", () => resolve());
       }

@@ -20,8 +20,8 @@ export function command(): Command {
   return group;
 }
 
-function onContexts(command: Command, act: (args: readonly string[], given: GivenSettings) => void): Command {
-  return command.action(() => told(async () => act(command.args, command.optsWithGlobals<GivenSettings>())));
+function onContexts(command: Command, action: (args: readonly string[], given: GivenSettings) => void): Command {
+  return command.action(() => told(async () => action(command.args, command.optsWithGlobals<GivenSettings>())));
 }
 
 function add(): Command {

@@ -1,4 +1,4 @@
-/** `quorate init`: writes the first files of a project. */
+/** `quorate init`: scaffolds a project. */
 import { existsSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import type { Command } from "commander";
@@ -17,7 +17,7 @@ export function command(): Command {
   return group;
 }
 
-/** If one of these is there, Wrangler does not read wrangler.toml. */
+/** If one of these exists, Wrangler ignores wrangler.toml. */
 const READ_FIRST = ["wrangler.json", "wrangler.jsonc"];
 
 function initWorker(directory: string): void {
@@ -44,7 +44,7 @@ function initWorker(directory: string): void {
 /** For a shell. */
 const quoted = (text: string): string => (/^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
 
-/** A name that the platform takes: lower-case letters, digits and dashes. */
+/** A valid Worker name: lower-case letters, digits and dashes. */
 function nameOf(directory: string): string {
   const name = basename(resolve(directory))
     .toLowerCase()
@@ -54,7 +54,7 @@ function nameOf(directory: string): string {
   return name === "" ? "store" : name;
 }
 
-/** The texts of the files by their paths. */
+/** File contents by path. */
 export function workerFiles(name: string): Map<string, string> {
   const project = {
     name,
