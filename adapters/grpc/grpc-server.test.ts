@@ -3,7 +3,7 @@ import { type Server, type Socket, connect, createServer } from "node:net";
 import type { AddressInfo } from "node:net";
 import { createHash, randomBytes } from "node:crypto";
 import { EventEmitter, once } from "node:events";
-import { setImmediate as turnOfLoop } from "node:timers/promises";
+import { setImmediate as nextIteration } from "node:timers/promises";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { grpcMessage } from "../../core/api/v3/codec/grpc-message.ts";
@@ -169,7 +169,7 @@ describe("a unary call", () => {
       const [call, message] = [client.call(KV_PUT, GZIP), grpcMessage(isPacked ? (packed(put) as Bytes) : put, isPacked)];
       call.stream.end(message, "latin1");
       calls.push(call.outcome);
-      for (sent += message.length; grpc.traffic.received < sent;) await turnOfLoop();
+      for (sent += message.length; grpc.traffic.received < sent;) await nextIteration();
     }
     expect(proposed).toEqual(["a", "b", "small"]);
     goOn();
@@ -185,7 +185,7 @@ describe("a unary call", () => {
     const mayGoOn = (): boolean => client.session.state.remoteWindowSize !== 0 || grpc.traffic.received < 16 * 1024 * 1024;
     while (calls.length < 60 && mayGoOn()) {
       calls.push(client.unary(KV_PUT, message));
-      while (grpc.traffic.received < calls.length * message.length && mayGoOn()) await turnOfLoop();
+      while (grpc.traffic.received < calls.length * message.length && mayGoOn()) await nextIteration();
     }
     expect(calls.length).toBeLessThan(50);
     goOn();
@@ -204,10 +204,10 @@ describe("a unary call", () => {
     slow.stream.pause();
     slow.send(grpcMessage(protobufEncoder(m.RANGE_REQUEST)({ ...m.RANGE_REQUEST.defaults, ...all })));
     slow.end();
-    await untilTrue(() => grpc.traffic.sent > sent, { what: () => "the first piece" });
+    await untilTrue(() => grpc.traffic.sent > sent, { what: () => "the first chunk" });
     for (let before = sent; before < grpc.traffic.sent;) {
       before = grpc.traffic.sent;
-      for (let turn = 0; turn < 200; turn++) await turnOfLoop();
+      for (let round = 0; round < 200; round++) await nextIteration();
     }
     expect(grpc.traffic.sent - sent).toBeLessThan(keys * 150);
     const { store } = member;
@@ -471,7 +471,7 @@ test("calls of methods that the server lacks can be mixed with others on one con
   const request = grpcFrame(Buffer.from(rangeOf("a"), "latin1"));
   let calls = 0;
   const next = (): number => 2 * calls++ + 1;
-  for (let turn = 0; turn < 100; turn++) {
+  for (let round = 0; round < 100; round++) {
     // The first call is answered before the client has finished sending, which closes its stream while the next requests arrive.
     const stream = next();
     const unfinished = [
@@ -479,7 +479,7 @@ test("calls of methods that the server lacks can be mixed with others on one con
       frame(FRAME.data, 0, stream, request),
     ];
     connection.send(...unfinished, callFrames(next(), "/etcdserverpb.KV/Lacking", request), callFrames(next(), "/no.Such/Method", request));
-    await turnOfLoop();
+    await nextIteration();
     await connection.until(() => connection.answered > calls - 50);
   }
   expect(await connection.until(() => connection.answered === calls)).toBe(true);
@@ -737,7 +737,7 @@ describe("a connection", () => {
     expect(await client.unary(KV_RANGE, rangeOf("a"))).toMatchObject({ status: 8, text: "etcdserver: too many requests" });
     watches[0]!.cancel();
     await watches[0]!.outcome;
-    await untilTrue(async () => (await client.unary(KV_RANGE, rangeOf("a"))).status === 0, { what: () => "room for a call" });
+    await untilTrue(async () => (await client.unary(KV_RANGE, rangeOf("a"))).status === 0, { what: () => "capacity for a call" });
   });
 
   test("announces how many concurrent calls it allows", async () => {

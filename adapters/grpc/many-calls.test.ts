@@ -201,7 +201,7 @@ test("stream windows change once per SETTINGS frame, with one such frame per ite
   await open(watch);
   const iterations = counting("widen");
   socket.write(Buffer.concat([1, 2, 3, 4].map((last) => settings([7, 8, 9, last].map((window) => [INITIAL_WINDOW, window])))));
-  await untilTrue(() => received(FRAME.settings).length === 6, { what: () => "the greeting and five acknowledgements" });
+  await untilTrue(() => received(FRAME.settings).length === 6, { what: () => "the server preface and five acknowledgements" });
   expect([MANY, 2 * MANY]).toContain(iterations.most);
 });
 

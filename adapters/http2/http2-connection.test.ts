@@ -177,7 +177,7 @@ test("the server yields between the requests of many connections", async () => {
     echo(stream);
   };
   const burst = Array.from({ length: 50 }, () => open());
-  await Promise.all(burst.map((client) => client.until(({ type }) => type === FRAME.settings, "the greeting")));
+  await Promise.all(burst.map((client) => client.until(({ type }) => type === FRAME.settings, "the server preface")));
   for (const client of burst) client.send(...Array.from({ length: 20 }, (_, n) => request(2 * n + 1, "/")));
   await Promise.all(burst.map((client) => client.until(isEndOf(39), "the last reply")));
   expect(iterations.most).toBeLessThanOrEqual(200);
@@ -188,7 +188,7 @@ test("a request waits for only one batch of each busy connection", async () => {
   const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
   onTestFinished(() => clock.mockRestore());
   const [busy, other] = [open(), open()];
-  await Promise.all([busy, other].map((client) => client.until(({ type }) => type === FRAME.settings, "the greeting")));
+  await Promise.all([busy, other].map((client) => client.until(({ type }) => type === FRAME.settings, "the server preface")));
   const paths: string[] = [];
   handle = (stream) => {
     if (paths.push(stream.head.path) === 2 * FRAMES_AT_ONCE) other.send(request(1, "/other".padEnd(2_000, "r")));

@@ -40,7 +40,7 @@ export function prometheusMetrics(sources: MetricsSources): Metrics {
   addProcess(registry, page);
   page.gauge(
     "quorate_longest_pause_seconds",
-    "Longest time in the last minute in which this member served nobody, because of one long task or a busy machine.",
+    "Longest time in the last minute in which this member served no requests, because of one long task or a busy machine.",
     () => sources.longestPauseMs() / 1_000,
   );
   addEventLoop(registry, page);
