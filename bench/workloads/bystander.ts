@@ -94,7 +94,7 @@ async function waitsDuring(all: readonly Work[], contender: Contender, { only, p
     for (const work of works.filter(({ onlyOurs }) => ours || onlyOurs !== true)) {
       const end = await work.prepare?.(server!);
       if (!work.name.includes(only)) {
-        await end?.(); // skipped cases are still prepared, because later ones use their data
+        end?.(); // skipped cases are still prepared, because later ones use their data
         continue;
       }
       const { serverMs, diskMs } = await longestWait(server!, ours ? work : evenIfRefused(work, progress)).finally(() => end?.());
