@@ -8,6 +8,7 @@ test("work is admitted while any permit is free, even if it is heavier than the 
   const semaphore = new Semaphore(10);
   const started: number[] = [];
   for (const weight of [9, 50, 4, 6, 1]) semaphore.whenAcquired({ weight }, () => started.push(weight));
+  expect(semaphore.used).toBe(59);
   semaphore.release(9);
   expect(started).toEqual([9, 50]);
   semaphore.release(50);
