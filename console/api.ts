@@ -48,12 +48,12 @@ const WAIT_MS = 15_000;
 const ATTEMPTS_AT = 3;
 
 /** A read-only request to the v3 gateway. */
-export const ask = (path: string, body: object = {}): ApiCall => ({ method: "POST", path: `/v3/${path}`, body, repeatable: true });
+export const v3Read = (path: string, body: object = {}): ApiCall => ({ method: "POST", path: `/v3/${path}`, body, repeatable: true });
 /** A mutating request to the v3 gateway. */
-export const act = (path: string, body: object): ApiCall => ({ method: "POST", path: `/v3/${path}`, body });
+export const v3Write = (path: string, body: object): ApiCall => ({ method: "POST", path: `/v3/${path}`, body });
 /** Wraps an operation in a compare-and-swap on the key's revision. @param key in base64 @param revision 0: the key must not exist */
-export const actIfUnchanged = (key: string, revision: string, operation: object): ApiCall => ({
-  ...act("kv/txn", { compare: [{ key, target: "MOD", result: "EQUAL", mod_revision: revision }], success: [operation] }),
+export const writeIfUnchanged = (key: string, revision: string, operation: object): ApiCall => ({
+  ...v3Write("kv/txn", { compare: [{ key, target: "MOD", result: "EQUAL", mod_revision: revision }], success: [operation] }),
   conditional: true,
 });
 
@@ -123,7 +123,7 @@ export function learnEndpoints(reachable: readonly string[]): void {
 }
 
 /** A serializable read suffices: it is only briefly stale, and it works without a quorum. */
-export const MEMBER_LIST = ask("cluster/member/list?serializable");
+export const MEMBER_LIST = v3Read("cluster/member/list?serializable");
 
 export interface Answering {
   readonly urls: readonly string[];
@@ -182,7 +182,7 @@ async function findReachable(signal: AbortSignal): Promise<readonly Answering[]>
   const probes = members.map(async (member): Promise<Answering> => {
     const urls = addressesOf(member, members);
     if (urls[0] === undefined) throw new Error("not started yet");
-    return { urls, leader: (await send<{ readonly leader?: string }>({ ...ask("maintenance/status"), at: urls[0] }, soon)).leader };
+    return { urls, leader: (await send<{ readonly leader?: string }>({ ...v3Read("maintenance/status"), at: urls[0] }, soon)).leader };
   });
   const results = await Promise.allSettled(probes);
   const reachable = results.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));

@@ -12,7 +12,7 @@ export function Access({ rest }: { readonly rest: string }) {
   const shown: View = rest in VIEWS ? (rest as View) : "users";
   return (
     <>
-      <Tabs label="View" current={shown} tabs={VIEWS} placeOf={(name) => `access/${name}`} />
+      <Tabs label="View" current={shown} tabs={VIEWS} pathFor={(name) => `access/${name}`} />
       {shown === "users" && <Users />}
       {shown === "roles" && <Roles />}
       {shown === "tokens" && <Tokens />}

@@ -42,7 +42,7 @@ function Namespaces() {
         <NewPlace
           what="namespace"
           hint="The namespace is created when you publish its first value."
-          placeOf={(name) => `config/${placeNamed(name)}`}
+          pathFor={(name) => `config/${placeNamed(name)}`}
         />
       </div>
       {value.length === 0 && <Empty example="quorate config publish shop limit=10">No configuration has been published yet.</Empty>}

@@ -21,13 +21,13 @@ export function Keys({ rest }: { readonly rest: string }) {
   const prefix = shown === "search" ? ("" as Bytes) : keyAt(at);
   return (
     <>
-      <Tabs label="View" current={shown} tabs={FORMS} placeOf={(name) => `keys/${name}/${name === "search" ? "" : placeOf(prefix)}`}>
+      <Tabs label="View" current={shown} tabs={FORMS} pathFor={(name) => `keys/${name}/${name === "search" ? "" : placeOf(prefix)}`}>
         <NewPlace
           key={at}
           what="key"
           hint="Slashes separate folders."
           begin={textOf(prefix) ?? ""}
-          placeOf={(name) => `keys/key/${placeOf(utf8Encode(name))}`}
+          pathFor={(name) => `keys/key/${placeOf(utf8Encode(name))}`}
         />
       </Tabs>
       {shown === "search" && <KeySearch key="search" text={nameAt(at)} />}

@@ -1,6 +1,6 @@
 /** Leases with their remaining time and their keys. */
 import { useState } from "preact/hooks";
-import { ask, send } from "../api.ts";
+import { v3Read, send } from "../api.ts";
 import { bytesOf, placeOf, shown } from "../key-value.ts";
 import { AsCurl } from "../parts/action.tsx";
 import { EndLease } from "../parts/keys/end-lease.tsx";
@@ -15,7 +15,7 @@ import { Link, goTo } from "../router.tsx";
 import { token } from "../state.ts";
 
 const EVERY_MS = 3_000;
-const LEASES = ask("lease/leases");
+const LEASES = v3Read("lease/leases");
 
 /** Paths: `leases` and `leases/ID`, with a hexadecimal ID. */
 export function Leases({ rest }: { readonly rest: string }) {
@@ -28,9 +28,9 @@ export function Leases({ rest }: { readonly rest: string }) {
 async function leasesNow(wanted: number, signal: AbortSignal) {
   const { leases = [] } = await send<{ readonly leases?: readonly { readonly ID: string }[] }>(LEASES, signal);
   const page = Math.min(wanted, Math.max(0, Math.ceil(leases.length / ROWS) - 1)); // many may have expired
-  const requests = leases.slice(page * ROWS, (page + 1) * ROWS).map(async ({ ID }) => ({ id: ID, life: await recentLifeOf(ID, signal) }));
-  const lives = (await Promise.all(requests)).filter(({ life }) => life.endsMs !== undefined);
-  return { page, count: leases.length, lives: lives.toSorted((a, b) => a.life.endsMs! - b.life.endsMs!) };
+  const requests = leases.slice(page * ROWS, (page + 1) * ROWS).map(async ({ ID }) => ({ id: ID, status: await recentLifeOf(ID, signal) }));
+  const rows = (await Promise.all(requests)).filter(({ status }) => status.endsMs !== undefined);
+  return { page, count: leases.length, rows: rows.toSorted((a, b) => a.status.endsMs! - b.status.endsMs!) };
 }
 
 function AllLeases() {
@@ -49,18 +49,18 @@ function AllLeases() {
         </Empty>
       ) : (
         <Table label="Leases" columns={["Lease", "Expires in", { number: "Keys" }, "Key names", { hidden: "Actions" }]}>
-          {value.lives.map(({ id, life }) => (
+          {value.rows.map(({ id, status }) => (
             <tr key={id} data-lease={BigInt(id).toString(16)}>
               <th scope="row" class="mono">
                 <LeaseLink id={id} />
               </th>
               <td>
-                <Life life={life} />
+                <Life status={status} />
               </td>
-              <td class="number">{life.keys.length.toLocaleString("en")}</td>
+              <td class="number">{status.keys.length.toLocaleString("en")}</td>
               <td class="mono long">
-                {life.keys[0] !== undefined && <KeyLink name={life.keys[0]} />}
-                {life.keys.length > 1 && <small> and {counted(life.keys.length - 1, "more", "more")}</small>}
+                {status.keys[0] !== undefined && <KeyLink name={status.keys[0]} />}
+                {status.keys.length > 1 && <small> and {counted(status.keys.length - 1, "more", "more")}</small>}
               </td>
               <td class="does">
                 <Revoke id={id} />
@@ -92,9 +92,9 @@ function AllLeases() {
 
 function OneLease({ id }: { readonly id: string }) {
   const polled = usePoll((signal) => lifeOf(id, signal), EVERY_MS);
-  const { value: life, error } = polled;
+  const { value: status, error } = polled;
   const hex = BigInt(id).toString(16);
-  if (life === undefined) return insteadOf(polled, "the lease");
+  if (status === undefined) return insteadOf(polled, "the lease");
   return (
     <>
       <p class="path mono">
@@ -102,7 +102,7 @@ function OneLease({ id }: { readonly id: string }) {
         <strong>{hex}</strong>
       </p>
       {error !== undefined && <Failure error={error} />}
-      {life.endsMs === undefined ? (
+      {status.endsMs === undefined ? (
         <Nothing>This lease has expired or was revoked. Its keys were deleted.</Nothing>
       ) : (
         <>
@@ -110,21 +110,21 @@ function OneLease({ id }: { readonly id: string }) {
             <div>
               <dt>Expires in</dt>
               <dd>
-                <Life life={life} />
+                <Life status={status} />
               </dd>
             </div>
             <div>
               <dt>Time to live</dt>
-              <dd>{duration(life.grantedSeconds)}</dd>
+              <dd>{duration(status.grantedSeconds)}</dd>
             </div>
           </dl>
-          {life.keys.length === 0 ? (
+          {status.keys.length === 0 ? (
             <Nothing>
               {token.value === "" ? "No keys are attached to this lease." : "No keys that you may read are attached to this lease."}
             </Nothing>
           ) : (
             <Table label="Keys" columns={["Key"]}>
-              {life.keys.map((key) => (
+              {status.keys.map((key) => (
                 <tr key={key}>
                   <th scope="row" class="mono long">
                     <KeyLink name={key} />
@@ -135,7 +135,7 @@ function OneLease({ id }: { readonly id: string }) {
           )}
           <div class="bar">
             <Revoke id={id} />
-            <AsCurl call={ask("lease/timetolive", { ID: id, keys: true })} />
+            <AsCurl call={v3Read("lease/timetolive", { ID: id, keys: true })} />
           </div>
         </>
       )}
@@ -157,7 +157,7 @@ function Revoke({ id }: { readonly id: string }) {
   return (
     <EndLease
       id={id}
-      ask="Revoke …"
+      trigger="Revoke …"
       title={`Revoke lease ${hex}?`}
       label="Revoke"
       done={`Revoked lease ${hex}.`}

@@ -3,14 +3,14 @@ import { useMemo, useState } from "preact/hooks";
 import {
   KINDS,
   type Kind,
-  type Line as AnyLine,
-  type Place as AnyPlace,
+  type Line as AnyQueue,
+  type Place as AnyParticipant,
   type Wait,
   linesOf,
   waitsIn,
   whoIs,
 } from "../../core/recipes/locks/holders.ts";
-import { actIfUnchanged } from "../api.ts";
+import { writeIfUnchanged } from "../api.ts";
 import { base64Of, placeOf } from "../key-value.ts";
 import { Confirm } from "../parts/action.tsx";
 import { EndLease } from "../parts/keys/end-lease.tsx";
@@ -24,8 +24,8 @@ import { counted } from "../parts/units.ts";
 import { type StoredKey, useKeys } from "../parts/keys/use-keys.ts";
 import { Link } from "../router.tsx";
 
-type Line = AnyLine<StoredKey>;
-type Place = AnyPlace<StoredKey>;
+type WaitQueue = AnyQueue<StoredKey>;
+type Participant = AnyParticipant<StoredKey>;
 
 /** Maximum number of blocked holders listed. */
 const CHAINS_MAX = 20;
@@ -42,7 +42,7 @@ export function Locks() {
   if (value === undefined) return insteadOf(polled, "locks");
   // Contended locks come first: they are the reason to open this page.
   const found = queues
-    .filter((line) => isFound(line, wanted))
+    .filter((queue) => isFound(queue, wanted))
     .toSorted((a, b) => Number(isWaitedFor(b)) - Number(isWaitedFor(a)) || byName(a, b));
   return (
     <>
@@ -78,8 +78,8 @@ export function Locks() {
               hasBodies
               columns={["Name", "State", "Owner", "Session", { number: "Fence" }, "Expires in", { hidden: "Actions" }]}
             >
-              {groupByQueue(parts).map(({ line, places }) => (
-                <QueueRows key={`${line.kind}/${line.name}`} line={line} places={places} />
+              {groupByQueue(parts).map(({ queue, positions }) => (
+                <QueueRows key={`${queue.kind}/${queue.name}`} queue={queue} positions={positions} />
               ))}
             </Table>
           )}
@@ -89,64 +89,66 @@ export function Locks() {
   );
 }
 
-const isWaitedFor = ({ places }: Line): boolean => places.some(({ holds }) => !holds);
-const byName = (a: Line, b: Line): number => a.name.localeCompare(b.name, "en", { numeric: true });
+const isWaitedFor = ({ places: participants }: WaitQueue): boolean => participants.some(({ holds }) => !holds);
+const byName = (a: WaitQueue, b: WaitQueue): number => a.name.localeCompare(b.name, "en", { numeric: true });
 
-const waitText = ({ who, whom, line }: Wait): string =>
-  `${inText(whoIs(who))} is waiting for ${inText(line.name)}, held by ${inText(whoIs(whom))}`;
+const waitText = ({ who, whom, line: queue }: Wait): string =>
+  `${inText(whoIs(who))} is waiting for ${inText(queue.name)}, held by ${inText(whoIs(whom))}`;
 
-function isFound({ name, places }: Line, wanted: string): boolean {
-  return name.includes(wanted) || places.some(({ owner, session }) => owner.includes(wanted) || session.includes(wanted));
+function isFound({ name, places: participants }: WaitQueue, wanted: string): boolean {
+  return name.includes(wanted) || participants.some(({ owner, session }) => owner.includes(wanted) || session.includes(wanted));
 }
 
 /** A participant with its wait queue. Pagination is by participant, because one lock can have thousands of waiters. */
 interface Part {
-  readonly line: Line;
+  readonly queue: WaitQueue;
   readonly at: number;
 }
 
-const partsOf = (line: Line): Part[] => line.places.map((_, at) => ({ line, at }));
+const partsOf = (queue: WaitQueue): Part[] => queue.places.map((_, at) => ({ queue, at }));
 
 /** Groups the participants of a page by wait queue. */
-function groupByQueue(parts: readonly Part[]): { readonly line: Line; readonly places: readonly number[] }[] {
-  const places = new Map<Line, number[]>();
-  for (const { line, at } of parts) places.set(line, [...(places.get(line) ?? []), at]);
-  return [...places].map(([line, own]) => ({ line, places: own }));
+function groupByQueue(parts: readonly Part[]): { readonly queue: WaitQueue; readonly positions: readonly number[] }[] {
+  const positions = new Map<WaitQueue, number[]>();
+  for (const { queue, at } of parts) positions.set(queue, [...(positions.get(queue) ?? []), at]);
+  return [...places].map(([queue, group]) => ({ queue, positions: group }));
 }
 
-function QueueRows({ line, places }: { readonly line: Line; readonly places: readonly number[] }) {
-  const { kind, name } = line;
-  const holding = line.places.filter(({ holds }) => holds).length;
+function QueueRows({ queue, positions }: { readonly queue: WaitQueue; readonly positions: readonly number[] }) {
+  const { kind, name } = queue;
+  const holding = queue.places.filter(({ holds }) => holds).length;
   return (
     <tbody data-line={`${kind}/${name}`}>
-      {places.map((at, row) => {
-        const place = line.places[at]!;
+      {positions.map((at, row) => {
+        const participant = queue.places[at]!;
         return (
-          <tr key={place.stored.key} data-place={place.holds ? "holder" : "waiting"} data-session={place.session}>
+          <tr key={participant.stored.key} data-place={participant.holds ? "holder" : "waiting"} data-session={participant.session}>
             {row === 0 && (
-              <th scope="rowgroup" rowSpan={places.length}>
+              <th scope="rowgroup" rowSpan={positions.length}>
                 <span class="mono">
                   <Name text={name} />
                 </span>
                 <small>
                   {KINDS[kind]}
-                  {line.limit !== undefined && ` of ${line.limit}`}
+                  {queue.limit !== undefined && ` of ${queue.limit}`}
                 </small>
               </th>
             )}
             <td>
-              {place.holds ? <span class="tag good">{HOLDS[kind]}</span> : <span class="tag">{`waiting #${at - holding + 1}`}</span>}{" "}
-              {place.wants}
+              {participant.holds ? <span class="tag good">{HOLDS[kind]}</span> : <span class="tag">{`waiting #${at - holding + 1}`}</span>}{" "}
+              {participant.wants}
             </td>
             <td>
-              <Name text={place.owner} />
+              <Name text={participant.owner} />
             </td>
-            <td class="mono">{place.stored.lease !== undefined && <LeaseLink id={place.stored.lease} />}</td>
+            <td class="mono">{participant.stored.lease !== undefined && <LeaseLink id={participant.stored.lease} />}</td>
             <td class="number">
-              <Link to={`keys/key/${placeOf(place.stored.key)}`}>{place.number}</Link>
+              <Link to={`keys/key/${placeOf(participant.stored.key)}`}>{participant.number}</Link>
             </td>
-            <td>{place.stored.lease === undefined ? "never" : <LeaseCountdown id={place.stored.lease} />}</td>
-            <td class="does">{kind === "barriers" ? <Open name={name} place={place} /> : <EndSession place={place} />}</td>
+            <td>{participant.stored.lease === undefined ? "never" : <LeaseCountdown id={participant.stored.lease} />}</td>
+            <td class="does">
+              {kind === "barriers" ? <Open name={name} participant={participant} /> : <EndSession participant={participant} />}
+            </td>
           </tr>
         );
       })}
@@ -157,26 +159,32 @@ function QueueRows({ line, places }: { readonly line: Line; readonly places: rea
 const HOLDS: Readonly<Record<Kind, string>> = { locks: "holder", elections: "leader", rw: "holder", sem: "holder", barriers: "closed" };
 
 /** Ends a session by revoking its lease: the next waiter gets each lock, and writes guarded by the old fence fail. */
-function EndSession({ place }: { readonly place: Place }) {
-  const { lease } = place.stored;
+function EndSession({ participant }: { readonly participant: Participant }) {
+  const { lease } = participant.stored;
   if (lease === undefined) return null;
-  const who = inText(whoIs(place));
+  const who = inText(whoIs(participant));
   return (
-    <EndLease id={lease} ask="End session …" title={`End the session of ${who}?`} label="End session" done={`Ended the session of ${who}.`}>
+    <EndLease
+      id={lease}
+      trigger="End session …"
+      title={`End the session of ${who}?`}
+      label="End session"
+      done={`Ended the session of ${who}.`}
+    >
       It loses its locks and its places in queues. The next waiter takes over, and guarded writes of this session fail.
     </EndLease>
   );
 }
 
 /** Opens the barrier, unless it has been reopened and closed again since it was displayed. */
-function Open({ name, place }: { readonly name: string; readonly place: Place }) {
-  const key = base64Of(place.stored.key);
+function Open({ name, participant }: { readonly name: string; readonly participant: Participant }) {
+  const key = base64Of(participant.stored.key);
   return (
     <Confirm
-      ask="Open …"
+      trigger="Open …"
       title={`Open the barrier ${inText(name)}?`}
       label="Open"
-      call={actIfUnchanged(key, place.stored.revision, { request_delete_range: { key } })}
+      call={writeIfUnchanged(key, participant.stored.revision, { request_delete_range: { key } })}
       done={`Opened the barrier ${inText(name)}.`}
     >
       All waiting clients continue immediately.

@@ -1,6 +1,6 @@
 /** Members with their role, lag, size and alarms. */
 import type { Incident } from "../../client/incident.ts";
-import { MEMBER_LIST, act, send } from "../api.ts";
+import { MEMBER_LIST, v3Write, send } from "../api.ts";
 import { AsCurl, Confirm } from "../parts/action.tsx";
 import { Alarms } from "../parts/cluster/alarms.tsx";
 import { type MemberState, useCluster } from "../parts/cluster/cluster.ts";
@@ -85,11 +85,11 @@ function Row({ member, leader, release }: RowProps) {
       <td class="does">
         {role === "follower" && leader !== undefined && (
           <Confirm
-            ask="Make leader …"
+            trigger="Make leader …"
             title={`Make ${name} the leader?`}
             label="Make leader"
             danger={false}
-            call={{ ...act("maintenance/transfer-leadership", { targetID: id }), at: leader.urls[0]! }}
+            call={{ ...v3Write("maintenance/transfer-leadership", { targetID: id }), at: leader.urls[0]! }}
             done={`${name} is now the leader.`}
           >
             {leader.name} transfers leadership. Writes pause briefly, and no data is lost.

@@ -59,7 +59,7 @@ export function Past({ rest }: { readonly rest: string }) {
       )}
       {span !== undefined && (
         <>
-          <Tabs label="View" current={shown} tabs={VIEWS} placeOf={(name) => pastPlace(name)} />
+          <Tabs label="View" current={shown} tabs={VIEWS} pathFor={(name) => pastPlace(name)} />
           {shown === "changes" && <PastChanges key={of} span={span} prefix={keyAt(of)} />}
           {form === "key" && <PastKey key={of} span={span} name={keyAt(of)} />}
           {form === "keys" && <PastKeys key={of} span={span} prefix={keyAt(of)} />}

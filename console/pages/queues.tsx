@@ -3,7 +3,7 @@ import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { kindPrefix } from "../../core/recipes/names.ts";
 import { queueKey } from "../../core/recipes/queues/queue-keys.ts";
-import { type ApiCall, act, send } from "../api.ts";
+import { type ApiCall, v3Write, send } from "../api.ts";
 import { nameAt, placeNamed, rangeUnder } from "../key-value.ts";
 import { Action, AsCurl, Confirm } from "../parts/action.tsx";
 import { useLive } from "../parts/keys/changes.ts";
@@ -154,7 +154,7 @@ function OneQueue({ name }: { readonly name: string }) {
             onDone={reload}
           />
           <Confirm
-            ask="Purge …"
+            trigger="Purge …"
             title={`Purge the dead messages of ${inText(name)}?`}
             label="Purge"
             call={purge(name, state)}
@@ -173,13 +173,13 @@ function OneQueue({ name }: { readonly name: string }) {
 function purge(name: string, { revision }: QueueState): ApiCall {
   const dead = rangeUnder(queueKey(name, "x/"));
   const compare = [{ ...dead, target: "MOD", result: "LESS", mod_revision: String(revision + 1) }];
-  return { ...act("kv/txn", { compare, success: [{ request_delete_range: dead }] }), conditional: true };
+  return { ...v3Write("kv/txn", { compare, success: [{ request_delete_range: dead }] }), conditional: true };
 }
 
 function Redeliver({ path, id, onDone }: { readonly path: string; readonly id: string; readonly onDone: () => void }) {
   return (
     <Confirm
-      ask="Deliver again …"
+      trigger="Deliver again …"
       title={`Deliver message ${idText(id)} again?`}
       label="Deliver again"
       danger={false}

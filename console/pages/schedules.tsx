@@ -100,8 +100,8 @@ function Row({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
       </td>
       <td class="does">
         <Confirm
-          ask="Run now …"
-          askFor={`Run now … ${name}`}
+          trigger="Run now …"
+          triggerName={`Run now … ${name}`}
           title={`Run ${inText(name)} now?`}
           label="Run now"
           danger={false}

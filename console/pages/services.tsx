@@ -2,7 +2,7 @@
 import { useMemo, useState } from "preact/hooks";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { STATUSES, type ServiceStatus } from "../../core/recipes/registry/services.ts";
-import { actIfUnchanged } from "../api.ts";
+import { writeIfUnchanged } from "../api.ts";
 import { base64Of, nameAt, placeNamed, placeOf } from "../key-value.ts";
 import { Confirm } from "../parts/action.tsx";
 import { Empty, Failure, Nothing, insteadOf } from "../parts/failure.tsx";
@@ -123,10 +123,10 @@ function Remove({ instance: { stored, service, id } }: { readonly instance: Inst
   const [key, name] = [base64Of(stored.key), `${inText(service)}/${inText(id)}`];
   return (
     <Confirm
-      ask="Remove …"
+      trigger="Remove …"
       title={`Remove ${name}?`}
       label="Remove"
-      call={actIfUnchanged(key, stored.revision, { request_delete_range: { key } })}
+      call={writeIfUnchanged(key, stored.revision, { request_delete_range: { key } })}
       done={`Removed ${name}.`}
     >
       Clients no longer find this instance. If its process is still running, it registers again. Use this for instances that are gone or

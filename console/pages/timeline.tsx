@@ -59,7 +59,7 @@ export function Timeline({ rest }: { readonly rest: string }) {
   const name = nameAt(rest);
   const requested = placeNow().query.get("kind") ?? "";
   const kind = requested in KINDS ? requested : "";
-  const placeOf = (of: string): string => `timeline${rest === "" ? "" : `/${placeNamed(name)}`}${of === "" ? "" : `?kind=${of}`}`;
+  const pathFor = (of: string): string => `timeline${rest === "" ? "" : `/${placeNamed(name)}`}${of === "" ? "" : `?kind=${of}`}`;
   return (
     <>
       {name !== "" && (
@@ -71,11 +71,11 @@ export function Timeline({ rest }: { readonly rest: string }) {
         </p>
       )}
       <nav class="chips" aria-label="Kinds">
-        <Link to={placeOf("")} current={kind === ""}>
+        <Link to={pathFor("")} current={kind === ""}>
           All
         </Link>
         {Object.entries(KINDS).map(([of, { title }]) => (
-          <Link key={of} to={placeOf(of)} current={kind === of}>
+          <Link key={of} to={pathFor(of)} current={kind === of}>
             {title}
           </Link>
         ))}

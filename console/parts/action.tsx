@@ -62,9 +62,9 @@ export function Action({ label, call, done, danger = false, disabled = false, on
 
 interface ConfirmProps extends ActionProps {
   /** Label of the button that opens the dialog. `label` is for the button that confirms. */
-  readonly ask: string;
-  /** Accessible name, if `ask` alone is unclear without context. Default: `ask`. */
-  readonly askFor?: string;
+  readonly trigger: string;
+  /** Accessible name, if `trigger` alone is unclear without context. Default: `trigger`. */
+  readonly triggerName?: string;
   readonly title: string;
   /** What the action will do, and who is affected. */
   readonly children: ComponentChildren;
@@ -75,20 +75,28 @@ interface ConfirmProps extends ActionProps {
  * user confirms exactly what is shown even if the page changes.
  */
 export function Confirm(props: ConfirmProps) {
-  const { ask, askFor, danger = true } = props;
+  const { trigger, triggerName, danger = true } = props;
   const [captured, setCaptured] = useState<ConfirmProps | undefined>(undefined);
   if (readOnly.value === "yes") return null;
   return (
     <>
-      <button type="button" class={danger ? "danger" : ""} aria-label={askFor} title={askFor} onClick={() => setCaptured(props)}>
-        {ask}
+      <button type="button" class={danger ? "danger" : ""} aria-label={triggerName} title={triggerName} onClick={() => setCaptured(props)}>
+        {trigger}
       </button>
       {captured !== undefined && <Question {...captured} danger={danger} onClose={() => setCaptured(undefined)} />}
     </>
   );
 }
 
-function Question({ ask: _, askFor: __, title, children, onDone, onClose, ...action }: ConfirmProps & { readonly onClose: () => void }) {
+function Question({
+  trigger: _,
+  triggerName: __,
+  title,
+  children,
+  onDone,
+  onClose,
+  ...action
+}: ConfirmProps & { readonly onClose: () => void }) {
   return (
     <Dialog title={title} onClose={onClose}>
       <p>{children}</p>

@@ -3,7 +3,7 @@ import { signal } from "@preact/signals";
 import { isQuorateError } from "../../client/client.ts";
 import { KINDS } from "../../core/recipes/locks/holders.ts";
 import { kindPrefix } from "../../core/recipes/names.ts";
-import { ask, send } from "../api.ts";
+import { v3Read, send } from "../api.ts";
 import type { PageEntry } from "../pages.ts";
 import { token } from "../state.ts";
 import { readableIn } from "./keys/own-ranges.ts";
@@ -19,7 +19,7 @@ const readsAny =
 /** Access check of each restricted page. */
 const NEEDED: Partial<Readonly<Record<Path, () => Promise<boolean>>>> = {
   backups: async () => {
-    await send(ask("auth/user/list"));
+    await send(v3Read("auth/user/list"));
     return true;
   },
   config: readsAny("config"),

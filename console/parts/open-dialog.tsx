@@ -6,7 +6,7 @@ import { Dialog } from "./dialog.tsx";
 
 interface OpenDialogProps {
   /** Label of the button. */
-  readonly ask: string;
+  readonly trigger: string;
   readonly title: string;
   /** Whether this is the main action of the page. */
   readonly isMain?: boolean;
@@ -15,14 +15,14 @@ interface OpenDialogProps {
   readonly children: (close: () => void) => ComponentChildren;
 }
 
-export function OpenDialog({ ask, title, isMain = false, isDangerous = false, children }: OpenDialogProps) {
+export function OpenDialog({ trigger, title, isMain = false, isDangerous = false, children }: OpenDialogProps) {
   const [isOpen, setOpen] = useState(false);
   if (readOnly.value === "yes") return null;
   const close = (): void => setOpen(false);
   return (
     <>
       <button type="button" class={isMain ? "primary" : isDangerous ? "danger" : ""} onClick={() => setOpen(true)}>
-        {ask}
+        {trigger}
       </button>
       {isOpen && (
         <Dialog title={title} onClose={close}>

@@ -10,7 +10,7 @@ export interface CatalogueEntry {
 
 export const CATALOGUE: Readonly<Record<string, CatalogueEntry>> = {
   serve: { summary: "run a member (the server)", load: () => import("./commands/cluster/serve.ts") },
-  init: { summary: "write the first files of a project", load: () => import("./commands/setup/init.ts") },
+  init: { summary: "scaffold a new project", load: () => import("./commands/setup/init.ts") },
   put: { onCluster: true, summary: "write a key", load: () => import("./commands/keys/put.ts") },
   get: { onCluster: true, summary: "read a key or a range of keys", load: () => import("./commands/keys/get.ts") },
   del: { onCluster: true, summary: "delete a key or a range of keys", load: () => import("./commands/keys/del.ts") },
@@ -23,7 +23,7 @@ export const CATALOGUE: Readonly<Record<string, CatalogueEntry>> = {
   history: { onCluster: true, summary: "show who has changed a key, and when", load: () => import("./commands/keys/history.ts") },
   diff: {
     onCluster: true,
-    summary: "show which keys are not as they were, and who has changed them",
+    summary: "show which keys have changed, and who changed them",
     load: () => import("./commands/keys/diff.ts"),
   },
   timeline: {
@@ -31,7 +31,7 @@ export const CATALOGUE: Readonly<Record<string, CatalogueEntry>> = {
     summary: "show what happened: leaders, members, locks, configuration, queues",
     load: () => import("./commands/keys/timeline.ts"),
   },
-  undo: { onCluster: true, summary: "bring keys back as they were", load: () => import("./commands/keys/undo.ts") },
+  undo: { onCluster: true, summary: "restore keys to an earlier state", load: () => import("./commands/keys/undo.ts") },
   compact: { onCluster: true, summary: "delete the history before a revision", load: () => import("./commands/keys/compact.ts") },
   lease: {
     onCluster: true,

@@ -79,11 +79,11 @@ describe("transactionOf()", () => {
 
   test.each([
     ["\n\nput a 2\n\n", "the operations are in the third part, which never runs without conditions. Each empty line ends a part"],
-    [TEXT.replaceAll("\n\n", "\n\n\n"), "line 9 is behind the third part: get a. Each empty line ends a part"],
-    [`\n${TEXT}`, 'line 3 is a condition, but behind the first part: version("a") = "1". Each empty line ends a part'],
+    [TEXT.replaceAll("\n\n", "\n\n\n"), "line 9 is after the third part: get a. Each empty line ends a part"],
+    [`\n${TEXT}`, 'line 3 is a condition, but after the first part: version("a") = "1". Each empty line ends a part'],
     [`Set a\n${TEXT}`, "malformed comparison: Set a (begin it with # if it is a title or a comment)"],
     ['mod("a") > 0\n\nput a 2\n\n\n', 'malformed comparison: mod("a") > 0 (expected such as mod("key") > "0")'],
-    ['\nput a "2\n\n\n', 'put a "2: a quote has no end'],
+    ['\nput a "2\n\n\n', 'put a "2: unterminated quote'],
     ["mod(“a”) > “0”\n\nput a 2\n\n\n", 'it has a typographic quote (U+201C): type " instead'],
     ["\nput a “2”\n\n\n", "“2” has typographic quotes"],
     [Buffer.from("\nput a \xfc\n\n\n", "latin1"), "line 2 has the byte 0xFC"],

@@ -63,8 +63,8 @@ async function found(options: BeginningOptions, known: Identity | null): Promise
  */
 async function refuseSecondBootstrap(options: BeginningOptions, clusterId: string, memberId: string): Promise<void> {
   const others = options.initialCluster.filter(({ name }) => name !== options.name).flatMap(({ peerUrls }) => peerUrls);
-  const answers = await Promise.allSettled(others.map((url) => options.greet(url)));
-  for (const answer of answers) {
+  const responses = await Promise.allSettled(others.map((url) => options.greet(url)));
+  for (const answer of responses) {
     if (answer.status === "rejected" || answer.value.clusterId !== clusterId) continue;
     const self = membersIn(answer.value).find(({ id }) => id === memberId);
     if (self !== undefined && self.meta.boot === undefined) continue;

@@ -8,12 +8,12 @@ function setup() {
     (level, message, details) => logged.push([level, message, details]),
     () => now,
   );
-  return { said: logged, notices: log, pass: (ms: number) => (now += ms) };
+  return { logged, log, pass: (ms: number) => (now += ms) };
 }
 
 describe("peerNotices()", () => {
   test("logs refused connections once per second and address, and counts the others", () => {
-    const { said: logged, notices: log, pass } = setup();
+    const { logged, log, pass } = setup();
     for (let n = 0; n < 50; n++) log.onRefused({ remote: "10.0.0.1", member: String(n), reason: "another cluster" });
     log.onRefused({ remote: "10.0.0.2", reason: "no hello" });
     pass(1000);
@@ -28,7 +28,7 @@ describe("peerNotices()", () => {
   });
 
   test("remembers a limited number of addresses", () => {
-    const { said: logged, notices: log } = setup();
+    const { logged, log } = setup();
     for (let n = 0; n < 1001; n++) log.onRefused({ remote: `address ${n}`, reason: "no hello" });
     log.onRefused({ remote: "address 1", reason: "no hello" }); // still known
     expect(logged).toHaveLength(1001);
@@ -37,7 +37,7 @@ describe("peerNotices()", () => {
   });
 
   test("names the setting if a peer is not trusted, without Node's advice", () => {
-    const { said: logged, notices: log } = setup();
+    const { logged, log } = setup();
     const advice = "unable to verify the first certificate; if the root CA is installed locally, try running Node.js with --use-system-ca";
     for (const problem of [advice, "self-signed certificate in certificate chain"]) log.onPeer({ id: "5", urls: [] }, problem);
     const message = "no connection to member 5: its certificate is not from an authority in --peer-trusted-ca-file of this member";
@@ -45,7 +45,7 @@ describe("peerNotices()", () => {
   });
 
   test("logs connections to a peer, and why they fail", () => {
-    const { said: logged, notices: log } = setup();
+    const { logged, log } = setup();
     const peer = { id: "5", urls: ["https://b:2380"] };
     log.onPeer(peer, "certificate has expired");
     log.onPeer(peer, null);

@@ -27,12 +27,7 @@ export interface PeerConnections {
   readonly connectionsMax: number;
 }
 
-export function peerTransport(
-  settings: Settings,
-  identity: PeerIdentity,
-  notices: PeerNotices,
-  connections: PeerConnections,
-): TcpTransport {
+export function peerTransport(settings: Settings, identity: PeerIdentity, log: PeerNotices, connections: PeerConnections): TcpTransport {
   const { tls, connectionsMax } = connections;
   const urls = settings["listen-peer-urls"] ?? DEFAULT_LISTEN;
   return new TcpTransport({
@@ -41,8 +36,8 @@ export function peerTransport(
     addresses: urls.map(parseClientUrl),
     connectionsMax,
     snapshotBytesPerSecond: SNAPSHOT_BYTES_PER_SECOND,
-    onRefused: (refusal) => notices.onRefused(refusal),
-    onPeer: (peer, problem) => notices.onPeer(peer, problem),
+    onRefused: (refusal) => log.onRefused(refusal),
+    onPeer: (peer, problem) => log.onPeer(peer, problem),
     ...(tls === undefined ? {} : { tls }),
   });
 }

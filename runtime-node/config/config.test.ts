@@ -272,7 +272,7 @@ test("a directory in a variable that earlier releases did not read does not hide
   try {
     expect(readSettings({}, { ETCD_DATA_DIR: "other" })["data-dir"]).toBe("other");
     mkdirSync("quorate.data");
-    expect(() => readSettings({}, { ETCD_DATA_DIR: "other" })).toThrow("say with --data-dir which of them to use");
+    expect(() => readSettings({}, { ETCD_DATA_DIR: "other" })).toThrow("choose one with --data-dir");
     expect(readSettings({ "data-dir": "other" }, { ETCD_DATA_DIR: "other" })["data-dir"]).toBe("other");
   } finally {
     process.chdir(before);

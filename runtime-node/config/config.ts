@@ -122,7 +122,7 @@ function checkMoved(variable: string, written: string, path: string): void {
   const usual = defaultOf("data-dir")!;
   // Earlier releases did not read this variable, and used the usual directory.
   if (variable.startsWith("ETCD_") && existsSync(usual) && resolve(path) !== resolve(usual))
-    throw new ConfigError(`${variable} is ${path}, but there is data in ${resolve(usual)}: say with --data-dir which of them to use`);
+    throw new ConfigError(`${variable} is ${path}, but there is data in ${resolve(usual)}: choose one with --data-dir`);
   // Earlier releases treated quotes around the value as part of the path.
   if (written === path || !existsSync(written)) return;
   throw new ConfigError(`there is a directory ${written}, with quotes in its name, for which ${variable} stood: move it to ${path}`);

@@ -62,12 +62,14 @@ const SETTINGS = {
       .default("new")
       .describe("Whether a member without data founds a cluster, or joins one to which it was added."),
     "initial-cluster-token": text("TEXT", "a text").default("etcd-cluster").describe("Distinguishes clusters with the same addresses."),
-    "strict-reconfig-check": flag().default(true).describe("Refuse to add or remove a member if those that run would then be no majority."),
+    "strict-reconfig-check": flag()
+      .default(true)
+      .describe("Refuse to add or remove a member if the running members would then lack a quorum."),
     "max-learners": whole(0, 1_000).default(1).describe("Largest number of learners. Use the same value on each member. From etcd 3.6."),
     "force-new-cluster": flag()
       .default(false)
       .describe(
-        "Only when most members are lost for good: continue as a new cluster of this member and its data. The old directory is kept next to it.",
+        "Only after a permanent loss of quorum: continue as a new cluster of this member and its data. The old directory is kept next to it.",
       ),
     "upgrade-hold": duration()
       .default("72h")
@@ -76,7 +78,7 @@ const SETTINGS = {
       ),
     "trust-copied-data": flag()
       .default(false)
-      .describe("Only when all members were moved by copying data directories and had not stopped in order: count this copy as complete."),
+      .describe("Only when all members were moved by copying data directories without a clean shutdown: treat this copy as complete."),
     "heartbeat-interval": whole(1, 60_000, "MS").default(100).describe("Milliseconds between two heartbeats of the leader."),
     "election-timeout": whole(10, 50_000, "MS")
       .default(1_000)
@@ -109,9 +111,7 @@ const SETTINGS = {
       .default(["http://127.0.0.1:2379"])
       .describe("Addresses on which to listen for clients, also Unix sockets: unix:///run/quorate.sock."),
     "listen-client-http-urls": clientUrls().optional().describe("Additional addresses that serve everything but gRPC. From etcd 3.5."),
-    "advertise-client-urls": clientUrls()
-      .optional()
-      .describe("Addresses that clients are told. Default: those on which the member listens."),
+    "advertise-client-urls": clientUrls().optional().describe("Addresses advertised to clients. Default: the listen addresses."),
     "listen-metrics-urls": clientUrls()
       .optional()
       .describe("Additional addresses that serve only /metrics, /health, /livez, /readyz and /version."),
@@ -147,14 +147,14 @@ const SETTINGS = {
       .describe("Release of etcd whose JSON is sent where releases differ. gRPC is always that of 3.7."),
     "watch-progress-notify-interval": duration()
       .default("10m")
-      .describe(
-        "Time between two messages with the current revision to idle watches that ask for them, at least 100ms; 5s for Kubernetes. From etcd 3.6.",
-      ),
+      .describe("Interval of progress notifications to idle watches that request them, at least 100ms; 5s for Kubernetes. From etcd 3.6."),
     "grpc-keepalive-min-time": duration().default("5s").describe("Clients that ping more often are disconnected. 0 means five minutes."),
     "grpc-keepalive-interval": duration()
       .default("2h")
-      .describe("Time after which the server pings a silent HTTP/2 connection. 0 means two hours."),
-    "grpc-keepalive-timeout": duration().default("20s").describe("Time without an answer after which it ends. 0 means 20 seconds."),
+      .describe("Time after which the server pings an idle HTTP/2 connection. 0 means two hours."),
+    "grpc-keepalive-timeout": duration()
+      .default("20s")
+      .describe("Time to wait for a ping response before closing the connection. 0 means 20 seconds."),
     "auth-token": text("KIND", "simple, or jwt,sign-method=METHOD,priv-key=FILE,pub-key=FILE,ttl=DURATION")
       .default("simple")
       .describe(
@@ -177,7 +177,7 @@ const SETTINGS = {
     "trusted-issuers": nested(trustedIssuers, "a list of issuers, each with issuer, audience and rules")
       .optional()
       .describe(
-        "Platforms whose jobs and functions may sign in with the identity that they got there, and whose rights they have. Use the same value on each member.",
+        "Platforms whose jobs and functions may sign in with their workload identity, and the permissions that they get. Use the same value on each member.",
       ),
   },
   "Client TLS": {
@@ -212,7 +212,7 @@ const SETTINGS = {
   Limits: {
     "max-request-bytes": whole(1, 512 * 1024 * 1024, "BYTES")
       .default(1_572_864)
-      .describe("Bytes of a write."),
+      .describe("Maximum size of a write request in bytes."),
     "max-txn-ops": whole(1, 1_000_000)
       .default(128)
       .describe("Operations in each branch of a transaction. With nested ones, it may have 80 times as many."),
@@ -262,9 +262,7 @@ const SETTINGS = {
     "enable-distributed-tracing": flag()
       .default(false)
       .describe("Send traces to an OpenTelemetry collector. The flags of this group are from later etcd releases."),
-    "distributed-tracing-address": baseUrl(
-      "http://HOST:PORT or https://HOST:PORT, where OTLP over HTTP is taken: port 4318 by custom, not 4317",
-    )
+    "distributed-tracing-address": baseUrl("http://HOST:PORT or https://HOST:PORT, accepting OTLP over HTTP: usually port 4318, not 4317")
       .optional()
       .describe("Address of the collector, without /v1/traces. Default: OTEL_EXPORTER_OTLP_ENDPOINT, or http://localhost:4318."),
     "distributed-tracing-service-name": text("NAME", "a name")
@@ -275,7 +273,7 @@ const SETTINGS = {
       .describe("Name of this member in traces. Default: OTEL_RESOURCE_ATTRIBUTES, or --name."),
     "distributed-tracing-sampling-rate": whole(0, 1_000_000)
       .default(10_000)
-      .describe("Of a million requests without a trace, the number that start one. The default in etcd is 0."),
+      .describe("Traces started per million requests that carry no trace context. The default in etcd is 0."),
   },
 };
 

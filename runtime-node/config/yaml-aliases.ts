@@ -19,7 +19,7 @@ export function expandAliases(documents: readonly Document[], refuse: Refuse): u
     if (isAlias(node)) {
       const target = node.resolve(document);
       if (target === undefined) throw refuse(offsetOf(node), `there is no &${node.source}, for which *${node.source} stands`);
-      if (--remaining < 0 || open.has(target)) throw refuse(offsetOf(node), "its aliases stand for too many values");
+      if (--remaining < 0 || open.has(target)) throw refuse(offsetOf(node), "its aliases expand to too many values");
       open.add(target);
       const expanded = expand(target, document);
       open.delete(target);

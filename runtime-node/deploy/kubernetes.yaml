@@ -115,7 +115,7 @@ spec:
             httpGet: { path: /readyz, port: metrics }
             periodSeconds: 2
             timeoutSeconds: 3
-          # The space for data follows the limit of the memory (docs/deploy.md, "Memory"), so all of it may be used. No CPU limit, since a
+          # The storage quota depends on the memory limit (docs/deploy.md, "Memory"), so all of it may be used. No CPU limit, since a
           # throttled member misses its heartbeats.
           resources:
             requests: { cpu: 500m, memory: 2Gi }

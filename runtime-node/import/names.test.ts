@@ -108,7 +108,7 @@ describe("a file of names and values", () => {
     ["a: 1\nb:2", "it, line 2: "],
     ["a: 1\n? [b]\n: 2", "it, line 2: expected a name that is not empty"],
     ["a: &x 1\nc:\n  <<: *x", "it, line 3: a merge key (<<) needs a mapping"],
-    ["a: &x\n  <<: *x", "it, line 2: its aliases stand for too many values"],
+    ["a: &x\n  <<: *x", "it, line 2: its aliases expand to too many values"],
     ["a: !secret x", "it, line 1: Unresolved tag"],
     ['["a", 1]', "it, line 1: expected names with values, such as color: blue"],
     ["a:\u00a0b\nc: 1", "it has a no-break space (U+00A0)"],
@@ -129,9 +129,9 @@ describe("a file of names and values", () => {
         .join(", ");
     const levels = Array.from({ length: 9 }, (_, n) => n + 1);
     const maps = levels.map((n) => `a${n}: &a${n} {${nine(`bN: *a${n - 1}`)}}`);
-    await expect(read(`a0: &a0 x\n${maps.join("\n")}`)).rejects.toThrow("its aliases stand for too many values");
+    await expect(read(`a0: &a0 x\n${maps.join("\n")}`)).rejects.toThrow("its aliases expand to too many values");
     const lists = levels.map((n) => `a${n}: &a${n} [${nine(`*a${n - 1}`)}]`);
-    await expect(read(`a0: &a0 x\n${lists.join("\n")}`)).rejects.toThrow("its aliases stand for too many values");
+    await expect(read(`a0: &a0 x\n${lists.join("\n")}`)).rejects.toThrow("its aliases expand to too many values");
   });
 });
 

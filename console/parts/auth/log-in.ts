@@ -5,7 +5,7 @@
 import { decodeBase64, encodeBase64 } from "../../../core/bytes/base64.ts";
 import { EMPTY } from "../../../core/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../../core/bytes/utf8.ts";
-import { act, isLeaderless, send } from "../../api.ts";
+import { v3Write, isLeaderless, send } from "../../api.ts";
 import { STORE } from "../../base.ts";
 import { hasPassword, token } from "../../state.ts";
 import { usePoll } from "../poll.ts";
@@ -24,7 +24,7 @@ export async function logIn(name: string, password: string): Promise<string> {
 }
 
 async function tokenFor(name: string, password: string): Promise<string> {
-  return (await send<{ readonly token: string }>(act("auth/authenticate", { name, password }))).token;
+  return (await send<{ readonly token: string }>(v3Write("auth/authenticate", { name, password }))).token;
 }
 
 /** The health check reports a missing leader immediately. Other errors surface in the token request. */

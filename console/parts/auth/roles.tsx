@@ -2,7 +2,7 @@
 import { useState } from "preact/hooks";
 import { type Bytes, ZERO, prefixEnd } from "../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
-import { act, ask, send } from "../../api.ts";
+import { v3Write, v3Read, send } from "../../api.ts";
 import { base64Of } from "../../key-value.ts";
 import { Action, AsCurl, Confirm } from "../action.tsx";
 import { Failure, Nothing, insteadOf } from "../failure.tsx";
@@ -14,7 +14,7 @@ import { usePoll } from "../poll.ts";
 import { Table } from "../table.tsx";
 
 const EVERY_MS = 3_000;
-const ROLES = ask("auth/role/list");
+const ROLES = v3Read("auth/role/list");
 
 interface Role {
   readonly role: string;
@@ -26,7 +26,7 @@ async function rolesNow(signal: AbortSignal): Promise<readonly Role[]> {
   return Promise.all(
     roles.map(async (role) => ({
       role,
-      permissions: (await send<{ readonly perm?: readonly Permission[] }>(ask("auth/role/get", { role }), signal)).perm ?? [],
+      permissions: (await send<{ readonly perm?: readonly Permission[] }>(v3Read("auth/role/get", { role }), signal)).perm ?? [],
     })),
   );
 }
@@ -57,10 +57,10 @@ export function Roles() {
               <td class="does">
                 {role !== "root" && <GrantPermission role={role} onDone={reload} />}
                 <Confirm
-                  ask="Delete …"
+                  trigger="Delete …"
                   title={`Delete the role ${inText(role)}?`}
                   label="Delete"
-                  call={act("auth/role/delete", { role })}
+                  call={v3Write("auth/role/delete", { role })}
                   done={`Deleted the role ${role}.`}
                   onDone={reload}
                 >
@@ -91,11 +91,11 @@ function PermissionsOf({ role, permissions, onDone }: OfRole & Pick<Role, "permi
           <li key={text} class="mono">
             <Name text={text} />
             <Confirm
-              ask="×"
-              askFor={`Revoke ${text}`}
+              trigger="×"
+              triggerName={`Revoke ${text}`}
               title={`Revoke “${text}”?`}
               label="Revoke"
-              call={act("auth/role/revoke", { role, key, range_end })}
+              call={v3Write("auth/role/revoke", { role, key, range_end })}
               done={`Revoked “${text}” from ${role}.`}
               onDone={onDone}
             >
@@ -111,14 +111,14 @@ function PermissionsOf({ role, permissions, onDone }: OfRole & Pick<Role, "permi
 function AddRole({ onDone }: { readonly onDone: () => void }) {
   const [name, setName] = useState("");
   return (
-    <OpenDialog ask="Add role" title="Add a role" isMain>
+    <OpenDialog trigger="Add role" title="Add a role" isMain>
       {(close) => (
         <Form>
           <Field label="Name" value={name} onInput={setName} hint="Grant permissions after you have added the role." />
           <div class="bar">
             <Action
               label="Add"
-              call={act("auth/role/add", { name })}
+              call={v3Write("auth/role/add", { name })}
               done={`Added the role ${name}.`}
               disabled={name === ""}
               onDone={() => {
@@ -149,7 +149,7 @@ function GrantPermission({ role, onDone }: OfRole) {
   const [key, setKey] = useState("");
   const perm = { permType, ...rangeOf(reach, key) };
   return (
-    <OpenDialog ask="Grant …" title={`Grant a permission to ${role}`}>
+    <OpenDialog trigger="Grant …" title={`Grant a permission to ${role}`}>
       {(close) => (
         <Form>
           <Choice label="Permission" value={permType} options={PERMISSIONS} onInput={(to) => setType(to as typeof permType)} />
@@ -158,7 +158,7 @@ function GrantPermission({ role, onDone }: OfRole) {
           <div class="bar">
             <Action
               label="Grant"
-              call={act("auth/role/grant", { name: role, perm })}
+              call={v3Write("auth/role/grant", { name: role, perm })}
               done={`Granted “${permissionText(perm)}” to ${role}.`}
               disabled={reach !== "all" && key === ""}
               onDone={() => {

@@ -34,7 +34,7 @@ export function Tokens() {
       </Nothing>
       {readOnly.value !== "yes" && <Revoke />}
       <Confirm
-        ask="Revoke all tokens …"
+        trigger="Revoke all tokens …"
         title="Revoke all scoped tokens?"
         label="Revoke all"
         call={{ method: "POST", path: "/v1/tokens/void", repeatable: true }}

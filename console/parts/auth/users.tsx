@@ -1,6 +1,6 @@
 /** Users with their roles: add and remove users, change passwords, grant and revoke roles. */
 import { useState } from "preact/hooks";
-import { act, ask, send } from "../../api.ts";
+import { v3Write, v3Read, send } from "../../api.ts";
 import { token } from "../../state.ts";
 import { Action, AsCurl, Confirm } from "../action.tsx";
 import { Failure, Nothing, insteadOf } from "../failure.tsx";
@@ -11,7 +11,7 @@ import { usePoll } from "../poll.ts";
 import { Table } from "../table.tsx";
 
 const EVERY_MS = 3_000;
-const USERS = ask("auth/user/list");
+const USERS = v3Read("auth/user/list");
 
 interface User {
   readonly name: string;
@@ -21,11 +21,11 @@ interface User {
 async function usersNow(signal: AbortSignal) {
   const [{ users = [] }, { roles = [] }] = await Promise.all([
     send<{ readonly users?: readonly string[] }>(USERS, signal),
-    send<{ readonly roles?: readonly string[] }>(ask("auth/role/list"), signal),
+    send<{ readonly roles?: readonly string[] }>(v3Read("auth/role/list"), signal),
   ]);
   const rolesOf = async (name: string): Promise<User> => ({
     name,
-    roles: (await send<{ readonly roles?: readonly string[] }>(ask("auth/user/get", { name }), signal)).roles ?? [],
+    roles: (await send<{ readonly roles?: readonly string[] }>(v3Read("auth/user/get", { name }), signal)).roles ?? [],
   });
   return { users: await Promise.all(users.map(rolesOf)), roles };
 }
@@ -66,10 +66,10 @@ export function Users() {
                 <GiveRole user={user} roles={value.roles} onDone={reload} />
                 <NewPassword name={user.name} />
                 <Confirm
-                  ask="Remove …"
+                  trigger="Remove …"
                   title={`Remove ${inText(user.name)}?`}
                   label="Remove"
-                  call={act("auth/user/delete", { name: user.name })}
+                  call={v3Write("auth/user/delete", { name: user.name })}
                   done={`Removed ${user.name}.`}
                   onDone={reload}
                 >
@@ -97,11 +97,11 @@ function RolesOf({ user: { name, roles }, onDone }: OfUser) {
         <li key={role}>
           <Name text={role} />
           <Confirm
-            ask="×"
-            askFor={`Revoke the role ${role} from ${name}`}
+            trigger="×"
+            triggerName={`Revoke the role ${role} from ${name}`}
             title={`Revoke the role ${role} from ${name}?`}
             label="Revoke role"
-            call={act("auth/user/revoke", { name, role })}
+            call={v3Write("auth/user/revoke", { name, role })}
             done={`Revoked the role ${role} from ${name}.`}
             onDone={onDone}
           >
@@ -117,7 +117,7 @@ function AddUser({ onDone }: { readonly onDone: () => void }) {
   const [name, setName] = useState("");
   const [password, setPassword] = useState("");
   return (
-    <OpenDialog ask="Add user" title="Add a user" isMain>
+    <OpenDialog trigger="Add user" title="Add a user" isMain>
       {(close) => (
         <Form>
           <Field label="Name" value={name} onInput={setName} />
@@ -125,7 +125,7 @@ function AddUser({ onDone }: { readonly onDone: () => void }) {
           <div class="bar">
             <Action
               label="Add"
-              call={act("auth/user/add", { name, password })}
+              call={v3Write("auth/user/add", { name, password })}
               done={`Added ${name}.`}
               disabled={name === "" || password === ""}
               onDone={() => {
@@ -145,14 +145,14 @@ function AddUser({ onDone }: { readonly onDone: () => void }) {
 function NewPassword({ name }: { readonly name: string }) {
   const [password, setPassword] = useState("");
   return (
-    <OpenDialog ask="Change password …" title={`Change the password of ${name}`}>
+    <OpenDialog trigger="Change password …" title={`Change the password of ${name}`}>
       {(close) => (
         <Form>
           <Field label="New password" type="password" autocomplete="new-password" value={password} onInput={setPassword} />
           <div class="bar">
             <Action
               label="Change password"
-              call={act("auth/user/changepw", { name, password })}
+              call={v3Write("auth/user/changepw", { name, password })}
               done={`Changed the password of ${name}.`}
               disabled={password === ""}
               onDone={() => {
@@ -174,14 +174,14 @@ function GiveRole({ user, roles, onDone }: OfUser & { readonly roles: readonly s
   const role = others.includes(chosen) ? chosen : (others[0] ?? "");
   if (others.length === 0) return null;
   return (
-    <OpenDialog ask="Grant role …" title={`Grant a role to ${user.name}`}>
+    <OpenDialog trigger="Grant role …" title={`Grant a role to ${user.name}`}>
       {(close) => (
         <Form>
           <Choice label="Role" value={role} options={Object.fromEntries(others.map((one) => [one, one]))} onInput={setChosen} />
           <div class="bar">
             <Action
               label="Grant"
-              call={act("auth/user/grant", { user: user.name, role })}
+              call={v3Write("auth/user/grant", { user: user.name, role })}
               done={`Granted the role ${role} to ${user.name}.`}
               onDone={() => {
                 close();

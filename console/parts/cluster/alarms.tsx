@@ -1,5 +1,5 @@
 /** Errors reported by members, and alarms with a button to disarm them. */
-import { act } from "../../api.ts";
+import { v3Write } from "../../api.ts";
 import { Confirm } from "../action.tsx";
 import type { ClusterState, MemberState } from "./cluster.ts";
 import { Failure } from "../failure.tsx";
@@ -34,10 +34,10 @@ export function Alarms({ of: { alarms, members } }: AlarmsProps) {
               {MEANINGS[alarm]}
             </span>
             <Confirm
-              ask="Disarm …"
+              trigger="Disarm …"
               title={`Disarm ${alarm} on ${name}?`}
               label="Disarm"
-              call={act("maintenance/alarm", { action: "DEACTIVATE", memberID, alarm })}
+              call={v3Write("maintenance/alarm", { action: "DEACTIVATE", memberID, alarm })}
               done={`Disarmed ${alarm} on ${name}.`}
             >
               {MEANINGS[alarm] ?? "The member resumes normal operation."}

@@ -18,7 +18,7 @@ const milliseconds = (seconds: number): string =>
 export function Charts({ members }: { readonly members: readonly MemberState[] }) {
   const [at, setAt] = useState(STORE);
   const names = Object.fromEntries(
-    members.flatMap(({ name, asked: [url] }) => (url === undefined ? [] : [[url.replace(/\/$/, ""), name]])),
+    members.flatMap(({ name, endpoints: [url] }) => (url === undefined ? [] : [[url.replace(/\/$/, ""), name]])),
   );
   return (
     <section aria-label="Load">

@@ -1,7 +1,7 @@
 /** State of the cluster. Each member is polled separately, to detect unreachable ones. */
 import { errNoLeader, isQuorateError } from "../../../core/errors.ts";
 import { isTransient } from "../../../core/recipes/repeat.ts";
-import { MEMBER_LIST, addressesOf, ask, learnFrom, pageLook, send } from "../../api.ts";
+import { MEMBER_LIST, addressesOf, v3Read, learnFrom, pageLook, send } from "../../api.ts";
 import { STORE } from "../../base.ts";
 import { token } from "../../state.ts";
 import { OneForAll } from "../one-for-all.ts";
@@ -13,7 +13,7 @@ const PARTIAL_RESULT_MS = 700;
 /** Timeout after which a member counts as down. Long enough for a slow member. */
 const DOWN_MS = 2_500;
 const NO_LEADER = errNoLeader().message;
-const STATUS = ask("maintenance/status");
+const STATUS = v3Read("maintenance/status");
 
 export interface MemberInfo {
   readonly ID: string;
@@ -42,7 +42,7 @@ export interface MemberState {
   /** Advertised client URLs. */
   readonly urls: readonly string[];
   /** URLs that this page uses. */
-  readonly asked: readonly string[];
+  readonly endpoints: readonly string[];
   readonly role: Role;
   /** Also known while it is down. Learners do not count for the quorum. */
   readonly isLearner: boolean;
@@ -74,7 +74,9 @@ const sharedPoll = new OneForAll<ClusterState>();
 
 async function pollShared(signal: AbortSignal): Promise<ClusterState> {
   const state = await sharedPoll.get(`cluster ${STORE} ${token.value}`, readCluster, signal);
-  const reachable = state.members.flatMap(({ asked, status }) => (status === undefined ? [] : [{ urls: asked, leader: status.leader }]));
+  const reachable = state.members.flatMap(({ endpoints, status }) =>
+    status === undefined ? [] : [{ urls: endpoints, leader: status.leader }],
+  );
   learnFrom(reachable);
   Object.assign(pageLook, { ms: performance.now(), count: reachable.length });
   return state;
@@ -122,7 +124,7 @@ async function readCluster(signal: AbortSignal): Promise<ClusterState> {
       id: member.ID,
       name: member.name || "(not started yet)",
       urls: member.clientURLs ?? [],
-      asked: addressesOf(member, infos),
+      endpoints: addressesOf(member, infos),
       role: roleOf(status, term),
       // The member list shows a new voter as a voter, but it cannot vote until it has started and caught up.
       isLearner: status === undefined ? member.isLearner === true || !member.name : status.isLearner === true,

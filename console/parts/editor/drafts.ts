@@ -10,7 +10,7 @@ export interface Draft {
   readonly title: string;
   readonly text: EditedText;
   /** Text when editing began. A draft that still equals it can be dropped without loss. Default: the draft counts as changed. */
-  readonly begun?: string;
+  readonly original?: string;
   /** Stored text whose line breaks the draft keeps. Default: the text itself. */
   readonly stored?: string;
   /** Encoding of the text. Default: `text`. */
@@ -25,7 +25,9 @@ export interface Draft {
 export const drafts = signal<ReadonlyMap<string, Draft>>(new Map());
 
 /** Drafts with unsaved changes. */
-export const unsaved = computed(() => [...drafts.value].filter(([, { text, begun }]) => begun === undefined || !isSameText(text, begun)));
+export const unsaved = computed(() =>
+  [...drafts.value].filter(([, { text, original }]) => original === undefined || !isSameText(text, original)),
+);
 
 /** @param draft undefined removes the draft, because it was saved or discarded */
 export function setDraft(path: string, draft: Draft | undefined): void {

@@ -15,7 +15,7 @@ interface MergeProps {
 
 export function Merge(props: MergeProps) {
   return (
-    <OpenDialog ask="Merge …" title="Merge both versions">
+    <OpenDialog trigger="Merge …" title="Merge both versions">
       {(close) => <Merging {...props} close={close} />}
     </OpenDialog>
   );

@@ -43,7 +43,7 @@ export function PastChanges({ span, prefix }: PastChangesProps) {
   return (
     <>
       <div class="bar">
-        <KeyPath name={prefix} placeFor={changesPath} />
+        <KeyPath name={prefix} pathFor={changesPath} />
         <span class="apart">
           <AsCurl call={call} />
           {changes !== undefined && changes.length > 0 && (
@@ -89,7 +89,7 @@ export function PastChanges({ span, prefix }: PastChangesProps) {
 /** After a permission error, links to the changes in the ranges that the user may read. */
 export function OwnPast({ error }: { readonly error: unknown }) {
   if (!isQuorateError(error) || error.reason !== "permissionDenied") return null;
-  return <OwnKeys placeFor={(key, isFolder) => (isFolder ? changesPath(key) : pastPlace(`key/${placeOf(key)}`))} />;
+  return <OwnKeys pathFor={(key, isFolder) => (isFolder ? changesPath(key) : pastPlace(`key/${placeOf(key)}`))} />;
 }
 
 /** The folders with the most changes: a mistake often concerns one of them. */

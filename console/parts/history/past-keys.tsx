@@ -2,7 +2,7 @@
 import { useState } from "preact/hooks";
 import { isQuorateError } from "../../../client/client.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
-import { ask, send } from "../../api.ts";
+import { v3Read, send } from "../../api.ts";
 import { type RangeMessage, base64Of, bytesOf, keyAt, placeOf, shown } from "../../key-value.ts";
 import { Link, goTo, goToPartBefore, placeNow } from "../../router.tsx";
 import { BringBack } from "../keys/bring-back.tsx";
@@ -38,10 +38,10 @@ export function PastKeys({ span, prefix }: { readonly span: Span; readonly prefi
   const { value: page, error } = polled;
   return (
     <>
-      <KeyPath name={prefix} placeFor={folderPath} />
+      <KeyPath name={prefix} pathFor={folderPath} />
       {page === undefined && insteadOf(polled, "keys")}
       {isQuorateError(error) && error.reason === "permissionDenied" && (
-        <OwnKeys placeFor={(key, isPrefix) => (isPrefix ? folderPath(key) : keyPath(key))} />
+        <OwnKeys pathFor={(key, isPrefix) => (isPrefix ? folderPath(key) : keyPath(key))} />
       )}
       {page?.rows.length === 0 && <Nothing>There were no keys {prefix === "" ? "then" : "with this prefix"}.</Nothing>}
       {page !== undefined && page.rows.length > 0 && (
@@ -88,7 +88,7 @@ export function PastKey({ span, name }: { readonly span: Span; readonly name: By
   const [reloads, setReloads] = useState(0);
   const load = async (signal: AbortSignal) => {
     const [{ kvs }, history] = await Promise.all([
-      send<RangeMessage>(ask("kv/range", { key: base64Of(name), revision: span.from }), signal),
+      send<RangeMessage>(v3Read("kv/range", { key: base64Of(name), revision: span.from }), signal),
       send<History>({ method: "GET", path: `/v1/history?${queryOf({ key: name })}&limit=${HISTORY_MAX}` }, signal),
     ]);
     return { kv: kvs?.[0], history };
@@ -98,7 +98,7 @@ export function PastKey({ span, name }: { readonly span: Span; readonly name: By
   if (seen === undefined) {
     return (
       <>
-        <KeyPath name={name} placeFor={folderPath} />
+        <KeyPath name={name} pathFor={folderPath} />
         {insteadOf(polled, "the key")}
       </>
     );
@@ -108,7 +108,7 @@ export function PastKey({ span, name }: { readonly span: Span; readonly name: By
   return (
     <>
       <div class="bar">
-        <KeyPath name={name} placeFor={folderPath} />
+        <KeyPath name={name} pathFor={folderPath} />
         <span class="apart">
           <Link to={`keys/key/${placeOf(name)}`}>Now</Link>
           <BringBack wanted={{ key: name }} since={span.from} what={inText(shown(name))} onDone={() => setReloads(reloads + 1)} />

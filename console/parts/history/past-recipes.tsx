@@ -148,13 +148,13 @@ export function PastLocks({ span }: PastProps) {
   const polled = usePoll(load, Infinity, span.from);
   const { value } = polled;
   if (value === undefined) return <Missing polled={polled} what="locks" />;
-  const places = value.flatMap(({ kind, name, places: group }) => group.map((participant) => ({ kind, name, place: participant })));
-  if (places.length === 0) return <Nothing>Nobody held a lock then, or waited for one.</Nothing>;
+  const rows = value.flatMap(({ kind, name, places: group }) => group.map((participant) => ({ kind, name, participant })));
+  if (rows.length === 0) return <Nothing>Nobody held a lock then, or waited for one.</Nothing>;
   return (
-    <Paged items={places} what="holder or waiter" many="holders and waiters">
+    <Paged items={rows} what="holder or waiter" many="holders and waiters">
       {(page) => (
         <Table label="Locks" columns={["Name", "State", "Owner", "Session"]}>
-          {page.map(({ kind, name, place: { stored, holds, owner, session, wants } }) => (
+          {page.map(({ kind, name, participant: { stored, holds, owner, session, wants } }) => (
             <tr key={stored.key as Bytes} data-place={holds ? "holder" : "waiting"}>
               <th scope="row">
                 <span class="mono">

@@ -45,7 +45,7 @@ interface BringBackProps {
 
 export function BringBack({ what, label = "Bring back …", ...rest }: BringBackProps) {
   return (
-    <OpenDialog ask={label} title={`Bring ${what} back?`}>
+    <OpenDialog trigger={label} title={`Bring ${what} back?`}>
       {(close) => <Planned {...rest} close={close} />}
     </OpenDialog>
   );

@@ -4,7 +4,7 @@ import { type Bytes, ZERO, successor } from "../../../core/bytes/bytes.ts";
 import { isQuorateError } from "../../../core/errors.ts";
 import type { WatchBatch } from "../../../core/recipes/client-port.ts";
 import { keysUnder, readOf } from "../../../core/recipes/requests.ts";
-import { ask, endpoints, send, theStore } from "../../api.ts";
+import { v3Read, endpoints, send, theStore } from "../../api.ts";
 import { type RangeMessage, rangeUnder } from "../../key-value.ts";
 import { token } from "../../state.ts";
 import { readableUnder } from "./own-ranges.ts";
@@ -94,7 +94,7 @@ export function followReadable(
 
 /** The current revision, for a subsequent read from an API that does not report one. */
 export async function revisionNow(prefix: Bytes, signal: AbortSignal): Promise<number> {
-  const { header } = await send<RangeMessage>(ask("kv/range", { ...rangeUnder(prefix), count_only: true }), signal);
+  const { header } = await send<RangeMessage>(v3Read("kv/range", { ...rangeUnder(prefix), count_only: true }), signal);
   return Number(header.revision);
 }
 

@@ -1,6 +1,6 @@
 /** Revokes a lease after showing the keys that this deletes. If it has other keys by then, nothing is revoked. */
 import type { ComponentChildren } from "preact";
-import { act } from "../../api.ts";
+import { v3Write } from "../../api.ts";
 import { bytesOf, shown } from "../../key-value.ts";
 import { token } from "../../state.ts";
 import { Action } from "../action.tsx";
@@ -18,7 +18,7 @@ interface EndLeaseProps {
   /** Decimal ID. */
   readonly id: string;
   /** Label of the button that opens the dialog. `label` is for the button that confirms. */
-  readonly ask: string;
+  readonly trigger: string;
   readonly title: string;
   readonly label: string;
   readonly done: string;
@@ -27,19 +27,19 @@ interface EndLeaseProps {
   readonly children: ComponentChildren;
 }
 
-export function EndLease({ ask, title, ...ending }: EndLeaseProps) {
+export function EndLease({ trigger, title, ...ending }: EndLeaseProps) {
   return (
-    <OpenDialog ask={ask} title={title} isDangerous>
+    <OpenDialog trigger={trigger} title={title} isDangerous>
       {(close) => <Ending {...ending} close={close} />}
     </OpenDialog>
   );
 }
 
-function Ending({ id, label, done, onDone, children, close }: Omit<EndLeaseProps, "ask" | "title"> & { readonly close: () => void }) {
+function Ending({ id, label, done, onDone, children, close }: Omit<EndLeaseProps, "trigger" | "title"> & { readonly close: () => void }) {
   const polled = usePoll((signal) => lifeOf(id, signal), Infinity, id);
-  const { value: life } = polled;
-  if (life === undefined) return insteadOf(polled, "the lease") ?? null;
-  const { keys } = life;
+  const { value: status } = polled;
+  if (status === undefined) return insteadOf(polled, "the lease") ?? null;
+  const { keys } = status;
   const unless = async (): Promise<string | undefined> => {
     const now = await lifeOf(id, AbortSignal.timeout(10_000));
     if (now.keys.toSorted().join() === keys.toSorted().join()) return undefined;
@@ -66,7 +66,7 @@ function Ending({ id, label, done, onDone, children, close }: Omit<EndLeaseProps
         <Action
           label={label}
           danger
-          call={{ ...act("lease/revoke", { ID: id }), unless }}
+          call={{ ...v3Write("lease/revoke", { ID: id }), unless }}
           done={done}
           onDone={() => {
             close();

@@ -5,7 +5,7 @@
 import { useMemo, useState } from "preact/hooks";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
-import { type ApiCall, actIfUnchanged, ask, send } from "../../api.ts";
+import { type ApiCall, writeIfUnchanged, v3Read, send } from "../../api.ts";
 import { type KeyValueMessage, type RangeMessage, base64Of, bytesOf, placeOf, shown, textOf } from "../../key-value.ts";
 import { readOnly } from "../../state.ts";
 import { Action, AsCurl, Confirm } from "../action.tsx";
@@ -57,7 +57,7 @@ interface Saved extends Typed {
 
 export function KeyEditor({ name }: { readonly name: Bytes }) {
   const [saved, setSaved] = useState<Saved | undefined>(undefined);
-  const request = ask("kv/range", { key: base64Of(name) });
+  const request = v3Read("kv/range", { key: base64Of(name) });
   const load = async (signal: AbortSignal) => {
     const { header, kvs } = await send<RangeMessage>(request, signal);
     return { kv: kvs?.[0] ?? null, asOf: Number(header.revision) };
@@ -197,7 +197,7 @@ interface SaveProps {
 function Save({ name, typed, base, disabled, onSaved }: SaveProps) {
   const key = base64Of(name);
   const call = (): ApiCall =>
-    actIfUnchanged(key, base, { request_put: { key, value: valueOf(typed), ...(base === "0" ? {} : { ignore_lease: true }) } });
+    writeIfUnchanged(key, base, { request_put: { key, value: valueOf(typed), ...(base === "0" ? {} : { ignore_lease: true }) } });
   return (
     <Action
       label="Save"
@@ -223,10 +223,10 @@ function Delete({ name, base }: { readonly name: Bytes; readonly base: string })
   const key = base64Of(name);
   return (
     <Confirm
-      ask="Delete …"
+      trigger="Delete …"
       title={`Delete ${inText(shown(name))}?`}
       label="Delete"
-      call={actIfUnchanged(key, base, { request_delete_range: { key } })}
+      call={writeIfUnchanged(key, base, { request_delete_range: { key } })}
       done={`Deleted ${inText(shown(name))}.`}
     >
       The key will no longer exist for clients. You can restore it on this page until the next compaction.

@@ -2,7 +2,7 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { isQuorateError } from "../../../client/client.ts";
-import { ask, send } from "../../api.ts";
+import { v3Read, send } from "../../api.ts";
 import { type KeyValueMessage, type RangeMessage, base64Of, bytesOf, percentOf, textOf } from "../../key-value.ts";
 import { readOnly } from "../../state.ts";
 import { Difference } from "../editor/difference.tsx";
@@ -116,7 +116,7 @@ async function loadEarlier(name: Bytes, before: number, last: KeyValueMessage | 
         }
         at = deleted - 1;
       }
-      const { kvs } = await send<RangeMessage>(ask("kv/range", { key: base64Of(name), revision: String(at) }), signal);
+      const { kvs } = await send<RangeMessage>(v3Read("kv/range", { key: base64Of(name), revision: String(at) }), signal);
       if (kvs?.[0] === undefined) return { versions, end: NONE };
       versions.push((created = kvs[0]));
       at = Number(created.mod_revision) - 1;

@@ -1,7 +1,7 @@
 /** Keys under a prefix, one page at a time, as a list or as folders. Updated as keys change. */
 import { isQuorateError } from "../../../client/client.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
-import { ask } from "../../api.ts";
+import { v3Read } from "../../api.ts";
 import { type KeyValueMessage, bytesOf, keyAt, placeOf, rangeUnder, shown } from "../../key-value.ts";
 import { Link, goTo, goToPartBefore, placeNow } from "../../router.tsx";
 import { AsCurl } from "../action.tsx";
@@ -35,7 +35,7 @@ export function KeyList({ prefix, isTree }: { readonly prefix: Bytes; readonly i
               {counted(Number(page.count), "key")} {from === null ? "" : "from here"}
             </span>
           )}
-          <AsCurl call={ask("kv/range", { ...rangeUnder(prefix), keys_only: true, limit: ROWS })} />
+          <AsCurl call={v3Read("kv/range", { ...rangeUnder(prefix), keys_only: true, limit: ROWS })} />
         </span>
       </div>
       {page === undefined ? insteadOf(polled, "keys") : error !== undefined && <Failure error={error} />}

@@ -1,6 +1,6 @@
 /** One page of the keys under a prefix, as a list or as folders separated by slashes. The contents of folders are not read. */
 import { type Bytes, prefixEnd } from "../../../core/bytes/bytes.ts";
-import { ask, send } from "../../api.ts";
+import { v3Read, send } from "../../api.ts";
 import { type KeyValueMessage, type RangeMessage, base64Of, bytesOf, rangeUnder } from "../../key-value.ts";
 
 /** Rows per page. The keys in folders are counted in one transaction, which may have up to 128 operations. */
@@ -31,7 +31,7 @@ export async function pageOf(prefix: Bytes, from: Bytes | null, isTree: boolean,
   let key = from === null ? whole.key : base64Of(from);
   let [count, asOf] = ["", 0];
   for (;;) {
-    const reply = await send<RangeMessage>(ask("kv/range", { ...whole, key, limit: ROWS, keys_only: true, revision }), signal);
+    const reply = await send<RangeMessage>(v3Read("kv/range", { ...whole, key, limit: ROWS, keys_only: true, revision }), signal);
     if (count === "") [count, asOf] = [reply.count ?? "0", Number(reply.header.revision)];
     let behind: Bytes | null = null; // end of the current folder
     for (const kv of reply.kvs ?? []) {
@@ -57,6 +57,6 @@ export async function countsOf(rows: readonly Row[], signal: AbortSignal, revisi
   const folders = rows.filter(isFolder).map(({ folder }) => folder);
   if (folders.length === 0) return new Map();
   const success = folders.map((folder) => ({ request_range: { ...rangeUnder(folder), count_only: true, revision } }));
-  const { responses = [] } = await send<CountsMessage>(ask("kv/txn", { success }), signal);
+  const { responses = [] } = await send<CountsMessage>(v3Read("kv/txn", { success }), signal);
   return new Map(folders.map((folder, at) => [folder, Number(responses[at]?.response_range?.count ?? 0)]));
 }

@@ -10,18 +10,18 @@ interface KeyPathProps {
   /** View in which the links open. */
   readonly form?: "tree" | "list" | "live";
   /** Path of the page that a link to a folder opens. Default: in the view. */
-  readonly placeFor?: (folder: Bytes) => string;
+  readonly pathFor?: (folder: Bytes) => string;
 }
 
-export function KeyPath({ name, form = "tree", placeFor = (folder) => `keys/${form}/${placeOf(folder)}` }: KeyPathProps) {
+export function KeyPath({ name, form = "tree", pathFor = (folder) => `keys/${form}/${placeOf(folder)}` }: KeyPathProps) {
   const parts = name.split(/(?<=\/)/).filter((part) => part !== "");
   return (
     <nav class="path mono" aria-label="Parent folders">
-      <Link to={placeFor("" as Bytes)}>all keys</Link>
+      <Link to={pathFor("" as Bytes)}>all keys</Link>
       {parts.map((part, at) => {
         const whole = parts.slice(0, at + 1).join("") as Bytes;
         return part.endsWith("/") ? (
-          <Link key={at} to={placeFor(whole)}>
+          <Link key={at} to={pathFor(whole)}>
             <Name text={shown(part as Bytes)} />
           </Link>
         ) : (

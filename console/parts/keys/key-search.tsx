@@ -2,7 +2,7 @@
 import { useEffect, useState } from "preact/hooks";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
-import { ask, send } from "../../api.ts";
+import { v3Read, send } from "../../api.ts";
 import {
   type KeyValueMessage,
   type RangeMessage,
@@ -34,12 +34,12 @@ interface Found {
 
 interface Search {
   readonly found: readonly Found[];
-  readonly looked: number;
+  readonly scanned: number;
   readonly isOver: boolean;
   readonly error?: unknown;
 }
 
-const INITIAL: Search = { found: [], looked: 0, isOver: false };
+const INITIAL: Search = { found: [], scanned: 0, isOver: false };
 
 export function KeySearch({ text }: { readonly text: string }) {
   const isInValues = placeNow().query.has("values");
@@ -79,7 +79,7 @@ export function KeySearch({ text }: { readonly text: string }) {
       {search.error !== undefined && <Failure error={search.error} />}
       {text !== "" && (
         <p class="nothing" role="status">
-          {counted(search.found.length, "match", "matches")} in {counted(search.looked, "key")}
+          {counted(search.found.length, "match", "matches")} in {counted(search.scanned, "key")}
           {search.isOver ? "" : " so far"}
           {search.found.length === FOUND_MAX ? "; there may be more" : ""}
         </p>
@@ -128,12 +128,12 @@ function finderOf(text: string): (bytes: Bytes) => number {
 async function scan(text: string, inValues: boolean, signal: AbortSignal, onProgress: (search: Search) => void): Promise<void> {
   const find = finderOf(text);
   const whole = rangeUnder("" as Bytes);
-  let { found, looked } = INITIAL;
+  let { found, scanned } = INITIAL;
   try {
     // All pages are read at the same revision, so that no key is missed or found twice.
     for (let [key, revision, more] = [whole.key, "0", true]; more && found.length < FOUND_MAX;) {
       const reply: RangeMessage = await send<RangeMessage>(
-        ask("kv/range", { ...whole, key, limit: PAGE, keys_only: !inValues, revision }),
+        v3Read("kv/range", { ...whole, key, limit: PAGE, keys_only: !inValues, revision }),
         signal,
       );
       if (revision === "0") ({ revision } = reply.header);
@@ -142,14 +142,14 @@ async function scan(text: string, inValues: boolean, signal: AbortSignal, onProg
         .map((kv): Found => ({ kv, at: inValues ? find(bytesOf(kv.value ?? "")) : -1 }))
         .filter(({ kv, at }) => at >= 0 || find(bytesOf(kv.key)) >= 0);
       found = [...found, ...here].slice(0, FOUND_MAX);
-      looked += kvs.length;
+      scanned += kvs.length;
       more = reply.more === true;
       const last = kvs.at(-1);
       if (last !== undefined) key = base64Of((bytesOf(last.key) + "\0") as Bytes);
-      onProgress({ found, looked, isOver: false });
+      onProgress({ found, scanned, isOver: false });
     }
-    onProgress({ found, looked, isOver: true });
+    onProgress({ found, scanned, isOver: true });
   } catch (error) {
-    if (!signal.aborted) onProgress({ found, looked, isOver: true, error });
+    if (!signal.aborted) onProgress({ found, scanned, isOver: true, error });
   }
 }

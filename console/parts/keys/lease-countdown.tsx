@@ -1,6 +1,6 @@
 /** Time until a lease expires. The page counts down locally, and polls the cluster to detect renewals. */
 import { signal as valueSignal } from "@preact/signals";
-import { ask, isLeaderless, send } from "../../api.ts";
+import { v3Read, isLeaderless, send } from "../../api.ts";
 import { Link } from "../../router.tsx";
 import { token } from "../../state.ts";
 import { textOf } from "../failure.tsx";
@@ -29,12 +29,12 @@ interface TimeToLive {
 
 /** @param id decimal lease ID @throws QuorateError */
 export async function lifeOf(id: string, signal: AbortSignal): Promise<LeaseLife> {
-  const { TTL = "0", grantedTTL = "0", keys = [] } = await send<TimeToLive>(ask("lease/timetolive", { ID: id, keys: true }), signal);
+  const { TTL = "0", grantedTTL = "0", keys = [] } = await send<TimeToLive>(v3Read("lease/timetolive", { ID: id, keys: true }), signal);
   return { endsMs: TTL === "-1" ? undefined : performance.now() + Number(TTL) * 1_000, grantedSeconds: Number(grantedTTL), keys };
 }
 
 /** Cached status of each lease. */
-const cache = new Map<string, { readonly life: LeaseLife; readonly untilMs: number }>();
+const cache = new Map<string, { readonly status: LeaseLife; readonly untilMs: number }>();
 // The next user may not be allowed to read the same keys.
 token.subscribe(() => cache.clear());
 
@@ -42,12 +42,12 @@ token.subscribe(() => cache.clear());
 export async function recentLifeOf(id: string, signal: AbortSignal): Promise<LeaseLife> {
   const nowMs = performance.now();
   const known = cache.get(id);
-  if (known !== undefined && nowMs < known.untilMs) return known.life;
-  const life = await lifeOf(id, signal);
-  const spareMs = (life.endsMs ?? 0) - nowMs - (life.grantedSeconds * 1_000) / 2;
+  if (known !== undefined && nowMs < known.untilMs) return known.status;
+  const status = await lifeOf(id, signal);
+  const spareMs = (status.endsMs ?? 0) - nowMs - (status.grantedSeconds * 1_000) / 2;
   for (const [other, { untilMs }] of cache) if (untilMs + EVERY_MS_MAX < nowMs) cache.delete(other);
-  cache.set(id, { life, untilMs: nowMs + Math.min(EVERY_MS_MAX, Math.max(EVERY_MS / 2, spareMs)) });
-  return life;
+  cache.set(id, { status, untilMs: nowMs + Math.min(EVERY_MS_MAX, Math.max(EVERY_MS / 2, spareMs)) });
+  return status;
 }
 
 /** @param id decimal lease ID, shown in hexadecimal as in `etcdctl` */
@@ -59,10 +59,10 @@ export function LeaseLink({ id }: { readonly id: string }) {
 export function LeaseCountdown({ id }: { readonly id: string }) {
   const { value, error } = usePoll((over) => recentLifeOf(id, over), EVERY_MS, id);
   if (value === undefined) return <span>{error === undefined ? "…" : textOf(error)}</span>;
-  return <Life life={value} />;
+  return <Life status={value} />;
 }
 
-export function Life({ life: { endsMs, grantedSeconds } }: { readonly life: LeaseLife }) {
+export function Life({ status: { endsMs, grantedSeconds } }: { readonly status: LeaseLife }) {
   if (endsMs === undefined) return <span class="life">expired</span>;
   // Only a leader expires leases. The next leader restarts them with at most their full TTL.
   if (isLeaderless.value) return <span class="life">not before there is a leader</span>;

@@ -10,10 +10,10 @@ interface NewPlaceProps {
   readonly hint: string;
   /** Initial text of the name. */
   readonly begin?: string;
-  readonly placeOf: (name: string) => string;
+  readonly pathFor: (name: string) => string;
 }
 
-export function NewPlace({ what, hint, begin = "", placeOf }: NewPlaceProps) {
+export function NewPlace({ what, hint, begin = "", pathFor }: NewPlaceProps) {
   const [name, setName] = useState<string | undefined>(undefined);
   if (readOnly.value === "yes") return null;
   return (
@@ -23,7 +23,7 @@ export function NewPlace({ what, hint, begin = "", placeOf }: NewPlaceProps) {
       </button>
       {name !== undefined && (
         <Dialog title={`New ${what}`} onClose={() => setName(undefined)}>
-          <Form onSubmit={() => name !== "" && goTo(placeOf(name))}>
+          <Form onSubmit={() => name !== "" && goTo(pathFor(name))}>
             <Field label="Name" mono value={name} onInput={setName} hint={hint} />
             <div class="bar">
               <button class="primary" disabled={name === ""}>

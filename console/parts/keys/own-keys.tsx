@@ -9,8 +9,8 @@ import { ownPermissions } from "./own-ranges.ts";
 import { type Permission, permissionText } from "../auth/permission.ts";
 import { usePoll } from "../poll.ts";
 
-/** @param placeFor path of the page for a key or folder. Default: the page of its current state */
-export function OwnKeys({ placeFor = currentPath }: { readonly placeFor?: (key: Bytes, isFolder: boolean) => string }) {
+/** @param pathFor path of the page for a key or folder. Default: the page of its current state */
+export function OwnKeys({ pathFor = currentPath }: { readonly pathFor?: (key: Bytes, isFolder: boolean) => string }) {
   const { value = [] } = usePoll(ownPermissions, Infinity);
   const readable = value.filter(({ permType }) => permType !== "WRITE");
   if (readable.length === 0) return null;
@@ -22,7 +22,7 @@ export function OwnKeys({ placeFor = currentPath }: { readonly placeFor?: (key: 
           const key = bytesOf(permission.key ?? "");
           return (
             <li key={permissionText(permission)}>
-              <Link to={placeFor(key, isPrefix(permission))}>
+              <Link to={pathFor(key, isPrefix(permission))}>
                 <Name text={shown(key)} />
               </Link>
             </li>

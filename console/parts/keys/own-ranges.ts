@@ -5,7 +5,7 @@
 import { type Bytes, EMPTY, ZERO, prefixEnd, successor } from "../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
 import { isQuorateError } from "../../../client/client.ts";
-import { ask, send } from "../../api.ts";
+import { v3Read, send } from "../../api.ts";
 import { bytesOf, rangeUnder } from "../../key-value.ts";
 import { token, user } from "../../state.ts";
 import type { Permission } from "../auth/permission.ts";
@@ -31,7 +31,7 @@ function readableRanges(): Promise<readonly Range[]> {
 /** @throws QuorateError */
 async function findRanges(): Promise<readonly Range[]> {
   try {
-    await send(ask("kv/range", { ...rangeUnder(EMPTY), count_only: true }));
+    await send(v3Read("kv/range", { ...rangeUnder(EMPTY), count_only: true }));
     return [ALL];
   } catch (error) {
     if (!isQuorateError(error) || error.reason !== "permissionDenied") throw error;
@@ -48,9 +48,9 @@ const rangeOf = (key: Bytes, end: Bytes): Range => ({ key, end: end === EMPTY ? 
 /** Users may always read their own roles. @throws QuorateError */
 export async function ownPermissions(signal?: AbortSignal): Promise<readonly Permission[]> {
   if (user.value === "") return [];
-  const { roles = [] } = await send<{ readonly roles?: readonly string[] }>(ask("auth/user/get", { name: user.value }), signal);
+  const { roles = [] } = await send<{ readonly roles?: readonly string[] }>(v3Read("auth/user/get", { name: user.value }), signal);
   const all = await Promise.all(
-    roles.map((role) => send<{ readonly perm?: readonly Permission[] }>(ask("auth/role/get", { role }), signal)),
+    roles.map((role) => send<{ readonly perm?: readonly Permission[] }>(v3Read("auth/role/get", { role }), signal)),
   );
   return all.flatMap(({ perm = [] }) => perm);
 }

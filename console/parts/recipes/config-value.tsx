@@ -58,10 +58,10 @@ export function ConfigValue({ path, name, value, revision, notation, onDone }: V
   const draftId = draftPlace(path, name);
   const draft = readOnly.value === "yes" ? undefined : drafts.value.get(draftId);
   // The user may have switched notation since. A merge needs all texts in the same notation.
-  const { begun: first = "" } = draft ?? {};
+  const { original: first = "" } = draft ?? {};
   const theirs = useText(now, first === "" ? notation : isJson(first) ? "json" : "yaml");
-  const write = (next: EditedText, base = Number(draft?.base ?? revision), begun = draft?.begun ?? text): void =>
-    setDraft(draftId, { title: `${decodeURIComponent(path)}: ${name}`, text: next, begun, base: String(base) });
+  const write = (next: EditedText, base = Number(draft?.base ?? revision), original = draft?.original ?? text): void =>
+    setDraft(draftId, { title: `${decodeURIComponent(path)}: ${name}`, text: next, original, base: String(base) });
   const close = (): void => setDraft(draftId, undefined);
   const box = useKeptFocus<HTMLElement>(draft !== undefined);
   /** Revision published from here. Until it has been read back, the value shown is outdated. */
@@ -79,7 +79,7 @@ export function ConfigValue({ path, name, value, revision, notation, onDone }: V
               Edit
             </button>
             <Confirm
-              ask="Delete …"
+              trigger="Delete …"
               title={`Delete ${inText(name)}?`}
               label="Delete"
               call={{ method: "PATCH", path: `/v1/config/${path}`, body: { delete: [name], if: { [name]: revision } } }}
@@ -102,7 +102,7 @@ export function ConfigValue({ path, name, value, revision, notation, onDone }: V
               <button onClick={() => write(draft.text, revision, theirs)}>Keep mine</button>
               {value !== undefined && (
                 <Merge
-                  base={draft.begun ?? ""}
+                  base={draft.original ?? ""}
                   mine={String(draft.text)}
                   theirs={theirs}
                   onMerged={(merged) => write(merged, revision, theirs)}
@@ -203,7 +203,7 @@ export function NewValue({ path, taken, onDone }: ValueLocation & { readonly tak
       <button
         ref={box as RefObject<HTMLButtonElement>}
         class="primary"
-        onClick={() => setDraft(draftId, { title, name: "", text: "", begun: "", base: "0" })}
+        onClick={() => setDraft(draftId, { title, name: "", text: "", original: "", base: "0" })}
       >
         New value
       </button>

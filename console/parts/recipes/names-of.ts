@@ -1,7 +1,7 @@
 /** Names of services, queues and so on, as far as the user may read them. Reads one key per name, however many keys there are under each. */
 import { type Bytes, prefixEnd } from "../../../core/bytes/bytes.ts";
 import { kindPrefix } from "../../../core/recipes/names.ts";
-import { ask, send } from "../../api.ts";
+import { v3Read, send } from "../../api.ts";
 import { type RangeMessage, base64Of, bytesOf } from "../../key-value.ts";
 import { readableUnder } from "../keys/own-ranges.ts";
 
@@ -19,7 +19,7 @@ export async function namesAt(kind: string, signal: AbortSignal): Promise<{ read
   for (const { key: first, end } of await readableUnder(prefix)) {
     for (let key = first; names.length < NAMES_MAX && key < end;) {
       const request = { key: base64Of(key), range_end: base64Of(end), limit: 1, keys_only: true };
-      const { header, kvs } = await send<RangeMessage>(ask("kv/range", request), signal);
+      const { header, kvs } = await send<RangeMessage>(v3Read("kv/range", request), signal);
       asOf ||= Number(header.revision);
       if (kvs?.[0] === undefined) break;
       const [, , , segment = ""] = bytesOf(kvs[0].key).split("/");

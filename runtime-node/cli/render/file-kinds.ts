@@ -36,8 +36,5 @@ export function insertFor(file: string, explicit: string | undefined): Insert {
     throw new CommandError(`--as is ${JSON.stringify(explicit)}; expected one of ${KIND_NAMES.join(", ")}`, EXIT.usage);
   const found = explicit === undefined ? Object.values(KINDS).find(({ path }) => path.test(resolve(file))) : KINDS[explicit];
   if (found !== undefined) return found.insert;
-  throw new CommandError(
-    `${file}: the name does not tell how to write values in it. Add --as with one of ${KIND_NAMES.join(", ")}`,
-    EXIT.usage,
-  );
+  throw new CommandError(`${file}: cannot infer the file type from the name. Add --as with one of ${KIND_NAMES.join(", ")}`, EXIT.usage);
 }

@@ -73,6 +73,6 @@ function entitiesFor(value: unknown): string {
   const text = textOf(value);
   // oxlint-disable-next-line no-control-regex
   if (/[\0-\x08\x0b\x0c\x0e-\x1f]/.test(text)) throw new Refusal(value, "has a control character that XML does not allow");
-  if (/^\s*(javascript|vbscript|data):/i.test(text)) throw new Refusal(value, "is a program for browsers if it stands in a link");
+  if (/^\s*(javascript|vbscript|data):/i.test(text)) throw new Refusal(value, "would run as a script if used in a link");
   return text.replaceAll(/[&<>"']/g, (one) => ENTITIES[one]!).replaceAll(/[\t\n\r]/g, (one) => `&#${one.charCodeAt(0)};`);
 }

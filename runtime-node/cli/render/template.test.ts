@@ -118,7 +118,7 @@ test.each([
   ["a.yaml", `a: 1 # ${VALUE}`, "a\nb", "has characters that are not safe in comments"],
   ["a.html", `<a onclick="${VALUE}">`, "f()", "has characters that are only safe in text"],
   ["a.html", `<script>${VALUE}</script>`, "f()", "has characters that are only safe in text"],
-  ["a.html", `<a href="${VALUE}">`, "javascript:f()", "is a program"],
+  ["a.html", `<a href="${VALUE}">`, "javascript:f()", "would run as a script"],
   ["a.sh", `cat <<X\n${VALUE}\nX`, "$(id)", "has characters that are not safe after a here-document"],
   ["a.sh", `a="$(echo "${VALUE}")"`, "$(id)", "has characters that are not safe after a here-document"],
   ["a.sh", `a=\\${VALUE}`, "n", "comes after a backslash"],

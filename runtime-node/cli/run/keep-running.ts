@@ -9,10 +9,10 @@ import { Program, type ProgramOptions } from "./program.ts";
 
 export interface KeepRunningOptions extends ProgramOptions {
   /** Waits for a restart permit. Resolves to undefined if restarts are not limited. */
-  readonly turn: (signal: AbortSignal) => Promise<Hold | undefined>;
+  readonly acquirePermit: (signal: AbortSignal) => Promise<Hold | undefined>;
   /** A program that runs for this long has started successfully. */
   readonly steadyMs: number;
-  readonly say: (text: string) => void;
+  readonly log: (text: string) => void;
 }
 
 interface RestartPermit {
@@ -26,26 +26,26 @@ interface RestartPermit {
  * @returns its exit code
  */
 export async function keepRunning(latest: LatestSettings, options: KeepRunningOptions): Promise<number> {
-  const { command, steadyMs, say, signal } = options;
+  const { command, steadyMs, log, signal } = options;
   let tried = await latest.otherThan(undefined);
   const program = await Program.start(options, tried);
   const stopPassing = passSignalsOn((one) => program.send(one));
-  let turn: RestartPermit | undefined;
+  let permit: RestartPermit | undefined;
   const done = async (): Promise<void> => {
-    await turn?.hold?.release();
-    turn = undefined;
+    await permit?.hold?.release();
+    permit = undefined;
   };
   try {
     while (await waitForChange(latest, tried, program)) {
-      if (turn === undefined || turn.hold?.signal.aborted === true) turn = await waitForPermit(program, latest, options);
-      if (turn === undefined) break; // the program has ended
+      if (permit === undefined || permit.hold?.signal.aborted === true) permit = await waitForPermit(program, latest, options);
+      if (permit === undefined) break; // the program has ended
       tried = latest.current!;
       const former = program.settings;
       if (!isSame(tried, former)) {
         await program.change(tried);
         if (!(await program.runsFor(steadyMs, signal))) {
           if (signal.aborted) break;
-          say(
+          log(
             `${command[0]} ended with exit code ${await program.ended} after a change of its configuration, and gets the former one back`,
           );
           await program.change(former);
@@ -78,7 +78,7 @@ function waitForChange(latest: LatestSettings, tried: ProgramSettings, { ended }
 async function waitForPermit(
   program: Program,
   latest: LatestSettings,
-  { turn, say, signal }: KeepRunningOptions,
+  { acquirePermit, log, signal }: KeepRunningOptions,
 ): Promise<RestartPermit | undefined> {
   const ended = new AbortController();
   const end = (): void => ended.abort();
@@ -87,13 +87,13 @@ async function waitForPermit(
   while (!over.aborted) {
     let hold: Hold | undefined;
     try {
-      hold = await turn(over);
+      hold = await acquirePermit(over);
       if (hold !== undefined) await latest.refresh(over);
       return { hold };
     } catch (error) {
       await hold?.release();
       if (over.aborted) break;
-      say(`waiting to restart: ${(error as Error).message}`);
+      log(`waiting to restart: ${(error as Error).message}`);
       await sleep(REFUSED_MS, undefined, { signal: over }).catch(() => {});
     }
   }

@@ -75,7 +75,9 @@ export function command(): Command {
       if (users !== undefined && isWhole(flags) && countOf(users) > 0) {
         const isDone = await putUsers(cluster, users);
         console.error(
-          isDone ? `added with their passwords: ${namesOf(users)}` : `skipped: ${namesOf(users)}, which this store does not take from you`,
+          isDone
+            ? `added with their passwords: ${namesOf(users)}`
+            : `skipped: ${namesOf(users)}, which only an administrator of a Quorate store can import`,
         );
       }
     } finally {

@@ -31,11 +31,11 @@ interface DiffFlags extends PastFlags {
 }
 
 export function command(): Command {
-  const command = newCommand("diff", "show which keys are not as they were, and who has changed them", [
+  const command = newCommand("diff", "show which keys have changed, and who changed them", [
     "diff --since 10m",
     "diff app/ --prefix --since 'yesterday 22:00' --until 8:30",
     "diff app/color --since 41         # since revision 41",
-  ]).withNotes("quorate undo brings the former values back.");
+  ]).withNotes("quorate undo restores the previous values.");
   withPast(command).option("--until <STATE>", "the later state, in the same form (default: now)").option("--keys-only", "print no values");
   return onCluster<DiffFlags>(command, async ({ cluster, print }, [key], flags) => {
     const { until, keysOnly } = flags;

@@ -38,13 +38,13 @@ export function command(): Command {
     "timeline deploy --kind lock",
     "timeline --until '2026-01-31 08:00' --limit 20",
   ]).withNotes(
-    "Prints the latest first: time, kind, name, what happened, and the revision of the store right after it, for --rev and --since of other commands. Leaders, members and alarms are as the member that answers has seen them.",
+    "Prints the latest first: time, kind, name, what happened, and the revision of the store right after it, for --rev and --since of other commands. Leaders, members and alarms are shown as the responding member observed them.",
   );
-  command.argument("[name]", "only what happened to the lock, the queue, the member … of this name");
+  command.argument("[name]", "only events of the lock, queue, member … with this name");
   command
     .option("--kind <KIND>", "only leader, member, alarm, lock, election, config, rollout, queue, schedule or service")
-    .option("--since <STATE>", 'only what happened after this: a revision, how long ago ("10m") or a time ("2026-01-31 08:00")')
-    .option("--until <STATE>", "only what happened up to this, in the same form")
+    .option("--since <STATE>", 'only events after this: a revision, how long ago ("10m") or a time ("2026-01-31 08:00")')
+    .option("--until <STATE>", "only events up to this, in the same form")
     .option("--limit <N>", `maximum number of lines (default: ${LIMIT})`);
   return onCluster<TimelineFlags>(command, async ({ cluster, print }, [name], flags) => {
     const { kind, since, until } = flags;

@@ -58,8 +58,8 @@ export async function transactionOf(prompt: (question: string) => void, input?: 
       const text = line.trim();
       if (text.startsWith("#")) continue;
       const part = PARTS[parts.length - 1];
-      if (parts.length > 1 && IS_COMPARE.test(text)) throw tooMany(`line ${number} is a condition, but behind the first part: ${text}`);
-      if (part === undefined && text !== "") throw tooMany(`line ${number} is behind the third part: ${text}`);
+      if (parts.length > 1 && IS_COMPARE.test(text)) throw tooMany(`line ${number} is a condition, but after the first part: ${text}`);
+      if (part === undefined && text !== "") throw tooMany(`line ${number} is after the third part: ${text}`);
       if (part === undefined) continue;
       if (text !== "") parts.at(-1)!.push(part[1](text));
       else if (parts.push([]) <= PARTS.length) prompt(PARTS[parts.length - 1]![0]);
@@ -152,7 +152,7 @@ function parse<Flags extends object>(syntax: Command, words: readonly string[]):
  */
 export function wordsOf(line: string): string[] {
   const words = /"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\s]\S*/g;
-  if (line.replaceAll(words, "").trim() !== "") throw new CommandError(`${line}: a quote has no end`, EXIT.input);
+  if (line.replaceAll(words, "").trim() !== "") throw new CommandError(`${line}: unterminated quote`, EXIT.input);
   return (line.match(words) ?? []).map((word) => {
     if (word.startsWith("'")) return word.slice(1, -1);
     if (!word.startsWith('"')) {

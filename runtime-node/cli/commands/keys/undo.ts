@@ -26,15 +26,15 @@ const ACTIONS = {
 const CONFIG = "/quorate/config/";
 
 export function command(): Command {
-  const command = newCommand("undo", "bring keys back as they were", [
-    "undo app/ --prefix --since 10m           # only says what it would do",
+  const command = newCommand("undo", "restore keys to an earlier state", [
+    "undo app/ --prefix --since 10m           # dry run",
     "undo app/ --prefix --since 41 --seen 57 --yes",
     "undo app/color --since '2026-01-31 08:00' --yes",
   ]).withNotes(
     "Writes the former values and deletes what did not exist, all at one revision, so it can itself be undone. Keys with a lease stay as they are, and so do those of locks, queues and the like, unless the key begins with /quorate/.",
   );
   withPast(command)
-    .option("--yes", "do it (default: only say what would be done)")
+    .option("--yes", "apply the changes (default: dry run)")
     .option("--seen <N>", "fail if a key has changed after revision N");
   return onCluster<UndoFlags>(command, async ({ cluster, print }, [key], flags) => {
     const { yes = false, seen } = flags;

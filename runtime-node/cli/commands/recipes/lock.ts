@@ -31,7 +31,7 @@ every holder. The exit code is that of the command, or 128 plus the signal numbe
 128: 123 if the lock was lost while the command was running, 124 if it was not free within --wait, 125 for other failures, 126 and 127 if the
 command cannot be started, and 128 for a wrong command line.
 
-If the store is away for longer than --ttl, a client that waits for the lock joins the end of the line again when it is back.
+If the store is unreachable for longer than --ttl, a waiting client rejoins at the end of the wait queue afterwards.
 
 Signals are passed on to the command. If the lock is lost or taken away, the command and all processes that it started get SIGTERM, and
 SIGKILL 0.4 s later. The same happens if this process is killed. Processes that the command leaves in the background when it ends are not

@@ -45,12 +45,12 @@ export function command(): Command {
     "render --dry-run web.liquid /etc/nginx/conf.d/web.conf           # show what would change",
   ]);
   syntax
-    .argument("<template>", "template in the language Liquid")
+    .argument("<template>", "Liquid template")
     .argument("<file>", "file to write")
     .argument("[more...]", "further templates and files; after --: program to run when a file has changed");
   syntax.option("--once", "write once, instead of following changes");
   syntax.option("--dry-run", "print what would change, and write nothing");
-  syntax.option("--as <KIND>", `how to write values: ${KIND_NAMES.join(", ")} (default: as the names of the files tell)`);
+  syntax.option("--as <KIND>", `how to escape values: ${KIND_NAMES.join(", ")} (default: inferred from the file names)`);
   syntax.option("--quiet <DURATION>", "write when nothing has changed for this long, or after ten times as long", "200ms");
   syntax.option("--timeout <DURATION>", "time after which the command is ended (default: no limit)");
   syntax.withNotes(NOTES);

@@ -28,7 +28,7 @@ A key such as db.max-size is the variable DB_MAX_SIZE. With --file, the variable
 can read.
 
 After a change the program is ended with SIGTERM and started again. If it ends within --steady, it runs with the former configuration again until
-the next change. With --at-once, it keeps its turn meanwhile, so that the instances that have not changed yet stay as they are.
+the next change. With --at-once, it holds its restart permit meanwhile, which halts the rollout to the remaining instances.
 
 If the program ends by itself, this command ends with its exit code. Signals are passed on to it.`;
 
@@ -48,8 +48,8 @@ export function command(): Command {
   syntax.option("--file <KEY>", "pass this value as a file; can be repeated", collect);
   syntax.option("--signal <NAME>", "signal instead of a restart, if only values of --file have changed");
   syntax.option("--at-once <N>", "instances that may restart at the same time (default: no limit)");
-  syntax.option("--steady <DURATION>", "time after which a program has started well", "10s");
-  syntax.option("--grace <DURATION>", "time to end after SIGTERM, before SIGKILL", "10s");
+  syntax.option("--steady <DURATION>", "time after which a start counts as successful", "10s");
+  syntax.option("--grace <DURATION>", "time between SIGTERM and SIGKILL", "10s");
   syntax.withNotes(NOTES);
   return onCluster<RunFlags>(
     syntax,
@@ -73,8 +73,8 @@ export function command(): Command {
           graceMs,
           reload,
           signal,
-          turn: acquirePermit,
-          say: tell,
+          acquirePermit,
+          log: tell,
         });
       } finally {
         latest.close();

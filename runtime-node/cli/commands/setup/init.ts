@@ -8,7 +8,7 @@ import { newCommand, told } from "../../client-command.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 
 export function command(): Command {
-  const group = newCommand("init", "write the first files of a project", ["init worker", "init worker shop"]);
+  const group = newCommand("init", "scaffold a new project", ["init worker", "init worker shop"]);
   group.addCommand(
     newCommand("worker", "a Cloudflare Worker with a store of its own")
       .argument("[directory]", "where to write the files", ".")
@@ -120,14 +120,14 @@ export { QuorateDirectory, QuorateNamespace } from "quorate/worker";
 
 const app = new Hono<{ Bindings: StoreBindings }>();
 
-// This Worker reaches its store directly, with the rights of the owner.
+// This Worker reaches its store directly, with the owner's permissions.
 app.get("/", async (context) => {
   const q = connect({ binding: context.env.NAMESPACES });
   const { value } = await addToCounter(q, "visits", 1n);
   return context.text(\`visit \${value}\\n\`);
 });
 
-// Others reach it here. It answers nobody until there is a secret ADMIN_TOKEN, or users: npx wrangler secret put ADMIN_TOKEN
+// The public API. It refuses all requests until the secret ADMIN_TOKEN is set or users exist: npx wrangler secret put ADMIN_TOKEN
 app.route("/store", store);
 
 export default app;
