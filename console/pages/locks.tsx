@@ -111,7 +111,7 @@ const partsOf = (queue: WaitQueue): Part[] => queue.places.map((_, at) => ({ que
 function groupByQueue(parts: readonly Part[]): { readonly queue: WaitQueue; readonly positions: readonly number[] }[] {
   const positions = new Map<WaitQueue, number[]>();
   for (const { queue, at } of parts) positions.set(queue, [...(positions.get(queue) ?? []), at]);
-  return [...places].map(([queue, group]) => ({ queue, positions: group }));
+  return [...positions].map(([queue, group]) => ({ queue, positions: group }));
 }
 
 function QueueRows({ queue, positions }: { readonly queue: WaitQueue; readonly positions: readonly number[] }) {

@@ -4,10 +4,10 @@ import { Worker } from "node:worker_threads";
 const HASH = `
 const { parentPort, workerData: { descriptor, end } } = require("node:worker_threads");
 const hash = require("node:crypto").createHash("sha256");
-const piece = Buffer.allocUnsafeSlow(256 * 1024);
+const chunk = Buffer.allocUnsafeSlow(256 * 1024);
 for (let at = 0, read = 1; at < end && read > 0; at += read) {
-  read = require("node:fs").readSync(descriptor, piece, 0, Math.min(piece.length, end - at), at);
-  hash.update(piece.subarray(0, read));
+  read = require("node:fs").readSync(descriptor, chunk, 0, Math.min(chunk.length, end - at), at);
+  hash.update(chunk.subarray(0, read));
 }
 parentPort.postMessage(hash.digest("hex"));
 `;

@@ -76,7 +76,7 @@ describe("reports the reason and leaves no file behind after", () => {
     bytes[60]! ^= 4;
     return bytes;
   };
-  const cases: readonly (readonly [what: string, answer: (reply: ServerResponse) => void, told: RegExp])[] = [
+  const cases: readonly (readonly [what: string, respond: (reply: ServerResponse) => void, expected: RegExp])[] = [
     [
       "a connection that breaks",
       (reply) => reply.write(messages(whole).slice(0, 3).join(""), () => setTimeout(() => reply.destroy(), 20)),

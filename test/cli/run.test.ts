@@ -130,8 +130,8 @@ test("whose turn it is restarts with the newest configuration, also if its chang
     graceMs: 10_000,
     reload: undefined,
     signal,
-    say: () => {},
-    turn: async () => {
+    log: () => {},
+    acquirePermit: async () => {
       await publish({ colour: "green" }); // the correction, after which the instance before this one has given up its turn
       return { signal, release: () => Promise.resolve() } as unknown as Hold;
     },
