@@ -48,7 +48,7 @@ export const packedClient = once(() => pack(join(PROJECT_ROOT, "quorate-client")
 export const newProject = once(() => {
   const folder = tempDir("pack");
   writeFileSync(join(folder, "package.json"), '{ "private": true }\n');
-  const libraries = ["hono@^4", "oldest-hono@npm:hono@4.0.0", "keyv@^5"];
+  const libraries = ["hono@^4", "oldest-hono@npm:hono@4.2.0", "keyv@^5"];
   npm(folder, "install", "--no-audit", "--no-fund", packedServer().tarball, packedClient().tarball, ...libraries);
   return folder;
 });
