@@ -73,7 +73,7 @@ export type ForcedNewCluster =
  * @returns whether there was a swap to finish
  */
 export async function finishNewCluster(directory: string, fileSystem: FileSystem): Promise<boolean> {
-  const { place: dataPath, ready } = namesOf(directory);
+  const { dataPath, ready } = namesOf(directory);
   if (existsSync(dataPath) || !existsSync(ready)) return false;
   await renameDurably(fileSystem, ready, dataPath);
   return true;
@@ -86,7 +86,7 @@ export async function finishNewCluster(directory: string, fileSystem: FileSystem
  */
 export async function forceNewCluster(options: ForceNewClusterOptions): Promise<ForcedNewCluster> {
   const { fileSystem, name, peerUrls } = options;
-  const { place: dataPath, part, ready } = namesOf(options.directory);
+  const { dataPath, part, ready } = namesOf(options.directory);
   await finishNewCluster(dataPath, fileSystem);
   await refuseMountPoint(dataPath);
   const { recovered, identity, state } = await readMember(dataPath, fileSystem);
@@ -132,9 +132,9 @@ export async function forceNewCluster(options: ForceNewClusterOptions): Promise<
   };
 }
 
-function namesOf(directory: string): { place: string; part: string; ready: string } {
+function namesOf(directory: string): { dataPath: string; part: string; ready: string } {
   const dataPath = resolve(directory);
-  return { place: dataPath, part: `${dataPath}.new-cluster.part`, ready: `${dataPath}.new-cluster` };
+  return { dataPath, part: `${dataPath}.new-cluster.part`, ready: `${dataPath}.new-cluster` };
 }
 
 /**
