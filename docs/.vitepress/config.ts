@@ -38,6 +38,7 @@ const sidebar = [
       page("Scoped tokens", "tokens"),
       page("Sign in without a secret", "identities"),
       page("Namespaces", "namespaces"),
+      page("Embedding and middleware", "embedding"),
       page("Hono and OpenAPI clients", "typed-clients"),
       page("Tested etcd clients", "clients"),
       page("Differences from etcd", "differences-from-etcd"),

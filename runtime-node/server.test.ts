@@ -1,0 +1,96 @@
+import { Hono, type MiddlewareHandler } from "hono";
+import { expect, onTestFinished, test } from "vitest";
+import { connect, registerService } from "../client/client.ts";
+import { EMPTY } from "../core/bytes/bytes.ts";
+import { freePort } from "../test/helpers/free-port.ts";
+import { GrpcClient } from "../test/helpers/grpc-client.ts";
+import { tempDir } from "../test/helpers/temp-dir.ts";
+import type { Settings } from "./config/settings.ts";
+import { type RunningServer, type ServerOptions, startServer } from "./server.ts";
+
+const ANY_PORT = ["http://127.0.0.1:0"];
+const forbid: MiddlewareHandler = async (context) => context.text("forbidden", 403);
+
+async function start(settings: Partial<Settings> = {}, options?: ServerOptions): Promise<RunningServer> {
+  const server = await startServer({ "data-dir": tempDir("server"), "listen-client-urls": [], ...settings }, options);
+  onTestFinished(() => server.close());
+  await server.serving;
+  return server;
+}
+
+async function servesGrpc(url: string): Promise<boolean> {
+  const client = new GrpcClient(url);
+  const reply = await client.unary("/etcdserverpb.Maintenance/Status", EMPTY).catch(() => undefined);
+  client.close();
+  return reply?.status === 0;
+}
+
+test("a member works without a client port", async () => {
+  const { urls, app } = await start();
+  expect(urls).toEqual([]);
+  expect((await app.request("/v1/kv/a", { method: "PUT", body: "1" })).status).toBe(201);
+  for (const path of ["/metrics", "/v2/members", "/health"]) expect((await app.request(path)).status).toBe(200);
+});
+
+test("a failed start releases the data directory", async () => {
+  const { urls } = await start({ "listen-client-urls": ANY_PORT });
+  const settings = { "data-dir": tempDir("server") };
+  await expect(start({ ...settings, "listen-client-urls": [...urls] })).rejects.toMatchObject({ code: "EADDRINUSE" });
+  await start(settings);
+});
+
+test("middleware that is added later covers the client and metrics ports, but not gRPC", async () => {
+  const metrics = `http://127.0.0.1:${await freePort()}`;
+  const { app, urls } = await start({ "listen-client-urls": ANY_PORT, "listen-metrics-urls": [metrics] });
+  const targets = [`${urls[0]}/v2/keys`, `${metrics}/health`, `${metrics}/v2/keys`];
+  const statuses = () => Promise.all(targets.map(async (url) => (await fetch(url)).status));
+  expect(await statuses()).toEqual([200, 200, 404]);
+  app.use((_, next) => next());
+  expect(await statuses()).toEqual([200, 200, 404]);
+  app.use(forbid);
+  expect(await statuses()).toEqual([403, 403, 403]);
+  expect(await servesGrpc(urls[0]!)).toBe(true);
+});
+
+test("with only listen-client-http-urls, nothing bypasses the middleware", async () => {
+  const { urls } = await start({ "listen-client-http-urls": ANY_PORT }, { middleware: [forbid] });
+  expect((await fetch(`${urls[0]}/v2/keys`)).status).toBe(403);
+  expect(await servesGrpc(urls[0]!)).toBe(false);
+});
+
+test("a foreign bearer token is ignored only while authentication is off", async () => {
+  const { app } = await start();
+  const post = async (path: string, body: object, headers = {}) =>
+    (await app.request(path, { method: "POST", body: JSON.stringify(body), headers })).status;
+  const statuses = async (authorization: string) => [
+    await post("/v1/kv/a/", {}, { authorization }),
+    await post("/v3/kv/range", { key: "YQ==" }, { authorization }),
+  ];
+  for (const foreign of ["Bearer of-the-app", "bearer a.b.c"]) expect(await statuses(foreign)).toEqual([201, 200]);
+  for (const stale of ["gone.12", "Bearer gone.12", "Bearer q1.x"]) expect(await statuses(stale)).toEqual([401, 401]);
+  expect(await statuses("without-scheme")).toEqual([201, 401]);
+
+  await post("/v3/auth/user/add", { name: "root", password: "secret" });
+  await post("/v3/auth/user/grant", { user: "root", role: "root" });
+  expect(await post("/v3/auth/enable", {})).toBe(200);
+  expect(await statuses("Bearer of-the-app")).toEqual([401, 401]);
+  // The environment of the host program does not name a user either.
+  expect((await new Hono().route("/", app).request("/v1/kv/a", {}, { certificateName: "root" })).status).toBe(401);
+});
+
+test("a namespace has DNS records, and counts in the request metrics", async () => {
+  const { app } = await start({ namespaces: ["shop"], "dns-domain": "svc.example" });
+  const post = (path: string, body: object) => app.request(`/ns/shop${path}`, { method: "POST", body: JSON.stringify(body) });
+  const q = connect({ url: "http://localhost/ns/shop", fetch: async (url, init) => app.request(url, init) });
+  await registerService(q, "web", "i1", { address: "10.0.0.7", port: 80 }, { ttl: "1h" });
+  expect(await (await post("/v3/kv/range", { key: btoa("/skydns/example/svc/web/i1") })).json()).toMatchObject({ count: "1" });
+
+  await (await post("/v3/watch", { create_request: { key: "YQ==" } })).body!.getReader().read();
+  for (const path of ["/v2/keys", "/health", "/ns/shop/v2/keys", "/ns/shop/health"]) await app.request(path);
+  const lines = [
+    "etcd_debugging_mvcc_watch_stream_total 1",
+    "etcd_server_health_success 2",
+    'etcd_debugging_store_reads_total{action="get"} 2',
+  ];
+  expect((await (await app.request("/metrics")).text()).split("\n")).toEqual(expect.arrayContaining(lines));
+});
