@@ -17,7 +17,17 @@ type Host = Pick<ServerProcess, "url" | "output" | "stop">;
 async function startProgram(name: "node" | "deno", mode: string): Promise<Host> {
   const { command, args } = runtime(name)!;
   const [port, dataDir] = [await freePort(), tempDir("embedding")];
-  return startServer({ name, command, args: [...args, join(import.meta.dirname, "host.ts"), mode, String(port), dataDir], port, dataDir });
+  const host = await startServer({
+    name,
+    command,
+    args: [...args, join(import.meta.dirname, "host.ts"), mode, String(port), dataDir],
+    port,
+    dataDir,
+    waitReady: false,
+  });
+  // The usual probe has no token.
+  await untilTrue(() => fetch(host.url).then(Boolean, () => false), { what: () => `an open port: ${host.output()}` });
+  return host;
 }
 
 async function startWorker(): Promise<Host> {

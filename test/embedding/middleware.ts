@@ -11,7 +11,6 @@ export const ORIGIN = "https://app.example";
 export const BODY_BYTES_MAX = 8_192;
 
 export const middleware: readonly MiddlewareHandler[] = [
-  async (context, next) => (context.req.path === "/health" ? context.json({ health: "true" }) : next()),
   logger(),
   cors({ origin: ORIGIN }),
   bearerAuth({ token: TOKEN }),
