@@ -31,7 +31,9 @@ export class MemberApp {
       if (pipeline !== undefined) return serveFetch(pipeline, request, env as ConnectionFacts);
       const signal = AbortSignal.any([context.req.raw.signal, this.#closing.signal]);
       const upgrade: ConnectionFacts["upgrade"] = sockets && ((onSocket) => sockets.upgrade(context, onSocket));
-      return serveFetch(this.pipeline, new Request(request, { signal }), { isSecure: false, upgrade });
+      // Field by field, because the built-in constructor cannot copy the request objects of @hono/node-server.
+      const { url, method, headers, body } = request;
+      return serveFetch(this.pipeline, new Request(url, { method, headers, body, signal, duplex: "half" }), { isSecure: false, upgrade });
     });
     for (const handler of middleware) this.hono.use(handler);
   }

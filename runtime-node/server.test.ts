@@ -1,3 +1,6 @@
+import { once } from "node:events";
+import type { AddressInfo } from "node:net";
+import { serve } from "@hono/node-server";
 import { Hono, type MiddlewareHandler } from "hono";
 import { expect, onTestFinished, test } from "vitest";
 import { connect, registerService } from "../client/client.ts";
@@ -30,6 +33,15 @@ test("a member works without a client port", async () => {
   expect(urls).toEqual([]);
   expect((await app.request("/v1/kv/a", { method: "PUT", body: "1" })).status).toBe(201);
   for (const path of ["/metrics", "/v2/members", "/health"]) expect((await app.request(path)).status).toBe(200);
+});
+
+test("@hono/node-server can serve the app without replacing the global Request", async () => {
+  const { app } = await start();
+  const host = serve({ fetch: app.fetch, hostname: "127.0.0.1", port: 0, overrideGlobalObjects: false });
+  onTestFinished(() => void host.close());
+  await once(host, "listening");
+  const { port } = host.address() as AddressInfo;
+  expect((await fetch(`http://127.0.0.1:${port}/v1/kv/a`, { method: "PUT", body: "1" })).status).toBe(201);
 });
 
 test("a failed start releases the data directory", async () => {

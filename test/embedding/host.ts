@@ -1,4 +1,5 @@
 /** A program for Node and Deno that embeds a store. Arguments: `own` or `mounted`, the port, and the data directory. */
+import type { WebSocketServerLike } from "@hono/node-server";
 import { Hono } from "hono";
 import { startServer } from "../../runtime-node/server.ts";
 import { ORIGIN, middleware } from "./middleware.ts";
@@ -17,6 +18,6 @@ if (mode === "own") {
   const app = new Hono().use(...middleware).route("/store", server.app);
   if (typeof Deno === "undefined") {
     const [{ serve }, { WebSocketServer }] = await Promise.all([import("@hono/node-server"), import("ws")]);
-    serve({ ...address, fetch: app.fetch, websocket: { server: new WebSocketServer({ noServer: true }) } });
+    serve({ ...address, fetch: app.fetch, websocket: { server: new WebSocketServer({ noServer: true }) as WebSocketServerLike } });
   } else Deno.serve(address, app.fetch);
 }

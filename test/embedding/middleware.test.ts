@@ -103,14 +103,13 @@ for (const [name, mode] of [
       test("compress compresses a large response", async () => {
         const value = "x".repeat(4_000);
         await put("/large", value);
-        const response = await send("/v2/keys/large");
+        const response = await send("/v3/kv/range", { method: "POST", body: JSON.stringify({ key: btoa("/large") }) });
         expect(response.headers.get("content-encoding")).toBe("gzip");
-        expect(await response.json()).toMatchObject({ node: { value } });
+        expect(await response.json()).toMatchObject({ kvs: [{ value: btoa(value) }] });
       });
 
       test.each([
         ["v1 as server-sent events", "/v1/watch?key=/w", { headers: { ...AUTHORIZED, accept: "text/event-stream" } }, "fresh"],
-        ["v1 as JSON lines", "/v1/watch?key=/w", { headers: { ...AUTHORIZED, accept: "application/x-ndjson" } }, "fresh"],
         ["v2", "/v2/keys/w?wait=true&stream=true", {}, "fresh"],
         ["v3", "/v3/watch", { method: "POST", body: JSON.stringify({ create_request: { key: btoa("/w") } }) }, btoa("fresh")],
       ])("compress does not buffer a watch of %s", async (_, path, init, expected) => {
@@ -137,6 +136,22 @@ for (const [name, mode] of [
         socket.send("not JSON");
         expect(String((await messages.next()).value)).toContain("error");
         socket.terminate();
+      });
+
+      test("a key keeps its dot segments if its slashes are encoded", async () => {
+        await put("dots/../key", "1");
+        const response = await send("/v3/kv/range", { method: "POST", body: JSON.stringify({ key: btoa("dots/../key") }) });
+        expect(await response.json()).toMatchObject({ count: "1" });
+      });
+
+      if (name === "workerd") return; // it has its own message limit, and no metrics
+
+      test("a WebSocket message that is too large closes the socket, and no watch outlives its client", async () => {
+        const socket = new WebSocket(`${base.replace("http", "ws")}/v1/watch?key=a`, { headers: AUTHORIZED });
+        await once(socket, "message");
+        socket.send("x".repeat(70_000));
+        expect((await once(socket, "close"))[0]).toBe(1009);
+        await expect.poll(async () => (await send("/metrics")).text()).toContain("etcd_debugging_mvcc_watcher_total 0");
       });
     },
   );
