@@ -15,7 +15,7 @@ const SCHEDULER = Symbol("scheduler");
 
 interface InternalSocket extends Socket {
   readonly _parent?: InternalSocket | null;
-  readonly _handle?: { readonly writeQueueSize?: number; readonly bytesWritten?: number } | null;
+  readonly _handle?: { readonly writeQueueSize?: number; readonly bytesWritten?: number; _consumed?: boolean } | null;
   readonly _httpMessage?: ServerResponse | null;
   _rejectUnauthorized?: boolean;
   /** Set by `throttleClose`. */
@@ -37,6 +37,15 @@ export const currentResponseOf = (socket: Socket): ServerResponse | undefined =>
 export function writeProgressOf(socket: Socket): string {
   const handle = internal(tcpSocketOf(socket) ?? socket)._handle;
   return `${handle?.bytesWritten} ${handle?.writeQueueSize}`;
+}
+
+/**
+ * Call before an HTTP server gets a socket whose bytes were put back. Deno's parser would read the handle directly, and unlike Node's it
+ * never stops doing so, so new bytes could overtake those.
+ */
+export function parseFromStream(socket: Socket): void {
+  const handle = internal(socket)._handle;
+  if (handle && process.versions["deno"] !== undefined) handle._consumed = true;
 }
 
 /** Lets a client that half-closes its connection after a request still receive the response. */

@@ -3,7 +3,7 @@ import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { noRoomReply, stoppingReply, textPage } from "../../core/api/http/pages.ts";
 import { FREE_BYTES, Reservation } from "../../core/flow/memory-budget.ts";
-import { throttleReads } from "../../adapters/node-internals/node-internals.ts";
+import { parseFromStream, throttleReads } from "../../adapters/node-internals/node-internals.ts";
 import { ServerBuffers, headBytesOf } from "../connections/server-buffers.ts";
 import { refuseRequest } from "./client-errors.ts";
 import { onUpgrade } from "./connection-upgrade.ts";
@@ -50,6 +50,7 @@ export class NodeRequests {
     this.#buffered.set(socket, buffered);
     this.#context.buffers.keptBy(socket, buffered);
     socket.pause().prependListener("data", buffered.arrives);
+    parseFromStream(socket);
     toServer(socket);
     throttleReads(socket, this.#context.scheduler);
     socket.resume();

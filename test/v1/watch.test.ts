@@ -209,8 +209,8 @@ describe("a WebSocket", () => {
   test("is refused before it opens, for wrong fields, wrong tokens and pages of other origins", async () => {
     await expect(connect("/v1/watch?key=a&after=x")).rejects.toThrow("400");
     await expect(connect("/v1/watch?key=a&prefix=b")).rejects.toThrow("400");
-    await expect(connect("/v1/watch?key=a", { authorization: "Bearer nobody" })).rejects.toThrow("401");
-    await expect(connect("/v1/watch?key=a&token=nobody")).rejects.toThrow("401");
+    await expect(connect("/v1/watch?key=a", { authorization: "Bearer nobody.1" })).rejects.toThrow("401");
+    await expect(connect("/v1/watch?key=a&token=nobody.1")).rejects.toThrow("401");
     await expect(connect("/v1/watch?key=a", { origin: "https://evil.example" })).rejects.toThrow("403");
     await expect(connect("/v1/kv/a")).rejects.toThrow("404");
     for (const origin of ["https://app.example", server.url]) (await connect("/v1/watch?key=a", { origin })).socket.close();
