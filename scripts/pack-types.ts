@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { withStructuralClasses } from "./declarations.ts";
 
 const DIST = join(import.meta.dirname, "..", "dist");
-for (const file of globSync(["client/**/*.d.ts", "core/recipes/*.d.ts"], { cwd: DIST })) {
+for (const file of globSync(["client/**/*.d.ts", "core/recipes/**/*.d.ts"], { cwd: DIST })) {
   const path = join(DIST, file);
   writeFileSync(path, withStructuralClasses(readFileSync(path, "utf8")));
 }

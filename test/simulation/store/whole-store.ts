@@ -39,7 +39,7 @@ export type StoreBuild = typeof errorsModule &
 export const STORE_MODULES = [
   "errors.ts",
   "invariant.ts",
-  ...["command-codec", "memory-state-storage", "snapshot-seal", "state-machine"].map((name) => `store/${name}.ts`),
+  ...["command-codec", "memory-state-storage", "snapshot/snapshot-seal", "state-machine"].map((name) => `store/${name}.ts`),
   ...["long-range", "memory-version-store", "version-blocks"].map((name) => `store/mvcc/${name}.ts`),
 ] as const;
 
