@@ -40,7 +40,7 @@ function isValid(text: string): boolean {
   }
 }
 
-test("the result is that of JSON.parse, with names in the same order, wherever the text is cut", () => {
+test("matches JSON.parse, including key order, wherever the text is split", () => {
   const random = new Random(1);
   for (let round = 0; round < 3_000; round++) {
     const [text, step] = [textOf(random, 4), random.pick([1, 3, 10, 40])];
@@ -49,7 +49,7 @@ test("the result is that of JSON.parse, with names in the same order, wherever t
   }
 });
 
-test("what is noted of long values is what the engine finds", () => {
+test("cached keys and JSON of large values match the engine's", () => {
   const random = new Random(3);
   for (let round = 0; round < 3_000; round++) {
     const [text, step] = [textOf(random, 3), random.pick([1, 10, 40])];
@@ -61,7 +61,7 @@ test("what is noted of long values is what the engine finds", () => {
   }
 });
 
-test("a fault is found in exactly the texts that JSON.parse refuses", () => {
+test("reports a syntax error for exactly the texts that JSON.parse rejects", () => {
   const random = new Random(2);
   for (let round = 0; round < 5_000; round++) {
     const valid = textOf(random, 2);

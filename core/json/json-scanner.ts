@@ -41,7 +41,7 @@ type State =
   | "failed";
 
 export class JsonScanner {
-  /** Where in its text `scan` has failed. */
+  /** Offset in the text at which `scan` failed. */
   failedAt = 0;
   #state: State = "value";
   #open: number[] = [];

@@ -44,7 +44,7 @@ export interface AuthenticatorOptions {
   readonly wallMs: () => number;
   /** Default: simple tokens. */
   readonly signedTokens?: SignedTokens | undefined;
-  /** Platforms whose jobs and functions may sign in with the identity that they got there. Default: none. */
+  /** Platforms whose jobs and functions may sign in with their workload identity. Default: none. */
   readonly identities?: PlatformIdentities | undefined;
   /** Whether `certificateName` comes from the host itself, which knows the user, and not from a certificate. Default: no. */
   readonly hostNamesUsers?: boolean | undefined;
@@ -55,12 +55,12 @@ export interface AuthenticatorOptions {
   readonly meters?: QueueMeters;
 }
 
-const NOBODY: Caller = { user: "" };
+const ANONYMOUS: Caller = { user: "" };
 const TOKEN_IDLE_MS = 300_000;
 const TOKENS_MAX = 100_000;
 /** Random text and an index, as created by `authenticate`. */
 const SIMPLE_TOKEN = /^[0-9A-Za-z]+\.[0-9]+$/;
-/** For the credentials of clients that send a password with every request. */
+/** Cache budget for clients that send a password with every request. */
 const BASIC_BUDGET = new CacheBudget(2 * 1024 * 1024);
 
 export class Authenticator {
@@ -69,14 +69,14 @@ export class Authenticator {
   readonly #identities: SignedTokenReader<PlatformIdentity> | null;
   readonly #scoped: ScopedTokenReader;
   readonly #idleMs: number;
-  /** The member for requests without a user: one for all, since they are most requests while authentication is off. */
-  readonly #anybody: Member;
+  /** Shared by all anonymous requests, which are the majority while authentication is off. */
+  readonly #anonymous: Member;
   /** Least recently used first. */
   readonly #tokens = new Map<string, { readonly token: string; readonly user: string; usedAt: number }>();
   readonly #basic = new TextCache<{ readonly user: string; readonly hash: string }>(BASIC_BUDGET);
   readonly #checks: Semaphore;
   /** Hash that matches no user. It is checked for unknown users if the administrator has no password. */
-  #nobody: Promise<string> | null = null;
+  #dummyHash: Promise<string> | null = null;
 
   constructor(options: AuthenticatorOptions) {
     this.#options = options;
@@ -90,10 +90,10 @@ export class Authenticator {
       () => this.#caughtUp(),
     );
     this.#idleMs = options.tokenIdleMs ?? TOKEN_IDLE_MS;
-    this.#anybody = new AuthorisedMember(options.member, NOBODY);
+    this.#anonymous = new AuthorisedMember(options.member, ANONYMOUS);
     options.member.store.auth.listen({
-      token: (token, user) => this.#keep(token, user),
-      voided: (user) => this.#void(user),
+      token: (token, user) => this.#addToken(token, user),
+      voided: (user) => this.#revokeTokens(user),
     });
   }
 
@@ -107,28 +107,28 @@ export class Authenticator {
     if (scoped !== undefined) return this.#scoped.prepare(request, scoped);
     const identity = this.#identityIn(request);
     if (identity !== undefined) return this.#identities!.prepare(request, identity);
-    if (this.#signed === null) return this.#untilTold(request);
+    if (this.#signed === null) return this.#awaitToken(request);
     const token = request.header("authorization");
     return token === undefined ? undefined : this.#signed.prepare(request, token);
   }
 
-  /** The token of a platform in the header `authorization`, with or without `Bearer`. */
+  /** The platform identity token in the `authorization` header, with or without `Bearer`. */
   #identityIn(request: Credentials): string | undefined {
     const { identities } = this.#options;
     const token = identities === undefined ? undefined : bareTokenIn(request);
     return token !== undefined && identities!.isFromPlatform(token) ? token : undefined;
   }
 
-  /** Whether a request comes with a token that is accepted in every API, also where etcd has names and passwords only. */
-  #hasOwnToken(request: Credentials): boolean {
+  /** Whether a request has a token that every API accepts, even where etcd only supports basic authentication. */
+  #hasUniversalToken(request: Credentials): boolean {
     return scopedTokenIn(request) !== undefined || this.#identityIn(request) !== undefined;
   }
 
   /**
-   * Clients use all members in turn, so a simple token that another member has just issued may not have arrived here yet. For an unknown
-   * token, this member first catches up with everything committed so far. (etcd waits for the index in the token.)
+   * Clients rotate between members, so a simple token just issued by another member may not have arrived here yet. For an unknown token,
+   * this member first catches up with the commit index. (etcd waits for the index in the token.)
    */
-  #untilTold(request: Credentials): Promise<void> | undefined {
+  #awaitToken(request: Credentials): Promise<void> | undefined {
     const token = request.header("authorization");
     if (token === undefined || this.#tokens.has(token) || !SIMPLE_TOKEN.test(token)) return undefined;
     return this.#caughtUp();
@@ -140,29 +140,29 @@ export class Authenticator {
   }
 
   /**
-   * Returns the member restricted to the rights of the client, or the member itself while authentication is off. An unknown token is
-   * refused even then, as by etcd 3.4, because its sender expects to be a certain user.
+   * Returns the member restricted to the client's permissions, or the member itself while authentication is off. An unknown token is
+   * refused even then, as in etcd 3.4, because the client expects to act as a specific user.
    */
   memberFor(request: Credentials): Member {
     const { member, hostNamesUsers = false } = this.#options;
     const { enabled } = member.store.auth;
-    if (!enabled && !hostNamesUsers && request.header("authorization") === undefined) return this.signedBy(NOBODY, request, member);
+    if (!enabled && !hostNamesUsers && request.header("authorization") === undefined) return this.signedBy(ANONYMOUS, request, member);
     const caller = this.callerOf(request);
-    const isAsked = enabled || caller.user === null || caller.scope !== undefined;
-    return this.signedBy(caller, request, isAsked ? new AuthorisedMember(member, caller) : member);
+    const needsChecks = enabled || caller.user === null || caller.scope !== undefined;
+    return this.signedBy(caller, request, needsChecks ? new AuthorisedMember(member, caller) : member);
   }
 
   /**
-   * Like `memberFor`, also with name and password, for a request that can still wait, stream or open watches when authentication is
-   * enabled. From then on, its rights are checked.
+   * Like `memberFor`, but also accepts basic authentication. For requests that may still be waiting, streaming or opening watches when
+   * authentication gets enabled: their permissions are checked from then on.
    */
   lastingMemberFor(request: Credentials): Member | Promise<Member> {
     const { member } = this.#options;
     const isBasic = /^basic /i.test(request.header("authorization") ?? "");
     if (isBasic && member.store.auth.enabled) return this.basicMemberFor(request);
-    const caller = isBasic ? NOBODY : this.callerOf(request);
-    const isAnybody = caller.user === "" && caller.scope === undefined;
-    return this.signedBy(caller, request, isAnybody ? this.#anybody : new AuthorisedMember(member, caller));
+    const caller = isBasic ? ANONYMOUS : this.callerOf(request);
+    const isAnonymous = caller.user === "" && caller.scope === undefined;
+    return this.signedBy(caller, request, isAnonymous ? this.#anonymous : new AuthorisedMember(member, caller));
   }
 
   /**
@@ -178,20 +178,20 @@ export class Authenticator {
     };
   }
 
-  /** What the caller changes through this member says who has sent it, in the store and in the audit log. */
+  /** Wraps a member so that changes are attributed to the caller, in the store and in the audit log. */
   protected signedBy(caller: Caller, request: Credentials, member: Member): Member {
     const authored = new AuthoredMember(member, request, caller);
     const { audit } = this.#options;
     if (audit === undefined) return authored;
     const { user, scope, identity } = caller;
     const means = identity === undefined ? (scope === undefined ? {} : { scoped: true as const }) : { identity: identity.subject };
-    const whose = { ...request.source, user, ...means };
-    return new AuditedMember(authored, audit, whose, this.#options.member.store);
+    const client = { ...request.source, user, ...means };
+    return new AuditedMember(authored, audit, client, this.#options.member.store);
   }
 
   /**
-   * Whether a request to the JSON gateway comes with a certificate that identifies a user elsewhere. The gateway supports tokens only.
-   * etcd's gateway is a client of its own, so etcd refuses such requests rather than run them as a different user. So does this server.
+   * Whether a JSON gateway request has a client certificate that identifies a user in other APIs. The gateway only supports tokens. etcd's
+   * gateway is itself a gRPC client, so etcd refuses such requests rather than run them as a different user. So does this server.
    */
   isMistakenForUser(request: Credentials): boolean {
     const { member, hostNamesUsers = false } = this.#options;
@@ -201,7 +201,7 @@ export class Authenticator {
   /** Like `memberFor`, but with name and password, or with a certificate. */
   basicMemberFor(request: Credentials): Member | Promise<Member> {
     const { member } = this.#options;
-    if (!member.store.auth.enabled && !this.#hasOwnToken(request)) return this.signedBy(NOBODY, request, member);
+    if (!member.store.auth.enabled && !this.#hasUniversalToken(request)) return this.signedBy(ANONYMOUS, request, member);
     return this.basicCaller(request).then((caller) => this.signedBy(caller, request, new AuthorisedMember(member, caller)));
   }
 
@@ -221,7 +221,7 @@ export class Authenticator {
     this.#tokens.delete(token);
     if (now - known.usedAt > this.#idleMs) return { user: null };
     known.usedAt = now;
-    this.#tokens.set(known.token, known); // not the text of the request, which would be kept with it
+    this.#tokens.set(known.token, known); // not the header substring, which would retain the whole request
     return { user: known.user, isLoggedIn: () => this.#tokens.has(token) };
   }
 
@@ -233,7 +233,7 @@ export class Authenticator {
     if (this.#options.member.store.auth.enabled || !(request.isBearer ?? /^bearer /i.test(header))) return false;
     const token = bareTokenIn(request)!;
     const isLoginToken = this.#signed === null ? SIMPLE_TOKEN.test(token) : token.split(".").length === 3;
-    return !isLoginToken && !this.#hasOwnToken(request);
+    return !isLoginToken && !this.#hasUniversalToken(request);
   }
 
   /** @throws QuorateError userEmpty, invalidAuthToken, permissionDenied */
@@ -250,7 +250,7 @@ export class Authenticator {
   async basicCaller(request: Credentials): Promise<Caller> {
     const header = request.header("authorization");
     if (header === undefined) return { user: request.certificateName ?? "" };
-    if (this.#hasOwnToken(request)) {
+    if (this.#hasUniversalToken(request)) {
       await this.prepare(request);
       return this.callerOf(request);
     }
@@ -265,11 +265,11 @@ export class Authenticator {
     const [, encoded] = /^basic (.*)$/i.exec(header) ?? [];
     const text = utf8Decode(decodeBase64(encoded ?? "") ?? EMPTY);
     const colon = text.indexOf(":");
-    if (colon < 0) return NOBODY;
+    if (colon < 0) return ANONYMOUS;
     const [user, password] = [text.slice(0, colon), text.slice(colon + 1)];
     const check = async (): Promise<Caller> => {
       const hash = await this.#check(user, password).catch(() => null);
-      if (hash === null) return NOBODY;
+      if (hash === null) return ANONYMOUS;
       this.#basic.set(header, { user, hash }, text.length);
       return known() ?? { user, isLoggedIn: () => false }; // the password changed during the check
     };
@@ -282,11 +282,11 @@ export class Authenticator {
    * replace.
    * @throws QuorateError authNotEnabled, authFailed, verifyOnly, tooManyRequests, waitCanceled
    */
-  async authenticate(name: string, password: string, asker?: Asker): Promise<string> {
+  async authenticate(name: string, password: string, requester?: Asker): Promise<string> {
     const { member, randomToken, signedTokens } = this.#options;
     if (!member.store.auth.enabled) throw errAuthNotEnabled();
     await member.readBarrier();
-    const hash = await limitPasswordCheck(this.#checks, asker, () => this.#check(name, password));
+    const hash = await limitPasswordCheck(this.#checks, requester, () => this.#check(name, password));
     if (signedTokens !== undefined) {
       const { auth } = member.store;
       if (auth.user(name)?.hash !== hash) throw errAuthFailed(); // the password changed after the check
@@ -306,15 +306,15 @@ export class Authenticator {
     const { member, passwords } = this.#options;
     const { auth } = member.store;
     const hash = auth.user(name)?.hash ?? null;
-    this.#nobody ??= passwords.hash("nobody has this password");
-    // An unknown user takes as long as the administrator, because hashes that came from an etcd take another time than our own.
-    const against = hash ?? auth.user(ROOT)?.hash ?? (await this.#nobody);
+    this.#dummyHash ??= passwords.hash("nobody has this password");
+    // Use root's hash for unknown users so that timing matches: hashes imported from etcd have a different cost than ours.
+    const against = hash ?? auth.user(ROOT)?.hash ?? (await this.#dummyHash);
     const matches = await passwords.matches(password, against);
     if (!matches || hash === null) throw errAuthFailed();
     return hash;
   }
 
-  #keep(token: string, user: string): void {
+  #addToken(token: string, user: string): void {
     const now = this.#options.monotonicMs();
     this.#tokens.set(token, { token, user, usedAt: now });
     for (const [old, { usedAt }] of this.#tokens) {
@@ -323,7 +323,7 @@ export class Authenticator {
     }
   }
 
-  #void(user: string | null): void {
+  #revokeTokens(user: string | null): void {
     for (const [token, known] of this.#tokens) if (user === null || known.user === user) this.#tokens.delete(token);
     this.#basic.clear();
   }

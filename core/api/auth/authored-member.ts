@@ -8,7 +8,7 @@ import type { Credentials } from "../http/exchange.ts";
 import type { Caller } from "./caller.ts";
 import { ForwardingMember } from "../../replica/forwarding.ts";
 
-/** The same member, with the same permissions, for work that is done for several clients together. */
+/** The same member and permissions without an author, for work batched across clients. */
 export const withoutAuthor = (member: Member): Member => (member instanceof AuthoredMember ? member.of : member);
 
 export class AuthoredMember extends ForwardingMember {

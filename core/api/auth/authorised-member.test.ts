@@ -1,4 +1,6 @@
-/** Rights that are checked before a command is proposed. Those of keys are tested with the store, and every API in test/auth/access.test.ts. */
+/**
+ * Permissions checked before a command is proposed. Key permissions are tested with the store, and every API in test/auth/access.test.ts.
+ */
 import { beforeEach, expect, test } from "vitest";
 import { localAuthenticator } from "../../../test/helpers/local-authenticator.ts";
 import { LocalMember } from "../../../test/helpers/local-member.ts";
@@ -43,7 +45,7 @@ beforeEach(async () => {
 const put = (by: AuthorisedMember, key: string, lease: LeaseId) =>
   by.propose({ kind: "txn", compare: [], success: [putOp(key as Bytes, EMPTY, lease)], failure: [] });
 
-test("a user sees of leases only what he may read", () => {
+test("users only see the leases and lease keys that they may read", () => {
   expect(root.store.lease(SHARED)!.keys).toEqual(["secret", "u/b"]);
   expect(user.store.lease(SHARED)!.keys).toEqual(["u/b"]);
   expect(root.store.leaseIds()).toEqual([OWN, SHARED]);
@@ -51,7 +53,7 @@ test("a user sees of leases only what he may read", () => {
   expect(() => nobody.store.leaseIds()).toThrow("user name is empty");
 });
 
-test("renewing and revoking a lease, and attaching keys to it, need rights for its keys", async () => {
+test("renewing, revoking and attaching keys to a lease require permission for its keys", async () => {
   expect(await user.keepAlive(OWN)).toBe(60);
   await expect(user.keepAlive(SHARED)).rejects.toThrow(DENIED);
   await expect(nobody.keepAlive(OWN)).rejects.toThrow("user name is empty");
@@ -71,7 +73,7 @@ test.each([[{ kind: "compact", revision: 1 }], [ALARM]] as const)("%j needs the 
   await root.propose(command);
 });
 
-test("a member that does not know the latest rights catches up before it refuses", async () => {
+test("a member with stale permissions catches up before it refuses", async () => {
   const late = new AuthorisedMember(member, { user: "late" });
   member.barrier = async () => {
     member.barrier = () => undefined;
@@ -85,7 +87,7 @@ const rootNow = () => ({ auth: { user: "root", revision: member.store.auth.revis
 
 const header = (authorization?: string): Credentials => ({ header: (name) => (name === "authorization" ? authorization : undefined) });
 
-test("a write is not repeated with a login that a new password has ended", async () => {
+test("a write is not retried with a login that a password change has invalidated", async () => {
   const authenticator = localAuthenticator(member);
   const token = await authenticator.authenticate("u", "pw");
   const withToken = authenticator.memberFor(header(token)) as AuthorisedMember;
@@ -104,7 +106,7 @@ test("a write is not repeated with a login that a new password has ended", async
   expect(member.store.lease(OWN)!.keys).toEqual(["u/a"]);
 });
 
-test("a stream of requests outlives its token, but not that anybody may do everything", async () => {
+test("a request stream outlives its token, but is checked again when authentication is enabled", async () => {
   const authenticator = localAuthenticator(member);
   const token = await authenticator.authenticate("u", "pw");
   const asUser = authenticator.streamMemberFor(header(token));

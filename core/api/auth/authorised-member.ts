@@ -63,14 +63,14 @@ export class AuthorisedMember extends ForwardingMember {
     this.#checkScope(body);
     const { store } = this.inner;
     if (!store.auth.enabled) return this.inner.propose(body, attributes);
-    const own = withAuthor(body, user, { auth: store.auth, scope: this.#caller.scope });
+    const authored = withAuthor(body, user, { auth: store.auth, scope: this.#caller.scope });
     const known = KEY_COMMANDS.has(body.kind) ? this.#caller.revision : undefined;
     for (;;) {
-      const behind = this.#checkOrCatchUp(user, () => checkProposal(store, user, own));
+      const behind = this.#checkOrCatchUp(user, () => checkProposal(store, user, authored));
       if (behind !== undefined) await behind;
       const auth = { user, revision: known ?? store.auth.revision };
       try {
-        return await this.inner.propose(own, { ...attributes, auth });
+        return await this.inner.propose(authored, { ...attributes, auth });
       } catch (error) {
         if (known !== undefined || !isQuorateError(error) || error.reason !== "authOldRevision") throw error;
         await this.inner.readBarrier(); // so that this member knows the change
@@ -158,7 +158,7 @@ export function checkRead(auth: AuthView, caller: Caller, range: KeyRange): void
 }
 
 /**
- * Requires a token that is still valid. As in etcd, a member that does not know its revision of users and roles yet could decide wrongly.
+ * Requires a valid token. As in etcd, its auth revision must match: a member that has not applied that revision could decide wrongly.
  * @throws QuorateError invalidAuthToken, authOldRevision
  */
 export function checkCurrent(auth: AuthView, caller: Caller): void {
@@ -189,10 +189,10 @@ function checkScope(scope: Scope, need: Need, range: KeyRange): void {
 }
 
 /** Closes a watch as compacted when its permission is revoked. The client's next read or watch then gets the real error. */
-function whilePermitted(store: StoreView, right: LastingRight, range: KeyRange, watcher: Watcher): Watcher {
+function whilePermitted(store: StoreView, permission: LastingRight, range: KeyRange, watcher: Watcher): Watcher {
   return {
     take: (bytesMax) => {
-      if (!right.isInDoubt() || right.covers(range)) return watcher.take(bytesMax);
+      if (!permission.isInDoubt() || permission.covers(range)) return watcher.take(bytesMax);
       watcher.close();
       return { kind: "compacted", compactRevision: store.revision };
     },

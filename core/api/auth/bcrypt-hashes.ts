@@ -1,11 +1,11 @@
 /**
- * Passwords of users that came from etcd, which has bcrypt hashes. They stay as they are until the password is changed, so that the users can
- * go back to an etcd as well. Members of releases that do not know bcrypt refuse these users, and change nothing.
+ * Users imported from etcd have bcrypt hashes. These are retained until the password changes, so that the users can be migrated back to
+ * etcd. Members running a release without bcrypt support refuse these users, and change nothing.
  */
 import type { AuthView } from "../../store/auth/auth-store.ts";
 import type { Passwords } from "./authenticator.ts";
 
-/** Whether a stored hash is one of bcrypt, such as `$2a$10$…`. */
+/** Whether a stored hash is a bcrypt hash, such as `$2a$10$…`. */
 export const isBcryptHash = (hash: string): boolean => /^\$2[abxy]?\$/.test(hash);
 
 /** Names of the users whose passwords an etcd cannot verify, because they were set here. */

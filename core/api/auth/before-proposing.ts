@@ -1,9 +1,9 @@
 /**
- * Rights that are checked before a command is proposed, because the state machine does not check them when the command is applied. What it
- * checks there is part of what a log entry means, and members of different releases apply the same log, so it can never change.
+ * Permissions checked before a command is proposed, because the state machine does not check them on apply. Its checks are part of a log
+ * entry's meaning, and different releases apply the same log, so they can never change.
  *
- * These checks are exact all the same: a command is proposed with the revision of users and roles that it was checked against, and the
- * state machine refuses it if they have changed since.
+ * These checks are still free of races: a command carries the auth revision that it was checked against, and the state machine refuses it
+ * if users or roles have changed since.
  */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { errPermissionDenied, errUserEmpty } from "../../errors.ts";
@@ -13,7 +13,7 @@ import { type AuthView, ROOT } from "../../store/auth/auth-store.ts";
 import { type CommandBody, type LeaseId, NO_LEASE, type Operation } from "../../store/command.ts";
 import type { StoreView } from "../../store/store-view.ts";
 
-/** Requires an existing user, whatever its rights are. Does nothing while authentication is off. @throws QuorateError userEmpty, permissionDenied */
+/** Requires an existing user, unless authentication is off. @throws QuorateError userEmpty, permissionDenied */
 export function checkUser(auth: AuthView, user: string): void {
   if (!auth.enabled) return;
   if (user === "") throw errUserEmpty();
@@ -30,8 +30,8 @@ export function checkProposal(store: StoreView, user: string, body: CommandBody)
 }
 
 /**
- * The leases to which a transaction or an appended key attaches keys. That requires access to all keys of the lease: whoever revokes it
- * deletes them, and nobody without access to them may renew it.
+ * The leases to which a transaction or an append attaches keys. Attaching requires access to all keys of the lease, because revoking the
+ * lease deletes them all, and renewing it requires access to them all.
  */
 export function leasesUsed(body: CommandBody): LeaseId[] {
   if (body.kind === "txn") return [...new Set(leasesIn([...body.success, ...body.failure]))];
@@ -46,7 +46,7 @@ function leasesIn(operations: readonly Operation[]): LeaseId[] {
 }
 
 /**
- * Requires access to all keys of a lease. Those of recipes are shared by clients with different rights, so everybody may use them.
+ * Requires access to all keys of a lease. Recipes share leases between clients with different permissions, so any user may use those.
  * @throws QuorateError userEmpty, permissionDenied
  */
 export function checkLease(store: StoreView, user: string, id: LeaseId): void {

@@ -1,4 +1,4 @@
-/** Who sends a request, as its credentials say. */
+/** The identity behind a request, according to its credentials. */
 import { errInvalidAuthToken } from "../../errors.ts";
 import type { Scope } from "../../tokens/scope.ts";
 import type { PlatformIdentity } from "./platform-identities.ts";
@@ -11,17 +11,17 @@ export interface Caller {
    * keys.
    */
   readonly revision?: number;
-  /** Restriction of the user's rights, by a scoped token or by the rule for a platform's identity. */
+  /** Limits the user's permissions. Set by a scoped token or by the rule for a platform identity. */
   readonly scope?: Scope;
-  /** ID of the scoped token, which revokes it. */
+  /** ID of the scoped token, used to revoke it. */
   readonly tokenId?: string;
-  /** With which the caller has signed in, if it was that. */
+  /** The platform identity that the caller signed in with, if any. */
   readonly identity?: PlatformIdentity;
   /** Whether the scoped token is still valid. It can expire or be revoked during a long request. */
   readonly isCurrent?: () => boolean;
   /**
-   * Whether the login still counts after a change of users, such as a new password. Asked only while the request that came with it is
-   * carried out, because a login may expire during a long one.
+   * Whether the login is still valid after a user change, such as a new password. Only checked while the original request executes, because
+   * a login may expire during a long-lived one.
    */
   readonly isLoggedIn?: () => boolean;
 }

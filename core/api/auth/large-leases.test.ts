@@ -12,7 +12,7 @@ import { AuthorisedMember } from "./authorised-member.ts";
 
 const put = (key: string) => putOp(ascii(key), EMPTY, "7") as Extract<Operation, { op: "put" }>;
 
-test("a lease with many keys is used without listing them, and only by those who may write all", async () => {
+test("a lease with many keys is authorised without listing them, and requires write access to all", async () => {
   const member = new LocalMember();
   await member.propose({ kind: "leaseGrant", id: "7", ttlSeconds: 60 });
   await member.propose({
@@ -48,7 +48,7 @@ test("a lease with many keys is used without listing them, and only by those who
     );
   const listed = vi.spyOn(MemoryLeaseTable.prototype, "keys");
   expect(await uses()).toEqual(["ok", "ok", "ok"]);
-  const listings = listed.mock.calls.filter(([, isSorted]) => isSorted === false).length; // checks of invariants sort them
+  const listings = listed.mock.calls.filter(([, isSorted]) => isSorted === false).length; // invariant checks sort them
   listed.mockRestore();
   expect(listings).toBe(0);
 
@@ -69,7 +69,7 @@ async function memberWith(keys: readonly string[]): Promise<LocalMember> {
 
 const IN_TWO_PLACES = Array.from({ length: 2_000 }, (_, at) => `${at % 2 === 0 ? "a" : "c"}${at}`);
 
-test("each scoped token goes through the keys of a large lease once", async () => {
+test("each scoped token scans the keys of a large lease once", async () => {
   const member = await memberWith(IN_TWO_PLACES);
   const [both, one] = [["kv:a*:write", "kv:c*:write"], ["kv:a*:write"]].map(
     (allow) => new AuthorisedMember(member, { user: "", tokenId: "same", scope: new Scope({ restrictions: [{ allow }] }) }),
@@ -88,14 +88,14 @@ test("each scoped token goes through the keys of a large lease once", async () =
 test.each([
   [200, IN_TWO_PLACES],
   [5, Array.from({ length: 9 }, (_, at) => `${at}`.padEnd(400_000))],
-])("a record of the audit log names %i keys of a large lease", async (count, keys) => {
+])("an audit record lists %i keys of a large lease", async (count, keys) => {
   const records: AuditRecord[] = [];
   const audited = new AuditedMember(await memberWith(keys), (record) => void records.push(record), { user: "", request: "put" });
   await audited.propose({ ...put("new"), kind: "put" });
   expect([records[0]?.keys?.[0], records[0]?.keys?.length]).toEqual(["new", count]);
 });
 
-test("few keys of a lease are sorted and listed in steps if they are long", async () => {
+test("a lease with few but long keys is sorted and listed incrementally", async () => {
   const keys = Array.from({ length: 9 }, (_, at) => `${(at * 4) % 9}`.padStart(1_000_000));
   const lease = (await memberWith(keys)).store.lease("7") as LateLease;
   expect([...lease.list()].length).toBeGreaterThan(5);

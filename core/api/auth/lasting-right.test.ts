@@ -1,4 +1,4 @@
-/** Watches whose client loses the right to them: when authentication is enabled, and when its user, its roles or its token change. */
+/** Watches whose client loses read permission: when authentication is enabled, or when its user, roles or token change. */
 import { beforeEach, describe, expect, test } from "vitest";
 import { localAuthenticator } from "../../../test/helpers/local-authenticator.ts";
 import { LocalMember } from "../../../test/helpers/local-member.ts";
@@ -65,7 +65,7 @@ describe("watches from before authentication was enabled", () => {
     expect(call.chunks.join("")).not.toContain(btoa("secret"));
   });
 
-  test("of v3 are canceled in turns if a stream has thousands, and none gets an event meanwhile", async () => {
+  test("of v3 are canceled in time slices if a stream has thousands, and none gets an event meanwhile", async () => {
     const creates = [...Array<string>(2_000).fill("L2I="), "L2E="].map((key) => `{"create_request":{"key":"${key}"}}`);
     const call = new StreamCall(localV3(member).handler("/v3/watch"), creates.join(""));
     await call.until(creates.length);
@@ -129,7 +129,7 @@ describe("watches of a scoped token end before the next event", () => {
 
   test.each(Object.entries(LOSSES))("%s", async (_, lose) => {
     const request = { header } as ApiRequest;
-    await authenticator.prepare(request); // checks the signature, which takes a thread and not turns of the event loop
+    await authenticator.prepare(request); // verifies the signature on the thread pool, so advancing the event loop is not enough
     const handle: Handler = (call) => localV3(member, { authenticator }).handler("/v3/watch")({ ...call, header });
     const v3 = new StreamCall(handle, '{"create_request":{"key":"L2E="}}');
     const v2 = v2Watch(authenticator, header);

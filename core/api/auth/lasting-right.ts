@@ -1,6 +1,6 @@
 /**
- * The right to go on reading. A watch outlasts the request that opened it by days, and in the meantime its user can lose a role, or its scoped
- * token can expire or be revoked. An unscoped token may expire, as in etcd: it only had to prove who opened the watch.
+ * Rechecks a watch's read permission. A watch can last for days, during which its user can lose a role, or its scoped token can expire or
+ * be revoked. An unscoped token may expire, as in etcd: it only had to prove who opened the watch.
  */
 import type { AuthView } from "../../store/auth/auth-store.ts";
 import type { KeyRange } from "../../store/command.ts";
@@ -9,10 +9,10 @@ import { type Caller, nameOf } from "./caller.ts";
 export class LastingRight {
   readonly #auth: AuthView;
   readonly #caller: Caller;
-  /** Revision of users and roles at the last look; 0 while authentication is off. */
+  /** Auth revision at the last check; 0 while authentication is off. */
   #known: number;
 
-  /** @param caller whose right to read has just been checked */
+  /** @param caller a caller whose read permission has just been checked */
   constructor(auth: AuthView, caller: Caller) {
     this.#auth = auth;
     this.#caller = caller;
@@ -23,7 +23,7 @@ export class LastingRight {
     return this.#auth.enabled ? this.#auth.revision : 0;
   }
 
-  /** Whether anything has changed since the last call, so that `check` could refuse now. Costs little, for each batch of events. */
+  /** Whether anything changed since the last call that could make `check` fail. Cheap enough for every batch of events. */
   isInDoubt(): boolean {
     const now = this.#now();
     const isSame = now === this.#known && this.#caller.isCurrent?.() !== false;
@@ -36,7 +36,7 @@ export class LastingRight {
     this.#auth.checkRange(nameOf(this.#caller), "read", range);
   }
 
-  /** Like `check`. */
+  /** Like `check`, but returns a boolean. */
   covers(range: KeyRange): boolean {
     try {
       this.check(range);

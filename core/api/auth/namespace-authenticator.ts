@@ -1,6 +1,6 @@
 /**
- * Authenticates requests to a namespace, which has users of its own. Until it has, it would be open to everybody. So while authentication is
- * on in the default store and off in the namespace, only administrators of the default store have access.
+ * Authenticates requests to a namespace, which has its own users. A new namespace has none and would be open to all. So while
+ * authentication is on in the default store and off in the namespace, only administrators of the default store have access.
  */
 import { errTooManyRequests } from "../../errors.ts";
 import type { Member } from "../../replica/member.ts";
@@ -11,12 +11,12 @@ import { AuthorisedMember, checkAdmin, checkRead } from "./authorised-member.ts"
 import type { Caller } from "./caller.ts";
 
 export interface NamespaceAuthenticatorOptions extends AuthenticatorOptions {
-  /** The default store, and what authenticates its users. */
+  /** The default store and its authenticator. */
   readonly main: { readonly member: Member; readonly authenticator: Authenticator };
 }
 
-/** Somebody without a user, who may do what is allowed while the namespace has no authentication. */
-const WELCOME: Caller = { user: "" };
+/** An anonymous caller, with the access that the namespace grants while its authentication is off. */
+const ADMITTED: Caller = { user: "" };
 const REFUSED: Caller = { user: null };
 
 export class NamespaceAuthenticator extends Authenticator {
@@ -31,12 +31,12 @@ export class NamespaceAuthenticator extends Authenticator {
     this.#main = options.main;
   }
 
-  /** Whether nobody who has access has asked for anything yet. */
+  /** Whether no request has been admitted yet. */
   get isUnused(): boolean {
     return this.#isGuarded && !this.#hasAdmitted;
   }
 
-  /** From now on, those who have access are told to ask again, because another authenticator takes over. */
+  /** Makes authorised callers retry from now on, because another authenticator replaces this one. */
   retire(): void {
     this.#isRetired = true;
   }
@@ -53,11 +53,11 @@ export class NamespaceAuthenticator extends Authenticator {
     }
     if (this.#isRetired) throw errTooManyRequests();
     this.#hasAdmitted = true;
-    return WELCOME;
+    return ADMITTED;
   }
 
   /**
-   * The rights are checked with each use, because authentication can be turned on in the meantime.
+   * Permissions are checked on each use, because authentication can be enabled at any time.
    * @param caller a user of the default store
    */
   #memberAs(caller: Caller, request: Credentials): Member {

@@ -1,24 +1,23 @@
 /**
- * Identities that platforms give to the jobs and functions that they run, as tokens that the platform has signed. The settings say which
- * platforms are trusted, and whose rights an identity has. Only the member that is asked knows about them: to the others, the request comes
- * from that user.
+ * Workload identities: signed tokens that platforms issue to their jobs and functions. The settings list the trusted platforms and map
+ * identities to users. Only the member that receives the request sees the identity; the others see the mapped user.
  */
 import type { Scope } from "../../tokens/scope.ts";
 import type { SelfContained, TokenVerifier } from "./signed-tokens.ts";
 
-/** What a valid token of a platform allows. */
+/** The access granted by a valid platform token. */
 export interface PlatformIdentity extends SelfContained {
-  /** The user whose rights it has. */
+  /** The user whose permissions it has. */
   readonly user: string;
-  /** Entries `kind:name:verbs` to which these rights are limited. Default: all of them. */
+  /** Entries `kind:name:verbs` that limit those permissions. Default: no limit. */
   readonly allow?: readonly string[] | undefined;
-  /** The same as `allow`, ready for use. */
+  /** `allow`, parsed. */
   readonly scope?: Scope | undefined;
-  /** What the platform calls it. Any text, only for people to read. */
+  /** The platform's name for the identity. Arbitrary text, for display only. */
   readonly subject: string;
 }
 
 export interface PlatformIdentities extends TokenVerifier<PlatformIdentity> {
-  /** Whether a text is a token that claims to come from a trusted platform. Cheap, and says nothing about its signature. */
+  /** Whether a token claims to come from a trusted platform. Cheap: does not verify the signature. */
   isFromPlatform(token: string): boolean;
 }

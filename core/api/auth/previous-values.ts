@@ -1,6 +1,6 @@
 /**
- * The result of a put can contain the value that it replaces, which is a read. For a put inside a transaction, the state machine does not ask
- * for the right to read, as in etcd 3.4, and what it checks can never change (before-proposing.ts). So it is checked here.
+ * A put that returns the previous value is also a read. As in etcd 3.4, the state machine does not require read permission for such a put
+ * inside a transaction, and its checks can never change (before-proposing.ts). So the permission is checked here.
  */
 import { EMPTY } from "../../bytes/bytes.ts";
 import type { Operation, RangeRequest, TxnRequest } from "../../store/command.ts";
@@ -21,8 +21,8 @@ export const NOTHING_OF: Omit<RangeRequest, "key" | "end"> = {
 };
 
 /**
- * Requires the right to read what the puts of a transaction return.
- * @param store as the caller sees it
+ * Requires read permission for the previous values that a transaction's puts return.
+ * @param store the caller's view of the store
  * @throws QuorateError permissionDenied
  */
 export function checkPrevious(store: StoreView, { success, failure }: Pick<TxnRequest, "success" | "failure">): void {

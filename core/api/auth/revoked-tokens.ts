@@ -1,6 +1,6 @@
 /**
- * Scoped tokens that were revoked one by one. Each has a key, on a lease that ends when the token would have expired, so the list needs no
- * cleaning. Every member has the whole store, and looks the token up in its own copy.
+ * The revocation list for scoped tokens. Each entry is a key whose lease expires after the token does, so the list needs no cleanup. Every
+ * member looks tokens up in its local copy of the store.
  *
  *     /quorate/tokens/revoked/<id>    the name of the user who revoked it
  */
@@ -15,7 +15,7 @@ import type { StoreView } from "../../store/store-view.ts";
 
 const PREFIX = ascii("/quorate/tokens/revoked/");
 const END = prefixEnd(PREFIX);
-/** Clocks of members may differ by this much. */
+/** Tolerated clock skew between members. */
 const MARGIN_SECONDS = 300;
 const ID = /^[0-9a-f]{16}(?:-([0-9a-z]{1,9}))?$/;
 
@@ -24,7 +24,7 @@ export function tokenId(random: string, expSeconds: number): string {
   return `${random}-${expSeconds.toString(36)}`;
 }
 
-/** Returns when a token expires, in seconds since 1970. @throws QuorateError badField if the ID does not say so */
+/** Returns when a token expires, in seconds since 1970. @throws QuorateError badField if the ID contains no expiry */
 export function expiryIn(id: string): number {
   const [, exp] = ID.exec(id) ?? [];
   if (exp === undefined) throw errBadField("id", "id: must be the ID of a token, as returned when it was created; or send the whole token");
@@ -36,9 +36,9 @@ export function isRevoked(store: StoreView, id: string): boolean {
 }
 
 /**
- * Revokes a token and all tokens derived from it. Safe to repeat.
- * @param wallMs this member's wall clock; like it, the others judge tokens by their own, which the store's time may be ahead of
- * @param by name of the user, for whoever reads the list
+ * Revokes a token and all tokens derived from it. Idempotent.
+ * @param wallMs this member's wall clock; members check expiry against their own clocks, which may lag behind the store's time
+ * @param by name of the revoking user, for information only
  */
 export async function revokeToken(context: RecipeContext, id: string, expSeconds: number, wallMs: number, by: string): Promise<void> {
   const { store, host } = context;

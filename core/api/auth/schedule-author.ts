@@ -1,7 +1,7 @@
 /**
- * Records who wrote a schedule. The cluster runs a schedule with the rights of its author, and everybody who may write its key could name
- * somebody else. So this is not left to clients: while authentication is on, each write of a schedule gets its author here, whichever API
- * it comes from. Only administrators may name another user.
+ * Records who wrote a schedule. The cluster runs a schedule with its author's permissions, and any client that may write the key could
+ * forge the author. So while authentication is on, the server sets the author on every write of a schedule, in every API. Only
+ * administrators may name another user.
  */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
@@ -20,7 +20,7 @@ const PREFIX = "/quorate/schedules/" as Bytes;
 /** Keys of all schedules. */
 export const SCHEDULES: KeyRange = keysUnder(PREFIX);
 
-interface Rights {
+interface Permissions {
   readonly auth: AuthView;
   readonly scope: Scope | undefined;
 }
@@ -29,17 +29,17 @@ interface Rights {
  * Returns the command with the author in each schedule that it writes.
  * @throws QuorateError permissionDenied for writes whose value cannot be changed, such as those of v2
  */
-export function withAuthor<B extends CommandBody>(body: B, user: string, rights: Rights): B {
+export function withAuthor<B extends CommandBody>(body: B, user: string, permissions: Permissions): B {
   switch (body.kind) {
     case "put":
-      return body.key.startsWith(PREFIX) ? { ...body, value: signed(body.value, user, rights) } : body;
+      return body.key.startsWith(PREFIX) ? { ...body, value: signed(body.value, user, permissions) } : body;
     case "txn": {
       if (!writesSchedule(body.success) && !writesSchedule(body.failure)) return body;
-      return { ...body, success: allSigned(body.success, user, rights), failure: allSigned(body.failure, user, rights) };
+      return { ...body, success: allSigned(body.success, user, permissions), failure: allSigned(body.failure, user, permissions) };
     }
     case "append":
     case "v2":
-      if ((body.kind === "append" || body.method !== "delete") && !isAdministrator(rights.auth, user)) refuseSchedules(body);
+      if ((body.kind === "append" || body.method !== "delete") && !isAdministrator(permissions.auth, user)) refuseSchedules(body);
       return body;
     default:
       return body;
@@ -54,12 +54,12 @@ function writesSchedule(operations: readonly Operation[]): boolean {
   });
 }
 
-function allSigned(operations: readonly Operation[], user: string, rights: Rights): Operation[] {
+function allSigned(operations: readonly Operation[], user: string, permissions: Permissions): Operation[] {
   return operations.map((one): Operation => {
-    if (one.op === "put" && one.key.startsWith(PREFIX)) return { ...one, value: signed(one.value, user, rights) };
-    if (one.op === "append" && one.prefix.startsWith(PREFIX) && !isAdministrator(rights.auth, user)) throw errPermissionDenied();
+    if (one.op === "put" && one.key.startsWith(PREFIX)) return { ...one, value: signed(one.value, user, permissions) };
+    if (one.op === "append" && one.prefix.startsWith(PREFIX) && !isAdministrator(permissions.auth, user)) throw errPermissionDenied();
     if (one.op !== "txn") return one;
-    return { ...one, success: allSigned(one.success, user, rights), failure: allSigned(one.failure, user, rights) };
+    return { ...one, success: allSigned(one.success, user, permissions), failure: allSigned(one.failure, user, permissions) };
   });
 }
 
@@ -74,13 +74,15 @@ function refuseSchedules(body: CommandBody): void {
 }
 
 /** The value of a schedule with its author. Anything but an object is returned as it is: it never runs. */
-function signed(value: Bytes, user: string, { auth, scope }: Rights): Bytes {
+function signed(value: Bytes, user: string, { auth, scope }: Permissions): Bytes {
   const schedule = objectIn(value);
   if (schedule === undefined) return value;
   const { queue, by } = schedule;
-  const own = { ...schedule, by: typeof by === "string" && isAdministrator(auth, user) ? by : user };
+  const authored = { ...schedule, by: typeof by === "string" && isAdministrator(auth, user) ? by : user };
   const mayPut = scope === undefined || (typeof queue === "string" && scope.permits("write", messagesOf(queue)));
-  return utf8Encode(JSON.stringify(mayPut ? own : { ...own, problem: "the token with which it was written does not allow its queue" }));
+  return utf8Encode(
+    JSON.stringify(mayPut ? authored : { ...authored, problem: "the token with which it was written does not allow its queue" }),
+  );
 }
 
 /** Keys of the messages that schedules put into a queue. */
@@ -95,10 +97,10 @@ export function messagesOf(queue: string): KeyRange {
 export function couldMisuse(auth: AuthView, name: string, queue: string): boolean {
   if (!auth.enabled) return false;
   const schedule = { key: (PREFIX + segmentOf(name)) as Bytes, end: EMPTY };
-  return auth.userNames().some((user) => may(auth, user, schedule) && !may(auth, user, messagesOf(queue)));
+  return auth.userNames().some((user) => canWrite(auth, user, schedule) && !canWrite(auth, user, messagesOf(queue)));
 }
 
-function may(auth: AuthView, user: string, range: KeyRange): boolean {
+function canWrite(auth: AuthView, user: string, range: KeyRange): boolean {
   try {
     auth.checkRange(user, "write", range);
     return true;

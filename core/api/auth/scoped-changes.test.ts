@@ -11,5 +11,5 @@ test("a put only creates a key if a condition says that it does not exist, also 
   const startMs = performance.now();
   const needs = keys.map((key) => changesOf(putOp(key, VALUE) as Parameters<typeof changesOf>[0], compare)[0]);
   expect(needs.slice(-2)).toEqual(["create", "put"]);
-  expect(performance.now() - startMs).toBeLessThan(5_000); // comparing each with each takes longer
+  expect(performance.now() - startMs).toBeLessThan(5_000); // a quadratic comparison takes longer
 });

@@ -1,4 +1,4 @@
-/** Which rights of a scoped token a write needs. See `Change` in core/tokens/scope.ts. */
+/** The scoped-token permissions that a write requires. See `Change` in core/tokens/scope.ts. */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import type { Compare } from "../../store/command.ts";
 import type { Writing } from "../../store/auth/touched-keys.ts";
@@ -7,12 +7,12 @@ import type { Need } from "../../tokens/scope.ts";
 const NO_LEASE = "0";
 
 /**
- * @param by undefined for the keys of a lease that is revoked, or to which a further key is attached
- * @param compare conditions without which it does not happen
+ * @param by undefined for the keys of a lease that is being revoked or gets another key
+ * @param compare the conditions that guard the write
  */
 export function changesOf(by: Writing | undefined, compare: readonly Compare[] = []): readonly Need[] {
   switch (by?.op) {
-    // A session may end what it holds, and that is also how it releases it.
+    // A session may delete the keys it holds by revoking its lease, which is also how it releases them.
     case undefined:
       return ["write"];
     case "append":
@@ -30,7 +30,7 @@ export function changesOf(by: Writing | undefined, compare: readonly Compare[] =
   }
 }
 
-/** See `absentIn`, by the conditions. */
+/** Cache for `absentIn`, keyed by the conditions. */
 const absent = new WeakMap<readonly Compare[], ReadonlySet<Bytes>>();
 
 /** The keys that must not exist. Collected once for all puts of a transaction, because there may be thousands of both. */

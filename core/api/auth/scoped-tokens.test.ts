@@ -1,4 +1,4 @@
-/** What scoped tokens allow and refuse, in views that know nothing about them. */
+/** Enforcement of scoped tokens in APIs that are unaware of them. */
 import { beforeEach, describe, expect, test } from "vitest";
 import { localAuthenticator } from "../../../test/helpers/local-authenticator.ts";
 import { LocalMember } from "../../../test/helpers/local-member.ts";
@@ -57,7 +57,7 @@ describe("while authentication is off", () => {
     expect((await put(undefined, "/c")).status).toBe(200);
   });
 
-  test("none is issued that would be too long to be accepted", async () => {
+  test("a token that would exceed the length limit is not issued", async () => {
     const key = (chars: number): string => "k".repeat(chars);
     expect((await get(await tokenFor(`kv:${key(2_800)}:read`), key(2_800))).status).toBe(200);
     const message = "allow: the token would be longer than 4096 characters; use fewer entries, or names with *";
@@ -79,7 +79,7 @@ describe("while authentication is off", () => {
     expect((await txn("/b")).status).toBe(403);
   });
 
-  test("attaching a key to a lease requires the right to its keys, whose owner could not renew it any more", async () => {
+  test("attaching a key to a lease requires access to its keys, because their owner could no longer renew it", async () => {
     const token = await tokenFor("kv:/a/*:read,write");
     await v3Call(undefined, "/v3/lease/grant", { ID: "7", TTL: "60" });
     await put(undefined, "/b", { lease: "7" });
@@ -89,7 +89,7 @@ describe("while authentication is off", () => {
     expect((await v3Call(token, "/v3/kv/txn", { failure: [{ requestTxn: { success: [operation] } }] })).status).toBe(403);
   });
 
-  test("revoking a lease requires the right to delete its keys", async () => {
+  test("revoking a lease requires permission to delete its keys", async () => {
     const token = await tokenFor("kv:/a/*:read,write");
     await v3Call(undefined, "/v3/lease/grant", { ID: "7", TTL: "60" });
     await put(undefined, "/b", { lease: "7" });
@@ -132,7 +132,7 @@ describe("while authentication is off", () => {
     expect((await get(await tokenFor("kv:*:read"), "a")).status).toBe(200);
   });
 
-  test("revoking one token leaves the others, and its entry in the list ends after the token has expired", async () => {
+  test("revoking one token leaves the others valid, and its revocation entry expires after the token", async () => {
     const [first, second] = [await tokenFor("kv:*:read"), await tokenFor("kv:*:read")];
     const { root } = readToken(first);
     // The time of the store is ahead, because a clock was wrong.
@@ -169,16 +169,16 @@ describe("while authentication is off", () => {
   test("v2 enforces it too", async () => {
     const [keys] = v2Routes({ member, authenticator, now: () => wallMs });
     const token = await tokenFor("kv:/a/*:read,write");
-    const ask = async (method: string, path: string): Promise<number> => {
+    const send = async (method: string, path: string): Promise<number> => {
       const header = (name: string): string | undefined => (name === "authorization" ? `Bearer ${token}` : undefined);
       const request = { method, path: `/v2/keys${path}`, query: "value=1", header, body: utf8Encode("") };
       return (await keys!.handle(request)).status;
     };
-    expect(await ask("PUT", "/a/1")).toBe(201);
-    expect(await ask("GET", "/a/1")).toBe(200);
-    expect(await ask("PUT", "/b")).toBe(401);
-    expect(await ask("GET", "/b")).toBe(401);
-    expect(await ask("GET", "/")).toBe(401);
+    expect(await send("PUT", "/a/1")).toBe(201);
+    expect(await send("GET", "/a/1")).toBe(200);
+    expect(await send("PUT", "/b")).toBe(401);
+    expect(await send("GET", "/b")).toBe(401);
+    expect(await send("GET", "/")).toBe(401);
   });
 });
 
@@ -206,7 +206,7 @@ describe("while authentication is on", () => {
     expect((await put(token, "/a/1")).status).toBe(403);
   });
 
-  test("a token of root does not give the rights of root", async () => {
+  test("a scoped token of root does not grant root's permissions", async () => {
     const { token } = await issuer.give({ user: "root" }, { allow: ["kv:/a/*:read"], ttlMs: 60_000 });
     expect((await get(token, "/a/1")).status).toBe(200);
     expect((await put(token, "/a/1")).status).toBe(403);

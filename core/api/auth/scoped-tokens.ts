@@ -9,7 +9,7 @@ import type { Credentials } from "../http/exchange.ts";
 import { CacheBudget, TextCache } from "../text-cache.ts";
 import type { Caller } from "./caller.ts";
 
-interface Known {
+interface VerifiedToken {
   readonly user: string;
   readonly id: string;
   readonly scope: Scope;
@@ -19,12 +19,9 @@ interface Known {
 
 /** For about 5,000 valid tokens with two entries each. */
 const BUDGET = new CacheBudget(8 * 1024 * 1024);
-const NOBODY: Caller = Object.freeze({ user: null });
+const INVALID: Caller = Object.freeze({ user: null });
 
-/**
- * The content of the header `authorization`, without `Bearer`, which etcd's clients leave out. Its letter case has no meaning (RFC 9110
- * section 11.1).
- */
+/** The `authorization` header without `Bearer`, which is case-insensitive (RFC 9110 section 11.1) and which etcd's clients omit. */
 export function bareTokenIn(request: Credentials): string | undefined {
   return request.header("authorization")?.replace(/^bearer +/i, "");
 }
@@ -40,8 +37,8 @@ export class ScopedTokenReader {
   readonly #isRevoked: (id: string) => boolean;
   readonly #wallMs: () => number;
   readonly #caughtUp: () => Promise<void> | undefined;
-  readonly #known = new TextCache<Known>(BUDGET);
-  readonly #shown = new WeakMap<Credentials, Known>();
+  readonly #cache = new TextCache<VerifiedToken>(BUDGET);
+  readonly #byRequest = new WeakMap<Credentials, VerifiedToken>();
 
   /**
    * @param key returns the current signing key
@@ -62,22 +59,22 @@ export class ScopedTokenReader {
 
   /** Verifies the token of a request. @returns undefined if it was cached */
   prepare(request: Credentials, token: string): Promise<void> | undefined {
-    const known = this.#known.get(token);
-    if (known === undefined || known.key !== this.#key()) return this.#look(request, token);
-    this.#shown.set(request, known);
+    const known = this.#cache.get(token);
+    if (known === undefined || known.key !== this.#key()) return this.#verify(request, token);
+    this.#byRequest.set(request, known);
     return undefined;
   }
 
-  /** The user of a prepared request; nobody if the token is invalid, expired, or not valid for this request. */
+  /** The caller of a prepared request. Its user is null if the token is invalid, expired, or not valid for this request. */
   callerOf(request: Credentials): Caller {
-    const known = this.#shown.get(request);
-    if (known === undefined || known.key !== this.#key()) return NOBODY;
+    const known = this.#byRequest.get(request);
+    if (known === undefined || known.key !== this.#key()) return INVALID;
     const { user, scope, id } = known;
     const isCurrent = (): boolean => known.key === this.#key() && scope.isInTime(this.#wallMs()) && !this.#isRevoked(id);
-    return isCurrent() && scope.allowsAct(request.act) ? { user, scope, isCurrent, tokenId: id } : NOBODY;
+    return isCurrent() && scope.allowsAct(request.act) ? { user, scope, isCurrent, tokenId: id } : INVALID;
   }
 
-  async #look(request: Credentials, token: string): Promise<void> {
+  async #verify(request: Credentials, token: string): Promise<void> {
     if (this.#key()?.id !== keyIdOf(token)) await this.#caughtUp();
     const key = this.#key();
     if (key === null) return;
@@ -90,8 +87,8 @@ export class ScopedTokenReader {
       return; // an unknown entry could be a restriction
     }
     const known = { user: verified.root.sub, id: verified.root.jti, scope, key };
-    this.#known.set(token, known, token.length + scope.bytes);
-    this.#shown.set(request, known);
+    this.#cache.set(token, known, token.length + scope.bytes);
+    this.#byRequest.set(request, known);
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * What each verb of a scoped token allows, by the recipes themselves: they run in the client too, so a token is enforced where keys are
- * written. test/v1/tokens.test.ts does the same with requests.
+ * Tests each verb of a scoped token against the recipes. Recipes also run in clients, so tokens are enforced at the key level.
+ * test/v1/tokens.test.ts does the same over HTTP.
  */
 import { beforeEach, describe, expect, test } from "vitest";
 import { LocalMember } from "../../../test/helpers/local-member.ts";
@@ -56,20 +56,20 @@ function clientOf(allow?: string): RecipeContext {
   return { store, host };
 }
 
-type Act = (context: RecipeContext) => Promise<unknown>;
+type Action = (context: RecipeContext) => Promise<unknown>;
 
 const body = ascii("x");
 const once = { idempotencyKey: "k" };
-const take: Act = (context) => takeMessages(context, "x", { max: 10 });
+const take: Action = (context) => takeMessages(context, "x", { max: 10 });
 const takeOne = async (context: RecipeContext): Promise<string> => (await takeMessages(context, "x")).messages[0]!.receipt!;
-const bury: Act = async (context) => rejectMessage(context, "x", await takeOne(context), { dead: true });
-const fill: Act = async (context) => {
+const bury: Action = async (context) => rejectMessage(context, "x", await takeOne(context), { dead: true });
+const fill: Action = async (context) => {
   await enqueue(context, "x", [body, body, body, body], { group: "g", itemName: "n" });
   await enqueue(context, "x", [body, body, body]);
 };
 
-/** What programs do with a verb. `before` is done by somebody who may do everything. */
-const USES: readonly (readonly [entry: string, act: Act, before?: Act])[] = [
+/** Typical uses of each verb. `before` runs with full permissions. */
+const USES: readonly (readonly [entry: string, act: Action, before?: Action])[] = [
   ["locks:x:acquire", async (context) => (await acquireLock(context, "x")).release()],
   ["rwlocks:x:acquire", async (context) => (await (await acquireWrite(context, "x")).downgrade()).release()],
   ["semaphores:x:acquire", async (context) => (await acquirePermits(context, "x", { limit: 2, permits: 2 })).release()],
@@ -171,24 +171,24 @@ const USES: readonly (readonly [entry: string, act: Act, before?: Act])[] = [
 ];
 
 describe("a verb allows what its name says", () => {
-  test.each(USES.map((use) => [use[0], use] as const))("%s", async (entry, [, act, before]) => {
+  test.each(USES.map((use) => [use[0], use] as const))("%s", async (entry, [, action, before]) => {
     await before?.(clientOf());
     const [kind, , verb] = entry.split(":");
-    if (verb !== "manage") await expect(act(clientOf(`${kind}:x:read`))).rejects.toMatchObject({ reason: "permissionDenied" });
-    await expect(act(clientOf(`${kind}:y:${verb}`))).rejects.toMatchObject({ reason: "permissionDenied" });
-    await act(clientOf(entry));
+    if (verb !== "manage") await expect(action(clientOf(`${kind}:x:read`))).rejects.toMatchObject({ reason: "permissionDenied" });
+    await expect(action(clientOf(`${kind}:y:${verb}`))).rejects.toMatchObject({ reason: "permissionDenied" });
+    await action(clientOf(entry));
     await before?.(clientOf());
-    await act(clientOf(`${kind}:*:${verb}`));
+    await action(clientOf(`${kind}:*:${verb}`));
   });
 });
 
 const write =
-  (...operations: ReturnType<typeof putOp>[]): Act =>
+  (...operations: ReturnType<typeof putOp>[]): Action =>
   (context) =>
     context.store.txn(txnOf([], operations));
 
-/** What a verb does not say, and the one that allows it. */
-const BEYOND: readonly (readonly [entry: string, what: string, act: Act, instead: string])[] = [
+/** Operations that a verb does not cover, and the verb that does. */
+const BEYOND: readonly (readonly [entry: string, what: string, act: Action, instead: string])[] = [
   ["queues:x:put", "take", take, "take"],
   ["queues:x:put", "delete messages by their keys", write(deleteOp(keysUnder(ascii("/quorate/queues/x/i/")))), "take"],
   ["queues:x:put", "set limits", (context) => setQueue(context, "x", { maxLength: 1 }), "manage"],
@@ -224,15 +224,15 @@ const BEYOND: readonly (readonly [entry: string, what: string, act: Act, instead
 ];
 
 describe("a verb allows no more", () => {
-  test.each(BEYOND)("%s does not allow to %s", async (entry, _, act, instead) => {
+  test.each(BEYOND)("%s does not allow to %s", async (entry, _, action, instead) => {
     const [kind] = entry.split(":");
     if (kind === "queues") {
       await fill(clientOf());
       await bury(clientOf());
     }
     if (kind === "semaphores") await setSemaphoreLimit(clientOf(), "x", 1);
-    await expect(act(clientOf(entry))).rejects.toMatchObject({ reason: "permissionDenied" });
-    await act(clientOf(`${kind}:x:${instead}`));
+    await expect(action(clientOf(entry))).rejects.toMatchObject({ reason: "permissionDenied" });
+    await action(clientOf(`${kind}:x:${instead}`));
   });
 });
 
@@ -241,7 +241,7 @@ test("a reader of a queue sees messages and a condition that is due, and changes
   expect(await peekMessages(clientOf("queues:x:read"), "x")).toHaveLength(7);
 });
 
-test("a lease of a recipe may be used by clients with different rights", async () => {
+test("clients with different permissions may share a recipe's lease", async () => {
   await addToCounter(clientOf(), "y", 1n, once);
   await addToCounter(clientOf("counters:x:add"), "x", 1n, once); // a new client, which grants the lease again
 });

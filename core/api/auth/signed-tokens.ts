@@ -1,11 +1,11 @@
 /**
- * Self-contained tokens: whoever has the right key can verify them, so that members need not remember them. Verification takes time, so it is
- * done before a request is handled, and the result is kept with the request.
+ * Self-contained tokens, verified with a key, so that members need not store them. Verification is asynchronous, so it runs before a
+ * request is handled, and the result is associated with the request.
  */
 import type { Credentials } from "../http/exchange.ts";
 import { CacheBudget, TextCache } from "../text-cache.ts";
 
-/** What a valid token says, at least. */
+/** The claims that every valid token has. */
 export interface SelfContained {
   /** By the wall clock; Infinity if it never expires. */
   readonly expiresAtMs: number;
@@ -35,8 +35,8 @@ const BUDGET = new CacheBudget(8 * 1024 * 1024);
 
 export class SignedTokenReader<T extends SelfContained> {
   readonly #tokens: TokenVerifier<T>;
-  readonly #known = new TextCache<T>(BUDGET);
-  readonly #shown = new WeakMap<Credentials, T>();
+  readonly #cache = new TextCache<T>(BUDGET);
+  readonly #byRequest = new WeakMap<Credentials, T>();
 
   constructor(tokens: TokenVerifier<T>) {
     this.#tokens = tokens;
@@ -44,22 +44,22 @@ export class SignedTokenReader<T extends SelfContained> {
 
   /** Verifies the token of a request. @returns undefined if it was cached */
   prepare(request: Credentials, token: string): Promise<void> | undefined {
-    const known = this.#known.get(token);
-    if (known === undefined) return this.#look(request, token);
-    this.#shown.set(request, known);
+    const known = this.#cache.get(token);
+    if (known === undefined) return this.#verify(request, token);
+    this.#byRequest.set(request, known);
     return undefined;
   }
 
   /** The content of a prepared request's token; null if it is invalid or has expired. */
   of(request: Credentials): T | null {
-    const shown = this.#shown.get(request);
-    return shown !== undefined && shown.expiresAtMs > this.#tokens.wallMs() ? shown : null;
+    const claims = this.#byRequest.get(request);
+    return claims !== undefined && claims.expiresAtMs > this.#tokens.wallMs() ? claims : null;
   }
 
-  async #look(request: Credentials, token: string): Promise<void> {
+  async #verify(request: Credentials, token: string): Promise<void> {
     const found = await this.#tokens.verify(token);
     if (found === null) return;
-    this.#known.set(token, found);
-    this.#shown.set(request, found);
+    this.#cache.set(token, found);
+    this.#byRequest.set(request, found);
   }
 }

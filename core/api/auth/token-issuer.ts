@@ -45,8 +45,8 @@ export interface GivenToken {
   readonly expiresAtMs: number;
 }
 
-/** An identity is proof for minutes. What is derived from it must not become a secret that lasts. */
-const OF_IDENTITY_MS_MAX = 12 * 3_600_000;
+/** A platform identity is valid for minutes. A token derived from it must not become a long-lived secret. */
+const IDENTITY_TTL_MS_MAX = 12 * 3_600_000;
 
 export class TokenIssuer {
   readonly #options: TokenIssuerOptions;
@@ -56,7 +56,7 @@ export class TokenIssuer {
   }
 
   /**
-   * Issues a token for the caller, which can only reduce the caller's rights.
+   * Issues a token with at most the caller's permissions.
    * @throws QuorateError badField, userEmpty, invalidAuthToken
    */
   async give(caller: Caller, { allow, ttlMs, act }: TokenRequest): Promise<GivenToken> {
@@ -66,7 +66,7 @@ export class TokenIssuer {
     if (caller.scope !== undefined && identity === undefined)
       throw errBadField("authorization", "authorization: must not be a scoped token; derive a narrower token from it instead");
     if (member.store.auth.enabled && user === "") throw errUserEmpty();
-    if (identity !== undefined && ttlMs > OF_IDENTITY_MS_MAX)
+    if (identity !== undefined && ttlMs > IDENTITY_TTL_MS_MAX)
       throw errBadField("ttl", "ttl: must be at most 12h for a job or function that signs in with the identity of its platform");
     checkTokenLength(allow.join().length + (act?.path.length ?? 0));
     checkEntries(allow);
@@ -80,7 +80,7 @@ export class TokenIssuer {
 
   /**
    * Verifies the signature of a token.
-   * @returns its root; null if all tokens of its time have been revoked
+   * @returns its root; null if its signing key has been replaced, which revokes all tokens
    * @throws QuorateError badField if it is not a token of this cluster
    */
   async rootOf(token: string): Promise<Root | null> {
@@ -95,7 +95,7 @@ export class TokenIssuer {
 
   /**
    * Revokes all scoped tokens.
-   * @param member restricted to the rights of the caller, who needs the role `root`
+   * @param member restricted to the permissions of the caller, who needs the role `root`
    * @throws QuorateError permissionDenied
    */
   async voidAll(member: Member): Promise<void> {

@@ -1,8 +1,8 @@
 /**
- * Writes a bbolt database (bolt-format.ts) as a stream, from keys in their order. The first pages name the last one, so the tree has to be
- * laid out twice: first with `PageCounter`, which only counts, then with `PageWriter`. Both get the same elements.
+ * Streams a bbolt database (bolt-format.ts) from sorted keys. The first pages refer to the last one, so the tree is laid out twice with the
+ * same elements: first with `PageCounter`, which only counts, then with `PageWriter`.
  *
- *     0 meta   1 meta   2…  the trees of the buckets: leaves in the order of their keys, each branch after its children   last: the root
+ *     0 meta   1 meta   2…  the trees of the buckets: leaves in key order, each branch after its children   last: the root
  */
 import { type Bytes, ascii, copyOf, fromUint8Array, viewOf, writeBytes } from "../../bytes/bytes.ts";
 import { joinBytes } from "../../bytes/chunks.ts";
@@ -22,33 +22,33 @@ import {
 } from "./bolt-format.ts";
 
 const PAGE_BYTES = 4096;
-/** Size at which a leaf ends. It is rounded up to whole pages, so smaller leaves would waste much if values are about as large as a page. */
+/** Target leaf size. Leaves are rounded up to whole pages, so smaller ones would waste space when values are about a page long. */
 const LEAF_BYTES = 8 * PAGE_BYTES;
-/** Number of children of a branch. With keys of up to 24 bytes, it has one page. */
+/** Children per branch. With keys of up to 24 bytes, a branch fits in one page. */
 const CHILDREN_MAX = 100;
-/** Size of a piece of the file. A single large value can exceed it, unless it comes in parts. */
-const PIECE_BYTES = 256 * 1024;
+/** Size of an output chunk. A single large value can exceed it, unless the value is split into parts. */
+const CHUNK_BYTES = 256 * 1024;
 /** Stands for "no free list": it is built when the database is opened. */
 const NO_FREE_LIST = 0xffff_ffff_ffff_ffffn;
 
-/** Bytes that are only encoded where they are written. */
+/** Bytes that are encoded directly into their destination. */
 export interface Unwritten {
   /** Number of bytes. */
   readonly length: number;
   write(memory: DataView, at: number): void;
 }
 
-/** A value of megabytes, which is copied only as fast as the file is read. */
+/** A value of several megabytes, copied only as fast as the file is consumed. */
 export interface InParts {
-  /** Number of bytes of all. */
+  /** Total number of bytes. */
   readonly length: number;
   readonly parts: readonly Bytes[];
 }
 
-/** Parts of a value as one. Only a long one stays in parts, and so has a leaf of its own. */
+/** Joins the parts of a short value. A long value stays split, and gets its own leaf. */
 export function inParts(parts: readonly Bytes[]): Bytes | InParts {
   const length = parts.reduce((sum, part) => sum + part.length, 0);
-  return length > PIECE_BYTES ? { length, parts } : joinBytes(parts);
+  return length > CHUNK_BYTES ? { length, parts } : joinBytes(parts);
 }
 
 const isInParts = (value: BoltElement["value"]): value is InParts => typeof value !== "string" && "parts" in value;
@@ -65,7 +65,7 @@ interface Child {
   readonly page: number;
 }
 
-/** Where the pages of a database go. */
+/** Destination of a database's pages. */
 export interface Pages {
   /** @returns number of the page */
   leaf(elements: readonly BoltElement[], bytes: number, flags: number): number;
@@ -79,7 +79,7 @@ export class BucketBuilder {
   readonly #flags: number;
   #leaf: BoltElement[] = [];
   #leafBytes = HEADER_BYTES;
-  /** The children that have no branch yet, from the lowest level on. */
+  /** Children not yet assigned to a branch, lowest level first. */
   readonly #levels: Child[][] = [];
 
   /** @param flags of its elements */
@@ -150,9 +150,9 @@ export class PageCounter implements Pages {
 export class PageWriter implements Pages {
   readonly #count = new PageCounter();
   readonly #total: number;
-  #pieces: (Uint8Array | Bytes)[] = [];
-  #piece = viewOf(new ArrayBuffer(0));
-  #view = new DataView(this.#piece.buffer);
+  #chunks: (Uint8Array | Bytes)[] = [];
+  #chunk = viewOf(new ArrayBuffer(0));
+  #view = new DataView(this.#chunk.buffer);
   #end = 0;
 
   /** @param total number of pages of the database @param root number of the root page */
@@ -167,7 +167,7 @@ export class PageWriter implements Pages {
     [BOLT_MAGIC, BOLT_VERSION, PAGE_BYTES].forEach((number, index) => view.setUint32(at + 4 * index, number, true));
     const numbers = [BigInt(root), 0n, NO_FREE_LIST, BigInt(total), BigInt(page)];
     numbers.forEach((number, index) => view.setBigUint64(at + 16 + 8 * index, number, true));
-    view.setBigUint64(at + META_BYTES - 8, fnv1a(this.#piece.subarray(at, at + META_BYTES - 8)), true);
+    view.setBigUint64(at + META_BYTES - 8, fnv1a(this.#chunk.subarray(at, at + META_BYTES - 8)), true);
   }
 
   leaf(elements: readonly BoltElement[], bytes: number, flags: number): number {
@@ -206,31 +206,31 @@ export class PageWriter implements Pages {
   }
 
   #put(bytes: Bytes | Unwritten, at: number): void {
-    if (typeof bytes === "string") writeBytes(bytes, this.#piece, at);
+    if (typeof bytes === "string") writeBytes(bytes, this.#chunk, at);
     else bytes.write(this.#view, at);
   }
 
-  /** Ends a leaf of so many bytes with its only value. */
+  /** Completes a leaf of size `bytes` with its only value. */
   #addParts({ parts }: InParts, bytes: number): void {
-    this.#endPiece();
-    this.#piece = viewOf(new ArrayBuffer(0));
-    for (const part of parts) this.#pieces.push(part);
-    if (bytes % PAGE_BYTES > 0) this.#pieces.push(new Uint8Array(PAGE_BYTES - (bytes % PAGE_BYTES)));
+    this.#endChunk();
+    this.#chunk = viewOf(new ArrayBuffer(0));
+    for (const part of parts) this.#chunks.push(part);
+    if (bytes % PAGE_BYTES > 0) this.#chunks.push(new Uint8Array(PAGE_BYTES - (bytes % PAGE_BYTES)));
   }
 
   /**
-   * Begins a page in the current piece, or in a new one.
-   * @param headBytes how much of it is in that piece, if not all
-   * @returns its position there
+   * Starts a page in the current chunk, or in a new one.
+   * @param headBytes how much of the page goes into that chunk; default: all of it
+   * @returns the page's offset in the chunk
    */
   #begin(page: number, flags: number, count: number, bytes: number, headBytes?: number): number {
     const pages = Math.ceil(bytes / PAGE_BYTES);
     const size = headBytes ?? pages * PAGE_BYTES;
-    if (this.#end + size > this.#piece.length) {
-      this.#endPiece();
-      // Zeros, so that nothing else gets into the gaps.
-      this.#piece = viewOf(new ArrayBuffer(Math.max(PIECE_BYTES, size)));
-      this.#view = new DataView(this.#piece.buffer, this.#piece.byteOffset);
+    if (this.#end + size > this.#chunk.length) {
+      this.#endChunk();
+      // Zero-filled, so that no other data leaks into the gaps.
+      this.#chunk = viewOf(new ArrayBuffer(Math.max(CHUNK_BYTES, size)));
+      this.#view = new DataView(this.#chunk.buffer, this.#chunk.byteOffset);
     }
     const at = this.#end;
     this.#end += size;
@@ -241,30 +241,30 @@ export class PageWriter implements Pages {
     return at;
   }
 
-  #endPiece(): void {
-    if (this.#end > 0) this.#pieces.push(this.#piece.subarray(0, this.#end));
+  #endChunk(): void {
+    if (this.#end > 0) this.#chunks.push(this.#chunk.subarray(0, this.#end));
     this.#end = 0;
   }
 
-  /** Returns the pieces that are complete, and forgets them. */
+  /** Removes and returns the completed chunks. */
   take(): Iterable<Uint8Array> {
-    const taken = this.#pieces;
-    this.#pieces = [];
+    const taken = this.#chunks;
+    this.#chunks = [];
     return inMemory(taken);
   }
 
-  /** Returns the last pieces. */
+  /** Returns the remaining chunks. */
   finish(): Iterable<Uint8Array> {
     assert(this.#count.next === this.#total, () => `a database of ${this.#total} pages has got ${this.#count.next}`);
-    this.#endPiece();
+    this.#endChunk();
     return this.take();
   }
 }
 
-function* inMemory(pieces: readonly (Uint8Array | Bytes)[]): Generator<Uint8Array, void, void> {
-  for (const piece of pieces) {
-    if (typeof piece !== "string") yield piece;
-    else for (let at = 0; at < piece.length; at += PIECE_BYTES) yield copyOf(piece.slice(at, at + PIECE_BYTES) as Bytes);
+function* inMemory(chunks: readonly (Uint8Array | Bytes)[]): Generator<Uint8Array, void, void> {
+  for (const chunk of chunks) {
+    if (typeof chunk !== "string") yield chunk;
+    else for (let at = 0; at < chunk.length; at += CHUNK_BYTES) yield copyOf(chunk.slice(at, at + CHUNK_BYTES) as Bytes);
   }
 }
 

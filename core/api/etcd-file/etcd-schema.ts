@@ -1,11 +1,11 @@
 /**
- * What etcd keeps in its database besides the versions of keys: names of buckets, and the messages in them.
- * Source: etcd, server/storage/schema, api/authpb/auth.proto, server/lease/leasepb/lease.proto.
+ * The schema of etcd's database, apart from key versions: bucket names and the messages stored in them. Source: etcd,
+ * server/storage/schema, api/authpb/auth.proto, server/lease/leasepb/lease.proto.
  */
 import { type PermissionMessage, PERMISSION, USER_ADD_OPTIONS, type UserAddOptionsMessage } from "../v3/codec/auth-messages.ts";
 import { type MessageTable, int64, int64Text, many, message, one, repeated, string } from "../v3/codec/message-table.ts";
 
-/** Length of a revision as a key: main u64 · "_" · sub u64, big-endian. That of a deletion has a "t" after it. */
+/** Length of a revision key: main u64 · "_" · sub u64, big-endian. A tombstone's key has a trailing "t". */
 export const REVISION_BYTES = 17;
 export const TOMBSTONE_MARK = "t";
 

@@ -1,10 +1,10 @@
 /**
- * Writes the state as etcd's own database, so that etcd's tools can verify it and restore it into an etcd of 3.4 to 3.7. All revisions have
- * the bytes that etcd itself would have written, and so the same hash.
+ * Writes the state as an etcd database, so that etcd's tools can verify it and restore it into etcd 3.4 to 3.7. All revisions have the
+ * bytes that etcd would have written, and therefore the same hash.
  *
- * What etcd lacks is in a bucket that it ignores (own-part.ts). Only the content types of values, and times and notes of v2 are left out.
- * Passwords are in the format in which they are stored. etcd can only verify those that have come from an etcd; the others have to be set
- * anew there, but still work here.
+ * State that etcd lacks goes into a bucket that it ignores (extension-bucket.ts). Only content types, and v2's timestamps and event
+ * records, are omitted. Password hashes are written as stored. etcd can only verify hashes imported from etcd; other passwords must be
+ * reset there, but still work here.
  */
 import { type Bytes, ascii, fromUint8Array } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
@@ -23,15 +23,15 @@ import { OWN_BUCKET, ownPartOf } from "./own-part.ts";
 import { RevisionName, VersionMessage } from "./stored-version.ts";
 import type { Lease } from "../../store/state-storage-port.ts";
 
-/** Stands for a pause. */
-const PAUSE = new Uint8Array(0);
-/** Number of bytes that are encoded at once. */
+/** An empty chunk marks a yield point. */
+const YIELD_POINT = new Uint8Array(0);
+/** Bytes encoded per time slice. */
 const SLICE_BYTES = 1024 * 1024;
-/** What an element costs besides the bytes of its value. */
+/** Fixed cost of an element, added to the size of its value. */
 const ELEMENT_COST = 2_000;
-/** Number of unwanted versions that are passed over at once. */
+/** Versions skipped per time slice. */
 const SLICE_KEYS = 5_000;
-/** Number of permissions that are encoded at once. */
+/** Permissions encoded per time slice. */
 const SLICE_PERMISSIONS = 1_000;
 
 const PERMISSION_TYPES = ["read", "write", "readwrite"];
@@ -40,10 +40,10 @@ const encodeLease = protobufEncoder(STORED_LEASE);
 const encodeUser = protobufEncoder(STORED_USER);
 const encodeRole = protobufEncoder(STORED_ROLE);
 
-/** Undefined only allows others to work. */
+/** `undefined` marks a yield point. */
 type Elements = Iterable<BoltElement | undefined>;
 
-/** Encodes a database lazily. @returns pieces of it. An empty one only allows others to work */
+/** Encodes a database lazily. @returns its chunks; an empty chunk marks a yield point */
 export function* writeEtcdSnapshot(source: SnapshotSource): Generator<Uint8Array, void, void> {
   const leases = leasesOf(source.leases);
   const counter = new PageCounter();
@@ -55,13 +55,13 @@ export function* writeEtcdSnapshot(source: SnapshotSource): Generator<Uint8Array
 
 /**
  * Writes all buckets.
- * @param taken returns the pieces that are complete
+ * @param takeChunks returns the completed chunks
  * @returns number of the root page
  */
 function* writeBuckets(
   buckets: Record<string, Elements>,
   pages: Pages,
-  taken: () => Iterable<Uint8Array>,
+  takeChunks: () => Iterable<Uint8Array>,
 ): Generator<Uint8Array, number, void> {
   const roots = new Map<string, number>();
   for (const [name, elements] of Object.entries(buckets)) {
@@ -74,8 +74,8 @@ function* writeBuckets(
         if (cost < SLICE_BYTES) continue;
       }
       cost = 0;
-      yield* taken();
-      yield PAUSE;
+      yield* takeChunks();
+      yield YIELD_POINT;
     }
     roots.set(name, bucket.finish());
   }
@@ -85,7 +85,7 @@ function* writeBuckets(
 /** All buckets in the order of their names. etcd expects the empty ones too. */
 function bucketsOf(source: SnapshotSource, leases: Elements): Record<string, Elements> {
   const { enabled = false, revision = 1, users = [], roles = [] } = source.auth ?? {};
-  const own = ownPartOf(source);
+  const extension = ownPartOf(source);
   return {
     alarm: [],
     auth: [
@@ -100,7 +100,7 @@ function bucketsOf(source: SnapshotSource, leases: Elements): Record<string, Ele
     members: [],
     members_removed: [],
     meta: compactionsOf(source.versions.compactedRevision),
-    ...(own === null ? {} : { [OWN_BUCKET]: piecesOf(own) }),
+    ...(extension === null ? {} : { [OWN_BUCKET]: chunksOf(extension) }),
   };
 }
 
@@ -109,13 +109,13 @@ interface VersionElement {
   readonly value: VersionMessage;
 }
 
-/** All versions as etcd has them in its bucket `key`. @param counts which of them are wanted */
+/** All versions as etcd stores them in its `key` bucket. @param filter selects the versions to include */
 export function* versionsOf(
   versions: FrozenVersions,
-  counts: (version: HistoryVersion) => boolean = () => true,
+  filter: (version: HistoryVersion) => boolean = () => true,
 ): Generator<VersionElement | undefined> {
   let [main, sub] = [0, 0];
-  const passedOver = new KeySlices(SLICE_KEYS);
+  const skipped = new KeySlices(SLICE_KEYS);
   for (const kv of versions.history()) {
     if (kv === undefined) {
       yield undefined;
@@ -123,12 +123,12 @@ export function* versionsOf(
     }
     sub = kv.modRevision === main ? sub + 1 : 0;
     main = kv.modRevision;
-    if (counts(kv)) yield { key: new RevisionName(main, sub, !isLive(kv)), value: new VersionMessage(kv) };
-    else if (passedOver.endsWith(kv.keyEnd - kv.keyAt)) yield undefined;
+    if (filter(kv)) yield { key: new RevisionName(main, sub, !isLive(kv)), value: new VersionMessage(kv) };
+    else if (skipped.endsWith(kv.keyEnd - kv.keyAt)) yield undefined;
   }
 }
 
-/** They are sorted once, for both passes. */
+/** Sorts the leases once for both passes. */
 function leasesOf(leases: readonly Lease[]): Elements {
   let order: Uint32Array | undefined;
   return {
@@ -140,8 +140,8 @@ function leasesOf(leases: readonly Lease[]): Elements {
 }
 
 /**
- * The order of the eight bytes of the IDs, in which negative ones come last. It is read from their text: a key for each of a million leases
- * would live long enough to cause long collections.
+ * Compares IDs by their eight stored bytes, so negative IDs sort last. Works on the decimal text, because sort keys for a million leases
+ * would survive long enough to cause long GC pauses.
  */
 function byStoredId({ id: a }: Lease, { id: b }: Lease): number {
   const isNegative = a[0] === "-";
@@ -150,12 +150,13 @@ function byStoredId({ id: a }: Lease, { id: b }: Lease): number {
   return isNegative ? -byDigits : byDigits;
 }
 
-function* piecesOf(own: SnapshotSource): Generator<BoltElement | undefined> {
+function* chunksOf(extension: SnapshotSource): Generator<BoltElement | undefined> {
   let count = 0;
-  for (const chunk of writeSnapshot(own)) yield chunk.length === 0 ? undefined : { key: uint64(count++), value: fromUint8Array(chunk) };
+  for (const chunk of writeSnapshot(extension))
+    yield chunk.length === 0 ? undefined : { key: uint64(count++), value: fromUint8Array(chunk) };
 }
 
-/** In the order of the bytes of their names, which is not that of JavaScript's strings. */
+/** Sorted by the UTF-8 bytes of the names, which differs from JavaScript's string order. */
 function* byName<T extends User | Role>(all: readonly T[], encode: (one: T) => Iterable<Bytes>): Generator<BoltElement | undefined> {
   const named = all.map((one) => ({ key: utf8Encode(one.name), one }));
   for (const { key, one } of yield* sortInSlices(named, (a, b) => (a.key < b.key ? -1 : 1))) {
@@ -165,7 +166,7 @@ function* byName<T extends User | Role>(all: readonly T[], encode: (one: T) => I
   }
 }
 
-/** Messages of protobuf that follow each other are read as one, with all their permissions. */
+/** Concatenated protobuf messages decode as one, so a role's permissions can be encoded in batches. */
 function* partsOfRole({ name, permissions }: Role): Generator<Bytes, void, void> {
   const slices = new KeySlices(SLICE_PERMISSIONS);
   let from = 0;
@@ -195,20 +196,20 @@ function leaseOf({ id, ttlSeconds, remainingMs }: Lease): StoredLease {
   return { id, ttlSeconds, remainingSeconds: remainingSeconds < ttlSeconds ? remainingSeconds : 0 };
 }
 
-/** Without them, etcd would answer reads of a compacted revision with nothing instead of an error. */
+/** Without these markers, etcd would return an empty result instead of an error for a compacted revision. */
 function compactionsOf(revision: number): BoltElement[] {
   if (revision < 1) return [];
   const value = new RevisionName(revision, 0);
   return ["finishedCompactRev", "scheduledCompactRev"].map((name) => ({ key: ascii(name), value }));
 }
 
-/** The four bytes of the lower half of a number, the highest first. */
+/** The low 32 bits of a number, big-endian. */
 const word = (value: number): string => String.fromCharCode((value >>> 24) & 255, (value >>> 16) & 255, (value >>> 8) & 255, value & 255);
 
 const scratch = new Uint8Array(8);
 const scratchView = new DataView(scratch.buffer);
 
-/** The eight bytes of a number, the highest first. @param value an ID is decimal text */
+/** A number as eight bytes, big-endian. @param value IDs are passed as decimal strings */
 function uint64(value: number | string): Bytes {
   if (typeof value === "number") return (word(Math.floor(value / 2 ** 32)) + word(value)) as Bytes;
   scratchView.setBigInt64(0, BigInt(value));

@@ -1,10 +1,8 @@
 /**
- * The hash that etcd computes of its history, by which the members of a cluster are compared (`HashKV`). It is equal for a Quorate and an etcd
- * with the same history.
+ * etcd's history hash (`HashKV`), used to compare the members of a cluster. Quorate and etcd give the same hash for the same history.
  *
- * It covers the versions up to a revision, as they are in the database. Of those before the compaction, only the ones that were still the
- * newest of their keys at that revision count, because etcd deletes the others later, each member in its own time.
- * Source: etcd, server/storage/mvcc/hash.go.
+ * It covers the stored versions up to a revision. Below the compaction revision, a version only counts if it was still its key's newest at
+ * that revision, because each etcd member deletes the others asynchronously. Source: etcd, server/storage/mvcc/hash.go.
  */
 import { ascii, toUint8Array } from "../../bytes/bytes.ts";
 import { crc32c } from "../../bytes/crc32.ts";
@@ -15,11 +13,11 @@ import type { HistoryVersion } from "../../store/mvcc/version-in-block.ts";
 import type { Unwritten } from "./bolt-writer.ts";
 import { versionsOf } from "./etcd-snapshot.ts";
 
-/** Number of bytes that are hashed at once. */
+/** Bytes hashed per time slice. */
 const SLICE_BYTES = 1024 * 1024;
-/** What a version costs besides its bytes. */
+/** Fixed cost of a version, added to its size. */
 const VERSION_COST = 1_000;
-/** Number of changed keys that are visited at once. */
+/** Changed keys visited per time slice. */
 const SLICE_KEYS = 5_000;
 
 /**

@@ -1,7 +1,7 @@
 /**
- * What a state has besides keys, leases and users: sessions, the key of scoped tokens, and namespaces. etcd has no place for them, but it keeps
- * buckets that it does not know. So they are in a bucket of their own, as a snapshot without keys in Quorate's format, and a file that went
- * through etcd's tools can be restored here whole.
+ * State that etcd's format cannot represent: sessions, the signing key for scoped tokens, and namespaces. etcd preserves unknown buckets,
+ * so this state goes into an extra bucket, as a Quorate snapshot without keys. A file that passed through etcd's tools can therefore be
+ * fully restored here.
  */
 import type { AuthState } from "../../store/auth/auth-state.ts";
 import { frozenHash } from "../../store/hash.ts";
@@ -9,10 +9,10 @@ import { MemoryVersionStore } from "../../store/mvcc/memory-version-store.ts";
 import { MemorySessionTable } from "../../store/sessions.ts";
 import type { SnapshotSource } from "../../store/snapshot/snapshot.ts";
 
-/** Name of the bucket. It has the pieces of the snapshot in their order. */
+/** Name of the bucket, which holds the snapshot's chunks in order. */
 export const OWN_BUCKET = "quorate";
 
-/** @returns null if there is nothing that etcd lacks */
+/** @returns null if etcd's format can represent the whole state */
 export function ownPartOf(source: SnapshotSource): SnapshotSource | null {
   const { sessions, namespaces, clockMs, rules } = source;
   const tokenKey = source.auth?.tokenKey;

@@ -1,6 +1,6 @@
 /**
- * A version as etcd stores it, a `mvccpb.KeyValue`, and its name in the bucket `key`. A database has millions of them and is laid out before it
- * is written, so the size is known without encoding anything, and the bytes are copied from where the store has them to where they belong.
+ * A version as etcd stores it (`mvccpb.KeyValue`), and its key in the `key` bucket. A database has millions of versions and is laid out
+ * before it is written, so sizes are computed without encoding, and bytes are copied directly from the store to the output.
  */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { copyPart } from "../../bytes/copy-part.ts";
@@ -15,19 +15,19 @@ import { REVISION_BYTES, TOMBSTONE_MARK } from "./etcd-schema.ts";
 const TAG = { key: 0x0a, createRevision: 0x10, modRevision: 0x18, version: 0x20, value: 0x2a } as const;
 
 const encode = protobufEncoder(KEY_VALUE);
-/** The field of a lease; nothing for none. */
+/** The encoded lease field; empty without a lease. */
 const leaseField = (lease: LeaseId): Bytes => (lease === NO_LEASE ? EMPTY : encode({ ...KEY_VALUE.defaults, lease }));
 
-/** Numbers from here on are not split by operations on 32 bits. */
+/** Numbers at or above this cannot be split with 32-bit operations. */
 const SIGN = 2 ** 31;
 
-/** A revision as a name. */
+/** A revision encoded as a bucket key. */
 export class RevisionName implements Unwritten {
   readonly #main: number;
   readonly #sub: number;
   readonly length: number;
 
-  /** @param sub place of the change in its transaction */
+  /** @param sub index of the change in its transaction */
   constructor(main: number, sub: number, isDeletion = false) {
     this.#main = main;
     this.#sub = sub;
@@ -44,7 +44,7 @@ export class RevisionName implements Unwritten {
   }
 }
 
-/** The message of a version, whose bytes must stay where they are until it is written. */
+/** The protobuf message for a version. The version's bytes must not move until it is written. */
 export class VersionMessage implements Unwritten {
   readonly #source: DataView;
   readonly #keyAt: number;

@@ -1,9 +1,8 @@
 /**
- * Describes services and their messages as `.proto` files do, from the tables that serve them. Reflection answers with these descriptions,
- * and the files in the package are printed from them. There is one file for each package, with only what the services need.
+ * Builds protobuf file descriptors from the service and message tables. Reflection serves them, and the package's `.proto` files are
+ * generated from them. There is one file per protobuf package, with only the types that the services need.
  *
- * An enumeration named `Range_Order` in the tables is the enumeration `Order` in the message `Range`. etcd's error messages use this
- * spelling.
+ * An enum named `Range_Order` in the tables is the enum `Order` in the message `Range`. etcd's error messages use this spelling.
  */
 import { must } from "../../invariant.ts";
 import { type EnumTable, type Field, type MessageTable } from "../v3/codec/message-table.ts";
@@ -20,7 +19,7 @@ import {
   type ServiceDescriptor,
 } from "./descriptor-messages.ts";
 
-/** Files by package. Those of etcd have the last part of their path in etcd's sources. */
+/** File paths by package. etcd's files use the last part of their path in etcd's sources. */
 const PATHS: Readonly<Record<string, string>> = {
   etcdserverpb: "etcdserverpb/rpc.proto",
   mvccpb: "mvccpb/kv.proto",

@@ -1,7 +1,6 @@
 /**
- * Describes messages and services for programs: the messages of protobuf's own descriptors, as far as this API needs them. Their
- * enumerations begin at 1, which the tables do not support, so kinds and labels are plain numbers here.
- * Source: names and numbers of google/protobuf/descriptor.proto.
+ * The subset of protobuf's descriptor messages that this API needs. Their enums start at 1, which the tables do not support, so types and
+ * labels are plain numbers here. Source: names and numbers of google/protobuf/descriptor.proto.
  */
 import { type MessageTable, bool, int32, many, message, oneOf, repeated, string } from "../v3/codec/message-table.ts";
 

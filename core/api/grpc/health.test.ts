@@ -14,16 +14,16 @@ type Response = { status: number };
 
 function setUp() {
   const member = new LocalMember();
-  const looks = new Set<() => void>();
-  const every = (_ms: number, look: () => void) => {
-    looks.add(look);
-    return () => void looks.delete(look);
+  const polls = new Set<() => void>();
+  const every = (_ms: number, poll: () => void) => {
+    polls.add(poll);
+    return () => void polls.delete(poll);
   };
   const [check, watch] = healthService({ member, every }).methods as unknown as [
     UnaryMethod<Request, Response>,
     ServerStreamMethod<Request, Response>,
   ];
-  return { member, looks, check, watch, look: () => looks.forEach((one) => one()) };
+  return { member, looks: polls, check, watch, look: () => polls.forEach((one) => one()) };
 }
 
 function loseLeader(member: LocalMember): void {
@@ -49,24 +49,24 @@ describe("Check", () => {
 
 describe("Watch", () => {
   test("returns the current status, and then each change once", async () => {
-    const { member, watch, look, looks } = setUp();
+    const { member, watch, look: poll, looks: polls } = setUp();
     const cancellation = new Cancellation();
-    const told = watch.call({ service: "" }, call, cancellation)[Symbol.asyncIterator]();
-    expect(await told.next()).toEqual({ done: false, value: { status: SERVING } });
-    const next = told.next();
-    look();
+    const reported = watch.call({ service: "" }, call, cancellation)[Symbol.asyncIterator]();
+    expect(await reported.next()).toEqual({ done: false, value: { status: SERVING } });
+    const next = reported.next();
+    poll();
     loseLeader(member);
-    look();
+    poll();
     expect(await next).toEqual({ done: false, value: { status: NOT_SERVING } });
-    const end = told.next();
+    const end = reported.next();
     cancellation.cancel();
     expect(await end).toEqual({ done: true, value: undefined });
-    expect(looks.size).toBe(0);
+    expect(polls.size).toBe(0);
   });
 
   test("reports an unknown service, and continues", async () => {
     const { watch } = setUp();
-    const told = watch.call({ service: "x" }, call, new Cancellation())[Symbol.asyncIterator]();
-    expect(await told.next()).toEqual({ done: false, value: { status: SERVICE_UNKNOWN } });
+    const reported = watch.call({ service: "x" }, call, new Cancellation())[Symbol.asyncIterator]();
+    expect(await reported.next()).toEqual({ done: false, value: { status: SERVICE_UNKNOWN } });
   });
 });

@@ -23,7 +23,7 @@ const STATUS: EnumTable = {
 const [, SERVING, NOT_SERVING, SERVICE_UNKNOWN] = STATUS.values.map((_, number) => number) as [number, number, number, number];
 
 interface HealthCheckResponse {
-  /** A number of `STATUS`. */
+  /** An index into `STATUS`. */
   readonly status: number;
 }
 const RESPONSE: MessageTable<HealthCheckResponse> = message("grpc.health.v1.HealthCheckResponse", {
@@ -31,7 +31,7 @@ const RESPONSE: MessageTable<HealthCheckResponse> = message("grpc.health.v1.Heal
 });
 
 /** Interval at which a watch checks the status. */
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 
 export interface HealthDeps {
   readonly member: Member;
@@ -51,13 +51,13 @@ export function healthService({ member, every }: HealthDeps): Service {
   /** Yields the current status, and then each change. */
   async function* watch(request: HealthCheckRequest, cancellation: Cancellation): AsyncGenerator<HealthCheckResponse, void, void> {
     let wake = (): void => {};
-    const stop = every(LOOK_MS, () => wake());
+    const stop = every(POLL_MS, () => wake());
     const unlisten = cancellation.onCancel(() => wake());
     try {
-      for (let told = -1; !cancellation.isCanceled;) {
+      for (let reported = -1; !cancellation.isCanceled;) {
         const status = statusOf(request);
-        if (status === told) await new Promise<void>((resolve) => (wake = resolve));
-        else yield { status: (told = status) };
+        if (status === reported) await new Promise<void>((resolve) => (wake = resolve));
+        else yield { status: (reported = status) };
       }
     } finally {
       unlisten();

@@ -13,9 +13,9 @@ function reflection(version: string) {
   const service = services.find(({ name }) => name === `grpc.reflection.${version}.ServerReflection`)!;
   const method = service.methods[0] as InTurnMethod<unknown, Fields>;
   const decode = protobufDecoder(method.reply);
-  /** Encodes and decodes, because clients only get what is encoded. */
-  return async (question: Fields): Promise<Fields> => {
-    const request = { ...(method.request.defaults as object), host: "h", ...question };
+  /** Round-trips through the codec, because clients only see encoded fields. */
+  return async (query: Fields): Promise<Fields> => {
+    const request = { ...(method.request.defaults as object), host: "h", ...query };
     return decode(protobufEncoder(method.reply)(await method.call(request, {} as Call)));
   };
 }
@@ -23,10 +23,10 @@ function reflection(version: string) {
 const filesOf = (answer: Fields) => (answer["fileDescriptorResponse"] as { fileDescriptorProto: Bytes[] }).fileDescriptorProto;
 
 describe.each(["v1", "v1alpha"])("reflection %s", (version) => {
-  const ask = reflection(version);
+  const reflect = reflection(version);
 
   test("lists every service, including itself", async () => {
-    const answer = await ask({ listServices: "*" });
+    const answer = await reflect({ listServices: "*" });
     expect(answer).toMatchObject({ validHost: "h", originalRequest: { host: "h", listServices: "*" } });
     const { service } = answer["listServicesResponse"] as { service: { name: string }[] };
     expect(service.map(({ name }) => name)).toEqual(services.map(({ name }) => name).toSorted());
@@ -34,7 +34,7 @@ describe.each(["v1", "v1alpha"])("reflection %s", (version) => {
 
   test("returns all files that a client needs, for each service", async () => {
     for (const { name, methods } of services) {
-      const set = filesOf(await ask({ fileContainingSymbol: name })).map((file) => delimitedField(1, file));
+      const set = filesOf(await reflect({ fileContainingSymbol: name })).map((file) => delimitedField(1, file));
       const loaded = loadFileDescriptorSetFromBuffer(Buffer.from(set.join(""), "latin1"));
       expect(Object.keys(loaded[name] ?? {})).toEqual(methods.map((method) => method.name));
     }
@@ -47,8 +47,8 @@ describe.each(["v1", "v1alpha"])("reflection %s", (version) => {
     "etcdserverpb.RangeRequest.SortOrder",
     "etcdserverpb.AlarmType",
   ])("finds %s", async (symbol) => {
-    const byName = await ask({ fileByFilename: "etcdserverpb/rpc.proto" });
-    expect(filesOf(await ask({ fileContainingSymbol: symbol }))).toEqual(filesOf(byName));
+    const byName = await reflect({ fileByFilename: "etcdserverpb/rpc.proto" });
+    expect(filesOf(await reflect({ fileContainingSymbol: symbol }))).toEqual(filesOf(byName));
     expect(filesOf(byName)).toHaveLength(3);
   });
 
@@ -57,16 +57,16 @@ describe.each(["v1", "v1alpha"])("reflection %s", (version) => {
     { fileContainingSymbol: "etcdserverpb.Nothing" },
     { fileContainingExtension: { containingType: "etcdserverpb.PutRequest", extensionNumber: 1 } },
     { allExtensionNumbersOfType: "etcdserverpb.KV" },
-  ])("reports that %j is unknown", async (question) => {
-    expect(await ask(question)).toMatchObject({ errorResponse: { errorCode: 5 }, fileDescriptorResponse: null });
+  ])("reports that %j is unknown", async (query) => {
+    expect(await reflect(query)).toMatchObject({ errorResponse: { errorCode: 5 }, fileDescriptorResponse: null });
   });
 
   test("returns an empty list for messages without extensions", async () => {
-    const answer = await ask({ allExtensionNumbersOfType: "etcdserverpb.PutRequest" });
+    const answer = await reflect({ allExtensionNumbersOfType: "etcdserverpb.PutRequest" });
     expect(answer["allExtensionNumbersResponse"]).toEqual({ baseTypeName: "etcdserverpb.PutRequest", extensionNumber: [] });
   });
 
   test("refuses an empty request, and names the field", async () => {
-    await expect(ask({})).rejects.toMatchObject({ code: "invalidArgument", message: expect.stringContaining("message_request") });
+    await expect(reflect({})).rejects.toMatchObject({ code: "invalidArgument", message: expect.stringContaining("message_request") });
   });
 });

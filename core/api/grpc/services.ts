@@ -3,7 +3,7 @@ import type { Service } from "../v3/services/services.ts";
 import { type HealthDeps, healthService } from "./health.ts";
 import { reflectionServices } from "./reflection.ts";
 
-/** @param services those of etcd, from `v3Services` */
+/** @param services etcd's services, from `v3Services` */
 export function grpcServices(services: readonly Service[], deps: HealthDeps): Service[] {
   const described = [...services, healthService(deps)];
   return [...described, ...reflectionServices(described)];

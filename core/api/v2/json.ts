@@ -18,24 +18,24 @@ export function jsonString(text: Bytes): string {
   return ESCAPED_AS_IN_GO.test(text) ? `"${escaped(text)}"` : JSON.stringify(text);
 }
 
-/** What `JSON.stringify`, which is much quicker, would write differently. */
+/** Characters that the much faster `JSON.stringify` would encode differently. */
 // oxlint-disable-next-line no-control-regex -- as above
 const ESCAPED_AS_IN_GO = /[<>&\x08\f\x80-\xff]/;
-/** Escapes and the text between them are gathered in so much memory. A string for each of a million would take a tenth of a second. */
-const GATHERED_BYTES = 16 * 1024;
+/** Size of the buffer for escapes and the text between them. One string per escape would take 100 ms for a million escapes. */
+const SCRATCH_BYTES = 16 * 1024;
 /** An escape is copied as two words, whatever its length. */
 const SLOT_BYTES = 8;
-/** By the code of an ASCII character, and then three more. Empty if there is none. */
+/** Indexed by ASCII code, followed by three extra entries. Empty for characters that need no escape. */
 const ESCAPES = [...Array.from({ length: 0x80 }, (_, code) => asciiEscape(code) ?? ""), "\\ufffd", "\\u2028", "\\u2029"];
 const [NONE, INVALID, LINE_SEPARATOR] = [0x20, 0x80, 0x81];
 const LENGTHS = Uint8Array.from(ESCAPES, ({ length }) => length);
 const SLOTS = new DataView(toUint8Array(ascii(ESCAPES.map((escape) => escape.padEnd(SLOT_BYTES)).join(""))).buffer);
-const GATHERED = new DataView(new ArrayBuffer(GATHERED_BYTES));
-/** Made when the host has told which kind of view is quickest. */
-let gatheredBytes: Uint8Array | undefined;
+const SCRATCH = new DataView(new ArrayBuffer(SCRATCH_BYTES));
+/** Created lazily, after the host has selected its fastest view type. */
+let scratchBytes: Uint8Array | undefined;
 
 function escaped(text: Bytes): string {
-  const memory = (gatheredBytes ??= viewOf(GATHERED.buffer));
+  const memory = (scratchBytes ??= viewOf(SCRATCH.buffer));
   let out = "";
   let end = 0;
   let from = 0; // [from, at) is copied unchanged
@@ -44,15 +44,15 @@ function escaped(text: Bytes): string {
     width = code < 0x80 ? 1 : utf8Width(text, at, code);
     const escape = code < 0x80 ? code : width === 0 ? INVALID : code === 0xe2 ? separatorAt(text, at) : NONE;
     if (LENGTHS[escape] === 0) continue;
-    if (end + at - from + SLOT_BYTES > GATHERED_BYTES) {
+    if (end + at - from + SLOT_BYTES > SCRATCH_BYTES) {
       out += bytesFrom(memory, 0, end) + text.slice(from, at);
       end = 0;
     } else if (at > from) {
       writeBytes(text.slice(from, at) as Bytes, memory, end);
       end += at - from;
     }
-    GATHERED.setInt32(end, SLOTS.getInt32(escape * SLOT_BYTES));
-    GATHERED.setInt32(end + 4, SLOTS.getInt32(escape * SLOT_BYTES + 4));
+    SCRATCH.setInt32(end, SLOTS.getInt32(escape * SLOT_BYTES));
+    SCRATCH.setInt32(end + 4, SLOTS.getInt32(escape * SLOT_BYTES + 4));
     end += LENGTHS[escape]!;
     width ||= 1;
     from = at + width;
@@ -126,7 +126,7 @@ export function encodeNode(node: V2Node, now: number, directory = node.value ===
 /**
  * Encodes an event as one line.
  * @param now time from which TTLs are counted, in milliseconds since 1970
- * @param values which ones the reader may know: of the node before and after, only after, or none
+ * @param values which values the reader may see: previous and new, only the new one, or none
  */
 export function encodeEvent(
   event: { action: V2Action; node: V2Node; prev: V2Node | null },
@@ -147,8 +147,8 @@ function existing(node: V2Node, now: number): V2Node {
   return node.expiresAt === null || node.expiresAt > now ? node : { ...node, expiresAt: now + 1 };
 }
 
-/** Length of text from which a listing is encoded in several pieces. Takes about a millisecond. */
-const PIECE_BYTES = 128 * 1024;
+/** Chunk size for long listings. Encoding one chunk takes about a millisecond. */
+const CHUNK_BYTES = 128 * 1024;
 
 interface Level {
   readonly directory: V2Node;
@@ -157,7 +157,7 @@ interface Level {
 }
 
 /**
- * Encodes the reply to a read. A long reply has several pieces.
+ * Encodes the reply to a read. A long reply has several chunks.
  *
  * Uses an explicit stack, because paths can be thousands of levels deep.
  */
@@ -180,10 +180,10 @@ export function* encodeGet(top: V2Node, listing: V2Listing, now: number): Genera
     if (child === undefined) {
       stack.pop();
       if (level.children.length > 0) out += "],";
-      out = closing(level.directory, out); // may remove the last comma, so a piece never ends before it
+      out = closing(level.directory, out); // may remove the last comma, so a chunk never ends before this
       continue;
     }
-    if (out.length >= PIECE_BYTES) {
+    if (out.length >= CHUNK_BYTES) {
       yield out as Bytes;
       out = "";
     }

@@ -8,7 +8,7 @@ import { UnsentEvents } from "./unsent-events.ts";
 import { BUDGET_BYTES } from "../scheduled-reads.ts";
 import { schedulerOn } from "../../../test/helpers/manual-loop.ts";
 
-/** A member whose event loop the test moves on. */
+/** A member whose event loop the test advances manually. */
 function watched() {
   const member = new LocalMember();
   const pauses: (() => void)[] = [];
@@ -29,7 +29,7 @@ function watched() {
   return { put, watch, idle };
 }
 
-test("a large event goes to its watchers in turns, and small ones pass", async () => {
+test("a large event reaches its watchers in time slices, and small events are not delayed", async () => {
   const { put, watch, idle } = watched();
   const clients = ["/large", "/large", "/large", "/small"].map((path) => watch(path));
   await put("/large", BUDGET_BYTES);
@@ -40,7 +40,7 @@ test("a large event goes to its watchers in turns, and small ones pass", async (
   expect(clients.map(({ events }) => events)).toEqual([1, 1, 1, 1]);
 });
 
-test("the past ends with the right to read it", async () => {
+test("history replay stops when read permission is revoked", async () => {
   const { put, watch, idle } = watched();
   for (let n = 0; n < 5; n++) await put("/a", BUDGET_BYTES);
   let isAllowed = true;

@@ -1,7 +1,7 @@
 /**
- * Replies to `wait=true`. The headers are sent immediately, and then the event, or with `stream=true` all events until the client
- * disconnects. The past is read only as fast as the client reads. So are new events when too many are pending: etcd disconnects its client
- * then, but here that could be in the middle of a revision, whose rest the client would miss.
+ * Replies to `wait=true`. The headers are sent immediately, then the event, or with `stream=true` all events until the client disconnects.
+ * History is replayed with backpressure. A client with too many pending events is switched to replay too. etcd disconnects such a client,
+ * but here that could happen mid-revision, and the client would miss the remaining events.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { isQuorateError } from "../../errors.ts";
@@ -13,11 +13,11 @@ import { refusalReply } from "./replies.ts";
 import { UnsentEvent, type UnsentEvents } from "./unsent-events.ts";
 import { scheduleRead } from "../scheduled-reads.ts";
 
-/** Maximum number of new events that wait for a slow client. */
+/** Maximum number of new events buffered for a slow client. */
 const WAITING_EVENTS_MAX = 2000;
-/** Their maximum size while those of all clients are at their limit. */
+/** Bytes that one client may still buffer when the shared budget is exhausted. */
 const WAITING_BYTES_MIN = 1024 * 1024;
-/** A larger event is sent in its turn, since thousands may watch it. */
+/** Larger events are sent through the scheduler, because they may have thousands of watchers. */
 const LIGHT_BYTES = 8 * 1024;
 
 export interface WatchWanted {
@@ -30,52 +30,52 @@ export interface WatchWanted {
   readonly stream: boolean;
 }
 
-/** Begins to watch at once. @returns the body of the reply @throws QuorateError eventIndexCleared, tooManyWatches */
-export function watchBody(wanted: WatchWanted, host: SlicingHost, unsent: UnsentEvents): (sink: ReplySink) => void {
-  const reply = new WatchReply(wanted, host, unsent);
+/** Starts the watch immediately. @returns the reply body @throws QuorateError eventIndexCleared, tooManyWatches */
+export function watchBody(options: WatchWanted, host: SlicingHost, unsent: UnsentEvents): (sink: ReplySink) => void {
+  const reply = new WatchReply(options, host, unsent);
   return (sink) => reply.open(sink);
 }
 
 class WatchReply {
-  readonly #wanted: WatchWanted;
+  readonly #options: WatchWanted;
   readonly #host: SlicingHost;
   readonly #unsent: UnsentEvents;
   #watch: V2Watch;
-  /** null when all of it was read. */
-  #past: V2Past | null;
-  /** What was read of it, and is not sent yet. */
-  #earlier: UnsentEvent[] = [];
+  /** null once the history has been read. */
+  #history: V2Past | null;
+  /** Events read from the history but not yet sent. */
+  #replayed: UnsentEvent[] = [];
   #waiting: UnsentEvent[] = [];
   #waitingBytes = 0;
-  /** The first event that is not sent, while the client is so far behind that there is no watch for it. */
+  /** The first unsent event, while the watch is closed because the client is too far behind. */
   #missed: Pick<UnsentEvent, "index" | "path"> | null = null;
   #sink: ReplySink | null = null;
-  /** Whether it waits for the client, or for its turn. */
-  #isHeld = false;
+  /** Whether sending is waiting for the client or the scheduler. */
+  #isBlocked = false;
   #hasEnded = false;
 
-  constructor(wanted: WatchWanted, host: SlicingHost, unsent: UnsentEvents) {
-    this.#wanted = wanted;
+  constructor(options: WatchWanted, host: SlicingHost, unsent: UnsentEvents) {
+    this.#options = options;
     this.#host = host;
     this.#unsent = unsent;
-    this.#watch = this.#begin({ sinceIndex: wanted.sinceIndex });
-    this.#past = this.#watch.past;
+    this.#watch = this.#begin({ sinceIndex: options.sinceIndex });
+    this.#history = this.#watch.past;
   }
 
   #begin(at: Pick<V2WatchOptions, "sinceIndex" | "resumeAt">): V2Watch {
-    const { tree, path, recursive, stream } = this.#wanted;
+    const { tree, path, recursive, stream } = this.#options;
     return tree.watch({ path, recursive, once: !stream, onEvent: (note, index, time) => this.#add({ note, index, time }), ...at });
   }
 
   open(sink: ReplySink): void {
     this.#sink = sink;
-    if (this.#hasEnded) return sink.end(); // the right was lost before the stream opened
+    if (this.#hasEnded) return sink.end(); // permission was revoked before the stream opened
     sink.onClose(() => this.#close());
-    this.#goOn();
+    this.#flush();
   }
 
   #add(event: V2Event): void {
-    if (!this.#wanted.isAllowed()) return this.#end();
+    if (!this.#options.isAllowed()) return this.#end();
     const isBehind = this.#waiting.length >= WAITING_EVENTS_MAX || (this.#waitingBytes > WAITING_BYTES_MIN && this.#unsent.isFull);
     if (isBehind) {
       const { index, path } = this.#waiting[0]!;
@@ -85,46 +85,46 @@ class WatchReply {
     const held = this.#unsent.hold(event);
     this.#waiting.push(held);
     this.#waitingBytes += held.bytes;
-    this.#goOn();
+    this.#flush();
   }
 
-  /** Sends what can be sent now. */
-  #goOn(): void {
-    while (this.#sink !== null && !this.#isHeld && !this.#hasEnded) {
-      const next = this.#earlier[0] ?? (this.#past === null ? this.#waiting[0] : undefined);
-      if (next === undefined && this.#past === null && this.#missed === null) return;
-      if (next === undefined) this.#inTurn(() => this.#read());
-      else if (next.bytes > LIGHT_BYTES) this.#inTurn(() => this.#send());
+  /** Sends events until blocked. */
+  #flush(): void {
+    while (this.#sink !== null && !this.#isBlocked && !this.#hasEnded) {
+      const next = this.#replayed[0] ?? (this.#history === null ? this.#waiting[0] : undefined);
+      if (next === undefined && this.#history === null && this.#missed === null) return;
+      if (next === undefined) this.#schedule(() => this.#read());
+      else if (next.bytes > LIGHT_BYTES) this.#schedule(() => this.#send());
       else this.#send();
     }
   }
 
-  /** @param work returns the size of what it has sent */
-  #inTurn(work: () => number): void {
+  /** @param work returns the number of bytes sent */
+  #schedule(work: () => number): void {
     const read = (): number => {
-      this.#isHeld = false;
+      this.#isBlocked = false;
       return this.#hasEnded ? 0 : work();
     };
-    this.#isHeld = true;
+    this.#isBlocked = true;
     const done = scheduleRead(this.#host, { read, bytesOf: (bytes) => bytes });
-    if (done instanceof Promise) void done.then(() => this.#goOn());
+    if (done instanceof Promise) void done.then(() => this.#flush());
   }
 
-  /** Reads a slice of the past, or of what was missed. */
+  /** Reads a batch of historical or missed events. */
   #read(): number {
     try {
-      if (this.#past === null) {
+      if (this.#history === null) {
         const { index, path } = this.#missed!;
         this.#watch = this.#begin({ sinceIndex: index, resumeAt: path });
-        [this.#past, this.#missed] = [this.#watch.past, null];
+        [this.#history, this.#missed] = [this.#watch.past, null];
       }
-      const { done, value } = this.#past!.next();
-      if (done === true) this.#past = null;
-      this.#earlier = value.map((event) => new UnsentEvent(event));
-      if (value.length > 0 && !this.#wanted.isAllowed()) this.#end();
+      const { done, value } = this.#history!.next();
+      if (done === true) this.#history = null;
+      this.#replayed = value.map((event) => new UnsentEvent(event));
+      if (value.length > 0 && !this.#options.isAllowed()) this.#end();
     } catch (error) {
-      // Others ask again with the same index, and are told then. A stream may be in the middle of a revision.
-      if (this.#wanted.stream && isQuorateError(error)) this.#sink!.write(refusalReply(error, "").body as Bytes);
+      // A long poll retries with the same index and gets the error then. A stream may be mid-revision, so it needs the error now.
+      if (this.#options.stream && isQuorateError(error)) this.#sink!.write(refusalReply(error, "").body as Bytes);
       this.#end();
       if (!isQuorateError(error)) throw error;
     }
@@ -133,7 +133,7 @@ class WatchReply {
 
   #takeWaiting(): UnsentEvent | undefined {
     const event = this.#waiting.shift();
-    if (event === undefined) return undefined; // dropped while it waited for its turn
+    if (event === undefined) return undefined; // dropped while queued in the scheduler
     this.#unsent.release(event);
     this.#waitingBytes -= event.bytes;
     return event;
@@ -142,15 +142,15 @@ class WatchReply {
   /** Sends the next event. */
   #send(): number {
     const sink = this.#sink!;
-    const text = (this.#earlier.shift() ?? this.#takeWaiting())?.text();
+    const text = (this.#replayed.shift() ?? this.#takeWaiting())?.text();
     if (text === undefined) return 0;
-    const hasRoom = sink.write(text);
-    if (!this.#wanted.stream) this.#end();
-    else if (!hasRoom) {
-      this.#isHeld = true;
+    const isWritable = sink.write(text);
+    if (!this.#options.stream) this.#end();
+    else if (!isWritable) {
+      this.#isBlocked = true;
       sink.onDrain(() => {
-        this.#isHeld = false;
-        this.#goOn();
+        this.#isBlocked = false;
+        this.#flush();
       });
     }
     return text.length;
@@ -164,7 +164,7 @@ class WatchReply {
 
   #close(): void {
     this.#hasEnded = true;
-    this.#earlier = [];
+    this.#replayed = [];
     this.#stopWatching();
   }
 

@@ -59,7 +59,7 @@ interface Sent {
   readonly body?: string;
 }
 
-async function ask(method: string, url: string, sent: Sent = {}): Promise<ApiReply> {
+async function send(method: string, url: string, sent: Sent = {}): Promise<ApiReply> {
   const [path = "", query = ""] = url.split("?", 2);
   const headers: Record<string, string> = { ...sent.headers };
   if (sent.form !== undefined) headers["content-type"] = FORM;
@@ -69,16 +69,16 @@ async function ask(method: string, url: string, sent: Sent = {}): Promise<ApiRep
 
 /** Status, index header and body of a reply, on one line. */
 async function line(method: string, url: string, sent?: Sent): Promise<string> {
-  const reply = await ask(method, url, sent);
+  const reply = await send(method, url, sent);
   let text = "";
-  if (typeof reply.body === "object") for await (const piece of reply.body) text += piece;
+  if (typeof reply.body === "object") for await (const chunk of reply.body) text += chunk;
   else text = String(reply.body);
   return `${reply.status} ${reply.headers["x-etcd-index"] ?? "-"} ${text.trimEnd()}`;
 }
 
 const put = (url: string, form: string) => line("PUT", `/v2/keys${url}`, { form });
 
-/** A client that reads only as fast as the test wants. */
+/** A client whose read rate the test controls. */
 class Client implements ReplySink {
   text = "";
   ended = false;
@@ -118,7 +118,7 @@ class Client implements ReplySink {
 }
 
 async function open(url: string, isSlow = false): Promise<Client> {
-  const reply = await ask("GET", `/v2/keys${url}`);
+  const reply = await send("GET", `/v2/keys${url}`);
   if (typeof reply.body !== "function") throw new Error(`no stream but ${reply.status} ${String(reply.body)}`);
   const client = new Client();
   client.slow = isSlow;
@@ -131,7 +131,7 @@ describe("/v2/keys", () => {
     expect(await put("/a/b", "value=x%3Cy")).toBe(
       '201 2 {"action":"set","node":{"key":"/a/b","value":"x\\u003cy","modifiedIndex":2,"createdIndex":2}}',
     );
-    const reply = await ask("GET", "/v2/keys/a/b");
+    const reply = await send("GET", "/v2/keys/a/b");
     expect(reply.headers).toEqual({
       "access-control-allow-headers": "accept, content-type, authorization",
       "access-control-allow-methods": "POST, GET, OPTIONS, PUT, DELETE",
@@ -143,34 +143,34 @@ describe("/v2/keys", () => {
       "x-raft-term": "3",
     });
     expect(reply.body).toBe('{"action":"get","node":{"key":"/a/b","value":"x\\u003cy","modifiedIndex":2,"createdIndex":2}}\n');
-    expect((await ask("HEAD", "/v2/keys/a/b")).body).toBe("");
+    expect((await send("HEAD", "/v2/keys/a/b")).body).toBe("");
   });
 
-  test("returns a long listing in pieces, as it was at one moment", async () => {
+  test("returns a long listing in chunks, from one consistent revision", async () => {
     const value = "v".repeat(200);
     const node = (at: number, more: string): string =>
       `{"key":"/d/${at % 2}/${at + 1_000}",${more}"modifiedIndex":${at + 2},"createdIndex":${at + 2}}`;
     for (let at = 0; at < 2_000; at++) await put(`/d/${at % 2}/${at + 1_000}`, `value=${value}`);
-    const { body } = await ask("GET", "/v2/keys/d?recursive=true");
+    const { body } = await send("GET", "/v2/keys/d?recursive=true");
     if (typeof body === "string" || typeof body === "function") throw new Error("the listing has only one piece");
-    const pieces: string[] = [];
-    for await (const piece of body) {
-      pieces.push(piece);
-      await ask("DELETE", "/v2/keys/d?recursive=true");
+    const chunks: string[] = [];
+    for await (const chunk of body) {
+      chunks.push(chunk);
+      await send("DELETE", "/v2/keys/d?recursive=true");
     }
     const directory = (first: number): string => {
       const nodes = Array.from({ length: 1_000 }, (_, at) => node(2 * at + first, `"value":"${value}",`));
       return `{"key":"/d/${first}","dir":true,"nodes":[${nodes.join()}],"modifiedIndex":${first + 2},"createdIndex":${first + 2}}`;
     };
     const whole = `{"action":"get","node":{"key":"/d","dir":true,"nodes":[${directory(0)},${directory(1)}],"modifiedIndex":2,"createdIndex":2}}\n`;
-    expect(pieces.join("") === whole).toBe(true);
-    expect(pieces.length).toBeGreaterThan(2);
+    expect(chunks.join("") === whole).toBe(true);
+    expect(chunks.length).toBeGreaterThan(2);
   });
 
   test("returns 201 for a created node and 200 for a replaced one", async () => {
-    expect((await ask("POST", "/v2/keys/q", { form: "value=1" })).status).toBe(201);
+    expect((await send("POST", "/v2/keys/q", { form: "value=1" })).status).toBe(201);
     await put("/a", "value=1");
-    expect((await ask("PUT", "/v2/keys/a", { form: "value=2" })).status).toBe(200);
+    expect((await send("PUT", "/v2/keys/a", { form: "value=2" })).status).toBe(200);
     expect(await put("/a", "value=3&noValueOnSuccess=true")).toBe('200 5 {"action":"set"}');
     expect(await line("DELETE", "/v2/keys/a?noValueOnSuccess=true")).toContain('"prevNode"');
   });
@@ -227,7 +227,7 @@ describe("/v2/keys", () => {
     ["PUT", "?refresh=1&value=", 212, "No TTL value set"],
     ["GET", "?a=%zz&prevIndex=x", 210, 'invalid URL escape \\"%zz\\"'],
   ])("%s %s is refused with %d, in this order of checks, with index 0", async (method, query, code, cause) => {
-    const reply = await ask(method, `/v2/keys/a${query}`);
+    const reply = await send(method, `/v2/keys/a${query}`);
     expect([reply.status, reply.headers["x-etcd-index"], reply.headers["x-raft-index"]]).toEqual([400, "0", undefined]);
     if (method === "HEAD") return expect(reply.body).toBe("");
     expect(reply.body).toContain(`{"errorCode":${code},`);
@@ -246,7 +246,7 @@ describe("/v2/keys", () => {
 
   test("a quorum read waits for the barrier, a plain one does not, and quorum takes precedence over wait", async () => {
     await put("/a", "value=1");
-    await ask("GET", "/v2/keys/a");
+    await send("GET", "/v2/keys/a");
     expect(barriers).toBe(0);
     expect(await line("GET", "/v2/keys/a?quorum=true&wait=true")).toContain('"action":"get"');
     expect(barriers).toBe(1);
@@ -260,14 +260,14 @@ describe("/v2/keys", () => {
   });
 
   test("other methods, other paths, preflight, long paths", async () => {
-    const patch = await ask("PATCH", "/v2/keys/a");
+    const patch = await send("PATCH", "/v2/keys/a");
     expect([patch.status, patch.headers["allow"], patch.headers["x-etcd-cluster-id"]]).toEqual([
       405,
       "HEAD,GET,PUT,POST,DELETE",
       undefined,
     ]);
     for (const path of ["/v2", "/v2/", "/v2/keysx", "/v2/stats", "/v2/machines/", "/v2/auth", "/v2/auth/usersx"]) {
-      expect((await ask("GET", path)).status).toBe(404);
+      expect((await send("GET", path)).status).toBe(404);
     }
     for (const path of ["/v2/auth/enable", "/v2/auth/users", "/v2/auth/roles/", "/v2/auth/users/u"]) {
       expect([path, await line("PUT", path)]).toEqual([
@@ -275,19 +275,19 @@ describe("/v2/keys", () => {
         expect.stringContaining('404 - {"message":"auth: this server has no separate users'),
       ]);
     }
-    expect((await ask("OPTIONS", "/v2/keys//a")).status).toBe(200);
-    expect((await ask("PUT", `/v2/keys/${"x".repeat(17_000)}`)).status).toBe(414);
-    expect((await ask("GET", "/v2/keys/%zz")).status).toBe(400);
+    expect((await send("OPTIONS", "/v2/keys//a")).status).toBe(200);
+    expect((await send("PUT", `/v2/keys/${"x".repeat(17_000)}`)).status).toBe(414);
+    expect((await send("GET", "/v2/keys/%zz")).status).toBe(400);
     expect(await line("GET", "/v2/%6beys/nope")).toContain('"cause":"/nope"');
   });
 
   test("a path whose directories have more than 16 MiB together is refused, unless they exist", async () => {
     const path = `/v2/keys${`/${"x".repeat(6)}`.repeat(2_189)}`;
     expect(await line("PUT", `${path}/a/b`)).toContain("414 - URI Too Long: the paths of its directories");
-    expect((await ask("GET", "/v2/keys/xxxxxx")).status).toBe(404);
-    expect((await ask("PUT", `${path}?dir=true`)).status).toBe(201);
-    expect((await ask("PUT", `${path}/a?dir=true`)).status).toBe(201);
-    expect((await ask("PUT", `${path}/a/b`)).status).toBe(201);
+    expect((await send("GET", "/v2/keys/xxxxxx")).status).toBe(404);
+    expect((await send("PUT", `${path}?dir=true`)).status).toBe(201);
+    expect((await send("PUT", `${path}/a?dir=true`)).status).toBe(201);
+    expect((await send("PUT", `${path}/a/b`)).status).toBe(201);
   });
 
   test.each([
@@ -297,10 +297,10 @@ describe("/v2/keys", () => {
     ["/v2/keys/%2e%2e/..", "/"],
     ["/v2/keys/./.", "/v2/keys"],
   ])("%s is redirected to %s", async (from, to) => {
-    const reply = await ask("GET", from);
+    const reply = await send("GET", from);
     expect([reply.status, reply.headers["location"]]).toEqual([301, to]);
     expect(reply.body).toBe(`<a href="${to.replaceAll("&", "&amp;")}">Moved Permanently</a>.\n\n`);
-    expect((await ask("PUT", from)).body).toBe("");
+    expect((await send("PUT", from)).body).toBe("");
   });
 });
 
@@ -315,14 +315,14 @@ describe("wait", () => {
   });
 
   test("misses no event that happens before the body is read", async () => {
-    const reply = await ask("GET", "/v2/keys/a?wait=true");
+    const reply = await send("GET", "/v2/keys/a?wait=true");
     await put("/a", "value=1");
     const client = new Client();
     (reply.body as (sink: ReplySink) => void)(client);
     expect([client.events, client.ended]).toEqual([["set 2"], true]);
   });
 
-  test("streams events from the past on", async () => {
+  test("streams events starting at a past index", async () => {
     await put("/a", "value=1");
     await put("/a", "value=2");
     const client = await open("/a?wait=true&stream=true&waitIndex=2");
@@ -358,7 +358,7 @@ describe("wait", () => {
     expect(slow.events).toEqual(Array.from({ length: 2_005 }, (_, n) => `set ${n + 2}`));
   });
 
-  test("reads the past only as fast as the client, and sends new events after it", async () => {
+  test("replays history with backpressure, then sends new events", async () => {
     for (let n = 0; n < 20; n++) await put("/a", `value=${"v".repeat(200_000)}`);
     const read = vi.spyOn(MemoryVersionStore.prototype, "revisions");
     const slow = await open("/a?wait=true&stream=true&waitIndex=2", true);
@@ -381,7 +381,7 @@ describe("wait", () => {
     expect([slow.ended, machine.v2.watcherCount]).toEqual([true, 0]);
   });
 
-  test("keeps nothing for those who are far behind when all waiting events are too large, and counts each event once", async () => {
+  test("drops lagging clients' buffers when the shared budget is exhausted, and counts each event once", async () => {
     const stalled = await Promise.all([1, 2, 3].map(() => open("/a?wait=true&stream=true", true)));
     await open("/b?wait=true&stream=true", true);
     const write = async (count: number): Promise<number> => {
@@ -394,7 +394,7 @@ describe("wait", () => {
     expect([await write(5), stalled.some(({ ended }) => ended)]).toEqual([2, false]);
   });
 
-  test("goes on in the middle of a revision, without hidden names, when a client has fallen behind", async () => {
+  test("resumes mid-revision, without hidden names, when a client has fallen behind", async () => {
     const slow = await open("/d?wait=true&stream=true&recursive=true", true);
     const names = Array.from({ length: 2_500 }, (_, n) => `/d/${n % 100 === 50 ? "_" : ""}${n}`);
     const success = names.map((name) => putOp(ascii(name), ascii("v")));
@@ -421,14 +421,14 @@ describe("members and statistics", () => {
     expect(await line("GET", "/v2/members")).toBe(`200 - {"members":[${one}]}`);
     expect(await line("GET", "/v2/members/leader")).toBe(`200 - ${one}`);
     expect(await line("GET", "/v2/machines")).toBe("200 - http://client:2");
-    expect((await ask("GET", "/v2/members")).headers["x-etcd-cluster-id"]).toBe("ff");
+    expect((await send("GET", "/v2/members")).headers["x-etcd-cluster-id"]).toBe("ff");
   });
 
   test("members can be changed, and invalid requests are refused with the reason", async () => {
     const json = { headers: { "content-type": "application/json" } };
     expect(await line("DELETE", "/v2/members/077")).toBe('404 - {"message":"No such member: 77"}');
     expect(await line("DELETE", "/v2/members/xyz")).toBe('404 - {"message":"No such member: xyz"}');
-    expect((await ask("DELETE", "/v2/members")).status).toBe(405);
+    expect((await send("DELETE", "/v2/members")).status).toBe(405);
     expect(await line("POST", "/v2/members", { headers: { "content-type": "text/plain" } })).toContain("415 - ");
     const unreadable = [
       ["not json", "invalid character 'o' in literal null (expecting 'u')"],
@@ -440,7 +440,7 @@ describe("members and statistics", () => {
       ['{"peerURLs":null}', "no valid URLs given"],
     ] as const;
     for (const [body, message] of unreadable) {
-      expect(JSON.parse(String((await ask("POST", "/v2/members", { ...json, body })).body))).toEqual({ message });
+      expect(JSON.parse(String((await send("POST", "/v2/members", { ...json, body })).body))).toEqual({ message });
     }
     expect(await line("POST", "/v2/members", { ...json, body: '{"peerURLs":["foo"]}' })).toBe(
       '400 - {"message":"URL scheme must be http, https, unix, or unixs: foo"}',
@@ -459,10 +459,10 @@ describe("members and statistics", () => {
     await put("/a", "value=1");
     await put("/a", "value=1&prevExist=false");
     await put("/a?prevValue=x", "value=1");
-    await ask("GET", "/v2/keys/a");
-    await ask("GET", "/v2/keys/b");
+    await send("GET", "/v2/keys/a");
+    await send("GET", "/v2/keys/b");
     const client = await open("/a?wait=true");
-    const stats = JSON.parse(String((await ask("GET", "/v2/stats/store")).body)) as Record<string, number>;
+    const stats = JSON.parse(String((await send("GET", "/v2/stats/store")).body)) as Record<string, number>;
     expect(stats).toMatchObject({
       getsSuccess: 1,
       getsFail: 1,
@@ -477,7 +477,7 @@ describe("members and statistics", () => {
       '"state":"StateLeader","startTime":"2023-11-14T22:13:15Z","leaderInfo":{"leader":"11","uptime":"4s"',
     );
     expect(await line("GET", "/v2/stats/leader")).toBe('200 - {"leader":"11","followers":{}}');
-    expect((await ask("POST", "/v2/stats/store")).headers["allow"]).toBe("GET");
-    expect((await ask("GET", "/v2/stats/nothing")).status).toBe(404);
+    expect((await send("POST", "/v2/stats/store")).headers["allow"]).toBe("GET");
+    expect((await send("GET", "/v2/stats/nothing")).status).toBe(404);
   });
 });

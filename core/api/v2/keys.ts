@@ -31,7 +31,7 @@ const METHODS = "HEAD,GET,PUT,POST,DELETE";
 
 export interface KeysDeps {
   readonly member: Member;
-  /** Whether the caller has restricted rights, so that each read must be checked. */
+  /** Whether the caller has restricted permissions, so that each read must be checked. */
   readonly isRestricted: boolean;
   /** Milliseconds since 1970. */
   readonly now: () => number;
@@ -42,14 +42,14 @@ export interface KeysDeps {
   readonly unsent: UnsentEvents;
 }
 
-/** A read whose reply is made in slices. */
+/** A read whose reply is generated in time slices. */
 interface LongRead {
   readonly headers: ApiReply["headers"];
   readonly pieces: Iterable<Bytes>;
   readonly request: ApiRequest;
 }
 
-/** A read that has had its turn. The reply is a promise if it is made in slices. */
+/** Result of a scheduled read. The reply is a promise if it is generated in time slices. */
 interface Read {
   readonly reply: ApiReply | Promise<ApiReply>;
 }
@@ -66,7 +66,7 @@ const TOO_DEEP = "URI Too Long: the paths of its directories have more than 16 M
 /** Actions whose replies `noValueOnSuccess` shortens. */
 const SHORTENED: ReadonlySet<string> = new Set(["set", "create", "update", "compareAndSwap"]);
 
-/** Every reply has the id in hexadecimal, and every request a handler of its own. */
+/** Caches the hexadecimal ID at module level: every reply needs it, and handlers are created per request. */
 let lastCluster = { id: "", hex: "" };
 
 export class KeysHandler {
@@ -105,15 +105,15 @@ export class KeysHandler {
     const sent = { method, query: request.query, contentType: request.header("content-type"), body: request.body };
     const checked = checkKeyRequest(path, sent, this.#now());
     if (!checked.ok) return withoutBody(faultReply(checked.fault, this.#clusterId), method);
-    const asked = checked.request;
-    if (path.length + (asked.value?.length ?? 0) > this.#maxRequestBytes) return bodyTooLargeReply(request.path);
+    const keyRequest = checked.request;
+    if (path.length + (keyRequest.value?.length ?? 0) > this.#maxRequestBytes) return bodyTooLargeReply(request.path);
     if ((method === "PUT" || method === "POST") && this.#makesTooManyDirectories(path)) return textReply(414, TOO_DEEP);
-    if (method === "PUT") return this.#write("put", asked);
-    if (method === "POST") return this.#write("post", asked);
-    if (method === "DELETE") return this.#write("delete", asked);
-    if (method === "GET" && asked.quorum) return this.#quorumRead(asked, request);
-    if (asked.wait) return this.#wait(asked);
-    return this.#read(asked, request);
+    if (method === "PUT") return this.#write("put", keyRequest);
+    if (method === "POST") return this.#write("post", keyRequest);
+    if (method === "DELETE") return this.#write("delete", keyRequest);
+    if (method === "GET" && keyRequest.quorum) return this.#quorumRead(keyRequest, request);
+    if (keyRequest.wait) return this.#wait(keyRequest);
+    return this.#read(keyRequest, request);
   }
 
   /** @param index value of `x-etcd-index` */
@@ -130,9 +130,9 @@ export class KeysHandler {
   }
 
   /**
-   * Checks the right to read a node, and for a directory everything below it.
-   * @param isForBelow also check what may be created below, for recursive watches
-   * @returns the refusal, or undefined if it is allowed
+   * Checks read permission for a node, and for a directory's whole subtree.
+   * @param isForBelow also check keys that may be created below it later, for recursive watches
+   * @returns the error reply, or undefined if allowed
    */
   #denial(path: Bytes, isForBelow = false): ApiReply | undefined {
     const { store } = this.#member;
@@ -147,11 +147,11 @@ export class KeysHandler {
     }
   }
 
-  #read(asked: KeyRequest, request: ApiRequest): ApiReply | Promise<ApiReply> {
-    // The node and all below it, with a few neighbours.
+  #read(keyRequest: KeyRequest, request: ApiRequest): ApiReply | Promise<ApiReply> {
+    // Covers the node, its subtree and a few neighbouring keys.
     const isLight = (): boolean =>
-      this.#member.store.isLight?.(readOf({ key: asked.path, end: prefixEnd(directoryKey(asked.path)) })) !== false;
-    const read = (): Read => ({ reply: this.#readAtOnce(asked, request) });
+      this.#member.store.isLight?.(readOf({ key: keyRequest.path, end: prefixEnd(directoryKey(keyRequest.path)) })) !== false;
+    const read = (): Read => ({ reply: this.#readNow(keyRequest, request) });
     const done = scheduleRead(this.#host, { read, isLight, bytesOf: sizeOf, asker: request, heedsBacklog: true });
     if (!(done instanceof Promise)) return done.reply;
     return done.then(
@@ -160,17 +160,17 @@ export class KeysHandler {
     );
   }
 
-  #readAtOnce(asked: KeyRequest, request: ApiRequest): ApiReply | Promise<ApiReply> {
+  #readNow(keyRequest: KeyRequest, request: ApiRequest): ApiReply | Promise<ApiReply> {
     const { store } = this.#member;
-    const denial = this.#denial(asked.path);
+    const denial = this.#denial(keyRequest.path);
     if (denial !== undefined) return withoutBody(denial, request.method);
     const tree = store.v2;
-    const node = tree.node(asked.path);
+    const node = tree.node(keyRequest.path);
     this.#counters.count("gets", node !== undefined);
-    if (node === undefined) return withoutBody(refusalReply(tree.whyMissing(asked.path), this.#clusterId), request.method);
+    if (node === undefined) return withoutBody(refusalReply(tree.whyMissing(keyRequest.path), this.#clusterId), request.method);
     const headers = this.#headers(tree.index);
     if (request.method === "HEAD") return { status: 200, headers, body: EMPTY };
-    const listing = tree.list(node, asked.recursive);
+    const listing = tree.list(node, keyRequest.recursive);
     const pieces = encodeGet(node, listing, this.#member.time().commandMs);
     if (listing instanceof LongListing) return this.#readLong(listing, { headers, pieces, request });
     return { status: 200, headers, body: [...pieces].join("") as Bytes };
@@ -186,26 +186,26 @@ export class KeysHandler {
     return { status: 200, headers, body: reply.pieces(pieces) };
   }
 
-  async #quorumRead(asked: KeyRequest, request: ApiRequest): Promise<ApiReply> {
+  async #quorumRead(keyRequest: KeyRequest, request: ApiRequest): Promise<ApiReply> {
     try {
       const barrier = this.#member.readBarrier();
       if (barrier !== undefined) await barrier;
     } catch (error) {
       return refusalReply(error, this.#clusterId);
     }
-    return this.#read(asked, request);
+    return this.#read(keyRequest, request);
   }
 
-  #wait(asked: KeyRequest): ApiReply {
+  #wait(keyRequest: KeyRequest): ApiReply {
     const tree = this.#member.store.v2;
-    const denial = this.#denial(asked.path, asked.recursive);
+    const denial = this.#denial(keyRequest.path, keyRequest.recursive);
     if (denial !== undefined) return denial;
     try {
-      const { path, recursive, waitIndex, stream } = asked;
+      const { path, recursive, waitIndex, stream } = keyRequest;
       const { auth } = this.#member.store;
       const wasEnabled = auth.enabled;
       const isAllowed = (): boolean =>
-        // Nobody was asked for a user before authentication was enabled.
+        // A watch opened before authentication was enabled has no authenticated user.
         this.#isRestricted ? this.#denial(path, recursive) === undefined : wasEnabled || !auth.enabled;
       const body = watchBody({ tree, isAllowed, path, recursive, sinceIndex: waitIndex, stream }, this.#host, this.#unsent);
       return { status: 200, headers: this.#headers(tree.index), body };
@@ -220,25 +220,25 @@ export class KeysHandler {
     return this.#member.store.v2.node(parentPath(path)) === undefined;
   }
 
-  async #write(method: "put" | "post" | "delete", asked: KeyRequest): Promise<ApiReply> {
-    // Whoever may only write learns nothing about the value that was there: neither from the reply nor from a failed comparison.
-    const denial = this.#denial(asked.path);
-    if (denial !== undefined && asked.prevValue !== "") return denial;
+  async #write(method: "put" | "post" | "delete", keyRequest: KeyRequest): Promise<ApiReply> {
+    // A caller with write-only access must not learn the previous value, from the reply or from a failed comparison.
+    const denial = this.#denial(keyRequest.path);
+    if (denial !== undefined && keyRequest.prevValue !== "") return denial;
     let result: V2Result;
     try {
-      ({ result } = await this.#member.propose(commandOf(method, asked)));
+      ({ result } = await this.#member.propose(commandOf(method, keyRequest)));
     } catch (error) {
       const isUnauthorised = isQuorateError(error) && (error.code === "permissionDenied" || error.reason === "userEmpty");
-      if (!isUnauthorised) this.#counters.countRefused(method, asked);
-      return withExactIndex(refusalReply(error, this.#clusterId), asked);
+      if (!isUnauthorised) this.#counters.countRefused(method, keyRequest);
+      return withExactIndex(refusalReply(error, this.#clusterId), keyRequest);
     }
     const { action, node, prev } = result;
     this.#counters.countDone(action);
     const created = action === "create" || (action === "set" && prev === null);
-    const short = asked.noValueOnSuccess && SHORTENED.has(action);
+    const short = keyRequest.noValueOnSuccess && SHORTENED.has(action);
     const body = short
       ? ascii(`{"action":"${action}"}\n`)
-      : encodeEvent(result, this.#member.store.clockMs, denial === undefined ? "all" : asked.refresh ? "none" : "new");
+      : encodeEvent(result, this.#member.store.clockMs, denial === undefined ? "all" : keyRequest.refresh ? "none" : "new");
     return { status: created ? 201 : 200, headers: this.#headers(node.modifiedIndex), body };
   }
 }

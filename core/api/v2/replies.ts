@@ -1,4 +1,4 @@
-/** Replies that all v2 paths share: CORS headers, plain error pages like those of Go's `net/http`, and v2 errors as JSON. */
+/** Replies shared by all v2 paths: CORS headers, plain error pages as in Go's `net/http`, and v2 errors as JSON. */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { EMPTY, ascii } from "../../bytes/bytes.ts";
 import { isQuorateError } from "../../errors.ts";
@@ -44,7 +44,7 @@ const row = (code: number, message: string, status = 400): V2ErrorRow => ({ code
 
 const RAFT_INTERNAL = row(300, "Raft Internal Error", 500);
 
-/** Limits that etcd does not have. With status 500, clients and alerts would take the member for broken. */
+/** For limits that etcd does not have. Status 500 would make clients and alerts treat the member as broken. */
 const AT_LIMIT = { ...RAFT_INTERNAL, status: 429 };
 const LIMITS: ReadonlySet<string> = new Set(["replyTooLarge", "tooManyLeases", "tooManyWatches"]);
 

@@ -53,13 +53,13 @@ export function v2Routes(deps: V2Deps): Route[] {
   const shared = new KeysHandler({ member: deps.member, isRestricted: false, now, counters, maxRequestBytes, host, unsent });
 
   const handle = (request: ApiRequest): ApiReply | Promise<ApiReply> => {
-    if (deps.member.store.auth.enabled && aboutMembers(request)) return forUsers(request);
+    if (deps.member.store.auth.enabled && isMembersRequest(request)) return forUsers(request);
     const member = authenticator.basicMemberFor(request);
-    if (!(member instanceof Promise)) return answer(request, member);
-    return member.then((known) => answer(request, known), refusal);
+    if (!(member instanceof Promise)) return dispatch(request, member);
+    return member.then((known) => dispatch(request, known), toErrorReply);
   };
 
-  const refusal = (error: unknown): ApiReply => refusalReply(error, hexId(deps.member.clusterId));
+  const toErrorReply = (error: unknown): ApiReply => refusalReply(error, hexId(deps.member.clusterId));
 
   /** Every user may list members, and administrators may change them. Keys have their own permissions. */
   const forUsers = async (request: ApiRequest): Promise<ApiReply> => {
@@ -68,20 +68,20 @@ export function v2Routes(deps: V2Deps): Route[] {
       if (request.method === "GET" || request.method === "HEAD") checkUser(deps.member.store.auth, nameOf(caller));
       else checkAdmin(deps.member, caller);
     } catch (error) {
-      if (!isQuorateError(error) || error.code === "unavailable" || error.reason === "tooManyRequests") return refusal(error);
+      if (!isQuorateError(error) || error.code === "unavailable" || error.reason === "tooManyRequests") return toErrorReply(error);
       return {
         status: 401,
         headers: { ...CORS, "content-type": "application/json" },
         body: ascii('{"message":"Insufficient credentials"}'),
       };
     }
-    return Promise.resolve(authenticator.basicMemberFor(request)).then((member) => answer(request, member), refusal);
+    return Promise.resolve(authenticator.basicMemberFor(request)).then((member) => dispatch(request, member), toErrorReply);
   };
 
-  const answer = (request: ApiRequest, member: Member): ApiReply | Promise<ApiReply> => {
+  const dispatch = (request: ApiRequest, member: Member): ApiReply | Promise<ApiReply> => {
     const { method } = request;
     const isRestricted = withoutAuthor(member) !== deps.member;
-    const isShared = !isRestricted && method === "GET"; // what changes something is signed by the client
+    const isShared = !isRestricted && method === "GET"; // writes must record the client as their author
     const keys = isShared ? shared : new KeysHandler({ member, isRestricted, now, counters, maxRequestBytes, host, unsent });
     if (method === "OPTIONS") return preflight();
     const path = decodePath(request.path);
@@ -101,7 +101,7 @@ export function v2Routes(deps: V2Deps): Route[] {
   return paths.map((path) => ({ method: "*", path, kind: "unary", handle }));
 }
 
-function aboutMembers({ path, method }: ApiRequest): boolean {
+function isMembersRequest({ path, method }: ApiRequest): boolean {
   const decoded = decodePath(path) ?? "";
   return method !== "OPTIONS" && ["/v2/members", "/v2/machines"].some((prefix) => decoded.startsWith(prefix));
 }

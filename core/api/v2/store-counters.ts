@@ -36,15 +36,15 @@ export class StoreCounters {
     if (kind !== null) this.count(kind, true);
   }
 
-  countRefused(method: "put" | "post" | "delete", asked: Conditions): void {
-    const conditional = asked.prevIndex > 0 || asked.prevValue !== "";
+  countRefused(method: "put" | "post" | "delete", request: Conditions): void {
+    const conditional = request.prevIndex > 0 || request.prevValue !== "";
     if (method === "delete") this.count(conditional ? "compareAndDelete" : "delete", false);
-    else if (method === "post" || asked.prevExist === false) this.count("create", false);
+    else if (method === "post" || request.prevExist === false) this.count("create", false);
     else if (conditional) this.count("compareAndSwap", false);
-    else this.count(asked.prevExist === null ? "sets" : "update", false);
+    else this.count(request.prevExist === null ? "sets" : "update", false);
   }
 
-  /** Numbers of requests that were carried out, and that were refused, by the action that etcd's metrics call them. */
+  /** Counts of successful and failed requests, by the action names of etcd's metrics. */
   *actions(): Iterable<readonly [action: string, done: number, refused: number]> {
     for (const kind of KINDS) {
       const action = kind === "gets" || kind === "sets" ? kind.slice(0, -1) : kind;

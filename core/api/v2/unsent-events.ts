@@ -1,4 +1,4 @@
-/** The events that wait for clients of v2 watches. One that many wait for is encoded once, and needs its memory once. */
+/** Events buffered for v2 watch clients. An event pending for many clients is encoded and stored once. */
 import type { Bytes } from "../../bytes/bytes.ts";
 import type { V2Note } from "../../store/v2-tree/v2-command.ts";
 import { type V2Event, bytesOfNote } from "../../store/v2-tree/v2-history.ts";
@@ -11,7 +11,7 @@ export class UnsentEvent {
   readonly path: Bytes;
   /** Size of its paths and values. */
   readonly bytes: number;
-  /** Number of replies that wait for it. */
+  /** Number of replies that still have to send it. */
   holders = 0;
   #content: Bytes | V2Event;
 
@@ -42,10 +42,10 @@ export class UnsentEvents {
     return !this.#budget.fits(0);
   }
 
-  /** Counts an event until `release` is called as often. */
-  hold(told: V2Event): UnsentEvent {
-    let event = this.#known.get(told.note);
-    if (event === undefined) this.#known.set(told.note, (event = new UnsentEvent(told)));
+  /** Adds a reference to an event, which counts against the budget until all references are released. */
+  hold(source: V2Event): UnsentEvent {
+    let event = this.#known.get(source.note);
+    if (event === undefined) this.#known.set(source.note, (event = new UnsentEvent(source)));
     if (event.holders++ === 0) this.#budget.charge(event.bytes);
     return event;
   }
