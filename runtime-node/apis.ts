@@ -130,9 +130,9 @@ function openStore(local: LocalMember, shared: SharedV1Deps, { member, authentic
     authenticator,
     chronicle: () => (shared.chronicle?.() ?? []).filter((event) => (event.namespace ?? namespace) === namespace),
     onInternalError: (error, source) => onNotice("error", "a request of the v1 API failed", { ...source, error }),
-    onDutyRefused: ({ duty, subject, user, error }) => {
-      measures.dutiesRefused[duty]++;
-      const what = duty === "schedule" ? "schedule" : "health check";
+    onDutyRefused: ({ duty: job, subject, user, error }) => {
+      measures.dutiesRefused[job]++;
+      const what = job === "schedule" ? "schedule" : "health check";
       onNotice("warn", `a ${what} lacks rights`, { name: subject, user, error: error.message });
     },
   };
@@ -170,17 +170,17 @@ function sharedV1Deps(local: LocalMember, cleanup: CleanupStack): SharedV1Deps {
   const { settings, replica, transport, version, directory } = local;
   const links = (): readonly TransportStats[] => transport.stats();
   const notes = new NotesFile(directory);
-  const chronicle: Chronicle = new Chronicle({
+  const eventLog: Chronicle = new Chronicle({
     member: replica,
     namespaces: () => replica.namespaces(),
     links,
     wallMs: () => clock.wallMs(),
     version,
     earlier: notes.earlier,
-    keep: (note) => notes.keep(note, chronicle.notes),
+    keep: (note) => notes.keep(note, eventLog.notes),
   });
   cleanup.defer(() => notes.close());
-  cleanup.defer(onBeat(CHRONICLE_LOOK_MS, () => chronicle.look()));
+  cleanup.defer(onBeat(CHRONICLE_LOOK_MS, () => eventLog.look()));
   return {
     maxTxnOps: settings["max-txn-ops"],
     maxRequestBytes: settings["max-request-bytes"],
@@ -196,7 +196,7 @@ function sharedV1Deps(local: LocalMember, cleanup: CleanupStack): SharedV1Deps {
     prober: settings["service-check-hosts"] && serviceProber(settings["service-check-hosts"]),
     schemas: { timeBudget, validateAside },
     links,
-    chronicle: () => chronicle.notes,
+    chronicle: () => eventLog.notes,
     factsOf: (id) => askFacts(id, { own: local.facts, ownId: replica.memberId, clock, transport }),
     replyMemory: local.replyMemory,
   };

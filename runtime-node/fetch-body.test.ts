@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { readBody } from "../core/api/http/exchange-fetch.ts";
 import { collectGarbage } from "./process/memory-poller.ts";
 
-test("the chunks of a body are not kept, since each takes a hundred times the memory of one byte", async () => {
+test("body chunks are not retained, since even a one-byte chunk costs a hundred bytes", async () => {
   const bytes = 100;
   let sender!: ReadableStreamDefaultController<Uint8Array>;
   const body = new ReadableStream<Uint8Array>({ start: (controller) => void (sender = controller) });

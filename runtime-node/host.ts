@@ -52,7 +52,7 @@ export function refuseOn({ name, version }: Host, settings: Settings): void {
   }
 }
 
-/** Whether the HTTP server lets others look at a connection first, so that it can share its port with HTTP/2. */
+/** Whether connections can be inspected before the HTTP server gets them, so that HTTP/2 can share the port. */
 export function sharesPorts({ name }: Host): boolean {
   return name !== "Bun";
 }

@@ -100,7 +100,7 @@ function asFlags(given: readonly string[]): readonly string[] {
   if (given[0] === "version") return ["--version"];
   const args = given[0] === "help" ? [...given.slice(1), "--help"] : given;
   const name = nameIn(args);
-  if (name === "compaction") return args.with(args.indexOf(name), "compact"); // as etcdctl calls it
+  if (name === "compaction") return args.with(args.indexOf(name), "compact"); // etcdctl's name
   return name === undefined || CATALOGUE[name] !== undefined ? args : [name];
 }
 
@@ -117,11 +117,11 @@ function nameIn(args: readonly string[]): string | undefined {
 
 async function argumentsFor(name: string | undefined, args: readonly string[], program: Command): Promise<string[]> {
   if (name === "serve") return (await import("./cli/commands/cluster/serve.ts")).serveArguments(args);
-  return name !== undefined && CATALOGUE[name]?.onCluster === true ? asGoHasThem(args, program) : [...args];
+  return name !== undefined && CATALOGUE[name]?.onCluster === true ? rewriteGoFlags(args, program) : [...args];
 }
 
 /** Rewrites flags in Go's syntax: `--prefix=true`, `--prefix=false` and `-w=json`. */
-function asGoHasThem(args: readonly string[], program: Command): string[] {
+function rewriteGoFlags(args: readonly string[], program: Command): string[] {
   const all = (command: Command): readonly Option[] => [...command.options, ...command.commands.flatMap(all)];
   const options = all(program);
   const marks = new Set(options.flatMap((option) => (option.isBoolean() || option.negate ? [option.long] : [])));

@@ -4,14 +4,14 @@ import { expect, test } from "vitest";
 import { tempDir } from "../test/helpers/temp-dir.ts";
 import { makeFolder } from "./make-folder.ts";
 
-test("makes a folder with its parents, or finds it there", () => {
+test("creates a folder with its parents, unless it exists", () => {
   const path = join(tempDir("folder"), "a", "b", "c");
   makeFolder(path, 0o700);
   makeFolder(path);
   expect([path, join(path, "..")].map((one) => statSync(one).mode & 0o777)).toEqual([0o700, 0o700]);
 });
 
-test("gives up where there can be no folder", () => {
+test("fails where no folder can be created", () => {
   const dir = tempDir("folder");
   writeFileSync(join(dir, "file"), "");
   symlinkSync(join(dir, "nowhere", "else"), join(dir, "link"));

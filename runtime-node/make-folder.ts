@@ -3,9 +3,8 @@ import { existsSync, mkdirSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 
 /**
- * Does nothing if the folder exists. (Node's option `recursive` never returns if the system says of a folder that it does not exist, although
- * its parent does, as below `/proc`.)
- * @param mode of the new folders. Default: as the system is set @throws the system's error
+ * Does nothing if the folder exists. Node's `recursive` option hangs on ENOENT under an existing parent, as in `/proc`.
+ * @param mode for new folders, subject to the umask @throws the system's error
  */
 export function makeFolder(path: string, mode = 0o777): void {
   const missing: string[] = [];

@@ -17,7 +17,7 @@ beforeAll(async () => {
 });
 afterAll(() => server.close());
 
-test("all APIs of a member are a part of somebody's Hono app", async () => {
+test("all APIs of a member can be mounted in a Hono app", async () => {
   expect(await (await app.request("/")).text()).toBe("my own page");
   expect((await app.request("/store/v1/kv/a%2Fb%20c?ttl=60", { method: "PUT", body: "1" })).status).toBe(201);
   expect(await (await app.request("/store/v1/kv/a%2Fb%20c")).text()).toBe("1");
@@ -31,16 +31,16 @@ test("all APIs of a member are a part of somebody's Hono app", async () => {
   expect((await app.request("/store/ns/orders/v1/kv/a%2Fb%20c")).status).toBe(404); // has keys of its own
 });
 
-test("the path at which it is mounted can have any letters, and never names a host", async () => {
+test("the mount path may contain any characters, and is never read as a host", async () => {
   expect((await app.request("/of/J%C3%BCrgen%20B/v1/kv/a", { method: "PUT", body: "1" })).status).toBe(201);
   expect(await (await app.request("/of/J%C3%BCrgen%20B/ns/default/v1/kv/a")).text()).toBe("1");
   const place = "http://app.example/store";
-  // Paths that are not in their shortest form are redirected to it.
+  // Non-canonical paths are redirected.
   for (const path of ["//other.example/v1/kv/a", "//[/v1/kv/a", "/ns/default//other.example/v1/kv/a", "/ns/orders//[/v1/kv/a"])
     expect([path, (await app.request(place + path)).status]).toEqual([path, 301]);
 });
 
-test("what it has made is found at the address in the reply, also in a namespace", async () => {
+test("a created resource is found at the returned location, also in a namespace", async () => {
   const made = async (url: string) => {
     const init = { method: "POST", body: "1", redirect: "manual" } as const;
     const { headers } = url.startsWith("/") ? await app.request(url, init) : await fetch(url, init);
@@ -55,7 +55,7 @@ test("what it has made is found at the address in the reply, also in a namespace
   expect(await made(`${own}/v1/kv/a/`)).toMatch(/^\/v1\/kv\/a\/\d+$/);
 });
 
-test("what waits ends when the server is closed", async () => {
+test("waiting requests end when the server closes", async () => {
   const other = await startServer({ "data-dir": tempDir("mounted"), "listen-client-urls": ["http://127.0.0.1:0"] });
   await other.serving;
   const events = await other.app.request("/v1/watch?key=a", { headers: { accept: "text/event-stream" } });

@@ -43,14 +43,14 @@ beforeAll(async () => {
 });
 afterAll(() => server.close());
 
-async function ask(method: string, path: string, body?: string, headers: Record<string, string> = {}) {
+async function send(method: string, path: string, body?: string, headers: Record<string, string> = {}) {
   const reply = await fetch(url + path, { method, headers, ...(body === undefined ? {} : { body }) });
   return { status: reply.status, headers: reply.headers, text: await reply.text() };
 }
-const statusOf = async (...asked: Parameters<typeof ask>): Promise<number> => (await ask(...asked)).status;
+const statusOf = async (...outgoing: Parameters<typeof send>): Promise<number> => (await send(...outgoing)).status;
 
 async function v3(name: string, path: string, body: object, headers = {}): Promise<Record<string, unknown>> {
-  return JSON.parse((await ask("POST", `/ns/${name}/v3/${path}`, JSON.stringify(body), headers)).text) as Record<string, unknown>;
+  return JSON.parse((await send("POST", `/ns/${name}/v3/${path}`, JSON.stringify(body), headers)).text) as Record<string, unknown>;
 }
 
 /** `fetch` sends the host of the URL. */
@@ -58,21 +58,21 @@ function getFrom(host: string, path: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const sent = request(url + path, { headers: { host } }, (reply) => {
       let text = "";
-      reply.on("data", (piece) => (text += String(piece))).on("end", () => resolve(text));
+      reply.on("data", (chunk) => (text += String(chunk))).on("end", () => resolve(text));
     });
     sent.on("error", reject).end();
   });
 }
 
 test("is chosen by path, header or host name, in every API, and has keys and revisions of its own", async () => {
-  expect((await ask("PUT", "/ns/one/v1/kv/k", "1")).text).toContain('"revision":2');
-  expect((await ask("PUT", "/ns/two/v1/kv/k", "2")).text).toContain('"revision":2');
-  expect((await ask("GET", "/ns/one/v1/kv/k")).text).toBe("1");
-  expect((await ask("GET", "/v1/kv/k", undefined, { "quorate-namespace": "two" })).text).toBe("2");
+  expect((await send("PUT", "/ns/one/v1/kv/k", "1")).text).toContain('"revision":2');
+  expect((await send("PUT", "/ns/two/v1/kv/k", "2")).text).toContain('"revision":2');
+  expect((await send("GET", "/ns/one/v1/kv/k")).text).toBe("1");
+  expect((await send("GET", "/v1/kv/k", undefined, { "quorate-namespace": "two" })).text).toBe("2");
   expect(await getFrom("one.ns.example.org", "/v1/kv/k")).toBe("1");
   expect(await v3("one", "kv/range", { key: btoa("k") })).toMatchObject({ header: { revision: "2" }, count: "1" });
   expect(await statusOf("PUT", "/ns/one/v2/keys/node?value=x")).toBe(201);
-  expect((await ask("GET", "/ns/one/v2/keys/node")).text).toContain('"value":"x"');
+  expect((await send("GET", "/ns/one/v2/keys/node")).text).toContain('"value":"x"');
   for (const path of ["/v1/kv/k", "/ns/default/v1/kv/k", "/ns/three/v1/kv/k", "/v2/keys/node", "/ns/two/v2/keys/node"]) {
     expect([path, await statusOf("GET", path)]).toEqual([path, 404]);
   }
@@ -103,12 +103,12 @@ test("has locks, leases and watches of its own", async () => {
 
 test("runs its own schedules", async () => {
   expect(await statusOf("PUT", "/ns/timed/v1/schedules/s", '{"every":"1s","queue":"due","body":"x"}')).toBe(200);
-  const take = async (path: string) => (await ask("POST", `${path}/v1/queues/due/take?wait=20s`)).text;
+  const take = async (path: string) => (await send("POST", `${path}/v1/queues/due/take?wait=20s`)).text;
   expect(await take("/ns/timed")).toContain('"x"');
 });
 
 test("is served over HTTP/2 and gRPC as well", async () => {
-  await ask("PUT", "/ns/h2/v1/kv/k", "over two");
+  await send("PUT", "/ns/h2/v1/kv/k", "over two");
   const session = connectHttp2(url);
   const get = async (headers: OutgoingHttpHeaders) => {
     const stream = session.request(headers);
@@ -132,13 +132,13 @@ test("is served over HTTP/2 and gRPC as well", async () => {
 });
 
 test("is counted by the metrics of the member", async () => {
-  await ask("PUT", "/ns/counted/v1/kv/k", "1");
+  await send("PUT", "/ns/counted/v1/kv/k", "1");
   const count = async (): Promise<number> =>
-    Number(/quorate_http_replies_total\{route="\/v1\/\*",status="404"\} (\d+)/.exec((await ask("GET", "/metrics")).text)?.[1] ?? 0);
+    Number(/quorate_http_replies_total\{route="\/v1\/\*",status="404"\} (\d+)/.exec((await send("GET", "/metrics")).text)?.[1] ?? 0);
   const before = await count();
-  await ask("GET", "/ns/counted/v1/kv/none");
+  await send("GET", "/ns/counted/v1/kv/none");
   expect(await count()).toBe(before + 1);
-  expect((await ask("GET", "/metrics")).text).toContain('quorate_namespace_keys{namespace="counted"} 1\n');
+  expect((await send("GET", "/metrics")).text).toContain('quorate_namespace_keys{namespace="counted"} 1\n');
 });
 
 test.each([
@@ -148,10 +148,10 @@ test.each([
   ["POST", "/ns/one/v3/cluster/member/add", 412, "members belong to the whole cluster"],
 ])("refuses %s %s", async (method, path, status, told) => {
   const body = method === "POST" ? '{"peerURLs":["http://127.0.0.1:1"]}' : undefined;
-  expect(await ask(method, path, body)).toMatchObject({ status, text: expect.stringContaining(told) });
+  expect(await send(method, path, body)).toMatchObject({ status, text: expect.stringContaining(told) });
 });
 
-test("that is full refuses writes, and the others go on", async () => {
+test("refuses writes when full, without affecting others", async () => {
   const small = await start({ ...SERVING, "namespace-quota-bytes": "100000" }, "small");
   try {
     url = small.urls[0]!;
@@ -169,7 +169,7 @@ test("that is full refuses writes, and the others go on", async () => {
   }
 });
 
-test("cannot be created without end by requests for names that do not exist", () => {
+test("requests for unknown names create only a limited number", () => {
   const found = { served: {}, stop: () => {} } as ServedNamespace;
   const namespaces = new ServedNamespaces({
     ...{ names: null, hostSuffix: null, max: 2 },
@@ -181,7 +181,7 @@ test("cannot be created without end by requests for names that do not exist", ()
   expect(of("c")).toMatchObject({ status: 429 });
 });
 
-test("only count if somebody with access has asked for them", () => {
+test("only authorised requests count against the limit", () => {
   const dropped: string[] = [];
   const namespaces = new ServedNamespaces({
     ...{ names: null, hostSuffix: null, max: 20 },
@@ -200,8 +200,8 @@ test("only count if somebody with access has asked for them", () => {
   expect(dropped).toEqual(Array.from({ length: 84 }, (_, n) => `stranger-${n}`));
 });
 
-test("a backup has all namespaces, or only the one that is asked for", async () => {
-  await ask("PUT", "/ns/saved/v1/kv/mine", "x");
+test("a backup contains all namespaces, or only the requested one", async () => {
+  await send("PUT", "/ns/saved/v1/kv/mine", "x");
   const stateAt = async (endpoint: string) => {
     const state = new StateMachine({ quotaBytes: 1e9 });
     const chunks: Uint8Array[] = [];
@@ -224,12 +224,12 @@ describe("users", () => {
     expect(await v3(name, "auth/enable", {}, headers)).not.toHaveProperty("error");
   };
 
-  test("of a namespace have no rights in another one, nor have their tokens", async () => {
+  test("of a namespace, and their tokens, have no permissions in another one", async () => {
     await addRoot("safe");
     expect(await statusOf("GET", "/ns/safe/v1/kv/k")).toBe(401);
     expect(await statusOf("GET", "/ns/safe/v1/kv/k", undefined, ROOT)).toBe(404);
     expect(await statusOf("GET", "/ns/one/v1/kv/k")).toBe(200);
-    const given = await ask("POST", "/ns/safe/v1/tokens", '{"allow":["kv:*:read"],"ttl":"1h"}', ROOT);
+    const given = await send("POST", "/ns/safe/v1/tokens", '{"allow":["kv:*:read"],"ttl":"1h"}', ROOT);
     const { token } = JSON.parse(given.text) as { token: string };
     expect(await statusOf("GET", "/ns/safe/v1/kv/k", undefined, { authorization: `Bearer ${token}` })).toBe(404);
     await addRoot("other");
@@ -242,7 +242,7 @@ describe("users", () => {
     try {
       await v3("open", "kv/put", { key: btoa("k") });
       await addRoot("default");
-      const login = await ask("POST", "/v3/auth/authenticate", '{"name":"root","password":"pw"}');
+      const login = await send("POST", "/v3/auth/authenticate", '{"name":"root","password":"pw"}');
       const { token } = JSON.parse(login.text) as { token: string };
       for (const path of ["/ns/open/v1/kv/k", "/ns/open/v2/keys/k", "/ns/new/v1/kv/k"]) {
         expect([path, await statusOf("GET", path)]).toEqual([path, 401]);
@@ -252,7 +252,7 @@ describe("users", () => {
       // Further ones replace the first of these.
       for (let n = 0; n < 20; n++) expect(await statusOf("GET", `/ns/none-${n}/v1/kv/k`)).toBe(401);
       expect(await statusOf("PUT", "/ns/none-0/v1/kv/k", "x", ROOT)).toBe(201);
-      expect((await ask("GET", "/ns/none-0/v1/kv/k", undefined, ROOT)).text).toBe("x");
+      expect((await send("GET", "/ns/none-0/v1/kv/k", undefined, ROOT)).text).toBe("x");
       expect(await statusOf("GET", "/ns/open/v1/kv/k", undefined, ROOT)).toBe(200);
       expect(await statusOf("POST", "/ns/open/v3/kv/range", '{"key":"aw=="}', { authorization: token })).toBe(200);
       await addRoot("open", { authorization: token });
@@ -265,8 +265,8 @@ describe("users", () => {
   });
 });
 
-test("is there after a restart; without the setting, nothing of it is served", async () => {
-  await ask("PUT", "/ns/kept/v1/kv/k", "kept");
+test("survives a restart, and is not served without the setting", async () => {
+  await send("PUT", "/ns/kept/v1/kv/k", "kept");
   await server.close();
   const without = await start();
   url = without.urls[0]!;
@@ -275,6 +275,6 @@ test("is there after a restart; without the setting, nothing of it is served", a
   await without.close();
   server = await start({ namespaces: "kept" });
   url = server.urls[0]!;
-  expect((await ask("GET", "/ns/kept/v1/kv/k")).text).toBe("kept");
-  expect(await ask("GET", "/ns/one/v1/kv/k")).toMatchObject({ status: 404, text: expect.stringContaining("(see --namespaces)") });
+  expect((await send("GET", "/ns/kept/v1/kv/k")).text).toBe("kept");
+  expect(await send("GET", "/ns/one/v1/kv/k")).toMatchObject({ status: 404, text: expect.stringContaining("(see --namespaces)") });
 });

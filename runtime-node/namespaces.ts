@@ -15,7 +15,7 @@ import { type ErrorCode, QuorateError } from "../core/errors.ts";
 import type { ErrorReason } from "../core/error-reasons.ts";
 import type { Replica } from "../core/replica/replica.ts";
 
-/** What answers the requests for one namespace. */
+/** The APIs of one namespace. */
 export interface ServedNamespace {
   readonly served: HttpStore;
   readonly grpc: GrpcStore;
@@ -32,9 +32,9 @@ interface Refusal {
 
 const GRPC_CODES: Readonly<Record<Refusal["status"], ErrorCode>> = { 400: "invalidArgument", 404: "notFound", 429: "resourceExhausted" };
 
-/** A namespace at work. */
+/** A running namespace. */
 export interface OpenNamespace {
-  /** Does the background work of the leader that is due. */
+  /** Runs the leader's background jobs that are due. */
   readonly tick: () => void;
   /** Assembles its APIs, which take most of its memory. */
   readonly serve: () => ServedNamespace;
@@ -44,13 +44,13 @@ export interface OpenNamespace {
   readonly retire: () => void;
 }
 
-/** Number of namespaces that do not exist, and that nobody with access has asked for. Further ones replace the oldest. */
+/** Limit for nonexistent namespaces that had only unauthorised requests. The oldest is evicted first. */
 const UNUSED_MAX = 16;
 
 export interface ServedNamespacesOptions extends Omit<NamespaceRules, "namesSetting"> {
   readonly replica: Pick<Replica, "namespaces" | "forgetNamespace">;
   readonly open: (name: string) => OpenNamespace;
-  /** Number of served namespaces from which on requests create no further one. */
+  /** Requests create no new namespace once this many are served. */
   readonly max: number;
 }
 
@@ -99,7 +99,7 @@ export class ServedNamespaces {
     return served;
   }
 
-  /** With authentication, anybody can ask for any name, but only administrators create namespaces. The others must not use up their number. */
+  /** Any client can name a namespace, but with authentication only administrators create one. Other clients must not exhaust the limit. */
   #dropUnused(existing: ReadonlySet<string>): void {
     const unused = [...this.#served.keys()].filter((name) => !existing.has(name) && this.#open(name).isUnused());
     for (const name of unused.slice(0, Math.max(0, unused.length + 1 - UNUSED_MAX))) {
@@ -117,7 +117,7 @@ export class ServedNamespaces {
     return opened;
   }
 
-  /** Call this several times a second: does the background work of all namespaces, also of those that no request has asked for. */
+  /** Runs the background jobs of all namespaces, even those without requests. Call it several times a second. */
   tick(): void {
     for (const { name } of this.#options.replica.namespaces()) this.#open(name).tick();
   }

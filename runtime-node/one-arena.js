@@ -1,13 +1,13 @@
 /**
- * The C library of most Linux systems gives each thread a part of the memory of its own, an arena, and returns little of what was freed there.
- * V8 compiles in several threads, so a member would keep up to 20 MB after its first load that nobody uses.
+ * glibc gives each thread its own malloc arena, and returns little of the memory freed there. V8 compiles in several threads, so a member
+ * would retain up to 20 MB after its first load.
  *
- * Only the environment of a new process can limit the number of arenas. So a member starts again in the same process, which takes 20 ms if
- * nothing is loaded yet. Like quorate.js, this is plain JavaScript.
+ * Arenas can only be limited through the environment at launch, so the process re-executes itself. That takes 20 ms if nothing is loaded
+ * yet. Like quorate.js, this is plain JavaScript.
  */
 
 /**
- * Starts this program again with a single arena if it is to run a member. Returns if that is not possible, or was done already.
+ * Re-executes `quorate serve` with a single arena. Returns if that is impossible or already done.
  * @returns {void}
  */
 export function useOneArena() {

@@ -1,4 +1,4 @@
-/** The environment in which a member runs, as the system shows it. */
+/** Checks the environment of a member's process. */
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { runtime } from "../test/helpers/runtimes.ts";
@@ -21,7 +21,7 @@ describe.runIf(process.platform === "linux" && process.execve !== undefined)("me
     }
   });
 
-  test("a member in a worker thread does without", async () => {
+  test("a member in a worker thread does not re-execute", async () => {
     const start = "new (require('node:worker_threads').Worker)(process.argv[1], { argv: process.argv.slice(2) })";
     const server = await startQuorate({ runtime: { ...node, args: ["--eval", start] } });
     try {

@@ -191,7 +191,7 @@ function guardMemory(
     onClosed: () => onFull("unread replies and waiting requests have filled the buffers of connections"),
   });
   const replyMemory = new ReplyMemory(shares.keptBytes, new PacedBacklog(() => buffers.hasBacklog), meters);
-  /** Whatever can drop requests to free memory. Listeners are added when they open. */
+  /** Components that can drop requests to free memory. Listeners are added when they open. */
   const shedders: { shed(): number }[] = [replyMemory];
   const guard = new MemoryGuard({
     memory,

@@ -79,7 +79,7 @@ test.skipIf(!existsSync("/dev/full"))("a full disk behind standard output ends a
   const directory = await mkdtemp(join(tmpdir(), "quorate-full-"));
   const start = (...args: string[]) =>
     spawn(process.execPath, [join(PROJECT_ROOT, "runtime-node", "quorate.js"), ...args], { stdio: ["ignore", full, "pipe"] });
-  const untilSaid = async (child: ReturnType<typeof start>, wanted: string) => {
+  const untilPrinted = async (child: ReturnType<typeof start>, wanted: string) => {
     let said = "";
     for await (const chunk of child.stderr!) if ((said += String(chunk)).includes(wanted)) return said;
     return said;
@@ -87,8 +87,8 @@ test.skipIf(!existsSync("/dev/full"))("a full disk behind standard output ends a
   const member = start("serve", "--data-dir", directory, ...["client", "peer"].map((who) => `--listen-${who}-urls=http://127.0.0.1:0`));
   const command = start("completion", "bash");
   const ended = [member, command].map((child) => once(child, "exit"));
-  expect(await untilSaid(command, "\n")).toMatch(/^Error: the output cannot be written: ENOSPC/);
-  expect(await untilSaid(member, "ready to serve")).toContain("ready to serve");
+  expect(await untilPrinted(command, "\n")).toMatch(/^Error: the output cannot be written: ENOSPC/);
+  expect(await untilPrinted(member, "ready to serve")).toContain("ready to serve");
   member.kill();
   expect(await Promise.all(ended)).toEqual([
     [0, null],
@@ -109,8 +109,8 @@ test("a joining member keeps trying while no other member responds", async () =>
   const ended = once(member, "exit");
   await new Promise<void>((resolve) => {
     member.once("exit", () => resolve());
-    member.stderr.on("data", (piece: Buffer) => {
-      log += piece.toString();
+    member.stderr.on("data", (chunk: Buffer) => {
+      log += chunk.toString();
       if (log.split("trying again").length > 2) resolve();
     });
   });
@@ -274,7 +274,7 @@ describe("a server", () => {
     await Promise.all(
       Array.from({ length: 50 }, (_, n) => {
         const socket = connect(server.port, "127.0.0.1");
-        socket.on("error", () => {}); // being reset is an answer
+        socket.on("error", () => {}); // a reset is acceptable
         socket.end(String.fromCharCode(...Array.from({ length: 2_000 }, (_unused, at) => (n * 7 + at * 13) % 256)), "latin1");
         socket.resume();
         return new Promise((resolve) => socket.once("close", resolve));

@@ -84,7 +84,7 @@ export async function serve(settings: Settings, reread: () => Settings, warnings
   const { urls, dataDirectory, serving } = server;
   await Promise.resolve(); // lets the handler above run first, if the member's own log already has its removal
   if (removed) return;
-  if (!outputs.hasStandardOutput) console.log(greeting(server, settings));
+  if (!outputs.hasStandardOutput) console.log(banner(server, settings));
   logger.info({ urls, dataDirectory, pid: process.pid, runtime: runtimeName() }, "listening");
   void serving.then(() => {
     logger.info("ready to serve");
@@ -96,8 +96,8 @@ export async function serve(settings: Settings, reread: () => Settings, warnings
 }
 
 /** Returns a function that applies changed settings. It applies the log level, and logs which other changes need a restart. */
-function reloader(begun: Settings, reread: () => Settings, logger: Logger): () => void {
-  let current = begun;
+function reloader(initial: Settings, reread: () => Settings, logger: Logger): () => void {
+  let current = initial;
   return () => {
     let next: Settings;
     try {
@@ -121,7 +121,7 @@ function runtimeName(): string {
   return `${name} ${version}`;
 }
 
-function greeting({ urls, dataDirectory }: RunningServer, settings: Settings): string {
+function banner({ urls, dataDirectory }: RunningServer, settings: Settings): string {
   const [, tls, socket] = /^unix(s?):\/\/(.*)$/s.exec(urls[0]!) ?? [];
   if (socket !== undefined) {
     const flags = tls === "" ? "" : `${tlsFlags(settings, dataDirectory)} `;
@@ -180,8 +180,8 @@ function endOnSignals(server: RunningServer, logger: Logger): void {
 }
 
 /**
- * Exits on uncaught errors, which are bugs: the state of the process is unknown, while the data on disk is safe. Errors of a single
- * connection are bugs too if they get here, but the member goes on, because a client must not be able to end it.
+ * Exits on uncaught errors: the state of the process is unknown, while the data on disk is safe. The member survives errors of a single
+ * connection, because a client must not be able to crash it.
  */
 function exitOnBugs(logger: Logger): void {
   for (const event of ["uncaughtException", "unhandledRejection"] as const) {

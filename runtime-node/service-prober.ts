@@ -44,17 +44,17 @@ function probeHttp(url: URL, timeoutMs: number): Promise<string | null> {
   return new Promise((resolve) => {
     const request = url.protocol === "https:" ? httpsRequest : httpRequest;
     const headers = { "user-agent": "quorate-check", accept: "*/*" };
-    const asked = request(url, { agent: false, headers }, ({ statusCode = 0 }) => {
+    const outgoing = request(url, { agent: false, headers }, ({ statusCode = 0 }) => {
       end(statusCode >= 200 && statusCode < 300 ? null : `HTTP ${statusCode}`);
     });
     const end = (fault: string | null): void => {
       clearTimeout(timer);
-      asked.destroy();
+      outgoing.destroy();
       resolve(fault);
     };
     const timer = setTimeout(() => end(`no answer within ${timeoutMs} ms`), timeoutMs);
-    asked.on("error", (error) => end(reasonOf(error)));
-    asked.end();
+    outgoing.on("error", (error) => end(reasonOf(error)));
+    outgoing.end();
   });
 }
 

@@ -31,11 +31,11 @@ export function after(ms: number, call: () => void): () => void {
   return () => clearTimeout(timer);
 }
 
-/** Asking the system takes microseconds, however little is asked for, and each lock asks. */
+/** A system call takes microseconds even for a few bytes, and every lock needs some. */
 const randomPool = new Uint8Array(1024);
 let randomLeft = 0;
 
-/** Random bytes that are fit for secrets. None is handed out twice, or stays in the pool. */
+/** Cryptographically secure random bytes. They are erased from the pool once returned. */
 export function randomBytes(count: number): Uint8Array {
   if (count > randomPool.length) return randomFillSync(new Uint8Array(count));
   if (count > randomLeft) randomLeft = randomFillSync(randomPool).length;
@@ -62,8 +62,8 @@ export function pauseMs(ms: number): Promise<void> {
   return new Promise((resolve) => void setTimeout(resolve, ms));
 }
 
-/** Enough for the writes that have waited. */
-const LOADING_REST_MS = 5;
+/** Long enough for the queued writes. */
+const LOADING_YIELD_MS = 5;
 
-/** Lets others work between the steps in which a library is loaded and set up. */
-export const restAfterLoading = (): Promise<void> => pauseMs(LOADING_REST_MS);
+/** Yields between the steps of loading a library. */
+export const restAfterLoading = (): Promise<void> => pauseMs(LOADING_YIELD_MS);

@@ -52,7 +52,7 @@ test("a member serves HTTP, gRPC and TLS on one socket, and removes its file at 
   expect(existsSync(path)).toBe(false);
 });
 
-test("the file that a killed process has left is replaced, and no other one", async () => {
+test("only a stale socket file is replaced", async () => {
   const path = join(tempDir("socket"), "a.sock");
   const leave = `require("node:net").createServer().listen(${JSON.stringify(path)}, () => process.kill(process.pid, "SIGKILL"))`;
   spawnSync(process.execPath, ["--eval", leave], { timeout: PATIENCE_MS });

@@ -1,15 +1,12 @@
-/**
- * Names, values and messages for people to read. Control characters could change what a terminal shows, and marks for the direction of text
- * the order in which it is read, so both are written as escapes. In JSON, these stand for the same characters.
- */
+/** Escapes control characters and bidirectional marks, which could alter or reorder terminal output. The escapes are also valid in JSON. */
 
-/** A carriage return is harmless before a line feed, and otherwise lets a line hide its own beginning. */
+/** A carriage return without a line feed could overwrite the start of its line. */
 const HIDDEN = /\r(?!\n)|(?![\t\r\n])[\p{Cc}\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/gu;
 
-/** Lines of text. Line feeds and tabs stay. */
+/** Escapes text, except for line feeds and tabs. */
 export const visible = (text: string): string => text.replaceAll(HIDDEN, escaped);
 
-/** Text that has to stay in its line, such as a cell of a table. */
+/** Escapes text that must stay on one line, such as a table cell. */
 export const inOneLine = (text: string): string => visible(text).replaceAll(/[\t\r\n]/g, (one) => JSON.stringify(one).slice(1, -1));
 
 function escaped(one: string): string {
@@ -17,7 +14,7 @@ function escaped(one: string): string {
   return one < " " ? `\\x${code.padStart(2, "0")}` : `\\u${code.padStart(4, "0")}`;
 }
 
-/** Writes a line for people to standard error. */
+/** Prints an escaped line to standard error. */
 export function tell(line: string): void {
   console.error(process.stderr.isTTY ? visible(line) : line);
 }

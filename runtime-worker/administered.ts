@@ -14,5 +14,5 @@ export interface Administered {
   readonly audit: (done: AuditedAct) => void;
 }
 
-/** What was done, for the audit log. */
+/** An operation for the audit log. */
 export type AuditedAct = Pick<AuditRecord, "operation" | "subject" | "revision" | "error">;

@@ -17,7 +17,7 @@ const BUMP_DEFAULT = 1_000_000;
 
 const NO_BACKUPS = "there are no backups, because no bucket is bound to this Worker as BACKUPS";
 
-/** `GET …/backups` lists the backups of a namespace, and `POST` makes one. */
+/** `GET …/backups` lists the backups of a namespace, and `POST` creates one. */
 export async function administerBackups(request: Request, { member, audit }: Administered): Promise<Response> {
   const { backups } = member;
   if (backups === undefined) return refusal(404, "nothing_there", NO_BACKUPS);

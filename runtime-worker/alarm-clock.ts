@@ -9,7 +9,7 @@ export interface AlarmStorage {
 }
 
 /** Minimum delay after the alarm has fired, so that failed work is retried but not in a tight loop. */
-const AGAIN_MS = 100;
+const RETRY_MS = 100;
 
 export class AlarmClock {
   readonly #storage: AlarmStorage;
@@ -33,7 +33,7 @@ export class AlarmClock {
   }
 
   /**
-   * Moves the alarm to `atMs` if that is earlier. It becomes durable together with other writes of the same turn.
+   * Moves the alarm to `atMs` if that is earlier. It commits with the other writes of this event-loop iteration.
    * @param atMs null or undefined: nothing is due
    */
   notLaterThan(atMs: number | null | undefined): void {
@@ -49,6 +49,6 @@ export class AlarmClock {
 
   /** Sets the alarm again after due work has been done. @param dueMs times of the remaining work */
   rearm(nowMs: number, ...dueMs: readonly (number | null | undefined)[]): void {
-    for (const due of dueMs) if (due !== null && due !== undefined) this.notLaterThan(Math.max(due, nowMs + AGAIN_MS));
+    for (const due of dueMs) if (due !== null && due !== undefined) this.notLaterThan(Math.max(due, nowMs + RETRY_MS));
   }
 }

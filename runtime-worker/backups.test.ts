@@ -39,7 +39,7 @@ function memoryBucket() {
 function setUp(options: Partial<BackupsOptions> = {}) {
   const storage = sqliteStorage();
   const { sql } = storage;
-  void new SqlStateStorage(storage); // makes the tables
+  void new SqlStateStorage(storage); // creates the tables
   const now = { ms: Date.UTC(2026, 11, 24, 18), appliedIndex: 0, chunk: new Uint8Array(100), chunks: 1 };
   const replica = {
     status: () => ({ appliedIndex: now.appliedIndex }),
@@ -64,7 +64,7 @@ test("a backup is due some time after the first change, and then only after furt
   const backups = open();
   expect(backups.dueMs).toBe(now.ms + HOUR);
   now.ms += HOUR - 1;
-  expect(open().dueMs).toBe(now.ms + 1); // also after the object has slept
+  expect(open().dueMs).toBe(now.ms + 1); // also after hibernation
   await backups.tick();
   expect(files.size).toBe(0);
   now.ms += 1;
@@ -75,18 +75,18 @@ test("a backup is due some time after the first change, and then only after furt
   expect(backups.dueMs).toBe(now.ms + HOUR);
 });
 
-test("a failure is retried after ever longer pauses, also if it has ended the object", async () => {
+test("a failure is retried with backoff, even if it terminated the object", async () => {
   const { now, files, open, bucket } = setUp();
   now.appliedIndex = 1;
   const { put } = bucket;
   bucket.put = () => Promise.reject(new Error("the bucket is away"));
-  const pauses: number[] = [];
+  const delays: number[] = [];
   for (let tries = 0; tries < 5; tries++) {
     now.ms = open().dueMs!;
     await expect(open().tick()).rejects.toThrow("the bucket is away");
-    pauses.push((open().dueMs! - now.ms) / 60_000);
+    delays.push((open().dueMs! - now.ms) / 60_000);
   }
-  expect(pauses).toEqual([10, 10, 20, 40, 60]);
+  expect(delays).toEqual([10, 10, 20, 40, 60]);
   bucket.put = put;
   now.ms = open().dueMs!;
   await open().tick();

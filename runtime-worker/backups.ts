@@ -1,6 +1,6 @@
 /**
- * Backups of a namespace in a bucket, made by schedule while the store goes on working. They are files of `quorate snapshot save`, named by
- * their time, such as `orders/20261224T180000Z.snap`. Nothing is written, and no object is woken up, for a namespace that has not changed.
+ * Scheduled online backups of a namespace to a bucket, in the format of `quorate snapshot save` and named by time, such as
+ * `orders/20261224T180000Z.snap`. An unchanged namespace is neither backed up nor woken.
  */
 import { createHash } from "node:crypto";
 import { readFact, removeFact, writeFact } from "../adapters/durable-object-storage/facts.ts";
@@ -10,8 +10,8 @@ import { must } from "../core/invariant.ts";
 import { sealed } from "../core/store/snapshot/snapshot-seal.ts";
 import { type Bucket, filesIn, remove, upload } from "./bucket.ts";
 
-/** Shortest time after which a backup that has failed is tried again. */
-const AGAIN_MS = 10 * 60_000;
+/** Minimum delay before a failed backup is retried. */
+const RETRY_MS = 10 * 60_000;
 /** Name of the stored `Last`. */
 const LAST = "backup";
 const NAME = /^[^/]+\/\d{8}T\d{6}Z\.snap$/;
@@ -20,7 +20,7 @@ export interface BackupsOptions {
   readonly bucket: Bucket;
   readonly sql: SqlDatabase;
   readonly replica: Pick<Replica, "snapshot" | "status">;
-  /** 0: only when somebody asks for one. */
+  /** 0: only on request. */
   readonly everyMs: number;
   /** Number of files to keep. 0: all. */
   readonly kept: number;
@@ -32,11 +32,11 @@ export interface Backup {
   readonly bytes: number;
 }
 
-/** The state that the last backup has. For a new namespace, when it began. */
+/** The state at the last backup, or at the creation of the namespace. */
 interface Last {
   readonly atMs: number;
   readonly appliedIndex: number;
-  /** When the next one was begun, until it is complete. */
+  /** Start time of an attempt that has not completed. */
   readonly triedMs?: number;
 }
 
@@ -45,7 +45,7 @@ export const forgetLastBackup = (sql: SqlDatabase): void => removeFact(sql, LAST
 
 export class Backups {
   readonly #options: BackupsOptions;
-  /** The platform does not tell it to an object that an alarm wakes up. */
+  /** The platform does not pass the name to an object woken by an alarm. */
   #namespace: string | undefined;
   #last: Last | undefined;
   #running: Promise<Backup> | undefined;
@@ -73,8 +73,8 @@ export class Backups {
     if (this.#last === undefined) this.#remember({ atMs: wallMs(), appliedIndex: 0 });
     const { atMs, triedMs } = this.#last!;
     const dueMs = atMs + everyMs;
-    // The later it is already, the longer is the pause, so that what always fails is not tried all the time.
-    return triedMs === undefined ? dueMs : triedMs + Math.max(AGAIN_MS, Math.min(triedMs - dueMs, everyMs));
+    // The backoff grows with the time that the backup is overdue.
+    return triedMs === undefined ? dueMs : triedMs + Math.max(RETRY_MS, Math.min(triedMs - dueMs, everyMs));
   }
 
   get #folder(): string {
@@ -86,17 +86,17 @@ export class Backups {
     writeFact(this.#options.sql, LAST, JSON.stringify(last));
   }
 
-  /** Makes a backup if one is due. */
+  /** Creates a backup if one is due. */
   async tick(): Promise<void> {
     const { dueMs } = this;
     const { wallMs } = this.#options;
     if (dueMs === null || dueMs > wallMs()) return;
-    // Stored, because the platform ends an object that works for too long, and the next instance must not do the same at once.
+    // Persisted, because the platform terminates an object that runs too long, and the next instance must not retry at once.
     this.#remember({ ...this.#last!, triedMs: wallMs() });
     await this.make();
   }
 
-  /** Makes a backup now. If one is being made, waits for that. */
+  /** Creates a backup now, or joins the one in progress. */
   make(): Promise<Backup> {
     this.#running ??= this.#make().finally(() => (this.#running = undefined));
     return this.#running;
@@ -123,7 +123,7 @@ export class Backups {
   }
 
   /**
-   * @param name as in `list`, also of another namespace; or only that of a namespace, for its newest backup
+   * @param name from the `list` of any namespace, or a namespace name for its newest backup
    * @returns undefined if there is no such backup
    */
   async read(name: string): Promise<{ readonly body: ReadableStream<Uint8Array> } | undefined> {
@@ -131,7 +131,7 @@ export class Backups {
     return found === undefined ? undefined : ((await this.#options.bucket.get(found)) ?? undefined);
   }
 
-  /** The backups of a namespace, oldest first. Other files in its folder are none. */
+  /** The backups of a namespace, oldest first. Ignores other files in its folder. */
   list(): Promise<readonly Backup[]> {
     return this.#listIn(this.#folder);
   }

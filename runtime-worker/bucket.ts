@@ -31,13 +31,13 @@ interface Upload {
 
 /** All parts but the last must have the same size, of at least 5 MiB. */
 const PART_BYTES = 8 * 2 ** 20;
-/** Most files are small, and many objects can share the memory of one. */
+/** Most files are small, and many objects can share one isolate's memory. */
 const FIRST_BYTES = 64 * 1024;
 /** Number of files that can be deleted at once. */
 const DELETED_MAX = 1_000;
 
 /**
- * Writes a file as it is made, with no more than one part of it in memory. It exists only when it is complete.
+ * Streams a file to the bucket, buffering at most one part. It becomes visible only when complete.
  * @returns its size
  */
 export async function upload(bucket: Bucket, key: string, chunks: AsyncIterable<Uint8Array>): Promise<number> {
@@ -66,12 +66,12 @@ export async function upload(bucket: Bucket, key: string, chunks: AsyncIterable<
     }
     return bytes;
   } catch (error) {
-    await parts?.abort().catch(() => {}); // the platform removes what was left of it after a week
+    await parts?.abort().catch(() => {}); // the platform removes incomplete uploads after a week
     throw error;
   }
 }
 
-/** Returns a longer copy of a part, with room for at least so many bytes. */
+/** Copies a part into a buffer of at least `bytes`. */
 function extended(part: Uint8Array, bytes: number): Uint8Array<ArrayBuffer> {
   const longer = new Uint8Array(Math.min(PART_BYTES, Math.max(bytes, 2 * part.length)));
   longer.set(part);

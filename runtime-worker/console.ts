@@ -1,7 +1,4 @@
-/**
- * The web console on Workers. Its files are static assets beside the Worker, so the code of the Worker is not larger for them, and no object
- * wakes up to serve them.
- */
+/** The web console on Workers. Its files are static assets, so they neither enlarge the bundle nor wake an object. */
 import { type ConsoleFiles, consoleReply, isVisit, toConsole } from "../core/api/app/console.ts";
 import { fromUint8Array, toUint8Array } from "../core/bytes/bytes.ts";
 
@@ -9,8 +6,8 @@ import { fromUint8Array, toUint8Array } from "../core/bytes/bytes.ts";
 const NO_MEMBERS = { members: () => [] };
 
 /**
- * Answers a request for the console, or of somebody who opens the address of a store in a browser.
- * @param path of the request within the store @returns undefined for any other request
+ * Handles a request for the console, or a browser's request for the store's root.
+ * @param path relative to the store @returns undefined for any other request
  */
 export async function consoleResponse(request: Request, path: string, assets: StaticAssets | undefined): Promise<Response | undefined> {
   const asked = { method: request.method, path, header: (name: string) => request.headers.get(name) ?? undefined };

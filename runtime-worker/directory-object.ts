@@ -17,13 +17,13 @@ export class QuorateDirectory {
     this.#sql = state.storage.sql;
     this.#sql.exec("CREATE TABLE IF NOT EXISTS namespaces (name TEXT NOT NULL PRIMARY KEY, since INTEGER NOT NULL) WITHOUT ROWID");
     this.#sql.exec("CREATE TABLE IF NOT EXISTS beginning (was_open INTEGER NOT NULL)");
-    // Earlier releases answered everybody. What was built on that goes on working, also with namespaces that are added to it.
+    // Earlier releases allowed anonymous access. Existing deployments keep it, also for new namespaces.
     this.#sql.exec("INSERT INTO beginning (was_open) SELECT EXISTS (SELECT 1 FROM namespaces) WHERE NOT EXISTS (SELECT 1 FROM beginning)");
   }
 
   /**
-   * `PUT /NAME` adds a namespace, and says whether new ones answer everybody. `GET /NAME` says only that. `GET /?after=NAME&limit=N` lists
-   * namespaces in order of their names.
+   * `PUT /NAME` adds a namespace and returns whether new ones allow anonymous access. `GET /NAME` only returns that. `GET
+   * /?after=NAME&limit=N` lists namespaces by name.
    */
   fetch(request: Request): Response {
     const url = new URL(request.url);

@@ -19,7 +19,7 @@ const POLICY = 1008;
 /** RFC 6455 section 7.4.1: try again later, with a new connection. */
 const AGAIN = 1013;
 
-/** Who has opened a socket. */
+/** The credentials with which a socket was opened. */
 interface Opener {
   /** Authorization header of the request, if any. */
   readonly authorization: string | undefined;
@@ -53,7 +53,7 @@ export class HibernatingSockets {
 
   /**
    * Returns `ConnectionFacts.upgrade` for a request.
-   * @param user whose rights the socket has, whatever the request contains
+   * @param user overrides the request's credentials
    * @param accept passes the socket to the platform
    */
   upgradeFor(request: Request, user: string | undefined, accept: (socket: HibernatableWebSocket) => void): ConnectionFacts["upgrade"] {
@@ -95,7 +95,7 @@ export class HibernatingSockets {
   #textSocket(socket: HibernatableWebSocket, opener: Opener): ResumableSocket {
     const listeners: Listeners = { message: () => {}, closed: () => {} };
     this.#listeners.set(socket, listeners);
-    keep(socket, { ...opener, watches: [] });
+    saveAttachment(socket, { ...opener, watches: [] });
     return {
       messageBytesMax: MESSAGE_BYTES_MAX,
       send: (text) => {
@@ -109,13 +109,13 @@ export class HibernatingSockets {
       close: (code, reason) => socket.close(code, reason),
       onMessage: (listener) => void (listeners.message = listener),
       onClose: (listener) => void (listeners.closed = listener),
-      keep: (watches) => keep(socket, { ...opener, watches }),
+      keep: (watches) => saveAttachment(socket, { ...opener, watches }),
     };
   }
 }
 
 /** @throws QuorateError badField */
-function keep(socket: HibernatableWebSocket, attachment: Attachment): void {
+function saveAttachment(socket: HibernatableWebSocket, attachment: Attachment): void {
   try {
     socket.serializeAttachment(attachment);
   } catch (error) {

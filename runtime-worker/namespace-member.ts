@@ -38,12 +38,12 @@ import { Scheduler } from "../core/flow/scheduler.ts";
 const MIN_LEASE_TTL_SECONDS = 2;
 /** Maximum size of a request body. Larger than a command, because base64 adds a third, and JSON escapes and form encoding even more. */
 const bodyBytesMaxFor = (requestBytesMax: number): number => 3 * requestBytesMax + 512 * 1024;
-/** Interval of the other work that is due while a backup is being made. */
-const MEANWHILE_MS = 500;
+/** Interval of background jobs during a backup. */
+const BACKUP_TICK_MS = 500;
 /** Number of revisions after which maintenance runs without an alarm. */
 const UPKEEP_REVISIONS = 1_000;
 const TOKEN_KEY_BYTES = 32;
-/** Of the 10 GB that an object can store. The rest is for deletions, and for what frees space. */
+/** An object can store 10 GB. The rest is reserved for deletions and other space-freeing commands. */
 const DISK_BYTES_MAX = 9_500_000_000;
 
 export interface MemberOptions {
@@ -56,7 +56,7 @@ export interface MemberOptions {
   readonly clientUrl: () => string | null;
   readonly onError: (error: unknown, where: Readonly<Record<string, unknown>>) => void;
   readonly onNotice: (level: "info" | "warn", message: string, details?: Record<string, unknown>) => void;
-  /** Called for each change that a client requests. undefined: nobody wants to know. */
+  /** Called for each change that a client requests. undefined: no audit log. */
   readonly audit: Audit | undefined;
   /** Called when the storage has failed. Requests are no longer served. */
   readonly onFailed: (error: Error) => void;
@@ -71,7 +71,6 @@ interface Birth {
 
 export class NamespaceMember {
   readonly #storage: DurableObjectStorage;
-  /** What the state is read from and written to. */
   readonly #tables: ClosableDatabase;
   readonly #onError: MemberOptions["onError"];
   readonly replica: Replica;
@@ -142,7 +141,7 @@ export class NamespaceMember {
       onNotice: options.onNotice,
       onCommit: (record) => this.#committed(record),
       diskBytes: () => storage.sql.databaseSize,
-      // Rows take up to four times as much space as what is in them.
+      // Rows take up to four times the size of their content.
       logReserve: () => (storage.sql.databaseSize < DISK_BYTES_MAX ? "ok" : "low"),
     });
     const { backupEveryMs: everyMs, backupsKept: kept } = settings;
@@ -151,7 +150,7 @@ export class NamespaceMember {
     const secret = toUint8Array(decodeBase64(birth.tokenKey)!);
     const authenticator = new Authenticator({
       member: this.replica,
-      // Workers have no threads, but such passwords are few: they come with a state that was in an etcd before.
+      // Workers have no threads, but bcrypt hashes are rare: they only come from etcd imports.
       passwords: withBcrypt(passwords, async (password, hash) => (await import("bcryptjs")).compare(password, hash)),
       randomToken,
       monotonicMs: () => clock.monotonicMs(),
@@ -180,15 +179,15 @@ export class NamespaceMember {
     this.app = this.#app(options, routes);
   }
 
-  /** The platform gives up an alarm that failed six times, so what is due in the tables may have none. */
+  /** The platform drops an alarm after six failures, so due work may have none. */
   #armAlarm(): void {
-    // First, because the time of a schedule is not in the tables: any alarm that is there covers it, but not one that is set below.
+    // Must come first: schedule times are not in the tables, so an existing alarm covers them, but one set below would not.
     if (this.#alarm.at === null && this.#schedules.hasAny) this.#alarm.notLaterThan(clock.wallMs());
     this.#alarm.notLaterThan(this.replica.nextDutyMs);
     this.#alarm.notLaterThan(this.backups?.dueMs);
   }
 
-  /** Tells which namespace this is. The platform does not, and backups need it. */
+  /** Sets the namespace name, which backups need and the platform does not provide. */
   nameIs(namespace: string): void {
     if (this.backups?.nameIs(namespace) === true) this.#alarm.notLaterThan(this.backups.dueMs);
   }
@@ -197,7 +196,7 @@ export class NamespaceMember {
     const identity = { clusterId: randomId(), memberId: randomId(), diskId: randomId() };
     const birth = { identity, tokenKey: encodeBase64(fromUint8Array(randomBytes(TOKEN_KEY_BYTES))) };
     writeFact(this.#storage.sql, "birth", JSON.stringify(birth));
-    // Namespaces of earlier releases lack this fact, and answer everybody.
+    // Namespaces of earlier releases lack this entry, and allow anonymous access.
     writeFact(this.#storage.sql, "closed", "yes");
     this.#isClosed = true;
     return birth;
@@ -217,7 +216,7 @@ export class NamespaceMember {
       wallMs: () => clock.wallMs(),
       monotonicMs: () => clock.monotonicMs(),
       onInternalError: (error) => onError(error, { what: "a request of the v1 API" }),
-      onDutyRefused: ({ duty, subject, error }) => onError(error, { what: `${duty} ${subject}` }),
+      onDutyRefused: ({ duty: job, subject, error }) => onError(error, { what: `${job} ${subject}` }),
       version,
       nextTick,
     };
@@ -235,7 +234,7 @@ export class NamespaceMember {
     });
   }
 
-  /** Sets the alarm in the same turn as the transaction, so that either both are stored or neither is. */
+  /** Sets the alarm in the same event-loop iteration as the transaction, so that both commit atomically. */
   #sync(): Promise<void> {
     this.#alarm.notLaterThan(this.replica.nextDutyMs);
     this.#alarm.notLaterThan(this.backups?.dueMs);
@@ -268,10 +267,10 @@ export class NamespaceMember {
     }
   }
 
-  /** The platform sends no other alarm until this is done, so leases end and schedules fire here meanwhile. */
+  /** No other alarm fires during a backup, so this also expires leases and runs schedules. */
   async #backUp(): Promise<void> {
     if ((this.backups?.dueMs ?? Infinity) > clock.wallMs()) return;
-    const endMeanwhile = every(MEANWHILE_MS, () => {
+    const endMeanwhile = every(BACKUP_TICK_MS, () => {
       this.replica.tick();
       void this.#schedules.tick();
     });
@@ -288,7 +287,7 @@ export class NamespaceMember {
     return this.#isListed;
   }
 
-  /** @param isOpen whether the namespace answers everybody as long as it has no users */
+  /** @param isOpen whether the namespace allows anonymous access while it has no users */
   listed(isOpen: boolean): void {
     this.#isListed = true;
     writeFact(this.#storage.sql, "listed", "yes");
@@ -296,7 +295,7 @@ export class NamespaceMember {
     this.#isClosed &&= !isOpen;
   }
 
-  /** Who gets an answer: only the owner or everybody, as long as there are no users, and then these. */
+  /** Who has access: the users if there are any, otherwise the owner or everybody. */
   get audience(): "owner" | "everybody" | "users" {
     if (this.replica.store.auth.enabled) return "users";
     return this.#isClosed ? "owner" : "everybody";
@@ -306,7 +305,7 @@ export class NamespaceMember {
   halt(): void {
     this.#consensus.halt();
     this.#tables.close();
-    void this.replica.stop(); // so that nobody waits for what will not happen
+    void this.replica.stop(); // fails pending requests
   }
 
   /** Sets and stores the quota of this namespace. */

@@ -25,7 +25,7 @@ import type { AuditedAct } from "./administered.ts";
 const CLOSED =
   "this store has no users yet, so it answers only its owner: send the variable ADMIN_TOKEN as a bearer token, and create users; " +
   'or set OPEN to "true" to let everybody read and write';
-/** An object starts anew each time it wakes up. */
+/** Throttles warnings, since an object restarts on every wake-up. */
 const WARN_MS = 3_600_000;
 let warnedAt = -Infinity;
 
@@ -36,8 +36,8 @@ function warnOfOpenStore(namespace: string | null): void {
 }
 
 /** Time for the response to be sent before the instance is stopped. */
-const ANSWER_MS = 100;
-/** Time until an alarm rings again that belongs to the next instance. */
+const RESPONSE_MS = 100;
+/** Delay for an alarm that the next instance must handle. */
 const NEXT_INSTANCE_MS = 1_000;
 
 interface Open {
@@ -50,7 +50,7 @@ interface Open {
 export class QuorateNamespace {
   readonly #state: DurableObjectState;
   readonly #env: Env;
-  /** null: the namespace is new, and nobody who may create it has asked yet. */
+  /** null: no authorised request has created the namespace yet. */
   #opened: Promise<Open> | null = null;
   #settings: Settings | undefined;
   #name: string | null = null;
@@ -108,7 +108,7 @@ export class QuorateNamespace {
     const { path } = pathAndQuery(sent.url);
     if (this.#isReplaced) return refusal(503, "unavailable", "the state has just been replaced: try again", { "retry-after": "1" });
     const [, administered, part] = ADMIN_PATH.exec(path) ?? [];
-    // The Worker has asked as well, but somebody's own one may pass on requests that it has not looked at.
+    // The Worker checks this too, but a user's own Worker may forward requests unchecked.
     if (administered !== undefined && !(await mayAdminister(sent, settings))) return noRightToAdminister();
     const chosen = namespaceOf(sent, settings);
     if (administered === undefined && "why" in chosen) return noNamespace(chosen); // only bindings get here without the check of the Worker
@@ -117,12 +117,12 @@ export class QuorateNamespace {
     const base = administered === undefined ? (chosen as Chosen).base : `/ns/${administered}`;
     const owners = administered === undefined ? await ownersRequest(request, settings) : request;
     const isStranger = owners === undefined && !settings.isOpen;
-    // Strangers leave nothing behind, or they could fill the list of namespaces and the storage.
+    // Unauthorised requests must store nothing, or they could fill the directory and the storage.
     if (isStranger && this.#opened === null && !(await this.#areNewOnesOpen("GET", settings))) return closed(request, accessOf(settings));
     const open = await this.#open();
     const { member } = open;
     member.nameIs(this.#name);
-    const listing = member.isListed ? undefined : this.#enlist(open);
+    const listing = member.isListed ? undefined : this.#register(open);
     try {
       if (administered !== undefined) {
         const whose = { from: addressIn(request), request: `${request.method} ${path}`, user: ROOT };
@@ -134,20 +134,20 @@ export class QuorateNamespace {
         return await (part === undefined ? administer(request, asked) : administerSnapshot(request, asked));
       }
       if (isStranger) {
-        if (member.audience === "owner") await listing; // which may tell that it is for everybody
+        if (member.audience === "owner") await listing; // which may enable anonymous access
         if (member.audience === "owner") return closed(request, member.app.access);
         if (member.audience === "everybody") warnOfOpenStore(this.#name);
       }
-      // Whoever asks reaches this namespace there.
+      // The URL of the request is known to reach this namespace.
       if (!isOwnersUrl(sent.url)) this.#clientUrl = originOf(sent.url) + (sent.headers.get(MOUNT) ?? "") + base;
-      return withBase(await this.#answer(owners ?? request, open, owners && ROOT), base);
+      return withBase(await this.#respond(owners ?? request, open, owners && ROOT), base);
     } finally {
       member.upkeep();
     }
   }
 
-  /** @param user whose rights the request has, whatever it contains. undefined: those of its credentials */
-  async #answer(request: Request, { member, sockets }: Open, user: string | undefined): Promise<Response> {
+  /** @param user overrides the request's credentials, if set */
+  async #respond(request: Request, { member, sockets }: Open, user: string | undefined): Promise<Response> {
     const upgrade = sockets.upgradeFor(request, user, (socket) => this.#state.acceptWebSocket(socket));
     const connection = { isSecure: request.url.startsWith("https:"), certificateName: user, from: addressIn(request), upgrade };
     const reply = await member.app.app.fetch(request, connection);
@@ -156,15 +156,15 @@ export class QuorateNamespace {
     return reply;
   }
 
-  /** Whether the tables have another state than this instance. */
+  /** Whether a restore has made this instance stale. */
   #isReplaced = false;
   /** Restarts the object, so that the next instance reads the new state. Open streams are closed, and their clients resume. */
   #restart(): void {
-    setTimeout(() => this.#state.abort("the state was replaced"), ANSWER_MS);
+    setTimeout(() => this.#state.abort("the state was replaced"), RESPONSE_MS);
   }
 
   /** Adds the namespace to the directory. Retried with each request until it succeeds. */
-  #enlist({ member, settings }: Open): Promise<void> {
+  #register({ member, settings }: Open): Promise<void> {
     if (this.#listing !== null) return this.#listing;
     this.#listing = this.#areNewOnesOpen("PUT", settings)
       .then((isOpen) => member.listed(isOpen))
@@ -175,7 +175,7 @@ export class QuorateNamespace {
   }
   #listing: Promise<void> | null = null;
 
-  /** Asks the directory whether new namespaces answer everybody. @param method `PUT` also adds this one to the list */
+  /** Queries the directory whether new namespaces allow anonymous access. @param method `PUT` also registers this one */
   async #areNewOnesOpen(method: "GET" | "PUT", settings: Settings): Promise<boolean> {
     const reply = await directoryOf(this.#env, settings).fetch(new Request(`https://directory/${this.#name}`, { method }));
     if (!reply.ok) throw new Error(`the directory answered with status ${reply.status}`);
@@ -209,7 +209,7 @@ export class QuorateNamespace {
 /** The address of the client, which only the platform can set. */
 const addressIn = (request: Request): string | undefined => request.headers.get("cf-connecting-ip") ?? undefined;
 
-/** The rules for replies of a namespace that there is not. */
+/** The access policy for a namespace that does not exist. */
 const accessOf = ({ corsOrigins }: Settings): Access => new Access({ corsOrigins, hosts: ["*"] });
 
 const closed = (request: Request, access: Access): Response =>

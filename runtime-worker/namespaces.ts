@@ -6,7 +6,7 @@ import type { Settings } from "./settings.ts";
 /** Paths of the list of namespaces, a namespace, its snapshot, and its backups. */
 export const ADMIN_PATH = /^\/admin\/namespaces(?:\/([^/]+)(\/snapshot|\/backups)?)?$/;
 
-/** Header in which the Worker tells an object at which path of somebody's own app the store is. Nobody else can. */
+/** Header that passes the store's mount path to an object. Only the Worker can set it. */
 export const MOUNT = "quorate-mounted-at";
 
 /** Calls `chooseNamespace` for a request. */

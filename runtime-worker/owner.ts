@@ -18,13 +18,12 @@ export async function mayAdminister(request: Request, settings: Pick<Settings, "
 /** @param given with or without `Bearer`, because clients of etcd send a token alone */
 async function isToken(given: string | null, adminToken: string | null): Promise<boolean> {
   const token = given?.replace(/^bearer +/i, "");
-  // Requests of users have tokens too, and are mostly of another length, which is no secret.
+  // Most user tokens differ in length, which is no secret.
   return adminToken !== null && token?.length === adminToken.length && (await isSame(token, adminToken));
 }
 
 /**
- * The same request without the token, if it comes from the owner, and otherwise undefined. To the store, an unknown token is one of a user,
- * and would be refused.
+ * Returns the owner's request without the admin token, which the store would reject as an unknown user token. Undefined for other callers.
  */
 export async function ownersRequest(request: Request, { adminToken }: Pick<Settings, "adminToken">): Promise<Request | undefined> {
   if (isOwnersUrl(request.url)) return request;

@@ -1,12 +1,11 @@
 /**
- * The hosted store as a part of somebody's own Worker: `quorate/worker`. The Worker exports both classes, and serves the store at a path of
- * its Hono app:
+ * `quorate/worker`: embeds the store in your own Worker. Export both classes, and mount the store in a Hono app:
  *
  *     import { store } from "quorate/worker";
  *     export { QuorateDirectory, QuorateNamespace } from "quorate/worker";
  *     app.route("/store", store);
  *
- * Types of the platform are described here, since not every Worker has the same ones.
+ * Platform types are declared here, since they differ between projects.
  */
 import type { ObjectBinding } from "../client/binding.ts";
 import { type QuorateApp, mountable } from "../core/api/app/mountable.ts";
@@ -19,9 +18,9 @@ export type { ObjectBinding, QuorateApp };
 export interface StoreBindings {
   readonly NAMESPACES: ObjectBinding;
   readonly DIRECTORY: ObjectBinding;
-  /** The files of the web console, as static assets. Without them, there is none. */
+  /** Static assets that enable the web console. */
   readonly CONSOLE?: { fetch(url: string): Promise<Response> };
-  /** A bucket of R2 for backups. Without it, there are none. */
+  /** An R2 bucket that enables backups. */
   readonly BACKUPS?: object;
 }
 
@@ -33,7 +32,7 @@ export const QuorateNamespace: ObjectClass = Namespace;
 /** The list of all namespaces. */
 export const QuorateDirectory: ObjectClass = Directory;
 
-/** Answers a request to the store, as the Worker of this package does. */
+/** Handles a request to the store, as the Worker of this package does. */
 export function fetchStore(request: Request, bindings: StoreBindings): Promise<Response> {
   return worker.fetch(request, bindings as unknown as Env);
 }

@@ -1,4 +1,4 @@
-/** Refusals that come from the Worker itself, and not from a store. */
+/** Error responses of the Worker itself, as opposed to a store. */
 import type { NotChosen } from "../core/api/http/choose-namespace.ts";
 
 /** Error response of the Worker itself, as problem details (RFC 9457) like in the v1 API. */
@@ -9,12 +9,12 @@ export function refusal(status: number, reason: string, detail: string, headers:
   });
 }
 
-/** Error response to a request under `/admin` of somebody else than the owner. */
+/** Error response for an `/admin` request that is not from the owner. */
 export function noRightToAdminister(): Response {
   return refusal(401, "unauthenticated", "the header Authorization must be: Bearer ADMIN_TOKEN", { "www-authenticate": "Bearer" });
 }
 
-/** Error response to a request for a namespace that there is not. */
+/** Error response for an unknown namespace. */
 export function noNamespace({ status, why }: NotChosen): Response {
   return refusal(status, status === 404 ? "no_such_namespace" : "bad_field", why);
 }

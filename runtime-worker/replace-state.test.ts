@@ -1,4 +1,4 @@
-/** The state of a namespace is replaced while its member is still at work. */
+/** The state of a namespace is replaced while its member is running. */
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
 import { sealed } from "../core/store/snapshot/snapshot-seal.ts";
@@ -10,10 +10,10 @@ import { replaceState } from "./replace-state.ts";
 import { type Env, settingsOf } from "./settings.ts";
 import type { Administered } from "./administered.ts";
 
-/** The storage of an object whose alarm never rings. */
+/** The storage of an object whose alarm never fires. */
 const objectStorage = () => Object.assign(sqliteStorage(), { getAlarm: async () => null, setAlarm: async () => {} });
 
-/** A bucket that forgets what it gets. */
+/** A bucket that discards uploads. */
 const bucket = { put: async () => {}, list: async () => ({ objects: [], truncated: false }) } as unknown as Bucket;
 
 const raise = (error: unknown): never => {
@@ -56,7 +56,7 @@ async function setUp() {
   return { storage, member, replace };
 }
 
-test("what was to be done in the old state does not damage the new one", async () => {
+test("pending work on the old state does not damage the new one", async () => {
   const { storage, member, replace } = await setUp();
   for (let n = 0; n < 10; n++) await member.replica.propose(putOf(`other${n % 2}`, `${n}`));
   await member.replica.propose({ kind: "compact", revision: 8 });

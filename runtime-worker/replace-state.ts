@@ -1,10 +1,9 @@
 /**
- * Replaces the state of a namespace with a snapshot from `quorate snapshot save` or from another namespace. The snapshot is read as it arrives,
- * into tables beside those in use, while the store goes on working. Only when all of it has been verified, it takes their place in one
- * transaction, with the lease deadlines.
+ * Replaces the state of a namespace with a snapshot from `quorate snapshot save` or from another namespace. It is streamed into staging
+ * tables while the store keeps serving. Once verified, they are swapped in with the lease deadlines in one transaction.
  *
- * The new revision is higher than all that clients of either state have seen, so that fencing tokens are not reused. Reading an older
- * revision fails because it is compacted. The namespace keeps its IDs.
+ * The new revision exceeds all revisions of both states, so that fencing tokens are not reused. Older revisions count as compacted. The
+ * namespace keeps its IDs.
  */
 import { createHash } from "node:crypto";
 import { RestoredVersions, adoptRestored, dropRestored } from "../adapters/durable-object-storage/restored-versions.ts";

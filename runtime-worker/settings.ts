@@ -43,7 +43,7 @@ export interface Settings {
   readonly hostSuffix: string | null;
   /** null: administration over HTTP is disabled. */
   readonly adminToken: string | null;
-  /** Whether a store without users answers everybody. */
+  /** Whether a store without users allows anonymous access. */
   readonly isOpen: boolean;
   readonly jurisdiction: string | null;
   readonly locationHint: LocationHint | null;
@@ -53,7 +53,7 @@ export interface Settings {
   readonly maxTxnOps: number;
   /** 0 disables automatic compaction. */
   readonly autoCompactionRevisions: number;
-  /** Nobody has set the number of revisions to keep, so they are deleted when writes need their space. */
+  /** No retention is configured, so history is compacted when writes need space. */
   readonly historyGivesWay: boolean;
   readonly authTokenTtlMs: number;
   /** How long a namespace can return to an earlier release after an upgrade. */

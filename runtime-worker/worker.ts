@@ -37,7 +37,7 @@ const idsBy = new Map<string, DurableObjectId>();
 const IDS_MAX = 10_000;
 /** Two seconds in total, which is far more than an object needs to restart. */
 const RESTART_TRIES = 100;
-const RESTART_PAUSE_MS = 20;
+const RESTART_POLL_MS = 20;
 
 function settingsIn(env: Env): Settings {
   let settings = settingsBy.get(env);
@@ -54,15 +54,15 @@ async function answer(request: Request, env: Env, settings: Settings): Promise<R
   if ("why" in chosen) return noNamespace(chosen);
   const page = await consoleResponse(request, chosen.path, env.CONSOLE);
   if (page !== undefined) return withBase(page, chosen.base);
-  // Forward the original request, because copying it would double the work of this Worker. The object finds the namespace by the same rule.
-  // If it sends a redirect, the client has to follow it: the platform would go past the checks above. Requests from the network say so.
+  // Forward the original request, since a copy would double this Worker's cost. The object derives the same namespace from it. Redirects
+  // must be manual, as they already are for network requests, or the platform would follow them past the checks above.
   const sent = request.redirect === "manual" ? request : new Request(request, { redirect: "manual" });
-  const response = await objectOf(chosen.name, { env, settings }).fetch(placed(sent, mountOf(request)));
+  const response = await objectOf(chosen.name, { env, settings }).fetch(withMount(sent, mountOf(request)));
   return STREAMS.test(chosen.path) ? uncompressed(response) : response;
 }
 
-/** Tells the object where the store is mounted. */
-function placed(request: Request, mount: string): Request {
+/** Adds the mount path for the object. */
+function withMount(request: Request, mount: string): Request {
   if (mount === "" && !request.headers.has(MOUNT)) return request;
   const headers = new Headers(request.headers);
   headers.delete(MOUNT);
@@ -117,23 +117,23 @@ async function administer(request: Request, path: string, deployment: Deployment
   if (request.method !== "PUT" || !path.endsWith("/snapshot") || !reply.ok) return reply;
   const response = new Response(await reply.text(), reply);
   const headers = { authorization: request.headers.get("authorization")! };
-  const asked = (): Request => new Request(new URL(path.replace(/\/snapshot$/, ""), request.url), { headers });
-  await untilRestarted(chosen.name, asked, deployment);
+  const probe = (): Request => new Request(new URL(path.replace(/\/snapshot$/, ""), request.url), { headers });
+  await untilRestarted(chosen.name, probe, deployment);
   return response;
 }
 
 /**
  * Waits until the object has restarted with its new state, so that the next request finds it.
- * @param asked makes a request that succeeds then
+ * @param probe creates a request that succeeds after the restart
  */
-async function untilRestarted(name: string, asked: () => Request, deployment: Deployment): Promise<void> {
+async function untilRestarted(name: string, probe: () => Request, deployment: Deployment): Promise<void> {
   for (let tries = 0; tries < RESTART_TRIES; tries++) {
     try {
-      if ((await objectOf(name, deployment).fetch(asked())).ok) return;
+      if ((await objectOf(name, deployment).fetch(probe())).ok) return;
     } catch {
       continue; // it has just stopped, and the next attempt reaches the new instance
     }
-    await new Promise((resolve) => setTimeout(resolve, RESTART_PAUSE_MS));
+    await new Promise((resolve) => setTimeout(resolve, RESTART_POLL_MS));
   }
 }
 
@@ -143,8 +143,8 @@ function list(request: Request, { env, settings }: Deployment): Promise<Response
   if (request.method !== "GET") return refusal(405, "method_not_allowed", "use GET for the list", { allow: "GET" });
   if (!/^[1-9]\d{0,3}$/.test(limit) || Number(limit) > 1000)
     return refusal(400, "bad_field", "limit: must be a whole number from 1 to 1000");
-  const asked = new URL("https://directory/");
-  asked.searchParams.set("after", url.searchParams.get("after") ?? "");
-  asked.searchParams.set("limit", limit);
-  return directoryOf(env, settings).fetch(new Request(asked));
+  const probe = new URL("https://directory/");
+  probe.searchParams.set("after", url.searchParams.get("after") ?? "");
+  probe.searchParams.set("limit", limit);
+  return directoryOf(env, settings).fetch(new Request(probe));
 }

@@ -7,7 +7,7 @@ import { WORK_CLASSES } from "../../core/flow/scheduler.ts";
 import { nodeScheduler } from "../../runtime-node/timing.ts";
 import { throttleClose } from "./node-internals.ts";
 
-/** Both ends of each count for the usual limit of 1,024 open files. */
+/** Both ends of each connection count against the usual limit of 1,024 open files. */
 const BURST = 3 * WORK_CLASSES.connection.tasksMax;
 
 async function burst(): Promise<{ readonly clients: Socket[]; readonly served: Socket[] }> {
@@ -35,7 +35,7 @@ async function mostAtOnce(sockets: readonly Socket[], event: string): Promise<nu
 test.each([
   ["destroy", "end"],
   ["resetAndDestroy", "close"],
-] as const)("after %s of all clients, `%s` is spread over iterations, even if nobody reads", async (leave, event) => {
+] as const)("after %s of all clients, `%s` is spread over iterations, even without a reader", async (leave, event) => {
   const { clients, served } = await burst();
   for (const client of clients) client[leave]();
   expect(await mostAtOnce(served, event)).toBeLessThanOrEqual(2 * WORK_CLASSES.connection.tasksMax);
@@ -66,7 +66,7 @@ test("after EOF, sockets are closed over several iterations, and count as destro
   expect(await mostAtOnce(served, "close")).toBeLessThanOrEqual(2 * WORK_CLASSES.connection.tasksMax);
 });
 
-test("what a client has sent comes before its end, and it still gets a reply", async () => {
+test("a client's data arrives before its EOF, and it still gets a reply", async () => {
   const { clients, served } = await burst();
   for (const socket of served) {
     let text = "";

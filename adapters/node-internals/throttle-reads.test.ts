@@ -9,7 +9,7 @@ import { throttleReads, READ_CHUNK_BYTES } from "./node-internals.ts";
 
 const SENT = Array.from({ length: 50_000 }, (_, n) => n).join();
 
-/** The sockets of a server, on each of which a client has sent the same and closed its side. */
+/** Returns server sockets whose clients have all sent the same data and half-closed. */
 async function accepted(count: number): Promise<Socket[]> {
   const server = createServer().listen(0, "127.0.0.1");
   onTestFinished(() => void server.close());
@@ -30,7 +30,7 @@ async function textOf(socket: Socket, scheduler: Scheduler, onChunk: (chunk: Buf
   return text;
 }
 
-test("readers that take long get one small chunk per iteration, and everything before the end", async () => {
+test("slow readers get one small chunk per iteration, and all data before EOF", async () => {
   const [scheduler, counter] = [nodeScheduler(), new TurnCounter()];
   let longest = 0;
   const read = ({ length }: Buffer): void => {

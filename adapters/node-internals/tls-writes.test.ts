@@ -8,10 +8,10 @@ import { TLS_CHUNK_BYTES } from "./node-internals.ts";
 let fixture: Fixture;
 afterEach(() => fixture.close());
 
-/** No two places look the same, and not all of it is ASCII. */
+/** Never repeats, and includes non-ASCII bytes. */
 const BODY = Array.from({ length: 150_000 }, (_, n) => `${n}\xfc`).join("");
 
-test.each(["", UNUSUAL])("connections that have had a large reply keep no more than the limit, and all get theirs (%j)", async (more) => {
+test.each(["", UNUSUAL])("large replies arrive complete, and the retained buffers stay within the limit (%j)", async (more) => {
   const buffers = new ConnectionBuffers({ bytesMax: 6 * BODY.length });
   fixture = new Fixture();
   await fixture.startTls({ buffers });

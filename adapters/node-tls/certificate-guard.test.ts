@@ -6,7 +6,7 @@ import { Authority, type CertificateOptions, type Issued, hasOpenssl, text } fro
 import { tempDir } from "../../test/helpers/temp-dir.ts";
 import { guardCertificates } from "./certificate-guard.ts";
 
-/** An extension that is older than the extended key usage. OpenSSL refuses clients that have it like this. */
+/** A legacy extension that predates extended key usage. OpenSSL rejects clients with this value. */
 const OLD = "nsCertType=server";
 const BOTH = "extendedKeyUsage=serverAuth,clientAuth";
 
@@ -23,8 +23,8 @@ const keysOf = ({ cert, key }: Issued, ...more: string[]): ConnectionOptions => 
 
 /** @param requiresCertificate whether clients need one */
 async function listen(requiresCertificate: boolean): Promise<Server> {
-  const asked = { requestCert: requiresCertificate, rejectUnauthorized: requiresCertificate };
-  const made = createServer({ ...options, ...asked }, (socket) => socket.end("accepted"));
+  const target = { requestCert: requiresCertificate, rejectUnauthorized: requiresCertificate };
+  const made = createServer({ ...options, ...target }, (socket) => socket.end("accepted"));
   made.on("tlsClientError", () => {});
   guardCertificates(made, { current: () => options, requiresCertificate, refuse: () => null }, (socket, reason) => {
     refused.push(reason);
@@ -35,10 +35,10 @@ async function listen(requiresCertificate: boolean): Promise<Server> {
 }
 
 /** @returns "accepted", or why the server closed the connection */
-async function outcome(more: ConnectionOptions, asked = server): Promise<string> {
+async function outcome(more: ConnectionOptions, target = server): Promise<string> {
   refused.length = 0;
   const answer = await new Promise<string>((resolve) => {
-    const { port } = asked.address() as AddressInfo;
+    const { port } = target.address() as AddressInfo;
     let read = "";
     const socket = connect({ port, host: "127.0.0.1", rejectUnauthorized: false, ...more });
     socket.on("data", (chunk: Buffer) => (read += chunk.toString()));
@@ -87,7 +87,7 @@ describe.skipIf(!hasOpenssl())("a server that trusts an authority", () => {
     open.close();
   });
 
-  test("refuses clients without a certificate, and those of others", async () => {
+  test("refuses clients without a certificate, or with one from another CA", async () => {
     const other = new Authority(tempDir("guard"), "other");
     expect(await outcome({})).toMatch(/certificate required|handshake failure|alert/);
     for (const extensions of [[], [OLD]]) {
@@ -101,8 +101,8 @@ describe.skipIf(!hasOpenssl())("a server that trusts an authority", () => {
     ["late", { extensions: [OLD], from: "20200101000000Z", to: "20200102000000Z" }, "CERT_HAS_EXPIRED"],
     ["early", { extensions: [OLD], from: "20900101000000Z", to: "20900102000000Z" }, "CERT_NOT_YET_VALID"],
     ["strange", { extensions: [OLD, "1.2.3.4=critical,ASN1:UTF8String:x"] }, "INVALID_PURPOSE"],
-  ])("refuses the certificate %s", async (name, asked, reason) => {
-    expect(await outcome(keysOf(authority.issue(name, asked)))).toBe(reason);
+  ])("refuses the certificate %s", async (name, target, reason) => {
+    expect(await outcome(keysOf(authority.issue(name, target)))).toBe(reason);
   });
 
   test("refuses certificates that another client has issued", async () => {
@@ -113,7 +113,7 @@ describe.skipIf(!hasOpenssl())("a server that trusts an authority", () => {
     expect(await outcome(keysOf(forged, client.cert, forger.cert))).toMatch(/INVALID_PURPOSE|SELF_SIGNED|UNABLE/);
   });
 
-  test("uses renewed files from the next connection on: revoked certificates, and an authority that another one has issued", async () => {
+  test("uses renewed files for the next connection: revocations and an intermediate CA", async () => {
     const [before, revoked] = [options, issue("revoked", OLD)];
     authority.revoke(revoked);
     options = { ...before, crl: [text(authority.revocationList())] };

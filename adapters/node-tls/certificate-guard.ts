@@ -1,12 +1,10 @@
 /**
- * Decides which certificates a TLS server accepts. Node leaves that to OpenSSL, with two results that surprise people whose certificates
- * work with etcd:
+ * Decides which client certificates a TLS server accepts. OpenSSL rejects two kinds that work with etcd:
  *
- * - The authority of a certificate must be trusted up to its root. Node has an option against that, but its servers do not pass it on.
- * - Extensions that are older than the extended key usage can exclude a certificate: see certificate-path.ts.
+ * - Those whose CA is trusted but is not a root. Node has an option for this, which its servers ignore.
+ * - Those excluded by legacy extensions that predate extended key usage: see certificate-path.ts.
  *
- * Both are changed by way of properties of Node that it does not document. If one of them does not exist, certificates are refused that
- * would be accepted otherwise, never the reverse.
+ * Both workarounds use undocumented properties of Node. If one is missing, verification fails closed.
  */
 import { X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate, SecureContextOptions, Server, TLSSocket } from "node:tls";
@@ -23,10 +21,9 @@ export interface GuardedTls {
 }
 
 /**
- * Closes connections that the settings do not allow, before anything is read from them, and uses renewed certificates from the next one on.
- * @param server has its listeners for secure connections, and was created with `requestCert` and `rejectUnauthorized` if clients need a
- *   certificate
- * @param onRefused has to close the connection
+ * Closes disallowed connections before anything is read from them, and applies renewed certificates to new connections.
+ * @param server already has its `secureConnection` listeners, and `requestCert` and `rejectUnauthorized` if clients need a certificate
+ * @param onRefused must close the connection
  */
 export function guardCertificates(server: Server, tls: GuardedTls, onRefused: (socket: TLSSocket, reason: string) => void): void {
   let used = tls.current();
@@ -47,14 +44,14 @@ export function guardCertificates(server: Server, tls: GuardedTls, onRefused: (s
   });
 }
 
-/** @returns the problem of the client's certificate, as OpenSSL names it; null if it is accepted */
+/** @returns OpenSSL's verification error for the client's certificate; null if it is accepted */
 function problemOf(socket: TLSSocket, options: SecureContextOptions): string | null {
   if (socket.authorized || !isVerificationDeferred(socket)) return null; // otherwise Node has decided
   const problem = String(socket.authorizationError);
   return problem === "INVALID_PURPOSE" && isAccepted(socket, options) ? null : problem;
 }
 
-/** By settings: their authorities, and the fingerprints of accepted certificates, since a resumed session has no others than the client's. */
+/** Caches the trusted CAs and the fingerprints of accepted certificates, since a resumed session carries only the leaf certificate. */
 const known = new WeakMap<SecureContextOptions, { readonly trusted: readonly X509Certificate[]; readonly accepted: Set<string> }>();
 
 function isAccepted(socket: TLSSocket, options: SecureContextOptions): boolean {
@@ -71,10 +68,7 @@ function isAccepted(socket: TLSSocket, options: SecureContextOptions): boolean {
   return true;
 }
 
-/**
- * The client's certificate, then others that it has sent. It has to be called before `getPeerX509Certificate`, which takes the others away from
- * the connection.
- */
+/** The client's certificate chain, leaf first. Call it before `getPeerX509Certificate`, which removes the rest of the chain. */
 function chainOf(socket: TLSSocket): X509Certificate[] {
   const chain: X509Certificate[] = [];
   let next: DetailedPeerCertificate | undefined = socket.getPeerCertificate(true);

@@ -1,10 +1,9 @@
 /**
- * Decides whether a certificate of a client comes from a trusted authority and is meant for clients.
+ * Checks that a certificate chains to a trusted CA and is valid for client authentication.
  *
- * OpenSSL also looks at extensions that are older than the extended key usage, and refuses certificates that Go accepts. It goes on after a
- * problem, and reports the last one: so if that is the purpose, signatures, times, revocation and names of its path are right. What it
- * looks at before the purpose is checked here, along a path that is found independently.
- * Source: RFC 5280 sections 4.2 and 6.1; x509_vfy.c of OpenSSL
+ * OpenSSL also checks legacy extensions, and so rejects certificates that Go accepts. It continues after an error and reports the last one.
+ * If that concerns the purpose, then signatures, validity, revocation and names have passed. The checks that precede the purpose are
+ * repeated here, on an independently built path. Source: RFC 5280 sections 4.2 and 6.1; x509_vfy.c of OpenSSL
  */
 import type { X509Certificate } from "node:crypto";
 
@@ -20,8 +19,8 @@ const PATH_MAX = 8;
 const KNOWN = new Set(["551d0f", "551d11", "551d13", "551d1e", "551d20", "551d24", "551d25", "551d36"]);
 
 /**
- * @param sent further certificates from the client, in any order
- * @param trusted authorities; one that was issued by another authority counts too
+ * @param sent the client's other certificates, in any order
+ * @param trusted root or intermediate CAs
  */
 export function isClientOf(
   trusted: readonly X509Certificate[],
@@ -46,7 +45,7 @@ function hasIssued(issuer: X509Certificate, one: X509Certificate): boolean {
 
 function isUsable(one: X509Certificate, nowMs: number): boolean {
   if (Date.parse(one.validFrom) > nowMs || Date.parse(one.validTo) < nowMs) return false;
-  // Node calls the extended key usage so.
+  // Node's name for the extended key usage.
   const usages = one.keyUsage as readonly string[] | undefined;
   if (usages !== undefined && !usages.includes(CLIENT_AUTH) && !usages.includes(ANY_USAGE)) return false;
   return criticalExtensions(one.raw).every((id) => KNOWN.has(id));

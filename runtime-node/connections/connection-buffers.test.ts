@@ -141,7 +141,7 @@ describe("on a listener", () => {
       ["one piece", [10]],
       ["two pieces", [10, 10]],
       ["more than is read", [10, 500_000]],
-    ])("a wait ends when its client has left, although it has sent %s behind it", async (_, chunks) => {
+    ])("a wait ends when its client disconnects, even with %s pipelined behind it", async (_, chunks) => {
       const { open } = await start(isTls, Infinity, QUICK);
       const client = open().send(get("/waits"));
       await client.until(() => fixture.seen.length === 1, "the request");
@@ -156,12 +156,12 @@ describe("on a listener", () => {
       expect(fixture.errors).toEqual([]);
     });
 
-    test("a client that stays gets the replies to what it has sent behind a long wait", async () => {
+    test("a connected client gets the replies to requests pipelined behind a long wait", async () => {
       const { open } = await start(isTls, Infinity, QUICK);
       const [client, stalled] = [open().send(get("/later")), open().send(get("/later"))];
       await client.until(() => fixture.release.length === 2, "the requests");
       client.send(get("/echo?behind", `X-Long: ${"x".repeat(10_000)}\r\n`));
-      await stalled.send("x".repeat(500_000)).untilEnded(); // so the time is over
+      await stalled.send("x".repeat(500_000)).untilEnded(); // so the timeout has passed
       for (const resolve of fixture.release) resolve();
       await client.receive("GET behind");
       expect(client.ended).toBe(false);

@@ -127,7 +127,7 @@ export class ConnectionBuffers {
     this.#evict();
   }
 
-  /** The client has closed its side. */
+  /** Call this when the client half-closes the connection. */
   ended(socket: Socket): void {
     if (socket.readableLength > 0) this.#accountOf(socket).hasEnded = true;
   }

@@ -1,9 +1,9 @@
-/** Tells errors of a single connection from those that concern the whole process. */
+/** Distinguishes errors of a single connection from errors of the whole process. */
 
-/** Errors of sockets. Files have none of these. */
+/** Codes that only sockets produce, never files. */
 const SOCKET_CODES: ReadonlySet<string> = new Set(["ECONNRESET", "ECONNABORTED", "ECONNREFUSED", "EPIPE", "ETIMEDOUT", "EHOSTUNREACH"]);
 
-/** Errors that Node throws when a request, a response or a stream of HTTP is used after its end, and errors of its parser and of TLS. */
+/** Node's errors for HTTP objects that are used after they have ended, and parser and TLS errors. */
 const PREFIXES = ["ERR_HTTP_", "ERR_HTTP2_", "ERR_SSL_", "ERR_TLS_", "HPE_"] as const;
 
 /** System calls that fail for one connection only, whatever the reason. */

@@ -1,8 +1,8 @@
-/** Files of Unix sockets, which a process leaves behind when it is killed. */
+/** Cleans up Unix socket files left behind by a killed process. */
 import { lstatSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 
-/** Removes the file of a socket on which nobody listens any more. Everything else stays, and so the address is in use. */
+/** Removes a socket file that has no listener. Any other file stays, so that binding fails. */
 export async function removeAbandoned(path: string): Promise<void> {
   if (lstatSync(path, { throwIfNoEntry: false })?.isSocket() !== true) return;
   const isRefused = await new Promise<boolean>((resolve) => {

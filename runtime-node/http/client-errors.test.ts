@@ -25,7 +25,7 @@ test.each([
   for (const release of fixture.release) release();
   await client.untilEnded();
   const statuses = client.received.match(/(?<=HTTP\/1.1 )\d+/g)!;
-  // The last reply to a client that has ended may close the connection.
+  // The last reply to a half-closed client may close the connection.
   expect([
     ["200", "200"],
     ["200", "200", status],
@@ -33,7 +33,7 @@ test.each([
   expect(fixture.listener.tracker.counts.clientErrors).toBe(1);
 });
 
-test("a client that goes on sending gets one refusal, after the reply that it was owed", async () => {
+test("a client that keeps sending gets its pending reply, then one error", async () => {
   await fixture.start();
   const client = fixture.open().send(`${LATER}nonsense\r\n`);
   await client.until(() => fixture.release.length === 1 && fixture.listener.tracker.counts.clientErrors > 0, "the error");

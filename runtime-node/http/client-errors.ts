@@ -1,4 +1,4 @@
-/** Answers a request that Node's parser has refused, and ends its connection. */
+/** Responds to a request that Node's parser has rejected, and closes its connection. */
 import type { Socket } from "node:net";
 import { currentResponseOf } from "../../adapters/node-internals/node-internals.ts";
 
@@ -19,12 +19,12 @@ export function refuseRequest({ code = "" }: NodeJS.ErrnoException, socket: Sock
   return isNew;
 }
 
-/** Earlier requests get their replies first. The client would take the refusal for that of a write which was stored. */
+/** Earlier requests get their replies first, or the client would attribute the error to a write that succeeded. */
 function answerInOrder(socket: Socket, status: string): void {
   if (!socket.writable) return;
   const reply = currentResponseOf(socket);
   if (reply?.req.complete === true) return void reply.once("finish", () => answerInOrder(socket, status));
-  // A reply that has begun is only cut off, since the text would become a part of it.
+  // A reply in progress is only aborted, since the error would become part of its body.
   if (reply?.headersSent !== true)
     socket.write(`HTTP/1.1 ${status}\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n${status}`);
   socket.destroySoon();

@@ -9,7 +9,7 @@ let server: Server;
 
 afterEach(() => server.close());
 
-test("a request that offers another protocol is served as if it had not, with its body and those after it", async () => {
+test("an unsupported upgrade is ignored, and the body and later requests are preserved", async () => {
   server = createServer((request, response) => {
     let body = "";
     request.on("data", (chunk: Buffer) => (body += chunk.toString()));

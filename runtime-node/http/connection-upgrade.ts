@@ -1,9 +1,8 @@
 /**
- * Decides which HTTP/1.1 requests take over their connection, as WebSockets do. Others that offer an upgrade, such as `curl --http2` and
- * Java's client with HTTP/2, are served as normal requests.
+ * Decides which HTTP/1.1 requests take over their connection, as WebSockets do. Other upgrade offers, such as HTTP/2 from `curl --http2`
+ * and Java's client, are served as normal requests.
  *
- * Node asks with `shouldUpgradeCallback` (from 22.21 and 24.9 on). Earlier versions upgrade every connection whose client offers it. Then
- * the request is given to the server again, without the offer.
+ * Node 22.21 and 24.9 have `shouldUpgradeCallback` for this. Earlier versions accept every offer, so the request is replayed without it.
  */
 import type { IncomingMessage, Server } from "node:http";
 import type { Duplex } from "node:stream";
@@ -14,7 +13,7 @@ export interface Upgrades {
   readonly take: (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
 }
 
-/** @param server if it asks, it must have been created with a `shouldUpgradeCallback` that does the same as `isWanted` */
+/** @param server must have a `shouldUpgradeCallback` that agrees with `isWanted`, if Node supports it */
 export function onUpgrade(server: Server, { isWanted, take }: Upgrades): void {
   const asks = "shouldUpgradeCallback" in server;
   server.on("upgrade", (request, socket, head) => {

@@ -53,6 +53,6 @@ test.each([
   ["GET / HTTP/1.1\r\nHost: a\r\n\r\nbody\n\n", undefined],
   ["GET / HTTP/1.1\r\nHost: a\r\nA: 1\nTransfer-Encoding: chunked\r\n\r\n", undefined],
   ["GET / HTTP/1.1\r\nHost: a\r\nA: 1\n\nDELETE /b HTTP/1.1\r\nHost: a\r\n\r\n", undefined],
-])("mends the line ends of %j", (text, mended) => {
-  expect(withLineEnds(text)).toBe(mended);
+])("normalises the line endings of %j", (text, normalised) => {
+  expect(withLineEnds(text)).toBe(normalised);
 });

@@ -48,10 +48,9 @@ export function parseHead(text: string, from: number, to: number): FastPathHead 
 }
 
 /**
- * Converts the line endings of a head to CRLF. Requests that people write by hand have line feeds alone, which Go's servers accept
- * (RFC 9112 section 2.2). A head with both kinds stays as it is, and Node refuses it: a proxy ends its own lines properly, so a line feed
- * among them was part of a value there, and must not begin a header or a request here.
- * @returns undefined if the head is incomplete, or has other line ends too
+ * Converts a head with bare LF endings to CRLF, since Go's servers accept such handwritten requests (RFC 9112 section 2.2). Mixed endings
+ * are left for Node to reject: a proxy may have treated the LF as part of a value, which would allow request smuggling.
+ * @returns undefined if the head is incomplete or has mixed endings
  */
 export function withLineEnds(text: string): string | undefined {
   const end = text.indexOf("\n\n");

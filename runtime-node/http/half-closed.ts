@@ -1,24 +1,23 @@
 /**
- * Over HTTP/1, a client that has left looks like one that has only closed its side and still reads, until something is sent to it. Work that
- * takes long before its first byte cannot wait for that.
+ * Over HTTP/1, a disconnect looks like a half-close until something is sent. Work that takes long before its first byte needs a timeout.
  */
 import type { Socket } from "node:net";
 
-/** So long work goes on for a client that has closed its side. etcd ends it at once. */
-const PATIENCE_MS = 1_000;
+/** How long work continues for a half-closed client. etcd cancels it at once. */
+const GRACE_MS = 1_000;
 
-/** When the end of a connection has arrived, or something was last sent to it after that, and how much was sent until then. */
-const lastSigns = new WeakMap<Socket, { readonly atMs: number; readonly bytesWritten: number }>();
+/** The time of EOF or of the last write after it, and the bytes written until then. */
+const lastActivity = new WeakMap<Socket, { readonly atMs: number; readonly bytesWritten: number }>();
 
-/** Call this when the end of a connection arrives. Otherwise each request in a line would get its own patience, when its turn comes. */
+/** Call this at EOF. Otherwise each pipelined request would get a new grace period. */
 export function noteEnd(socket: Socket, atMs = performance.now()): void {
-  lastSigns.set(socket, { atMs, bytesWritten: socket.bytesWritten });
+  lastActivity.set(socket, { atMs, bytesWritten: socket.bytesWritten });
 }
 
 /** See `ApiRequest.hasLeft`. */
 export function hasLeft(socket: Socket, nowMs = performance.now()): boolean {
   if (socket.destroyed || !socket.readableEnded) return socket.destroyed;
-  // It has taken the reply to an earlier request. If it has left all the same, the next reply fails.
-  if (lastSigns.get(socket)?.bytesWritten !== socket.bytesWritten) noteEnd(socket, nowMs);
-  return nowMs - lastSigns.get(socket)!.atMs > PATIENCE_MS;
+  // An earlier reply was sent. If the client has disconnected, the next write fails.
+  if (lastActivity.get(socket)?.bytesWritten !== socket.bytesWritten) noteEnd(socket, nowMs);
+  return nowMs - lastActivity.get(socket)!.atMs > GRACE_MS;
 }

@@ -37,25 +37,25 @@ test.each(["", UNUSUAL])("a client that half-closes the connection after a reque
   expect(await received).toContain("later half");
 });
 
-test("greetings that arrive together are answered in turns", async () => {
+test("a burst of ClientHellos is spread over iterations", async () => {
   const count = 3 * WORK_CLASSES.connection.tasksMax;
   await fixture.startTls({ connectionsMax: count });
   const hello = await new Promise<Buffer>((resolve) => connectTls({ socket: new Duplex({ read: () => {}, write: resolve }) }));
-  const crowd = Array.from({ length: count }, open);
+  const burst = Array.from({ length: count }, open);
   await expect.poll(() => fixture.listener.acceptor.connections()).toBe(count);
-  const answers = crowd.map(({ socket }) => once(socket, "data").then(() => fixture.turns.count()));
-  for (const { socket } of crowd) socket.write(hello);
+  const answers = burst.map(({ socket }) => once(socket, "data").then(() => fixture.turns.count()));
+  for (const { socket } of burst) socket.write(hello);
   await Promise.all(answers);
   expect(fixture.turns.most).toBeLessThanOrEqual(2 * WORK_CLASSES.connection.tasksMax);
 });
 
 test("handshakes count as connections, and close() does not wait for them", async () => {
   await fixture.startTls({ connectionsMax: 2, times: { grace: 20, handshake: 600_000 } });
-  const [silent, begun] = [open(), open().send(HALF_A_HELLO)];
+  const [silent, started] = [open(), open().send(HALF_A_HELLO)];
   await expect.poll(() => fixture.listener.acceptor.connections()).toBe(2);
   await open().untilEnded();
   expect(fixture.listener.tracker.counts.connectionsDropped).toBe(1);
-  expect([silent.ended, begun.ended]).toEqual([false, false]);
+  expect([silent.ended, started.ended]).toEqual([false, false]);
   await fixture.listener.close();
-  await Promise.all([silent.untilEnded(), begun.untilEnded()]);
+  await Promise.all([silent.untilEnded(), started.untilEnded()]);
 });

@@ -18,7 +18,7 @@ afterEach(async () => {
   fixture = new Fixture();
 });
 
-describe("a reply in pieces", () => {
+describe("a chunked reply", () => {
   test("arrives complete", async () => {
     await fixture.start();
     const client = open().send(`GET /pieces?20 HTTP/1.1\r\n${HEAD}\r\n`);
@@ -28,7 +28,7 @@ describe("a reply in pieces", () => {
     expect(fixture.errors).toEqual([]);
   });
 
-  test("is made only as fast as the client reads, and given up when it disconnects", async () => {
+  test("has backpressure, and is cancelled when the client disconnects", async () => {
     await fixture.start();
     const client = open();
     client.socket.pause();
@@ -45,7 +45,7 @@ describe("a reply in pieces", () => {
     expect(fixture.errors).toEqual([]);
   });
 
-  test("that fails is cut off, so that the client does not take it for the whole", async () => {
+  test("is aborted on failure, so that it does not look complete", async () => {
     await fixture.start();
     const client = open().send(`GET /pieces?-3 HTTP/1.1\r\n${HEAD}\r\n`);
     await client.untilEnded();
@@ -59,7 +59,7 @@ describe("requests", () => {
   test.each([
     ["a regular one", ""],
     ["one for Node's server", UNUSUAL],
-  ])("%s is answered if its client closes its side at once, while others connect", async (_, header) => {
+  ])("%s is answered if its client half-closes at once, while others connect", async (_, header) => {
     await fixture.start();
     const all = Array.from({ length: 50 }, (_none, n) => open().send(`GET /echo?${n} HTTP/1.1\r\n${HEAD}${header}\r\n`));
     for (const { socket } of all) socket.end();
@@ -67,7 +67,7 @@ describe("requests", () => {
     expect(all.map(({ received }) => received.split("\r\n\r\n")[1])).toEqual(all.map((_none, n) => `GET ${n} `));
   });
 
-  test("one behind a large reply is answered, although its client has closed its side before it has read that", async () => {
+  test("a request behind a large unread reply is answered after a half-close", async () => {
     await fixture.start();
     const client = open();
     client.socket.end(`GET /large?20000000 HTTP/1.1\r\n${HEAD}\r\nGET /echo?last HTTP/1.1\r\n${HEAD}\r\n`);
@@ -75,14 +75,14 @@ describe("requests", () => {
     expect(client.received.slice(-9)).toBe("GET last ");
   });
 
-  test("a body arrives complete in one piece, in several, and in chunks", async () => {
+  test("a body arrives complete in one packet, in several, and with chunked encoding", async () => {
     await fixture.start();
     const one = open().send(`POST /echo?a=1 HTTP/1.1\r\n${HEAD}Content-Length: 5\r\n\r\nhe\xfflo`);
     await one.receive("POST a=1 he\xfflo");
-    const pieces = open().send(`PUT /echo HTTP/1.1\r\n${HEAD}Content-Length: 6\r\n\r\nabc`);
+    const chunks = open().send(`PUT /echo HTTP/1.1\r\n${HEAD}Content-Length: 6\r\n\r\nabc`);
     await new Promise((resolve) => setTimeout(resolve, 20));
-    pieces.send("def");
-    await pieces.receive("PUT  abcdef");
+    chunks.send("def");
+    await chunks.receive("PUT  abcdef");
     await open()
       .send(`POST /echo HTTP/1.1\r\n${HEAD}Transfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n3\r\ndef\r\n0\r\n\r\n`)
       .receive("POST  abcdef");
@@ -135,7 +135,7 @@ describe("requests", () => {
     await open().send(`GET /echo HTTP/1.1\r\n${HEAD}Origin: http://good\r\n\r\n`).receive("access-control-allow-origin: http://good\r\n");
   });
 
-  test("a reply says how long the connection stays open, so that a client that sends little keeps it", async () => {
+  test("a reply advertises the keep-alive timeout, so that idle clients reuse the connection", async () => {
     await fixture.start();
     for (const more of ["", UNUSUAL]) {
       const client = open().send(`GET /echo HTTP/1.1\r\n${HEAD}${more}\r\n`);
@@ -233,7 +233,7 @@ describe("streams", () => {
   });
 });
 
-describe("bounds", () => {
+describe("limits", () => {
   test.each([
     ["announced", `POST /echo HTTP/1.1\r\n${HEAD}Content-Length: ${BODY_MAX + 1}\r\n\r\nabc`],
     ["in chunks", `POST /echo HTTP/1.1\r\n${HEAD}Transfer-Encoding: chunked\r\n\r\n3000\r\n${"z".repeat(0x3000)}\r\n`],
@@ -251,7 +251,7 @@ describe("bounds", () => {
   ])("a client that sends all of a body that is too large, %s, gets the reply", async (_what, header) => {
     await fixture.start();
     const client = open();
-    client.socket.pause(); // many clients only look at the reply when they have sent everything
+    client.socket.pause(); // many clients read the reply only after sending everything
     client.send(`POST /echo HTTP/1.1\r\n${HEAD}${header}\r\n\r\n`);
     const chunk = header.startsWith("T") ? `${(1_000_000).toString(16)}\r\n${"x".repeat(1_000_000)}\r\n` : "x".repeat(1_000_000);
     for (let n = 0; n < 8; n++) {
@@ -281,7 +281,7 @@ describe("bounds", () => {
     expect(client.received).toMatch(/^HTTP\/1.1 408 /);
   });
 
-  test("a connection that has sent nothing yet is not late, but idle", async () => {
+  test("a connection that has sent nothing has the idle timeout, not the header timeout", async () => {
     await fixture.start({ times: { headers: 60, check: 20 } });
     const [silent, slow] = [open(), open().send(`GET /echo HTTP/1.1\r\n${HEAD}X-Slow: `)];
     await slow.untilEnded();
@@ -329,7 +329,7 @@ describe("bounds", () => {
     expect(fixture.release.length).toBeLessThanOrEqual(PIPELINED_MAX + 1);
   });
 
-  test("regular requests that are pipelined are handled one after another, and no more is read than one piece", async () => {
+  test("pipelined fast-path requests run sequentially, with at most one chunk of read-ahead", async () => {
     await fixture.start();
     const client = open().send(`GET /later?1 HTTP/1.1\r\n${HEAD}\r\nPOST /echo?2 HTTP/1.1\r\n${HEAD}Content-Length: 2\r\n\r\nab`);
     await client.until(() => fixture.release.length === 1, "the first request");
@@ -342,13 +342,13 @@ describe("bounds", () => {
     expect(client.socket.writableNeedDrain).toBe(true);
   });
 
-  describe("while large requests use up their turn", () => {
+  describe("while large requests hold all permits", () => {
     const post = (target: string, bytes: number): string =>
       `POST ${target} HTTP/1.1\r\n${HEAD}Content-Length: ${bytes}\r\n\r\n${"v".repeat(bytes)}`;
     const seen = (): string[] => fixture.seen.map(({ query }) => query);
 
-    /** The turn does not end by itself, since timers stand still. */
-    async function useUpTurn(): Promise<void> {
+    /** The permits never expire, because timers are faked. */
+    async function takeAllPermits(): Promise<void> {
       await fixture.start({ bodyBytesMax: TURN_REQUEST_BYTES, connectionsMax: 300 });
       vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
       onTestFinished(() => void vi.useRealTimers());
@@ -361,7 +361,7 @@ describe("bounds", () => {
       ["one for Node's server", post("/echo?large", 70_000)],
       ["one in chunks", `POST /echo?large HTTP/1.1\r\n${HEAD}Transfer-Encoding: chunked\r\n\r\n2000\r\n${"v".repeat(0x2000)}\r\n0\r\n\r\n`],
     ])("%s waits, and only small ones of other connections pass it", async (_, request) => {
-      await useUpTurn();
+      await takeAllPermits();
       const client = open();
       await new Promise((resolve) => client.socket.write(`${request}GET /echo?behind HTTP/1.1\r\n${HEAD}\r\n`, resolve));
       for (const name of ["a", "b"]) await once(open().send(post(`/echo?${name}`, 10)).socket, "data");
@@ -371,20 +371,20 @@ describe("bounds", () => {
       expect(seen()).toEqual(["a", "b", "large", "behind"]);
     });
 
-    test("small ones that are prepared to wait pass them, and take turns among themselves", async () => {
-      await useUpTurn();
-      const crowd = Array.from({ length: 250 }, open);
-      const askAll = (query: string) => Promise.all(crowd.map((one) => once(one.send(post(`/echo?${query}`, 0)).socket, "data")));
-      await Promise.all(crowd.map((one) => once(one.send(`GET /pieces?0 HTTP/1.1\r\n${HEAD}\r\n`).socket, "data")));
-      while (!crowd.every(({ received }) => received.endsWith("0\r\n\r\n"))) await turnOfLoop();
-      await askAll("wait=1s");
-      expect(seen()).toHaveLength(crowd.length);
+    test("small requests that opt into throttling overtake them, and queue among themselves", async () => {
+      await takeAllPermits();
+      const burst = Array.from({ length: 250 }, open);
+      const requestAll = (query: string) => Promise.all(burst.map((one) => once(one.send(post(`/echo?${query}`, 0)).socket, "data")));
+      await Promise.all(burst.map((one) => once(one.send(`GET /pieces?0 HTTP/1.1\r\n${HEAD}\r\n`).socket, "data")));
+      while (!burst.every(({ received }) => received.endsWith("0\r\n\r\n"))) await turnOfLoop();
+      await requestAll("wait=1s");
+      expect(seen()).toHaveLength(burst.length);
       expect(fixture.turns.most).toBeLessThanOrEqual(2 * WORK_CLASSES.request.tasksMax);
       fixture.release[0]!();
     });
 
-    test("those behind one begin in order without waiting for its reply, and all are answered after a half-close", async () => {
-      await useUpTurn();
+    test("pipelined requests start in order without waiting for a reply, and all are answered after a half-close", async () => {
+      await takeAllPermits();
       const client = open();
       const behind = [post("/echo?a", 1), `GET /echo?b HTTP/1.1\r\n${HEAD}\r\n`, post("/echo?c", 5_000), post("/echo?d", 1)];
       client.socket.end(post("/later?large", 70_000) + behind.join(""));
@@ -420,7 +420,7 @@ describe("bounds", () => {
     await client.receive("GET behind");
   });
 
-  test("others have their turn between thousands of pipelined requests, which are answered in order", async () => {
+  test("the listener yields between thousands of pipelined requests, which are answered in order", async () => {
     await fixture.start();
     const numbers = Array.from({ length: 5_000 }, (_, n) => n);
     const client = open().send(numbers.map((n) => `GET /echo?${n} HTTP/1.1\r\n${HEAD}\r\n`).join(""));
@@ -434,14 +434,14 @@ describe("bounds", () => {
     ["other", UNUSUAL],
   ])("and between %s requests of many connections, each of which keeps its order", async (_, unusual) => {
     await fixture.start();
-    const crowd = Array.from({ length: 80 }, open);
+    const burst = Array.from({ length: 80 }, open);
     const numbers = Array.from({ length: 30 }, (__, n) => n);
     const requests = (from: number): string =>
       numbers.map((n) => `PUT /echo?${from} HTTP/1.1\r\n${HEAD}${unusual}Content-Length: 60\r\n\r\n${String(n).padEnd(60)}`).join("");
-    await Promise.all(crowd.map((client) => client.send(`GET /echo HTTP/1.1\r\n${HEAD}\r\n`).receive("GET")));
-    await Promise.all(crowd.map((client, at) => client.send(requests(at)).receive(`PUT ${at} 29 `)));
-    const handled = crowd.map((__, at) => fixture.seen.filter(({ query }) => query === String(at)).map(({ body }) => Number(body)));
-    expect(handled).toEqual(crowd.map(() => numbers));
+    await Promise.all(burst.map((client) => client.send(`GET /echo HTTP/1.1\r\n${HEAD}\r\n`).receive("GET")));
+    await Promise.all(burst.map((client, at) => client.send(requests(at)).receive(`PUT ${at} 29 `)));
+    const handled = burst.map((__, at) => fixture.seen.filter(({ query }) => query === String(at)).map(({ body }) => Number(body)));
+    expect(handled).toEqual(burst.map(() => numbers));
     expect(fixture.turns.most).toBeLessThanOrEqual(3 * WORK_CLASSES.request.tasksMax);
   });
 
@@ -449,13 +449,13 @@ describe("bounds", () => {
     await fixture.start();
     const body = "0123456789".repeat(BODY_MAX / 10);
     const chunks = `${body.replaceAll(/./g, "1\r\n$&\r\n")}0\r\n\r\n`;
-    const crowd = Array.from({ length: 10 }, open);
-    for (const { socket } of crowd) socket.end(`PUT /echo HTTP/1.1\r\n${HEAD}Transfer-Encoding: chunked\r\n\r\n${chunks}`);
-    await Promise.all(crowd.map((client) => client.untilEnded()));
-    expect(fixture.seen.map((request) => request.body === body)).toEqual(crowd.map(() => true));
+    const burst = Array.from({ length: 10 }, open);
+    for (const { socket } of burst) socket.end(`PUT /echo HTTP/1.1\r\n${HEAD}Transfer-Encoding: chunked\r\n\r\n${chunks}`);
+    await Promise.all(burst.map((client) => client.untilEnded()));
+    expect(fixture.seen.map((request) => request.body === body)).toEqual(burst.map(() => true));
   });
 
-  test("a request of another kind is answered behind a crowd, also if the client has closed its side", async () => {
+  test("a request that leaves the fast path is answered behind a burst, even after a half-close", async () => {
     await fixture.start();
     const client = open();
     client.socket.end(
@@ -465,28 +465,28 @@ describe("bounds", () => {
     expect(client.received).toMatch(/GET last $/);
   });
 
-  test("streams end whose clients have closed their side before they had their turn", async () => {
+  test("streams end if their clients half-closed while they were queued", async () => {
     const count = 3 * WORK_CLASSES.request.tasksMax;
     await fixture.start({ connectionsMax: count });
-    const crowd = Array.from({ length: count }, open);
-    await Promise.all(crowd.map((client) => client.send(`GET /echo HTTP/1.1\r\n${HEAD}${UNUSUAL}\r\n`).receive("GET")));
-    for (const { socket } of crowd) socket.end(`GET /watch HTTP/1.1\r\n${HEAD}\r\n`);
-    await Promise.all(crowd.map((client) => client.untilEnded()));
+    const burst = Array.from({ length: count }, open);
+    await Promise.all(burst.map((client) => client.send(`GET /echo HTTP/1.1\r\n${HEAD}${UNUSUAL}\r\n`).receive("GET")));
+    for (const { socket } of burst) socket.end(`GET /watch HTTP/1.1\r\n${HEAD}\r\n`);
+    await Promise.all(burst.map((client) => client.untilEnded()));
     expect(fixture.listener.tracker.counts.openStreams).toBe(0);
   });
 
-  test("large requests that wait to be read are answered, also if their clients have closed their side", async () => {
+  test("queued large requests are answered after a half-close", async () => {
     await fixture.start();
-    const crowd = Array.from({ length: 90 }, open);
+    const burst = Array.from({ length: 90 }, open);
     const body = "b".repeat(BODY_MAX);
-    await Promise.all(crowd.map((client) => client.send(`GET /echo HTTP/1.1\r\n${HEAD}\r\n`).receive("GET")));
-    for (const [at, { socket }] of crowd.entries())
+    await Promise.all(burst.map((client) => client.send(`GET /echo HTTP/1.1\r\n${HEAD}\r\n`).receive("GET")));
+    for (const [at, { socket }] of burst.entries())
       socket.end(`PUT /echo?${at} HTTP/1.1\r\n${HEAD}${at % 2 === 0 ? "" : UNUSUAL}Content-Length: ${BODY_MAX}\r\n\r\n${body}`);
-    await Promise.all(crowd.map((client) => client.untilEnded()));
-    expect(crowd.map(({ received }, at) => received.endsWith(`PUT ${at} ${body}`))).not.toContain(false);
+    await Promise.all(burst.map((client) => client.untilEnded()));
+    expect(burst.map(({ received }, at) => received.endsWith(`PUT ${at} ${body}`))).not.toContain(false);
   });
 
-  test("all requests are answered that were sent before the client closed its side", async () => {
+  test("all requests sent before a half-close are answered", async () => {
     await fixture.start();
     const client = open().send(
       `GET /later?1 HTTP/1.1\r\n${HEAD}\r\nGET /later?2 HTTP/1.1\r\n${HEAD}\r\nGET /echo?3 HTTP/1.1\r\n${HEAD}\r\n`,
@@ -557,24 +557,24 @@ describe("close()", () => {
   });
 });
 
-test("an incomplete body for which there is no room is refused at once, and one that is completed gives its room back", async () => {
+test("an incomplete body beyond the memory budget is refused at once, and a complete one releases its reservation", async () => {
   const requestBudget = new MemoryBudget(7_000);
   await fixture.start({ requestBudget, times: { check: 600_000 } });
-  const begun = `POST /echo HTTP/1.1\r\n${HEAD}Content-Length: 9001\r\n\r\n${"x".repeat(9_000)}`;
-  const first = open().send(begun);
+  const started = `POST /echo HTTP/1.1\r\n${HEAD}Content-Length: 9001\r\n\r\n${"x".repeat(9_000)}`;
+  const first = open().send(started);
   await expect.poll(() => requestBudget.used).toBeGreaterThan(0);
-  await open().send(begun).receive("429 Too Many Requests");
+  await open().send(started).receive("429 Too Many Requests");
   await first.send("y").receive("xy");
   expect(requestBudget.used).toBe(0);
 });
 
-test("the streams of hundreds of clients that leave together end in turns", async () => {
+test("stream cleanup after a mass disconnect is spread over iterations", async () => {
   const count = 3 * WORK_CLASSES.request.tasksMax;
   await fixture.start({ connectionsMax: count });
-  const crowd = Array.from({ length: count }, () => open().send(`GET /watch HTTP/1.1\r\n${HEAD}\r\n`));
+  const burst = Array.from({ length: count }, () => open().send(`GET /watch HTTP/1.1\r\n${HEAD}\r\n`));
   await untilTrue(() => fixture.sinks.length === count, { what: () => "all streams" });
   const ends = fixture.sinks.map((sink) => new Promise((resolve) => sink.onClose(() => resolve(fixture.turns.count()))));
-  for (const { socket } of crowd) socket.destroy();
+  for (const { socket } of burst) socket.destroy();
   await Promise.all(ends);
   expect(fixture.turns.most).toBeLessThanOrEqual(2 * WORK_CLASSES.request.tasksMax);
 });

@@ -1,29 +1,29 @@
-/** The two ways in which a route gets the body of a request over HTTP/2: whole, or as it arrives. */
+/** HTTP/2 request bodies, buffered or streamed. */
 import type { Buffer } from "node:buffer";
 import type { Http2Stream, StreamHandler } from "../../adapters/http2/http2-stream.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { addPiece, joinBytes } from "../../core/bytes/chunks.ts";
 
-/** Collects a body. @param then is called once, unless the stream ends before: with undefined if the body is too large */
+/** Buffers a body. @param then called once unless the stream closes first; with undefined if the body is too large */
 export function wholeBody(bytesMax: number, then: (body: Bytes | undefined) => void): StreamHandler {
-  let pieces: Bytes[] | null = [];
+  let chunks: Bytes[] | null = [];
   let bytes = 0;
   const end = (body: Bytes | undefined): void => {
-    pieces = null;
+    chunks = null;
     then(body);
   };
   return {
     received: (chunk) => {
-      if (pieces === null) return;
+      if (chunks === null) return;
       if ((bytes += chunk.length) > bytesMax) end(undefined);
-      else addPiece(pieces, chunk.toString("latin1") as Bytes, joinBytes);
+      else addPiece(chunks, chunk.toString("latin1") as Bytes, joinBytes);
     },
-    receivedAll: () => void (pieces !== null && end(joinBytes(pieces))),
-    streamOver: () => void (pieces = null),
+    receivedAll: () => void (chunks !== null && end(joinBytes(chunks))),
+    streamOver: () => void (chunks = null),
   };
 }
 
-/** A body that arrives only as fast as it is taken. It ends without an error if the client leaves, which the sink of the reply reports. */
+/** A streamed body with backpressure. It ends without an error on a disconnect, which the reply's sink reports. */
 export class ArrivingBody implements StreamHandler, AsyncIterable<Uint8Array> {
   readonly #stream: Http2Stream;
   #chunk: Uint8Array | null = null;
@@ -62,7 +62,7 @@ export class ArrivingBody implements StreamHandler, AsyncIterable<Uint8Array> {
 
   received(chunk: Buffer): void {
     if (this.#hasEnded) return;
-    this.#chunk = new Uint8Array(chunk); // a copy, since the chunk is part of all that the socket has read
+    this.#chunk = new Uint8Array(chunk); // copied, since the chunk is a view of the socket's read buffer
     this.#stream.pause();
     this.#wake?.();
   }

@@ -1,4 +1,4 @@
-/** Sends the reply of a route on a stream of HTTP/2, only as fast as the client reads. */
+/** Writes a reply to an HTTP/2 stream, with backpressure. */
 import type { Socket } from "node:net";
 import { CODE } from "../../adapters/http2/frames.ts";
 import { headerBlock } from "../../adapters/http2/header-encoder.ts";
@@ -13,7 +13,7 @@ import { httpDate } from "./reply-head.ts";
 /** Headers that only have a meaning in HTTP/1.1 (RFC 9113 section 8.2.2). */
 const HTTP1_ONLY = new Set(["connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade"]);
 
-/** Counts bytes that the client has not read. @returns a function to call when they are gone */
+/** Counts bytes that the client has not read. @returns a function that releases them */
 export type Hold = (bytes: number) => () => void;
 
 export class Http2Reply implements ReplySink {
@@ -76,7 +76,7 @@ export class Http2Reply implements ReplySink {
     const stream = this.#stream;
     if (!this.#isOpen) return false;
     if (stream.write(chunk)) return true;
-    if (stream.isOverLimit) this.#breakOff();
+    if (stream.isOverLimit) this.#abort();
     if (stream.isOver) return false;
     stream.onDrain(() => this.#drained());
     this.#release?.();
@@ -84,8 +84,8 @@ export class Http2Reply implements ReplySink {
     return false;
   }
 
-  /** The writer learns of it after its call, as with any other client that is gone. */
-  #breakOff(): void {
+  /** The writer is notified asynchronously, as for any disconnect. */
+  #abort(): void {
     this.#isOpen = false;
     this.#stream.reset(CODE.enhanceYourCalm);
     if (this.#closed !== null) queueMicrotask(this.#closed);
@@ -111,7 +111,7 @@ export class Http2Reply implements ReplySink {
     this.#close();
   }
 
-  /** Call this when the stream is over. */
+  /** Call this when the stream closes. */
   streamOver(): void {
     this.#stopMonitoring?.();
     this.#uncount();

@@ -26,7 +26,7 @@ let table: RouteTable;
 let handler: Handler;
 let errors: unknown[];
 let unsentBytes: MemoryBudget;
-/** What the limit for all connections was told. */
+/** Bytes reported to `ConnectionBuffers`. */
 let unreadBytes: number;
 
 const UNSENT_BYTES_MAX = 10_000_000;
@@ -68,14 +68,14 @@ afterEach(async () => {
   await new Promise((resolve) => server.close(resolve));
 });
 
-async function ask(headers: OutgoingHttpHeaders, body?: string): Promise<{ headers: IncomingHttpHeaders; body: string }> {
+async function sendRequest(headers: OutgoingHttpHeaders, body?: string): Promise<{ headers: IncomingHttpHeaders; body: string }> {
   const stream = session.request(headers, { endStream: body === undefined });
   if (body !== undefined) stream.end(body);
   const head = new Promise<IncomingHttpHeaders>((resolve, reject) => stream.once("response", resolve).once("error", reject));
   return { headers: await head, body: await text(stream) };
 }
 
-const statusOf = async (headers: OutgoingHttpHeaders, body?: string) => (await ask(headers, body)).headers[":status"];
+const statusOf = async (headers: OutgoingHttpHeaders, body?: string) => (await sendRequest(headers, body)).headers[":status"];
 const ok = (body: ApiReply["body"], headers: ApiReply["headers"] = {}): ApiReply => ({ status: 200, headers, body });
 const roundTrip = () => new Promise((resolve) => session.ping(resolve));
 
@@ -86,7 +86,7 @@ test("a request arrives as it was sent, and gets the reply", async () => {
     return { status: 201, headers: { "content-type": "text/plain", connection: "close" }, body: ascii(JSON.stringify(seen)) };
   };
   const sent = { ":method": "PUT", ":path": "/whole/../a%20b?c=d", "x-a": "~", "if-match": '"1"', "x-request-id": "r1", origin: PAGE };
-  const { headers, body } = await ask(sent, "text");
+  const { headers, body } = await sendRequest(sent, "text");
   expect(headers).toMatchObject({
     ":status": 201,
     "content-type": "text/plain",
@@ -108,7 +108,7 @@ test("a request arrives as it was sent, and gets the reply", async () => {
   expect([...table.find("PUT", "/whole/a")!.replies]).toEqual([[201, 1]]);
 });
 
-test("bytes that were not encoded are, spaces around a header are left out, and several of one name are joined", async () => {
+test("raw bytes are percent-encoded, header values are trimmed, and repeated headers are joined", async () => {
   handler = (request) => ok(ascii(JSON.stringify([request.path, request.query, request.header("x-a"), request.header("x-b")])));
   const socket = createConnection((server.address() as AddressInfo).port, "127.0.0.1").setEncoding("latin1");
   const line = [":method", "GET", ":scheme", "http", ":authority", "127.0.0.1", ":path", "/whole/a b?c=\xc3\xa9"];
@@ -119,7 +119,7 @@ test("bytes that were not encoded are, spaces around a header are left out, and 
   expect(reply).toContain('["/whole/a%20b","c=%C3%A9","1","1, 2"]');
 });
 
-test("foreign hosts, foreign pages and unknown paths get to no route", async () => {
+test("disallowed hosts and origins, and unknown paths, reach no route", async () => {
   handler = () => ok(EMPTY);
   const path = { ":path": "/whole/a" };
   expect(await statusOf(path)).toBe(200);
@@ -128,19 +128,19 @@ test("foreign hosts, foreign pages and unknown paths get to no route", async () 
   expect(await statusOf({ ":path": "/other" })).toBe(404);
   expect(await statusOf({ ":path": "/stream" })).toBe(405);
   expect(await statusOf({ ":method": "CONNECT", ":authority": "a:1" })).toBe(400);
-  expect((await ask({ ":path": "/a/../b" })).headers).toMatchObject({ location: "/b" });
-  expect((await ask({ ...path, ":method": "OPTIONS", origin: PAGE })).headers).toHaveProperty("access-control-allow-methods");
+  expect((await sendRequest({ ":path": "/a/../b" })).headers).toMatchObject({ location: "/b" });
+  expect((await sendRequest({ ...path, ":method": "OPTIONS", origin: PAGE })).headers).toHaveProperty("access-control-allow-methods");
   expect([...table.find("GET", "/whole/a")!.replies]).toEqual([[200, 1]]);
 });
 
 test("replies without a body, and to HEAD, end with their headers", async () => {
   handler = () => ({ status: 204, headers: {}, body: EMPTY });
-  const none = await ask({ ":path": "/whole/" });
+  const none = await sendRequest({ ":path": "/whole/" });
   expect([none.headers[":status"], none.headers["content-length"], none.body]).toEqual([204, undefined, ""]);
   handler = () => ok(EMPTY, { "content-length": "4" });
-  expect(await ask({ ":path": "/whole/", ":method": "HEAD" })).toMatchObject({ headers: { "content-length": "4" }, body: "" });
+  expect(await sendRequest({ ":path": "/whole/", ":method": "HEAD" })).toMatchObject({ headers: { "content-length": "4" }, body: "" });
   const closed = new Promise<void>((resolve) => (handler = () => ok((sink) => sink.onClose(resolve))));
-  expect(await ask({ ":path": "/whole/", ":method": "HEAD" })).toMatchObject({ headers: { ":status": 200 }, body: "" });
+  expect(await sendRequest({ ":path": "/whole/", ":method": "HEAD" })).toMatchObject({ headers: { ":status": 200 }, body: "" });
   await closed;
 });
 
@@ -148,26 +148,26 @@ test("a large body passes in both directions, and one beyond the limit is refuse
   handler = ({ body }) => ok(body);
   const post = { ":method": "POST", ":path": "/whole/" };
   const large = "0123456789".repeat(BODY_BYTES_MAX / 10);
-  expect((await ask(post, large)).body === large).toBe(true);
+  expect((await sendRequest(post, large)).body === large).toBe(true);
   expect(await statusOf(post, `${large}x`)).toBe(413);
   const announced = session.request({ ...post, "content-length": BODY_BYTES_MAX + 1, expect: "100-continue" }).on("error", () => {});
   expect(await once(announced, "response")).toMatchObject([{ ":status": 413 }, expect.anything(), expect.anything()]);
 });
 
-test("a client that asks whether to send its body is told to", async () => {
+test("a client that expects 100 Continue gets it", async () => {
   handler = ({ body }) => ok(body);
   const stream = session.request({ ":method": "POST", ":path": "/whole/", expect: "100-continue" });
   await once(stream, "continue");
   expect(await text(stream.end("now"))).toBe("now");
 });
 
-test("a streaming route gets the body only as fast as it takes it", async () => {
+test("a streamed request body has backpressure", async () => {
   let begin = (): void => {};
-  const begun = new Promise<void>((resolve) => (begin = resolve));
+  const started = new Promise<void>((resolve) => (begin = resolve));
   handler = ({ chunks }) =>
     ok(async (sink) => {
       const writer = new SinkWriter(sink);
-      for await (const chunk of chunks!) await begun.then(() => writer.write(fromUint8Array(chunk)));
+      for await (const chunk of chunks!) await started.then(() => writer.write(fromUint8Array(chunk)));
       writer.end();
     });
   const large = "0123456789".repeat(300_000);
@@ -210,10 +210,10 @@ test("a handler learns that the client has cancelled, whatever it waits for", as
   expect([ended.toSorted(), errors]).toEqual([all, []]);
 });
 
-test("a request that was answered has not hung up", async () => {
+test("a completed request reports no disconnect", async () => {
   let hangUps = 0;
   handler = (request) => (request.onHangUp!(() => hangUps++), ok(ascii("done")));
-  expect([(await ask({ ":path": "/whole/" })).body, hangUps]).toEqual(["done", 0]);
+  expect([(await sendRequest({ ":path": "/whole/" })).body, hangUps]).toEqual(["done", 0]);
 });
 
 test("an error of the handler is reported, and the client gets status 500, or a reset if the reply has begun", async () => {
@@ -225,7 +225,7 @@ test("an error of the handler is reported, and the client gets status 500, or a 
   expect(await statusOf(get)).toBe(500);
   for (const error of [broken, errWaitCanceled()]) {
     handler = () => ok({ [Symbol.asyncIterator]: () => ({ next: () => Promise.reject(error) }) });
-    await expect(ask(get)).rejects.toThrow("INTERNAL_ERROR");
+    await expect(sendRequest(get)).rejects.toThrow("INTERNAL_ERROR");
   }
   expect(errors).toEqual([broken, new TypeError("invalid character in the header etag"), broken]);
 });
@@ -240,12 +240,12 @@ test("an error of a source that is ended after its client has left is reported",
   expect(errors).toEqual([broken]);
 });
 
-test("pieces are made only as fast as the client reads", async () => {
+test("chunks are generated only as fast as the client reads", async () => {
   let made = 0;
-  async function* pieces(): AsyncGenerator<Bytes> {
+  async function* chunks(): AsyncGenerator<Bytes> {
     for (; made < 30; made++) yield await Promise.resolve(ascii("x".repeat(100_000)));
   }
-  handler = () => ok(pieces());
+  handler = () => ok(chunks());
   const stream = session.request({ ":path": "/whole/" });
   await untilTrue(() => unreadBytes > 0, { what: () => "an unread piece" });
   await roundTrip();
@@ -253,18 +253,18 @@ test("pieces are made only as fast as the client reads", async () => {
   expect([(await text(stream)).length, unreadBytes]).toEqual([3_000_000, 0]);
 });
 
-test("a writer that goes beyond the limit learns after its call that the stream is closed", async () => {
+test("a writer that exceeds the limit is notified asynchronously that the stream is closed", async () => {
   const events: unknown[] = [];
   handler = () =>
     ok((sink) => {
       sink.onClose(() => events.push("closed"));
       events.push(sink.write(ascii("x".repeat(2 * UNSENT_BYTES_MAX))));
     });
-  await expect(ask({ ":path": "/whole/" })).rejects.toThrow("ENHANCE_YOUR_CALM");
+  await expect(sendRequest({ ":path": "/whole/" })).rejects.toThrow("ENHANCE_YOUR_CALM");
   expect(events).toEqual([false, "closed"]);
 });
 
-test("replies that are not read are counted, and broken off beyond the limit; those within it arrive whole", async () => {
+test("unread replies are counted, and aborted only beyond the limit", async () => {
   const body = ascii("x".repeat(0.4 * UNSENT_BYTES_MAX));
   handler = () => ok(body);
   const streams = Array.from({ length: 5 }, () => session.request({ ":path": "/whole/" }).on("error", () => {}));

@@ -1,54 +1,51 @@
-/**
- * Keeps the order of a connection's requests. Node's server passes on pipelined ones as they arrive, so they would overtake one that
- * waits for its turn.
- */
+/** Preserves the order of pipelined requests. Node emits them as they arrive, so they would overtake a throttled one. */
 
-interface Line {
+interface Queue {
   /** Whether a request of the connection is waiting. */
   isHeld: boolean;
   readonly behind: (() => void)[];
 }
 
 export class PipelineOrder {
-  /** Only of connections on which a request has to wait. */
-  readonly #lines = new WeakMap<object, Line>();
+  /** Only for connections with a waiting request. */
+  readonly #queues = new WeakMap<object, Queue>();
 
-  /** Begins a request, now or when those before it have begun. */
+  /** Starts a request once all earlier ones have started. */
   enter(connection: object, begin: () => void): void {
-    const line = this.#lines.get(connection);
-    if (line === undefined) begin();
-    else line.behind.push(begin);
+    const queue = this.#queues.get(connection);
+    if (queue === undefined) begin();
+    else queue.behind.push(begin);
   }
 
-  /** Lets later requests wait. @returns a function to call once, when they may go on */
+  /** Blocks later requests. @returns a function that unblocks them; call it once */
   hold(connection: object): () => void {
-    const line = this.#held(connection);
-    return () => this.#goOn(connection, line);
+    const queue = this.#held(connection);
+    return () => this.#goOn(connection, queue);
   }
 
-  /** The same for a request that has not begun. @returns a function to call once, which begins it */
+  /** Like `hold`, for a request that has not started. @returns a function that starts it; call it once */
   postpone(connection: object, begin: () => void): () => void {
-    const line = this.#held(connection);
-    return () => this.#begin(connection, line, begin);
+    const queue = this.#held(connection);
+    return () => this.#begin(connection, queue, begin);
   }
 
-  #held(connection: object): Line {
-    const line = this.#lines.get(connection) ?? { isHeld: true, behind: [] };
-    line.isHeld = true;
-    this.#lines.set(connection, line);
-    return line;
+  #held(connection: object): Queue {
+    const queue = this.#queues.get(connection) ?? { isHeld: true, behind: [] };
+    queue.isHeld = true;
+    this.#queues.set(connection, queue);
+    return queue;
   }
 
-  #begin(connection: object, line: Line, begin: () => void): void {
-    line.isHeld = false;
-    begin(); // may hold the line again
-    if (!line.isHeld) this.#goOn(connection, line);
+  #begin(connection: object, queue: Queue, begin: () => void): void {
+    queue.isHeld = false;
+    begin(); // may block the queue again
+    if (!queue.isHeld) this.#goOn(connection, queue);
   }
 
-  #goOn(connection: object, line: Line): void {
-    line.isHeld = false;
-    if (line.behind.length === 0) this.#lines.delete(connection);
-    // One in each turn, because a request that has a body is only handled after it was read.
-    else setImmediate(() => this.#begin(connection, line, line.behind.shift()!));
+  #goOn(connection: object, queue: Queue): void {
+    queue.isHeld = false;
+    if (queue.behind.length === 0) this.#queues.delete(connection);
+    // One per iteration, because a request with a body is handled only after that was read.
+    else setImmediate(() => this.#begin(connection, queue, queue.behind.shift()!));
   }
 }

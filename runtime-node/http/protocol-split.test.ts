@@ -34,8 +34,8 @@ afterEach(async () => {
   await new Promise((resolve) => server.close(resolve));
 });
 
-/** Sends the pieces one after another, in separate packets as far as a client can control that. */
-async function reply(...pieces: string[]): Promise<string> {
+/** Sends the chunks in separate packets, as far as a client can control that. */
+async function reply(...packets: string[]): Promise<string> {
   const socket = connect({ port: (server.address() as AddressInfo).port, host: "127.0.0.1", noDelay: true, allowHalfOpen: true });
   sockets.push(socket);
   socket.on("error", () => {});
@@ -43,8 +43,8 @@ async function reply(...pieces: string[]): Promise<string> {
     socket.once("data", (chunk: Buffer) => resolve(chunk.toString("latin1")));
     socket.once("end", () => resolve("closed"));
   });
-  for (const piece of pieces) {
-    await new Promise((resolve) => socket.write(piece, "latin1", resolve));
+  for (const packet of packets) {
+    await new Promise((resolve) => socket.write(packet, "latin1", resolve));
     await new Promise((resolve) => setTimeout(resolve, 2));
   }
   return came;
@@ -100,7 +100,7 @@ test("a client that stops within the first bytes is disconnected without delayin
   expect(silent).toBe(1);
 });
 
-test.each(["", "P", PREFACE + EMPTY_SETTINGS])("who says %j and then that this was all is closed", async (text) => {
+test.each(["", "P", PREFACE + EMPTY_SETTINGS])("a client that sends %j and then EOF is disconnected", async (text) => {
   const socket = connect({ port: (server.address() as AddressInfo).port, host: "127.0.0.1", allowHalfOpen: true });
   sockets.push(socket);
   socket.end(text);

@@ -12,7 +12,7 @@ import { PREFACE } from "../../adapters/http2/frames.ts";
 import { TLS_HANDSHAKE } from "../../adapters/node-internals/node-internals.ts";
 
 /** Number of bytes after which the preface differs from every method of HTTP/1.1. */
-const TELLING_BYTES = 3;
+const SNIFF_BYTES = 3;
 
 export interface SplitOptions {
   /**
@@ -46,7 +46,7 @@ export function splitProtocols(server: Server, isTls: boolean, options: SplitOpt
   const toHttp1 = (socket: Socket): void => options.onHttp1(socket, toServer);
   server.on(event, (socket: Socket) => {
     if (isTls) {
-      // As plain ones are. Not before the handshake, where a client that leaves would keep its connection until the timeout.
+      // Like plain sockets. Set after the handshake, or a client that disconnects during it would linger until the timeout.
       socket.allowHalfOpen = true;
       if ((socket as TLSSocket).alpnProtocol === "h2" && options.onHttp2 !== undefined) options.onHttp2(socket);
       else toHttp1(socket);
@@ -55,24 +55,24 @@ export function splitProtocols(server: Server, isTls: boolean, options: SplitOpt
   return () => unknown.forEach((close) => close());
 }
 
-/** @param unknown has what closes the connection, until its protocol is known */
+/** @param unknown holds the connection's close function until its protocol is known */
 function sniff(socket: Socket, toHttp1: (socket: Socket) => void, options: SplitOptions, unknown: Set<() => void>): void {
   // Bytes are put back only once, at the end: putting them back emits `readable` again at once, which would loop.
   let held = Buffer.alloc(0);
   const done = (): void => {
     unknown.delete(failed);
     clearTimeout(silence);
-    socket.off("readable", look);
+    socket.off("readable", detect);
     socket.off("error", failed);
-    socket.off("end", look);
+    socket.off("end", detect);
   };
-  const look = (): void => {
+  const detect = (): void => {
     const chunk = socket.read() as Buffer | null;
     if (chunk !== null) held = Buffer.concat([held, chunk]);
     else if (!socket.readableEnded && !socket.destroyed) return;
     const begin = held.toString("latin1", 0, PREFACE.length);
     const over = socket.readableEnded || socket.destroyed;
-    if (!over && begin.length < TELLING_BYTES && PREFACE.startsWith(begin)) return;
+    if (!over && begin.length < SNIFF_BYTES && PREFACE.startsWith(begin)) return;
     done();
     if (over) return void socket.destroy(); // the client sent no request
     if (options.onTls !== undefined && held[0] === TLS_HANDSHAKE) {
@@ -96,9 +96,9 @@ function sniff(socket: Socket, toHttp1: (socket: Socket) => void, options: Split
   }, options.firstBytesTimeoutMs);
   silence.unref();
   unknown.add(failed);
-  socket.on("readable", look);
+  socket.on("readable", detect);
   socket.once("error", failed);
-  socket.once("end", look);
+  socket.once("end", detect);
 }
 
 const NEWLINE = 0x0a;

@@ -21,7 +21,7 @@ async function connected(): Promise<{ client: WebSocket; socket: NodeTextSocket 
   return { client, socket: new NodeTextSocket(accepted as WebSocket, nodeScheduler()) };
 }
 
-test("a message that is sent between the parts of another one comes after it", async () => {
+test("a message sent between the fragments of another one follows it", async () => {
   const { client, socket } = await connected();
   const received: string[] = [];
   client.on("message", (data: Buffer) => received.push(data.toString()));
@@ -34,7 +34,7 @@ test("a message that is sent between the parts of another one comes after it", a
   expect(received).toEqual(["begin", "pong", "last"]);
 });
 
-test("nobody waits for the last part when the client has left", async () => {
+test("a disconnect releases messages that wait for the last fragment", async () => {
   const { client, socket } = await connected();
   await socket.sendPart("be", false);
   const between = socket.send("pong");
@@ -42,13 +42,13 @@ test("nobody waits for the last part when the client has left", async () => {
   await expect(between).resolves.toBeUndefined();
 });
 
-test("messages that come at once take turns, in their order and before the end", async () => {
+test("a burst of messages is spread over iterations, in order and before the close", async () => {
   const { client, socket } = await connected();
-  const [turns, received] = [new TurnCounter(), [] as string[]];
-  socket.onMessage((text) => (turns.count(), received.push(text)));
+  const [iterations, received] = [new TurnCounter(), [] as string[]];
+  socket.onMessage((text) => (iterations.count(), received.push(text)));
   const sent = Array.from({ length: 6 * PER_ITERATION }, (_, n) => String(n));
   for (const text of sent) client.send(text);
   client.terminate();
   expect(await new Promise((resolve) => socket.onClose(() => resolve([...received])))).toEqual(sent);
-  expect(turns.most).toBeLessThanOrEqual(2 * PER_ITERATION);
+  expect(iterations.most).toBeLessThanOrEqual(2 * PER_ITERATION);
 });

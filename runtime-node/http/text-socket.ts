@@ -1,4 +1,4 @@
-/** An open WebSocket of the library `ws`: sends only as fast as its client reads, and lets messages that come in crowds take turns. */
+/** An open `ws` WebSocket, with backpressure on output and scheduling of input. */
 import type { RawData, WebSocket } from "ws";
 import type { TextSocket } from "../../core/api/http/text-socket.ts";
 import type { Scheduler } from "../../core/flow/scheduler.ts";
@@ -12,9 +12,9 @@ const MESSAGE_TASKS = 2;
 export class NodeTextSocket implements TextSocket {
   readonly #socket: WebSocket;
   readonly #scheduler: Scheduler;
-  /** The messages that wait for the last part of another one; null if there is no such. */
+  /** Messages that wait for the last fragment of another one; null if none is in progress. */
   #behind: (() => void)[] | null = null;
-  /** Tells the listeners what has arrived and waits for its turn; null if nothing does. */
+  /** Listener calls that wait for the scheduler; null if there are none. */
   #arrived: (() => void)[] | null = null;
   #isHeld = false;
 
@@ -57,12 +57,12 @@ export class NodeTextSocket implements TextSocket {
   }
 
   onMessage(listener: (text: string) => void): void {
-    this.#socket.on("message", (data, isBinary) => this.#inTurn(() => listener(isBinary ? "" : textOf(data))));
+    this.#socket.on("message", (data, isBinary) => this.#schedule(() => listener(isBinary ? "" : textOf(data))));
   }
 
   onClose(listener: () => void): void {
     if (this.#socket.readyState === this.#socket.CLOSED) listener();
-    else this.#socket.once("close", () => this.#inTurn(listener));
+    else this.#socket.once("close", () => this.#schedule(listener));
   }
 
   hold(isHeld: boolean): void {
@@ -75,18 +75,18 @@ export class NodeTextSocket implements TextSocket {
     else this.#socket.resume();
   }
 
-  #inTurn(tell: () => void): void {
-    if (this.#arrived !== null) this.#arrived.push(tell);
-    else if (this.#scheduler.tryRun("message", MESSAGE_TASKS)) tell();
-    else void this.#tellLater((this.#arrived = [tell]));
+  #schedule(notify: () => void): void {
+    if (this.#arrived !== null) this.#arrived.push(notify);
+    else if (this.#scheduler.tryRun("message", MESSAGE_TASKS)) notify();
+    else void this.#notifyLater((this.#arrived = [notify]));
   }
 
-  /** @param arrived grows meanwhile, by what the library has read already */
-  async #tellLater(arrived: readonly (() => void)[]): Promise<void> {
+  /** @param arrived keeps growing with messages that `ws` has already read */
+  async #notifyLater(arrived: readonly (() => void)[]): Promise<void> {
     this.#readOrNot();
-    for (const tell of arrived) {
+    for (const notify of arrived) {
       if (!this.#scheduler.tryRun("message", MESSAGE_TASKS)) await this.#scheduler.yield("message", this, MESSAGE_TASKS);
-      tell();
+      notify();
     }
     this.#arrived = null;
     this.#readOrNot();

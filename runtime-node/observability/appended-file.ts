@@ -1,4 +1,4 @@
-/** A file to which lines are added, and which is opened again after somebody has moved it, as logrotate does. */
+/** An append-only file that can be reopened after log rotation. */
 import { closeSync, fstatSync, openSync, statSync, writeSync } from "node:fs";
 
 /** Only the owner can read the file, since keys and names may be confidential. */

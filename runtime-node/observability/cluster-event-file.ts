@@ -1,6 +1,5 @@
 /**
- * Keeps what a member has noted about its cluster, one JSON object a line, so that it still knows it after a restart. The file is in the data
- * directory, and can be deleted at any time. If it cannot be written, only the notes are lost.
+ * Persists the cluster event log in the data directory, as JSON lines. Deleting the file, or failing to write it, loses only these events.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { appendFile } from "node:fs/promises";
@@ -11,11 +10,11 @@ const NAME = "notes.jsonl";
 
 export class NotesFile {
   readonly #path: string;
-  /** Resolves when all earlier notes are written. */
+  /** Resolves when all earlier events are written. */
   #written: Promise<unknown> = Promise.resolve();
   /** Number of lines in the file. */
   #lines: number;
-  /** What the member knew when it ended, the oldest first. */
+  /** Events from before the restart, oldest first. */
   readonly earlier: readonly Note[];
 
   /** @param directory the data directory */
@@ -26,7 +25,7 @@ export class NotesFile {
     rewrite(this.#path, this.earlier);
   }
 
-  /** @param all the notes to keep when the file has become too long */
+  /** @param all the events to retain if the file is too long */
   keep(note: Note, all: readonly Note[]): void {
     this.#written = this.#written.then(async () => {
       if (++this.#lines > 2 * NOTES_MAX) {
@@ -36,7 +35,7 @@ export class NotesFile {
     });
   }
 
-  /** Resolves when all notes are in the file. */
+  /** Resolves when all events are written. */
   async close(): Promise<void> {
     await this.#written;
   }
@@ -48,11 +47,11 @@ function rewrite(path: string, notes: readonly Note[]): void {
   try {
     writeFileSync(path, notes.map(lineOf).join(""));
   } catch {
-    // The disk is full or cannot be written, which the log of the member reports.
+    // The member's log already reports a full or unwritable disk.
   }
 }
 
-/** A crash or an editor may have left anything. */
+/** Tolerates damage from a crash or an editor. */
 function notesIn(path: string): Note[] {
   let text: string;
   try {

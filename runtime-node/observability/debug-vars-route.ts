@@ -1,6 +1,6 @@
 /**
- * `GET /debug/vars`: the state of Raft and the limit for open files, under etcd's names. Its page also has the command line, which can be that of
- * another program here, and the memory of Go.
+ * `GET /debug/vars`: Raft status and the open-file limit, under etcd's names. Omits Go's memory statistics and the command line, which may
+ * belong to a host program.
  */
 import { onlyGet } from "../../core/api/app/health.ts";
 import type { Route } from "../../core/api/http/exchange.ts";

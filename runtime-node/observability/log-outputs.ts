@@ -1,4 +1,4 @@
-/** Where log lines go, if not only to standard error: `--log-outputs`. An output that fails loses lines, and never ends the process. */
+/** Implements `--log-outputs`. A failing output loses lines, but never ends the process. */
 import { writeSync } from "node:fs";
 import { AppendedFile } from "./appended-file.ts";
 import { ConfigError } from "../config/config-error.ts";
@@ -20,7 +20,7 @@ export class LogOutputs {
     return this.#streams.has(STREAMS["stdout"]!);
   }
 
-  /** Whether people read all of it as it is written. */
+  /** Whether every output is a terminal. */
   get isTerminal(): boolean {
     return this.#files.length === 0 && [...this.#streams].every((stream) => (stream === 1 ? process.stdout : process.stderr).isTTY);
   }
@@ -30,7 +30,7 @@ export class LogOutputs {
     for (const file of this.#files) attempt(() => file.append(line));
   }
 
-  /** Continues in new files where the old ones were moved. */
+  /** Reopens the files after log rotation. */
   reopen(): void {
     for (const file of this.#files) attempt(() => file.reopen());
   }
@@ -45,10 +45,10 @@ function opened(path: string): AppendedFile {
 }
 
 /** The reader of a log may be gone, or its disk full. */
-function attempt(act: () => unknown): void {
+function attempt(action: () => unknown): void {
   try {
-    act();
+    action();
   } catch {
-    // there is nowhere to tell it
+    // there is nowhere to report it
   }
 }

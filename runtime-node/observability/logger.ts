@@ -8,7 +8,7 @@ interface Log {
   (message: string): void;
 }
 
-/** What a member needs of a logger. One made by pino fits, but whoever uses this package needs no types of pino, nor those of Node. */
+/** The logger of a member. Compatible with pino, but declared here so that users need neither pino's types nor Node's. */
 export interface Logger {
   level: string;
   isLevelEnabled(level: string): boolean;
@@ -51,11 +51,11 @@ export function createLogger(level: LogLevel, pretty: boolean, outputs?: { write
 
 /** Changes the log level while a member runs. The change is logged if either the old or the new level includes it. */
 export function changeLogLevel(logger: Logger, level: LogLevel): void {
-  const tell = (): void => logger.info({ "log-level": level }, "the log level was changed");
+  const logChange = (): void => logger.info({ "log-level": level }, "the log level was changed");
   const isShown = logger.isLevelEnabled("info");
-  if (isShown) tell();
+  if (isShown) logChange();
   logger.level = LOG_LEVELS[level];
-  if (!isShown) tell();
+  if (!isShown) logChange();
 }
 
 /** Formats a JSON log line as `12:34:56 warn  the message  key=value`. */
@@ -66,7 +66,7 @@ export function plainLine(json: string): string {
   return `${String(time).slice(11, 19)} ${String(level).padEnd(5)} ${said}\n`;
 }
 
-/** For code that knows no logger. */
+/** Adapts a logger to a plain callback. */
 export function noticesTo(logger: Logger) {
   return (level: "info" | "warn" | "error", message: string, details: Record<string, unknown> = {}) => logger[level](details, message);
 }

@@ -28,7 +28,7 @@ export function lazyMetrics(scheduler: Scheduler, sources: () => Promise<Metrics
     contentType: METRICS_CONTENT_TYPE,
     render: async () => {
       const metrics = await (loading ??= load());
-      await scheduler.pause("metrics"); // a page takes milliseconds, and hundreds may be asked for at once
+      await scheduler.pause("metrics"); // a scrape takes milliseconds, and hundreds may arrive at once
       return metrics.render();
     },
   };

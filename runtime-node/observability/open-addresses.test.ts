@@ -13,7 +13,7 @@ test.each([
   ["http://[::]:2379", "quorate user add root:PASSWORD && quorate auth enable"],
   ["http://10.0.0.5:4001", "quorate user add root:PASSWORD --endpoints http://10.0.0.5:4001 && quorate auth enable --endpoints http://"],
   ["http://store.internal:2379", "--endpoints http://store.internal:2379"],
-])("%s is open to others: the warning has the commands that change it", (url, commands) => {
+])("%s is exposed: the warning lists the commands that secure it", (url, commands) => {
   const warning = warningFor(["http://127.0.0.1:2379", url]);
   expect(warning).toContain(`can reach ${url} can`);
   expect(warning).toContain(commands);

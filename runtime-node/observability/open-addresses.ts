@@ -10,9 +10,9 @@ import { type ClientUrl, formatUrl } from "../config/client-url.ts";
 const DEFAULT_PORT = 2379;
 
 /**
- * @param listened addresses on which clients are served
+ * @param listened the client addresses
  * @param requiresCertificate whether TLS connections need a client certificate
- * @returns the warning, with the commands that mend it; undefined if there is nothing to warn about
+ * @returns the warning, with the commands that secure the store; undefined if it is not exposed
  */
 export function openWarning(
   listened: readonly ClientUrl[],

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { PAUSE_TICK_MS, PauseMeter, measurePauses } from "./pause-meter.ts";
 
-test("the longest pause is known for a minute", () => {
+test("the longest pause is retained for a minute", () => {
   let now = 5_000;
   const meter = new PauseMeter(() => now);
   const run = (ms: number): void => {
@@ -22,7 +22,7 @@ test("the longest pause is known for a minute", () => {
   expect(meter.longestMs).toBe(0);
 });
 
-test("a pause that began before a look was due counts whole, and many short ones do not", () => {
+test("a pause that began before a sample was due counts in full, and short ones do not add up", () => {
   let now = 0;
   const meter = new PauseMeter(() => now);
   now += 150;

@@ -123,7 +123,7 @@ test("leases and watches beyond their limits are refused in each API, and the li
   await untilTrue(async () => !(await openWatch()).includes("canceled"), { what: () => "room for a watch" });
 });
 
-test("a watch of v2 and a lease in a namespace leave no room for others, until they end", async () => {
+test("a v2 watch and a lease in a namespace count against the shared limits until they end", async () => {
   server = await startQuorate({ flags: ["--max-leases", "1", "--max-watches", "1", "--namespaces", "other"] });
   const waiting = await fetch(`${server.url}/ns/other/v2/keys/a?wait=true`);
   expect(await openWatch()).toContain("too many watches");
@@ -138,7 +138,7 @@ test("a watch of v2 and a lease in a namespace leave no room for others, until t
   expect(await grant()).toBe(200);
 });
 
-test("a watch over HTTP/2 that is cancelled as soon as it is sent is not kept", async () => {
+test("an HTTP/2 watch that is cancelled immediately does not leak", async () => {
   server = await startQuorate();
   const session = connectHttp2(server.url);
   await once(session, "connect");
@@ -170,7 +170,7 @@ async function openWatch(ending = new AbortController()): Promise<string> {
 const FILES_MAX = 300;
 
 test.runIf(process.platform === "linux")(
-  "idle connections leave the member its file descriptors, and newcomers are logged once",
+  "idle connections cannot exhaust the member's file descriptors, and dropped connections are logged once",
   async () => {
     const args = ["-c", `ulimit -n ${FILES_MAX}; exec "$0" "$@"`, process.execPath];
     server = await startQuorate({ runtime: { title: "Node", version: process.versions.node, command: "sh", args } });

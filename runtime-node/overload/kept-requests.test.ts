@@ -1,4 +1,4 @@
-/** Members with a small heap, and more requests than fit into it. What is stored, and what waits for a leader, must not keep them all. */
+/** More request bytes than fit into a small heap. Neither stored data nor requests that wait for a leader may retain them all. */
 import { describe, expect, onTestFinished, test } from "vitest";
 import { ROLE_ADD_REQUEST } from "../../core/api/v3/codec/auth-messages.ts";
 import { grpcMessage } from "../../core/api/v3/codec/grpc-message.ts";
@@ -27,7 +27,7 @@ async function started(options: QuorateOptions = {}) {
 
 const encoded = <T>(table: MessageTable<T>, fields: Partial<T>): Bytes => protobufEncoder(table)({ ...table.defaults, ...fields });
 
-describe("a name does not keep the large request that brought it", () => {
+describe("a stored name does not retain its large request", () => {
   /** Field 15, which no message has. */
   const padded = (message: Bytes): Bytes => ascii(`${message}\x7a\x80\x80\x20${LARGE}`);
   /** V8 would copy a shorter one. */

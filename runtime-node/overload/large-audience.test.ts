@@ -1,4 +1,4 @@
-/** A member with a small heap, and more clients that read a large value than there is room for copies of it. All get it. */
+/** All clients receive a large value, although the heap is too small for a copy each. */
 import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:net";
@@ -35,7 +35,7 @@ function open(target: string, headers: string): Readable {
   return socket;
 }
 
-/** @returns whether as much as so many values has arrived. The client stays, as a follower would */
+/** @returns whether the bytes of this many values have arrived. The client stays connected, like a watcher */
 function gets(reply: Readable, values = 1): Promise<boolean> {
   let left = values * VALUE.length;
   onTestFinished(() => void reply.destroy());

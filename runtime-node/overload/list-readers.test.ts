@@ -1,4 +1,4 @@
-/** Members with a small heap, and more readers of a list than could each have a copy of it. */
+/** Many clients read a list, although the heap is too small for a copy each. */
 import { type IncomingMessage, get } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
 import { startQuorate } from "../../test/helpers/start-quorate.ts";
@@ -49,9 +49,9 @@ function opened(url: string, headers: Record<string, string> = {}): Promise<Inco
 function firstEvent(reply: IncomingMessage): Promise<string> {
   let text = "";
   return new Promise((resolve, reject) => {
-    reply.on("error", reject).on("data", (piece: Buffer) => {
-      text = (text + piece.toString("latin1", 0, 40)).slice(0, 40);
-      if (piece.includes("\n\n")) resolve(/^event: (\w+)/.exec(text)![1]!);
+    reply.on("error", reject).on("data", (chunk: Buffer) => {
+      text = (text + chunk.toString("latin1", 0, 40)).slice(0, 40);
+      if (chunk.includes("\n\n")) resolve(/^event: (\w+)/.exec(text)![1]!);
     });
   });
 }
@@ -59,7 +59,7 @@ function firstEvent(reply: IncomingMessage): Promise<string> {
 const watchesOf = async ({ url }: ServerProcess): Promise<number> =>
   Number(/^quorate_limit_used\{of="watches"\} (\d+)/m.exec(await (await fetch(`${url}/metrics`)).text())![1]);
 
-test.each(["", "?conflate"])("subscribers of a configuration%s do not keep the values that they were sent", async (query) => {
+test.each(["", "?conflate"])("subscribers of a configuration%s do not retain sent values", async (query) => {
   const server = await started();
   const url = `${server.url}/v1/config/a`;
   // More than their readers could share. A copy takes about 6 MB.
@@ -72,14 +72,14 @@ test.each(["", "?conflate"])("subscribers of a configuration%s do not keep the v
   expect(server.output()).not.toContain("nearly used up");
 });
 
-test("followers of a group share its entries", async () => {
+test("watchers of a group share its entries", async () => {
   const { server, url } = await withList("groups");
   for (let n = 0; n < READERS; n++) await firstEvent(await opened(url, EVENTS));
   expect(await watchesOf(server)).toBeGreaterThanOrEqual(READERS - 1);
   expect(server.output()).not.toContain("nearly used up");
 });
 
-test("those who wait for another leader do not keep the line", async () => {
+test("requests that wait for a leader change do not retain the wait queue", async () => {
   const { server, url } = await withList("elections");
   const { etag } = (await opened(url)).resume().headers;
   for (let n = 0; n < READERS; n++) opened(`${url}?wait=55s`, { "if-none-match": etag! }).catch(() => {}); // ended with the test
@@ -87,11 +87,11 @@ test("those who wait for another leader do not keep the line", async () => {
   expect(server.output()).not.toContain("nearly used up");
 });
 
-test("all who ask for a list at the same moment get it", async () => {
+test("concurrent requests for a list all succeed", async () => {
   const { server, url } = await withList("tasks", 3 * ENTRIES);
   const read = async (): Promise<number> => {
     let bytes = 0;
-    for await (const piece of await opened(url)) bytes += (piece as Buffer).length;
+    for await (const chunk of await opened(url)) bytes += (chunk as Buffer).length;
     return bytes;
   };
   const sizes = await Promise.all(Array.from({ length: READERS }, read));
@@ -99,12 +99,12 @@ test("all who ask for a list at the same moment get it", async () => {
   expect(server.output()).not.toContain("nearly used up");
 });
 
-test("consumers of a topic keep few of its events while they catch up", async () => {
+test("consumers of a topic buffer few events while they catch up", async () => {
   const { server, url } = await withList("topics", 1_000);
   const read = async (headers: Record<string, string>): Promise<boolean> => {
     let bytes = 0;
-    for await (const piece of await opened(`${url}?after=0&limit=1000`, headers)) {
-      if ((bytes += (piece as Buffer).length) > 1_000 * TEXT.length) return true;
+    for await (const chunk of await opened(`${url}?after=0&limit=1000`, headers)) {
+      if ((bytes += (chunk as Buffer).length) > 1_000 * TEXT.length) return true;
     }
     return false;
   };
@@ -115,28 +115,28 @@ test("consumers of a topic keep few of its events while they catch up", async ()
 test.each([
   ["queues", "/messages?limit=1000"],
   ["schedules", ""],
-] as const)("a crowd gets the long list of %s", async (kind, rest) => {
+] as const)("a burst of clients gets the long list of %s", async (kind, rest) => {
   const { server, url } = await withList(kind, 1_000);
   const read = async (): Promise<number> => {
     let bytes = 0;
-    for await (const piece of await opened(kind === "schedules" ? url.slice(0, -2) : url + rest)) bytes += (piece as Buffer).length;
+    for await (const chunk of await opened(kind === "schedules" ? url.slice(0, -2) : url + rest)) bytes += (chunk as Buffer).length;
     return bytes;
   };
   expect(Math.min(...(await Promise.all(Array.from({ length: 60 }, read))))).toBeGreaterThan(1_000 * TEXT.length);
   expect(server.output()).not.toContain("nearly used up");
 });
 
-test("clients that do not read the list of a queue hold up no list of another", async () => {
+test("stalled readers of one queue's list do not block that of another", async () => {
   const { server, url } = await withList("queues", 1_000);
   const stalled = Array.from({ length: 30 }, () => opened(`${url}/messages?limit=1000`));
-  let begun = 0;
-  for (const reply of stalled) reply.then(() => begun++).catch(() => {}); // ended with the test
+  let started = 0;
+  for (const reply of stalled) reply.then(() => started++).catch(() => {}); // ended with the test
   await stalled[0];
   expect(await (await fetch(`${server.url}/v1/queues/other/messages?limit=1000`)).json()).toEqual([]);
-  expect(begun).toBeLessThan(20);
+  expect(started).toBeLessThan(20);
 });
 
-test("watches that keep more than their limit assumes are refused before the heap is used up", async () => {
+test("unusually large watches are refused before the heap is exhausted", async () => {
   const server = await started();
   const key = "k".repeat(15_000);
   let status = 200;

@@ -1,4 +1,6 @@
-/** A request of the allowed size can have a million parts, or name a gigabyte. It is answered in slices, or refused by name before the work. */
+/**
+ * A request of legal size can have a million parts or read a gigabyte. It runs in slices, or is rejected up front with a specific error.
+ */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { GrpcClient } from "../../test/helpers/grpc-client.ts";
@@ -77,7 +79,7 @@ test("the previous values of many puts come in slices, and more than 16 MiB of t
   expect(responses!.map((one) => one.response_put!.prev_kv.value === value)).toEqual(many(16, () => true));
 });
 
-test("a poll that does not wait gets changes that take long to read, and large ones in pieces", async () => {
+test("a poll without a wait returns slow-to-read changes, and large ones in chunks", async () => {
   const value = btoa("v".repeat(1_000_000));
   for (let at = 0; at < 40; at++) await ask("kv/put", { key: btoa(`polled/${at}`), value });
   const deleted = await send("kv/deleterange", { key: btoa("polled/"), range_end: btoa("polled0") });

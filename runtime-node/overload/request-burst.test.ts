@@ -1,4 +1,4 @@
-/** A member with a small heap, and a client that sends or asks for far more than fits. Others are served, and all is given back. */
+/** One client sends or requests far more than fits into a small heap. Others are still served, and all memory is released. */
 import { once } from "node:events";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect as connectHttp2, constants } from "node:http2";
 import { type Socket, connect } from "node:net";
@@ -12,7 +12,7 @@ import { untilTrue } from "../../test/helpers/until-ready.ts";
 
 /** Clients may buffer a quarter of it. */
 const HEAP_MIB = 128;
-const ROOM_BYTES = (HEAP_MIB / 4) * 2 ** 20;
+const BUDGET_BYTES = (HEAP_MIB / 4) * 2 ** 20;
 const LARGE = "x".repeat(1_000_000);
 const HOST = "Host: 127.0.0.1\r\n";
 
@@ -50,17 +50,17 @@ function session(): ClientHttp2Session {
 }
 
 const head = (line: string, more: string): string => `${line} HTTP/1.1\r\n${HOST}${more}\r\n`;
-const begunPut = (bytes: number): string => head("PUT /v1/kv/begun", `Content-Length: ${bytes + 1}\r\n`) + "x".repeat(bytes);
+const partialPut = (bytes: number): string => head("PUT /v1/kv/begun", `Content-Length: ${bytes + 1}\r\n`) + "x".repeat(bytes);
 const LONG_HEADER = `X-Long: ${"x".repeat(60_000)}\r\n`;
 const UPGRADE = "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n";
 
 test.each([
-  ["large bodies without an end", begunPut(LARGE.length)],
-  ["small bodies without an end", begunPut(60_000)],
+  ["large bodies without an end", partialPut(LARGE.length)],
+  ["small bodies without an end", partialPut(60_000)],
   ["messages of a stream without an end", `${head("POST /v3/watch", "Content-Length: 2000000\r\n")}{"create_request":{"key":"${LARGE}`],
   ["long headers of streams", head("GET /v1/watch?key=a", `Accept: text/event-stream\r\n${LONG_HEADER}`)],
   ["long headers of WebSockets", head("GET /v1/watch", UPGRADE + LONG_HEADER)],
-])("%s are refused when they fill their memory, which is free again when their clients have left", async (_, request) => {
+])("%s are refused beyond their budget, which is released when their clients disconnect", async (_, request) => {
   const sockets: Socket[] = [];
   let replies = "";
   const open = async (): Promise<void> => {
@@ -69,10 +69,10 @@ test.each([
     await new Promise((resolve) => socket.write(request, resolve));
   };
   onTestFinished(() => sockets.forEach((socket) => socket.destroy()));
-  while (sockets.length < (1.2 * ROOM_BYTES) / request.length) await open();
+  while (sockets.length < (1.2 * BUDGET_BYTES) / request.length) await open();
   await untilTrue(() => replies.includes("etcdserver: too many requests"), { what: () => `a refusal in ${replies.slice(-300)}` });
   expect(replies.split("etcdserver: too many requests").length).toBeLessThan(sockets.length);
-  expect(await used("incomplete_bytes")).toBeGreaterThan(ROOM_BYTES / 2);
+  expect(await used("incomplete_bytes")).toBeGreaterThan(BUDGET_BYTES / 2);
   expect(await (await fetch(`${server.url}/metrics`)).text()).toMatch(/^quorate_limit_refused_total\{of="incomplete_bytes"\} [1-9]/m);
   expect(await put("small", "v")).toBeLessThan(300);
   for (const socket of sockets) socket.destroy();
@@ -80,9 +80,9 @@ test.each([
   expect(await put("large", LARGE)).toBe(200);
 });
 
-test("so are bodies over HTTP/2, in a way that lets their client repeat them", async () => {
+test("so are HTTP/2 bodies, with a retryable error", async () => {
   const client = session();
-  const streams = Array.from({ length: (1.2 * ROOM_BYTES) / LARGE.length }, () =>
+  const streams = Array.from({ length: (1.2 * BUDGET_BYTES) / LARGE.length }, () =>
     client.request({ ":method": "PUT", ":path": "/v1/kv/begun" }).on("error", () => {}),
   );
   for (const stream of streams) stream.write(LARGE);
@@ -93,13 +93,13 @@ test("so are bodies over HTTP/2, in a way that lets their client repeat them", a
   expect(await text(again)).toContain('"created":false');
 });
 
-test("bodies whose clients have left take no memory, even behind one that is still coming", async () => {
+test("bodies of disconnected clients are released, even behind one that is still arriving", async () => {
   const slow = connect(server.port, "127.0.0.1");
   onTestFinished(() => void slow.destroy());
-  slow.write(begunPut(LARGE.length));
+  slow.write(partialPut(LARGE.length));
   await untilUsed("incomplete_bytes", (bytes) => bytes > LARGE.length / 2);
   for (let left = 0; left < HEAP_MIB * 2 ** 20; left += LARGE.length) {
-    await once(connect(server.port, "127.0.0.1").end(begunPut(LARGE.length)).resume(), "close");
+    await once(connect(server.port, "127.0.0.1").end(partialPut(LARGE.length)).resume(), "close");
   }
   expect(await put("large", LARGE)).toBe(200);
 });
@@ -116,16 +116,16 @@ const reads = (count: number): ClientHttp2Stream[] => {
 };
 const lengthOf = async (stream: ClientHttp2Stream): Promise<number> => (await text(stream)).length;
 
-test("reads over HTTP/2 wait while their client is behind, hold up nobody else, and all arrive when it reads", async () => {
-  const streams = reads((2 * ROOM_BYTES) / LARGE.length);
-  await untilUsed("buffered_bytes", (bytes) => bytes > ROOM_BYTES / 2);
+test("HTTP/2 reads wait for a slow client without blocking others, and all complete", async () => {
+  const streams = reads((2 * BUDGET_BYTES) / LARGE.length);
+  await untilUsed("buffered_bytes", (bytes) => bytes > BUDGET_BYTES / 2);
   expect(await lengthOf(reads(1)[0]!)).toBe(LARGE.length);
   expect(new Set(await Promise.all(streams.map(lengthOf)))).toEqual(new Set([LARGE.length]));
 });
 
 test("a write that waits behind them keeps its body", async () => {
-  const streams = reads(ROOM_BYTES / LARGE.length);
-  await untilUsed("buffered_bytes", (bytes) => bytes > ROOM_BYTES / 2);
+  const streams = reads(BUDGET_BYTES / LARGE.length);
+  await untilUsed("buffered_bytes", (bytes) => bytes > BUDGET_BYTES / 2);
   const client = sessions.at(-1)!;
   const write = client.request({ ":method": "PUT", ":path": "/v1/kv/waited" }).end("whole");
   await once(write, "finish");
@@ -140,9 +140,9 @@ test("a client may wait for a dozen large replies before it reads one", async ()
   expect(new Set(await Promise.all(streams.map(lengthOf)))).toEqual(new Set([LARGE.length]));
 });
 
-test("clients that fill the memory for replies do not cut that of one who reads", async () => {
+test("clients that exhaust the reply budget do not abort the reply of an active reader", async () => {
   for (let n = 0; n < 3; n++) reads(15);
-  await untilUsed("buffered_bytes", (bytes) => bytes > ROOM_BYTES);
+  await untilUsed("buffered_bytes", (bytes) => bytes > BUDGET_BYTES);
   expect(await lengthOf(reads(1)[0]!)).toBe(LARGE.length);
 });
 
@@ -153,22 +153,22 @@ test("replies over HTTP/2 that are not read count for the buffers of their conne
   await untilUsed("connection_bytes", (bytes) => bytes === 0);
 });
 
-const BEGUN = "x".repeat(16_000);
+const PARTIAL = "x".repeat(16_000);
 const GREETING = PREFACE + settingsFrame([]);
 /** The head of a frame with 65,280 bytes of text, and a mask that changes nothing. */
 const SOCKET_FRAME = "\x81\xfe\xff\0\0\0\0\0";
 
 test.each([
-  ["headers of HTTP/2", GREETING, frame(FRAME.headers, 0, 1, BEGUN)],
-  ["frames of HTTP/2", GREETING, frame(FRAME.headers, 0, 1, `${BEGUN}x`).slice(0, -1)],
-  ["messages of WebSockets", head("GET /v1/watch", UPGRADE), SOCKET_FRAME + BEGUN],
+  ["headers of HTTP/2", GREETING, frame(FRAME.headers, 0, 1, PARTIAL)],
+  ["frames of HTTP/2", GREETING, frame(FRAME.headers, 0, 1, `${PARTIAL}x`).slice(0, -1)],
+  ["messages of WebSockets", head("GET /v1/watch", UPGRADE), SOCKET_FRAME + PARTIAL],
 ])("so do incomplete %s", async (_, first, begun) => {
   const socket = connect(server.port, "127.0.0.1");
   onTestFinished(() => void socket.destroy());
   socket.write(first, "latin1");
   await once(socket, "data");
   socket.write(begun, "latin1");
-  await untilUsed("connection_bytes", (bytes) => bytes >= BEGUN.length);
+  await untilUsed("connection_bytes", (bytes) => bytes >= PARTIAL.length);
   socket.destroy();
   await untilUsed("connection_bytes", (bytes) => bytes === 0);
 });
@@ -177,7 +177,7 @@ test("the messages and pings of a WebSocket do not add up", async () => {
   const socket = new WebSocket(`${server.url.replace("http", "ws")}/v1/watch`);
   onTestFinished(() => socket.terminate());
   await once(socket, "open");
-  socket.send(BEGUN);
+  socket.send(PARTIAL);
   await once(socket, "message");
   for (let count = 0; count < 100; count++) {
     socket.ping("x".repeat(100));

@@ -1,11 +1,11 @@
-/** All stores of a member as one, for the guard of its memory: the default store and those of namespaces. */
+/** Presents the default store and all namespaces to the memory guard as one store. */
 import type { Replica } from "../../core/replica/replica.ts";
 import type { MemoryGuardOptions } from "./memory-guard.ts";
 
 /**
  * @param quotaBytes quota of the default store
  * @param namespaceQuotaBytes quota of each namespace
- * @returns options for which only the memory is a limit. While it is short, each store may still grow by what is left
+ * @returns guard options limited only by memory. Under pressure, each store may grow by the remaining amount
  */
 export function allStores(
   replica: Replica,

@@ -1,4 +1,4 @@
-/** Copies byte strings with `Buffer`, which does it several times faster than what all hosts have in common. */
+/** Copies byte strings with `Buffer`, which is several times faster than the portable code. */
 import { crc32 } from "node:zlib";
 import { type BytesCopier, PORTABLE_COPIER, useCopier } from "../../core/bytes/bytes.ts";
 import { useCrc32 } from "../../core/bytes/crc32.ts";
@@ -20,17 +20,17 @@ export const BUFFER_COPIER: BytesCopier = {
   read: (data, from, to) => slice.call(data instanceof Buffer ? data : Buffer.from(data.buffer, data.byteOffset, data.length), from, to),
   write(text, data, at) {
     if (data instanceof Buffer) data.write(text, at, "latin1");
-    else PORTABLE_COPIER.write(text, data, at); // faster than making a buffer
+    else PORTABLE_COPIER.write(text, data, at); // faster than creating a buffer
   },
   // For bytes from 128 on, this takes a tenth of the time of a TextEncoder.
   writeUtf8: (text, data) =>
     (data instanceof Buffer ? data : Buffer.from(data.buffer, data.byteOffset, data.length)).write(text, 0, "utf8"),
 };
 
-/** Lets the core work on bytes with what Node has for it. */
+/** Installs Node's faster byte operations in the core. */
 export function useFastBytes(): void {
   useCopier(BUFFER_COPIER);
   useCrc32(crc32);
-  // The first time that memory is freed, V8 throws away all optimized code that uses any. Now there is none; later, requests would wait.
+  // V8 deoptimizes all code that uses buffers when the first one is detached. Trigger that now, before it can delay requests.
   freeMemory(new ArrayBuffer(1));
 }

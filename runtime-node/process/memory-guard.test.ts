@@ -5,7 +5,7 @@ const MIB = 2 ** 20;
 const QUOTA = 1000 * MIB;
 
 let dataBytes: number;
-let notices: string[];
+let logged: string[];
 const readers: string[] = [];
 let forced: number;
 let left: string;
@@ -16,7 +16,7 @@ const collected = (heap: number): void => guard.collected({ heapBytes: heap * MI
 
 beforeEach(() => {
   vi.useFakeTimers();
-  [notices, forced] = [[], 0];
+  [logged, forced] = [[], 0];
   replica.quotaBytes = QUOTA;
   const memory = { totalBytes: 4000 * MIB, heapBytes: 500 * MIB };
   guard = new MemoryGuard({
@@ -27,7 +27,7 @@ beforeEach(() => {
     watches: () => watches,
     setHeapLeft: (now) => void (left = now),
     collect: () => void forced++,
-    onNotice: (level, message) => void notices.push(`${level}: ${message}`),
+    onNotice: (level, message) => void logged.push(`${level}: ${message}`),
   });
   guard.close(); // only the collections below count
 });
@@ -36,41 +36,41 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-test("the quota follows what the memory can hold, and returns when there is enough again", () => {
+test("the quota drops under memory pressure, and recovers afterwards", () => {
   dataBytes = 0;
   collected(30);
   expect(replica.quotaBytes).toBeLessThan(QUOTA);
-  expect(notices).toEqual([]); // nobody is hindered yet
+  expect(logged).toEqual([]); // no write is refused yet
   dataBytes = 300 * MIB;
   collected(390);
   expect(replica.quotaBytes).toBeLessThan(320 * MIB);
   collected(395);
-  expect(notices).toEqual(["warn: the memory is nearly used up: the space quota is lowered"]);
+  expect(logged).toEqual(["warn: the memory is nearly used up: the space quota is lowered"]);
   dataBytes = 10 * MIB;
   collected(40);
-  expect(notices.slice(1)).toEqual(["info: there is enough memory again"]);
+  expect(logged.slice(1)).toEqual(["info: there is enough memory again"]);
 });
 
-test("readers are ended when the heap is nearly used up, and writers keep their quota then", () => {
+test("a nearly full heap sheds readers, and leaves the quota unchanged", () => {
   dataBytes = 300 * MIB;
   readers.push("a", "b");
   collected(390);
   const quota = replica.quotaBytes;
   expect(readers).toHaveLength(2);
   collected(410);
-  expect([readers, replica.quotaBytes, notices.at(-1)]).toEqual([[], quota, expect.stringContaining("long replies and watches")]);
+  expect([readers, replica.quotaBytes, logged.at(-1)]).toEqual([[], quota, expect.stringContaining("long replies and watches")]);
   readers.push("c");
   collected(410);
   expect(replica.quotaBytes).toBeLessThan(quota);
 });
 
-test("what frees space keeps some room, however full the memory is", () => {
+test("space-freeing commands keep some quota, however full the memory is", () => {
   dataBytes = 300 * MIB;
   collected(499);
   expect(replica.quotaBytes).toBe(270 * MIB);
 });
 
-test("memory that is taken for less than half a minute does not lower the quota, unless it is the last", () => {
+test("a spike of under 30 seconds does not lower the quota, unless memory is exhausted", () => {
   dataBytes = 300 * MIB;
   collected(100);
   const quota = replica.quotaBytes;
@@ -86,7 +86,7 @@ test("memory that is taken for less than half a minute does not lower the quota,
   expect(replica.quotaBytes).toBeLessThan(300 * MIB);
 });
 
-test("while the quota is too low, garbage is collected to see whether it still is, ever more rarely", () => {
+test("a lowered quota is rechecked by forced collections, with backoff", () => {
   dataBytes = 300 * MIB;
   collected(499);
   vi.advanceTimersByTime(2_000 + 4_000 + 8_000);
@@ -96,10 +96,10 @@ test("while the quota is too low, garbage is collected to see whether it still i
   expect(forced).toBe(3);
 });
 
-test("watches are refused before writes are, and garbage is collected to see whether they still have to be", () => {
+test("watches are refused before writes, and forced collections recheck that", () => {
   dataBytes = 0;
   const after = (heap: number): string => (collected(heap), left);
-  expect([after(330), after(360), after(380), notices]).toEqual(["enough", "little", "none", []]);
+  expect([after(330), after(360), after(380), logged]).toEqual(["enough", "little", "none", []]);
   vi.advanceTimersByTime(2_000);
   expect([forced, after(100)]).toEqual([1, "enough"]);
   vi.advanceTimersByTime(3_600_000);

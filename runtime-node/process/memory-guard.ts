@@ -1,13 +1,12 @@
 /**
- * Lowers the space quota while the process is about to run out of memory, whatever has used it: leases, watches, connections, or more data
- * than the memory can hold. History then gives way and writes are refused as in any full store, while reads and deletes go on. Otherwise the
- * system would kill the member, and could kill it again after each start.
+ * Lowers the space quota when the process is about to run out of memory, whether to leases, watches, connections or data. As in any full
+ * store, history is then compacted and writes are refused, while reads and deletes continue. Otherwise the OOM killer could end the member
+ * after every start.
  *
- * Readers take memory only for a while, which must not cost writers their space, or the store its history. So the quota goes down late,
- * unless the memory is used up. Those with long or unread replies are ended first then.
+ * Readers use memory only briefly, which must not cost quota or history. So the quota drops after a delay, unless memory is exhausted. In
+ * that case long and unread replies are aborted first.
  *
- * Only what survives a full collection counts, since the rest of the heap is garbage. Only Node reports collections, so the guard polls
- * elsewhere (memory-poller.ts).
+ * Only memory that survives a full collection counts. Deno and Bun do not report collections, so memory-poller.ts polls there.
  */
 import { type PerformanceEntry, PerformanceObserver, constants } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
@@ -19,14 +18,16 @@ import { HEAP_PART_MAX, type LiveMemory, type Memory, dataBytesMax, isUsedUp } f
 
 /** The quota is never lowered below this part of the data, because commands that free space need some themselves. */
 const DATA_PART_MIN = 0.9;
-/** From these parts of the heap on, further watches are refused. Above 0.8, V8 ends a process whose collections keep freeing little. */
+/** Heap fractions above which new watches are refused. Above 0.8, V8 aborts if collections keep freeing little. */
 const LITTLE_HEAP_PART = 0.7; // below it, the poller counts garbage too
 const NO_HEAP_PART = 0.74;
-/** Memory that is taken for longer is not expected back. */
-const PASSING_MS = 30_000;
-/** While memory is short, a collection is forced after this time, and then ever more rarely. Refused writes leave little garbage. */
-const FIRST_LOOK_MS = 2_000;
-const LOOK_MS_MAX = 600_000;
+/** Memory use that lasts longer is not a transient spike. */
+const SPIKE_MS = 30_000;
+/**
+ * Under memory pressure, a collection is forced after this time, then with backoff. Refused writes create too little garbage to cause one.
+ */
+const RECHECK_MS = 2_000;
+const RECHECK_MS_MAX = 600_000;
 
 export interface MemoryGuardOptions {
   readonly memory: Memory;
@@ -34,7 +35,7 @@ export interface MemoryGuardOptions {
   readonly quotaBytes: number;
   /** Its quota is changed. */
   readonly replica: { quotaBytes: number; readonly store: { sizeInUseBytes(): number; keyCount(): number } };
-  /** Ends the readers that keep much in the heap. @returns their number */
+  /** Aborts the readers that use much heap. @returns their number */
   readonly shed: () => number;
   /** Called after each collection, to refuse further watches. */
   readonly setHeapLeft: (left: MemoryLeft) => void;
@@ -56,14 +57,14 @@ export class MemoryGuard {
   readonly #poller: MemoryPoller | null = null;
   /** The quota after the last collection; null before the first one. */
   #quota: number | null = null;
-  /** Since when all collections have called for a lower one. */
+  /** Since when every collection has called for a lower quota. */
   #lowSinceMs: number | null = null;
   /** Whether the lower quota has an effect, and whether watches are refused. */
   #isShort = false;
   #isShortOfHeap = false;
   /** Set while one of them is true. */
-  #nextLook: NodeJS.Timeout | null = null;
-  /** Those that were open at the last collection. */
+  #recheckTimer: NodeJS.Timeout | null = null;
+  /** Open watches at the last collection. */
   #watches = 0;
   /** Whether the last collection has left the quota as it was. */
   #hasWaited = false;
@@ -89,7 +90,7 @@ export class MemoryGuard {
     this.#guardHeap(live);
     this.#guardQuota(live);
     const isAnyShort = this.#isShort || this.#isShortOfHeap;
-    if (isAnyShort !== (this.#nextLook !== null)) this.#lookAgain(isAnyShort ? FIRST_LOOK_MS : null);
+    if (isAnyShort !== (this.#recheckTimer !== null)) this.#recheckAfter(isAnyShort ? RECHECK_MS : null);
   }
 
   #guardHeap(live: LiveMemory): void {
@@ -107,48 +108,48 @@ export class MemoryGuard {
         ended,
         ...memory,
       });
-    // What they have kept is garbage now, so the quota waits for the next collection. Never twice, since the data may be what grows.
+    // The shed memory is garbage now, so wait for the next collection. Never twice in a row, since the data may be growing.
     this.#hasWaited = ended > 0 && !this.#hasWaited;
     if (this.#hasWaited) return;
     const dataBytes = replica.store.sizeInUseBytes();
     const fitting = dataBytesMax(memory, live, { bytes: dataBytes, keys: replica.store.keyCount() });
     const wanted = Math.min(quotaBytes, Math.max(fitting, Math.floor(dataBytes * DATA_PART_MIN)));
-    const quota = this.#mayPass(wanted) && !isUsedUp(memory, live) ? this.#quota! : wanted;
+    const quota = this.#mayBeSpike(wanted) && !isUsedUp(memory, live) ? this.#quota! : wanted;
     replica.quotaBytes = this.#quota = quota;
     const isShort = quota < quotaBytes && dataBytes > quota * HISTORY_QUOTA_PART;
     if (isShort === this.#isShort) return;
     this.#isShort = isShort;
-    this.#lookAgain(null); // to begin with short pauses again
+    this.#recheckAfter(null); // resets the backoff
     if (isShort) onNotice("warn", "the memory is nearly used up: the space quota is lowered", { quotaBytes: quota, ...memory });
     else onNotice("info", "there is enough memory again", { quotaBytes: quota });
   }
 
-  /** Whether this quota is lower than the present one, for a reason that may be over soon. */
-  #mayPass(quota: number): boolean {
+  /** Whether this quota is lower than the current one because of a possibly transient spike. */
+  #mayBeSpike(quota: number): boolean {
     const now = performance.now();
     this.#lowSinceMs = this.#quota !== null && quota < this.#quota ? (this.#lowSinceMs ?? now) : null;
     if (this.#lowSinceMs === null) return false;
-    if (now - this.#lowSinceMs < PASSING_MS) return true;
+    if (now - this.#lowSinceMs < SPIKE_MS) return true;
     this.#lowSinceMs = null;
     return false;
   }
 
-  /** @param ms null: not at all */
-  #lookAgain(ms: number | null): void {
-    clearInterval(this.#nextLook ?? undefined);
+  /** @param ms null cancels the check */
+  #recheckAfter(ms: number | null): void {
+    clearInterval(this.#recheckTimer ?? undefined);
     let waitedMs = 0;
-    const look = (dueMs: number): void => {
+    const recheck = (dueMs: number): void => {
       // When most watches have ended, there is probably enough memory again.
-      if ((waitedMs += FIRST_LOOK_MS) < dueMs && this.#options.watches() >= this.#watches / 2) return;
-      this.#lookAgain(Math.min(2 * dueMs, LOOK_MS_MAX));
+      if ((waitedMs += RECHECK_MS) < dueMs && this.#options.watches() >= this.#watches / 2) return;
+      this.#recheckAfter(Math.min(2 * dueMs, RECHECK_MS_MAX));
       if (this.#poller === null) (this.#options.collect ?? collectGarbage)();
       else this.#poller.collect();
     };
-    this.#nextLook = ms === null ? null : setInterval(look, FIRST_LOOK_MS, ms).unref();
+    this.#recheckTimer = ms === null ? null : setInterval(recheck, RECHECK_MS, ms).unref();
   }
 
   close(): void {
-    this.#lookAgain(null);
+    this.#recheckAfter(null);
     this.#observer?.disconnect();
     this.#poller?.close();
   }

@@ -30,23 +30,23 @@ afterEach(() => {
 });
 
 /** @returns the number of collections so far */
-function goOnWith(now: Partial<typeof used>): number {
+function pollWith(now: Partial<typeof used>): number {
   Object.assign(used, now);
   vi.advanceTimersByTime(10_000);
   return collections;
 }
 
 test("garbage is collected only near the limit, where it is not reported as used", () => {
-  expect(goOnWith({ live: 400 })).toBe(0);
+  expect(pollWith({ live: 400 })).toBe(0);
   const without = reported;
-  expect([goOnWith({ garbage: 200 }), reported]).toEqual([0, without + 200]);
-  expect([goOnWith({ garbage: 500 }), reported]).toEqual([1, without]);
+  expect([pollWith({ garbage: 200 }), reported]).toEqual([0, without + 200]);
+  expect([pollWith({ garbage: 500 }), reported]).toEqual([1, without]);
 });
 
-test("a full member is stopped for a collection only when it has grown, also after it has been emptier", () => {
-  expect([800, 810, 860, 860, 300, 750].map((live) => goOnWith({ live }))).toEqual([1, 1, 2, 2, 2, 3]);
+test("a full member forces a collection only after growth, also if it shrank before", () => {
+  expect([800, 810, 860, 860, 300, 750].map((live) => pollWith({ live }))).toEqual([1, 1, 2, 2, 2, 3]);
 });
 
 test("the limit of the heap counts too", () => {
-  expect(goOnWith({ live: 500, heap: 400 })).toBe(1);
+  expect(pollWith({ live: 500, heap: 400 })).toBe(1);
 });

@@ -1,23 +1,22 @@
 /**
- * Finds out how much memory is in use on Deno and Bun, which report no collections of garbage. Neither collects in time for the limit of a
- * container either. So the process is looked at regularly, and near its limit a collection is forced, which stops it for a moment.
+ * Polls memory use on Deno and Bun, which neither report garbage collections nor collect in time for a container's limit. Near the limit it
+ * forces a collection, which briefly blocks the process.
  */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { type LiveMemory, type Memory, OWN_OUTSIDE_BYTES } from "./memory.ts";
 
-/** A look takes a tenth of a millisecond. */
-const LOOK_MS = 100;
+/** A poll takes 0.1 ms. */
+const POLL_MS = 100;
 /** Below this part of a limit, garbage does no harm. */
 const NEAR_PART = 0.7;
-/** Above it, garbage is collected whenever this further part is taken: a few times before the limit is reached, and never while idle. */
+/** Above it, each growth by this fraction forces a collection: a few times before the limit, and never while idle. */
 const STEP_PART = 1 / 24;
-/** Kept free for the next start, which applies the log so fast that its garbage piles up: 90 MiB on Deno with 512 MiB, of which 50 are free anyway. */
+/** Headroom for the garbage of log replay at the next start: 90 MiB on Deno with 512 MiB, of which 50 are free anyway. */
 const START_PART = 1 / 8;
 
-/** What a process has now, with its garbage, in bytes. */
+/** Current memory use in bytes, including garbage. */
 export interface UsedMemory {
-  /** As the system counts it. */
   readonly residentBytes: number;
   readonly heapBytes: number;
 }
@@ -51,7 +50,7 @@ function obtainGc(): () => void {
   }
 }
 
-/** Not by `getHeapStatistics`, for which Bun goes through all objects. */
+/** Avoids `getHeapStatistics`, for which Bun walks the whole heap. */
 function usedMemory(): UsedMemory {
   const { rss, heapUsed, external } = process.memoryUsage();
   // Bun counts buffers as part of its heap.
@@ -64,17 +63,17 @@ export class MemoryPoller {
   readonly #report: (live: LiveMemory) => void;
   readonly #probe: MemoryProbe;
   readonly #timer: NodeJS.Timeout;
-  /** The smallest part of the memory that was taken since the last forced collection. */
+  /** The lowest fraction in use since the last forced collection. */
   #lowestPart = 0;
 
   constructor(memory: Memory, report: (live: LiveMemory) => void, probe: MemoryProbe = { used: usedMemory, collect: collectGarbage }) {
     this.#memory = memory;
     this.#report = report;
     this.#probe = probe;
-    this.#timer = setInterval(() => this.#look(), LOOK_MS).unref();
+    this.#timer = setInterval(() => this.#poll(), POLL_MS).unref();
   }
 
-  #look(): void {
+  #poll(): void {
     const used = this.#probe.used();
     const part = this.#partOf(used);
     this.#lowestPart = Math.min(this.#lowestPart, part);
@@ -90,12 +89,12 @@ export class MemoryPoller {
     this.#report(this.#liveOf(used));
   }
 
-  /** How much is taken of the limit that is nearer. */
+  /** The used fraction of the nearer limit. */
   #partOf({ residentBytes, heapBytes }: UsedMemory): number {
     return Math.max(residentBytes / this.#memory.totalBytes, heapBytes / this.#memory.heapBytes);
   }
 
-  /** These runtimes take much that they do not report, so all that the system counts is taken as used. */
+  /** These runtimes under-report their memory, so the whole resident set counts as live. */
   #liveOf({ residentBytes, heapBytes }: UsedMemory): LiveMemory {
     const outside = Math.max(0, residentBytes - heapBytes - OWN_OUTSIDE_BYTES);
     return { heapBytes, externalBytes: outside + this.#memory.totalBytes * START_PART };

@@ -30,7 +30,7 @@ test.each([
   expect(totalBytes).toBe(memoryOfProcess().totalBytes);
 });
 
-test("there is room for more data until the heap or the memory is nearly full", () => {
+test("data can grow until the heap or the memory is nearly full", () => {
   const memory = { totalBytes: 1000 * MIB, heapBytes: 500 * MIB };
   const room = (heap: number, external: number, keys = 0): number =>
     Math.round(dataBytesMax(memory, { heapBytes: heap * MIB, externalBytes: external * MIB }, { bytes: 50 * MIB, keys }) / MIB);
@@ -56,7 +56,7 @@ test.each([
   expect([connections.plain, connections.secure, connectionBytes / MIB]).toEqual(expected);
 });
 
-test("the memory is short when most of it or of the heap is taken, or when that cannot be found out", () => {
+test("memory is under pressure if most of it or of the heap is used, or if usage is unknown", () => {
   const isShort = (memory: Partial<Memory>): boolean => pressureOn({ totalBytes: 1_000 * GIB, heapBytes: 1_000 * GIB, ...memory }) >= 1;
   const { rss, heapUsed } = process.memoryUsage();
   expect([isShort({}), isShort({ totalBytes: rss }), isShort({ heapBytes: heapUsed / 10 })]).toEqual([false, true, true]);

@@ -13,33 +13,33 @@ const MIB = 2 ** 20;
 const DATA_BYTES_MAX = 2 ** 31;
 /** A member can always store something, however little memory there is. */
 const DATA_BYTES_MIN = 16 * MIB;
-/** What an empty member needs: in the heap, and in all. */
-const OWN_HEAP_BYTES = 40 * MIB;
-const OWN_BYTES = 100 * MIB;
+/** Baseline of an empty member: heap and total. */
+const BASE_HEAP_BYTES = 40 * MIB;
+const BASE_BYTES = 100 * MIB;
 /** The part of that which no runtime reports, such as its own code. */
-export const OWN_OUTSIDE_BYTES = OWN_BYTES - OWN_HEAP_BYTES;
+export const OWN_OUTSIDE_BYTES = BASE_BYTES - BASE_HEAP_BYTES;
 /** Memory outside of the heap for each byte of data, as the quota counts it. */
 const BYTES_PER_BYTE = 1.05;
 /** The same in the heap, for the shortest keys and values. */
 const HEAP_PER_BYTE = 0.5;
-/** Heap that it takes for a moment to delete a key, when all are deleted at once. A member that lacked it could not even start again. */
+/** Temporary heap per key when all keys are deleted at once. Without it, a member could not even restart. */
 const DELETION_BYTES = 160;
 /** The shortest key with its index counts as this many bytes of data. */
 const KEY_BYTES = 128;
-/** A member that was away for long reads a snapshot of the others while it still has its old data. */
+/** A lagging member loads a snapshot while it still holds its old data. */
 const COPIES = 2;
 /** The data may fill the heap up to this part. Above it, collecting garbage takes much of the time. */
 const HEAP_PART = 0.7;
 const TOTAL_PART = 0.9;
-/** What a larger quota can fill, before writes are refused all the same. */
+/** Above this fraction, writes are refused even with a larger quota. */
 export const HEAP_PART_MAX = 0.8;
 /** Part of the memory for the log since the last snapshot. */
 const LOG_PART = 1 / 8;
-/** There may be one lease, one watch, and one event that a slow watcher has not taken yet, for each of these. */
+/** This much memory allows one lease, one watch and one queued watch event. */
 const ITEM_BYTES = 4096;
 /** The same for calls over HTTP/2. */
 const CALL_BYTES = 16 * 1024;
-/** Leases are smaller than watches, so a heap that was made small has room for more of them. With a reserve for listing them, and for a start. */
+/** Leases are smaller than watches, so more fit into a small heap. Includes headroom for listing them and for startup. */
 const LEASE_HEAP_BYTES = 320;
 const LEASES_MIN = 10_000;
 /** Above it, other resources are used up first. */
@@ -50,19 +50,18 @@ const SECURE_CONNECTION_BYTES = 160 * 1024;
 const CONNECTIONS_MAX = 20_000;
 /** For the buffers of connections, which are mostly outside of the heap. */
 const CONNECTION_BUFFERS_PART = 1 / 8;
-/** With more of the memory or of the heap in use, there is none for these buffers beyond their limit. */
+/** Above this fraction of the memory or heap, these buffers may not exceed their limit. */
 const SHORT_PART = 0.7;
 const SHORT_HEAP_PART = 0.6;
 const BUFFERED_PART = 1 / 8;
 const BUFFERED_BYTES_MAX = 1024 * MIB;
-const KEPT_PART = 1 / 32;
+const REPLY_PART = 1 / 32;
 /** Users and roles are in the heap, and several times over while a snapshot is written or read. */
 const AUTH_PART = 1 / 32;
 const RESULTS_PART = 1 / 8;
 
 /** What the process may use, in bytes. */
 export interface Memory {
-  /** In all. */
   readonly totalBytes: number;
   /** For the JavaScript heap. */
   readonly heapBytes: number;
@@ -77,19 +76,19 @@ export interface MemoryShares {
   readonly leases: number;
   /** Users, roles and permissions. */
   readonly authBytes: number;
-  /** The results of writes that may be repeated. */
+  /** Cached results of idempotent writes. */
   readonly resultBytes: number;
-  /** Number of watches, and of events that slow watchers have not taken yet. */
+  /** Number of watches, and of events queued for slow watchers. */
   readonly items: number;
   /** Number of simultaneous calls over HTTP/2. */
   readonly calls: number;
   /** Their incomplete messages, and as much again for replies that clients have not read yet. */
   readonly bufferedBytes: number;
-  /** What replies keep in the heap while they are made in slices. */
+  /** Heap retained by replies that are generated in slices. */
   readonly keptBytes: number;
   /** Number of connections to an address, without and with TLS. */
   readonly connections: { readonly plain: number; readonly secure: number };
-  /** What all connections keep in their buffers. */
+  /** Buffers of all connections. */
   readonly connectionBytes: number;
 }
 
@@ -116,9 +115,9 @@ function chosenHeapBytes(): number {
 /** Divides the memory of a process. */
 export function sharesOf({ totalBytes, heapBytes }: Memory): MemoryShares {
   const logBytes = Math.min(SNAPSHOT_LOG_BYTES, Math.floor(totalBytes * LOG_PART));
-  const freeHeapBytes = heapBytes * HEAP_PART - OWN_HEAP_BYTES;
+  const freeHeapBytes = heapBytes * HEAP_PART - BASE_HEAP_BYTES;
   const inHeap = freeHeapBytes / HEAP_PER_BYTE;
-  const inAll = (totalBytes * TOTAL_PART - OWN_BYTES - logBytes) / BYTES_PER_BYTE / COPIES;
+  const inAll = (totalBytes * TOTAL_PART - BASE_BYTES - logBytes) / BYTES_PER_BYTE / COPIES;
   const dataBytes = Math.floor(Math.min(inHeap, inAll));
   const forClients = Math.min(totalBytes, 2 * heapBytes); // by default, the heap is half of a small machine
   return {
@@ -130,7 +129,7 @@ export function sharesOf({ totalBytes, heapBytes }: Memory): MemoryShares {
     items: Math.floor(forClients / ITEM_BYTES),
     calls: Math.min(CALLS_MAX, Math.floor(forClients / CALL_BYTES)),
     bufferedBytes: Math.min(BUFFERED_BYTES_MAX, Math.floor(forClients * BUFFERED_PART)),
-    keptBytes: Math.min(REPLY_MEMORY_BYTES, Math.floor(Math.min(totalBytes, heapBytes) * KEPT_PART)),
+    keptBytes: Math.min(REPLY_MEMORY_BYTES, Math.floor(Math.min(totalBytes, heapBytes) * REPLY_PART)),
     connections: {
       plain: Math.min(CONNECTIONS_MAX, Math.floor(forClients / CONNECTION_BYTES)),
       secure: Math.min(CONNECTIONS_MAX, Math.floor(forClients / CONNECTION_BYTES), Math.floor(totalBytes / SECURE_CONNECTION_BYTES)),
@@ -139,7 +138,7 @@ export function sharesOf({ totalBytes, heapBytes }: Memory): MemoryShares {
   };
 }
 
-/** How near the process is to being short of memory or heap; from 1 on, it is. Garbage counts too, since it is there until it is collected. */
+/** Memory pressure; 1 or more means that memory or heap is short. Includes uncollected garbage. */
 export function pressureOn({ totalBytes, heapBytes }: Memory): number {
   return Math.max(residentBytes() / (totalBytes * SHORT_PART), getHeapStatistics().used_heap_size / (heapBytes * SHORT_HEAP_PART));
 }
@@ -148,7 +147,7 @@ function residentBytes(): number {
   try {
     return process.memoryUsage.rss();
   } catch {
-    return Number.POSITIVE_INFINITY; // on Linux, it takes a file descriptor, and so many connections may be open that none is left
+    return Number.POSITIVE_INFINITY; // on Linux this needs a file descriptor, and none may be left
   }
 }
 
@@ -159,14 +158,14 @@ export interface LiveMemory {
   readonly externalBytes: number;
 }
 
-/** Whether there is no room for more data, even without a reserve for deleting it. */
+/** Whether no more data fits, even without headroom for deleting it. */
 export function isUsedUp(memory: Memory, live: LiveMemory): boolean {
   return dataBytesMax(memory, live, { bytes: 0, keys: 0 }) < 0;
 }
 
 /**
- * How much data the member can have with what else it has in memory, such as leases, watches and connections.
- * @param data what it has now
+ * How much data fits beside leases, watches, connections and other live memory.
+ * @param data the current size
  */
 export function dataBytesMax(
   { totalBytes, heapBytes }: Memory,

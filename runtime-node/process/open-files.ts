@@ -1,14 +1,14 @@
 /**
- * Shares the file descriptors that the system allows this process among clients, other members, and the member's own files. Without a
- * share of its own, the log could not open its next file once clients had taken all descriptors, and the member would have to stop.
+ * Divides the file descriptor limit among clients, peers and the member itself. Otherwise clients could take them all, and the member would
+ * stop when its log needs a new file.
  */
 import { readFileSync } from "node:fs";
 
 /** For the log, snapshots, connections to other members and services, and the runtime itself. */
-const OWN_MAX = 100;
+const RESERVED_MAX = 100;
 /** Connections from other members, whose clusters are small. */
 const PEERS_MAX = 256;
-/** Small processes share what they have: this part goes to the member itself, and this part to other members. */
+/** With a low limit, the member and its peers each get one in this many. */
 const PART = 8;
 
 export interface DescriptorShares {
@@ -21,11 +21,11 @@ export interface DescriptorShares {
 /** @param descriptorsMax limit of the process; Infinity if there is none */
 export function sharesOf(descriptorsMax: number): DescriptorShares {
   const peers = Math.min(PEERS_MAX, Math.floor(descriptorsMax / PART));
-  const own = Math.min(OWN_MAX, Math.floor(descriptorsMax / 2));
-  return { clients: Math.max(1, descriptorsMax - own - peers), peers };
+  const reserved = Math.min(RESERVED_MAX, Math.floor(descriptorsMax / 2));
+  return { clients: Math.max(1, descriptorsMax - reserved - peers), peers };
 }
 
-/** The limit of this process (`ulimit -n`). Infinity if there is none, or if the system does not tell. */
+/** The limit of this process (`ulimit -n`). Infinity if there is none or it is unknown. */
 export function descriptorsMax(): number {
   try {
     const [, soft] = /^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "latin1")) ?? [];

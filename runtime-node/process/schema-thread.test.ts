@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { type SchemaHost, TooSlow, withSchemaCheck } from "../../core/api/v1/operations/config/schema-checks.ts";
 import { validateAside } from "./schema-thread.ts";
 
-/** Nothing is quick enough for it. A busy machine must not make the thread too slow. */
+/** Every inline check times out. The thread's timeout must allow for a busy machine. */
 const impatient = (msMax: number): SchemaHost => ({
   timeBudget: () => () => {
     throw new TooSlow();
@@ -11,7 +11,7 @@ const impatient = (msMax: number): SchemaHost => ({
 });
 const PORTS = { additionalProperties: { type: "integer" }, required: ["other"] };
 
-test("slow checks have the same results in a thread, and the work begins again after each", async () => {
+test("slow checks give the same results in a thread, and the operation restarts after each", async () => {
   let runs = 0;
   const both = (host?: SchemaHost) => withSchemaCheck(host, (check) => (runs++, [check(PORTS, "a", 80), check({ ...PORTS }, "b", "80")]));
   const expected = await both();

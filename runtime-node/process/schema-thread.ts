@@ -4,7 +4,7 @@ import { Worker } from "node:worker_threads";
 import { Semaphore } from "../../core/flow/semaphore.ts";
 import { type SchemaHost, TooSlow, type Validation, type Verdict } from "../../core/api/v1/operations/config/schema-checks.ts";
 
-/** As `validate` in schema-checks.ts. The first message says that the time begins. */
+/** Mirrors `validate` in schema-checks.ts. The first message starts the timeout. */
 const VALIDATE = `
 const { parentPort, workerData: { library, schema, draft, instance } } = require("node:worker_threads");
 const { Validator } = require(library);
@@ -27,7 +27,7 @@ function inThread(validation: Validation, msMax: number): ReturnType<SchemaHost[
     thread.on("error", reject).on("message", ({ verdict }: { readonly verdict?: Verdict }) => {
       if (verdict !== undefined) return resolve({ verdict, tookMs: performance.now() - beganMs });
       beganMs = performance.now();
-      // If this thread was busy itself, the answer may have arrived in time.
+      // If the main thread was blocked, the result may have arrived in time.
       overdue = setTimeout(() => setImmediate(reject, new TooSlow()), Math.max(1, msMax));
     });
   }).finally(() => {

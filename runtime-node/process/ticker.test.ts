@@ -4,7 +4,7 @@ import { BEAT_MS, onBeat } from "./ticker.ts";
 beforeEach(() => vi.useFakeTimers());
 afterEach(() => vi.useRealTimers());
 
-test("regular work is done together, each at its interval, until it is stopped", () => {
+test("periodic tasks share ticks, each at its interval, until stopped", () => {
   const done: string[] = [];
   const ends = [
     onBeat(BEAT_MS, () => done.push("often")),

@@ -1,6 +1,6 @@
 /**
- * Stops tasks that run for too long. While one runs, the whole member waits for it: it answers nobody, and as leader it would be replaced.
- * Only for tasks without side effects, since they may end anywhere.
+ * Interrupts tasks that block the event loop for too long, which would delay requests and cost a leader its leadership. The tasks must have
+ * no side effects, since they can stop anywhere.
  */
 import { type Context, Script, createContext } from "node:vm";
 import { TooSlow } from "../../core/api/v1/operations/config/schema-checks.ts";
@@ -8,7 +8,7 @@ import { TooSlow } from "../../core/api/v1/operations/config/schema-checks.ts";
 const CALL = new Script("task()");
 let context: Context | undefined;
 
-/** Begins a budget. The tasks that are run with the result share it, and throw `TooSlow` when it is spent. */
+/** Returns a runner whose tasks share one budget, and throw `TooSlow` when it is spent. */
 export function timeBudget(budgetMs: number): <T>(task: () => T) => T {
   let leftMs = budgetMs;
   return <T>(task: () => T): T => {

@@ -52,8 +52,8 @@ test("the old generation has about as much garbage as data, and not three times 
   await expect.poll(async () => Number(await run(REPLACE)), { timeout: PATIENCE_MS }).toBeLessThan(120);
 });
 
-/** Makes garbage for two seconds, and then only waits until most of its memory was given back. */
-const REST = `
+/** Creates garbage for two seconds, then idles until most memory is released. */
+const IDLE = `
 const { tuneForStartup, tuneForRequests } = await import(process.argv[1]);
 tuneForStartup();
 tuneForRequests();
@@ -68,11 +68,11 @@ while (process.memoryUsage().heapTotal > most / 2) await new Promise((resolve) =
 console.log("given back");
 `;
 
-test("memory is given back soon after a load, although timers go on", async () => {
-  expect(await run(REST)).toBe("given back");
+test("memory is released soon after a load, although timers keep running", async () => {
+  expect(await run(IDLE)).toBe("given back");
 });
 
-/** Makes hundreds of functions busy at once, as a first load does, and prints the most memory that V8 had outside its heap, in MiB. */
+/** Makes hundreds of functions hot at once, like a first load, and prints V8's peak memory outside its heap, in MiB. */
 const COMPILE = `
 import { getHeapStatistics } from "node:v8";
 const { tuneForStartup, tuneForRequests } = await import(process.argv[1]);

@@ -1,7 +1,4 @@
-/**
- * Runs a Worker with its store on this machine in miniflare, as authors of Workers do: with static files, buckets and alarms. For `npm run
- * dev:worker` and for tests. For Node only.
- */
+/** Runs a Worker locally in miniflare, with static assets, buckets and alarms. For `npm run dev:worker` and tests, on Node only. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Readable } from "node:stream";
@@ -55,7 +52,7 @@ export async function startMiniflare(options: MiniflareOptions): Promise<Minifla
       handleRuntimeStdio: (...streams: Readable[]) =>
         streams.forEach((stream) => stream.on("data", (part: Buffer) => onOutput(part.toString()))),
     }),
-    cf: false, // it would ask Cloudflare where this machine is
+    cf: false, // or it would fetch this machine's location from Cloudflare
   });
   await started.ready;
   return started;

@@ -47,7 +47,7 @@ export interface WorkerdOptions {
   /** Directory for the bundle, its configuration and the data of the objects. Created if it does not exist. */
   readonly directory: string;
   readonly port: number;
-  /** Environment variables of the Worker. Nobody else reaches this machine's own address, so `OPEN` is `true` by default. */
+  /** Environment variables of the Worker. `OPEN` defaults to `true`, since it listens on loopback. */
   readonly vars: Readonly<Record<string, string>>;
   /** Default: the Worker of this project. */
   readonly entry?: string;
