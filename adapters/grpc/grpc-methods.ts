@@ -15,7 +15,7 @@ import { type ProtobufDecoder, protobufDecoder, protobufEncoder } from "../../co
 import { type PartsLimit, USUAL_PARTS } from "../../core/api/v3/codec/request-parts.ts";
 import {
   type Call,
-  type InTurnMethod,
+  type BidiStreamMethod,
   type Method,
   type ServerStreamMethod,
   type UnaryMethod,
@@ -51,8 +51,8 @@ export function starterOf(method: Method, deps: MethodDeps): CallStarter {
       return waiting(method, deps);
     case "serverStream":
       return serverStream(method, deps);
-    case "inTurn":
-      return inTurn(method, deps);
+    case "bidiStream":
+      return bidiStream(method, deps);
     case "watch":
       return watch(method, deps);
     default:
@@ -125,7 +125,7 @@ function serverStream<Request, Reply>(method: ServerStreamMethod<Request, Reply>
     });
 }
 
-function inTurn<Request, Reply>(method: InTurnMethod<Request, Reply>, deps: MethodDeps): CallStarter {
+function bidiStream<Request, Reply>(method: BidiStreamMethod<Request, Reply>, deps: MethodDeps): CallStarter {
   const decode = decoderOf(method);
   const encode = protobufEncoder(method.reply);
   return (call) => {

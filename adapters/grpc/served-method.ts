@@ -29,7 +29,7 @@ const TYPES: Readonly<Record<Method["kind"], MethodCounts["type"]>> = {
   unary: "unary",
   waiting: "unary",
   serverStream: "server_stream",
-  inTurn: "bidi_stream",
+  bidiStream: "bidi_stream",
   watch: "bidi_stream",
 };
 

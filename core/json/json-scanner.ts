@@ -2,7 +2,7 @@
  * A scanner for JSON text in chunks. It finds the end of a value, and describes syntax errors with the messages of Go's encoding/json,
  * which clients of etcd's gateway see. It stores no text and builds no values.
  *
- * JSON.parse is many times faster and handles regular requests. This scanner is for streams, for bodies with data after the first value,
+ * JSON.parse is many times faster and handles typical requests. This scanner is for streams, for bodies with data after the first value,
  * and for error messages.
  *
  * It has a state for each position in the grammar, and a stack of open objects and lists. Example, `{"a":[1]}`: value, keyOrClose, text,

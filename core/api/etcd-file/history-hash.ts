@@ -33,8 +33,8 @@ export function* historyHash(versions: FrozenVersions, revision: number, isEmpty
   const isAll = isEmpty || compactedRevision < 1;
   for (let at = Math.max(compactedRevision + 1, versions.firstRecord); at <= revision && !isAll; at++) {
     const record = versions.record(at);
-    for (let place = 0; place < record.length; place++) {
-      const key = record.key(place);
+    for (let index = 0; index < record.length; index++) {
+      const key = record.key(index);
       replaced.set(key, null);
       if (slices.endsWith(key.length)) yield undefined;
     }

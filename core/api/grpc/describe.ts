@@ -63,7 +63,7 @@ class Describer {
 
   #method({ name, request, reply, kind }: Method, file: Draft): MethodDescriptor {
     for (const table of [request, reply]) this.#message(table as MessageTable<unknown>, file);
-    const clientStreaming = kind === "inTurn" || kind === "watch";
+    const clientStreaming = kind === "bidiStream" || kind === "watch";
     const serverStreaming = clientStreaming || kind === "serverStream";
     return { name, inputType: `.${request.name}`, outputType: `.${reply.name}`, clientStreaming, serverStreaming };
   }

@@ -2,7 +2,7 @@ import { loadFileDescriptorSetFromBuffer } from "@grpc/proto-loader";
 import { describe, expect, test } from "vitest";
 import { delimitedField, protobufDecoder, protobufEncoder } from "../v3/codec/protobuf-codec.ts";
 import type { Bytes } from "../../bytes/bytes.ts";
-import type { Call, InTurnMethod } from "../v3/services/services.ts";
+import type { Call, BidiStreamMethod } from "../v3/services/services.ts";
 import { servedServices } from "../../../test/helpers/served-services.ts";
 
 type Fields = Record<string, unknown>;
@@ -11,7 +11,7 @@ const services = servedServices();
 
 function reflection(version: string) {
   const service = services.find(({ name }) => name === `grpc.reflection.${version}.ServerReflection`)!;
-  const method = service.methods[0] as InTurnMethod<unknown, Fields>;
+  const method = service.methods[0] as BidiStreamMethod<unknown, Fields>;
   const decode = protobufDecoder(method.reply);
   /** Round-trips through the codec, because clients only see encoded fields. */
   return async (query: Fields): Promise<Fields> => {

@@ -44,7 +44,7 @@ export function reflectionServices(services: readonly Service[]): Service[] {
   const call = (request: ReflectionRequest): Promise<ReflectionResponse> => Promise.resolve(catalogue.reply(request));
   const own = VERSIONS.map((version): Service => {
     const { request, reply } = messagesOf(`grpc.reflection.${version}`);
-    const method = erased({ kind: "inTurn", name: "ServerReflectionInfo", paths: [], request, reply, call });
+    const method = erased({ kind: "bidiStream", name: "ServerReflectionInfo", paths: [], request, reply, call });
     return { name: `grpc.reflection.${version}.ServerReflection`, methods: [method] };
   });
   const catalogue = new Catalogue([...services, ...own]);

@@ -107,10 +107,10 @@ export const ALARM_ACTION: EnumTable = { name: "etcdserverpb.AlarmRequest_AlarmA
 export const ALARM_TYPE: EnumTable = { name: "etcdserverpb.AlarmType", values: ["NONE", "NOSPACE", "CORRUPT"] };
 
 export interface AlarmRequestMessage {
-  /** A number of `ALARM_ACTION`. */
+  /** A value of `ALARM_ACTION`. */
   readonly action: number;
   readonly memberId: string;
-  /** A number of `ALARM_TYPE`. */
+  /** A value of `ALARM_TYPE`. */
   readonly alarm: number;
 }
 export const ALARM_REQUEST: MessageTable<AlarmRequestMessage> = message("etcdserverpb.AlarmRequest", {
@@ -216,7 +216,7 @@ export interface SnapshotResponseMessage {
   readonly header: ResponseHeader | null;
   readonly remainingBytes: number;
   readonly blob: Bytes;
-  /** Release of etcd for which the database is. */
+  /** The etcd release that the database is written for. */
   readonly version: string;
 }
 export const SNAPSHOT_RESPONSE: MessageTable<SnapshotResponseMessage> = message("etcdserverpb.SnapshotResponse", {
@@ -240,7 +240,7 @@ export const DOWNGRADE_ACTION: EnumTable = {
 };
 
 export interface DowngradeRequestMessage {
-  /** A number of `DOWNGRADE_ACTION`. */
+  /** A value of `DOWNGRADE_ACTION`. */
   readonly action: number;
   readonly version: string;
 }

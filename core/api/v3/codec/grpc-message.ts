@@ -4,18 +4,18 @@ import type { Bytes } from "../../../bytes/bytes.ts";
 /** Length of the prefix in bytes. */
 export const GRPC_PREFIX_BYTES = 5;
 
-/** Adds the prefix to a message. @param message protobuf @param packed whether it is compressed with the call's `grpc-encoding` */
-export function grpcMessage(message: Bytes, packed = false): Bytes {
-  return (grpcPrefix(message.length, packed) + message) as Bytes;
+/** Adds the prefix to a message. @param message protobuf @param compressed whether the call's `grpc-encoding` was applied */
+export function grpcMessage(message: Bytes, compressed = false): Bytes {
+  return (grpcPrefix(message.length, compressed) + message) as Bytes;
 }
 
-/** The length of a message, with its prefix, that begins at this place. */
+/** The length, including the prefix, of the message that starts at offset `at`. */
 export function wholeLengthAt(bytes: Bytes, at: number): number {
   const high = (bytes.charCodeAt(at + 1) << 8) | bytes.charCodeAt(at + 2);
   return GRPC_PREFIX_BYTES + high * 0x1_0000 + ((bytes.charCodeAt(at + 3) << 8) | bytes.charCodeAt(at + 4));
 }
 
 /** The prefix of a message with this length. */
-export function grpcPrefix(length: number, packed = false): Bytes {
-  return String.fromCharCode(packed ? 1 : 0, length >>> 24, (length >>> 16) & 255, (length >>> 8) & 255, length & 255) as Bytes;
+export function grpcPrefix(length: number, compressed = false): Bytes {
+  return String.fromCharCode(compressed ? 1 : 0, length >>> 24, (length >>> 16) & 255, (length >>> 8) & 255, length & 255) as Bytes;
 }

@@ -77,7 +77,7 @@ describe("jsonEncoder() and jsonDecoder()", () => {
     );
   });
 
-  it("leaves out defaults, but writes a zero that is set in a group", () => {
+  it("omits defaults, but writes a zero that is set in a oneof", () => {
     expect(jsonEncoder(m.RANGE_RESPONSE)(m.RANGE_RESPONSE.defaults)).toBe("{}");
     const compare = { ...m.COMPARE.defaults, key: ascii("a"), version: 0, value: null };
     expect(jsonEncoder(m.COMPARE)(compare)).toBe('{"key":"YQ==","version":"0"}');
@@ -103,7 +103,7 @@ describe("jsonEncoder() and jsonDecoder()", () => {
   });
 });
 
-/** Each line has the answer of etcd 3.4.23. */
+/** The expected results are etcd 3.4.23's responses. */
 describe("jsonDecoder() of a range request", () => {
   const a = { ...m.RANGE_REQUEST.defaults, key: "a" };
 
@@ -183,7 +183,7 @@ describe("jsonDecoder() of a range request", () => {
     expect(decode(ascii('{"lease":-0}')).lease).toBe("0");
   });
 
-  it("a JSON null sets a scalar of a group to zero, and unsets a message", () => {
+  it("a JSON null sets a oneof scalar to zero, and unsets a message", () => {
     const compare = jsonDecoder(m.COMPARE)(ascii('{"key":"YQ==","version":null}'));
     expect(compare).toMatchObject({ version: 0, value: null });
     expect(jsonDecoder(m.REQUEST_OP)(ascii('{"request_put":null}'))).toEqual(m.REQUEST_OP.defaults);
@@ -197,7 +197,7 @@ describe("jsonDecoder() of a range request", () => {
     expect(refusal("1")).toBe("json: cannot unmarshal number into Go value of type []json.RawMessage");
   });
 
-  it("errors in groups are reported after those in other fields", () => {
+  it("errors in oneofs are reported after errors in other fields", () => {
     const body = '{"version":1.5,"range_end":5}';
     expect(outcome(() => jsonDecoder(m.COMPARE)(ascii(body)))).toBe("json: cannot unmarshal number into Go value of type []uint8");
   });

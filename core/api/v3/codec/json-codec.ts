@@ -1,13 +1,13 @@
 /**
- * Converts messages to and from the JSON of etcd's gateway. Codecs are built once for each message from its table.
+ * Converts messages to and from the JSON of etcd's gateway. Codecs are built once per message from its table.
  *
- * There are two decoders, which agree on every input. The fast one uses JSON.parse and accepts only regular input (base64 text, plain
- * integers, known names). At the first exception it gives up, and `readExactly` decodes the message or reports the error exactly like etcd,
- * but slowly.
+ * There are two decoders, which agree on every input. The fast path uses JSON.parse and accepts only canonical input (base64 text, plain
+ * integers, known names). Anything else falls back to the slow `readExactly`, which decodes the message or reports the error exactly like
+ * etcd.
  *
- * The encoder writes fields in the order of the table and leaves out defaults. 64-bit numbers become strings, enumerations names, and bytes
- * base64. The output is UTF-8 with Go's escapes (also for <, > and &).
- * Source: proto3 JSON mapping, https://protobuf.dev/programming-guides/json/, as in golang/protobuf 1.3.
+ * The encoder writes fields in table order and omits defaults. 64-bit numbers become strings, enums names, and bytes base64. The output is
+ * UTF-8 with Go's escapes (also for <, > and &). Source: proto3 JSON mapping, https://protobuf.dev/programming-guides/json/, as in
+ * golang/protobuf 1.3.
  */
 import { decodeBase64, encodeBase64 } from "../../../bytes/base64.ts";
 import { type Bytes, fromUint8Array } from "../../../bytes/bytes.ts";
@@ -19,7 +19,7 @@ import { type Field, MESSAGE_NESTING_MAX, type MessageTable, clearGroup, default
 import { KEY_VALUE, RESPONSE_HEADER, type ResponseHeader } from "./messages.ts";
 import { ANY_PARTS, type PartsLimit, checkJsonParts } from "./request-parts.ts";
 
-/** @throws QuorateError badJson, and that of its limit */
+/** @throws QuorateError badJson, or the error of its `PartsLimit` */
 export type JsonDecoder<T> = (body: Bytes) => T;
 type LimitedDecoder<T> = (body: Bytes, limit: PartsLimit) => T;
 export type JsonEncoder<T> = (message: T) => Bytes;
@@ -27,23 +27,23 @@ export type JsonEncoder<T> = (message: T) => Bytes;
 // ---- decoding
 
 /** Thrown to leave the fast decoder, and caught in this file. There is a single instance, because creating errors is expensive. */
-const IRREGULAR = new Error("not regular");
+const NOT_CANONICAL = new Error("not canonical");
 
 /** Features of the input that JSON.parse hides. They are checked once, after decoding. */
-interface Doubts {
+interface Ambiguities {
   /** A number without quotes: `1.0` and `1` are equal after JSON.parse. */
   number: boolean;
   /** A number or name in quotes: etcd does not decode escapes in these. */
   quoted: boolean;
 }
 
-type Read = (json: unknown, doubts: Doubts, depth: number) => unknown;
+type Read = (json: unknown, ambiguities: Ambiguities, depth: number) => unknown;
 
 interface Slot {
   readonly property: string;
   readonly read: Read;
   readonly group: string | null;
-  /** Value for a JSON null: scalars in a group are set to zero, and everything else keeps its default. */
+  /** Value for a JSON null: oneof scalars are set to zero, and everything else keeps its default. */
   readonly ofNull: unknown;
   /** The camelCase name, if this slot has the other one. The camelCase name takes precedence. Otherwise null. */
   readonly betterName: string | null;
@@ -65,12 +65,12 @@ function makeDecoder<T>(table: MessageTable<T>): LimitedDecoder<T> {
   return (body, limit) => {
     checkJsonParts(body, limit, false);
     try {
-      const doubts: Doubts = { number: false, quoted: false };
-      const message = read(JSON.parse(hasText ? utf8Decode(body) : body), doubts, 1) as T;
-      const doubtful = (doubts.number && ODD_NUMBER.test(body)) || (doubts.quoted && body.includes("\\"));
+      const ambiguities: Ambiguities = { number: false, quoted: false };
+      const message = read(JSON.parse(hasText ? utf8Decode(body) : body), ambiguities, 1) as T;
+      const doubtful = (ambiguities.number && ODD_NUMBER.test(body)) || (ambiguities.quoted && body.includes("\\"));
       if (!doubtful) return message;
     } catch (error) {
-      if (error !== IRREGULAR && !(error instanceof SyntaxError)) throw error;
+      if (error !== NOT_CANONICAL && !(error instanceof SyntaxError)) throw error;
     }
     checkJsonParts(body, limit, true);
     return readExactly(table, body);
@@ -90,8 +90,8 @@ function messageReader(table: MessageTable<unknown>, made: Map<object, Read>): R
   const slots = new Map<string, Slot>();
   const defaults = { ...(table.defaults as object) };
   const groups = new Set(table.fields.map((field) => field.oneOf).filter((group) => group !== null));
-  const read: Read = (json, doubts, depth) => {
-    if (typeof json !== "object" || json === null || Array.isArray(json) || depth > MESSAGE_NESTING_MAX) throw IRREGULAR;
+  const read: Read = (json, ambiguities, depth) => {
+    if (typeof json !== "object" || json === null || Array.isArray(json) || depth > MESSAGE_NESTING_MAX) throw NOT_CANONICAL;
     const out: Record<string, unknown> = { ...defaults };
     const given = json as Record<string, unknown>;
     let grouped = 0;
@@ -100,7 +100,7 @@ function messageReader(table: MessageTable<unknown>, made: Map<object, Read>): R
       if (slot === undefined) continue;
       if (slot.betterName !== null && slot.betterName in given) continue;
       const value = given[name];
-      out[slot.property] = value === null ? slot.ofNull : slot.read(value, doubts, depth);
+      out[slot.property] = value === null ? slot.ofNull : slot.read(value, ambiguities, depth);
       if (slot.group !== null) grouped++;
     }
     if (grouped > 1) for (const group of groups) keepLastOfGroup(table, group, out);
@@ -136,9 +136,9 @@ function nullOf(field: Field): unknown {
 function fieldReader(field: Field, made: Map<object, Read>): Read {
   const read = valueReader(field, made);
   if (!field.repeated) return read;
-  return (json, doubts, depth) => {
-    if (!Array.isArray(json)) throw IRREGULAR;
-    return json.map((item) => read(item, doubts, depth));
+  return (json, ambiguities, depth) => {
+    if (!Array.isArray(json)) throw NOT_CANONICAL;
+    return json.map((item) => read(item, ambiguities, depth));
   };
 }
 
@@ -153,7 +153,7 @@ function valueReader(field: Field, made: Map<object, Read>): Read {
     case "message": {
       const table = field.message!() as MessageTable<unknown>;
       const read = made.get(table) ?? messageReader(table, made);
-      return (json, doubts, depth) => read(json, doubts, depth + 1);
+      return (json, ambiguities, depth) => read(json, ambiguities, depth + 1);
     }
     case "enum":
       return enumReader(field);
@@ -161,79 +161,79 @@ function valueReader(field: Field, made: Map<object, Read>): Read {
       return readBytes;
     case "string":
       return (json) => {
-        if (typeof json !== "string" || json.search(HALF_PAIR) >= 0) throw IRREGULAR;
+        if (typeof json !== "string" || json.search(HALF_PAIR) >= 0) throw NOT_CANONICAL;
         return json;
       };
     case "bool":
       return (json) => {
-        if (typeof json !== "boolean") throw IRREGULAR;
+        if (typeof json !== "boolean") throw NOT_CANONICAL;
         return json;
       };
     case "int64":
-      return (json, doubts) => Number(readInteger(json, doubts, PLAIN_INT, -Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER));
+      return (json, ambiguities) => Number(readInteger(json, ambiguities, PLAIN_INT, -Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER));
     case "uint64":
-      return (json, doubts) => Number(readInteger(json, doubts, PLAIN_UINT, 0, Number.MAX_SAFE_INTEGER));
+      return (json, ambiguities) => Number(readInteger(json, ambiguities, PLAIN_UINT, 0, Number.MAX_SAFE_INTEGER));
     case "uint32":
-      return (json, doubts) => {
-        const value = Number(readInteger(json, doubts, PLAIN_UINT, 0, UINT32_MAX));
-        if (value > UINT32_MAX) throw IRREGULAR;
+      return (json, ambiguities) => {
+        const value = Number(readInteger(json, ambiguities, PLAIN_UINT, 0, UINT32_MAX));
+        if (value > UINT32_MAX) throw NOT_CANONICAL;
         return value;
       };
     case "int32":
-      return (json, doubts) => {
-        const value = Number(readInteger(json, doubts, PLAIN_INT, -INT32_MAX, INT32_MAX));
-        if (Math.abs(value) > INT32_MAX) throw IRREGULAR;
+      return (json, ambiguities) => {
+        const value = Number(readInteger(json, ambiguities, PLAIN_INT, -INT32_MAX, INT32_MAX));
+        if (Math.abs(value) > INT32_MAX) throw NOT_CANONICAL;
         return value;
       };
     case "int64Text":
-      return (json, doubts) => String(readInteger(json, doubts, PLAIN_INT, -Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER));
+      return (json, ambiguities) => String(readInteger(json, ambiguities, PLAIN_INT, -Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER));
     case "uint64Text":
-      return (json, doubts) => String(readInteger(json, doubts, PLAIN_UINT, 0, Number.MAX_SAFE_INTEGER));
+      return (json, ambiguities) => String(readInteger(json, ambiguities, PLAIN_UINT, 0, Number.MAX_SAFE_INTEGER));
   }
 }
 
-function readBytes(json: unknown, doubts: Doubts): Bytes {
+function readBytes(json: unknown, ambiguities: Ambiguities): Bytes {
   if (Array.isArray(json)) {
     const bytes = new Uint8Array(json.length);
     for (let at = 0; at < json.length; at++) {
       const byte: unknown = json[at];
-      if (typeof byte !== "number" || !Object.is(byte & 0xff, byte)) throw IRREGULAR;
+      if (typeof byte !== "number" || !Object.is(byte & 0xff, byte)) throw NOT_CANONICAL;
       bytes[at] = byte;
     }
-    doubts.number = true;
+    ambiguities.number = true;
     return fromUint8Array(bytes);
   }
-  if (typeof json !== "string") throw IRREGULAR;
+  if (typeof json !== "string") throw NOT_CANONICAL;
   if (json === "") return json as Bytes;
   const value = decodeBase64(json);
-  if (value === undefined) throw IRREGULAR;
+  if (value === undefined) throw NOT_CANONICAL;
   return value;
 }
 
 /** @returns plain decimal text, or a safe integer */
-function readInteger(json: unknown, doubts: Doubts, plain: RegExp, min: number, max: number): string | number {
+function readInteger(json: unknown, ambiguities: Ambiguities, plain: RegExp, min: number, max: number): string | number {
   if (typeof json === "string") {
-    if (!plain.test(json)) throw IRREGULAR;
-    doubts.quoted = true;
+    if (!plain.test(json)) throw NOT_CANONICAL;
+    ambiguities.quoted = true;
     return json;
   }
-  if (typeof json !== "number" || !Number.isInteger(json) || json < min || json > max || Object.is(json, -0)) throw IRREGULAR;
-  doubts.number = true;
+  if (typeof json !== "number" || !Number.isInteger(json) || json < min || json > max || Object.is(json, -0)) throw NOT_CANONICAL;
+  ambiguities.number = true;
   return json;
 }
 
 function enumReader(field: Field): Read {
   const table = field.enumeration!;
   const numbers = new Map(table.values.map((name, number) => [name, number]));
-  return (json, doubts) => {
+  return (json, ambiguities) => {
     if (typeof json === "string") {
       const number = numbers.get(json);
-      if (number === undefined) throw IRREGULAR;
-      doubts.quoted = true;
+      if (number === undefined) throw NOT_CANONICAL;
+      ambiguities.quoted = true;
       return number;
     }
-    if (typeof json !== "number" || !Number.isInteger(json) || Math.abs(json) > INT32_MAX) throw IRREGULAR;
-    doubts.number = true;
+    if (typeof json !== "number" || !Number.isInteger(json) || Math.abs(json) > INT32_MAX) throw NOT_CANONICAL;
+    ambiguities.number = true;
     return json + 0;
   };
 }
@@ -335,7 +335,7 @@ function keyValueWriter(): WriteValue {
   return (value) => {
     const kv = value as KeyValue;
     if (kv.key === "") return rare(value);
-    // Most keys have all fields but a lease. One template makes fewer strings than many steps, and takes a quarter less time.
+    // Most keys have every field except a lease. A single template creates fewer intermediate strings, and takes 25 % less time.
     if (kv.createRevision !== 0 && kv.value !== "" && kv.lease === NO_LEASE) {
       return `{"key":"${encodeBase64(kv.key)}","create_revision":"${kv.createRevision}","mod_revision":"${kv.modRevision}","version":"${kv.version}","value":"${encodeBase64(kv.value)}"}`;
     }

@@ -44,7 +44,7 @@ function readMessage(table: MessageTable<unknown>, tree: JsonTree, depth: number
   return out;
 }
 
-/** Fields in groups come last. The order determines which of several errors is reported. */
+/** Oneof fields come last. The order determines which of several errors is reported. */
 function inReadingOrder(table: MessageTable<unknown>): readonly Field[] {
   let fields = readingOrders.get(table);
   if (fields === undefined)
@@ -205,21 +205,21 @@ const NOT_ALPHABET = /[^A-Za-z0-9+/]/;
  * @param text invalid base64
  */
 export function base64Fault(text: Bytes): number {
-  // Whole groups at the begin are passed over at once.
+  // Skip the leading valid groups in one step.
   const other = text.search(NOT_ALPHABET);
   let at = (other < 0 ? text.length : other) & ~3;
   const skipBreaks = () => {
     while (text[at] === "\n" || text[at] === "\r") at++;
   };
   for (;;) {
-    for (let place = 0; place < 4; place++) {
+    for (let offset = 0; offset < 4; offset++) {
       skipBreaks();
-      if (at === text.length) return at - place;
+      if (at === text.length) return at - offset;
       const char = text[at++]!;
       if (!NOT_ALPHABET.test(char)) continue;
-      if (char !== "=" || place < 2) return at - 1;
+      if (char !== "=" || offset < 2) return at - 1;
       skipBreaks();
-      if (place === 2) {
+      if (offset === 2) {
         if (at === text.length) return at;
         if (text[at] !== "=") return at - 1;
         at++;

@@ -1,6 +1,6 @@
 /**
  * Parses JSON to a tree whose scalars are the original text, because etcd's gateway distinguishes `1.0`, which it refuses, from `1`, and
- * reads numbers beyond 2^53 exactly. Slower than JSON.parse, which handles regular requests.
+ * reads numbers beyond 2^53 exactly. Slower than JSON.parse, which the fast path uses.
  */
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { utf8Decode } from "../../../bytes/utf8.ts";

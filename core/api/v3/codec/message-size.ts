@@ -3,7 +3,7 @@ import { errMessageTooLarge, errRequestTooLarge } from "../../../errors.ts";
 import type { MessageTable } from "./message-table.ts";
 import { protobufEncoder } from "./protobuf-codec.ts";
 
-/** Allowance for gRPC's envelope, on top of the limit for requests (etcd's `grpcOverheadBytes`). */
+/** Headroom for gRPC's envelope, on top of the request size limit (etcd's `grpcOverheadBytes`). */
 const ENVELOPE_BYTES = 512 * 1024;
 
 /** Size of what etcd adds to a request in its log: a header with an ID of 10 bytes, tags and lengths. */

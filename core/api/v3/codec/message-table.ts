@@ -41,7 +41,7 @@ export interface Field {
   readonly number: number;
   readonly kind: ScalarKind | "enum" | "message";
   readonly repeated: boolean;
-  /** Name of the group of which at most one member is set, or null. */
+  /** Name of the field's oneof, or null. */
   readonly oneOf: string | null;
   /** Whether etcd 3.4 lacks the field. */
   readonly isLater: boolean;
@@ -84,12 +84,12 @@ export function defaultOf(field: Field): unknown {
   return zeroOf(field);
 }
 
-/** Unsets all members of a group, before one is set. If several are given, the last one counts. */
+/** Clears all fields of a oneof before one is set. If several are given, the last wins. */
 export function clearGroup(table: MessageTable<unknown>, group: string, out: Record<string, unknown>): void {
   for (const field of table.fields) if (field.oneOf === group) out[field.property] = null;
 }
 
-/** The zero value of a field's type, even if it is repeated or in a group. */
+/** The zero value of a field's type, even if it is repeated or in a oneof. */
 export function zeroOf(field: Field): unknown {
   switch (field.kind) {
     case "bytes":
@@ -138,12 +138,12 @@ export function many<T>(table: () => MessageTable<T>, name: string, number: numb
   return { ...one(table, name, number), repeated: true } as FieldSpec<readonly T[]>;
 }
 
-/** Makes a field for a scalar or an enumeration repeated. */
+/** Marks a scalar or enum field as repeated. */
 export function repeated<V>(spec: FieldSpec<V>): FieldSpec<readonly V[]> {
   return { ...spec, repeated: true } as unknown as FieldSpec<readonly V[]>;
 }
 
-/** Makes a field a member of a group of which at most one is set. */
+/** Puts a field into a oneof: a group of which at most one field is set. */
 export function oneOf<V>(group: string, spec: FieldSpec<V>): FieldSpec<V | null> {
   return { ...spec, oneOf: group } as FieldSpec<V | null>;
 }

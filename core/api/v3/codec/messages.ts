@@ -268,7 +268,7 @@ export interface WatchCreateRequestMessage {
   readonly rangeEnd: Bytes;
   readonly startRevision: number;
   readonly progressNotify: boolean;
-  /** Numbers of `FILTER_TYPE`. */
+  /** Values of `FILTER_TYPE`. */
   readonly filters: readonly number[];
   readonly prevKv: boolean;
   readonly watchId: string;
@@ -306,7 +306,7 @@ export const WATCH_REQUEST: MessageTable<WatchRequestMessage> = message("etcdser
 });
 
 export interface EventMessage {
-  /** A number of `EVENT_TYPE`. */
+  /** A value of `EVENT_TYPE`. */
   readonly type: number;
   readonly kv: KeyValue | null;
   readonly prevKv: KeyValue | null;

@@ -42,7 +42,7 @@ describe("decoding", () => {
     expect(decodePut(bytesOf("18 80808080808080808001")).lease).toBe("-9223372036854775808");
   });
 
-  it("reads lists of numbers packed and not", () => {
+  it("reads packed and unpacked repeated numbers", () => {
     expect(decodeWatch(bytesOf("2a 02 00 01 28 00")).filters).toEqual([0, 1, 0]);
   });
 
@@ -58,7 +58,7 @@ describe("decoding", () => {
     expect(header).toEqual({ clusterId: "5", memberId: "0", revision: 7, raftTerm: 0 });
   });
 
-  it("keeps one member of a group: the last, zero or not", () => {
+  it("keeps only the last field of a oneof, even if it is zero", () => {
     const compare = decodeCompare(bytesOf("1a 01 61 28 03 20 00"));
     expect(compare).toMatchObject({ createRevision: null, modRevision: null, version: 0 });
   });
@@ -92,7 +92,7 @@ describe("decoding", () => {
     expect(fault(() => decode(nested(50_000)))).toContain("nested deeper");
   });
 
-  it("never fails differently, whatever the bytes", () => {
+  it("throws no other kind of error for arbitrary bytes", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), (data) => {
         const body = Buffer.from(data).toString("latin1") as Bytes;
@@ -106,7 +106,7 @@ describe("decoding", () => {
 });
 
 describe("encoding", () => {
-  it("writes fields by number, leaves out defaults, and writes a zero that is set in a group", () => {
+  it("writes fields by number, omits defaults, and writes a zero that is set in a oneof", () => {
     expect(hexOf(protobufEncoder(m.PUT_REQUEST)({ ...m.PUT_REQUEST.defaults, key: ascii("a"), lease: "-1" }))).toBe(
       "0a016118ffffffffffffffffff01",
     );
@@ -116,7 +116,7 @@ describe("encoding", () => {
   });
 
   it.each([m.TXN_REQUEST, m.TXN_RESPONSE, m.WATCH_REQUEST, m.WATCH_RESPONSE, m.RANGE_REQUEST, MEMBER_LIST_RESPONSE])(
-    "is undone by decoding, and has the size that limits are about: $name",
+    "round-trips, and has the size that the limits check: $name",
     (table) => {
       const erased = table as MessageTable<unknown>;
       const encode = protobufEncoder(erased);

@@ -13,7 +13,7 @@ import { unreachable } from "../../../invariant.ts";
 import { type Field, MESSAGE_NESTING_MAX, type MessageTable, clearGroup, zeroOf } from "./message-table.ts";
 import { ANY_PARTS, type PartsLimit } from "./request-parts.ts";
 
-/** @throws QuorateError badProtobuf, and that of its limit */
+/** @throws QuorateError badProtobuf, or the error of its `PartsLimit` */
 export type ProtobufDecoder<T> = (body: Bytes) => T;
 export type ProtobufEncoder<T> = (message: T) => Bytes;
 
@@ -72,7 +72,7 @@ interface Open {
   readonly end: number;
   readonly depth: number;
   readonly out: Values;
-  /** Whether a member of a group may be set, which the next one replaces. */
+  /** Whether a oneof field may already be set, which the next one replaces. */
   hasGroup: boolean;
 }
 
@@ -270,16 +270,16 @@ const wrongWireType = (field: Field, wireType: number) => errBadProtobuf(`proto:
 
 // ---- encoding
 
-interface Piece {
+interface FieldEncoder {
   readonly field: Field;
   readonly property: string;
   readonly default: unknown;
   readonly tag: string;
   /** For an embedded message. Created on first use. */
-  plan: readonly Piece[] | null;
+  plan: readonly FieldEncoder[] | null;
 }
 
-const encodePlans = new WeakMap<object, readonly Piece[]>();
+const encodePlans = new WeakMap<object, readonly FieldEncoder[]>();
 
 export function protobufEncoder<T>(table: MessageTable<T>): ProtobufEncoder<T> {
   const plan = encodePlanOf(table as MessageTable<unknown>);
@@ -296,14 +296,14 @@ export function fieldHead(number: number, length: number): Bytes {
   return (varint((number << 3) | DELIMITED) + varint(length)) as Bytes;
 }
 
-/** Number of bytes of a number that is not negative. */
+/** Length of the varint for a non-negative number. */
 export function varintBytes(value: number): number {
   let bytes = 1;
   for (let rest = value; rest >= 128; rest = Math.floor(rest / 128)) bytes++;
   return bytes;
 }
 
-function encodePlanOf(table: MessageTable<unknown>): readonly Piece[] {
+function encodePlanOf(table: MessageTable<unknown>): readonly FieldEncoder[] {
   let plan = encodePlans.get(table);
   if (plan !== undefined) return plan;
   plan = table.fields
@@ -311,38 +311,38 @@ function encodePlanOf(table: MessageTable<unknown>): readonly Piece[] {
     .map((field) => {
       const packed = field.repeated && wireTypeOf(field) === VARINT;
       const tag = varint((field.number << 3) | (packed ? DELIMITED : wireTypeOf(field)));
-      // A member of a group is written whenever it is set, whatever its value. Messages are only left out if they are null.
+      // A oneof field is written whenever it is set, whatever its value. Messages are only omitted if they are null.
       return { field, property: field.property, default: field.oneOf === null ? zeroOf(field) : null, tag, plan: null };
     });
   encodePlans.set(table, plan);
   return plan;
 }
 
-function encode(plan: readonly Piece[], message: Values): string {
+function encode(plan: readonly FieldEncoder[], message: Values): string {
   let out = "";
-  for (const piece of plan) {
-    const value = message[piece.property];
-    if (piece.field.repeated) out += list(piece, value as readonly unknown[]);
-    else if (value !== piece.default) out += piece.tag + scalar(piece, value);
+  for (const encoder of plan) {
+    const value = message[encoder.property];
+    if (encoder.field.repeated) out += list(encoder, value as readonly unknown[]);
+    else if (value !== encoder.default) out += encoder.tag + scalar(encoder, value);
   }
   return out;
 }
 
-function list(piece: Piece, values: readonly unknown[]): string {
+function list(encoder: FieldEncoder, values: readonly unknown[]): string {
   let out = "";
-  if (wireTypeOf(piece.field) === DELIMITED) {
-    for (const value of values) out += piece.tag + scalar(piece, value);
+  if (wireTypeOf(encoder.field) === DELIMITED) {
+    for (const value of values) out += encoder.tag + scalar(encoder, value);
     return out;
   }
-  for (const value of values) out += scalar(piece, value);
-  return out === "" ? "" : piece.tag + varint(out.length) + out;
+  for (const value of values) out += scalar(encoder, value);
+  return out === "" ? "" : encoder.tag + varint(out.length) + out;
 }
 
-function scalar(piece: Piece, value: unknown): string {
-  switch (piece.field.kind) {
+function scalar(encoder: FieldEncoder, value: unknown): string {
+  switch (encoder.field.kind) {
     case "message": {
-      piece.plan ??= encodePlanOf(piece.field.message!() as MessageTable<unknown>);
-      const text = encode(piece.plan, value as Values);
+      encoder.plan ??= encodePlanOf(encoder.field.message!() as MessageTable<unknown>);
+      const text = encode(encoder.plan, value as Values);
       return varint(text.length) + text;
     }
     case "bytes":
@@ -363,7 +363,7 @@ function scalar(piece: Piece, value: unknown): string {
     case "uint64Text":
       return idText(value as string);
     default:
-      return unreachable(piece.field.kind);
+      return unreachable(encoder.field.kind);
   }
 }
 

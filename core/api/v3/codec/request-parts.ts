@@ -1,6 +1,6 @@
 /**
- * Limits the parts of a request before they are made. Its size does not: two megabytes have room for a million empty messages, which take a
- * second to decode, and more memory than a small member has.
+ * Limits the number of elements in a request before they are allocated. A size limit is not enough: two megabytes can hold a million empty
+ * messages, which take a second to decode and more memory than a small member has.
  */
 import { type QuorateError, errTooManyOps, errTooManyParts } from "../../../errors.ts";
 import { QUOTE, endOfString, isOpening } from "../../../json-text.ts";
@@ -21,7 +21,7 @@ const limitFor = (operations: number, error: () => QuorateError): PartsLimit => 
   error,
 });
 
-/** For requests other than transactions, which have a few dozen parts unless they repeat themselves. */
+/** For requests other than transactions, which have a few dozen elements unless fields are duplicated. */
 export const USUAL_PARTS = limitFor(allTxnOpsMax(), errTooManyParts);
 /** For replies and files. */
 export const ANY_PARTS = limitFor(Infinity, errTooManyParts);
@@ -30,8 +30,8 @@ export const txnParts = (maxTxnOps: number): PartsLimit => limitFor(allTxnOpsMax
 
 /**
  * Checks a JSON text before it is parsed.
- * @param withEntries whether the entries of lists count too. They take next to no time in `JSON.parse`, and a value may be a list of bytes
- * @throws QuorateError that of the limit
+ * @param withEntries whether array entries count too. They cost almost nothing in `JSON.parse`, and a value may be an array of bytes
+ * @throws QuorateError the limit's error
  */
 export function checkJsonParts(text: string, limit: PartsLimit, withEntries: boolean): void {
   if (text.length <= limit.fields) return;

@@ -33,12 +33,12 @@ it("answers each request, reports no TTL for an unknown lease, and ends with the
   expect(call.ended).toBe(true);
 });
 
-it("lets others work between many requests that come at once", async () => {
-  let pauses = 0;
-  v3 = localV3(member, { pause: () => Promise.resolve(void pauses++) });
+it("yields to the event loop during a burst of requests", async () => {
+  let yields = 0;
+  v3 = localV3(member, { pause: () => Promise.resolve(void yields++) });
   const count = 3 * WORK_CLASSES.message.tasksMax + 2;
   expect(await open(`{"ID":7}`.repeat(count)).until(count)).toHaveLength(count);
-  expect(pauses).toBe(3);
+  expect(yields).toBe(3);
 });
 
 it("ends at an invalid request", async () => {
@@ -73,10 +73,10 @@ it("reports an error by status for the first request, and in the stream later", 
 });
 
 it("renews only as fast as the client reads, and stops when it disconnects", async () => {
-  let asked = 0;
+  let requests = 0;
   const { keepAlive } = member;
   member.keepAlive = (id) => {
-    asked++;
+    requests++;
     return keepAlive.call(member, id);
   };
   const call = open("");
@@ -84,13 +84,13 @@ it("renews only as fast as the client reads, and stops when it disconnects", asy
   for (let n = 0; n < 10; n++) call.send(`{"ID":7}`);
   await call.until(1);
   await settle();
-  expect(asked).toBe(1);
+  expect(requests).toBe(1);
   call.drain();
   call.slow = true;
   await call.until(2);
   await settle();
-  expect(asked).toBe(2);
+  expect(requests).toBe(2);
   call.hangUp();
   await settle();
-  expect(asked).toBe(2);
+  expect(requests).toBe(2);
 });

@@ -4,8 +4,8 @@ import { localV3 } from "../../../../test/helpers/local-v3.ts";
 import type { Bytes } from "../../../bytes/bytes.ts";
 import type { ReplySink } from "../../http/exchange.ts";
 
-/** What a path answers in the form of etcd 3.7. */
-async function ask(path: string, body = "{}", method = "POST", member = new LocalMember()) {
+/** The response for a path, in etcd 3.7's format. */
+async function send(path: string, body = "{}", method = "POST", member = new LocalMember()) {
   const { table } = localV3(member, { release: "3.7" });
   const request = { method, path, query: "", header: () => undefined, body: body as Bytes };
   const reply = await table.find(method, path)!.handle(request);
@@ -24,12 +24,12 @@ test.each([
   ["/v3/kv/nothing", "", "POST", 404, '{"code":5,"message":"Not Found"}'],
   ["/v3/maintenance/alarm", "{}", "POST", 200, expect.stringContaining('{"header":{')],
 ])("%s with %s by %s", async (path, body, method, status, text) => {
-  expect(await ask(path, body, method)).toMatchObject({ status, body: text });
+  expect(await send(path, body, method)).toMatchObject({ status, body: text });
 });
 
 test("the error at the end of a stream", async () => {
   const member = new LocalMember();
   member.snapshot = () => ({ [Symbol.asyncIterator]: () => ({ next: () => Promise.reject(new Error("x")) }) });
-  const { chunks } = await ask("/v3/maintenance/snapshot", "{}", "POST", member);
+  const { chunks } = await send("/v3/maintenance/snapshot", "{}", "POST", member);
   await expect.poll(() => chunks).toEqual(['{"error":{"code":13,"message":"internal error; the log of the server has the details"}}']);
 });

@@ -1,22 +1,22 @@
 /**
- * What etcd's JSON gateway sends in its releases. Up to 3.5, an error has its message twice. From 3.6 on, another generation of the gateway
- * has other statuses too, and answers wrong paths and methods in JSON. Replies are made as in 3.4, and changed here where 3.7 is wanted.
+ * Differences between releases of etcd's JSON gateway. Up to 3.5, an error contains its message twice. 3.6 has a newer grpc-gateway, which
+ * also uses other statuses and reports unknown paths and methods in JSON. Handlers produce 3.4 replies, which are converted here for 3.7.
  */
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { CODES } from "../../../errors.ts";
 import type { ApiReply, Handler, ReplySink } from "../../http/exchange.ts";
 import type { MessageTable } from "../codec/message-table.ts";
 
-/** A release of etcd, where others send the same JSON as one of these. */
+/** The etcd release whose JSON is emulated. All other releases match one of these. */
 export type GatewayRelease = "3.4" | "3.7";
 
-/** The message as a release has it. */
+/** The message table with only the fields that a release has. */
 export function inRelease<T>(table: MessageTable<T>, release: GatewayRelease): MessageTable<T> {
   if (release === "3.7" || !table.fields.some(({ isLater }) => isLater)) return table;
   return { ...table, fields: table.fields.filter(({ isLater }) => !isLater) };
 }
 
-/** Makes a handler reply as in a release. */
+/** Converts a handler's replies to a release's format. */
 export function repliesOf(handle: Handler, release: GatewayRelease): Handler {
   if (release === "3.4") return handle;
   return (request) => {

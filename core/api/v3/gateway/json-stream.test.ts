@@ -8,11 +8,11 @@ import { LEASE_KEEP_ALIVE_REQUEST } from "../codec/messages.ts";
 
 const decode = jsonDecoder(LEASE_KEEP_ALIVE_REQUEST);
 
-async function* inPieces(text: string, sizes: readonly number[]): AsyncGenerator<Uint8Array> {
+async function* inChunks(text: string, sizes: readonly number[]): AsyncGenerator<Uint8Array> {
   const bytes = toUint8Array(utf8Encode(text));
   let at = 0;
-  for (let turn = 0; at < bytes.length; turn++) {
-    const size = sizes[turn % sizes.length] ?? bytes.length;
+  for (let tick = 0; at < bytes.length; tick++) {
+    const size = sizes[tick % sizes.length] ?? bytes.length;
     yield bytes.subarray(at, at + size);
     at += size;
   }
@@ -20,7 +20,7 @@ async function* inPieces(text: string, sizes: readonly number[]): AsyncGenerator
 
 async function idsOf(text: string, sizes: readonly number[] = [1_000_000], bytesMax = 1_000): Promise<string[]> {
   const ids: string[] = [];
-  for await (const { id } of jsonMessages(inPieces(text, sizes), decode, bytesMax)) ids.push(id);
+  for await (const { id } of jsonMessages(inChunks(text, sizes), decode, bytesMax)) ids.push(id);
   return ids;
 }
 

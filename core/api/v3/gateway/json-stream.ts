@@ -17,14 +17,14 @@ export async function* jsonMessages<T>(
   bytesMax: number,
   budget?: MemoryBudget,
 ): AsyncGenerator<T, void, void> {
-  /** The beginning of a message. */
-  const pieces: Bytes[] = [];
+  /** The incomplete message so far. */
+  const buffered: Bytes[] = [];
   const reservation = new Reservation(budget);
   let scanner = new JsonScanner();
-  /** Before each message is passed on, since its reader may never come back. */
+  /** Release the reservation before each yield, because the consumer may never resume the generator. */
   const take = (last: Bytes): Bytes => {
     reservation.release();
-    return joinBytes([...pieces.splice(0), last]);
+    return joinBytes([...buffered.splice(0), last]);
   };
   try {
     for await (const chunk of chunks) {
@@ -40,7 +40,7 @@ export async function* jsonMessages<T>(
       if (reservation.bytes + text.length > bytesMax) throw errRequestTooLarge();
       if (!scanner.started) continue;
       if (!reservation.tryGrow(text.length)) throw errTooManyRequests();
-      addPiece(pieces, text, joinBytes);
+      addPiece(buffered, text, joinBytes);
     }
     if (scanner.finish()) yield decode(take(EMPTY));
     else if (scanner.started) throw errBadJson(scanner.error === "" ? "unexpected EOF" : scanner.error);

@@ -5,7 +5,7 @@ import type { Call, Method, Service } from "../services/services.ts";
 
 const NAMES = ["Defragment", "MoveLeader"];
 
-/** A service whose first method refuses at once, and whose second one refuses later. */
+/** A service whose first method throws synchronously, and whose second rejects. */
 function refusing(name: string, error: Error): Service {
   const methods = NAMES.map((method, at) => ({ kind: "unary", name: method, call: () => refuse(error, at) })) as unknown as Method[];
   return { name, methods };
@@ -31,7 +31,7 @@ test("the JSON of the maintenance service refuses callers as etcd 3.4 does", asy
   expect(await errorsOf(refusing("etcdserverpb.Maintenance", other))).toEqual([other, other]);
 });
 
-test("a refusal that comes later has the same form", async () => {
+test("an asynchronous refusal has the same format", async () => {
   const [, method] = refusing("etcdserverpb.Maintenance", errPermissionDenied()).methods;
   const service = { name: "etcdserverpb.Maintenance", methods: [{ ...method!, name: "Alarm" }] };
   expect(await errorsOf(service)).toEqual([expect.objectContaining(PLAIN)]);

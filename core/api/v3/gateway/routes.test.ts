@@ -235,7 +235,7 @@ describe("/v3/lease", () => {
 });
 
 describe("/v3/maintenance and /v3/cluster", () => {
-  it("raises, lists and lowers an alarm", async () => {
+  it("activates, lists and disarms an alarm", async () => {
     const alarm = { memberID: member.memberId, alarm: "NOSPACE" };
     expect((await call("/v3/maintenance/alarm", { action: "ACTIVATE", ...alarm })).json).toEqual({ alarms: [alarm] });
     expect((await call("/v3/maintenance/alarm")).json).toEqual({ alarms: [alarm] });
@@ -266,7 +266,7 @@ describe("/v3/maintenance and /v3/cluster", () => {
     });
   });
 
-  it("knows the quota, and answers to a downgrade, as in etcd 3.7", async () => {
+  it("reports the quota, and responds to a downgrade, as in etcd 3.7", async () => {
     v3 = localV3(member, { release: "3.7", quotaBytes: 5_000 });
     expect((await call("/v3/maintenance/status")).json).toMatchObject({
       storageVersion: "3.7.0",
@@ -275,11 +275,11 @@ describe("/v3/maintenance and /v3/cluster", () => {
     });
     const downgrade = (request: object) => call("/v3/maintenance/downgrade", request);
     expect(await downgrade({ version: "3.6" })).toEqual({ status: 200, json: { header: header(1), version: "3.7" } });
-    const told = async (request: object): Promise<unknown> => (await downgrade(request)).json["message"];
-    expect(await told({ version: "3.5.0" })).toBe("etcdserver: invalid downgrade target version");
-    expect(await told({ version: "three" })).toBe("etcdserver: wrong downgrade target version format");
+    const reported = async (request: object): Promise<unknown> => (await downgrade(request)).json["message"];
+    expect(await reported({ version: "3.5.0" })).toBe("etcdserver: invalid downgrade target version");
+    expect(await reported({ version: "three" })).toBe("etcdserver: wrong downgrade target version format");
     expect(await downgrade({ action: "CANCEL" })).toMatchObject({ status: 200, json: { version: "3.7" } });
-    expect(await told({ action: "ENABLE", version: "3.6.0" })).toContain("restore a snapshot of it there");
+    expect(await reported({ action: "ENABLE", version: "3.6.0" })).toContain("restore a snapshot of it there");
   });
 
   it("returns the same hash for a revision, whatever comes later", async () => {
@@ -293,7 +293,7 @@ describe("/v3/maintenance and /v3/cluster", () => {
     expect((await call("/v3/maintenance/hashkv", { revision: 99_999 })).status).toBe(400);
   });
 
-  it("lets others write while it hashes many leases, and returns the hash of the revision in its header", async () => {
+  it("does not block writes while it hashes many leases, and returns the hash of the revision in its header", async () => {
     for (let id = 1; id <= 25_000; id++) member.store.leaseTable.grant(`${id}`, 60, null);
     const hash = member.store.hash();
     v3 = localV3(member, { pause: async () => void (await put("k", "v")) });
@@ -342,7 +342,7 @@ describe("/v3/maintenance and /v3/cluster", () => {
     ["a client of etcd", { "user-agent": "curl/8", accept: "*/*" }, true],
     ["a client that asks for it", { "quorate-snapshot-format": "etcd", connection: "close" }, true],
     ["the command of an earlier release, which only reads Quorate's format", { connection: "close" }, false],
-  ])("gives a database of etcd or not: %s", async (_who, headers, isEtcd) => {
+  ])("selects the snapshot format: %s", async (_who, headers, isEtcd) => {
     const reply = await handle("/v3/maintenance/snapshot", "{}", "POST", headers);
     const first = await new Promise<string>((resolve) =>
       (reply.body as (sink: object) => void)({ write: resolve, onDrain: () => {}, onClose: () => {}, end: () => {} }),
@@ -393,16 +393,16 @@ describe("a learner", () => {
     member.isLearner = true;
     expect((await call("/v3/kv/range", { key: b64("a"), serializable: true })).json["count"]).toBe("1");
     expect((await call("/v3/maintenance/status")).json["isLearner"]).toBe(true);
-    const [served, streams] = [new Set(["Range", "Status"]), new Set(["watch", "inTurn"])]; // test/cluster/members.test.ts covers these
-    const asked = v3.services
+    const [served, streams] = [new Set(["Range", "Status"]), new Set(["watch", "bidiStream"])]; // test/cluster/members.test.ts covers these
+    const requested = v3.services
       .flatMap(({ methods }) => methods)
       .filter(({ name, kind, paths }) => !served.has(name) && !streams.has(kind) && paths.length > 0);
-    expect(asked.length).toBeGreaterThan(30);
-    for (const { kind, paths } of asked) {
+    expect(requested.length).toBeGreaterThan(30);
+    for (const { kind, paths } of requested) {
       const reply = await handle(`/v3${paths[0]}`, {});
       const error = { grpc_code: 14, http_code: 503, message: MESSAGE, http_status: "Service Unavailable" };
-      const told = kind === "serverStream" ? { error } : { error: MESSAGE, message: MESSAGE, code: 14 };
-      expect([paths[0], reply.status, JSON.parse(reply.body as string)]).toEqual([paths[0], 503, told]);
+      const reported = kind === "serverStream" ? { error } : { error: MESSAGE, message: MESSAGE, code: 14 };
+      expect([paths[0], reply.status, JSON.parse(reply.body as string)]).toEqual([paths[0], 503, reported]);
     }
     expect(await put("a", "2")).toEqual(refused(503, 14, MESSAGE));
     expect(await call("/v3/kv/range", { key: b64("a") })).toEqual(refused(503, 14, MESSAGE));

@@ -12,7 +12,7 @@ import { methodNotAllowedPage, textPage, unknownPathPage } from "../../http/page
 import { decodePath, redirectTo, redirectUnclean } from "../../http/url-path.ts";
 import { repliesOf } from "./gateway-release.ts";
 import { withTimeout } from "./grpc-timeout.ts";
-import { inTurnHandler } from "./bidi-stream.ts";
+import { bidiStreamHandler } from "./bidi-stream.ts";
 import { methodsOfGateway } from "./plain-refusals.ts";
 import { serverStreamHandler } from "./server-stream.ts";
 import type { Method, Service } from "../services/services.ts";
@@ -38,7 +38,7 @@ const CERTIFICATE_IGNORED = textPage(
 );
 
 /** Methods whose requests are read message by message as they arrive. */
-const READS_STREAM: ReadonlySet<Method["kind"]> = new Set<Method["kind"]>(["watch", "inTurn"]);
+const READS_STREAM: ReadonlySet<Method["kind"]> = new Set<Method["kind"]>(["watch", "bidiStream"]);
 
 export function v3Routes({ services, watch, every, scheduler, ...options }: V3Deps): Route[] {
   const routes: Route[] = [];
@@ -90,8 +90,8 @@ function handlerOf(method: Method, { watch, scheduler }: Pick<V3Deps, "watch" | 
       return waitingHandler(method, options);
     case "serverStream":
       return serverStreamHandler(method, options);
-    case "inTurn":
-      return inTurnHandler(method, options, scheduler);
+    case "bidiStream":
+      return bidiStreamHandler(method, options, scheduler);
     case "watch":
       return watchHandler(watch, options.onInternalError, scheduler);
     default:

@@ -26,8 +26,8 @@ export class StreamBody<T> {
   }
 
   /**
-   * The messages after the first one as they arrive, up to the end of the request or the first invalid message.
-   * @throws errors of the connection, and QuorateError tooManyRequests, for which the message is not to blame
+   * Yields the messages after the first as they arrive, until the request ends or a message is invalid.
+   * @throws connection errors and QuorateError tooManyRequests, which do not indicate an invalid message
    */
   async *rest(scheduler: Scheduler): AsyncGenerator<T, void, void> {
     try {

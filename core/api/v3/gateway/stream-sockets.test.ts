@@ -117,7 +117,7 @@ test("an error of the handler is reported, and ends the socket", async () => {
   expect(errors).toEqual([new Error("planted")]);
 });
 
-test("a client that does not read its answers is not read from either", async () => {
+test("reading pauses while a client does not read its responses", async () => {
   const { socket } = await open();
   const { send } = socket;
   let read = (): void => {};
@@ -130,7 +130,7 @@ test("a client that does not read its answers is not read from either", async ()
     return socket.isHeld;
   };
   let wasHeld = 0;
-  // It is also held for a moment while many messages arrive at once. Then it goes on, as long as they can be answered.
+  // Reading also pauses briefly during a burst of messages, and resumes as long as responses can be sent.
   await untilTrue(() => (wasHeld = untilHeld() ? wasHeld + 1 : 0) === 10, { what: () => `held after ${sent} messages` });
   read();
   await untilTrue(() => socket.received.length === sent, { what: () => `${socket.received.length} of ${sent} answers` });
@@ -139,10 +139,10 @@ test("a client that does not read its answers is not read from either", async ()
 
 test("a long line is sent in parts that end between characters, as fast as the client reads", async () => {
   const text = "a".repeat(70_000);
-  const pieces = [text, `${text}\xc3`, `\xa9${text}`, 'end\n{"short":1}\n'] as Bytes[];
+  const chunks = [text, `${text}\xc3`, `\xa9${text}`, 'end\n{"short":1}\n'] as Bytes[];
   const body = async function* (): AsyncGenerator<Bytes> {
     await settle();
-    yield* pieces;
+    yield* chunks;
   };
   const { socket } = await open({ handle: () => ({ status: 200, headers: {}, body: body() }) });
   const parts: [string, boolean][] = [];

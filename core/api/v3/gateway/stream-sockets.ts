@@ -15,7 +15,7 @@ import { Cancellation } from "../services/cancellation.ts";
 /** Close codes of RFC 6455 section 7.4.1. */
 const NORMAL = 1000;
 const INTERNAL_ERROR = 1011;
-/** If more characters than this wait for earlier messages to be handled, no further ones are read from the client. */
+/** Reading from the client pauses while more characters than this are queued. */
 const WAITING_CHARS_MAX = 64 * 1024;
 /** A longer line is sent in parts, as fast as the client reads. */
 const PART_BYTES = 64 * 1024;
@@ -40,7 +40,7 @@ export class StreamSockets {
 
   #routeAt(path: string): TableRoute | undefined {
     const route = /^\/v3(?:beta)?\//.test(path) ? this.#table.find("POST", path) : undefined;
-    return route?.path === path ? route : undefined; // not the one that refuses all other paths
+    return route?.path === path ? route : undefined; // not the catch-all route
   }
 
   /** The client is only refused after the socket is open, with a reply like any other. */
@@ -72,18 +72,18 @@ async function serve(route: TableRoute, request: ApiRequest, socket: TextSocket)
   const { body } = await route.handle({ ...request, header, method: "POST", onHangUp, isGone: () => gone.isCanceled, ...given });
   if (typeof body === "function") return body(sink);
   const writer = new SinkWriter(sink);
-  for await (const piece of typeof body === "string" ? [body] : body) {
+  for await (const chunk of typeof body === "string" ? [body] : body) {
     if (writer.isClosed) return;
-    await writer.write(piece);
+    await writer.write(chunk);
   }
   writer.end();
 }
 
-/** Waits for the first message, and drops all later ones. @returns undefined if the client has left before */
+/** Waits for the first message, and discards the rest. @returns undefined if the client disconnects first */
 async function firstOf(messages: AsyncGenerator<Uint8Array, void, void>): Promise<Pick<ApiRequest, "body"> | undefined> {
   const { done, value } = await messages.next();
   void (async () => {
-    for await (const _ of messages); // unread ones would keep the socket from noticing that the client leaves
+    for await (const _ of messages); // unread messages would prevent detecting a disconnect
   })();
   return done ? undefined : { body: fromUint8Array(value) };
 }
@@ -120,10 +120,10 @@ async function* messagesOf(socket: TextSocket, closed: () => void): AsyncGenerat
 class LineSink implements ReplySink {
   readonly #socket: TextSocket;
   #isOpen = true;
-  /** What is not sent of the current line, and whether a part of it is. */
-  #begun = "";
+  /** The unsent text of the current line, and whether part of the line was already sent. */
+  #partial = "";
   #isInParts = false;
-  /** Number of messages that the client is not ready for. */
+  /** Number of sends blocked by backpressure. */
   #unsent = 0;
   #onDrain: (() => void) | null = null;
   #onClose: (() => void) | null = null;
@@ -137,20 +137,20 @@ class LineSink implements ReplySink {
     const lines = chunk.split("\n");
     const rest = lines.pop()!;
     for (const line of lines) this.#endLine(line);
-    this.#begun += rest;
+    this.#partial += rest;
     // A part must not end within a character.
-    if (this.#begun.length >= PART_BYTES && this.#socket.sendPart !== undefined && rest.charCodeAt(rest.length - 1) < 0x80) {
-      this.#count(this.#socket.sendPart(utf8Decode(this.#begun as Bytes), false));
-      [this.#begun, this.#isInParts] = ["", true];
+    if (this.#partial.length >= PART_BYTES && this.#socket.sendPart !== undefined && rest.charCodeAt(rest.length - 1) < 0x80) {
+      this.#count(this.#socket.sendPart(utf8Decode(this.#partial as Bytes), false));
+      [this.#partial, this.#isInParts] = ["", true];
     }
     return this.#unsent === 0;
   }
 
   #endLine(last: string): void {
-    const text = utf8Decode((this.#begun + last) as Bytes);
+    const text = utf8Decode((this.#partial + last) as Bytes);
     if (this.#isInParts) this.#count(this.#socket.sendPart!(text, true));
     else if (text !== "") this.#count(this.#socket.send(text));
-    [this.#begun, this.#isInParts] = ["", false];
+    [this.#partial, this.#isInParts] = ["", false];
   }
 
   #count(sending: Promise<void>): void {

@@ -12,7 +12,7 @@ import { quoteText } from "../codec/json-codec.ts";
 
 export const STREAM_HEADERS = Object.freeze({ "content-type": "application/json" });
 
-/** What is before and after each message. */
+/** The prefix and suffix of each message. */
 export const AROUND_MESSAGE = ['{"result":', "}\n"] as const;
 
 /** @param message a message as JSON */

@@ -11,7 +11,7 @@ import { innerHeader } from "./response-header.ts";
 const header = innerHeader(7);
 const host = { pause: () => Promise.resolve(), every: () => () => {} };
 
-/** Expects the same bytes as for the whole message, in small pieces. */
+/** Expects small chunks that concatenate to the encoding of the whole message. */
 async function expectSliced<T>(reply: () => unknown, table: MessageTable<T>, whole: T): Promise<void> {
   for (const [form, encode] of [
     ["json", jsonEncoder(table)],
@@ -21,10 +21,10 @@ async function expectSliced<T>(reply: () => unknown, table: MessageTable<T>, who
     if (!(long instanceof LongReply)) throw new Error("the reply is encoded at once");
     await long.prepare(() => true);
     expect(long.bytes).toBe(protobufEncoder(table)(whole).length);
-    const pieces: string[] = [];
-    for await (const piece of long[form]()) pieces.push(piece);
-    expect(pieces.join("") === encode(whole)).toBe(true);
-    expect(Math.max(...pieces.map(({ length }) => length))).toBeLessThan(encode(whole).length / 2);
+    const chunks: string[] = [];
+    for await (const chunk of long[form]()) chunks.push(chunk);
+    expect(chunks.join("") === encode(whole)).toBe(true);
+    expect(Math.max(...chunks.map(({ length }) => length))).toBeLessThan(encode(whole).length / 2);
   }
 }
 
@@ -38,7 +38,7 @@ test.each([
   await expectSliced(() => roleGetReply(header, permissions, host), ROLE_GET_RESPONSE, { header, perm });
 });
 
-test("many names are sent in slices, and a few at once", async () => {
+test("a long list of names is sent in slices, a short one whole", async () => {
   const users = Array.from({ length: 20_000 }, (_, n) => `"Zoë" ${n}`.padEnd(100, "."));
   await expectSliced(() => userListReply(header, users, host), USER_LIST_RESPONSE, { header, users });
   expect(userListReply(header, ["a", "b"], host)).toEqual({ header, users: ["a", "b"] });

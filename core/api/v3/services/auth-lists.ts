@@ -1,4 +1,4 @@
-/** The replies of the Auth service that have a list. It can have many megabytes, and is then encoded in slices. */
+/** Auth replies that contain a list. A list can take many megabytes, and is then encoded in slices. */
 import { FEW_BYTES, FEW_KEYS } from "../../../store/mvcc/read-budget.ts";
 import type { Permission, PermissionType } from "../../../store/auth/permissions.ts";
 import type { SlicingHost } from "../../sliced-reply.ts";
@@ -13,10 +13,10 @@ import {
   USER_LIST_RESPONSE,
 } from "../codec/auth-messages.ts";
 
-/** By number. */
+/** Indexed by enum value. */
 export const PERMISSION_TYPES: readonly PermissionType[] = ["read", "write", "readwrite"];
 
-/** Makes a reply with a list, which must not change afterwards. */
+/** Creates a reply with a list, which must not be mutated afterwards. */
 type Listing<Reply, Item> = (header: ResponseHeader, items: readonly Item[], host: SlicingHost) => Reply | LongReply;
 
 function listing<Reply extends { readonly header: ResponseHeader | null }, Item>(
@@ -26,7 +26,7 @@ function listing<Reply extends { readonly header: ResponseHeader | null }, Item>
   elementOf: (item: Item) => unknown = (item) => item,
 ): Listing<Reply, Item> {
   const long = listedItems(table, list);
-  /** Where the slice ends that begins here. */
+  /** End index of the slice that starts at `from`. */
   const endOf = (items: readonly Item[], from: number): number => {
     let to = from;
     for (let bytes = 0; to < items.length && to - from < FEW_KEYS && bytes < FEW_BYTES; to++) bytes += lengthOf(items[to]!);

@@ -28,7 +28,7 @@ import type { HeaderOnly } from "../codec/messages.ts";
 import { headerOf } from "./response-header.ts";
 import type { Asker } from "../../requester.ts";
 
-/** A hash of bcrypt or scrypt, as stores have it. The cost of bcrypt is from 4 to 31. */
+/** A stored bcrypt or scrypt hash. bcrypt's cost ranges from 4 to 31. */
 const PASSWORD_HASH =
   /^(\$2[aby]\$(?:0[4-9]|[12]\d|3[01])\$[./0-9A-Za-z]{53}|scrypt\$\d{1,6}\$[+/=0-9A-Za-z]{1,88}\$[+/=0-9A-Za-z]{1,88})$/;
 
@@ -44,7 +44,7 @@ export class AuthService {
   readonly #caller: Caller;
   readonly #host: SlicingHost;
 
-  /** @param member restricted to the rights of the caller */
+  /** @param member restricted to the caller's permissions */
   constructor(member: Member, authenticator: Authenticator, caller: Caller, host: SlicingHost) {
     this.#member = member;
     this.#authenticator = authenticator;
@@ -60,7 +60,7 @@ export class AuthService {
     return this.#change({ op: "disable" });
   }
 
-  /** Anybody may ask, as in etcd: clients do so to find out whether they need a user. */
+  /** Open to all callers, as in etcd: clients use it to find out whether they must authenticate. */
   async status(): Promise<AuthStatusResponseMessage> {
     await this.#member.readBarrier();
     const { enabled, revision } = this.#member.store.auth;
@@ -126,8 +126,8 @@ export class AuthService {
   async roleGet({ role: name }: RoleMessage): Promise<RoleGetResponseMessage | LongReply> {
     const auth = await this.#fresh();
     nameOf(this.#caller);
-    const own = auth.enabled && auth.user(nameOf(this.#caller))?.roles.includes(name) === true;
-    if (!own) this.#checkAdmin();
+    const hasRole = auth.enabled && auth.user(nameOf(this.#caller))?.roles.includes(name) === true;
+    if (!hasRole) this.#checkAdmin();
     const role = auth.role(name);
     if (role === undefined) throw errRoleNotFound();
     return roleGetReply(headerOf(this.#member), role.permissions, this.#host);

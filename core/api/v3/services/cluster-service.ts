@@ -57,7 +57,7 @@ export class ClusterService {
   }
 }
 
-/** Clients see what a member was added as. That a voter begins as a learner is told by its status alone. */
+/** Clients see the role that a member was added with. Only its own status shows that a new voter starts as a learner. */
 function memberOf({ id, name, peerUrls, clientUrls, learner, joining = false }: PeerInfo): MemberMessage {
   return { id, name, peerUrls, clientUrls, isLearner: learner && !joining };
 }

@@ -1,11 +1,10 @@
 /**
- * The lines of keys on which etcd's locks and elections are built (core/recipes/locks/wait-queue.ts), for its Lock and Election services. A client of these
- * services, one of this store's own and a Go `concurrency.Mutex` therefore wait in the same line.
+ * Wait queues (core/recipes/locks/wait-queue.ts) for etcd's Lock and Election services. Clients of these services, Quorate's own clients
+ * and Go's `concurrency.Mutex` all wait in the same queue.
  *
- * This differs from etcd's `concurrency` package in two ways. A waiter whose own key has been deleted (because its lease expired, or by
- * another client) fails immediately and never becomes the holder, whereas in etcd 3.4 it does. And a lease that was created for the request
- * is kept alive while the request waits.
- * Source: etcd 3.4's clientv3/concurrency (key.go, mutex.go, election.go, session.go).
+ * This differs from etcd's `concurrency` package in two ways. A waiter whose key has been deleted (because its lease expired, or by another
+ * client) fails immediately and never becomes the holder, whereas in etcd 3.4 it does. And a lease that was created for the request is kept
+ * alive while the request waits. Source: etcd 3.4's clientv3/concurrency (key.go, mutex.go, election.go, session.go).
  */
 import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
 import {
@@ -29,17 +28,17 @@ import type { Every } from "../watch/watch.ts";
 /** TTL of a lease that is created because the request has none. */
 const SESSION_TTL_SECONDS = 60;
 
-/** A key in a line. */
+/** A key in a wait queue. */
 export interface Place {
   readonly key: Bytes;
-  /** Revision at which the key was created. It determines the place in the line. */
+  /** The key's create revision, which determines its position in the queue. */
   readonly created: number;
 }
 
-/** The result of joining a line, with the revision for the header of the reply. */
+/** The result of joining a queue, with the revision for the reply header. */
 export interface Joined extends AsOf {
   readonly place: Place;
-  /** The key as it is, which it was before if the lease was in the line already. */
+  /** The caller's key. Unchanged if the lease was already queued. */
   readonly own: KeyValue;
   readonly isFirst: boolean;
 }
@@ -57,7 +56,7 @@ export interface Session {
   abandon(): Promise<void>;
 }
 
-/** Operations in a transaction, whatever the limit for those of clients is. */
+/** Operations per transaction, independent of the limit for client transactions. */
 const OPS_MAX = 3;
 
 export interface LeaseLinesOptions extends Omit<MemberStoreOptions, "maxTxnOps"> {
@@ -70,7 +69,7 @@ export class LeaseLines {
   readonly #member: Member;
   readonly #store: MemberStore;
   readonly #options: LeaseLinesOptions;
-  readonly #read = (look: TxnRequest): Promise<TxnResult & AsOf> => this.#store.txn(look);
+  readonly #read = (request: TxnRequest): Promise<TxnResult & AsOf> => this.#store.txn(request);
 
   constructor(member: Member, options: LeaseLinesOptions) {
     this.#member = member;
@@ -90,29 +89,29 @@ export class LeaseLines {
     return { lease: id, release, abandon: async () => void (await member.propose({ kind: "leaseRevoke", id, term: 0 })) };
   }
 
-  /** Adds the lease's key to the line, if it is missing. @throws QuorateError leaseNotFound, and errors of transactions */
+  /** Adds the lease's key to the queue, if missing. @throws QuorateError leaseNotFound, and transaction errors */
   async join(name: Bytes, lease: LeaseId, value: Bytes): Promise<Joined> {
-    const result = await this.#store.txn(joining(lineOf(name), lease, value));
+    const result = await this.#store.txn(joining(prefixOf(name), lease, value));
     const { own, first } = afterJoining(result);
-    const place = { key: own.key, created: own.createRevision };
-    return { revision: result.revision, own, place, isFirst: first.key === own.key };
+    const entry = { key: own.key, created: own.createRevision };
+    return { revision: result.revision, own, place: entry, isFirst: first.key === own.key };
   }
 
   /**
-   * Waits until the place is the first in the line.
+   * Waits until the entry is first in the queue.
    * @returns the revision as of which it was first
    * @throws QuorateError sessionExpired, waitCanceled; the caller must remove the key
    */
-  async untilFirst(name: Bytes, place: Place, cancellation: Cancellation): Promise<number> {
+  async untilFirst(name: Bytes, entry: Place, cancellation: Cancellation): Promise<number> {
     const signal = signalOf(cancellation);
     signal.throwIfAborted();
-    const ahead = aheadOp(lineOf(name), place.created);
-    const revision = await untilFree(this.#store, this.#read, place, ahead, ([last]) => last, signal);
+    const ahead = aheadOp(prefixOf(name), entry.created);
+    const revision = await untilFree(this.#store, this.#read, entry, ahead, ([last]) => last, signal);
     if (revision === undefined) throw errSessionExpired(this.#options.kind);
     return revision;
   }
 
-  /** Leaves the line after a failure, and revokes a lease that was created for the request. */
+  /** Leaves the queue after a failure, and revokes a lease that was created for the request. */
   async giveUp(session: Session, joined: Joined | null): Promise<void> {
     try {
       if (joined !== null) await this.leave(joined.place);
@@ -123,7 +122,7 @@ export class LeaseLines {
     }
   }
 
-  /** Changes the value of a place that is held. @throws QuorateError electionNotLeader if it is not held, emptyKey */
+  /** Changes an entry's value. @throws QuorateError electionNotLeader if the entry no longer exists, emptyKey */
   async proclaim({ key, created }: Place, lease: LeaseId, value: Bytes): Promise<number> {
     if (key === EMPTY) throw errEmptyKey();
     const { succeeded, revision } = await this.#store.txn(txnOf([createdAt(key, created)], [putOp(key, value, lease)]));
@@ -131,15 +130,15 @@ export class LeaseLines {
     return revision;
   }
 
-  /** Removes a place from its line, if it still exists. @throws QuorateError emptyKey */
+  /** Removes an entry from its queue, if it still exists. @throws QuorateError emptyKey */
   async leave({ key, created }: Place): Promise<number> {
     if (key === EMPTY) throw errEmptyKey();
     return (await this.#store.txn(txnOf([createdAt(key, created)], [deleteOp(oneKey(key))]))).revision;
   }
 
-  /** The first key in the line. @throws QuorateError electionNoLeader */
+  /** The first key in the queue. @throws QuorateError electionNoLeader */
   async first(name: Bytes): Promise<Seen> {
-    const seen = await this.#read(txnOf([], [firstOp(lineOf(name))]));
+    const seen = await this.#read(txnOf([], [firstOp(prefixOf(name))]));
     const [kv] = foundAt(seen, 0);
     if (kv === undefined) throw errElectionNoLeader();
     return { kv, revision: seen.revision };
@@ -147,13 +146,13 @@ export class LeaseLines {
 
   /** Yields the current first key, each new value of it, and each successor, until it is canceled. */
   async *observe(name: Bytes, cancellation: Cancellation): AsyncGenerator<Seen, void, void> {
-    for await (const { first, revision } of followFirst(this.#store, this.#read, lineOf(name), signalOf(cancellation))) {
+    for await (const { first, revision } of followFirst(this.#store, this.#read, prefixOf(name), signalOf(cancellation))) {
       if (first !== undefined) yield { kv: first, revision };
     }
   }
 }
 
-function lineOf(name: Bytes): Bytes {
+function prefixOf(name: Bytes): Bytes {
   return (name + "/") as Bytes;
 }
 

@@ -21,26 +21,26 @@ import { headerOf } from "./response-header.ts";
 
 export class ElectionService {
   readonly #member: Member;
-  readonly #lines: LeaseLines;
+  readonly #queues: LeaseLines;
 
   constructor(member: Member, options: Omit<LeaseLinesOptions, "kind">) {
     this.#member = member;
-    this.#lines = new LeaseLines(member, { ...options, kind: "election" });
+    this.#queues = new LeaseLines(member, { ...options, kind: "election" });
   }
 
   /** The header has the revision at which the candidate joined, even after a long wait, as in etcd. */
   async campaign({ name, lease, value }: CampaignRequestMessage, cancellation: Cancellation): Promise<CampaignResponseMessage> {
-    const session = await this.#lines.session(lease);
+    const session = await this.#queues.session(lease);
     let joined: Joined | null = null;
     try {
-      joined = await this.#lines.join(name, session.lease, value);
-      const { place, own } = joined;
-      if (own.value !== value) await this.#lines.proclaim(place, session.lease, value);
-      if (!joined.isFirst) await this.#lines.untilFirst(name, place, cancellation);
-      const leader = { name, key: place.key, rev: place.created, lease: session.lease };
+      joined = await this.#queues.join(name, session.lease, value);
+      const { place: entry, own } = joined;
+      if (own.value !== value) await this.#queues.proclaim(entry, session.lease, value);
+      if (!joined.isFirst) await this.#queues.untilFirst(name, entry, cancellation);
+      const leader = { name, key: entry.key, rev: entry.created, lease: session.lease };
       return { header: headerOf(this.#member, joined.revision), leader };
     } catch (error) {
-      await this.#lines.giveUp(session, joined);
+      await this.#queues.giveUp(session, joined);
       throw error;
     } finally {
       session.release();
@@ -48,13 +48,13 @@ export class ElectionService {
   }
 
   async proclaim({ leader, value }: ProclaimRequestMessage): Promise<HeaderOnly> {
-    const { key, rev, lease } = given(leader);
-    const session = await this.#lines.session(lease);
+    const { key, rev, lease } = requireLeader(leader);
+    const session = await this.#queues.session(lease);
     try {
-      const revision = await this.#lines.proclaim({ key, created: rev }, session.lease, value);
+      const revision = await this.#queues.proclaim({ key, created: rev }, session.lease, value);
       return { header: headerOf(this.#member, revision) };
     } catch (error) {
-      await this.#lines.giveUp(session, null);
+      await this.#queues.giveUp(session, null);
       throw error;
     } finally {
       session.release();
@@ -62,24 +62,24 @@ export class ElectionService {
   }
 
   async resign({ leader }: ResignRequestMessage): Promise<HeaderOnly> {
-    const { key, rev } = given(leader);
-    const revision = await this.#lines.leave({ key, created: rev });
+    const { key, rev } = requireLeader(leader);
+    const revision = await this.#queues.leave({ key, created: rev });
     return { header: headerOf(this.#member, revision) };
   }
 
   async leader({ name }: LeaderRequestMessage): Promise<LeaderResponseMessage> {
-    const { kv, revision } = await this.#lines.first(name);
+    const { kv, revision } = await this.#queues.first(name);
     return { header: headerOf(this.#member, revision), kv };
   }
 
   async *observe({ name }: LeaderRequestMessage, cancellation: Cancellation): AsyncGenerator<LeaderResponseMessage, void, void> {
-    for await (const { kv, revision } of this.#lines.observe(name, cancellation)) {
+    for await (const { kv, revision } of this.#queues.observe(name, cancellation)) {
       yield { header: headerOf(this.#member, revision), kv };
     }
   }
 }
 
-function given(leader: LeaderKeyMessage | null): LeaderKeyMessage {
+function requireLeader(leader: LeaderKeyMessage | null): LeaderKeyMessage {
   if (leader === null) throw errElectionNoKey();
   return leader;
 }

@@ -69,7 +69,7 @@ const SORT_TARGETS: readonly SortTarget[] = ["key", "version", "create", "mod", 
 const OPERATORS: readonly CompareOperator[] = ["equal", "greater", "less", "notEqual"];
 const TARGETS: readonly CompareTarget[] = ["version", "create", "mod", "value", "lease"];
 
-/** Replies with many keys, or large ones, are made in slices. */
+/** Replies with many or large keys are generated in time slices. */
 export class KvService {
   readonly #member: Member;
   readonly #limits: RequestLimits;
@@ -107,7 +107,7 @@ export class KvService {
     return { header, kvs, more, count };
   }
 
-  /** A range in parts, so that neither side needs memory for the whole. @throws QuorateError notStreamed, and those of `range` */
+  /** Streams a range, so that neither side buffers all of it. @throws QuorateError notStreamed, and the errors of `range` */
   rangeStream(message: RangeRequestMessage): AsyncIterable<RangeStreamResponseMessage> {
     const request = rangeOf(message);
     checkRange(request);

@@ -29,7 +29,7 @@ import type { Steps } from "../../../flow/steps.ts";
 /** In seconds, about 285 years. This is etcd's limit. */
 const TTL_MAX = 9_000_000_000;
 /** TTL that etcd reports for an unknown lease. */
-const TTL_OF_NONE = -1;
+const UNKNOWN_LEASE_TTL = -1;
 /** Size of a lease in a reply. */
 const LISTED_BYTES = 40;
 
@@ -72,12 +72,12 @@ export class LeaseService {
   }
 
   /**
-   * @param whole the store without restrictions: an answer that would lack keys of it is refused. null: what the caller may not read is left out
+   * @param unrestricted the unfiltered store, to refuse a reply that would omit unreadable keys; null omits them silently
    * @throws QuorateError permissionDenied
    */
   async timeToLive(
     { id, keys }: LeaseTimeToLiveRequestMessage,
-    whole: StoreView | null,
+    unrestricted: StoreView | null,
   ): Promise<LeaseTimeToLiveResponseMessage | LongReply> {
     let ttl: number;
     try {
@@ -92,30 +92,30 @@ export class LeaseService {
       let head: LeaseTimeToLiveResponseMessage | undefined;
       const before = (): LeaseTimeToLiveResponseMessage =>
         (head ??= { ...this.#unknown(id), ...(lease.hasEnded ? {} : { ttl, grantedTtl: lease.ttlSeconds }) });
-      return new LongReply(leasedKeys(before, keysOf(lease, whole !== null)), this.#host);
+      return new LongReply(leasedKeys(before, keysOf(lease, unrestricted !== null)), this.#host);
     }
-    if (keys && whole !== null && lease.keys.length < (whole.lease(id)?.keys.length ?? 0)) throw errPermissionDenied();
+    if (keys && unrestricted !== null && lease.keys.length < (unrestricted.lease(id)?.keys.length ?? 0)) throw errPermissionDenied();
     return { header: headerOf(this.#member), id, ttl, grantedTtl: lease.ttlSeconds, keys: keys ? lease.keys : [] };
   }
 
   #unknown(id: string): LeaseTimeToLiveResponseMessage {
-    return { header: headerOf(this.#member), id, ttl: TTL_OF_NONE, grantedTtl: 0, keys: [] };
+    return { header: headerOf(this.#member), id, ttl: UNKNOWN_LEASE_TTL, grantedTtl: 0, keys: [] };
   }
 
-  /** @param whole see `timeToLive` @throws QuorateError permissionDenied */
-  leases(whole: StoreView | null, asker?: Asker): Leases | Promise<Leases> {
+  /** @param unrestricted see `timeToLive` @throws QuorateError permissionDenied */
+  leases(unrestricted: StoreView | null, asker?: Asker): Leases | Promise<Leases> {
     const bytesOf = (reply: Leases): number => (reply instanceof LongReply ? BUDGET_BYTES : reply.leases.length * LISTED_BYTES);
-    return scheduleRead(this.#host, { read: () => this.#leases(whole), bytesOf, asker });
+    return scheduleRead(this.#host, { read: () => this.#leases(unrestricted), bytesOf, asker });
   }
 
-  #leases(whole: StoreView | null): Leases {
+  #leases(unrestricted: StoreView | null): Leases {
     const listing = this.#member.store.listLeases();
     const header = headerOf(this.#member);
     const first = listing.next();
-    if (first.done === true) return { header, leases: wholeOf(first.value, whole !== null).map((id) => ({ id })) };
+    if (first.done === true) return { header, leases: checkedIds(first.value, unrestricted !== null).map((id) => ({ id })) };
     const rest = function* (): Steps<readonly LeaseId[]> {
       yield first.value;
-      return wholeOf(yield* listing, whole !== null);
+      return checkedIds(yield* listing, unrestricted !== null);
     };
     return new LongReply(listedLeases(header, rest()), this.#host);
   }
@@ -131,7 +131,7 @@ function* keysOf(lease: LateLease, wantsAll: boolean): Steps<readonly Bytes[]> {
 }
 
 /** @throws QuorateError permissionDenied, if all leases are wanted but some may not be seen */
-function wholeOf({ ids, isPartial }: LeaseList, wantsAll: boolean): LeaseId[] {
+function checkedIds({ ids, isPartial }: LeaseList, wantsAll: boolean): LeaseId[] {
   if (wantsAll && isPartial) throw errPermissionDenied();
   return ids;
 }

@@ -40,7 +40,7 @@ const revoke = (id: string) => member.propose({ kind: "leaseRevoke", id, term: 0
 async function isAnswered(waiting: StreamCall): Promise<boolean> {
   let answered = false;
   void waiting.reply.then(() => (answered = true));
-  for (let turn = 0; turn < 5; turn++) await settle();
+  for (let tick = 0; tick < 5; tick++) await settle();
   return answered;
 }
 
@@ -63,12 +63,12 @@ describe("lock", () => {
     expect(await isAnswered(calls[1]!)).toBe(false);
     // Each of the three waits for the one before it, and for its own key.
     expect(member.store.watchStats().watchers).toBe(6);
-    let looks = 0;
-    member.barrier = () => void looks++;
+    let reads = 0;
+    member.barrier = () => void reads++;
     await unlock("m/2");
     expect(await locked(calls[1]!)).toBe("m/3");
     expect(await isAnswered(calls[2]!)).toBe(false);
-    expect(looks).toBe(1);
+    expect(reads).toBe(1);
     await revoke("3");
     expect(await locked(calls[2]!)).toBe("m/1");
     await unlock("m/1");
@@ -94,7 +94,7 @@ describe("lock", () => {
     expect(await locked(third!)).toBe("m/3");
   });
 
-  it("is waited for as long as the request says", async () => {
+  it("waits no longer than the request's timeout", async () => {
     for (const id of ["1", "2"]) await grant(id);
     await locked(lock("m", "1"));
     const handle = v3.handler("/v3/lock/lock");
@@ -203,7 +203,7 @@ describe("election", () => {
     expect(await call("/election/leader", { name: b64("e") })).toMatchObject({ kv: { value: b64("uno"), create_revision: "2" } });
   });
 
-  it("fails for a candidate whose lease ends", async () => {
+  it("fails for a candidate whose lease expires", async () => {
     await grant("1");
     await grant("2");
     await campaign("1", "one").reply;

@@ -1,7 +1,6 @@
 /**
  * etcd's Lock service. `/v3/lock/lock` replies when the lock is held, with the key that represents it. The lock is released when that key
- * is deleted or its lease expires. A client that disconnects while it waits leaves the line.
- * Source: etcd 3.4's v3lock/lock.go.
+ * is deleted or its lease expires. A client that disconnects while waiting leaves the queue. Source: etcd 3.4's v3lock/lock.go.
  */
 import { EMPTY } from "../../../bytes/bytes.ts";
 import { errEmptyKey } from "../../../errors.ts";
@@ -14,22 +13,22 @@ import { headerOf } from "./response-header.ts";
 
 export class LockService {
   readonly #member: Member;
-  readonly #lines: LeaseLines;
+  readonly #queues: LeaseLines;
 
   constructor(member: Member, options: Omit<LeaseLinesOptions, "kind">) {
     this.#member = member;
-    this.#lines = new LeaseLines(member, { ...options, kind: "mutex" });
+    this.#queues = new LeaseLines(member, { ...options, kind: "mutex" });
   }
 
   async lock({ name, lease }: LockRequestMessage, cancellation: Cancellation): Promise<LockResponseMessage> {
-    const session = await this.#lines.session(lease);
+    const session = await this.#queues.session(lease);
     let joined: Joined | null = null;
     try {
-      joined = await this.#lines.join(name, session.lease, EMPTY);
-      const revision = joined.isFirst ? joined.revision : await this.#lines.untilFirst(name, joined.place, cancellation);
+      joined = await this.#queues.join(name, session.lease, EMPTY);
+      const revision = joined.isFirst ? joined.revision : await this.#queues.untilFirst(name, joined.place, cancellation);
       return { header: headerOf(this.#member, revision), key: joined.place.key };
     } catch (error) {
-      await this.#lines.giveUp(session, joined);
+      await this.#queues.giveUp(session, joined);
       throw error;
     } finally {
       session.release();

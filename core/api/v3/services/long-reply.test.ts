@@ -33,7 +33,7 @@ async function filled(): Promise<LocalMember> {
 }
 
 /**
- * Makes a long reply in both formats. Both must be exactly what the encoder of the whole message writes.
+ * Generates a long reply in both formats, and checks that each equals the encoding of the whole message.
  * @returns the message
  */
 async function replyOf<Request, Reply>(member: LocalMember, name: string, request: Request): Promise<Reply> {
@@ -44,8 +44,8 @@ async function replyOf<Request, Reply>(member: LocalMember, name: string, reques
   if (!(reply instanceof LongReply)) throw new Error(`the reply to ${name} is not made in slices`);
   await reply.prepare(() => true);
   let [json, protobuf] = ["", ""];
-  for await (const piece of reply.json()) json += piece;
-  for await (const piece of reply.protobuf()) protobuf += piece;
+  for await (const chunk of reply.json()) json += chunk;
+  for await (const chunk of reply.protobuf()) protobuf += chunk;
   const message = jsonDecoder(method.reply)(json as Bytes);
   expect(jsonEncoder(method.reply)(message) === json, "JSON").toBe(true);
   expect(protobufEncoder(method.reply)(message) === protobuf, "protobuf").toBe(true);
@@ -54,7 +54,7 @@ async function replyOf<Request, Reply>(member: LocalMember, name: string, reques
   return message;
 }
 
-describe("a long reply has the same bytes as if it were made at once", () => {
+describe("a long reply has the same bytes as the message encoded in one pass", () => {
   test("the keys of a lease, and all leases", async () => {
     const member = await filled();
     const { keys, grantedTtl } = await replyOf<object, m.LeaseTimeToLiveResponseMessage>(member, "LeaseTimeToLive", {
@@ -139,12 +139,12 @@ test.each([
   const reads = vi.spyOn(sharedValues, "sharedValue");
   onTestFinished(() => reads.mockRestore());
   const refused = replyOf(member, "Txn", { ...m.TXN_REQUEST.defaults, success: [...first, ...Array.from({ length: 127 }, () => range)] });
-  // Just above the limit: the other ranges were not looked at.
+  // Just above the limit: the remaining ranges were not scanned.
   await expect(refused).rejects.toThrow(/larger than max \(216\d{7} vs/);
   expect(reads.mock.calls.length).toBeLessThan(30);
 });
 
-test("a reply that nobody waits for is given up, and history can be deleted", async () => {
+test("an abandoned reply is canceled, so that history can be deleted", async () => {
   const member = await filled();
   const { store } = member;
   const range = localV3(member)

@@ -1,9 +1,9 @@
 /**
- * Replies that take too long to be made at once: their keys are read and encoded in slices, only as fast as the client reads. Everybody else
- * waits for one slice at most, and memory is needed for one slice. The client gets the same message as in any other reply.
+ * Replies too large to generate synchronously. Their keys are read and encoded in slices, with backpressure from the client, so one slice
+ * bounds both memory use and the delay for other requests. The client receives an ordinary message.
  *
- * A list of keys is a field of its message, and all slices are encoded by the encoder of that message. In protobuf, the parts of a message
- * can simply be joined; in JSON, brackets and commas are added.
+ * The list of keys is a field of its message, and each slice is encoded by that message's encoder. Protobuf parts can simply be
+ * concatenated; JSON needs brackets and commas added.
  */
 import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
 import { errReplyTooLarge } from "../../../errors.ts";
@@ -49,12 +49,12 @@ export interface LongMessage extends HeldContent {
   protobuf(): Generator<Bytes, void, void>;
 }
 
-/** A message with a list of keys, by the codecs of its table. */
-class Form<T, Element> {
+/** The encoders for a message with one long list. */
+class ListCodec<T, Element> {
   readonly json: (part: Partial<T>) => Bytes;
   readonly protobuf: (part: Partial<T>) => Bytes;
   readonly list: keyof T;
-  /** Where the elements begin in a message that has only the list. */
+  /** The JSON that precedes the elements in a message containing only the list. */
   readonly opening: string;
   /** Size of an element in protobuf. */
   readonly bytesOf: (element: Element) => number;
@@ -69,12 +69,12 @@ class Form<T, Element> {
   }
 }
 
-const RANGE = new Form(RANGE_RESPONSE, "kvs", elementBytes);
-const DELETED = new Form(DELETE_RANGE_RESPONSE, "prevKvs", elementBytes);
-const TXN = new Form(TXN_RESPONSE, "responses", () => 0); // its elements are messages that know their size
-const LEASED = new Form(LEASE_TIME_TO_LIVE_RESPONSE, "keys", (key: Bytes) => 1 + varintBytes(key.length) + key.length);
+const RANGE = new ListCodec(RANGE_RESPONSE, "kvs", elementBytes);
+const DELETED = new ListCodec(DELETE_RANGE_RESPONSE, "prevKvs", elementBytes);
+const TXN = new ListCodec(TXN_RESPONSE, "responses", () => 0); // its elements are messages that know their size
+const LEASED = new ListCodec(LEASE_TIME_TO_LIVE_RESPONSE, "keys", (key: Bytes) => 1 + varintBytes(key.length) + key.length);
 const encodeLeases = protobufEncoder(LEASE_LEASES_RESPONSE);
-const LEASES = new Form(
+const LEASES = new ListCodec(
   LEASE_LEASES_RESPONSE,
   "leases",
   (lease: { id: LeaseId }) => encodeLeases({ header: null, leases: [lease] }).length,
@@ -91,15 +91,15 @@ function* slicesOfLeases(ids: readonly LeaseId[]): Generator<readonly { id: Leas
 }
 
 /** A list whose elements are in memory. */
-class Names<Name, Element> implements Elements<Element> {
+class InMemoryList<Name, Element> implements Elements<Element> {
   size = 0;
   readonly #find: () => Steps<readonly Name[]>;
-  readonly #cut: (all: readonly Name[]) => Iterable<readonly Element[]>;
+  readonly #split: (all: readonly Name[]) => Iterable<readonly Element[]>;
   #all: readonly Name[] = [];
 
-  constructor(find: () => Steps<readonly Name[]>, cut: (all: readonly Name[]) => Iterable<readonly Element[]>) {
+  constructor(find: () => Steps<readonly Name[]>, split: (all: readonly Name[]) => Iterable<readonly Element[]>) {
     this.#find = find;
-    this.#cut = cut;
+    this.#split = split;
   }
 
   *prepare(sizeOf: (element: Element) => number): Steps {
@@ -111,7 +111,7 @@ class Names<Name, Element> implements Elements<Element> {
   }
 
   slices(): Iterable<readonly Element[]> {
-    return this.#cut(this.#all);
+    return this.#split(this.#all);
   }
 
   release(): void {}
@@ -120,19 +120,19 @@ class Names<Name, Element> implements Elements<Element> {
 /** A message with one long list of keys. */
 class ListMessage<T, Element> implements LongMessage {
   bytes = 0;
-  readonly #form: Form<T, Element>;
+  readonly #codec: ListCodec<T, Element>;
   readonly #list: Elements<Element>;
   readonly #head: () => Partial<T>;
   readonly #after: () => Partial<T>;
 
-  /** @param before the fields before the list, with a header @param after those after it. Functions are called once it is prepared */
+  /** @param before the header and fields before the list @param after the fields after it. Functions are called after `prepare` */
   constructor(
-    form: Form<T, Element>,
+    codec: ListCodec<T, Element>,
     list: Elements<Element>,
     before: Partial<T> | (() => Partial<T>),
     after: () => Partial<T> = () => ({}),
   ) {
-    this.#form = form;
+    this.#codec = codec;
     this.#list = list;
     this.#head = typeof before === "function" ? before : () => before;
     this.#after = after;
@@ -143,13 +143,13 @@ class ListMessage<T, Element> implements LongMessage {
   }
 
   *prepare(): Steps {
-    yield* this.#list.prepare(this.#form.bytesOf);
-    const { protobuf } = this.#form;
+    yield* this.#list.prepare(this.#codec.bytesOf);
+    const { protobuf } = this.#codec;
     this.bytes = protobuf(this.#before).length + this.#list.size + protobuf(this.#after()).length;
   }
 
   *json(): Generator<Bytes, void, void> {
-    const { json, opening } = this.#form;
+    const { json, opening } = this.#codec;
     let text = json(this.#before).slice(0, -1);
     let lead = `,${opening.slice(1)}`;
     for (const slice of this.#list.slices()) {
@@ -165,14 +165,14 @@ class ListMessage<T, Element> implements LongMessage {
   }
 
   *protobuf(): Generator<Bytes, void, void> {
-    const { protobuf } = this.#form;
+    const { protobuf } = this.#codec;
     yield protobuf(this.#before);
     for (const slice of this.#list.slices()) yield protobuf(this.#partOf(slice));
     yield protobuf(this.#after());
   }
 
   #partOf(slice: readonly Element[]): Partial<T> {
-    return { [this.#form.list]: slice } as Partial<T>;
+    return { [this.#codec.list]: slice } as Partial<T>;
   }
 
   release(): void {
@@ -193,7 +193,7 @@ const encodeKeyValue = protobufEncoder(KEY_VALUE);
 const opJson = jsonEncoder(RESPONSE_OP);
 const opProtobuf = protobufEncoder(RESPONSE_OP);
 
-/** The response to an operation that is encoded at once. */
+/** An operation's response that is encoded in one step. */
 class ShortOp implements LongMessage {
   readonly bytes: number;
   readonly #message: ResponseOpMessage;
@@ -280,9 +280,9 @@ class TxnMessage implements LongMessage {
     let bytes = 0;
     for (const response of this.#responses) {
       yield* response.prepare();
-      if ((bytes += response.bytes) > REPLY_BYTES_MAX) return; // it is refused, whatever the others have
+      if ((bytes += response.bytes) > REPLY_BYTES_MAX) return; // already too large, so skip the remaining responses
     }
-    if (this.#responses.length > 0) yield; // there may be thousands of transactions whose responses need no step
+    if (this.#responses.length > 0) yield; // there may be thousands of nested transactions whose responses never yield
   }
 
   *json(): Generator<Bytes, void, void> {
@@ -326,22 +326,22 @@ export function deletedKeys(header: ResponseHeader, result: DeleteResult): LongM
 
 /** The reply about a lease with many keys. */
 export function leasedKeys(before: () => Omit<LeaseTimeToLiveResponseMessage, "keys">, keys: Steps<readonly Bytes[]>): LongMessage {
-  return new ListMessage(LEASED, new Names(() => keys, slicesOfKeys), before);
+  return new ListMessage(LEASED, new InMemoryList(() => keys, slicesOfKeys), before);
 }
 
 /** The reply with many leases. */
 export function listedLeases(header: ResponseHeader, ids: Steps<readonly LeaseId[]>): LongMessage {
-  return new ListMessage(LEASES, new Names(() => ids, slicesOfLeases), { header });
+  return new ListMessage(LEASES, new InMemoryList(() => ids, slicesOfLeases), { header });
 }
 
-/** For replies that have only a header and a list. @returns what makes one from the slices of the list, which are read twice */
+/** For replies with only a header and a list. @returns a factory that takes the list's slices and iterates over them twice */
 export function listedItems<T extends { readonly header: ResponseHeader | null }>(
   table: MessageTable<T>,
   list: keyof T,
 ): (header: ResponseHeader, slices: () => Iterable<readonly unknown[]>) => LongMessage {
-  let form: Form<T, unknown> | undefined;
+  let codec: ListCodec<T, unknown> | undefined;
   return (header, slices) => {
-    const { protobuf } = (form ??= new Form(table, list, () => 0));
+    const { protobuf } = (codec ??= new ListCodec(table, list, () => 0));
     const elements = {
       size: 0,
       *prepare(): Steps {
@@ -353,11 +353,11 @@ export function listedItems<T extends { readonly header: ResponseHeader | null }
       slices,
       release: () => {},
     };
-    return new ListMessage(form, elements, { header } as Partial<T>);
+    return new ListMessage(codec, elements, { header } as Partial<T>);
   };
 }
 
-/** The reply to a transaction that only reads, and has not read yet. */
+/** The reply to a read-only transaction whose ranges have not been read yet. */
 export function longTxn(header: ResponseHeader, { succeeded, responses }: LongTxn): LongMessage {
   const opened = (op: LongRangeOp | LongTxn): LongMessage =>
     op.op === "longTxn"
@@ -382,11 +382,11 @@ export function executedTxn(
   return new TxnMessage({ header, succeeded }, responses.map(responseOf));
 }
 
-/** A reply that is made in slices. Call `prepare` first, and then `json` or `protobuf`, and read at least the first piece. */
+/** A reply generated in slices. Call `prepare`, then `json` or `protobuf`, and read at least the first chunk. */
 export class LongReply {
-  /** Whether it is the answer to a write, which must not be reported as canceled while its client may still read. */
+  /** Whether it responds to a write, which must not be reported as canceled while its client may still be reading. */
   readonly isOfWrite: boolean;
-  /** null if the reply was broken off. */
+  /** null if the reply was aborted. */
   #message: LongMessage | null;
   readonly #reply: SlicedReply;
 
@@ -417,12 +417,12 @@ export class LongReply {
     throw errReplyTooLarge(this.bytes, REPLY_BYTES_MAX);
   }
 
-  /** The message as JSON, in pieces. */
+  /** The message as JSON chunks. */
   json(): AsyncGenerator<Bytes, void, void> {
     return this.#reply.pieces(this.#message!.json());
   }
 
-  /** The message in protobuf, in pieces. */
+  /** The message as protobuf chunks. */
   protobuf(): AsyncGenerator<Bytes, void, void> {
     return this.#reply.pieces(this.#message!.protobuf());
   }

@@ -4,7 +4,7 @@ import { localV3 } from "../../../../test/helpers/local-v3.ts";
 import type { Call, ServerStreamMethod } from "./services.ts";
 import { Cancellation } from "./cancellation.ts";
 
-test("no snapshot is made for a client that is gone", async () => {
+test("no snapshot is taken for a disconnected client", async () => {
   const member = new LocalMember();
   const methods = localV3(member).services.flatMap((service) => service.methods);
   const snapshot = methods.find(({ name }) => name === "Snapshot") as ServerStreamMethod<object, unknown>;

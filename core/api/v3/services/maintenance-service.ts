@@ -46,7 +46,7 @@ import { scheduleRead, BUDGET_BYTES } from "../../scheduled-reads.ts";
 const GET = 0;
 const ACTIVATE = 1;
 const DEACTIVATE = 2;
-/** By number. NONE stands for all. */
+/** Indexed by enum value. NONE means all alarms. */
 const ALARMS: readonly (AlarmType | null)[] = [null, "nospace", "corrupt"];
 
 export interface MaintenanceDeps {
@@ -56,10 +56,10 @@ export interface MaintenanceDeps {
   readonly quotaBytes?: number | undefined;
   /** Yields to the event loop of the host. */
   readonly pause: () => Promise<void>;
-  /** For work that looks at all leases at once. Default: it never waits. */
+  /** Schedules work that scans all leases in one step. Default: it runs immediately. */
   readonly scheduler?: Scheduler | undefined;
   readonly sha256: () => Hasher;
-  /** For the log. */
+  /** Writes a log entry. */
   readonly onNotice?: ((message: string, details: Record<string, unknown>) => void) | undefined;
 }
 
@@ -135,7 +135,7 @@ export class MaintenanceService {
   }
 
   /**
-   * A hash of the history up to a revision, the same as that of an etcd with this history.
+   * Hashes the history up to a revision. etcd computes the same hash for the same history.
    * @throws QuorateError compacted, futureRevision, waitCanceled
    */
   async hashKv({ revision }: HashKvRequestMessage, asker?: Asker): Promise<HashKvResponseMessage> {
@@ -182,7 +182,7 @@ export class MaintenanceService {
     const users = passwordsOnlyHere(this.#member.store.auth);
     if (users.length > 0)
       this.#deps.onNotice?.("an etcd cannot verify all passwords in this snapshot: set those of these users anew there", { users });
-    return snapshotMessages(hashed(this.#chunks(asker, whileWanted(writeEtcdSnapshot, asker)), hasher), this.#storageVersion);
+    return snapshotMessages(hashed(this.#chunks(asker, whileConnected(writeEtcdSnapshot, asker)), hasher), this.#storageVersion);
   }
 
   async *#chunks(asker: Asker | undefined, write?: StateWriter): AsyncIterable<Uint8Array> {
@@ -197,8 +197,8 @@ export class MaintenanceService {
   }
 
   /**
-   * Answers whether the release before this one can take over the data, which it can from a snapshot. Members of etcd cannot replace those of
-   * this cluster one by one, which is what the other actions are for.
+   * Validates that the previous etcd release can take over the data, which works through a snapshot. The other actions are for a rolling
+   * downgrade, but etcd members cannot join this cluster.
    * @throws QuorateError badDowngradeVersion, badDowngradeTarget, unsupported
    */
   async downgrade({ action, version }: DowngradeRequestMessage): Promise<DowngradeResponseMessage> {
@@ -206,7 +206,7 @@ export class MaintenanceService {
     const name = DOWNGRADE_ACTION.values[action];
     if (name === undefined) throw errBadField("action", `quorate: unknown downgrade action ${action}`);
     const current = releaseOf(this.#deps.version);
-    // None is ever under way, and etcd answers as if it had stopped one.
+    // No downgrade is ever in progress, and etcd reports success in that case too.
     if (name === "CANCEL") return { header: headerOf(this.#member), version: current };
     const target = /^(\d+)\.(\d+)(?:\.\d+)?$/.exec(version);
     if (target === null) throw errBadDowngradeVersion();
@@ -250,8 +250,8 @@ function alarmText({ memberId, alarm }: Alarm): string {
   return `${memberId === "0" ? "" : `memberID:${memberId} `}alarm:${alarm.toUpperCase()} `;
 }
 
-/** An etcd's snapshot takes many steps before its first bytes, whose sending would show that the client is gone. */
-const whileWanted = (write: StateWriter, asker: Asker | undefined): StateWriter =>
+/** An etcd snapshot takes many steps before its first bytes, so no failed write would reveal that the client disconnected. */
+const whileConnected = (write: StateWriter, asker: Asker | undefined): StateWriter =>
   function* (source) {
     for (const chunk of write(source)) {
       if (asker?.isGone?.() === true) throw errWaitCanceled();

@@ -1,6 +1,5 @@
 /**
- * The replies of `RangeStream`: the keys of a range in parts, only as fast as the client reads. The revision is held meanwhile, so that the
- * parts fit together.
+ * Replies of `RangeStream`: a range's keys in batches, with backpressure. The revision stays pinned, so that the batches are consistent.
  */
 import type { RangeResult } from "../../../store/command.ts";
 import { KeptKeys, LongRange } from "../../../store/mvcc/long-range.ts";
@@ -15,8 +14,8 @@ interface Opened {
 const part = (rangeResponse: RangeResponseMessage): RangeStreamResponseMessage => ({ rangeResponse });
 
 /**
- * @param open called once, when the client begins to read
- * @throws QuorateError while iterating: those of `open`, and compacted if the client reads so slowly that history could not wait for it
+ * @param open called once, when the client starts reading
+ * @throws QuorateError while iterating: the errors of `open`, and compacted if the client is so slow that the revision was released
  */
 export async function* rangeParts(
   open: () => Promise<Opened>,
@@ -27,7 +26,7 @@ export async function* rangeParts(
   const letGo = every(HOLD_MS_MAX, () => keys.release());
   try {
     for (const _ of keys.prepare(() => 0)) await pause();
-    // The last part has further fields, so each one waits until it is known whether another follows.
+    // The last message has extra fields, so each batch is held back until it is known whether another follows.
     let next: RangeResponseMessage["kvs"] = [];
     for (const slice of keys.slices()) {
       if (slice.length > 0) {

@@ -1,4 +1,4 @@
-/** Headers of replies: which member answers, with its revision and term. */
+/** Reply headers: the responding member, its revision and its term. */
 import type { Member } from "../../../replica/member.ts";
 import type { ResponseHeader } from "../codec/messages.ts";
 

@@ -1,10 +1,10 @@
 /**
  * etcd's v3 API as tables: services with their methods, and for each method its messages, its paths in the JSON gateway and its
- * implementation. The JSON routes, the gRPC server and the descriptions for clients are all built from these tables, so they cannot
- * contradict each other.
+ * implementation. The JSON routes, the gRPC server and the descriptors are all built from these tables, so they cannot contradict each
+ * other.
  *
- * Access rights are checked here and by the `Member` of each call.
- * Source: etcd 3.7's rpc.proto, v3lock.proto and v3election.proto, with the paths in their `google.api.http` options.
+ * Permissions are checked here and by the `Member` of each call. Source: etcd 3.7's rpc.proto, v3lock.proto and v3election.proto, with the
+ * paths in their `google.api.http` options.
  */
 import { QuorateError, errNotForLearner, isQuorateError } from "../../../errors.ts";
 import type { Member } from "../../../replica/member.ts";
@@ -37,16 +37,16 @@ import { snapshotFormatOf } from "./snapshot-format.ts";
 import type { Every } from "../watch/watch.ts";
 import type { Asker } from "../../requester.ts";
 
-/** One call of a method, with the caller and its rights. */
+/** One call of a method, with the caller and its permissions. */
 export interface Call {
-  /** The member, restricted to the rights of the caller. */
+  /** The member, restricted to the caller's permissions. */
   readonly member: Member;
   readonly credentials: Credentials;
-  /** For a reply that has to wait for its turn. */
+  /** Identifies the client if the reply has to queue in the scheduler. */
   readonly asker?: Asker;
   /** Upper bound for the size of the request in protobuf. */
   readonly bytesAtMost: number;
-  /** The release of etcd whose answers callers without all rights get, where releases differ. Default: 3.7. */
+  /** The etcd release to emulate for callers with limited permissions, where releases differ. Default: 3.7. */
   readonly release?: GatewayRelease;
 }
 
@@ -73,7 +73,7 @@ interface MethodBase<Request, Reply> {
   readonly parts?: PartsLimit;
 }
 
-/** One request, one reply, which may be made in slices. Throws or rejects with QuorateError for expected errors. */
+/** One request, one reply, which may be generated in slices. Throws or rejects with QuorateError for expected errors. */
 export interface UnaryMethod<Request, Reply> extends MethodBase<Request, Reply> {
   readonly kind: "unary";
   call(request: Request, call: Call): Reply | LongReply | Promise<Reply | LongReply>;
@@ -92,8 +92,8 @@ export interface ServerStreamMethod<Request, Reply> extends MethodBase<Request, 
 }
 
 /** Many requests, each with one reply, in order. */
-export interface InTurnMethod<Request, Reply> extends MethodBase<Request, Reply> {
-  readonly kind: "inTurn";
+export interface BidiStreamMethod<Request, Reply> extends MethodBase<Request, Reply> {
+  readonly kind: "bidiStream";
   call(request: Request, call: Call): Promise<Reply>;
 }
 
@@ -107,7 +107,7 @@ export type Method =
   | UnaryMethod<unknown, unknown>
   | WaitingMethod<unknown, unknown>
   | ServerStreamMethod<unknown, unknown>
-  | InTurnMethod<unknown, unknown>
+  | BidiStreamMethod<unknown, unknown>
   | WatchMethod;
 
 export interface Service {
@@ -131,7 +131,7 @@ export interface ServiceDeps extends Pick<SlicingHost, "scheduler" | "replyMemor
   readonly every: Every;
   /** Creates a SHA-256 hasher, for snapshots. */
   readonly sha256: () => Hasher;
-  /** For the log of the member. */
+  /** Writes to the member's log. */
   readonly onNotice?: ((message: string, details: Record<string, unknown>) => void) | undefined;
 }
 
@@ -140,9 +140,9 @@ export function v3Services(deps: ServiceDeps): Service[] {
     { name: "etcdserverpb.KV", methods: kvMethods(deps) },
     { name: "etcdserverpb.Watch", methods: [WATCH] },
     { name: "etcdserverpb.Lease", methods: leaseMethods(deps) },
-    { name: "etcdserverpb.Cluster", methods: clusterMethods(deps).map((method) => ofLimitedSize(method, deps.limits)) },
+    { name: "etcdserverpb.Cluster", methods: clusterMethods(deps).map((method) => withSizeLimit(method, deps.limits)) },
     { name: "etcdserverpb.Maintenance", methods: maintenanceMethods(deps) },
-    { name: "etcdserverpb.Auth", methods: authMethods(deps).map((method) => ofLimitedSize(method, deps.limits)) },
+    { name: "etcdserverpb.Auth", methods: authMethods(deps).map((method) => withSizeLimit(method, deps.limits)) },
     { name: "v3lockpb.Lock", methods: lockMethods(deps) },
     { name: "v3electionpb.Election", methods: electionMethods(deps) },
   ];
@@ -162,7 +162,7 @@ function notForLearners(method: Method, member: Member): Method {
 }
 
 /** Refuses requests that are too large for the log. The services of keys, locks and elections have checks of their own. */
-function ofLimitedSize(method: Method, { maxRequestBytes }: RequestLimits): Method {
+function withSizeLimit(method: Method, { maxRequestBytes }: RequestLimits): Method {
   if (method.kind !== "unary") return method;
   const checked = (request: unknown, by: Call): unknown => {
     checkRequestSize(method.request, request, by.bytesAtMost, maxRequestBytes);
@@ -208,14 +208,14 @@ function kvMethods(deps: ServiceDeps): Method[] {
 /** The paths below `/kv/lease` are those of etcd 3.2. Later releases still support them. */
 function leaseMethods(deps: ServiceDeps): Method[] {
   const lease = serviceOf(deps, (member) => new LeaseService(member, deps.minLeaseTtlSeconds, deps));
-  /** What must not be missing in an answer. */
-  const wholeFor = ({ release }: Call): StoreView | null => (release === "3.4" ? null : deps.member.store);
+  /** etcd 3.7 refuses a reply that would omit unreadable keys, which takes the unfiltered store to detect. */
+  const unrestrictedFor = ({ release }: Call): StoreView | null => (release === "3.4" ? null : deps.member.store);
   const paths = (name: string): string[] => [`/lease/${name}`, `/kv/lease/${name}`];
   return [
     unary("LeaseGrant", ["/lease/grant"], m.LEASE_GRANT_REQUEST, m.LEASE_GRANT_RESPONSE, (request, call) => lease(call).grant(request)),
     unary("LeaseRevoke", paths("revoke"), m.LEASE_REVOKE_REQUEST, m.LEASE_REVOKE_RESPONSE, (request, call) => lease(call).revoke(request)),
     erased({
-      kind: "inTurn",
+      kind: "bidiStream",
       name: "LeaseKeepAlive",
       paths: ["/lease/keepalive"],
       request: m.LEASE_KEEP_ALIVE_REQUEST,
@@ -223,10 +223,10 @@ function leaseMethods(deps: ServiceDeps): Method[] {
       call: (request, call) => lease(call).keepAlive(request),
     }),
     unary("LeaseTimeToLive", paths("timetolive"), m.LEASE_TIME_TO_LIVE_REQUEST, m.LEASE_TIME_TO_LIVE_RESPONSE, (request, call) =>
-      lease(call).timeToLive(request, wholeFor(call)),
+      lease(call).timeToLive(request, unrestrictedFor(call)),
     ),
     unary("LeaseLeases", paths("leases"), m.LEASE_LEASES_REQUEST, m.LEASE_LEASES_RESPONSE, (_, call) =>
-      lease(call).leases(wholeFor(call), call.asker),
+      lease(call).leases(unrestrictedFor(call), call.asker),
     ),
   ];
 }
@@ -262,7 +262,7 @@ function clusterMethods(deps: ServiceDeps): Method[] {
 /** `hash` covers the whole store, as in etcd 3.4. `hashkv` is a path of etcd 3.5. */
 function maintenanceMethods(deps: ServiceDeps): Method[] {
   const { member, authenticator } = deps;
-  const service = serviceOf(deps, (own) => new MaintenanceService(own, deps));
+  const service = serviceOf(deps, (restricted) => new MaintenanceService(restricted, deps));
   const admin = (call: Call): MaintenanceService => {
     checkAdmin(member, authenticator.callerOf(call.credentials));
     return service(call);
@@ -402,8 +402,8 @@ function electionMethods(deps: ServiceDeps): Method[] {
 }
 
 /**
- * Runs a call with the rights that the caller has now. This member may not know yet that authentication has been enabled, and the state
- * machine does not check commands such as a compaction.
+ * Catches up, then runs a call with the caller's current permissions. This member may not know yet that authentication has been enabled,
+ * and the state machine does not check commands such as a compaction.
  */
 async function caughtUp<T>(call: Call, { member, authenticator }: ServiceDeps, run: (call: Call) => Promise<T>): Promise<T> {
   await member.readBarrier();
@@ -411,9 +411,9 @@ async function caughtUp<T>(call: Call, { member, authenticator }: ServiceDeps, r
 }
 
 /** The service for a call: a shared one, or one for the caller while authentication is on. */
-function serviceOf<S>(deps: ServiceDeps, make: (member: Member) => S): (call: Call) => S {
-  const shared = make(deps.member);
-  return ({ member }) => (member === deps.member ? shared : make(member));
+function serviceOf<S>(deps: ServiceDeps, create: (member: Member) => S): (call: Call) => S {
+  const shared = create(deps.member);
+  return ({ member }) => (member === deps.member ? shared : create(member));
 }
 
 function unary<Request, Reply>(
@@ -438,7 +438,11 @@ function waiting<Request, Reply>(
 
 /** Drops the types of a method's messages. This is safe because requests are decoded with the method's own table. */
 export function erased<Request, Reply>(
-  method: UnaryMethod<Request, Reply> | WaitingMethod<Request, Reply> | ServerStreamMethod<Request, Reply> | InTurnMethod<Request, Reply>,
+  method:
+    | UnaryMethod<Request, Reply>
+    | WaitingMethod<Request, Reply>
+    | ServerStreamMethod<Request, Reply>
+    | BidiStreamMethod<Request, Reply>,
 ): Method {
   return method as unknown as Method;
 }

@@ -1,6 +1,6 @@
 /**
- * Chooses the format of a snapshot. Every client of etcd gets a database of etcd. `quorate snapshot save` asks for Quorate's own format, which
- * has what etcd lacks, by a header, or in gRPC by metadata of the same name.
+ * Selects the snapshot format. etcd clients get an etcd database. `quorate snapshot save` requests Quorate's own format, which includes the
+ * state that etcd lacks, with a header or gRPC metadata of the same name.
  */
 import { errBadField } from "../../../errors.ts";
 import type { Credentials } from "../../http/exchange.ts";
@@ -20,8 +20,8 @@ export function snapshotFormatOf(request: Pick<Credentials, "header">): Snapshot
 }
 
 /**
- * Whether a request comes from `quorate snapshot save` of a release that does not send the header, and only reads Quorate's format. Unlike
- * other clients, it closes the connection and says nothing about itself.
+ * Detects `quorate snapshot save` of an older release, which does not send the header and only reads Quorate's format. Unlike other
+ * clients, it closes the connection and does not identify itself.
  */
 function isEarlierCommand(request: Pick<Credentials, "header">): boolean {
   const silent = ["user-agent", "accept", "accept-encoding"].every((name) => request.header(name) === undefined);

@@ -39,8 +39,8 @@ class SnapshotPart extends MemoryReply implements SnapshotResponseMessage {
 }
 
 /**
- * @param chunks of the snapshot file. Their memory must not be used again
- * @param version release of etcd for which it is; empty for our own format
+ * @param chunks the snapshot file; their buffers must not be reused
+ * @param version the etcd release that it is written for; empty for Quorate's format
  */
 export async function* snapshotMessages(
   chunks: AsyncIterable<Uint8Array>,

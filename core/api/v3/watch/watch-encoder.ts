@@ -1,6 +1,6 @@
 /**
- * Encodes the replies of watch streams in one format. Watchers share events and lists of events, so their encoded text is cached by
- * identity until all streams that wait for them were served.
+ * Encodes watch responses in one format. Watchers share events and event lists, so encodings are cached by object identity until all
+ * pending streams have been served.
  */
 import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
 import type { Member } from "../../../replica/member.ts";
@@ -10,40 +10,39 @@ import { protobufSize } from "../codec/message-size.ts";
 import { type ResponseHeader, WATCH_RESPONSE, type WatchResponseMessage } from "../codec/messages.ts";
 import { type WatchFormat, eventMessage } from "./watch-format.ts";
 
-/** Maximum number of cached texts, for events and for lists each. */
-const REMEMBERED_MAX = 8192;
-/** Maximum size of the cached texts that a round leaves to the next one. */
-const KEPT_BYTES_MAX = 1024 * 1024;
+/** Maximum entries in each of the two caches, for events and for lists. */
+const CACHE_ENTRIES_MAX = 8192;
+/** Maximum cache size carried over to the next round. */
+const CARRY_OVER_BYTES_MAX = 1024 * 1024;
 
 /** Maximum size in protobuf of an event, or of a message around events, without keys and values: twelve numbers, lengths and tags. */
 const OVERHEAD_BYTES_MAX = 160;
 
 /** Number of events, and bytes of their keys and values, that are encoded in one slice. Takes a few milliseconds at most. */
-const EVENTS_AT_ONCE = 1_500;
-const BYTES_AT_ONCE = 1024 * 1024;
-/** See `WatchFormat.isInParts`. Copying less costs no more than another write. */
+const SLICE_EVENTS = 1_500;
+const SLICE_BYTES = 1024 * 1024;
+/** See `WatchFormat.isInParts`. Below this size, a copy is no more expensive than a second write. */
 const WHOLE_BYTES_MAX = 4 * 1024;
-/** Of a longer text, only the length is kept. The rest is encoded again as fast as each client reads. */
-const LONG_KEPT_BYTES_MAX = 8 * 1024 * 1024;
+/** Beyond this size, only the length is cached, and the remainder is re-encoded as each client reads. */
+const LONG_CACHED_BYTES_MAX = 8 * 1024 * 1024;
 
-/** Fields of a reply without events. */
-export type WatchNotice = Partial<Omit<WatchResponseMessage, "header" | "events" | "fragment">>;
+/** Fields of a control response: one without events. */
+export type WatchControl = Partial<Omit<WatchResponseMessage, "header" | "events" | "fragment">>;
 
 /**
- * A text, or the pieces of one that takes long. An empty piece means that more work is needed before the next one. Whoever does not read all
- * pieces has to end the iteration.
+ * An encoded message, or the chunks of a large one. An empty chunk is a yield point. A consumer that stops early must close the generator.
  */
 export type Encoded = Bytes | Parts | Generator<Bytes, void, void>;
 
-/** A message of which most is the same for many streams. Both parts are written at once, but not joined. */
+/** A message whose body is shared by many streams. Both parts are written together, but not concatenated. */
 export interface Parts {
   readonly head: Bytes;
   readonly shared: Bytes;
 }
 
 /** The events of a long batch, which are encoded in slices and once for all watchers that read them at the same time. */
-class LongText {
-  /** Where each slice begins, and its text if that is kept. */
+class LongBatch {
+  /** The start index of each slice, and its encoding if cached. */
   readonly #slices: { readonly from: number; readonly text: Bytes | undefined }[] = [];
   bytes = 0;
   readers = 0;
@@ -61,22 +60,22 @@ class LongText {
     if (this.#next === this.#events.length) return false;
     const { text, end } = this.#encode(this.#next);
     this.bytes += text.length;
-    this.#slices.push({ from: this.#next, text: this.bytes <= LONG_KEPT_BYTES_MAX ? text : undefined });
+    this.#slices.push({ from: this.#next, text: this.bytes <= LONG_CACHED_BYTES_MAX ? text : undefined });
     this.#next = end;
     return true;
   }
 
-  /** The whole text, after `encodeMore` has ended. */
-  *pieces(): Generator<Bytes, void, void> {
+  /** The complete encoding. Call after `encodeMore` has returned false. */
+  *chunks(): Generator<Bytes, void, void> {
     for (const { from, text } of this.#slices) yield text ?? this.#encode(from).text;
   }
 
   #encode(from: number): { readonly text: Bytes; readonly end: number } {
-    const last = Math.min(from + EVENTS_AT_ONCE, this.#events.length);
-    // Joined at once, so that the garbage collector does not have to move thousands of short strings.
+    const last = Math.min(from + SLICE_EVENTS, this.#events.length);
+    // Joined immediately, so that the garbage collector does not have to move thousands of short strings.
     const texts = from === 0 ? [] : [""];
     let end = from;
-    for (let bytes = 0; end < last && bytes < BYTES_AT_ONCE; bytes += texts.at(-1)!.length)
+    for (let bytes = 0; end < last && bytes < SLICE_BYTES; bytes += texts.at(-1)!.length)
       texts.push(this.#format.event(this.#events[end++]!));
     return { text: texts.join(this.#format.separator) as Bytes, end };
   }
@@ -88,12 +87,12 @@ export class WatchEncoder {
   readonly #fragmentBytesMax: number;
   #events = new Map<WatchEvent, Bytes>();
   #lists = new Map<readonly WatchEvent[], Bytes>();
-  readonly #long = new Map<readonly WatchEvent[], LongText>();
+  readonly #long = new Map<readonly WatchEvent[], LongBatch>();
   #cachedBytes = 0;
   /** Term of the current round, during which it cannot change; null between rounds. */
   #term: number | null = null;
 
-  /** @param fragmentBytesMax size in protobuf below which messages of watches with fragments stay, unless a single event is larger */
+  /** @param fragmentBytesMax protobuf size limit for a fragment, unless a single event is larger */
   constructor(member: Member, format: WatchFormat, fragmentBytesMax: number) {
     this.#member = member;
     this.#format = format;
@@ -105,10 +104,10 @@ export class WatchEncoder {
     this.#term = this.#member.term;
   }
 
-  /** @param isLast false if streams were left for the next round, which mostly need the same texts */
+  /** @param isLast false if streams remain for the next round; they usually need the same encodings */
   endRound(isLast: boolean): void {
     this.#term = null;
-    if (this.#cachedBytes === 0 || (!isLast && this.#cachedBytes <= KEPT_BYTES_MAX)) return;
+    if (this.#cachedBytes === 0 || (!isLast && this.#cachedBytes <= CARRY_OVER_BYTES_MAX)) return;
     // Not `clear`: see "What a request needs, ends with it" in docs/decisions.md.
     this.#events = new Map();
     this.#lists = new Map();
@@ -116,8 +115,8 @@ export class WatchEncoder {
   }
 
   /** Encodes a reply without events. @param revision 0 leaves it out */
-  notice(notice: WatchNotice, revision: number): Bytes {
-    return this.#format.notice({ ...WATCH_RESPONSE.defaults, header: this.#header(revision), ...notice });
+  control(fields: WatchControl, revision: number): Bytes {
+    return this.#format.control({ ...WATCH_RESPONSE.defaults, header: this.#header(revision), ...fields });
   }
 
   #header(revision: number): ResponseHeader {
@@ -127,10 +126,10 @@ export class WatchEncoder {
 
   /** Encodes a batch of events. @param revision revision for the header */
   events(watchId: string, revision: number, events: readonly WatchEvent[]): Encoded {
-    const bytes = events.length <= EVENTS_AT_ONCE ? eventsBytes(events) : Infinity;
-    if (bytes <= (this.#format.isInParts ? WHOLE_BYTES_MAX : BYTES_AT_ONCE)) return this.#answer(watchId, revision, false, events);
+    const bytes = events.length <= SLICE_EVENTS ? eventsBytes(events) : Infinity;
+    if (bytes <= (this.#format.isInParts ? WHOLE_BYTES_MAX : SLICE_BYTES)) return this.#response(watchId, revision, false, events);
     const response = { ...WATCH_RESPONSE.defaults, header: this.#header(revision), watchId };
-    return bytes <= BYTES_AT_ONCE ? this.#inParts(response, this.#listText(events)) : this.#longAnswer(response, events);
+    return bytes <= SLICE_BYTES ? this.#inParts(response, this.#listText(events)) : this.#longResponse(response, events);
   }
 
   #inParts(response: WatchResponseMessage, text: Bytes): Parts {
@@ -138,15 +137,15 @@ export class WatchEncoder {
     return { head, shared: (text + after) as Bytes };
   }
 
-  *#longAnswer(response: WatchResponseMessage, events: readonly WatchEvent[]): Generator<Bytes, void, void> {
-    const text = this.#long.get(events) ?? new LongText(events, this.#format);
+  *#longResponse(response: WatchResponseMessage, events: readonly WatchEvent[]): Generator<Bytes, void, void> {
+    const text = this.#long.get(events) ?? new LongBatch(events, this.#format);
     this.#long.set(events, text);
     text.readers++;
     try {
       while (text.encodeMore()) yield EMPTY;
       const [before, after] = this.#format.around(response, text.bytes);
       yield before;
-      yield* text.pieces();
+      yield* text.chunks();
       yield after;
     } finally {
       if (--text.readers === 0) this.#long.delete(events);
@@ -166,20 +165,20 @@ export class WatchEncoder {
     for (const event of events) {
       const bytes = protobufSize(WATCH_RESPONSE, { ...WATCH_RESPONSE.defaults, events: [eventMessage(event)] });
       size += bytes;
-      if (sizes.push(bytes) % EVENTS_AT_ONCE === 0) yield EMPTY;
+      if (sizes.push(bytes) % SLICE_EVENTS === 0) yield EMPTY;
     }
-    if (size < this.#fragmentBytesMax) return yield this.#answer(watchId, revision, false, events);
+    if (size < this.#fragmentBytesMax) return yield this.#response(watchId, revision, false, events);
     const emptySize = protobufSize(WATCH_RESPONSE, { ...whole, fragment: true });
     for (let from = 0, to = 0; from < events.length; from = to) {
       size = emptySize + sizes[to++]!;
       while (to < events.length && size + sizes[to]! < this.#fragmentBytesMax) size += sizes[to++]!;
       const [part, fragment] = [events.slice(from, to), to < events.length];
-      if (part.length <= EVENTS_AT_ONCE) yield this.#answer(watchId, revision, fragment, part);
-      else yield* this.#longAnswer({ ...whole, fragment }, part);
+      if (part.length <= SLICE_EVENTS) yield this.#response(watchId, revision, fragment, part);
+      else yield* this.#longResponse({ ...whole, fragment }, part);
     }
   }
 
-  #answer(watchId: string, revision: number, fragment: boolean, events: readonly WatchEvent[]): Bytes {
+  #response(watchId: string, revision: number, fragment: boolean, events: readonly WatchEvent[]): Bytes {
     const response = { ...WATCH_RESPONSE.defaults, header: this.#header(revision), watchId, fragment };
     const text = this.#listText(events);
     const [before, after] = this.#format.around(response, text.length);
@@ -189,12 +188,12 @@ export class WatchEncoder {
   #listText(events: readonly WatchEvent[]): Bytes {
     let text = this.#lists.get(events);
     if (text !== undefined) return text;
-    // `join` copies them once. With `+`, each stream would collect the pieces again.
+    // `join` flattens once. With `+`, each stream would traverse the rope again.
     text =
       events.length === 1
         ? this.#eventText(events[0]!)
         : (events.map((event) => this.#eventText(event)).join(this.#format.separator) as Bytes);
-    if (this.#lists.size >= REMEMBERED_MAX) this.#lists = new Map();
+    if (this.#lists.size >= CACHE_ENTRIES_MAX) this.#lists = new Map();
     this.#lists.set(events, text);
     this.#cachedBytes += text.length;
     return text;
@@ -204,7 +203,7 @@ export class WatchEncoder {
     let text = this.#events.get(event);
     if (text !== undefined) return text;
     text = this.#format.event(event);
-    if (this.#events.size >= REMEMBERED_MAX) this.#events = new Map();
+    if (this.#events.size >= CACHE_ENTRIES_MAX) this.#events = new Map();
     this.#events.set(event, text);
     return text;
   }

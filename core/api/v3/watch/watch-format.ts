@@ -15,10 +15,10 @@ export interface WatchFormat {
   event(event: WatchEvent): Bytes;
   /** Separator between the elements of a list. */
   readonly separator: string;
-  /** Whether a large reply is written in parts, so that the streams of slow clients all keep the same text of its events. */
+  /** Whether a large reply is written in parts, so that slow clients' buffers share one copy of the encoded events. */
   readonly isInParts: boolean;
   /** Encodes a reply without events. */
-  notice(response: WatchResponseMessage): Bytes;
+  control(response: WatchResponseMessage): Bytes;
   /** The text before and after the list of events of a reply. @param bytes length of the encoded list, which is not in `response` */
   around(response: WatchResponseMessage, bytes: number): readonly [before: Bytes, after: Bytes];
 }
@@ -41,8 +41,8 @@ export const JSON_WATCH: WatchFormat = {
     return (lead + jsonOfKeyValue(kv) + (prev === null ? "}" : `,"prev_kv":${jsonOfKeyValue(prev)}}`)) as Bytes;
   },
   separator: ",",
-  isInParts: false, // some clients take each chunk for a message
-  notice: (response) => streamMessage(jsonOfResponse(response)),
+  isInParts: false, // some clients treat each chunk as a message
+  control: (response) => streamMessage(jsonOfResponse(response)),
   /** The list is the last field of the message. */
   around(response) {
     const [before, after] = AROUND_MESSAGE;
@@ -59,7 +59,7 @@ export const GRPC_WATCH: WatchFormat = {
   event: (event) => delimitedField(EVENTS_FIELD, protobufOfEvent(eventMessage(event))),
   separator: "",
   isInParts: true,
-  notice: (response) => grpcMessage(protobufOfResponse(response)),
+  control: (response) => grpcMessage(protobufOfResponse(response)),
   around(response, bytes) {
     const before = protobufOfResponse(response);
     return [(grpcPrefix(before.length + bytes) + before) as Bytes, EMPTY];

@@ -1,9 +1,9 @@
 /**
- * One watch stream: its watches, and what must still be sent. It only sends when the client reads. While the client is slow, nothing is
- * taken from the watchers, which have a bounded cost in any position (`WatchHub`).
+ * One watch stream: its watches and pending output. Under backpressure from the client, nothing is taken from the watchers, whose cost is
+ * bounded however far they lag (`WatchHub`).
  *
- * Order of messages: notices (created, canceled, progress) follow the order of their requests. Events of a watch come after its `created`,
- * and none come after its `canceled`. Watches take turns, so that a busy one does not delay others.
+ * Message order: control responses (created, canceled, progress) follow the order of their requests. A watch's events come after its
+ * `created`, and never after its `canceled`. Watches are polled round-robin, so that a busy one does not delay others.
  *
  * Source: etcd 3.4's v3rpc/watch.go and mvcc/watcher.go, and replies of a running etcd.
  */
@@ -17,28 +17,28 @@ import type { ReplySink } from "../../http/exchange.ts";
 import { FILTER_TYPE, type WatchCreateRequestMessage, type WatchRequestMessage } from "../codec/messages.ts";
 import type { WatchEncoder } from "./watch-encoder.ts";
 
-/** Size at which gathered text is written. */
+/** Buffered output is written at this size. */
 const WRITE_BYTES_MAX = 256 * 1024;
-/** Bytes of keys and values that a watch may send in one turn. */
-const TURN_BYTES_MAX = 64 * 1024;
-/** Bytes that all streams together send before the host's event loop gets its turn. */
+/** Bytes of keys and values that a watch may send per poll. */
+const POLL_BYTES_MAX = 64 * 1024;
+/** Bytes that all streams together send before yielding to the event loop. */
 export const ROUND_BYTES_MAX = 1024 * 1024;
-/** Cost of a watch's turn besides that of its text. It takes about as long as sending this amount. */
-const TURN_BYTES = 1024;
-/** Cost of a turn that read history without finding events. It takes about as long as sending this amount. */
-const EMPTY_TURN_BYTES = 256 * 1024;
-/** Cost of each version in the history that a turn has read in vain. */
-const VERSION_BYTES = 256;
-/** Cost of passing over a watch, and of checking the right to one again. */
-const LOOK_BYTES = 64;
-const CHECK_BYTES = 2 * 1024;
-/** With more, the `Parts` of messages are joined: each would end the gathering, which goes through all watches that wait. */
+/** Fixed cost of polling a watch. Costs are in bytes that take about as long to send. */
+const POLL_COST = 1024;
+/** Cost of a poll that read history without finding events. */
+const EMPTY_POLL_COST = 256 * 1024;
+/** Cost of each historical version that a poll skipped. */
+const VERSION_COST = 256;
+/** Costs of skipping a watch, and of rechecking its permission. */
+const SKIP_COST = 64;
+const CHECK_COST = 2 * 1024;
+/** With more watches, `Parts` are concatenated: each would interrupt `#gather`, which copies the whole ready queue. */
 const FEW_WATCHES = 64;
-/** Maximum number of notices for a slow client. Beyond it, its requests are no longer read. */
-const NOTICES_MAX = 1000;
-/** Number of watches that are closed when their stream ends, and in each turn after that. All streams of a connection may end together. */
-const CLOSED_AT_ONCE = 50;
-const CLOSED_IN_A_TURN = 2_000;
+/** Maximum control responses buffered for a slow client. Beyond it, its requests are no longer read. */
+const CONTROLS_MAX = 1000;
+/** Watches closed immediately when their stream ends, and per time slice after that. All streams of a connection may end together. */
+const CLOSE_FIRST_BATCH = 50;
+const CLOSE_BATCH = 2_000;
 /** Maximum number of watches on a stream, including those that ended by compaction and have not been canceled. */
 export const STREAM_WATCHES_MAX = 100_000;
 
@@ -53,16 +53,16 @@ interface Watch {
   readonly id: string;
   readonly range: KeyRange;
   readonly watcher: Watcher;
-  /** No progress below it is reported: the client would resume from there, and get events that it has not asked for. */
+  /** Progress below this is never reported: the client would resume from there and get events that it did not request. */
   readonly startRevision: number;
   readonly fragment: boolean;
   readonly progressNotify: boolean;
-  /** Whether the watch is in the queue of those that may have events. */
-  inRow: boolean;
-  /** Whether it keeps its turn, so that the events of a long revision are made for one watch at a time. */
+  /** Whether the watch is in the ready queue. */
+  isReady: boolean;
+  /** Whether it is polled again next, so that a large revision's events are built for one watch at a time. */
   isUnfinished: boolean;
   isCompacted: boolean;
-  /** The number of doubts about the client's right when it was last checked. */
+  /** The auth epoch in which its permission was last checked. */
   checked: number;
   /** Whether no event has been sent since the last progress interval began. */
   quiet: boolean;
@@ -75,11 +75,11 @@ export interface WatchStreamDeps {
   /** Whether the client may still read what it watches. */
   readonly right: LastingRight;
   readonly encoder: WatchEncoder;
-  /** Bytes that a watch with fragments takes at once, so that events are only split because of their size. */
+  /** Bytes per poll for a watch with fragments, so that events are only split because of their size. */
   readonly fragmentTurnBytes: number;
   /** Requests a call of `send` soon. Further requests before that call have no effect. */
   readonly schedule: (stream: WatchStream) => void;
-  /** Gives the event loop a turn. */
+  /** Yields to the event loop. */
   readonly pause: () => Promise<void>;
   /** Reports an error to the client and ends the stream. */
   readonly fail: (error: unknown) => void;
@@ -89,24 +89,24 @@ export class WatchStream {
   readonly #deps: WatchStreamDeps;
   readonly #sink: ReplySink;
   readonly #watches = new Map<string, Watch>();
-  #row: Watch[] = [];
-  #notices: Bytes[] = [];
-  /** The rest of a message that takes long. Nothing else is sent before its end. */
-  #rest: Generator<Bytes, void, void> | null = null;
-  /** The second of the `Parts` with which the gathered text ends. */
+  #readyQueue: Watch[] = [];
+  #controls: Bytes[] = [];
+  /** Remaining chunks of a large message. Nothing else is sent until it is complete. */
+  #remainder: Generator<Bytes, void, void> | null = null;
+  /** The shared part that completes the gathered output: see `Parts`. */
   #shared = EMPTY;
   /** Number of progress requests to answer when everything has been sent. */
-  #progressAsked = 0;
-  /** Number of watches that start in the past and have not begun to read it. */
+  #progressRequests = 0;
+  /** Number of watches that start at a past revision and have not begun to read history. */
   #starting = 0;
-  /** The latest revision that the client was told of, or that existed when it asked for progress. */
-  #known = 0;
-  /** Whether progress waits until the events up to there are queued. */
+  /** The latest revision sent to the client, or current when it requested progress. */
+  #seenRevision = 0;
+  /** Whether progress is waiting for the events up to that revision to be queued. */
   #awaitsEvents = false;
-  /** How often the client's right may have changed, and the watches that were not checked since; null if there are none. */
-  #doubts = 0;
+  /** Incremented when the client's permissions may have changed. `#unchecked` then has the watches to recheck. */
+  #authEpoch = 0;
   #unchecked: Iterator<Watch> | null = null;
-  /** Number of watches that want progress in each interval, and the watches that were not looked at in this one; null if there are none. */
+  /** Number of watches with `progress_notify`. `#unnotified` has the watches not yet visited in this interval. */
   #notifying = 0;
   #unnotified: Iterator<Watch> | null = null;
   #nextId = 0;
@@ -115,7 +115,7 @@ export class WatchStream {
   #budget = 0;
   #blocked = false;
   #closed = false;
-  #whenRoom: (() => void) | null = null;
+  #resumeReading: (() => void) | null = null;
   /** Whether a call of `send` has been requested. Managed by the scheduler. */
   scheduled = false;
 
@@ -138,12 +138,12 @@ export class WatchStream {
   request({ createRequest, cancelRequest, progressRequest }: WatchRequestMessage): Promise<void> | undefined {
     if (createRequest !== null) this.#create(createRequest);
     else if (cancelRequest !== null) this.#cancel(cancelRequest.watchId);
-    else if (progressRequest !== null) this.#progressAsked++;
-    // A client that asks again and again must not put off the answer.
-    if (progressRequest === null || this.#progressAsked === 1) this.#known = this.#deps.store.revision;
+    else if (progressRequest !== null) this.#progressRequests++;
+    // Repeated progress requests must not postpone the response.
+    if (progressRequest === null || this.#progressRequests === 1) this.#seenRevision = this.#deps.store.revision;
     this.#wake();
-    if (this.#closed || this.#notices.length + this.#progressAsked < NOTICES_MAX) return undefined;
-    return new Promise((resolve) => (this.#whenRoom = resolve));
+    if (this.#closed || this.#controls.length + this.#progressRequests < CONTROLS_MAX) return undefined;
+    return new Promise((resolve) => (this.#resumeReading = resolve));
   }
 
   #create(request: WatchCreateRequestMessage): void {
@@ -158,7 +158,7 @@ export class WatchStream {
       return this.#refuse(revision, "mvcc: duplicate watch ID provided on the WatchStream");
     }
     if (this.#watches.size >= STREAM_WATCHES_MAX) return this.#refuse(revision, "too many watches on the stream");
-    // The closures must not keep the request, whose strings are parts of its whole message.
+    // The closures must not retain the request, whose strings are slices of the whole message.
     const { startRevision, filters, prevKv } = request;
     let watcher!: Watcher;
     const refusal = denialBy(() => {
@@ -180,20 +180,20 @@ export class WatchStream {
       startRevision,
       fragment: request.fragment,
       progressNotify: request.progressNotify,
-      inRow: false,
+      isReady: false,
       isUnfinished: false,
       isCompacted: false,
-      checked: this.#doubts,
+      checked: this.#authEpoch,
       quiet: true,
     };
     this.#watches.set(watch.id, watch);
     if (watch.progressNotify) this.#notifying++;
-    this.#notice({ watchId: watch.id, created: true }, revision);
+    this.#queueControl({ watchId: watch.id, created: true }, revision);
     if (startRevision === 0 || startRevision > revision) this.#ready(watch);
     else this.#startInPast(watch, startRevision).catch((error: unknown) => this.fail(error));
   }
 
-  /** Delays reading the past until all requests that arrived together are answered, as in etcd. */
+  /** Delays reading history until all requests that arrived together are answered, as in etcd. */
   async #startInPast(watch: Watch, startRevision: number): Promise<void> {
     this.#starting++;
     await this.#deps.pause();
@@ -222,10 +222,10 @@ export class WatchStream {
   }
 
   #refuse(revision: number, cancelReason: string): void {
-    this.#notice({ watchId: NO_WATCH, created: true, canceled: true, cancelReason }, revision);
+    this.#queueControl({ watchId: NO_WATCH, created: true, canceled: true, cancelReason }, revision);
   }
 
-  /** Checks further watches, with half of the budget. One that has events is checked in its turn, so these need not wait. */
+  /** Rechecks permissions within half of the budget. A watch with events is rechecked when polled, so it need not wait for this. */
   #checkSome(): void {
     while (this.#unchecked !== null && this.#spent <= this.#budget / 2) {
       const next = this.#unchecked.next();
@@ -236,9 +236,9 @@ export class WatchStream {
 
   /** Cancels a watch whose keys the client may no longer read. */
   #checkAgain(watch: Watch): void {
-    if (watch.checked === this.#doubts) return;
-    watch.checked = this.#doubts;
-    this.#spent += CHECK_BYTES;
+    if (watch.checked === this.#authEpoch) return;
+    watch.checked = this.#authEpoch;
+    this.#spent += CHECK_COST;
     const denial = denialBy(() => this.#deps.right.check(watch.range));
     if (denial !== null && this.#watches.get(watch.id) === watch) this.#cancel(watch.id, denial);
   }
@@ -249,18 +249,18 @@ export class WatchStream {
     watch.watcher.close();
     this.#watches.delete(watchId);
     if (watch.progressNotify) this.#notifying--;
-    this.#notice({ watchId, canceled: true, ...(cancelReason === undefined ? {} : { cancelReason }) }, this.#deps.store.revision);
+    this.#queueControl({ watchId, canceled: true, ...(cancelReason === undefined ? {} : { cancelReason }) }, this.#deps.store.revision);
   }
 
   /** Ends a watch because of compaction. Its ID stays in use until it is canceled, as in etcd. */
   #compacted(watch: Watch, compactRevision: number): void {
     watch.watcher.close();
     watch.isCompacted = true;
-    this.#notice({ watchId: watch.id, canceled: true, compactRevision }, 0);
+    this.#queueControl({ watchId: watch.id, canceled: true, compactRevision }, 0);
   }
 
-  #notice(notice: Parameters<WatchEncoder["notice"]>[0], revision: number): void {
-    this.#notices.push(this.#deps.encoder.notice(notice, revision));
+  #queueControl(fields: Parameters<WatchEncoder["control"]>[0], revision: number): void {
+    this.#controls.push(this.#deps.encoder.control(fields, revision));
   }
 
   /** Call this once per progress interval. Sends the current revision to watches that requested it and had no events in the interval. */
@@ -270,9 +270,9 @@ export class WatchStream {
     this.#wake();
   }
 
-  /** Goes on with that, with half of the budget, and as fast as the client reads. */
+  /** Continues the progress notifications, within half of the budget and subject to backpressure. */
   #notifySome(): void {
-    while (this.#unnotified !== null && this.#spent <= this.#budget / 2 && this.#notices.length < NOTICES_MAX / 2) {
+    while (this.#unnotified !== null && this.#spent <= this.#budget / 2 && this.#controls.length < CONTROLS_MAX / 2) {
       const next = this.#unnotified.next();
       if (next.done === true) this.#unnotified = null;
       else this.#notify(next.value);
@@ -280,20 +280,20 @@ export class WatchStream {
   }
 
   #notify(watch: Watch): void {
-    this.#spent += watch.progressNotify ? TURN_BYTES : LOOK_BYTES;
+    this.#spent += watch.progressNotify ? POLL_COST : SKIP_COST;
     if (!watch.progressNotify) return;
     const revision = this.#progressRevision();
     if (revision !== undefined && revision >= watch.startRevision && watch.quiet && watch.watcher.isSynced())
-      this.#notice({ watchId: watch.id }, revision);
+      this.#queueControl({ watchId: watch.id }, revision);
     watch.quiet = true;
   }
 
   // ---- sending
 
   #ready(watch: Watch): void {
-    if (watch.inRow || this.#closed) return;
-    watch.inRow = true;
-    this.#row.push(watch);
+    if (watch.isReady || this.#closed) return;
+    watch.isReady = true;
+    this.#readyQueue.push(watch);
     this.#wake();
   }
 
@@ -303,15 +303,15 @@ export class WatchStream {
   }
 
   /**
-   * Sends pending messages, as far as the client reads and the budget allows. Schedules another call for the rest.
+   * Sends pending messages until backpressure or the budget stops it, and schedules another call for the remainder.
    * @param budget in bytes
-   * @returns what it has cost
+   * @returns the cost
    */
   send(budget: number): number {
     this.#spent = 0;
     this.#budget = budget;
     if (this.#deps.right.isInDoubt()) {
-      this.#doubts++;
+      this.#authEpoch++;
       this.#unchecked = this.#watches.values();
     }
     this.#checkSome();
@@ -321,11 +321,11 @@ export class WatchStream {
       if (text === EMPTY) break;
       const shared = this.#shared;
       this.#shared = EMPTY;
-      const hasRoom = this.#sink.write(text);
-      if (!(shared === EMPTY ? hasRoom : this.#sink.write(shared))) this.#block();
+      const isWritable = this.#sink.write(text);
+      if (!(shared === EMPTY ? isWritable : this.#sink.write(shared))) this.#block();
     }
-    const isLooking = this.#unchecked !== null || this.#unnotified !== null;
-    if (this.#row.length > 0 || this.#notices.length > 0 || this.#rest !== null || isLooking) this.#wake();
+    const isScanning = this.#unchecked !== null || this.#unnotified !== null;
+    if (this.#readyQueue.length > 0 || this.#controls.length > 0 || this.#remainder !== null || isScanning) this.#wake();
     return this.#spent;
   }
 
@@ -337,80 +337,80 @@ export class WatchStream {
     });
   }
 
-  /** The next text to write; empty if there is nothing to send now. */
+  /** The next chunk to write; empty if there is nothing to send now. */
   #gather(): Bytes {
-    const next = this.#rest?.next();
+    const next = this.#remainder?.next();
     if (next?.done === false) {
       this.#spent += next.value === EMPTY ? ROUND_BYTES_MAX : next.value.length;
       return next.value;
     }
-    this.#rest = null;
-    let text = this.#takeNotices();
+    this.#remainder = null;
+    let text = this.#takeControls();
     const enough = () => text.length >= WRITE_BYTES_MAX || this.#spent >= this.#budget || this.#isInMessage;
-    while (this.#row.length > 0 && !enough()) {
-      const row = this.#row;
-      this.#row = [];
-      for (let at = 0; at < row.length; at++) {
+    while (this.#readyQueue.length > 0 && !enough()) {
+      const queue = this.#readyQueue;
+      this.#readyQueue = [];
+      for (let at = 0; at < queue.length; at++) {
         if (enough()) {
-          this.#row = [...row.slice(at), ...this.#row]; // those that were skipped come first
+          this.#readyQueue = [...queue.slice(at), ...this.#readyQueue]; // skipped watches go first
           break;
         }
-        const watch = row[at]!;
-        const added = this.#turn(watch);
+        const watch = queue[at]!;
+        const added = this.#poll(watch);
         if (watch.isUnfinished) at--;
-        this.#spent += TURN_BYTES + added.length;
+        this.#spent += POLL_COST + added.length;
         text = (text + added) as Bytes;
       }
     }
     if (
-      this.#row.length === 0 &&
+      this.#readyQueue.length === 0 &&
       !this.#isInMessage &&
       this.#starting === 0 &&
       this.#unchecked === null &&
-      this.#progressAsked > 0 &&
+      this.#progressRequests > 0 &&
       this.#areAllSynced()
     )
-      text = (text + this.#answerProgress()) as Bytes;
+      text = (text + this.#progressResponses()) as Bytes;
     return text;
   }
 
-  /** Whether the gathered text ends before the end of a message. */
+  /** Whether the gathered output ends mid-message. */
   get #isInMessage(): boolean {
-    return this.#rest !== null || this.#shared !== EMPTY;
+    return this.#remainder !== null || this.#shared !== EMPTY;
   }
 
-  #takeNotices(): Bytes {
-    if (this.#notices.length === 0) return EMPTY;
-    const text = this.#notices.join("") as Bytes;
-    this.#notices = [];
-    this.#whenRoom?.();
-    this.#whenRoom = null;
+  #takeControls(): Bytes {
+    if (this.#controls.length === 0) return EMPTY;
+    const text = this.#controls.join("") as Bytes;
+    this.#controls = [];
+    this.#resumeReading?.();
+    this.#resumeReading = null;
     return text;
   }
 
   /** Takes and encodes the events of one watch, as part of a round. */
-  #turn(watch: Watch): Bytes {
+  #poll(watch: Watch): Bytes {
     const { encoder, fragmentTurnBytes } = this.#deps;
     this.#checkAgain(watch);
-    const taken = watch.watcher.take(watch.fragment ? fragmentTurnBytes : TURN_BYTES_MAX);
+    const taken = watch.watcher.take(watch.fragment ? fragmentTurnBytes : POLL_BYTES_MAX);
     watch.isUnfinished = taken?.kind === "events" && taken.isUnfinished === true;
     if (taken === undefined) {
-      watch.inRow = false;
+      watch.isReady = false;
       return EMPTY;
     }
     if (taken.kind === "compacted") {
-      watch.inRow = false;
+      watch.isReady = false;
       this.#compacted(watch, taken.compactRevision);
-      return this.#takeNotices();
+      return this.#takeControls();
     }
-    if (!watch.isUnfinished) this.#row.push(watch);
-    this.#spent += (taken.keysSkipped ?? 0) * VERSION_BYTES;
+    if (!watch.isUnfinished) this.#readyQueue.push(watch);
+    this.#spent += (taken.keysSkipped ?? 0) * VERSION_COST;
     if (taken.events.length === 0) {
-      this.#spent += EMPTY_TURN_BYTES;
+      this.#spent += EMPTY_POLL_COST;
       return EMPTY;
     }
     watch.quiet = false;
-    this.#known = Math.max(this.#known, taken.revision);
+    this.#seenRevision = Math.max(this.#seenRevision, taken.revision);
     const encoded = encoder[watch.fragment ? "fragments" : "events"](watch.id, taken.revision, taken.events);
     if (typeof encoded === "string") return encoded;
     if ("shared" in encoded) {
@@ -418,17 +418,17 @@ export class WatchStream {
       this.#spent += (this.#shared = encoded.shared).length;
       return encoded.head;
     }
-    this.#rest = encoded;
+    this.#remainder = encoded;
     return EMPTY;
   }
 
-  /** The revision that a progress notification may name; undefined if the client knows of a later one. */
+  /** The revision for a progress notification; undefined if the client has already seen a later one. */
   #progressRevision(): number | undefined {
     const { queuedRevision = this.#deps.store.revision } = this.#deps.store;
-    return queuedRevision < this.#known ? undefined : queuedRevision;
+    return queuedRevision < this.#seenRevision ? undefined : queuedRevision;
   }
 
-  /** Whether progress can be reported now. If not, the stream goes on when it can take the events that come before. */
+  /** Whether progress can be reported now. If not, the stream resumes when the preceding events are available. */
   #areAllSynced(): boolean {
     if (this.#progressRevision() === undefined) {
       if (!this.#awaitsEvents) void this.#awaitEvents();
@@ -436,7 +436,7 @@ export class WatchStream {
     }
     this.#spent += this.#watches.size;
     for (const watch of this.#watches.values()) if (!watch.isCompacted && !watch.watcher.isSynced()) this.#ready(watch);
-    return this.#row.length === 0;
+    return this.#readyQueue.length === 0;
   }
 
   async #awaitEvents(): Promise<void> {
@@ -447,15 +447,15 @@ export class WatchStream {
   }
 
   /** Called when no watch has pending events, so everything up to that revision has been sent, and a client can resume from it. */
-  #answerProgress(): Bytes {
+  #progressResponses(): Bytes {
     const revision = this.#progressRevision()!;
-    // The answer applies to all watches of the stream. As in etcd, there is none while one of them starts later.
+    // The response applies to all watches of the stream. As in etcd, none is sent while one of them has a future start revision.
     const isEarly = [...this.#watches.values()].some(({ startRevision }) => revision < startRevision);
-    const line = isEarly ? EMPTY : this.#deps.encoder.notice({ watchId: NO_WATCH }, revision);
-    const text = line.repeat(this.#progressAsked) as Bytes;
-    this.#progressAsked = 0;
-    this.#whenRoom?.();
-    this.#whenRoom = null;
+    const response = isEarly ? EMPTY : this.#deps.encoder.control({ watchId: NO_WATCH }, revision);
+    const text = response.repeat(this.#progressRequests) as Bytes;
+    this.#progressRequests = 0;
+    this.#resumeReading?.();
+    this.#resumeReading = null;
     return text;
   }
 
@@ -472,17 +472,17 @@ export class WatchStream {
     this.#closed = true;
     void this.#closeAll([...this.#watches.values()]);
     this.#watches.clear();
-    this.#row = [];
-    this.#notices = [];
-    this.#rest?.return();
-    this.#rest = null;
-    this.#whenRoom?.();
-    this.#whenRoom = null;
+    this.#readyQueue = [];
+    this.#controls = [];
+    this.#remainder?.return();
+    this.#remainder = null;
+    this.#resumeReading?.();
+    this.#resumeReading = null;
   }
 
   async #closeAll(watches: readonly Watch[]): Promise<void> {
     for (const [at, { watcher }] of watches.entries()) {
-      if (at % CLOSED_IN_A_TURN === CLOSED_AT_ONCE) await this.#deps.pause();
+      if (at % CLOSE_BATCH === CLOSE_FIRST_BATCH) await this.#deps.pause();
       watcher.close();
     }
   }

@@ -14,18 +14,18 @@ import { JSON_WATCH } from "./watch-format.ts";
 let member: LocalMember;
 let v3: LocalV3;
 let interval: () => void;
-let pauses: number;
+let yields: number;
 
 beforeEach(() => {
   member = new LocalMember();
-  pauses = 0;
+  yields = 0;
   v3 = localV3(member, {
     every: (_ms, call) => {
       interval = call;
       return () => {};
     },
     pause: () => {
-      pauses++;
+      yields++;
       return settle();
     },
   });
@@ -86,7 +86,7 @@ describe("requests", () => {
     expect(member.store.watchStats().watchers).toBe(3);
   });
 
-  it("that come together are all answered before the past is told, and progress after it", async () => {
+  it("that arrive together are all answered before history is replayed, and progress after it", async () => {
     await put("a");
     await put("a");
     await compact(3);
@@ -117,7 +117,7 @@ describe("requests", () => {
     ]);
   });
 
-  it("can arrive in pieces, at any time, and on one line", async () => {
+  it("can arrive in chunks, at any time, and on one line", async () => {
     const call = new StreamCall(v3.handler("/v3/watch"));
     const text = create("a") + create("b");
     for (const char of text.slice(0, -1)) call.send(char);
@@ -177,7 +177,7 @@ describe("events", () => {
     ]);
   });
 
-  it("of the past come after `created`, followed by new ones", async () => {
+  it("from history come after `created`, followed by new ones", async () => {
     await put("a");
     await put("b");
     const call = open(createPrefix("", { key: b64("\0"), range_end: b64("\0"), start_revision: "2" }));
@@ -270,7 +270,7 @@ describe("events", () => {
 });
 
 describe("progress", () => {
-  it("names the revision whose events are queued, if later ones that thousands see keep coming", async () => {
+  it("reports the last queued revision while revisions with thousands of watchers keep arriving", async () => {
     const { store } = member;
     const quiet = { startRevision: 0, noPut: false, noDelete: false, prevKv: false, onReady: () => {} };
     for (let n = 0; n < 8_000; n++) store.watch({ key: ascii(`a${n}`), end: ascii("c"), ...quiet });
@@ -338,16 +338,16 @@ describe("progress", () => {
     expect((await shortLines(call, 8)).slice(6)).toEqual([{ at: "2" }, { at: "2", watch_id: "7" }]);
   });
 
-  it("reaches each of thousands of such watches on one stream, with pauses", async () => {
+  it("reaches each of thousands of such watches on one stream, in time slices", async () => {
     const count = 3_000;
     const call = open(...Array.from({ length: count }, () => create("a", { progress_notify: true })));
     await call.until(count);
     await settle();
-    const before = pauses;
+    const before = yields;
     interval();
-    const told = (await shortLines(call, 2 * count)).slice(count);
-    expect(new Set(told.map((line) => line["watch_id"])).size).toBe(count);
-    expect(pauses).toBeGreaterThan(before);
+    const received = (await shortLines(call, 2 * count)).slice(count);
+    expect(new Set(received.map((line) => line["watch_id"])).size).toBe(count);
+    expect(yields).toBeGreaterThan(before);
   });
 });
 
@@ -383,21 +383,21 @@ describe("a slow client", () => {
     expect(member.store.watchStats().watchers).toBe(2_502);
   });
 
-  it("lets others take their turn while it catches up", async () => {
+  it("yields while it catches up", async () => {
     for (let n = 0; n < 40; n++) await put("a", "x".repeat(100_000));
     const call = open(create("a", { start_revision: 1 }), PROGRESS);
     const isDone = () => call.lines.some((line) => short(line)["watch_id"] === "-1");
-    for (let turn = 0; turn < 100 && !isDone(); turn++) await settle();
+    for (let tick = 0; tick < 100 && !isDone(); tick++) await settle();
     const lines = call.lines.map(short);
     const events = lines.flatMap((line) => (line["events"] as string[] | undefined) ?? []);
     expect(events).toEqual(Array.from({ length: 40 }, (_, n) => `a@${n + 2}`));
     expect(lines.at(-1)).toEqual({ at: "41", watch_id: "-1" });
-    expect(pauses).toBeGreaterThan(3);
+    expect(yields).toBeGreaterThan(3);
   });
 
-  it("lets others take their turn although the client makes room again at once", async () => {
+  it("yields even if the client drains immediately", async () => {
     for (let n = 0; n < 100; n++) await put("a", "x".repeat(100_000));
-    pauses = 0;
+    yields = 0;
     let bytes = 0;
     const done = new Promise<void>((resolve) => {
       const sink: ReplySink = {
@@ -420,10 +420,10 @@ describe("a slow client", () => {
       void stream.request({ ...WATCH_REQUEST.defaults, createRequest });
     });
     await done;
-    expect(pauses).toBeGreaterThan(5);
+    expect(yields).toBeGreaterThan(5);
   });
 
-  it("lets others take their turn while it encodes a revision with many keys, which is never split", async () => {
+  it("yields while it encodes a revision with many keys, which is never split", async () => {
     const keys = 10_000;
     const one = { op: "put", value: "v" as Bytes, lease: "0", prevKv: false, ignoreValue: false, ignoreLease: false } as const;
     const success = Array.from({ length: keys }, (_, at) => ({ ...one, key: ascii(`k${at + keys}`) }));
@@ -435,7 +435,7 @@ describe("a slow client", () => {
     ];
     const [first, , gone] = calls as [StreamCall, StreamCall, StreamCall];
     for (const call of calls) await call.until(1);
-    pauses = 0;
+    yields = 0;
     await member.propose({ kind: "delete", key: ascii("k"), end: ascii("l"), prevKv: false });
     const { revision } = member.store;
     first.send(PROGRESS);
@@ -455,7 +455,7 @@ describe("a slow client", () => {
       });
       expect(new Set(events.map(({ prev_kv: { key } }) => key)).size).toBe(keys);
     }
-    expect(pauses).toBeGreaterThan(3);
+    expect(yields).toBeGreaterThan(3);
     await put("a");
     expect((await shortLines(first, 5)).slice(3)).toEqual([
       { at: String(revision), watch_id: "-1" },
@@ -463,14 +463,14 @@ describe("a slow client", () => {
     ]);
   });
 
-  it("lets others take their turn while many watches find little in a long history", async () => {
+  it("yields while many watches find little in a long history", async () => {
     const search = vi.spyOn(MemoryVersionStore.prototype, "changedIn").mockReturnValue(undefined);
     onTestFinished(() => search.mockRestore());
     const success = Array.from({ length: 4_000 }, (_, at) => putOp(ascii(`k${at}`), EMPTY));
     await withoutVerify(() => member.propose({ kind: "txn", ...txnOf([], success) }));
     const call = open(...Array.from({ length: 60 }, () => create("k7", { start_revision: 2 })));
     await call.until(2 * 60);
-    expect(pauses - 60).toBeGreaterThan(10); // each has one before it begins
+    expect(yields - 60).toBeGreaterThan(10); // each watch yields once before it starts
   });
 
   it("encodes the end of a very long revision only as fast as the client reads", async () => {
@@ -488,29 +488,29 @@ describe("a slow client", () => {
     expect([events.filter((event) => atob(event.prev_kv.value) === value).length, encoded.mock.calls.length]).toEqual([12, 6]);
   });
 
-  it("lets others take their turn while it notifies many watches, on one stream or on several", async () => {
+  it("yields while it notifies many watches, on one stream or on several", async () => {
     for (const streams of [1, 100]) {
       const each = 10_000 / streams;
       const calls = Array.from({ length: streams }, () => open(...Array.from({ length: each }, () => create("a"))));
       for (const call of calls) await call.until(each);
-      pauses = 0;
+      yields = 0;
       const revision = await put("a");
       for (const call of calls) expect((await shortLines(call, 2 * each)).at(-1)).toMatchObject({ events: [`a@${revision}`] });
-      expect(pauses, `${streams} streams`).toBeGreaterThan(3);
+      expect(yields, `${streams} streams`).toBeGreaterThan(3);
       for (const call of calls) call.hangUp();
     }
   });
 });
 
 describe("the end", () => {
-  it("of a stream with many watches lets others work in between", async () => {
+  it("of a stream with many watches is processed in time slices", async () => {
     const call = open(...Array.from({ length: 3_000 }, () => create("a")));
     await call.until(3_000);
-    pauses = 0;
+    yields = 0;
     call.hangUp();
     await put("a");
     while (member.store.watchStats().watchers > 0) await settle();
-    expect([pauses, member.store.watchStats().queuedEvents, v3.bugs]).toEqual([2, 0, []]);
+    expect([yields, member.store.watchStats().queuedEvents, v3.bugs]).toEqual([2, 0, []]);
   });
 
   it("releases everything when the client disconnects, whatever is in progress", async () => {

@@ -35,9 +35,9 @@ export interface WatchOpening {
   readonly fail: (error: unknown) => void;
 }
 
-/** Allowance on top of the limit for requests, where etcd limits messages (`grpcOverheadBytes`). */
+/** Headroom on top of the request size limit, as in etcd's message limit (`grpcOverheadBytes`). */
 const ENVELOPE_BYTES = 512 * 1024;
-/** Number of streams in a round, before the host's event loop gets its turn. */
+/** Streams served per round before yielding to the event loop. */
 const ROUND_STREAMS_MAX = 256;
 
 export class WatchService {
@@ -50,12 +50,12 @@ export class WatchService {
   readonly messageBytesMax: number;
   #due: WatchStream[] = [];
   /**
-   * What was sent since the event loop had its turn. A client that reads quickly makes room again at once, without a turn in between, so its
-   * stream alone could keep everybody else waiting.
+   * Cost since the last yield to the event loop. A fast client drains synchronously, so without this its stream could starve all other
+   * work.
    */
   #spent = 0;
   /** Whether a round is scheduled or running. */
-  #underWay = false;
+  #isRunning = false;
 
   constructor(deps: WatchDeps) {
     this.#deps = deps;
@@ -116,8 +116,8 @@ export class WatchService {
     if (stream.scheduled) return;
     stream.scheduled = true;
     this.#due.push(stream);
-    if (this.#underWay) return;
-    this.#underWay = true;
+    if (this.#isRunning) return;
+    this.#isRunning = true;
     if (this.#spent < ROUND_BYTES_MAX) queueMicrotask(() => this.#round());
     else this.#roundLater();
   }
@@ -146,7 +146,7 @@ export class WatchService {
     }
     for (const encoder of this.#encoders.values()) encoder.endRound(at === due.length);
     if (at < due.length) this.#due = [...due.slice(at), ...this.#due];
-    this.#underWay = this.#due.length > 0;
-    if (this.#underWay) this.#roundLater();
+    this.#isRunning = this.#due.length > 0;
+    if (this.#isRunning) this.#roundLater();
   }
 }
