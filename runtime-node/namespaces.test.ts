@@ -146,9 +146,9 @@ test.each([
   ["GET", "/ns/one/nothing", 404, ""],
   ["GET", "/ns/one/console", 404, ""],
   ["POST", "/ns/one/v3/cluster/member/add", 412, "members belong to the whole cluster"],
-])("refuses %s %s", async (method, path, status, told) => {
+])("refuses %s %s", async (method, path, status, message) => {
   const body = method === "POST" ? '{"peerURLs":["http://127.0.0.1:1"]}' : undefined;
-  expect(await send(method, path, body)).toMatchObject({ status, text: expect.stringContaining(told) });
+  expect(await send(method, path, body)).toMatchObject({ status, text: expect.stringContaining(message) });
 });
 
 test("refuses writes when full, without affecting others", async () => {

@@ -80,9 +80,9 @@ test.skipIf(!existsSync("/dev/full"))("a full disk behind standard output ends a
   const start = (...args: string[]) =>
     spawn(process.execPath, [join(PROJECT_ROOT, "runtime-node", "quorate.js"), ...args], { stdio: ["ignore", full, "pipe"] });
   const untilPrinted = async (child: ReturnType<typeof start>, wanted: string) => {
-    let said = "";
-    for await (const chunk of child.stderr!) if ((said += String(chunk)).includes(wanted)) return said;
-    return said;
+    let printed = "";
+    for await (const chunk of child.stderr!) if ((printed += String(chunk)).includes(wanted)) return printed;
+    return printed;
   };
   const member = start("serve", "--data-dir", directory, ...["client", "peer"].map((who) => `--listen-${who}-urls=http://127.0.0.1:0`));
   const command = start("completion", "bash");

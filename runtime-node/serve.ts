@@ -125,8 +125,8 @@ function banner({ urls, dataDirectory }: RunningServer, settings: Settings): str
   const [, tls, socket] = /^unix(s?):\/\/(.*)$/s.exec(urls[0]!) ?? [];
   if (socket !== undefined) {
     const flags = tls === "" ? "" : `${tlsFlags(settings, dataDirectory)} `;
-    const said = `curl ${flags}--unix-socket ${socket} ${tls === "" ? "http" : "https"}://localhost/v1/kv/greeting`;
-    return [`Listening on ${urls.join(", ")}`, `Data in ${dataDirectory}`, `Try: ${said} -XPUT -d hello`, `     ${said}`].join("\n");
+    const curl = `curl ${flags}--unix-socket ${socket} ${tls === "" ? "http" : "https"}://localhost/v1/kv/greeting`;
+    return [`Listening on ${urls.join(", ")}`, `Data in ${dataDirectory}`, `Try: ${curl} -XPUT -d hello`, `     ${curl}`].join("\n");
   }
   const url = urls[0]!.replace("//0.0.0.0:", "//127.0.0.1:").replace("//[::]:", "//[::1]:");
   const curl = url.startsWith("https:") ? `curl ${tlsFlags(settings, dataDirectory)}` : "curl";
@@ -141,10 +141,10 @@ function banner({ urls, dataDirectory }: RunningServer, settings: Settings): str
 
 /** Flags for curl and for the client commands: the certificate authority, and a client certificate if one is required. */
 function tlsFlags(settings: Settings, dataDirectory: string): string {
-  const ownMaking = settings["cert-file"] === undefined;
-  const trusted = ownMaking ? join(dataDirectory, "fixtures", "client", "cert.pem") : "CA.pem";
-  const asked = settings["client-cert-auth"] || settings["trusted-ca-file"] !== undefined;
-  return `--cacert ${trusted}${asked ? " --cert CLIENT.pem --key CLIENT.key" : ""}`;
+  const isSelfSigned = settings["cert-file"] === undefined;
+  const trusted = isSelfSigned ? join(dataDirectory, "fixtures", "client", "cert.pem") : "CA.pem";
+  const needsClientCert = settings["client-cert-auth"] || settings["trusted-ca-file"] !== undefined;
+  return `--cacert ${trusted}${needsClientCert ? " --cert CLIENT.pem --key CLIENT.key" : ""}`;
 }
 
 /** The first signal shuts the server down gracefully, the second ends it at once. */

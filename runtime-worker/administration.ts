@@ -107,13 +107,13 @@ export async function administer(request: Request, { member, storage, audit }: A
 
 /** @returns the quota, or an error message */
 function quotaIn(body: Parameters<typeof utf8Decode>[0]): number | string {
-  let asked: unknown;
+  let parsed: unknown;
   try {
-    asked = JSON.parse(utf8Decode(body));
+    parsed = JSON.parse(utf8Decode(body));
   } catch (error) {
     return `the body is not valid JSON: ${(error as Error).message}`;
   }
-  const { quotaBytes, ...others } = (asked ?? {}) as Record<string, unknown>;
+  const { quotaBytes, ...others } = (parsed ?? {}) as Record<string, unknown>;
   const [unknownField] = Object.keys(others);
   if (unknownField !== undefined) return `unknown field ${unknownField}: only quotaBytes can be set`;
   if (Number.isSafeInteger(quotaBytes) && Number(quotaBytes) >= 1 && Number(quotaBytes) <= QUOTA_BYTES_MAX) return Number(quotaBytes);

@@ -10,10 +10,10 @@ const NO_MEMBERS = { members: () => [] };
  * @param path relative to the store @returns undefined for any other request
  */
 export async function consoleResponse(request: Request, path: string, assets: StaticAssets | undefined): Promise<Response | undefined> {
-  const asked = { method: request.method, path, header: (name: string) => request.headers.get(name) ?? undefined };
+  const head = { method: request.method, path, header: (name: string) => request.headers.get(name) ?? undefined };
   const isWithin = path === "/console" || path.startsWith("/console/");
-  if (!isWithin && (path !== "/" || assets === undefined || !isVisit(asked))) return undefined;
-  const { status, headers, body } = isWithin ? await consoleReply(asked, NO_MEMBERS, async () => filesIn(assets)) : toConsole(asked);
+  if (!isWithin && (path !== "/" || assets === undefined || !isVisit(head))) return undefined;
+  const { status, headers, body } = isWithin ? await consoleReply(head, NO_MEMBERS, async () => filesIn(assets)) : toConsole(head);
   return new Response(toUint8Array(body as Parameters<typeof toUint8Array>[0]), { status, headers });
 }
 

@@ -41,7 +41,7 @@ const bodyBytesMaxFor = (requestBytesMax: number): number => 3 * requestBytesMax
 /** Interval of background jobs during a backup. */
 const BACKUP_TICK_MS = 500;
 /** Number of revisions after which maintenance runs without an alarm. */
-const UPKEEP_REVISIONS = 1_000;
+const MAINTENANCE_REVISIONS = 1_000;
 const TOKEN_KEY_BYTES = 32;
 /** An object can store 10 GB. The rest is reserved for deletions and other space-freeing commands. */
 const DISK_BYTES_MAX = 9_500_000_000;
@@ -63,7 +63,7 @@ export interface MemberOptions {
 }
 
 /** Data created once, together with the namespace. */
-interface Birth {
+interface InitialData {
   readonly identity: Identity;
   /** Key that signs user tokens, in base64. */
   readonly tokenKey: string;
@@ -106,13 +106,13 @@ export class NamespaceMember {
     const known = readFact(storage.sql, "birth");
     this.#isListed = readFact(storage.sql, "listed") !== undefined;
     this.#isClosed = readFact(storage.sql, "closed") !== undefined;
-    const birth = known === undefined ? this.#create() : (JSON.parse(known) as Birth);
+    const initial = known === undefined ? this.#create() : (JSON.parse(known) as InitialData);
     const { autoCompactionRevisions: retentionRevisions, historyGivesWay: givesWay } = settings;
     const { appliedIndex } = state.load();
     const rulesSince = state.rulesSince(clock.wallMs());
     this.#consensus = new StoredSolo({
       storage: { transaction: (work) => storage.transactionSync(work), sync: () => this.#sync() },
-      identity: birth.identity,
+      identity: initial.identity,
       appliedIndex,
       meta: { name: "default", peerUrls: [], clientUrls: [], rules: RULES, rulesSince },
       // Requests that have already arrived share one transaction and one sync.
@@ -147,7 +147,7 @@ export class NamespaceMember {
     const { backupEveryMs: everyMs, backupsKept: kept } = settings;
     const backedUp = { sql: tables.sql, replica: this.replica, everyMs, kept, wallMs: () => clock.wallMs() };
     this.backups = options.bucket && new Backups({ bucket: options.bucket, ...backedUp });
-    const secret = toUint8Array(decodeBase64(birth.tokenKey)!);
+    const secret = toUint8Array(decodeBase64(initial.tokenKey)!);
     const authenticator = new Authenticator({
       member: this.replica,
       // Workers have no threads, but bcrypt hashes are rare: they only come from etcd imports.
@@ -192,14 +192,14 @@ export class NamespaceMember {
     if (this.backups?.nameIs(namespace) === true) this.#alarm.notLaterThan(this.backups.dueMs);
   }
 
-  #create(): Birth {
+  #create(): InitialData {
     const identity = { clusterId: randomId(), memberId: randomId(), diskId: randomId() };
-    const birth = { identity, tokenKey: encodeBase64(fromUint8Array(randomBytes(TOKEN_KEY_BYTES))) };
-    writeFact(this.#storage.sql, "birth", JSON.stringify(birth));
+    const initial = { identity, tokenKey: encodeBase64(fromUint8Array(randomBytes(TOKEN_KEY_BYTES))) };
+    writeFact(this.#storage.sql, "birth", JSON.stringify(initial));
     // Namespaces of earlier releases lack this entry, and allow anonymous access.
     writeFact(this.#storage.sql, "closed", "yes");
     this.#isClosed = true;
-    return birth;
+    return initial;
   }
 
   #v1Deps({ settings, version, onError }: MemberOptions, authenticator: Authenticator): V1Deps {
@@ -248,7 +248,7 @@ export class NamespaceMember {
 
   /** Runs compaction and other maintenance after a request, because no alarm is set for it. */
   upkeep(): void {
-    if (this.#commits < UPKEEP_REVISIONS) return;
+    if (this.#commits < MAINTENANCE_REVISIONS) return;
     this.#commits = 0;
     this.replica.tick();
   }

@@ -129,9 +129,9 @@ export class QuorateNamespace {
         const audit = (done: AuditedAct): void => open.audit?.({ ...whose, ...done });
         const { storage } = this.#state;
         const onReplacing = (): void => void (this.#isReplaced = true);
-        const asked = { member, storage, onReplacing, onReplaced: () => this.#restart(), audit };
-        if (part === "/backups") return await administerBackups(request, asked);
-        return await (part === undefined ? administer(request, asked) : administerSnapshot(request, asked));
+        const target = { member, storage, onReplacing, onReplaced: () => this.#restart(), audit };
+        if (part === "/backups") return await administerBackups(request, target);
+        return await (part === undefined ? administer(request, target) : administerSnapshot(request, target));
       }
       if (isStranger) {
         if (member.audience === "owner") await listing; // which may enable anonymous access

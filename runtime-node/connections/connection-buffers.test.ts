@@ -135,11 +135,11 @@ describe("on a listener", () => {
     expect([buffers.closed, buffers.bytes]).toEqual([0, 0]);
   });
 
-  const QUICK = { deaf: 100, check: 20, grace: 20 };
+  const QUICK = { stalled: 100, check: 20, grace: 20 };
   describe.each([false, true])("with TLS: %s", (isTls) => {
     test.each([
-      ["one piece", [10]],
-      ["two pieces", [10, 10]],
+      ["one chunk", [10]],
+      ["two chunks", [10, 10]],
       ["more than is read", [10, 500_000]],
     ])("a wait ends when its client disconnects, even with %s pipelined behind it", async (_, chunks) => {
       const { open } = await start(isTls, Infinity, QUICK);

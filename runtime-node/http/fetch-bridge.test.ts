@@ -69,25 +69,25 @@ describe.each([true, false])("fastPath: %s", (fastPath) => {
 
   test.each([true, false])("a shutdown does not present a truncated reply as complete (middleware: %s)", async (hasMiddleware) => {
     if (!hasMiddleware) fixture.middleware = undefined;
-    const client = fixture.open().send(get("/pieces?100000"));
+    const client = fixture.open().send(get("/chunks?100000"));
     await client.receive("<0>");
     await Promise.all([fixture.listener.close(), client.untilEnded()]);
     expect(client.received.endsWith(LAST_CHUNK)).toBe(false);
   });
 
   test("a long reply has backpressure, and ends with its client", async () => {
-    const client = fixture.open().send(get("/pieces?1000"));
+    const client = fixture.open().send(get("/chunks?1000"));
     client.socket.pause();
-    await client.until(() => fixture.pieces.made > 0, "the first chunk");
+    await client.until(() => fixture.chunks.made > 0, "the first chunk");
     for (let count = 0; count < 2_000; count++) await nextIteration();
-    expect(fixture.pieces.made).toBeLessThan(500);
+    expect(fixture.chunks.made).toBeLessThan(500);
     client.socket.destroy();
-    await client.until(() => fixture.pieces.ended, "the source to end");
+    await client.until(() => fixture.chunks.ended, "the source to end");
     expect(fixture.errors).toEqual([]);
   });
 
   test("a long reply reaches a client that has half-closed, and is aborted if its source fails", async () => {
-    const [whole, broken] = [fixture.open().send(get("/pieces?5")), fixture.open().send(get("/pieces?-5"))];
+    const [whole, broken] = [fixture.open().send(get("/chunks?5")), fixture.open().send(get("/chunks?-5"))];
     whole.socket.end();
     await Promise.all([whole.receive(LAST_CHUNK), broken.untilEnded()]);
     expect([whole.received.includes("<4>"), broken.received.endsWith(LAST_CHUNK), fixture.errors.length]).toEqual([true, false, 1]);

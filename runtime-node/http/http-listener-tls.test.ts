@@ -43,10 +43,10 @@ test("a burst of ClientHellos is spread over iterations", async () => {
   const hello = await new Promise<Buffer>((resolve) => connectTls({ socket: new Duplex({ read: () => {}, write: resolve }) }));
   const burst = Array.from({ length: count }, open);
   await expect.poll(() => fixture.listener.acceptor.connections()).toBe(count);
-  const answers = burst.map(({ socket }) => once(socket, "data").then(() => fixture.turns.count()));
+  const answers = burst.map(({ socket }) => once(socket, "data").then(() => fixture.iterations.count()));
   for (const { socket } of burst) socket.write(hello);
   await Promise.all(answers);
-  expect(fixture.turns.most).toBeLessThanOrEqual(2 * WORK_CLASSES.connection.tasksMax);
+  expect(fixture.iterations.most).toBeLessThanOrEqual(2 * WORK_CLASSES.connection.tasksMax);
 });
 
 test("handshakes count as connections, and close() does not wait for them", async () => {

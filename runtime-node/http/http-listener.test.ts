@@ -21,7 +21,7 @@ afterEach(async () => {
 describe("a chunked reply", () => {
   test("arrives complete", async () => {
     await fixture.start();
-    const client = open().send(`GET /pieces?20 HTTP/1.1\r\n${HEAD}\r\n`);
+    const client = open().send(`GET /chunks?20 HTTP/1.1\r\n${HEAD}\r\n`);
     await client.receive("\r\n0\r\n\r\n");
     expect(client.received.match(/<\d+>/g)).toEqual(Array.from({ length: 20 }, (_, at) => `<${at}>`));
     await client.send(`GET /echo HTTP/1.1\r\n${HEAD}\r\n`).receive("GET  ");
@@ -32,22 +32,22 @@ describe("a chunked reply", () => {
     await fixture.start();
     const client = open();
     client.socket.pause();
-    client.send(`GET /pieces?1000 HTTP/1.1\r\n${HEAD}\r\n`);
-    await client.until(() => fixture.pieces.made > 0, "the first piece");
-    for (let before = 0; before < fixture.pieces.made;) {
-      before = fixture.pieces.made;
-      for (let turn = 0; turn < 200; turn++) await turnOfLoop();
+    client.send(`GET /chunks?1000 HTTP/1.1\r\n${HEAD}\r\n`);
+    await client.until(() => fixture.chunks.made > 0, "the first chunk");
+    for (let before = 0; before < fixture.chunks.made;) {
+      before = fixture.chunks.made;
+      for (let n = 0; n < 200; n++) await turnOfLoop();
     }
-    expect(fixture.pieces).toMatchObject({ ended: false });
+    expect(fixture.chunks).toMatchObject({ ended: false });
     client.socket.destroy();
-    await client.until(() => fixture.pieces.ended, "the end of the source");
-    expect(fixture.pieces.made).toBeLessThan(1_000);
+    await client.until(() => fixture.chunks.ended, "the end of the source");
+    expect(fixture.chunks.made).toBeLessThan(1_000);
     expect(fixture.errors).toEqual([]);
   });
 
   test("is aborted on failure, so that it does not look complete", async () => {
     await fixture.start();
-    const client = open().send(`GET /pieces?-3 HTTP/1.1\r\n${HEAD}\r\n`);
+    const client = open().send(`GET /chunks?-3 HTTP/1.1\r\n${HEAD}\r\n`);
     await client.untilEnded();
     expect(client.received).toContain("<2>");
     expect(client.received).not.toContain("\r\n0\r\n\r\n");
@@ -375,11 +375,11 @@ describe("limits", () => {
       await takeAllPermits();
       const burst = Array.from({ length: 250 }, open);
       const requestAll = (query: string) => Promise.all(burst.map((one) => once(one.send(post(`/echo?${query}`, 0)).socket, "data")));
-      await Promise.all(burst.map((one) => once(one.send(`GET /pieces?0 HTTP/1.1\r\n${HEAD}\r\n`).socket, "data")));
+      await Promise.all(burst.map((one) => once(one.send(`GET /chunks?0 HTTP/1.1\r\n${HEAD}\r\n`).socket, "data")));
       while (!burst.every(({ received }) => received.endsWith("0\r\n\r\n"))) await turnOfLoop();
       await requestAll("wait=1s");
       expect(seen()).toHaveLength(burst.length);
-      expect(fixture.turns.most).toBeLessThanOrEqual(2 * WORK_CLASSES.request.tasksMax);
+      expect(fixture.iterations.most).toBeLessThanOrEqual(2 * WORK_CLASSES.request.tasksMax);
       fixture.release[0]!();
     });
 
@@ -402,11 +402,11 @@ describe("limits", () => {
     await fixture.start();
     const [idle, stalled] = [open(), open()];
     await idle.send(`GET /echo?first HTTP/1.1\r\n${HEAD}\r\n`).receive("GET first");
-    stalled.send(`GET /pieces?100000 HTTP/1.1\r\n${HEAD}\r\n`).socket.pause();
+    stalled.send(`GET /chunks?100000 HTTP/1.1\r\n${HEAD}\r\n`).socket.pause();
     await stalled.until(() => fixture.listener.tracker.shed() === 1, "a full connection");
-    await idle.until(() => fixture.pieces.ended, "the end of the reply");
+    await idle.until(() => fixture.chunks.ended, "the end of the reply");
     await idle.send(`GET /echo?second HTTP/1.1\r\n${HEAD}\r\n`).receive("GET second");
-    expect(fixture.pieces.made).toBeLessThan(100_000);
+    expect(fixture.chunks.made).toBeLessThan(100_000);
   });
 
   test("pipelined requests wait for the reply to a large one whose handler asks for that", async () => {
@@ -426,7 +426,7 @@ describe("limits", () => {
     const client = open().send(numbers.map((n) => `GET /echo?${n} HTTP/1.1\r\n${HEAD}\r\n`).join(""));
     await client.receive("GET 4999 ");
     expect(client.received.match(/(?<=GET )\d+/g)?.map(Number)).toEqual(numbers);
-    expect(fixture.turns.most).toBeLessThanOrEqual(3 * WORK_CLASSES.request.tasksMax);
+    expect(fixture.iterations.most).toBeLessThanOrEqual(3 * WORK_CLASSES.request.tasksMax);
   });
 
   test.each([
@@ -442,7 +442,7 @@ describe("limits", () => {
     await Promise.all(burst.map((client, at) => client.send(requests(at)).receive(`PUT ${at} 29 `)));
     const handled = burst.map((__, at) => fixture.seen.filter(({ query }) => query === String(at)).map(({ body }) => Number(body)));
     expect(handled).toEqual(burst.map(() => numbers));
-    expect(fixture.turns.most).toBeLessThanOrEqual(3 * WORK_CLASSES.request.tasksMax);
+    expect(fixture.iterations.most).toBeLessThanOrEqual(3 * WORK_CLASSES.request.tasksMax);
   });
 
   test("a body in chunks of one byte arrives whole, on each of many connections", async () => {
@@ -573,8 +573,8 @@ test("stream cleanup after a mass disconnect is spread over iterations", async (
   await fixture.start({ connectionsMax: count });
   const burst = Array.from({ length: count }, () => open().send(`GET /watch HTTP/1.1\r\n${HEAD}\r\n`));
   await untilTrue(() => fixture.sinks.length === count, { what: () => "all streams" });
-  const ends = fixture.sinks.map((sink) => new Promise((resolve) => sink.onClose(() => resolve(fixture.turns.count()))));
+  const ends = fixture.sinks.map((sink) => new Promise((resolve) => sink.onClose(() => resolve(fixture.iterations.count()))));
   for (const { socket } of burst) socket.destroy();
   await Promise.all(ends);
-  expect(fixture.turns.most).toBeLessThanOrEqual(2 * WORK_CLASSES.request.tasksMax);
+  expect(fixture.iterations.most).toBeLessThanOrEqual(2 * WORK_CLASSES.request.tasksMax);
 });

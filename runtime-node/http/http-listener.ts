@@ -64,7 +64,7 @@ export class HttpListener {
       this.#fastPath.checkTimeouts();
       nodeRequests.checkTimeouts();
       buffers.check();
-      scheduler.forEach("connection", "sweep", buffers.deaf(times.deaf), (socket) => socket.destroy());
+      scheduler.forEach("connection", "sweep", buffers.deaf(times.stalled), (socket) => socket.destroy());
     }, times.check).unref();
   }
 

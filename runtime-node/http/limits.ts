@@ -25,7 +25,7 @@ export const LISTENER_TIMES = {
    */
   idle: 75_000,
   /** For connections that are not being read, so that a disconnect would go unnoticed. Longer than the longest bounded wait. */
-  deaf: 75_000,
+  stalled: 75_000,
   /** Interval at which timeouts are checked. */
   check: 2_000,
   /** How long a shutdown waits for slow clients before it disconnects them. */

@@ -62,8 +62,8 @@ export function changeLogLevel(logger: Logger, level: LogLevel): void {
 export function plainLine(json: string): string {
   const { level, time, message, ...rest } = JSON.parse(json) as Record<string, unknown>;
   const details = Object.entries(rest).map(([name, value]) => `${name}=${typeof value === "string" ? value : JSON.stringify(value)}`);
-  const said = inOneLine([String(message), ...(details.length > 0 ? ["", ...details] : [])].join(" "));
-  return `${String(time).slice(11, 19)} ${String(level).padEnd(5)} ${said}\n`;
+  const summary = inOneLine([String(message), ...(details.length > 0 ? ["", ...details] : [])].join(" "));
+  return `${String(time).slice(11, 19)} ${String(level).padEnd(5)} ${summary}\n`;
 }
 
 /** Adapts a logger to a plain callback. */

@@ -22,7 +22,7 @@ interface Reply {
 
 const send = (path: string, body: string | object, { url } = server): Promise<Response> =>
   fetch(`${url}/v3/${path}`, { method: "POST", body: typeof body === "string" ? body : JSON.stringify(body) });
-const ask = async (...request: Parameters<typeof send>): Promise<Reply> => (await send(...request)).json() as Promise<Reply>;
+const callV3 = async (...request: Parameters<typeof send>): Promise<Reply> => (await send(...request)).json() as Promise<Reply>;
 const many = <T>(count: number, one: (at: number) => T): T[] => Array.from({ length: count }, (_, at) => one(at));
 const RANGE = { request_range: { key: btoa("a") } };
 /** Each of the inner transactions counts as 128 operations. */
@@ -32,24 +32,24 @@ const nested = (inner: number): object => {
 };
 
 test("a transaction has at most 80 times --max-txn-ops operations in all", async () => {
-  expect((await ask("kv/txn", nested(80))).responses).toHaveLength(64);
-  expect(await ask("kv/txn", { ...nested(80), compare: [{ key: btoa("a") }] })).toMatchObject({ message: TOO_MANY_OPS });
+  expect((await callV3("kv/txn", nested(80))).responses).toHaveLength(64);
+  expect(await callV3("kv/txn", { ...nested(80), compare: [{ key: btoa("a") }] })).toMatchObject({ message: TOO_MANY_OPS });
   const raised = await startQuorate({ flags: ["--max-txn-ops", "30000"] });
-  const reply = await ask("kv/txn", { success: many(30_000, () => RANGE) }, raised).finally(() => raised.stop());
+  const reply = await callV3("kv/txn", { success: many(30_000, () => RANGE) }, raised).finally(() => raised.stop());
   expect(reply.responses).toHaveLength(30_000);
 });
 
 test("JSON with too many parts is refused before it is parsed, but a value may be a long list of bytes", async () => {
   // None of these is complete, which a parser would report.
-  expect(await ask("kv/txn", `{"compare":[${"{},".repeat(100_000)}`)).toMatchObject({ message: TOO_MANY_OPS });
-  expect(await ask("kv/put", `{${'"a":1,'.repeat(100_000)}`)).toMatchObject({ message: TOO_MANY_PARTS });
-  expect(await ask("kv/put", `{"value":[${"1,".repeat(100_000)}`)).toMatchObject({ message: TOO_MANY_PARTS });
+  expect(await callV3("kv/txn", `{"compare":[${"{},".repeat(100_000)}`)).toMatchObject({ message: TOO_MANY_OPS });
+  expect(await callV3("kv/put", `{${'"a":1,'.repeat(100_000)}`)).toMatchObject({ message: TOO_MANY_PARTS });
+  expect(await callV3("kv/put", `{"value":[${"1,".repeat(100_000)}`)).toMatchObject({ message: TOO_MANY_PARTS });
   const watch = await send("watch", { create_request: { key: btoa("a") }, unknown: many(100_000, () => ({})) });
   expect(watch.status).toBe(400);
   expect(await watch.text()).toContain(TOO_MANY_PARTS);
 
-  await ask("kv/put", { key: btoa("list"), value: many(200_000, (at) => at % 256), text: ":{[,".repeat(100_000) });
-  const { kvs } = await ask("kv/range", { key: btoa("list") });
+  await callV3("kv/put", { key: btoa("list"), value: many(200_000, (at) => at % 256), text: ":{[,".repeat(100_000) });
+  const { kvs } = await callV3("kv/range", { key: btoa("list") });
   expect([...Buffer.from(kvs![0]!.value, "base64")]).toEqual(many(200_000, (at) => at % 256));
 });
 
@@ -71,8 +71,8 @@ test("the previous values of many puts come in slices, and more than 16 MiB of t
   const puts = (count: number, more: object): object => ({
     success: many(count, (at) => ({ request_put: { key: btoa(`large/${at}`), ...more } })),
   });
-  for (let at = 0; at < 17; at++) await ask("kv/put", { key: btoa(`large/${at}`), value });
-  expect((await ask("kv/txn", puts(17, { prev_kv: true }))).message).toContain("17825792 bytes of previous values");
+  for (let at = 0; at < 17; at++) await callV3("kv/put", { key: btoa(`large/${at}`), value });
+  expect((await callV3("kv/txn", puts(17, { prev_kv: true }))).message).toContain("17825792 bytes of previous values");
   const reply = await send("kv/txn", puts(16, { prev_kv: true }));
   expect(reply.headers.get("transfer-encoding")).toBe("chunked");
   const { responses } = (await reply.json()) as Reply;
@@ -81,7 +81,7 @@ test("the previous values of many puts come in slices, and more than 16 MiB of t
 
 test("a poll without a wait returns slow-to-read changes, and large ones in chunks", async () => {
   const value = btoa("v".repeat(1_000_000));
-  for (let at = 0; at < 40; at++) await ask("kv/put", { key: btoa(`polled/${at}`), value });
+  for (let at = 0; at < 40; at++) await callV3("kv/put", { key: btoa(`polled/${at}`), value });
   const deleted = await send("kv/deleterange", { key: btoa("polled/"), range_end: btoa("polled0") });
   const { header } = (await deleted.json()) as { header: { revision: string } };
   const poll = (after: number): Promise<Response> => fetch(`${server.url}/v1/watch?prefix=polled/&prev=true&after=${after}`);

@@ -154,13 +154,13 @@ test("replies over HTTP/2 that are not read count for the buffers of their conne
 });
 
 const PARTIAL = "x".repeat(16_000);
-const GREETING = PREFACE + settingsFrame([]);
+const HANDSHAKE = PREFACE + settingsFrame([]);
 /** The head of a frame with 65,280 bytes of text, and a mask that changes nothing. */
 const SOCKET_FRAME = "\x81\xfe\xff\0\0\0\0\0";
 
 test.each([
-  ["headers of HTTP/2", GREETING, frame(FRAME.headers, 0, 1, PARTIAL)],
-  ["frames of HTTP/2", GREETING, frame(FRAME.headers, 0, 1, `${PARTIAL}x`).slice(0, -1)],
+  ["headers of HTTP/2", HANDSHAKE, frame(FRAME.headers, 0, 1, PARTIAL)],
+  ["frames of HTTP/2", HANDSHAKE, frame(FRAME.headers, 0, 1, `${PARTIAL}x`).slice(0, -1)],
   ["messages of WebSockets", head("GET /v1/watch", UPGRADE), SOCKET_FRAME + PARTIAL],
 ])("so do incomplete %s", async (_, first, begun) => {
   const socket = connect(server.port, "127.0.0.1");

@@ -32,10 +32,10 @@ test.each([
 
 test("data can grow until the heap or the memory is nearly full", () => {
   const memory = { totalBytes: 1000 * MIB, heapBytes: 500 * MIB };
-  const room = (heap: number, external: number, keys = 0): number =>
+  const capacity = (heap: number, external: number, keys = 0): number =>
     Math.round(dataBytesMax(memory, { heapBytes: heap * MIB, externalBytes: external * MIB }, { bytes: 50 * MIB, keys }) / MIB);
-  expect([room(290, 0), room(400, 0), room(420, 0), room(100, 740)]).toEqual([113, 50, 39, 50]);
-  expect(room(100, 0, 1_966_080)).toBe(50); // deleting them all takes the rest of the heap
+  expect([capacity(290, 0), capacity(400, 0), capacity(420, 0), capacity(100, 740)]).toEqual([113, 50, 39, 50]);
+  expect(capacity(100, 0, 1_966_080)).toBe(50); // deleting them all takes the rest of the heap
 });
 
 test.each([

@@ -34,12 +34,12 @@ type FixtureOptions = Partial<HttpListenerOptions & { access: Access; bodyBytesM
 /** State that the handlers of the tests share. */
 export class Fixture {
   readonly seen: ApiRequest[] = [];
-  readonly turns = new TurnCounter();
+  readonly iterations = new TurnCounter();
   readonly errors: unknown[] = [];
   readonly sinks: ReplySink[] = [];
   closed = 0;
-  /** Pieces of the last reply that was made in pieces, and whether its source has ended. */
-  pieces = { made: 0, ended: false };
+  /** Chunks generated for the last chunked reply, and whether its source has ended. */
+  chunks = { made: 0, ended: false };
   release: (() => void)[] = [];
   listener!: HttpListener;
   /** While it is set, all requests go through the Fetch API. */
@@ -52,7 +52,7 @@ export class Fixture {
     const table = new RouteTable([
       route("/echo", (request) => {
         this.seen.push(request);
-        this.turns.count();
+        this.iterations.count();
         return { status: 200, headers: TEXT, body: `${request.method} ${request.query} ${request.body}` as Bytes };
       }),
       route("/v3/kv/throws", () => {
@@ -77,7 +77,7 @@ export class Fixture {
           sink.onClose(() => this.closed++);
         },
       })),
-      route("/pieces", ({ query }) => ({ status: 200, headers: TEXT, body: this.makePieces(Number(query)) })),
+      route("/chunks", ({ query }) => ({ status: 200, headers: TEXT, body: this.generateChunks(Number(query)) })),
       route(
         "/upload",
         async (request) => {
@@ -150,18 +150,18 @@ export class Fixture {
     await this.listener.close();
   }
 
-  /** @param count number of pieces; if it is negative, the source fails after them */
-  async *makePieces(count: number): AsyncGenerator<Bytes, void, void> {
-    const pieces = { made: 0, ended: false };
-    this.pieces = pieces;
+  /** @param count number of chunks; if it is negative, the source fails after them */
+  async *generateChunks(count: number): AsyncGenerator<Bytes, void, void> {
+    const chunks = { made: 0, ended: false };
+    this.chunks = chunks;
     try {
-      for (; pieces.made < Math.abs(count); pieces.made++) {
-        yield ascii(`<${pieces.made}>`.padEnd(PIECE_BYTES, "."));
+      for (; chunks.made < Math.abs(count); chunks.made++) {
+        yield ascii(`<${chunks.made}>`.padEnd(PIECE_BYTES, "."));
         await turnOfLoop();
       }
       if (count < 0) throw new Error("planted");
     } finally {
-      pieces.ended = true;
+      chunks.ended = true;
     }
   }
 }
