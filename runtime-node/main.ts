@@ -37,6 +37,7 @@ export async function main(given: readonly string[]): Promise<void> {
     console.error(`Error: the output cannot be written: ${error.message}`);
     process.exit(EXIT.failed);
   });
+  if (name === "serve") (await import("./process/v8-tuning.ts")).tuneForStartup();
   try {
     await run(args);
   } catch (error) {

@@ -33,7 +33,10 @@ export class MemberApp {
       const upgrade: ConnectionFacts["upgrade"] = sockets && ((onSocket) => sockets.upgrade(context, onSocket));
       // Field by field, because the built-in constructor cannot copy the request objects of @hono/node-server.
       const { url, method, headers, body } = request;
-      return serveFetch(this.pipeline, new Request(url, { method, headers, body, signal, duplex: "half" }), { isSecure: false, upgrade });
+      return serveFetch(this.pipeline, new Request(url, { method, headers, body, signal, duplex: "half" } as RequestInit), {
+        isSecure: false,
+        upgrade,
+      });
     });
     for (const handler of middleware) this.hono.use(handler);
   }

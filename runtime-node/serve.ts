@@ -15,7 +15,7 @@ import { type Logger, changeLogLevel, createLogger } from "./observability/logge
 import { type RunningServer, startServer } from "./server.ts";
 import { SETTING_NAMES, type Settings } from "./config/settings.ts";
 import { notifyReady } from "./process/systemd.ts";
-import { tuneForRequests, tuneForStartup } from "./process/v8-tuning.ts";
+import { limitYoungGeneration, tuneForRequests } from "./process/v8-tuning.ts";
 
 /** Time for a graceful shutdown. After it, the process exits regardless. */
 const END_MS = 15_000;
@@ -36,7 +36,7 @@ const REFRESH_MS = 10_000;
  * @throws ConfigError for invalid settings, before anything is started
  */
 export async function serve(settings: Settings, reread: () => Settings, warnings: readonly string[] = []): Promise<void> {
-  tuneForStartup();
+  limitYoungGeneration();
   disableErrorStacks();
   const format = settings["log-format"];
   const outputs = new LogOutputs(settings["log-outputs"]);

@@ -94,7 +94,7 @@ function toRequest(exchange: Exchange, signal: AbortSignal): Request | undefined
       body,
       signal,
       duplex: "half",
-    });
+    } as RequestInit);
   } catch {
     return undefined;
   }

@@ -12,8 +12,8 @@ const run = async (script: string, ...args: readonly string[]): Promise<string> 
 /** Creates objects that survive a few collections, and prints the size of the young generation in MiB. */
 const GROW = `
 import { getHeapSpaceStatistics } from "node:v8";
-const { tuneForStartup } = await import(process.argv[1]);
-if (process.argv[2] !== "free") tuneForStartup();
+const { limitYoungGeneration } = await import(process.argv[1]);
+if (process.argv[2] !== "free") limitYoungGeneration();
 const size = () => getHeapSpaceStatistics().find((space) => space.space_name === "new_space").space_size / 2 ** 20;
 const kept = [];
 for (let round = 0; round < 150; round++) {
@@ -29,11 +29,13 @@ test("the young generation grows under load, but not to its maximum", async () =
   expect(limited).toBeLessThan(free!);
 });
 
-/** Replaces old objects by new ones, and prints how large the old generation gets in MiB, of which about 40 are in use. */
+/** Replaces old objects by new ones, and prints how large the old generation gets in MiB, of which about 65 are in use. */
 const REPLACE = `
 import { getHeapSpaceStatistics } from "node:v8";
-const { tuneForStartup, tuneForRequests } = await import(process.argv[1]);
+const { limitYoungGeneration, tuneForStartup, tuneForRequests } = await import(process.argv[1]);
 tuneForStartup();
+await import(new URL("../server.ts", process.argv[1]));
+limitYoungGeneration();
 tuneForRequests();
 const size = () => getHeapSpaceStatistics().find((space) => space.space_name === "old_space").space_used_size / 2 ** 20;
 const kept = Array.from({ length: 400_000 }, (_, n) => [n, n, n, n]);
@@ -49,7 +51,7 @@ console.log(most);
 
 test("the old generation has about as much garbage as data, and not three times as much", async () => {
   // On a busy machine, a collection can end late. V8 alone lets it grow to 330 each time.
-  await expect.poll(async () => Number(await run(REPLACE)), { timeout: PATIENCE_MS }).toBeLessThan(120);
+  await expect.poll(async () => Number(await run(REPLACE)), { timeout: PATIENCE_MS }).toBeLessThan(200);
 });
 
 /** Creates garbage for two seconds, then idles until most memory is released. */

@@ -11,14 +11,15 @@ const IDLE_CPU_MS = 50;
 /** Older versions lack some of the flags. */
 const IS_V8_13 = Number.parseInt(process.versions.v8, 10) >= 13;
 
-/** Call once, after the modules are loaded: V8 uses its code cache only with the flags that it was written with. */
+/** Call once, before the server's modules are loaded. */
 export function tuneForStartup(): void {
   // With the defaults, 400 and 3,000, a single client needs about 7,000 requests until the write path is optimized.
   setFlagsFromString("--invocation-count-for-maglev=100");
   setFlagsFromString("--invocation-count-for-turbofan=1000");
   // Maglev's thread frees finished jobs only when its queue is empty. The first load queues hundreds: 100 MB, which malloc then keeps.
   if (IS_V8_13) setFlagsFromString("--no-maglev-destroy-on-background");
-  limitYoungGeneration();
+  // Loading alone would grow it to 64 MiB, and V8 would then delay its first full collection until the heap has over 300 MiB.
+  allowYoungGrowth(false);
 }
 
 /** Call once, when the member is ready. These flags would slow down recovery, where most new objects stay alive. */
@@ -34,9 +35,13 @@ export function allowYoungGrowth(isAllowed: boolean): void {
   setFlagsFromString(`--semi-space-growth-factor=${isAllowed ? 2 : 1}`);
 }
 
-/** V8 reads `--max-semi-space-size` only at launch, so this polls the size. Growing takes several collections, usually more than a tick. */
-function limitYoungGeneration(): void {
+/**
+ * Lets the young generation grow to its limit. V8 reads `--max-semi-space-size` only at launch, so this polls the size.
+ * Call once, after the modules are loaded: V8 uses its code cache only with the flags that it was written with.
+ */
+export function limitYoungGeneration(): void {
   let mayGrow = true;
+  allowYoungGrowth(mayGrow);
   onBeat(BEAT_MS, () => {
     const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space");
     const isSmall = young !== undefined && young.space_size < YOUNG_BYTES_MAX;

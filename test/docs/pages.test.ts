@@ -141,10 +141,14 @@ describe("programs", () => {
     for (const { language, code, line } of codeBlocks(page)) {
       if (language !== "ts") continue;
       const text = code
-        .replace(/^(?:import|export) (type )?\{([^}]*)\} from ("[^"]+");(.*)$/gm, (_, _type, names: string, from: string) => {
-          for (const name of names.split(",")) imports.set(from, (imports.get(from) ?? new Set()).add(name.trim()));
-          return "";
-        })
+        .replace(
+          /^(?:import|export) (type )?\{([^}]*)\} from ("[^"]+");(.*)$/gm,
+          (_, type: string | undefined, names: string, from: string) => {
+            for (const name of names.split(","))
+              imports.set(from, (imports.get(from) ?? new Set()).add(name.trim() && (type ?? "") + name.trim()));
+            return "";
+          },
+        )
         .replace(/^export default/m, "const program =")
         .replace(/^export /gm, "");
       lines[line - 2] = "{";
