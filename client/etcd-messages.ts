@@ -24,7 +24,8 @@ export interface HeaderMessage {
   readonly revision?: string;
 }
 
-interface KeyValueMessage {
+/** A key and its value, as the JSON gateway encodes them. */
+export interface KeyValueMessage {
   readonly key?: string;
   readonly value?: string;
   readonly create_revision?: string;

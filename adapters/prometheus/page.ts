@@ -1,5 +1,5 @@
 /** The metrics page: metrics read their value when it is rendered. */
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextIteration } from "node:timers/promises";
 import { Counter, Gauge, type Metric, type Registry } from "prom-client";
 import type { Histogram } from "../../core/api/histogram.ts";
 
@@ -11,12 +11,10 @@ type Samples = Iterable<readonly [labels: Record<string, string | number>, value
 const SLICE_MS = 2;
 
 export class Page {
-  readonly #registers: Registry[];
   readonly #registry: Registry;
 
   constructor(registry: Registry) {
     this.#registry = registry;
-    this.#registers = [registry];
   }
 
   /** Renders all metrics, yielding after each time slice. @param nowMs another clock for tests */
@@ -26,80 +24,37 @@ export class Page {
     for (const { name } of this.#registry.getMetricsAsArray()) {
       texts.push(await this.#registry.getSingleMetricAsString(name));
       if (nowMs() - sinceMs < SLICE_MS) continue;
-      await nextTurn();
+      await nextIteration();
       sinceMs = nowMs();
     }
     return `${texts.join("\n\n")}\n`;
   }
 
   gauge(name: string, help: string, read: () => number | Promise<number>): void {
-    const registers = this.#registers;
-    // prom-client calls `collect` with the metric as `this`, before each page.
-    new Gauge({
-      name,
-      help,
-      registers,
-      async collect() {
-        this.set(await read());
-      },
-    });
+    this.labelled("gauge", name, help, [], async () => [[{}, await read()]]);
   }
 
   counter(name: string, help: string, read: () => number): void {
-    const registers = this.#registers;
-    new Counter({
-      name,
-      help,
-      registers,
-      collect() {
-        this.reset();
-        this.inc(read());
-      },
-    });
+    this.labelled("counter", name, help, [], () => [[{}, read()]]);
   }
 
   /** A gauge with the value 1 and a label, for versions and IDs. */
   info(name: string, help: string, label: string, read: () => string): void {
-    const registers = this.#registers;
-    new Gauge({
-      name,
-      help,
-      registers,
-      labelNames: [label],
-      collect() {
-        this.reset();
-        this.set({ [label]: read() }, 1);
-      },
-    });
+    this.labelled("gauge", name, help, [label], () => [[{ [label]: read() }, 1]]);
   }
 
   labelled(kind: "counter" | "gauge", name: string, help: string, labelNames: string[], read: () => Samples | Promise<Samples>): void {
-    const registers = this.#registers;
-    if (kind === "counter") {
-      new Counter({
-        name,
-        help,
-        registers,
-        labelNames,
-        async collect() {
-          const samples = await read();
-          this.reset();
-          for (const [labels, value] of samples) this.inc(labels, value);
-        },
-      });
-      return;
-    }
-    new Gauge({
-      name,
-      help,
-      registers,
-      labelNames,
-      async collect() {
-        const samples = await read();
-        this.reset();
-        for (const [labels, value] of samples) this.set(labels, value);
-      },
-    });
+    // prom-client calls this before each scrape.
+    const collect = async (): Promise<void> => {
+      const samples = await read();
+      metric.reset();
+      for (const [labels, value] of samples) {
+        if (metric instanceof Gauge) metric.set(labels, value);
+        else metric.inc(labels, value);
+      }
+    };
+    const options = { name, help, labelNames, collect, registers: [this.#registry] };
+    const metric = kind === "counter" ? new Counter(options) : new Gauge(options);
   }
 
   /** Adapts our own histograms. prom-client needs only the name and the values of a metric. */

@@ -28,7 +28,7 @@ export function segmentOf(name: string, field = "name"): Bytes {
 }
 
 /** Reverses `segmentOf`. A hand-written segment that cannot be decoded is returned as it is, so that it does not break a listing. */
-export function nameOfSegment(segment: Bytes): string {
+export function nameOfSegment(segment: string): string {
   try {
     return decodeURIComponent(segment);
   } catch {

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
 import { FIRST_RULES, GENERAL_RULES } from "../../core/store/state-machine-version.ts";
-import { unsealed } from "../../core/store/snapshot/snapshot-seal.ts";
+import { unsealing } from "../../core/store/snapshot/snapshot-seal.ts";
 import { readSnapshot } from "../../core/store/snapshot/snapshot-reader.ts";
 import { FIRST_RELEASE, LATER_FORMATS, NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";
 import { type WorkerOptions, startQuorateWorker, workerd } from "../helpers/start-quorate-worker.ts";
@@ -33,8 +33,8 @@ async function* streamOf(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Arr
 /** The rules by which the namespace executes commands. */
 async function rulesOf(server: ServerProcess): Promise<number> {
   const reply = await fetch(`${server.url}/admin/namespaces/default/snapshot`, { headers: { authorization: `Bearer ${ADMIN_TOKEN}` } });
-  const file = unsealed(new Uint8Array(await reply.arrayBuffer()), createHash("sha256"));
-  const { header } = await readSnapshot(streamOf([file]));
+  const file = new Uint8Array(await reply.arrayBuffer());
+  const { header } = await readSnapshot(unsealing(streamOf([file]), createHash("sha256")));
   return header.rules;
 }
 

@@ -6,7 +6,7 @@ import { Readable } from "node:stream";
 import { afterEach, describe, expect, test } from "vitest";
 import type { AuthChange } from "../../core/store/auth/auth-change.ts";
 import { readSnapshot } from "../../core/store/snapshot/snapshot-reader.ts";
-import { unsealed } from "../../core/store/snapshot/snapshot-seal.ts";
+import { unsealing } from "../../core/store/snapshot/snapshot-seal.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { writeBackup } from "../helpers/sample-backup.ts";
@@ -39,7 +39,7 @@ const put = (server: Server, key: string, value: string, more = {}) =>
 const hashOf = async (server: Server) => (await v3<{ hash: number }>(server, "maintenance/hash", {})).hash;
 /** Of the state in a snapshot. That of a member on Node changes by itself: it records the time if its last write is ten seconds old. */
 const hashIn = async (file: Uint8Array): Promise<number> => {
-  const { header } = await readSnapshot(Readable.from([unsealed(file, createHash("sha256"))]));
+  const { header } = await readSnapshot(unsealing(Readable.from([file]), createHash("sha256")));
   return header.hash;
 };
 /** The hash of all keys with their history, the leases and the roles. */

@@ -1,4 +1,5 @@
 /** Configuration, services and locks as they were at an earlier revision. */
+import { nameOfSegment } from "../../../core/recipes/names.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
 import { KINDS, type Kind, linesOf } from "../../../core/recipes/locks/holders.ts";
@@ -10,7 +11,6 @@ import { Nothing, insteadOf } from "../failure.tsx";
 import { instanceIn } from "../recipes/instances.ts";
 import { Name, inText } from "../name.tsx";
 import { allOf, valuesIn } from "../recipes/namespace-values.ts";
-import { nameIn } from "../recipes/names-of.ts";
 import { Paged } from "../paged.tsx";
 import { OwnPast } from "./past-changes.tsx";
 import type { Span } from "./past.ts";
@@ -85,7 +85,7 @@ interface NamespaceProps {
 function Namespace({ segment, former, later, since, onDone }: NamespaceProps) {
   const prefix = `${CONFIG}${segment}/`;
   const [before, after] = [former, later].map((keys) => (keys.length === 0 ? "" : allOf(valuesIn(prefix, keys)))) as [string, string];
-  const name = nameIn(segment);
+  const name = nameOfSegment(segment);
   return (
     <section class="card" aria-label={name} data-namespace={name}>
       <div class="bar">

@@ -1,8 +1,8 @@
 /** Service instances, read from the keys of the recipe. Their status is decided by the recipe too, so that it is the same as in the API. */
+import { nameOfSegment } from "../../../core/recipes/names.ts";
 import { type Bytes } from "../../../core/bytes/bytes.ts";
 import { entryIn } from "../../../core/recipes/registry/registry.ts";
 import { type Instance as Registered, instanceOf } from "../../../core/recipes/registry/services.ts";
-import { nameIn } from "./names-of.ts";
 import type { StoredKey } from "../keys/use-keys.ts";
 
 export interface Instance extends Pick<Registered, "id" | "status" | "checked"> {
@@ -33,5 +33,5 @@ function readInstance(stored: StoredKey): readonly Instance[] {
   if (instance === undefined) return [];
   const { id, status, checked, scheme, port, zone = "", version = "" } = instance;
   const address = `${scheme === undefined ? "" : `${scheme}://`}${instance.address}${port === undefined ? "" : `:${port}`}`;
-  return [{ stored, service: nameIn(prefix[1]!), id, status, checked, address, zone, version }];
+  return [{ stored, service: nameOfSegment(prefix[1]!), id, status, checked, address, zone, version }];
 }

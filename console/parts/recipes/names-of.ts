@@ -1,6 +1,6 @@
 /** Names of services, queues and so on, as far as the user may read them. Reads one key per name, however many keys there are under each. */
 import { type Bytes, prefixEnd } from "../../../core/bytes/bytes.ts";
-import { kindPrefix } from "../../../core/recipes/names.ts";
+import { kindPrefix, nameOfSegment } from "../../../core/recipes/names.ts";
 import { v3Read, send } from "../../api.ts";
 import { type RangeMessage, base64Of, bytesOf } from "../../key-value.ts";
 import { readableUnder } from "../keys/own-ranges.ts";
@@ -23,18 +23,9 @@ export async function namesAt(kind: string, signal: AbortSignal): Promise<{ read
       asOf ||= Number(header.revision);
       if (kvs?.[0] === undefined) break;
       const [, , , segment = ""] = bytesOf(kvs[0].key).split("/");
-      if (!names.includes(nameIn(segment))) names.push(nameIn(segment)); // several readable ranges can belong to one name
+      if (!names.includes(nameOfSegment(segment))) names.push(nameOfSegment(segment)); // several readable ranges can belong to one name
       key = prefixEnd((prefix + segment + "/") as Bytes);
     }
   }
   return { names, asOf };
-}
-
-/** Decodes the name in a key. Keys of other programs may contain anything. */
-export function nameIn(segment: string): string {
-  try {
-    return decodeURIComponent(segment);
-  } catch {
-    return segment;
-  }
 }

@@ -1,7 +1,7 @@
 /** The values of a configuration namespace, read from its keys. */
+import { nameOfSegment } from "../../../core/recipes/names.ts";
 import { shown, textOf } from "../../key-value.ts";
 import { isJson, spacedJson } from "../format.ts";
-import { nameIn } from "./names-of.ts";
 import type { StoredKey } from "../keys/use-keys.ts";
 
 export interface NamespaceValue {
@@ -20,7 +20,7 @@ export function valuesIn(prefix: string, keys: readonly Pick<StoredKey, "key" | 
     if (segment === ".schema" || segment.includes("/")) return [];
     const text = textOf(value);
     const isValid = text !== undefined && isJson(text);
-    return [{ key: nameIn(segment), text: isValid ? text : shown(value), isJson: isValid, revision: Number(revision) }];
+    return [{ key: nameOfSegment(segment), text: isValid ? text : shown(value), isJson: isValid, revision: Number(revision) }];
   });
 }
 

@@ -5,6 +5,7 @@
  */
 import { ZERO, type Bytes, ascii } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
+import { readOf } from "../../recipes/requests.ts";
 import type { Member } from "../../replica/member.ts";
 import type { ApiReply, ApiRequest, Route } from "../http/exchange.ts";
 import type { GatewayRelease } from "../v3/gateway/gateway-release.ts";
@@ -13,20 +14,7 @@ import { methodNotAllowedPage, textPage, withoutBody } from "../http/pages.ts";
 /** Resolves if the check passes. @throws Error that describes the problem */
 type Check = (member: Member) => Promise<void> | void;
 
-const FIRST_KEY = {
-  key: ZERO,
-  end: ZERO,
-  limit: 1,
-  revision: 0,
-  sortOrder: "none",
-  sortTarget: "key",
-  keysOnly: true,
-  countOnly: false,
-  minModRevision: 0,
-  maxModRevision: 0,
-  minCreateRevision: 0,
-  maxCreateRevision: 0,
-} as const;
+const FIRST_KEY = readOf({ key: ZERO, end: ZERO }, { limit: 1, keysOnly: true });
 
 const serializableRead: Check = (member) => void member.store.range(FIRST_KEY);
 

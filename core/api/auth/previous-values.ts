@@ -3,22 +3,12 @@
  * inside a transaction, and its checks can never change (before-proposing.ts). So the permission is checked here.
  */
 import { EMPTY } from "../../bytes/bytes.ts";
-import type { Operation, RangeRequest, TxnRequest } from "../../store/command.ts";
+import { readOf } from "../../recipes/requests.ts";
+import type { KeyRange, Operation, RangeRequest, TxnRequest } from "../../store/command.ts";
 import type { StoreView } from "../../store/store-view.ts";
 
 /** A range request that only checks whether the range may be read. */
-export const NOTHING_OF: Omit<RangeRequest, "key" | "end"> = {
-  revision: 0,
-  limit: 1,
-  sortTarget: "key",
-  sortOrder: "none",
-  keysOnly: true,
-  countOnly: true,
-  minModRevision: 0,
-  maxModRevision: 0,
-  minCreateRevision: 0,
-  maxCreateRevision: 0,
-};
+export const accessProbe = (range: KeyRange): RangeRequest => readOf(range, { limit: 1, keysOnly: true, countOnly: true });
 
 /**
  * Requires read permission for the previous values that a transaction's puts return.
@@ -32,5 +22,5 @@ export function checkPrevious(store: StoreView, { success, failure }: Pick<TxnRe
 
 function checkOperation(store: StoreView, operation: Operation): void {
   if (operation.op === "txn") checkPrevious(store, operation);
-  else if (operation.op === "put" && operation.prevKv) store.range({ ...NOTHING_OF, key: operation.key, end: EMPTY });
+  else if (operation.op === "put" && operation.prevKv) store.range(accessProbe({ key: operation.key, end: EMPTY }));
 }

@@ -14,7 +14,7 @@ import { LongListing } from "../../store/v2-tree/v2-listing.ts";
 import { IN_TREE_BYTES_MAX, ancestors, directoryKey, parentPath } from "../../store/v2-tree/v2-path.ts";
 import type { ApiReply, ApiRequest } from "../http/exchange.ts";
 import { hexId } from "../../bytes/hex-id.ts";
-import { NOTHING_OF } from "../auth/previous-values.ts";
+import { accessProbe } from "../auth/previous-values.ts";
 import { forgetful } from "../http/late-replies.ts";
 import { bodyTooLargeReply } from "../http/pages.ts";
 import { hasLeft } from "../requester.ts";
@@ -138,9 +138,9 @@ export class KeysHandler {
     const { store } = this.#member;
     if (!this.#isRestricted) return undefined;
     try {
-      store.range({ ...NOTHING_OF, key: path, end: EMPTY });
+      store.range(accessProbe({ key: path, end: EMPTY }));
       const below = path === "/" ? path : ((path + "/") as Bytes);
-      if (isForBelow || store.v2.node(path)?.value === null) store.range({ ...NOTHING_OF, key: below, end: prefixEnd(below) });
+      if (isForBelow || store.v2.node(path)?.value === null) store.range(accessProbe({ key: below, end: prefixEnd(below) }));
       return undefined;
     } catch (error) {
       return refusalReply(error, this.#clusterId);

@@ -112,15 +112,3 @@ function checkSeal(snapshotBytes: number | undefined, end: Uint8Array, hasher: H
   const [found, expected] = [hasher.digest(), end.subarray(end.length - HASH_BYTES)];
   if (expected.some((byte, at) => byte !== found[at])) throw errMalformed("the checksum at the end of the file does not match its content");
 }
-
-/**
- * Verifies the checksum of a file and removes it. The frames of the snapshot have checksums of their own, which its reader verifies.
- * @param file the whole file
- * @returns the snapshot, as a view of the file
- * @throws QuorateError malformed if the checksum is missing or wrong
- */
-export function unsealed(file: Uint8Array, hasher: Hasher): Uint8Array {
-  const bytes = sealedBytes(file.length, file.subarray(Math.max(0, file.length - SEAL_BYTES_MIN)));
-  checkSeal(bytes, file, hasher);
-  return file.subarray(0, bytes);
-}

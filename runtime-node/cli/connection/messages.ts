@@ -1,17 +1,11 @@
 /** Messages of etcd's JSON gateway that several commands use, and how they are printed. 64-bit numbers are strings. */
+import type { KeyValueMessage } from "../../../client/etcd-messages.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import type { Header } from "../commands/cluster/cluster.ts";
 import { goQuote } from "../output/go-quote.ts";
 import { type FieldLine, type Printer, bytesOf } from "../output/printer.ts";
 
-export interface KeyValue {
-  readonly key?: string;
-  readonly value?: string;
-  readonly create_revision?: string;
-  readonly mod_revision?: string;
-  readonly version?: string;
-  readonly lease?: string;
-}
+export type KeyValue = KeyValueMessage;
 
 export interface RangeReply {
   readonly header?: Header;

@@ -3,6 +3,7 @@
  * Source: etcd's rpc.proto and v3rpc/maintenance.go.
  */
 import { ZERO } from "../../../bytes/bytes.ts";
+import { readOf } from "../../../recipes/requests.ts";
 import {
   errBadDowngradeTarget,
   errBadDowngradeVersion,
@@ -15,7 +16,7 @@ import { hashInSlices } from "../../../store/hash.ts";
 import { LongRange } from "../../../store/mvcc/long-range.ts";
 import { hasLeft, type Asker } from "../../requester.ts";
 import type { Member } from "../../../replica/member.ts";
-import type { Alarm, AlarmType, RangeRequest } from "../../../store/command.ts";
+import type { Alarm, AlarmType } from "../../../store/command.ts";
 import {
   type AlarmMemberMessage,
   type AlarmRequestMessage,
@@ -221,20 +222,7 @@ export class MaintenanceService {
   }
 }
 
-const COUNT: RangeRequest = {
-  key: ZERO,
-  end: ZERO,
-  revision: 0,
-  limit: 0,
-  sortTarget: "key",
-  sortOrder: "none",
-  keysOnly: false,
-  countOnly: true,
-  minModRevision: 0,
-  maxModRevision: 0,
-  minCreateRevision: 0,
-  maxCreateRevision: 0,
-};
+const COUNT = readOf({ key: ZERO, end: ZERO }, { countOnly: true });
 
 const NO_DOWNGRADE = Object.freeze({ enabled: false, targetVersion: "" });
 

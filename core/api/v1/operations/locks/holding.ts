@@ -8,7 +8,7 @@ import { overlay } from "../../../../overlay.ts";
 import type { CallOptions, RecipeContext, Store } from "../../../../recipes/client-port.ts";
 import { Hold } from "../../../../recipes/session/hold.ts";
 import type { Session } from "../../../../recipes/session/session.ts";
-import type { LeaveOptions, WaitOptions } from "../../../../recipes/locks/acquisition.ts";
+import type { LeaveOptions, Ticket, WaitOptions } from "../../../../recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../../../store/command.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
 import { flagParam, leaseParam, nameParam, ttlParam, waitParam } from "../../framework/fields.ts";
@@ -90,13 +90,6 @@ interface Options extends CallOptions {
   readonly id: LeaseId | undefined;
   readonly owner: string | undefined;
   readonly wait: number | undefined;
-}
-
-/** A place in line. */
-interface Ticket {
-  readonly lease: LeaseId;
-  readonly key: string;
-  readonly position: number;
 }
 
 export interface Acquisition {
