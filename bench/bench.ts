@@ -1,7 +1,7 @@
 /**
  * `npm run bench`: measures Quorate and the installed etcd side by side, and prints one table at the end. `npm run bench -- put watch` runs
- * only these workloads. `--rounds N` and `--seconds N` set the effort, and `--json FILE` also writes the rows to a file.
- * `--case TEXT` selects cases of `bystander` and `extremes` by name. docs/performance.md explains the results.
+ * only these workloads. `--rounds N` and `--seconds N` set the run length, and `--json FILE` also writes the rows to a file. `--case TEXT`
+ * selects cases of `bystander` and `extremes` by name. docs/performance.md explains the results.
  */
 import { writeFileSync } from "node:fs";
 import { cpus } from "node:os";
@@ -47,7 +47,7 @@ const { values, positionals } = scriptArguments(import.meta.filename, {
 const rounds = positive("rounds", values.rounds);
 const seconds = positive("seconds", values.seconds);
 const progress: Progress = (text) => process.stderr.write(`  ${text}\n`);
-const effort = { rounds, seconds, progress, only: values.case };
+const runOptions = { rounds, seconds, progress, only: values.case };
 
 /** Runs `work` if the machine has what it needs. */
 const ifPresent =
@@ -60,42 +60,44 @@ const ifPresent =
 
 /** In the order in which they run. */
 const WORKLOADS: Readonly<Record<string, () => Promise<readonly Row[]>>> = {
-  ...Object.fromEntries(UNARY_WORKLOADS.map((name) => [name, () => throughput([name], effort)])),
-  one: () => oneConnection(effort),
-  watch: () => watchFanOut(JSON_FAN_OUTS, effort),
-  grpc: ifPresent(hasH2load, "h2load is not installed (Debian: nghttp2-client), so gRPC calls are skipped", () => grpcThroughput(effort)),
-  "go-client": () => goClient(effort),
-  cold: () => coldStart(effort),
-  "grpc-watch": () => watchFanOut(GRPC_FAN_OUTS, effort),
-  "watch-scale": () => watchScale(effort),
-  memory: () => memoryAndRestart(effort),
-  size: () => size(effort),
-  restore: () => restore(effort),
-  layers: () => layers(effort),
-  recipes: () => recipes(effort),
-  edge: () => edge(effort),
-  waiters: () => waiters(effort),
-  leases: () => leases(effort),
-  cluster: () => clusterThroughput(effort),
-  transfer: () => snapshotTransfer(effort),
+  ...Object.fromEntries(UNARY_WORKLOADS.map((name) => [name, () => throughput([name], runOptions)])),
+  one: () => oneConnection(runOptions),
+  watch: () => watchFanOut(JSON_FAN_OUTS, runOptions),
+  grpc: ifPresent(hasH2load, "h2load is not installed (Debian: nghttp2-client), so gRPC calls are skipped", () =>
+    grpcThroughput(runOptions),
+  ),
+  "go-client": () => goClient(runOptions),
+  cold: () => coldStart(runOptions),
+  "grpc-watch": () => watchFanOut(GRPC_FAN_OUTS, runOptions),
+  "watch-scale": () => watchScale(runOptions),
+  memory: () => memoryAndRestart(runOptions),
+  size: () => size(runOptions),
+  restore: () => restore(runOptions),
+  layers: () => layers(runOptions),
+  recipes: () => recipes(runOptions),
+  edge: () => edge(runOptions),
+  waiters: () => waiters(runOptions),
+  leases: () => leases(runOptions),
+  cluster: () => clusterThroughput(runOptions),
+  transfer: () => snapshotTransfer(runOptions),
   worker: ifPresent(
     () => workerdBinary() !== undefined,
     "workerd is not available for this machine, so the Worker is skipped",
-    () => worker(effort),
+    () => worker(runOptions),
   ),
   hosted: ifPresent(
     () => workerdBinary() !== undefined,
     "workerd is not available for this machine, so the hosted store is skipped",
-    () => hosted(effort),
+    () => hosted(runOptions),
   ),
-  failover: () => failover(effort),
-  bystander: () => bystander(effort),
-  extremes: () => bystanderAtExtremes(effort),
-  snapshot: () => snapshotPause(effort),
+  failover: () => failover(runOptions),
+  bystander: () => bystander(runOptions),
+  extremes: () => bystanderAtExtremes(runOptions),
+  snapshot: () => snapshotPause(runOptions),
   console: ifPresent(
     () => chromiumProgram !== undefined,
     "chromium is not installed, so the console is skipped",
-    () => openPage(effort),
+    () => openPage(runOptions),
   ),
 };
 
@@ -106,7 +108,7 @@ for (const name of positionals) {
   if (!Object.hasOwn(WORKLOADS, name)) stop(`unknown workload ${name}; there are: ${Object.keys(WORKLOADS).join(" ")}`);
 }
 
-const begun = performance.now();
+const startedAt = performance.now();
 const rows: NamedRow[] = [];
 for (const [name, run] of Object.entries(WORKLOADS)) {
   if (positionals.length > 0 ? !positionals.includes(name) : name === ONLY_BY_NAME) continue;
@@ -123,7 +125,7 @@ const machine = `${cpus().length} × ${cpus()[0]?.model ?? "unknown"}`;
 console.log(
   `Node ${process.version}, etcd ${etcdVersion() ?? "not installed"}, load by ${hasWrk() ? "wrk" : "our own generator"}, ${machine}`,
 );
-console.log(`medians of ${rounds} rounds of ${seconds} s; ${Math.round((performance.now() - begun) / 1_000)} s in total\n`);
+console.log(`medians of ${rounds} rounds of ${seconds} s; ${Math.round((performance.now() - startedAt) / 1_000)} s in total\n`);
 console.log(table(rows, contenders()[1]?.name));
 if (values.json !== undefined) writeFileSync(values.json, `${JSON.stringify(rows, null, 2)}\n`);
 

@@ -21,7 +21,7 @@ test("a table stays if one of its workloads was not measured", () => {
   expect(withFigures(PAGE, [row("put", 250)])).toBe(PAGE);
 });
 
-test("what all workloads of a table end with stands above them", () => {
+test("a suffix common to all workloads of a table moves to its header", () => {
   const rows = [row("put, 64 connections", 250), row("get, 64 connections", 50)];
   expect(figures(rows)).toMatch(/^\| 64 connections \| requests\/s \|\n.*\n\| v3 put +\| 250/);
 });

@@ -17,7 +17,7 @@ interface SourceFile {
 }
 
 const listed = spawnSync("git", ["ls-files", "-z", "--cached", "--deduplicate"], { cwd: PROJECT_ROOT, encoding: "utf8" });
-/** Otherwise, nobody knows which files belong to the repository: git is not installed, or the sources came without their history. */
+/** The repository's files cannot be listed if git is not installed, or the sources came without their history. */
 const isClone = listed.status === 0;
 
 /** All tracked text files, with their content in the working tree. */

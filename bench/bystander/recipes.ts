@@ -1,4 +1,4 @@
-/** A client reads recipes with very many entries, or joins a line thousands of times. */
+/** A client reads recipes with very many entries, or joins a wait queue thousands of times. */
 import http from "node:http";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
 import { base64, putRequest } from "../load/requests.ts";
@@ -35,7 +35,7 @@ const withLargeMessages = (method: string, path: string, fillAt?: string): Work 
   do: (server) => ask(server, path, undefined, { method }),
 });
 
-/** All join at once, and go on waiting until their time is over. The connections are there before. */
+/** All clients join at once, over connections opened beforehand, and wait until they time out. */
 function joining(name: string, path: string): Work {
   const agent = new http.Agent({ keepAlive: true, maxFreeSockets: WAITERS });
   const join = (server: ServerProcess): Promise<void> => ask(server, `${path}ttl=1m&wait=2s`, "", { agent }).catch(unlessHeld);

@@ -1,7 +1,7 @@
 /**
- * A client that writes one small key again and again, and notes its longest wait. It has a thread of its own, so that the time which the
- * benchmark takes to prepare a load or to collect its garbage is not counted against the server. The thread also writes durably to a file of
- * its own, which tells a slow server from a disk that has stalled for everybody.
+ * A client that writes one small key repeatedly, and records its maximum latency. It runs in its own thread, so that the benchmark's load
+ * preparation and garbage collection are not counted against the server. The thread also syncs writes to a separate file, to distinguish a
+ * slow server from a stalled disk.
  */
 import { once } from "node:events";
 import { mkdtemp, open, rm } from "node:fs/promises";
@@ -29,7 +29,7 @@ export async function startLoneWriter(port: number): Promise<() => Promise<Longe
   const thread = new Worker(import.meta.filename, { workerData: { loneWriterPort: port } });
   await once(thread, "message");
   const ended = once(thread, "message") as Promise<[LongestWaits]>;
-  ended.catch(() => undefined); // whoever ends the writing gets the error
+  ended.catch(() => undefined); // the caller that stops the writer gets the error
   return async () => {
     thread.postMessage("stop", []);
     return (await ended)[0];

@@ -72,7 +72,7 @@ export async function watchStreams(order: WatchOrder, onReady: () => void): Prom
   return { events: order.streams * order.events, seconds: (performance.now() - first) / 1_000 };
 }
 
-interface Told {
+interface Received {
   created(): void;
   event(): void;
 }
@@ -80,9 +80,9 @@ interface Told {
 /** Opens streams. Each resolves when it has received its events. */
 class Watcher {
   readonly #order: WatchOrder;
-  readonly #told: Told;
+  readonly #told: Received;
 
-  constructor(order: WatchOrder, told: Told) {
+  constructor(order: WatchOrder, told: Received) {
     this.#order = order;
     this.#told = told;
   }

@@ -20,7 +20,7 @@ import { type LongestWaits, startLoneWriter } from "../load/lone-writer.ts";
 import { metric, readMetrics } from "../metrics-page.ts";
 import type { Progress, Row } from "../row.ts";
 
-/** How long the bystander goes on writing after the other client has its answer, because some work is done later. */
+/** How long the bystander continues writing after the other client has its response, because some work is deferred. */
 const AFTER_MS = 500;
 const WAIT_MS_MAX = 100;
 /** The extremes have no latency target, but a member that stalls for the default election timeout would lose its leadership. */
@@ -42,7 +42,7 @@ const EXTREMES = [
   MILLION_WORKS,
 ];
 
-interface Effort {
+interface RunOptions {
   readonly rounds: number;
   /** Runs only the cases whose names contain this. */
   readonly only: string;
@@ -52,22 +52,24 @@ interface Effort {
 type Waits = [name: string, ms: number][];
 
 /** Each kind of long work with 200,000 keys. The last row has three members, and a writer at each. */
-export const bystander = (effort: Effort): Promise<Row[]> =>
-  inRounds(effort, WAIT_MS_MAX, async (contender) => {
-    const waits = await waitsDuring(KEY_WORKS, contender, effort);
-    return contender.name === "earlier" || !IN_CLUSTER.includes(effort.only) ? waits : [...waits, [IN_CLUSTER, await inCluster(contender)]];
+export const bystander = (runOptions: RunOptions): Promise<Row[]> =>
+  inRounds(runOptions, WAIT_MS_MAX, async (contender) => {
+    const waits = await waitsDuring(KEY_WORKS, contender, runOptions);
+    return contender.name === "earlier" || !IN_CLUSTER.includes(runOptions.only)
+      ? waits
+      : [...waits, [IN_CLUSTER, await inCluster(contender)]];
   });
 
 /** The same kinds at their limits, and floods of requests. A round takes a quarter of an hour for each server. */
-export const bystanderAtExtremes = (effort: Effort): Promise<Row[]> =>
-  inRounds(effort, ELECTION_TIMEOUT_MS, async (contender) => {
+export const bystanderAtExtremes = (runOptions: RunOptions): Promise<Row[]> =>
+  inRounds(runOptions, ELECTION_TIMEOUT_MS, async (contender) => {
     const waits: Waits = [];
-    for (const works of EXTREMES) waits.push(...(await waitsDuring(works, contender, effort)));
+    for (const works of EXTREMES) waits.push(...(await waitsDuring(works, contender, runOptions)));
     return waits;
   });
 
 /** Medians, since on a shared machine the disk alone sometimes takes longer than the goal. */
-async function inRounds({ rounds }: Effort, atMost: number, measure: (contender: Contender) => Promise<Waits>): Promise<Row[]> {
+async function inRounds({ rounds }: RunOptions, atMost: number, measure: (contender: Contender) => Promise<Waits>): Promise<Row[]> {
   const all = contenders().map((contender) => ({ contender, waits: new Map<string, number[]>() }));
   for (let round = 0; round < rounds; round++) {
     for (const { contender, waits } of all) {
@@ -85,7 +87,7 @@ async function inRounds({ rounds }: Effort, atMost: number, measure: (contender:
 }
 
 /** The longest wait during each work that the contender has, by its name. */
-async function waitsDuring(all: readonly Work[], contender: Contender, { only, progress }: Effort): Promise<Waits> {
+async function waitsDuring(all: readonly Work[], contender: Contender, { only, progress }: RunOptions): Promise<Waits> {
   const works = all.slice(0, all.findLastIndex(({ name }) => name.includes(only)) + 1);
   if (works.length === 0) return [];
   const ours = contender.name === "quorate";
@@ -148,7 +150,7 @@ async function longestWait(server: ServerProcess, work: Work): Promise<LongestWa
   return stop();
 }
 
-/** Since the last call. The member looks every 50 ms, so up to that much of a pause is missing. */
+/** Since the last call. The member samples every 50 ms, so a pause can be underreported by that much. */
 async function longestPause(server: ServerProcess): Promise<number> {
   return metric(await readMetrics(server.url), 'quorate_event_loop_delay_seconds{quantile="1"}') * 1_000;
 }

@@ -19,10 +19,10 @@ const CONCURRENCIES = [1, 64, 512] as const;
 /** Rates have targets for 64 concurrent calls. */
 const JUDGED = 64;
 /**
- * Single calls mostly wait for the disk and the scheduler, whose delays change several times over from one second to the next. Their rounds are
- * cut into so many pieces, so that both servers meet the same.
+ * Single calls mostly wait for the disk and the scheduler, whose latency varies severalfold from one second to the next. Each round is
+ * split into this many slices, so that both servers run under the same conditions.
  */
-const SINGLE_PIECES = 6;
+const SINGLE_SLICES = 6;
 const NO_WORSE: Target = { of: "ratio", atMost: 1 };
 
 export interface GrpcWorkload {
@@ -65,11 +65,11 @@ export async function grpcThroughput({ rounds, seconds, progress }: ThroughputOp
       for (const server of servers) await load(server, workload, JUDGED, WARM_UP_SECONDS);
       for (const concurrency of CONCURRENCIES) {
         const results = list.map((): LoadResult[] => []);
-        const pieces = concurrency === 1 ? SINGLE_PIECES : 1;
-        for (let round = 0; round < rounds * pieces; round++) {
+        const slices = concurrency === 1 ? SINGLE_SLICES : 1;
+        for (let round = 0; round < rounds * slices; round++) {
           const order = list.map((_, n) => (round % 2 === 0 ? n : list.length - 1 - n));
           for (const n of order) {
-            const result = await load(servers[n]!, workload, concurrency, seconds / pieces);
+            const result = await load(servers[n]!, workload, concurrency, seconds / slices);
             results[n]!.push(result);
             const rate = Math.round(result.replies / result.seconds);
             progress(`${workload.title} x${concurrency} round ${round} ${list[n]!.name}: ${rate}/s p99 ${result.p99.toFixed(2)} ms`);

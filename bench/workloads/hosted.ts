@@ -1,6 +1,6 @@
 /**
- * A hosted store in workerd: requests through the binding of a Worker beside those over HTTP, with the same client; the rows that common acts
- * write; and the lines of the runtimes. The last two are compared with the first release.
+ * A hosted store in workerd: requests through a Worker's binding and over HTTP, with the same client; the rows that common operations
+ * write; and the line counts of the runtimes. The last two are compared with the first release.
  */
 import { copyFileSync, mkdirSync, readFileSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -19,7 +19,7 @@ export interface HostedOptions {
 const ROOT = join(import.meta.dirname, "..", "..");
 /** Requests at a time. */
 const LOOPS = 8;
-const ACTS_COUNTED = 12;
+const OPERATIONS_COUNTED = 12;
 /** Services renew after a third of their time to live, and not each renewal writes a row. */
 const HEARTBEAT_MS = 1_000;
 const SERVICE_TTL = "3s";
@@ -38,18 +38,18 @@ async function byBinding({ rounds, seconds, progress }: HostedOptions): Promise<
   const q = connect(server.url);
   const rows: Row[] = [];
   try {
-    for (const act of ["put", "get"] as const) {
+    for (const operation of ["put", "get"] as const) {
       const took: Record<"binding" | "HTTP", number[][]> = { binding: [], HTTP: [] };
       for (let round = 0; round < rounds; round++) {
-        const reply = await fetch(`${server.url}/load?act=${act}&seconds=${seconds}&loops=${LOOPS}`, { method: "POST" });
+        const reply = await fetch(`${server.url}/load?act=${operation}&seconds=${seconds}&loops=${LOOPS}`, { method: "POST" });
         took.binding.push((await reply.json()) as number[]);
-        took.HTTP.push(await overHttp((key) => (act === "put" ? q.kv.put(key, "value") : q.kv.get(key)), seconds));
-        progress(`${act}: ${took.binding.at(-1)!.length} by the binding, ${took.HTTP.at(-1)!.length} over HTTP`);
+        took.HTTP.push(await overHttp((key) => (operation === "put" ? q.kv.put(key, "value") : q.kv.get(key)), seconds));
+        progress(`${operation}: ${took.binding.at(-1)!.length} by the binding, ${took.HTTP.at(-1)!.length} over HTTP`);
       }
       for (const [by, all] of Object.entries(took)) {
         const workload = `a hosted store by ${by}, ${LOOPS} requests at a time`;
-        rows.push({ workload, measure: `${act}/s`, ours: median(all.map(({ length }) => length / seconds)), etcd: undefined });
-        rows.push({ workload, measure: `${act} p50 ms`, ours: median(all.map(median)), etcd: undefined });
+        rows.push({ workload, measure: `${operation}/s`, ours: median(all.map(({ length }) => length / seconds)), etcd: undefined });
+        rows.push({ workload, measure: `${operation} p50 ms`, ours: median(all.map(median)), etcd: undefined });
       }
     }
   } finally {
@@ -59,12 +59,12 @@ async function byBinding({ rounds, seconds, progress }: HostedOptions): Promise<
 }
 
 /** @returns the duration of each request in milliseconds */
-async function overHttp(act: (key: string) => Promise<unknown>, seconds: number): Promise<number[]> {
+async function overHttp(operation: (key: string) => Promise<unknown>, seconds: number): Promise<number[]> {
   const until = performance.now() + 1_000 * seconds;
   const took: number[] = [];
   const loop = async (own: number): Promise<void> => {
     for (let n = 0, began = performance.now(); began < until; n++) {
-      await act(`k${own}-${n % 100}`);
+      await operation(`k${own}-${n % 100}`);
       const now = performance.now();
       took.push(now - began);
       began = now;
@@ -91,7 +91,7 @@ async function rowsOf(release: string, folder: string): Promise<Row[]> {
     if (!reply.ok) throw new Error(`${method} ${path}: ${reply.status} ${text}`);
     return text === "" ? undefined : JSON.parse(text);
   };
-  const acts: Readonly<Record<string, () => Promise<unknown>>> = {
+  const operations: Readonly<Record<string, () => Promise<unknown>>> = {
     "write of a key": () => ask("PUT", "/v1/kv/a", { any: 1 }),
     "lock, taken and released": async () => {
       const { lease } = (await ask("POST", "/v1/locks/l?ttl=60s")) as { readonly lease: string };
@@ -103,13 +103,13 @@ async function rowsOf(release: string, folder: string): Promise<Row[]> {
     },
   };
   const rows: Row[] = [];
-  for (const [name, act] of Object.entries(acts)) {
+  for (const [name, operation] of Object.entries(operations)) {
     if (name.startsWith("heartbeat")) await ask("PUT", `/v1/services/web/1?ttl=${SERVICE_TTL}`, { address: "10.0.0.1", port: 80 });
-    await act();
+    await operation();
     const before = (await ask("GET", "/rows-written")) as number;
-    for (let n = 0; n < ACTS_COUNTED; n++) await act();
+    for (let n = 0; n < OPERATIONS_COUNTED; n++) await operation();
     const written = ((await ask("GET", "/rows-written")) as number) - before;
-    rows.push({ workload: `rows written by ${release}`, measure: name, ours: written / ACTS_COUNTED, etcd: undefined });
+    rows.push({ workload: `rows written by ${release}`, measure: name, ours: written / OPERATIONS_COUNTED, etcd: undefined });
   }
   await server.stop();
   return rows;

@@ -34,7 +34,7 @@ const PAGES = {
   timeline: "timeline",
 };
 
-interface Effort {
+interface RunOptions {
   readonly rounds: number;
   readonly seconds: number;
   readonly progress: Progress;
@@ -45,7 +45,7 @@ interface Cost {
   readonly requests: number;
 }
 
-export function openPage({ rounds, seconds, progress }: Effort): Promise<Row[]> {
+export function openPage({ rounds, seconds, progress }: RunOptions): Promise<Row[]> {
   return withServers([contenders()[0]], [], async ([server]) => {
     for (let first = 0; first < KEYS; first += FILL) await put(server!, first, FILL);
     await sleep(REST_MS);

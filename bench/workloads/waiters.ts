@@ -22,7 +22,7 @@ interface Side {
 }
 
 /** Clients that wait at one server. */
-interface Line {
+interface WaitQueue {
   readonly kilobytes: number;
   /** Releases the lock. @returns the milliseconds until the next client has it */
   handOver(): Promise<number>;
@@ -33,18 +33,18 @@ export async function waiters({ progress }: { readonly progress: Progress }): Pr
   const agent = new Agent({ keepAlive: true, maxSockets: Infinity });
   return withServers(list, [], async (servers) => {
     try {
-      const lines: Line[] = [];
+      const queues: WaitQueue[] = [];
       for (const [n, server] of servers.entries()) {
-        lines.push(await lineUp(server, (list[n]!.api === "quorate" ? v1 : gateway)(poster(server, agent))));
+        queues.push(await enqueueWaiters(server, (list[n]!.api === "quorate" ? v1 : gateway)(poster(server, agent))));
         progress(`${list[n]!.name}: all clients wait`);
       }
-      // In turns, because this process gets quicker as it runs.
-      const times = lines.map((): number[] => []);
-      for (let round = 0; round < RELEASES; round++) for (const [n, line] of lines.entries()) times[n]!.push(await line.handOver());
+      // Interleaved, because this process gets faster as it warms up.
+      const times = queues.map((): number[] => []);
+      for (let round = 0; round < RELEASES; round++) for (const [n, queue] of queues.entries()) times[n]!.push(await queue.handOver());
       const [ours, etcd] = times.map(median);
       const workload = `${WAITERS.toLocaleString("en-US")} wait for one lock`;
       return [
-        { workload, measure: "memory kB per waiter", ours: lines[0]!.kilobytes, etcd: lines[1]?.kilobytes },
+        { workload, measure: "memory kB per waiter", ours: queues[0]!.kilobytes, etcd: queues[1]?.kilobytes },
         { workload, measure: "release to next p50 ms", ours: ours!, etcd },
       ];
     } finally {
@@ -53,16 +53,16 @@ export async function waiters({ progress }: { readonly progress: Progress }): Pr
   });
 }
 
-async function lineUp(server: ServerProcess, side: Side): Promise<Line> {
+async function enqueueWaiters(server: ServerProcess, side: Side): Promise<WaitQueue> {
   await side.acquire(1);
   await sleep(SETTLE_MS);
   const before = residentMegabytes(server.pid);
-  const turns = new Map<number, Promise<void>>();
+  const acquisitions = new Map<number, Promise<void>>();
   // Started one after another, so that their order is known.
   for (let id = 2; id < WAITERS + 2; id++) {
-    const turn = side.acquire(id);
-    turn.catch(() => {}); // disconnected at the end
-    turns.set(id, turn);
+    const acquisition = side.acquire(id);
+    acquisition.catch(() => {}); // disconnected at the end
+    acquisitions.set(id, acquisition);
     if (id % 20 === 0) await sleep(20);
   }
   await sleep(SETTLE_MS);
@@ -70,11 +70,11 @@ async function lineUp(server: ServerProcess, side: Side): Promise<Line> {
   return {
     kilobytes: ((residentMegabytes(server.pid) - before) * 1024) / WAITERS,
     handOver: async () => {
-      const next = Promise.race([...turns].map(([id, turn]) => turn.then(() => id)));
+      const next = Promise.race([...acquisitions].map(([id, acquisition]) => acquisition.then(() => id)));
       const begun = performance.now();
       await side.release(holder);
       holder = await next;
-      turns.delete(holder);
+      acquisitions.delete(holder);
       return performance.now() - begun;
     },
   };

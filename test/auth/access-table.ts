@@ -1,13 +1,12 @@
 /**
- * Who may do what while authentication is on: every operation of every API, written down once. access.test.ts tries each of them as nobody,
- * as a user without rights, with a token without rights, and with the right that is named here. An operation that is missing here fails
- * that test. docs/reference/access.md is made from this file by `npm run docs:access`.
+ * The permission that each operation of each API requires while authentication is on. access.test.ts calls each one anonymously, as a user
+ * and with a token that lack the permission, and with the permission named here. An operation that is missing here fails that test. `npm
+ * run docs:access` generates docs/reference/access.md from this file.
  */
 
 /**
- * What a call needs.
- * `anyone`: nothing · `user`: any user, or a scoped token of one · `unscoped`: any user, but no scoped token · `keys`: rights for the keys
- * that it reads and writes · `root`: the role root, and no scoped token
+ * What a call needs. `anyone`: nothing · `user`: any user, or a scoped token of one · `unscoped`: any user, but no scoped token · `keys`:
+ * permissions for the keys that it reads and writes · `root`: the role root, and no scoped token
  */
 export type Right = "anyone" | "user" | "unscoped" | "keys" | "root";
 
@@ -262,7 +261,7 @@ export const HTTP_DOORS: Readonly<Record<string, Door>> = {
   "GET /v1/keys/a": { right: "anyone" },
 };
 
-/** What somebody can change in the console, with the call above that does it. */
+/** The console's write actions, each with the call above that it uses. */
 export const CONSOLE_ACTIONS: Readonly<Record<string, string>> = {
   "Sign in": "Auth.Authenticate",
   "Write or delete a key, release a lock, remove an instance, delete dead messages": "KV.Txn",

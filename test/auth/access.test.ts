@@ -23,7 +23,7 @@ import { SAMPLES } from "../v1/samples.ts";
 import { ACCESS_PAGE, accessPage } from "./access-page.ts";
 import { CONSOLE_ACTIONS, type Door, HTTP_DOORS, LEASE, type Right, SOCKET_DOORS, V1_DOORS, V3_DOORS, V3_LESSER } from "./access-table.ts";
 
-/** `user`: a user with rights for another key · `token`: a scoped token of root for another key */
+/** `user`: a user with permissions for another key · `token`: a scoped token of root for another key */
 type CallerName = "nobody" | "user" | "token" | "root";
 
 const REFUSED: Readonly<Record<Right, readonly CallerName[]>> = {

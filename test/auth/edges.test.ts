@@ -66,7 +66,7 @@ describe.each(SIDES)("of %s", (side) => {
     expect(await call(server, "auth/role/grant", { name: "nobody's" })).toBe("412 etcdserver: role name not found");
   });
 
-  test.runIf(side === "quorate")("whoever may only write does not learn the values that were there", async () => {
+  test.runIf(side === "quorate")("a write-only user cannot read previous values", async () => {
     server = await startSide(side);
     await fetch(`${server.url}/v2/keys/d/a?value=before`, { method: "PUT" });
     await addUsers(server);

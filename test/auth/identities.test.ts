@@ -78,7 +78,7 @@ afterAll(async () => {
   await issuer.stop();
 });
 
-describe("an identity has the rights of the user in its rule", () => {
+describe("an identity has the permissions of the user in its rule", () => {
   test("in v1", async () => {
     expect(await ask("PUT", "/v1/kv/own", build, "x")).toBe(201);
     expect(await ask("GET", "/v1/kv/own", narrow)).toBe(200);
@@ -164,13 +164,13 @@ test("a job exchanges its identity on the command line for a token that lasts as
   expect(done).toMatchObject({ code: 0, stdout: "deployed\n" });
 });
 
-test("the audit log has the user, and who it was in the words of the platform", async () => {
+test("the audit log has the user and the platform's name for the identity", async () => {
   expect(await ask("PUT", "/v1/kv/own", build, "audited")).toBe(200);
   const records = readFileSync(auditLog, "utf8").trimEnd().split("\n");
   expect(JSON.parse(records.at(-1)!)).toMatchObject({ user: "builds", identity: 'job "1"\n', keys: ["own"] });
 });
 
-test("while the keys cannot be loaded, unknown tokens are refused as a passing problem, and all others work", async () => {
+test("while the keys cannot be loaded, unknown tokens get a transient error, and all others work", async () => {
   issuer.answer = { status: 500, body: "" };
   const trusted = [{ issuer: issuer.url, audience: "quorate", rules: [{ claims: { sub: "job" }, user: "builds" }] }];
   const flags = {
@@ -185,11 +185,11 @@ test("while the keys cannot be loaded, unknown tokens are refused as a passing p
     return `${reply.status} ${await reply.text()}`;
   };
   const headers = { authorization: `Bearer ${await issuer.token({ sub: "job" })}` };
-  const told = `the keys of ${issuer.url} cannot be loaded`;
-  expect(await get("/v1/kv/a", { headers })).toMatch(new RegExp(`^503 .*${told}`));
-  expect(await get("/v3/kv/range", { method: "POST", body: '{"key":"YQ=="}', headers })).toMatch(new RegExp(`^503 .*${told}`));
-  expect(await get("/v2/keys/a", { headers })).toMatch(new RegExp(`^500 .*${told}`));
-  expect(await get("/v2/members", { headers })).toMatch(new RegExp(`^500 .*${told}`));
+  const message = `the keys of ${issuer.url} cannot be loaded`;
+  expect(await get("/v1/kv/a", { headers })).toMatch(new RegExp(`^503 .*${message}`));
+  expect(await get("/v3/kv/range", { method: "POST", body: '{"key":"YQ=="}', headers })).toMatch(new RegExp(`^503 .*${message}`));
+  expect(await get("/v2/keys/a", { headers })).toMatch(new RegExp(`^500 .*${message}`));
+  expect(await get("/v2/members", { headers })).toMatch(new RegExp(`^500 .*${message}`));
   expect(await get("/v1/kv/a", { headers: { authorization: ROOT } })).toMatch(/^404 /);
   issuer.answer = null;
   await other.close();

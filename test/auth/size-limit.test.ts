@@ -26,7 +26,7 @@ const grant = (n: number, permType = "READ"): Promise<string> => change("role/gr
 const refusal = (mib: number): string =>
   `429 quorate: users, roles and permissions would exceed their limit of ${mib * 2 ** 20} bytes: delete or revoke some`;
 
-test("additions are refused at the limit, all else goes on, and a member with a lower one starts", async () => {
+test("additions are refused at the limit, other requests work, and a member with a lower limit starts", async () => {
   server = await startQuorate(withHeap(160));
   await change("role/add", { name: "r" });
   await change("user/add", { name: "u", password: "p" });

@@ -119,10 +119,10 @@ describe.skipIf(chromiumProgram === undefined)(title, () => {
     await page.exposeFunction("acknowledged", (key: string) => void acknowledged.push(key));
     page
       .evaluate(async () => {
-        const tell = (globalThis as unknown as { acknowledged(key: string): Promise<void> }).acknowledged;
+        const notify = (globalThis as unknown as { acknowledged(key: string): Promise<void> }).acknowledged;
         for (let n = 0; ; n++) {
           const reply = await fetch(`/v1/kv/killed/${n}`, { method: "PUT", body: String(n) });
-          if (reply.ok) await tell(String(n));
+          if (reply.ok) await notify(String(n));
         }
       })
       .catch(() => {}); // the browser is killed

@@ -73,8 +73,8 @@ describe.skipIf(chromiumProgram === undefined)(title, () => {
     }, store.url);
     expect(outcome).toBe("refused");
     expect([await has("fetched"), await has("beaconed")]).toEqual([false, false]);
-    const told = await page.evaluate(async (url) => (await fetch(`${url}/v1/kv/a`)).text(), store.url);
-    expect(told).toContain("add http://evil.example");
+    const received = await page.evaluate(async (url) => (await fetch(`${url}/v1/kv/a`)).text(), store.url);
+    expect(received).toContain("add http://evil.example");
     await page.close();
   });
 

@@ -1,9 +1,9 @@
 /**
- * Looks for bugs that were added to the code on purpose, one at a time: first with all levels of the simulation that contain the changed
- * code, by turns, then with the tests next to it, and then with the simulation again. Schedules, checks and seeds are the same for every bug.
+ * Searches for injected bugs, one at a time: first with all simulation levels that contain the changed code, interleaved, then with the
+ * tests next to it, and then with the simulation again. Schedules, checks and seeds are the same for every bug.
  *
- * Each `*.patch` here contains one bug. Its first line says what the bug breaks. A patch that no longer applies is an error, because it would
- * otherwise count as found or stay behind unnoticed.
+ * Each `*.patch` here contains one bug. Its first line says what the bug breaks. A patch that no longer applies is an error, because it
+ * would otherwise count as found or go stale unnoticed.
  */
 import { type SpawnOptionsWithoutStdio, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -194,7 +194,7 @@ interface Search {
 async function simulated(program: string, { levels, seed, seconds }: Search): Promise<Find | null> {
   if (levels.length === 0 || seconds <= 0) return null;
   const flags = ["--level", `${levels.join()},`, "--seed", String(seed), "--seconds", String(seconds), "--json"];
-  // A bug can also let a run go on for ever. The system then ends the process.
+  // A bug can also cause an endless loop. The operating system then kills the process.
   const limited = `ulimit -t ${Math.ceil(2 * seconds + 30)}; exec "$0" "$@"`;
   const { code, signal, out, faults } = await run("sh", ["-c", limited, process.execPath, program, ...flags], {});
   const line = out.trim().split("\n").at(-1) ?? "";

@@ -34,18 +34,18 @@ describe.skipIf(!hasOpenssl())("over TLS with certificates on both sides", () =>
         stdio: ["ignore", "pipe", "pipe"],
       });
       let [stdout, stderr] = ["", ""];
-      child.stdout.on("data", (piece: Buffer) => (stdout += piece.toString()));
-      child.stderr.on("data", (piece: Buffer) => (stderr += piece.toString()));
+      child.stdout.on("data", (chunk: Buffer) => (stdout += chunk.toString()));
+      child.stderr.on("data", (chunk: Buffer) => (stderr += chunk.toString()));
       child.once("close", (code) => resolve({ code, stdout, stderr }));
     });
 
-  test("keys, locks and an endpoint without its scheme; one that is gone costs nothing", async () => {
+  test("keys and locks work, an endpoint needs no scheme, and an unreachable one is skipped", async () => {
     expect(await quorate("put", "a", "1")).toMatchObject({ code: 0, stdout: "OK\n" });
     expect(await quorate("get", "a", "--endpoints", `127.0.0.1:1,${url.slice("https://".length)}`)).toMatchObject({ stdout: "a\n1\n" });
     expect(await quorate("lock", "deploy", "--", "echo", "inside")).toMatchObject({ code: 0, stdout: "inside\n" });
   });
 
-  test("a member whose authority is not trusted is not spoken to", async () => {
+  test("the client refuses a member with an untrusted CA", async () => {
     const stranger = new Authority(tempDir("cli-tls"), "stranger");
     expect(await quorate("get", "a", "--cacert", stranger.cert)).toMatchObject({
       code: 1,
@@ -55,7 +55,7 @@ describe.skipIf(!hasOpenssl())("over TLS with certificates on both sides", () =>
     expect(await quorate("get", "a", "--cacert", `${stranger.cert}.none`)).toMatchObject({ code: 128 });
   });
 
-  test("users by their password, and a token for less", async () => {
+  test("password authentication, and a token with fewer permissions", async () => {
     const plain = await startQuorate(); // the JSON gateway refuses certificates with a common name where authentication is on, as in etcd
     const at = ["--endpoints", plain.url];
     const root = [...at, "--user", "root:pw"];

@@ -55,6 +55,6 @@ for (const shell of ["bash", "zsh", "fish"] as const) {
   });
 }
 
-test("other shells are refused with those that there are", () => {
+test("an unknown shell is refused with a list of the supported ones", () => {
   expect(run(command, ["completion", "tcsh"])).toMatchObject({ status: 128, stderr: expect.stringContaining("bash, zsh, fish") });
 });

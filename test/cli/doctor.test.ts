@@ -33,7 +33,7 @@ afterAll(async () => {
 const doctor = (...args: string[]): Promise<CommandResult> =>
   runCommand(process.execPath, [QUORATE_SCRIPT, "doctor", "--endpoints", right.url, ...args]);
 
-test("finds nothing wrong with a member that is well, and leaves nothing on its disk", async () => {
+test("finds no problem on a healthy member, and leaves no files on its disk", async () => {
   const folder = mkdtempSync(join(tempDir("doctor"), "data-"));
   const { code, stdout } = await doctor("--data-dir", folder);
   expect(stdout).toContain("disk: a write is synced to disk in");
@@ -43,7 +43,7 @@ test("finds nothing wrong with a member that is well, and leaves nothing on its 
   expect(readdirSync(folder)).toEqual([]);
 });
 
-test("names the member whose clock is wrong, and what suffers from it", async () => {
+test("names the member with clock skew, and the affected features", async () => {
   const { stdout } = await doctor("--endpoints", `${right.url},${slow.url}`);
   // On a busy machine, the answers of the members take long, which makes the difference less exact.
   expect(stdout.replace(/[45]\.\d s behind/, "5 s behind")).toContain(
@@ -52,7 +52,7 @@ test("names the member whose clock is wrong, and what suffers from it", async ()
   expect(stdout).toContain("leases and locks do not");
 });
 
-test("a member that does not answer is bad; before its first start it is expected", async () => {
+test("an unresponsive member is an error, except before its first start", async () => {
   const nobody = ["--endpoints", `127.0.0.1:${free}`];
   expect(await doctor(...nobody)).toMatchObject({ code: 1, stdout: expect.stringContaining("bad     member") });
   const file = join(tempDir("doctor"), "quorate.yaml");
@@ -62,7 +62,7 @@ test("a member that does not answer is bad; before its first start it is expecte
   expect(early.stdout).toContain("warning member");
 });
 
-test("tells who has the addresses of a configuration", async () => {
+test("reports what is using the configured addresses", async () => {
   const file = join(tempDir("doctor"), "quorate.yaml");
   writeFileSync(file, `data-dir: ${right.dataDir}\nlisten-client-urls: ${right.url}\nlisten-metrics-urls: http://127.0.0.1:${taken}\n`);
   const { code, stdout } = await doctor("--config-file", file);
@@ -73,7 +73,7 @@ test("tells who has the addresses of a configuration", async () => {
   expect(stdout).toMatch(new RegExp(`address 127.0.0.1:${taken}: .*${other}.* --listen-metrics-urls`));
 });
 
-test("says in a sentence what is wrong without a majority, and what still works", async () => {
+test("explains a lost quorum in one sentence, and what still works", async () => {
   const cluster = await Cluster.start({ size: 3 });
   try {
     // If the leader were suspended, the doctor would meet an election instead.
@@ -103,9 +103,13 @@ test("says in a sentence what is wrong without a majority, and what still works"
     // What happened is read when little else works.
     const run = (...args: string[]) =>
       runCommand(process.execPath, [QUORATE_SCRIPT, ...args, "--endpoints", one!.url, "--user", "root:pw"]);
-    const told = expect.stringContaining("there is no leader");
-    expect(await run("timeline")).toMatchObject({ code: 0, stderr: told, stdout: expect.stringContaining("cannot be reached from") });
-    expect(await run("diff", "--since", "1h")).toMatchObject({ code: 0, stderr: told, stdout: expect.stringContaining("created app/a") });
+    const reported = expect.stringContaining("there is no leader");
+    expect(await run("timeline")).toMatchObject({ code: 0, stderr: reported, stdout: expect.stringContaining("cannot be reached from") });
+    expect(await run("diff", "--since", "1h")).toMatchObject({
+      code: 0,
+      stderr: reported,
+      stdout: expect.stringContaining("created app/a"),
+    });
   } finally {
     await cluster.stop();
   }

@@ -178,7 +178,7 @@ describe.skipIf(etcdVersion() === undefined)("the state of an etcd", () => {
   test.each([
     ["its snapshot", () => saved],
     ["its data directory", () => dataDir],
-  ])("comes whole with %s, and goes back to an etcd", async (what, from) => {
+  ])("is imported completely with %s, and can be exported back to etcd", async (what, from) => {
     const restored = join(folder, what.replaceAll(" ", "-"));
     await quorate("snapshot", "restore", from(), "--data-dir", restored);
     const server = await started(startQuorate({ dataDir: restored, waitReady: false }));
@@ -198,7 +198,7 @@ describe.skipIf(etcdVersion() === undefined)("the state of an etcd", () => {
     expect(await hashesOf(etcd, expected)).toEqual(hashes);
   });
 
-  test("comes into a running store with its users, who keep their passwords", async () => {
+  test("is imported into a running store with its users and their passwords", async () => {
     const server = await startQuorate();
     running.push(server);
     const { stderr } = await quorate("import", saved, "--endpoints", server.url);
@@ -220,7 +220,7 @@ describe.skipIf(etcdVersion() === undefined)("the state of an etcd", () => {
     }
   });
 
-  test("goes without users into a running etcd, which takes no hashes", async () => {
+  test("is exported to a running etcd without users, because etcd accepts no password hashes", async () => {
     const etcd = await startEtcd();
     running.push(etcd);
     const { stderr } = await quorate("import", saved, "--endpoints", etcd.url);

@@ -42,8 +42,8 @@ function run({ env }: Side, text: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = spawn("bash", ["-c", PRELUDE + text], { env: { ...process.env, ...env }, stdio: ["ignore", "pipe", "pipe"] });
     const [out, told]: [Buffer[], Buffer[]] = [[], []];
-    child.stdout.on("data", (piece: Buffer) => out.push(piece));
-    child.stderr.on("data", (piece: Buffer) => told.push(piece));
+    child.stdout.on("data", (chunk: Buffer) => out.push(chunk));
+    child.stderr.on("data", (chunk: Buffer) => told.push(chunk));
     child.once("error", reject);
     child.once("close", (code) => {
       if (process.env["CLI_TEST_VERBOSE"] !== undefined) console.log(Buffer.concat(told).toString());
@@ -70,7 +70,7 @@ function comparable(output: string): string {
       // A column of ids is as wide as the longest that is there.
       .replace(/^\+-{14,18}\+/gm, "+----+")
       .replace(/^\| +ID +\|/gm, "| ID |")
-      // Ids are padded to sixteen digits, by blanks before those that have fewer.
+      // IDs are left-padded with spaces to sixteen digits.
       .replace(/ +([0-9a-f]{12,16})\b/g, " $1")
       .replace(/\b[0-9a-f]{12,16}\b/g, "<hex>")
   );

@@ -42,8 +42,8 @@ function quorate(...args: string[]): Running {
   });
   children.push(child);
   let [stdout, stderr] = ["", ""];
-  child.stdout.on("data", (piece: Buffer) => (stdout += piece.toString()));
-  child.stderr.on("data", (piece: Buffer) => (stderr += piece.toString()));
+  child.stdout.on("data", (chunk: Buffer) => (stdout += chunk.toString()));
+  child.stderr.on("data", (chunk: Buffer) => (stderr += chunk.toString()));
   const ended = new Promise<{ code: number | null; stdout: string; stderr: string }>((resolve) => {
     child.once("close", (code) => resolve({ code, stdout, stderr }));
   });
@@ -70,7 +70,7 @@ const isAlive = (pid: number): boolean => {
 };
 
 test.each(["SIGTERM", "SIGQUIT", "SIGKILL"] as const)(
-  "quorate queue take: %s also ends the program, and the message is there again",
+  "quorate queue take: %s also terminates the program, and requeues the message",
   async (signal) => {
     await fetch(`${server.url}/v1/queues/work`, { method: "POST", body: "job" });
     // The program has its message only after Quorate has seen to its end.
@@ -113,7 +113,7 @@ test.each([0, 1])("quorate queue take, %i times --follow: a signal that comes be
 });
 
 describe("quorate lock", () => {
-  test("runs the command with its fence and ends as the command does; the lock is free then", async () => {
+  test("runs the command with its fencing token, exits with its code, and releases the lock", async () => {
     const { code, stdout } = await quorate("lock", "deploy", "--", "sh", "-c", "echo $QUORATE_FENCE $ETCD_LOCK_REV; exit 7").ended;
     expect(code).toBe(7);
     expect(stdout).toMatch(/^(\d+) \1\n$/);
@@ -133,7 +133,7 @@ describe("quorate lock", () => {
     expect(await holders("deploy")).toBe(0);
   });
 
-  test("a command without a name before it, or one that cannot run, is told and not taken for something else", async () => {
+  test("a missing name and a command that cannot run are each reported as such", async () => {
     const forgotten = await quorate("lock", "--", "./job.sh").ended;
     expect(forgotten).toMatchObject({ code: 128, stderr: expect.stringContaining("quorate lock NAME -- COMMAND") });
     const unnamed = await quorate("elect", "scheduler", "--", "./scheduler").ended;
@@ -147,7 +147,7 @@ describe("quorate lock", () => {
     expect(await holders("deploy")).toBe(0);
   });
 
-  test("a signal while it waits leaves the line", async () => {
+  test("leaves the wait queue on a signal", async () => {
     const held = quorate("lock", "deploy");
     await expect.poll(held.stdout).not.toBe("");
     const waiting = quorate("lock", "deploy", "--", "echo", "never");
@@ -157,7 +157,7 @@ describe("quorate lock", () => {
     await expect.poll(() => holders("deploy")).toBe(1);
   });
 
-  test("a client that loses its place while it waits joins the line again", async () => {
+  test("a waiter that loses its entry rejoins the wait queue", async () => {
     const held = quorate("lock", "deploy");
     await expect.poll(held.stdout).not.toBe("");
     const waiting = quorate("lock", "deploy", "--wait", "1h", "--", "echo", "mine");
@@ -169,7 +169,7 @@ describe("quorate lock", () => {
     expect(await waiting.ended).toMatchObject({ code: 0, stdout: "mine\n" });
   });
 
-  test("when the lock is lost the command is ended with all its children, also one that ignores SIGTERM", async () => {
+  test("losing the lock kills the command and all its children, even one that ignores SIGTERM", async () => {
     const dir = tempDir("lock");
     const pids = join(dir, "pids");
     const script = `trap '' TERM; sleep 1000 & echo $$ $! > ${pids}.part; mv ${pids}.part ${pids}; wait; sleep 1000`;
@@ -177,7 +177,7 @@ describe("quorate lock", () => {
     await expect.poll(() => existsSync(pids)).toBe(true);
     const all = readFileSync(pids, "utf8").trim().split(" ").map(Number);
     expect(all.map(isAlive)).toEqual([true, true]);
-    server.signal("SIGSTOP"); // nobody answers: the lock is lost by the holder's own clock
+    server.signal("SIGSTOP"); // no responses: the lock expires by the holder's own clock
     const { code, stderr } = await held.ended;
     server.signal("SIGCONT");
     expect(code).toBe(123);
@@ -185,7 +185,7 @@ describe("quorate lock", () => {
     await expect.poll(() => all.map(isAlive)).toEqual([false, false]);
   });
 
-  test("the command is ended as soon as the lock is taken away in any way, long before the TTL", async () => {
+  test("the command is terminated as soon as the lock is revoked in any way, long before the TTL", async () => {
     const ways: Readonly<Record<string, () => Promise<unknown>>> = {
       force: () => fetch(`${server.url}/v1/locks/force?force=1`, { method: "DELETE" }),
       revoke: async () => quorate("lease", "revoke", BigInt(await leaseOf("revoke")).toString(16)).ended,
@@ -203,7 +203,7 @@ describe("quorate lock", () => {
     );
   });
 
-  test("a signal that ends it also ends the command, and the lock is free then", async () => {
+  test("a terminating signal also terminates the command, and releases the lock", async () => {
     const signals = ["SIGHUP", "SIGINT", "SIGQUIT", "SIGTERM", "SIGUSR1", "SIGUSR2", "SIGALRM", "SIGABRT"] as const;
     await Promise.all(
       signals.map(async (signal) => {
@@ -217,13 +217,13 @@ describe("quorate lock", () => {
     );
   });
 
-  test("kill -9 ends the command with all its children too, also one that ignores SIGTERM", async () => {
+  test("kill -9 also kills the command and all its children, even one that ignores SIGTERM", async () => {
     const script = "trap '' TERM USR1; sleep 1000 & trap 'echo told' USR1; echo $$ $!; while :; do wait; done";
     const held = quorate("lock", "deploy", "--", "sh", "-c", script);
     await expect.poll(held.stdout).toContain("\n");
     const all = held.stdout().trim().split(" ").map(Number);
     expect(all.map(isAlive)).toEqual([true, true]);
-    // Passing on a signal shows that the start is complete. Whoever kills it between two instructions of the start leaves the command running.
+    // A forwarded signal shows that startup is complete. A kill in the middle of startup would leave the command running.
     held.child.kill("SIGUSR1");
     await expect.poll(held.stdout).toContain("told\n");
     held.child.kill("SIGKILL");
@@ -250,7 +250,7 @@ describe("quorate lock", () => {
     expect(await codes("--endpoints", "http://127.0.0.1:1")).toBe(1); // without a command, those of the other commands
   });
 
-  test("says at a terminal whom it waits for", async () => {
+  test("on a terminal, names the holder that it waits for", async () => {
     const held = quorate("lock", "deploy", "--owner", "ann");
     await expect.poll(held.stdout).toContain("/quorate/locks/deploy/");
     const line = `'${process.execPath}' '${QUORATE_SCRIPT}' lock deploy -- true`;
@@ -260,16 +260,16 @@ describe("quorate lock", () => {
     });
     children.push(terminal);
     let shown = "";
-    terminal.stdout.on("data", (piece: Buffer) => (shown += piece.toString()));
+    terminal.stdout.on("data", (chunk: Buffer) => (shown += chunk.toString()));
     await expect.poll(() => shown).toContain("waiting for lock deploy, held by ann");
     held.child.kill("SIGTERM");
     expect(await new Promise((resolve) => terminal.once("close", resolve))).toBe(0);
   });
 
-  test("a signal is passed on to the command, whose end is told", async () => {
+  test("forwards a signal to the command, and reports how it exited", async () => {
     const held = quorate("lock", "deploy", "--", "sh", "-c", "trap 'exit 9' TERM; echo ready; while :; do sleep 0.1; done");
     await expect.poll(held.stdout).toBe("ready\n");
-    held.child.kill("SIGTSTP"); // ctrl-Z: the command would go on without its lock
+    held.child.kill("SIGTSTP"); // ctrl-Z: the command would continue without its lock
     held.child.kill("SIGTERM");
     expect((await held.ended).code).toBe(9);
     expect(await holders("deploy")).toBe(0);
@@ -277,7 +277,7 @@ describe("quorate lock", () => {
 });
 
 describe("quorate elect", () => {
-  test("leads until it is told to end; whoever listens sees each leader", async () => {
+  test("leads until it is stopped, and observers see each leader", async () => {
     const seen = quorate("elect", "-l", "office");
     const first = quorate("elect", "office", "ann");
     await expect.poll(first.stdout).toMatch(/^\/quorate\/elections\/office\/[0-9a-f]+\nann\n$/);
@@ -299,7 +299,7 @@ describe("quorate service register", () => {
     ((await (await fetch(`${server.url}/v1/services/web`)).json()) as { instances: { port?: number }[] }).instances;
   const register = (...more: string[]) => quorate("service", "register", "web", "web-1", "10.0.0.1", "--ttl", "3600", ...more);
 
-  test("registers again at once after kill -9, also over HTTP; whoever was replaced says so and ends", async () => {
+  test("registers again immediately after kill -9, also over HTTP; a replaced instance reports it and exits", async () => {
     const killed = register();
     await expect.poll(killed.stdout).toBe("web/web-1 is registered\n");
     killed.child.kill("SIGKILL");

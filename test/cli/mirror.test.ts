@@ -179,7 +179,7 @@ describe.concurrent(`a mirror that is killed, seed ${SEED}`, () => {
 describe("a mirror", () => {
   const json = (text: string) => ({ method: "PUT", body: text, headers: { "content-type": "application/json" } });
 
-  test("takes a part under another prefix, with content types, and goes on behind a compaction", async () => {
+  test("mirrors a subset under another prefix, with content types, and continues after a compaction", async () => {
     const [source, dest] = [await running(node), await running(node)];
     const [from, to] = [source.urls[0]!, dest.urls[0]!];
     await fetch(`${from}/v1/kv/app/config`, json('{"a":1}'));
@@ -230,7 +230,7 @@ describe("a mirror", () => {
     }
   });
 
-  test("moves values as large as a put may be, whatever their bytes, and many large ones with a lease", async () => {
+  test("copies binary values of the maximum size, and many large values with a lease", async () => {
     const [source, dest] = [await running(node), await running(node)];
     const [from, to] = [source, dest].map(({ urls }) => connect(urls[0]!)) as [Client, Client];
     const values = [new Uint8Array(1_500_000), new Uint8Array(1_500_000).fill(200), new Uint8Array(1_500_000).fill(0x22)];
@@ -252,7 +252,7 @@ describe("a mirror", () => {
     expect([code, stderr]).toEqual([1, expect.stringContaining('20000 bytes for "big": raise its --max-request-bytes')]);
   });
 
-  test("refuses to go round, and a destination that is the source", async () => {
+  test("refuses a cycle, and a destination that is the source", async () => {
     const [one, other] = [await running(node), await running(node)];
     await fetch(`${one.urls[0]}/v1/kv/a`, json("1"));
     const there = new Program(process.execPath, [QUORATE_SCRIPT, ...mirrorArgs(one, other)]);
@@ -262,7 +262,7 @@ describe("a mirror", () => {
     const same = await quorate(...mirrorArgs(one, one, "--dest-prefix", "copy/"));
     expect([same.code, same.stderr]).toEqual([1, expect.stringContaining("the mirror would copy its own writes")]);
     const second = new Program(process.execPath, [QUORATE_SCRIPT, ...mirrorArgs(one, other)]);
-    // Whoever writes after the other is told.
+    // The mirror that writes second reports the conflict.
     for (let n = 0; n < 100 && !/another mirror/.test(there.stderr + second.stderr); n++) {
       await fetch(`${one.urls[0]}/v1/kv/n`, json(String(n)));
       await new Promise((resolve) => setTimeout(resolve, 100));

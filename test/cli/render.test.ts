@@ -45,8 +45,8 @@ function started(command: string, ...args: string[]): Running {
   });
   children.push(child);
   let [stdout, stderr] = ["", ""];
-  child.stdout.on("data", (piece: Buffer) => (stdout += piece.toString()));
-  child.stderr.on("data", (piece: Buffer) => (stderr += piece.toString()));
+  child.stdout.on("data", (chunk: Buffer) => (stdout += chunk.toString()));
+  child.stderr.on("data", (chunk: Buffer) => (stderr += chunk.toString()));
   const ended = new Promise<{ code: number | null; stdout: string; stderr: string }>((resolve) => {
     child.once("close", (code) => resolve({ code, stdout, stderr }));
   });
@@ -131,7 +131,7 @@ describe("quorate render", () => {
     expect(readdirSync(directory).toSorted()).toEqual(["link.txt", "n.liquid", "real.txt"]);
   });
 
-  test("a command that does not end is ended after --timeout, and later changes are written", async () => {
+  test("a hanging command is killed after --timeout, and later changes are written", async () => {
     await publish({ n: 1 });
     writeFileSync(file("n.liquid"), "{{ config.app.n }}.");
     const following = render("n.liquid", "n.txt", "--timeout", "1s", "--", "sh", "-c", "cat n.txt >> seen; sleep 1000");
@@ -148,7 +148,7 @@ describe("quorate render", () => {
     expect(await once.ended).toMatchObject({ code: 0, stdout: expect.stringContaining("1.") });
   });
 
-  test("mistakes end it at once, and say what to do", async () => {
+  test("exits immediately on invalid input, and explains the fix", async () => {
     writeFileSync(file("n.liquid"), "{{ config.app.n }}");
     expect(await render("--once", "n.liquid", "n.txt").ended).toMatchObject({
       code: 1,

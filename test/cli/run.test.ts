@@ -44,7 +44,7 @@ function run(...args: string[]): Running {
   const child = spawn(process.execPath, [QUORATE_SCRIPT, "run", ...args], { cwd: directory, env, stdio: ["ignore", "ignore", "pipe"] });
   children.push(child);
   let stderr = "";
-  child.stderr.on("data", (piece: Buffer) => (stderr += piece.toString()));
+  child.stderr.on("data", (chunk: Buffer) => (stderr += chunk.toString()));
   const ended = new Promise<{ code: number | null; stderr: string }>((resolve) => {
     child.once("close", (code) => resolve({ code, stderr }));
   });
@@ -62,7 +62,7 @@ const untilLines = (name: string, ...wanted: string[]): Promise<void> =>
     what: () => `${name} has ${wanted.join()}; it has ${linesIn(name).join()}`,
   });
 
-test("the program gets values as variables and files, and ends as it would by itself", async () => {
+test("the program gets values as variables and files, and its exit status is preserved", async () => {
   await publish({ colour: "it's blue", key: "secret" });
   const script = 'echo "$COLOUR $KEY $(cat "$KEY_FILE") $(stat -c %a "$KEY_FILE")" > seen; exit 7';
   expect(await run("--config", "app", "--file", "key", "--", "sh", "-c", script).ended).toEqual({ code: 7, stderr: "" });
@@ -118,7 +118,7 @@ test("with --at-once 1, a change that fails reaches one instance, and the next o
   expect(names.map((name) => linesIn(name).join(" ")).toSorted()).toEqual(["blue bad blue green", "blue green", "blue green"]);
 });
 
-test("whose turn it is restarts with the newest configuration, also if its change has not arrived yet", async () => {
+test("an instance that acquires the permit restarts with the newest configuration, even before the change event arrives", async () => {
   await publish({ colour: "blue" });
   const { signal } = new AbortController();
   const wanted = { namespaces: ["app"], fileKeys: [], environment: {} };
@@ -132,7 +132,7 @@ test("whose turn it is restarts with the newest configuration, also if its chang
     signal,
     log: () => {},
     acquirePermit: async () => {
-      await publish({ colour: "green" }); // the correction, after which the instance before this one has given up its turn
+      await publish({ colour: "green" }); // the correction, after which the previous instance has released its permit
       return { signal, release: () => Promise.resolve() } as unknown as Hold;
     },
   });
@@ -145,7 +145,7 @@ test("whose turn it is restarts with the newest configuration, also if its chang
   latest.close();
 });
 
-test("mistakes in the command line are told", async () => {
+test("reports invalid arguments", async () => {
   expect(await run("--config", "app").ended).toMatchObject({ code: 128, stderr: expect.stringContaining("a namespace and a program") });
   expect(await run("--", "true").ended).toMatchObject({ code: 128 });
   expect(await run("--config", "app", "--signal", "WINK", "--", "true").ended).toMatchObject({

@@ -43,7 +43,7 @@ test.each([
   expect(readClientSettings({ endpoints: `${endpoint}, ` }, {}).endpoints).toEqual([endpoint]);
 });
 
-test("who says what certificates are to be means https", () => {
+test("certificate settings imply https", () => {
   expect(isSecure(readClientSettings({ insecureSkipTlsVerify: true }, {}))).toBe(true);
   expect(isSecure(readClientSettings({ cacert: "ca.pem" }, {}))).toBe(true);
   expect(isSecure(readClientSettings({}, {}))).toBe(false);
@@ -61,7 +61,7 @@ test.each([
   expect(() => readClientSettings(flags, {})).toThrow(message);
 });
 
-test("contexts are kept for their owner alone, chosen, named, listed without secrets, and forgotten", () => {
+test("contexts are readable only by their owner, and can be selected, named, listed without secrets, and removed", () => {
   const one = "http://127.0.0.1:1";
   const two = "http://127.0.0.1:2";
   expect(quorate(["context", "add", "first", "--endpoints", one, "--user", "ann:secret"])).toMatchObject({ status: 0 });
@@ -84,12 +84,12 @@ test("contexts are kept for their owner alone, chosen, named, listed without sec
   expect(quorate(["context", "list"]).stdout).toBe(`  first ${one}\n`);
 });
 
-test("what is typed wrong is told with the right way to type it", () => {
-  const told = (...args: string[]): string => quorate(args).stderr;
-  expect(told("gett", "a")).toContain("unknown command 'gett'\n(Did you mean get?)");
-  expect(told("help", "nonsense")).toContain("unknown command 'nonsense'");
-  expect(told("get", "a", "--prefx")).toContain("(Did you mean --prefix?)");
-  expect(told("member", "add")).toContain("(see quorate member add --help)");
-  expect(told("lock", "a", "--wait", "soon")).toContain('--wait is "soon"; expected a duration');
+test("usage errors show the correct usage", () => {
+  const stderrOf = (...args: string[]): string => quorate(args).stderr;
+  expect(stderrOf("gett", "a")).toContain("unknown command 'gett'\n(Did you mean get?)");
+  expect(stderrOf("help", "nonsense")).toContain("unknown command 'nonsense'");
+  expect(stderrOf("get", "a", "--prefx")).toContain("(Did you mean --prefix?)");
+  expect(stderrOf("member", "add")).toContain("(see quorate member add --help)");
+  expect(stderrOf("lock", "a", "--wait", "soon")).toContain('--wait is "soon"; expected a duration');
   expect(quorate(["help", "member", "add"]).stdout).toMatch(/Usage: quorate member add[^]*--learner[^]*Examples:\n {2}quorate member add/);
 });

@@ -1,4 +1,4 @@
-/** The client commands as somebody has them who sits at a terminal: what is typed, ctrl-C, ctrl-Z, and what is not shown. */
+/** The client commands on an interactive terminal: input, ctrl-C, ctrl-Z, and hidden input. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -21,7 +21,7 @@ afterEach(() => {
 });
 afterAll(() => server.stop());
 
-/** A terminal of its own in which a line runs; `$Q` is the command. */
+/** Runs a shell command line in a new terminal; `$Q` is the command. */
 function terminal(line: string) {
   const child = spawn("script", ["-qec", line, "/dev/null"], {
     env: { ...process.env, QUORATE_ENDPOINTS: server.url, Q: `${process.execPath} ${QUORATE_SCRIPT}` },
@@ -29,7 +29,7 @@ function terminal(line: string) {
   });
   children.push(child);
   let shown = "";
-  child.stdout.on("data", (piece: Buffer) => (shown += piece.toString()));
+  child.stdout.on("data", (chunk: Buffer) => (shown += chunk.toString()));
   const ended = new Promise<number | null>((resolve) => child.once("close", resolve));
   return {
     ended,
@@ -47,7 +47,7 @@ const holder = async (name: string): Promise<{ lease: string } | null> =>
   ((await (await fetch(`${server.url}/v1/locks/${name}`)).json()) as { holder: { lease: string } | null }).holder;
 
 describe("quorate lock at a terminal", () => {
-  test("the command has the terminal: it asks there, and is told what is typed", async () => {
+  test("the command can prompt on the terminal and read its input", async () => {
     const job = terminal(`$Q lock asks -- sh -c 'printf "name? " >/dev/tty; read name </dev/tty; echo "it is $name"; exit 5'`);
     await job.answer("name? ", "ann\n");
     expect(await job.ended).toBe(5);
@@ -64,7 +64,7 @@ describe("quorate lock at a terminal", () => {
     expect(await holder("ends")).toBe(null);
   });
 
-  test("ctrl-Z stops it, and it goes on in the foreground; but not without the lock", async () => {
+  test("ctrl-Z suspends it, and it resumes in the foreground only if it still has the lock", async () => {
     const shell = terminal("PS1='prompt> ' exec bash --norc --noprofile -i");
     await shell.answer("prompt> ", '$Q lock stops -- sh -c \'echo begun; read line; echo "read $line"; read line; echo "read $line"\'\n');
     await shell.answer("begun\r\n", CTRL_Z);
@@ -79,7 +79,7 @@ describe("quorate lock at a terminal", () => {
     await shell.ended;
   });
 
-  test("when the lock is lost the command ends with its children, and the terminal is as it was", async () => {
+  test("losing the lock kills the command and its children, and restores the terminal", async () => {
     const job = terminal(`$Q lock lost -- sh -c 'trap "" TERM; sleep 1000 & echo begun; sleep 1000'; read line; echo "read $line"`);
     await expect.poll(job.shown).toContain("begun");
     const { lease } = (await holder("lost"))!;
@@ -91,7 +91,7 @@ describe("quorate lock at a terminal", () => {
 });
 
 describe("what is typed", () => {
-  test("txn -i refuses a line at once, and ends with its answer", async () => {
+  test("txn -i rejects an invalid line immediately, and exits after the response", async () => {
     const good = terminal("$Q txn -i");
     await good.answer("compares:", "\n");
     await good.answer("success requests (get, put, del):", "put typed 1\n\n");
@@ -104,7 +104,7 @@ describe("what is typed", () => {
     expect(bad.shown()).toContain("malformed comparison: nonsense");
   });
 
-  test("passwords are asked for, twice where they are new, and not shown", async () => {
+  test("password prompts hide the input, and confirm new passwords", async () => {
     const slip = terminal("$Q user add ann");
     await slip.answer("Password of ann: ", "secret\n");
     await slip.answer("Type password of ann again for confirmation: ", "sceret\n");
@@ -133,7 +133,7 @@ async function shown(line: string): Promise<string> {
   return job.shown();
 }
 
-test("what others have stored changes nothing on the terminal, and is whole in a pipe", async () => {
+test("stored control characters are escaped on a terminal, and unchanged in a pipe", async () => {
   await fetch(`${server.url}/v1/kv/shown`, { method: "PUT", body: evil });
   await fetch(`${server.url}/v1/services/shown/${encodeURIComponent(evil)}`, { method: "PUT", body: '{"address":"10.0.0.7"}' });
   expect(await shown("$Q get shown")).toBe("shown\na\\x1b[2J\\u202eb\n");
@@ -142,12 +142,15 @@ test("what others have stored changes nothing on the terminal, and is whole in a
   expect(await shown("$Q get shown | cat")).toBe(`shown\n${evil}\n`);
 });
 
-test.each(["endpoint status", "endpoint hashkv", "defrag", "get a"])("%s shows what a proxy says without obeying it", async (command) => {
-  const proxy = createServer((_, response) => void response.writeHead(500).end(evil)).listen(0, "127.0.0.1");
-  await once(proxy, "listening");
-  const said = await shown(`$Q ${command} --endpoints 127.0.0.1:${(proxy.address() as AddressInfo).port}`);
-  expect(said).toContain("unexpected response 500 a\\x1b[2J\\u202eb");
-  expect(said).not.toContain("\x1b");
-  proxy.close();
-  proxy.closeAllConnections();
-});
+test.each(["endpoint status", "endpoint hashkv", "defrag", "get a"])(
+  "%s escapes control characters in a proxy's response",
+  async (command) => {
+    const proxy = createServer((_, response) => void response.writeHead(500).end(evil)).listen(0, "127.0.0.1");
+    await once(proxy, "listening");
+    const said = await shown(`$Q ${command} --endpoints 127.0.0.1:${(proxy.address() as AddressInfo).port}`);
+    expect(said).toContain("unexpected response 500 a\\x1b[2J\\u202eb");
+    expect(said).not.toContain("\x1b");
+    proxy.close();
+    proxy.closeAllConnections();
+  },
+);

@@ -20,21 +20,21 @@ interface Ended {
   readonly stderr: string;
 }
 
-/** @param piecesMax of the output; then the pipe is closed */
-function quorate(args: readonly string[], input = "", piecesMax = Infinity): Promise<Ended> {
+/** @param chunksMax of the output; then the pipe is closed */
+function quorate(args: readonly string[], input = "", chunksMax = Infinity): Promise<Ended> {
   const child = spawn(process.execPath, [QUORATE_SCRIPT, ...args], { env: { ...process.env, QUORATE_ENDPOINTS: server.url } });
   let [stdout, stderr] = ["", ""];
-  let pieces = 0;
-  child.stdout.on("data", (piece: Buffer) => {
-    stdout += piece.toString();
-    if (++pieces === piecesMax) child.stdout.destroy();
+  let chunks = 0;
+  child.stdout.on("data", (chunk: Buffer) => {
+    stdout += chunk.toString();
+    if (++chunks === chunksMax) child.stdout.destroy();
   });
-  child.stderr.on("data", (piece: Buffer) => (stderr += piece.toString()));
+  child.stderr.on("data", (chunk: Buffer) => (stderr += chunk.toString()));
   child.stdin.end(input);
   return new Promise((resolve) => child.once("close", (code) => resolve({ code, stdout, stderr })));
 }
 
-test("queue: a message is the command's input, done when it ends with 0, and handed out again otherwise", async () => {
+test("queue: a message is the command's input, acknowledged on exit code 0 and redelivered otherwise", async () => {
   expect(await quorate(["queue", "put", "mails", "second"])).toMatchObject({ code: 0, stdout: expect.stringMatching(/^\d{20}\n$/) });
   expect(await quorate(["queue", "put", "mails", "--priority", "1"], "first")).toMatchObject({ code: 0 });
   expect(await quorate(["queue", "take", "mails", "--", "sh", "-c", "cat; echo , $QUORATE_DELIVERIES"])).toMatchObject({
@@ -65,7 +65,7 @@ test("history: each change with its time and who made it, the latest first", asy
   expect((await quorate(["history", "told/none"])).stdout).toBe("");
 });
 
-test("diff and undo: a mistake is shown line by line, and taken back after a look", async () => {
+test("diff and undo: a change is shown line by line, and reverted after a preview", async () => {
   await quorate(["put", "site/page", "one\ntwo\nthree\n"]);
   const now = new Date(Date.now() + 1_000).toISOString();
   expect(await quorate(["diff", "site/", "--prefix", "--since", now])).toMatchObject({ code: expect.not.stringMatching("0") });
@@ -115,7 +115,7 @@ test("undo: happens once, also if the answer is lost", async () => {
   expect(kvs[0]?.version).toBe(3);
 });
 
-test("diff and undo without a key are about what people change, however many messages come and go", async () => {
+test("diff and undo without a key ignore any amount of queue traffic", async () => {
   const before = JSON.parse((await quorate(["put", "told/all", "1", "-w", "json"])).stdout) as { header: { revision: number } };
   const since = ["--since", String(before.header.revision)];
   for (let from = 0; from <= 10_000; from += 128) {
@@ -170,7 +170,7 @@ test("service: an instance is listed for as long as its process runs", async () 
   }
 });
 
-test("config: values are published together, read as they were, and brought back", async () => {
+test("config: values are published atomically, read at past revisions, and rolled back", async () => {
   const first = await quorate(["config", "publish", "shop", "color=blue", "limit=10"]);
   const revision = /revision (\d+)/.exec(first.stdout)![1]!;
   await quorate(["config", "publish", "shop", "color=red", "limit="]);
@@ -180,7 +180,7 @@ test("config: values are published together, read as they were, and brought back
   expect((await quorate(["config", "get", "shop"])).stdout).toBe('color="blue"\nlimit=10\n');
 });
 
-test("config publishes a number that would change on the way as the text that it is", async () => {
+test("config publishes a number as a string if parsing would alter it", async () => {
   await quorate(["config", "publish", "versions", "node=1.10", "id=12345678901234567890", "limit=10"]);
   await quorate(["config", "publish", "inside", 'all={"id":12345678901234567890,"node":1.10}']);
   expect((await quorate(["config", "get", "inside"])).stdout).toBe('all={"id":12345678901234567890,"node":1.10}\n');
@@ -191,7 +191,7 @@ test("config publishes a number that would change on the way as the text that it
   expect((await quorate(["config", "get", "versions"])).stdout).toBe('id="12345678901234567890"\nlimit=10\nnode="1.10"\n');
 });
 
-test("every answer has every form", async () => {
+test("every response supports every output format", async () => {
   await quorate(["config", "publish", "forms", "a=1"]);
   expect((await quorate(["config", "get", "forms", "-w", "fields"])).stdout).toMatch(/^"revision" : \d+\n"a" : "1"\n$/);
   expect((await quorate(["put", "forms", "1", "-w", "table"])).stdout).toMatch(/^\| +Revision \| +\d+ \|$/m);
@@ -199,7 +199,7 @@ test("every answer has every form", async () => {
   expect(JSON.parse(top.stdout)).toMatchObject([{ endpoint: server.url, role: "leader" }]);
 });
 
-test("export and import: every byte of keys and values, page by page, and twice is as once", async () => {
+test("export and import are binary-safe, paginated and idempotent", async () => {
   const lines = Array.from({ length: 1_205 }, (_, n) => ({ key: Buffer.from(`big/${n}\xff`, "latin1"), value: Buffer.of(n & 255, 0, 10) }));
   const written = lines.map(({ key, value }) => `${JSON.stringify({ key: key.toString("base64"), value: value.toString("base64") })}\n`);
   for (const _ of [1, 2])
@@ -209,7 +209,7 @@ test("export and import: every byte of keys and values, page by page, and twice 
   expect(stderr).toContain("1205 keys at revision");
 });
 
-test("export ends quietly when nobody reads on, as behind | head", async () => {
+test("export exits quietly when its pipe is closed, as with | head", async () => {
   await quorate(["import"], `${JSON.stringify({ key: "YQ==", value: Buffer.alloc(200_000).toString("base64") })}\n`);
   expect(await quorate(["export", "--prefix", "a"], "", 1)).toEqual({
     code: 0,
@@ -218,7 +218,7 @@ test("export ends quietly when nobody reads on, as behind | head", async () => {
   });
 });
 
-test("import takes what Consul and etcdctl print, and names what it cannot", async () => {
+test("import accepts the output of Consul and etcdctl, and names unsupported input", async () => {
   const consul = '[{"key":"a/1","flags":0,"value":"aGk="},{"key":"a/2","flags":0,"value":null}]';
   expect(await quorate(["import", "--prefix", "consul/"], consul)).toMatchObject({ stdout: "2 keys written\n" });
   expect((await quorate(["get", "--prefix", "consul/"])).stdout).toBe("consul/a/1\nhi\nconsul/a/2\n\n");
@@ -231,20 +231,20 @@ test("import takes what Consul and etcdctl print, and names what it cannot", asy
   });
 });
 
-test("top and bench tell of the members and leave nothing behind", async () => {
+test("top and bench report on the members and leave no data behind", async () => {
   expect((await quorate(["top", "--count", "1"])).stdout).toContain("| leader |");
   expect((await quorate(["bench", "--for", "200ms", "--clients", "2"])).stdout).toMatch(/^\d+ requests, \d+ per second; /);
   expect((await quorate(["get", "--prefix", "quorate-bench/"])).stdout).toBe("");
 });
 
-test("watch --exec gives each change to a line of the shell", async () => {
+test("watch --exec runs a shell command for each change", async () => {
   await quorate(["put", "watched", "1"]);
   const watch = ["watch", "watched", "--rev", "1", "--exec", 'echo "$ETCD_WATCH_EVENT_TYPE" | tr P p; exit 1'];
   expect(await quorate(watch)).toMatchObject({ code: 1, stdout: 'PUT\nwatched\n1\n"pUT"\n' });
   expect(await quorate([...watch, "--", "true"])).toMatchObject({ code: 128, stderr: expect.stringContaining("not both") });
 });
 
-test("a command that prints on and on ends when nobody reads any more", async () => {
+test("a streaming command exits when its pipe is closed", async () => {
   const line = `"${process.execPath}" "${QUORATE_SCRIPT}" watch endless | head -1`;
   const shell = spawn("sh", ["-c", line], { env: { ...process.env, QUORATE_ENDPOINTS: server.url } });
   const ended = new Promise<void>((resolve) => shell.once("close", () => resolve()));

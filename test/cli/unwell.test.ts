@@ -41,14 +41,14 @@ function quorate(endpoints: readonly string[], ...args: string[]) {
     stdio: ["ignore", "pipe", "pipe"],
   });
   let [stdout, stderr] = ["", ""];
-  child.stdout.on("data", (piece: Buffer) => (stdout += piece.toString()));
-  child.stderr.on("data", (piece: Buffer) => (stderr += piece.toString()));
+  child.stdout.on("data", (chunk: Buffer) => (stdout += chunk.toString()));
+  child.stderr.on("data", (chunk: Buffer) => (stderr += chunk.toString()));
   return new Promise<{ code: number | null; stdout: string; stderr: string }>((resolve) =>
     child.once("close", (code) => resolve({ code, stdout, stderr })),
   );
 }
 
-test("members that are silent or without a leader are passed over, by writes too", async () => {
+test("unresponsive and leaderless members are skipped, for writes too", async () => {
   const all = [silentUrl, leaderless.url, well.url];
   // One that was asked would hold up the command for so long that the test ends before it.
   expect(await quorate(all, "put", "a", "1", "--command-timeout", "10m")).toMatchObject({ code: 0, stdout: "OK\n" });
@@ -58,7 +58,7 @@ test("members that are silent or without a leader are passed over, by writes too
   });
 });
 
-test("a member without a leader is named when the time is over, and whether a write was done is left open", async () => {
+test("a timeout names the leaderless member, and reports a write's outcome as unknown", async () => {
   const why = `${leaderless.url} has no leader. Check that a majority of the members is running and can reach each other`;
   const read = await quorate([leaderless.url], "get", "a", "--command-timeout", "500ms");
   expect(read).toMatchObject({ code: 1, stderr: `Error: no answer within 0.5 s: ${why}\n` });
@@ -66,14 +66,14 @@ test("a member without a leader is named when the time is over, and whether a wr
   expect(written.stderr).toBe(`Error: no answer within 0.5 s: ${why}. The request may or may not have been applied\n`);
 });
 
-test("the time for an answer is that of all attempts together", async () => {
+test("the timeout covers all attempts together", async () => {
   sockets.clear();
   const { code, stderr } = await quorate([silentUrl], "get", "a", "--command-timeout", "500ms");
   expect({ code, stderr }).toEqual({ code: 1, stderr: expect.stringContaining(`${silentUrl} does not respond`) });
   expect(sockets.size).toBe(2); // the question, and how it is
 });
 
-test("doctor tells of a member without a leader what it has found", async () => {
+test("doctor reports its findings for a leaderless member", async () => {
   const { code, stdout } = await quorate([leaderless.url], "doctor");
   expect(code).toBe(1);
   expect(stdout).toMatch(/^bad +member .*: has no leader/m);

@@ -1,4 +1,4 @@
-/** Acts that the store carries out as a whole, while requests and replies are lost: nothing happens twice, and nothing is left behind. */
+/** Server-side operations with lost requests and responses: nothing happens twice, and nothing leaks. */
 import { describe, expect, test } from "vitest";
 import {
   acknowledge,
@@ -23,8 +23,8 @@ import { type Fault, TestStore } from "../../testing/test-store.ts";
 
 const FAULTS: readonly Fault[] = ["loseReply", "loseRequest", "refuse", "twice", "halfReply"];
 
-/** Calls `act` with a new store for each request that it sends, and each fault of that request. @returns the results */
-async function withEachFault<T>(act: (store: TestStore, client: ReturnType<TestStore["client"]>) => Promise<T>): Promise<T[]> {
+/** Calls `operation` with a new store for each request that it sends, and each fault of that request. @returns the results */
+async function withEachFault<T>(operation: (store: TestStore, client: ReturnType<TestStore["client"]>) => Promise<T>): Promise<T[]> {
   const results: T[] = [];
   let requests = 1;
   for (let nth = 0; nth <= requests; nth++) {
@@ -33,7 +33,7 @@ async function withEachFault<T>(act: (store: TestStore, client: ReturnType<TestS
       const client = store.client();
       let sent = 0;
       client.network.fault = () => (++sent === nth ? fault : "none");
-      results.push(await act(store, client));
+      results.push(await operation(store, client));
       if (nth === 0) requests = sent;
     }
   }

@@ -304,7 +304,7 @@ describe("concurrent calls", () => {
     expect(sent).toEqual(["/v1/txn"]);
   });
 
-  test("of which one has text where the store wants bytes, do not fail with it", async () => {
+  test("do not all fail if one has a string instead of bytes", async () => {
     const [bad, good] = await Promise.allSettled(["ключ", "a"].map((key) => q.store.range(readOf(oneKey(key as Bytes)))));
     expect([bad?.status, good?.status]).toEqual(["rejected", "fulfilled"]);
   });
@@ -358,7 +358,7 @@ describe("serializable reads", () => {
     expect(asked.at(-1)).toBe(`${Math.max(...revisions)}`);
   });
 
-  test("work after something else has answered in place of the store", async () => {
+  test("work after a response that did not come from the store", async () => {
     for (const body of ["{}", "[]", '{"results":[{},{}]}']) {
       let answers = 0;
       const { kv } = connect({ url: server.url, fetch: async (url, init) => (answers++ === 0 ? new Response(body) : fetch(url, init)) });
@@ -442,7 +442,7 @@ describe("connect()", () => {
     expect(() => fromEnv({})).toThrow(/^QUORATE_URL must be/);
   });
 
-  test("an etcd refuses what needs an append, and gets nothing to write", async () => {
+  test("operations that need append are refused for etcd, and send no write", async () => {
     const asked: string[] = [];
     const fetch = async (url: string): Promise<Response> => {
       asked.push(new URL(url).pathname.slice(0, "/v1/".length));
@@ -462,7 +462,7 @@ describe("connect()", () => {
     expect(new Set(asked)).toEqual(new Set(["/v1/"]));
   });
 
-  test("over etcd's wire, this server does what no etcd can, since it speaks both", async () => {
+  test("over etcd's protocol, extensions still work with this server, because it serves both APIs", async () => {
     const q = connectAll({ url: server.url, wire: etcdWire() });
     const queue = q.queue("mixed");
     await queue.put("1");
@@ -478,7 +478,7 @@ describe("connect()", () => {
     expect((await q.rwlock("mixed").state()).holders).toEqual([]);
   });
 
-  test("recipes run in the client over a wire of the program's own, whose store may not have them", async () => {
+  test("recipes run in the client over a custom wire, whose store may not support them", async () => {
     const asked = new Set<string>();
     const record = (url: string, init: RequestInit): Promise<Response> => {
       asked.add(new URL(url).pathname.split("/")[1]!);
@@ -492,7 +492,7 @@ describe("connect()", () => {
     expect(asked).toEqual(new Set(["v3"]));
   });
 
-  test.each(["", "<h1>Sign in</h1>"])("a page of a proxy is no answer of etcd: %j", async (page) => {
+  test.each(["", "<h1>Sign in</h1>"])("a proxy's page is not accepted as an etcd response: %j", async (page) => {
     const { store } = connect({ url: "http://x", wire: etcdWire(), retry: { attempts: 1 }, fetch: async () => new Response(page) });
     await expect(store.grant("7", 5)).rejects.toMatchObject({ reason: "connectionLost" });
     await expect(store.revoke("7")).rejects.toMatchObject({ reason: "connectionLost" });
@@ -515,7 +515,7 @@ describe("connect()", () => {
     expect(fromEnv({ QUORATE_URL: "http://a:1" }).host.carriesOn).toBe(false);
   });
 
-  test("a token that is not set is none, even without types", async () => {
+  test("an unset token counts as no token, even in untyped code", async () => {
     const sent: (string | null)[] = [];
     const fetch = async (_url: string, { headers }: RequestInit): Promise<Response> => {
       sent.push(new Headers(headers).get("authorization"));
@@ -526,7 +526,7 @@ describe("connect()", () => {
     expect(sent).toEqual([null, null, null, null]);
   });
 
-  test("a number of attempts that is none does not mean endless ones", async () => {
+  test("an invalid number of attempts does not cause endless retries", async () => {
     const { kv } = connect({ url: "http://x", retry: { attempts: NaN }, fetch: async () => new Response("", { status: 502 }) });
     await expect(kv.get("a")).rejects.toMatchObject({ reason: "connectionLost" });
   });

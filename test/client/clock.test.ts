@@ -7,7 +7,7 @@ import { type FullClient, extendMessage, presign, putSchedule, readToken, reject
 const HOUR = 3_600_000;
 
 /** Each is the first thing that its client does. */
-const ACTS: readonly ((q: FullClient) => Promise<unknown>)[] = [
+const OPERATIONS: readonly ((q: FullClient) => Promise<unknown>)[] = [
   (q) => q.queue("a").putAll(["1", "2", "3"]),
   (q) => q.queue("a").put("later", { delay: "10m" }),
   async (q) => (await q.queue("a").take({ max: 3 }))[0]!.extend("20m"),
@@ -40,7 +40,7 @@ async function returnMessage(store: TestStore, clockOffMs: number): Promise<void
 
 async function storedWith(clockOffMs: number): Promise<readonly Record<string, string>[]> {
   await using store = await TestStore.start();
-  for (const act of ACTS) await store.run(act(store.client({ clockOffMs }).q));
+  for (const operation of OPERATIONS) await store.run(operation(store.client({ clockOffMs }).q));
   await returnMessage(store, clockOffMs);
   const now = store.keys();
   await store.advance(1_800_000);

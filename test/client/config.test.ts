@@ -30,7 +30,7 @@ describe("a configuration namespace", () => {
     expect((await store.run(app.get("mail")))?.value).toEqual({ max: 2 });
   });
 
-  test("can have keys that every JavaScript object knows", async () => {
+  test("can have keys named like properties of Object.prototype", async () => {
     const app = q.config("app");
     const names = ["__proto__", "constructor", "toString"];
     const first = await store.run(app.set("__proto__", 0, { ifRevision: 0 }));

@@ -60,7 +60,7 @@ describe("a read replica", () => {
     expect(asked).toHaveLength(3);
   });
 
-  test("answers pages of other sites as the store does, also if it has the value", async () => {
+  test("handles cross-origin requests as the store does, even on a cache hit", async () => {
     const revision = await put("private", "one");
     const known = { "quorate-min-revision": String(revision) };
     expect((await read("/v1/kv/private", known))[0]).toBe(200);
@@ -69,7 +69,7 @@ describe("a read replica", () => {
     expect((await read("/v1/kv/private", known))[2]).toBe("quorate; hit");
   });
 
-  test("forgets a value when the client loses the right to it", async () => {
+  test("evicts a value when the client loses permission to read it", async () => {
     const revision = await put("lost", "one");
     const send = async (path: string, body: object): Promise<Record<string, string>> =>
       (await (await fetch(server.url + path, { method: "POST", body: JSON.stringify(body) })).json()) as Record<string, string>;
@@ -129,14 +129,14 @@ describe("a read replica", () => {
 
   test("combines concurrent reads into one request, but not later ones", async () => {
     await put("crowd", "one");
-    const crowd = Array.from({ length: 50 }, () => read("/v1/kv/crowd"));
-    const answers = await Promise.all(crowd);
+    const burst = Array.from({ length: 50 }, () => read("/v1/kv/crowd"));
+    const answers = await Promise.all(burst);
     expect(new Set(answers.map(([, text]) => text))).toEqual(new Set(["one"]));
     // One for the first read, and one for those that arrived during that request.
     expect(asked.length).toBeLessThanOrEqual(2);
   });
 
-  test("goes on after a request that the store never answers", async () => {
+  test("recovers from a request that the store never answers", async () => {
     await put("swallowed", "one");
     let requests = 0;
     edge = edgeReplica({ url: server.url, fetch: (url, init) => (++requests === 1 ? new Promise(() => {}) : fetch(url, init)) });
@@ -144,7 +144,7 @@ describe("a read replica", () => {
     for (let n = 0; n < 2; n++) expect((await read("/v1/kv/swallowed")).slice(0, 2)).toEqual([200, "one"]);
   });
 
-  test("lets the store refuse a time to wait that is none", async () => {
+  test("lets the store reject an invalid wait time", async () => {
     expect((await get("/v1/kv/a?wait=abc", { "if-none-match": '"1"' })).status).toBe(400);
   });
 

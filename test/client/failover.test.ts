@@ -79,7 +79,7 @@ describe.each([
     await time.run((await taken)[0]!.ack());
   });
 
-  test("a wait ends when it was meant to", async () => {
+  test("a wait keeps its original deadline", async () => {
     const { q, time, fail } = await started(role, fault);
     const taken = q.queue("a").take({ wait: "15s" });
     await time.advance(3_000);
@@ -88,7 +88,7 @@ describe.each([
   });
 });
 
-test("a caller that gives up early does not meet the silent member again", async () => {
+test("a caller that cancels early avoids the unresponsive member afterwards", async () => {
   const { q, time, fail, timed } = await started("follower", "black-holed");
   fail();
   const early = new AbortController();
@@ -98,7 +98,7 @@ test("a caller that gives up early does not meet the silent member again", async
   expect(await timed(q.kv.get("a"))).toBeLessThan(200);
 });
 
-test.each(["loseRequest", "loseReply"] as const)("a retried take knows since when it has its message: %s", async (fault) => {
+test.each(["loseRequest", "loseReply"] as const)("a retried take knows when its message was delivered: %s", async (fault) => {
   const { client, networks, time, leader } = await threeMembers();
   const q = client([leader]);
   await time.run(q.queue("a").put("1"));

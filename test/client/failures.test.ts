@@ -129,7 +129,7 @@ describe("while the store does not answer", () => {
     expect(tookMs).toBeLessThanOrEqual(2_500); // the wait, a second for its answer, and the cleanup
   });
 
-  test("a lock that is tried does not count as held by somebody else", async () => {
+  test("trying a lock does not report it as held by another client", async () => {
     expect((await failing((q) => q.tryLock("a"), hang)).error).toMatchObject({ reason: "timeout" });
   });
 
@@ -146,20 +146,20 @@ describe("while the store does not answer", () => {
   });
 });
 
-describe("a turn whose answer is late", () => {
+describe("an acquisition whose response is late", () => {
   test.each<[string, (q: FullClient) => Promise<unknown>]>([
     ["a lock", (q) => q.lock("a", { ttl: "2s" })],
     ["work with a lock", (q) => withLock(q, "a", () => Promise.reject(new Error("it has begun")), { ttl: "2s" })],
     ["a lock for writing", (q) => q.rwlock("a").write({ ttl: "2s" })],
     ["a permit", (q) => q.semaphore("a", 1).acquire(1, { ttl: "2s" })],
     ["the leadership", (q) => q.election("a").campaign("me", { ttl: "2s" })],
-  ])("is refused if it is over by then: %s", async (_, call) => {
+  ])("is refused if it has expired by then: %s", async (_, call) => {
     const { error, tookMs } = await failing(call, (network) => (network.latencyMs = ({ number }) => (number < 10 ? 4_000 : 0)));
     expect(error).toMatchObject({ reason: "sessionLost" });
     expect(tookMs).toBeLessThanOrEqual(16_000);
   });
 
-  test("is renewed, and lasts, if it was the request that took long", async () => {
+  test("is renewed and stays valid if it was the request that was delayed", async () => {
     await using store = await TestStore.start();
     const { q, network } = store.client();
     network.fault = ({ number }) => (number === 1 ? "loseRequest" : "none");
@@ -170,7 +170,7 @@ describe("a turn whose answer is late", () => {
   });
 });
 
-test("a function for tokens that never returns ends no later than a store that does not answer", async () => {
+test("a hanging token provider times out no later than an unresponsive store", async () => {
   await using store = await TestStore.start();
   const { q } = store.client({ token: () => new Promise<string>(() => {}) });
   await expect(store.run(q.kv.get("a"))).rejects.toMatchObject({ reason: "timeout" });
@@ -189,7 +189,7 @@ test("a lock that shares a session is released when the store answers again", as
   await store[Symbol.asyncDispose]();
 });
 
-test("a request that arrives twice has the effect of one, where the client repeats it too", async () => {
+test("requests that the client retries take effect once if delivered twice", async () => {
   const { store, before, q, network } = await started();
   network.fault = () => "twice";
   const hold = await store.run(q.lock("a"));

@@ -70,8 +70,10 @@ const HOLD = { key: "/quorate/rw/a/q/1r", created: 1, fence: "1", beside: [], le
 
 type Call = (q: Client) => Promise<unknown>;
 
-/** All acts. `unregister` is missing, because leaving a roster does not fail: the entry expires. `untilWorthIt` asks nothing of the store. */
-const ACTS: Readonly<Record<Exclude<keyof typeof recipes, "unregister" | "untilWorthIt">, Call>> = {
+/**
+ * All operations, except `unregister`, which cannot fail because the registry entry expires, and `untilWorthIt`, which sends no request.
+ */
+const OPERATIONS: Readonly<Record<Exclude<keyof typeof recipes, "unregister" | "untilWorthIt">, Call>> = {
   acquireLock: (q) => acquireLock(q, "a"),
   tryLock: (q) => tryLock(q, "a"),
   queueForLock: (q) => queueForLock(q, "a"),
@@ -162,8 +164,8 @@ async function expectLost(
   await expect(call(q), answer).rejects.toMatchObject({ reason: "connectionLost" });
 }
 
-describe("something else than the store answers", () => {
-  test.each(Object.entries({ ...ACTS, ...OTHER_REQUESTS, ...STORE }))("%s", async (name, call) => {
+describe("responses that do not come from the store", () => {
+  test.each(Object.entries({ ...OPERATIONS, ...OTHER_REQUESTS, ...STORE }))("%s", async (name, call) => {
     for (const answer of FOREIGN) await expectLost(call, answer, {}, FIRST_ANSWERS[name]);
   });
 
@@ -174,7 +176,7 @@ describe("something else than the store answers", () => {
   test.each([
     ["v1", undefined],
     ["etcd's wire", etcdWire()],
-  ])("an error in JSON is not one of the store: %s", async (_, wire) => {
+  ])("a foreign JSON error is not mistaken for a store error: %s", async (_, wire) => {
     for (const body of ['{"message":"no healthy upstream"}', '{"code":"ServiceUnavailable","message":"later"}', '{"code":"x"}']) {
       const send = async (): Promise<Response> => new Response(body, { status: 404 });
       const { kv } = connect({ url: "http://store.test", retry: { attempts: 1 }, fetch: send, wire });
@@ -182,7 +184,7 @@ describe("something else than the store answers", () => {
     }
   });
 
-  test("a watch goes on when the store is back", async () => {
+  test("a watch resumes when the store is back", async () => {
     const change = {
       events: [{ type: "put", key: "a", kv: { key: "a", value: "1", createRevision: 2, modRevision: 2, version: 1 }, revision: 2 }],
     };

@@ -1,4 +1,4 @@
-/** Each act takes one request through a follower too, for a user who may touch only the keys of one name, and also if it is refused. */
+/** Each operation takes one request, even through a follower, for a user restricted to the keys of one name, and if it is refused. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Fetch, type FullClient, breakLock, connectAll, resumeWrite } from "../../client/all.ts";
 import { addUsers, call, tokenOf } from "../auth/users.ts";
@@ -29,15 +29,15 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.stop());
 
-/** Returns the result of an act, or the reason for its refusal. */
-async function once<T>(act: () => Promise<T>): Promise<T | string> {
+/** Returns the result of an operation, or the reason for its refusal. */
+async function once<T>(operation: () => Promise<T>): Promise<T | string> {
   const before = requests;
-  const result = await act().catch((error: { readonly reason: string }) => error.reason);
+  const result = await operation().catch((error: { readonly reason: string }) => error.reason);
   expect(requests - before).toBe(1);
   return result;
 }
 
-test("holds are taken over, changed and broken", async () => {
+test("holds are taken over, changed and force-released", async () => {
   const [lock, writer] = [await q.lock("mine", { ttl: "1m" }), await q.rwlock("mine").write({ ttl: "1m" })];
   expect(await once(() => q.resume(lock.toJSON()))).toMatchObject({ fence: lock.fence });
   const taken = await resumeWrite(q, writer.toJSON());

@@ -35,7 +35,7 @@ describe.skipIf(workerdBinary() === undefined)("in a Worker", () => {
     await Promise.all([q.kv.put("near/a", value), q.config("near").set("a", value)]);
   }
 
-  test.each(["/plain", "/kept?keep"])("a copy notices that its watch has ended, and begins a new one (%s)", async (path) => {
+  test.each(["/plain", "/kept?keep"])("a cache detects that its watch has ended, and starts a new one (%s)", async (path) => {
     const query = path.includes("?") ? "&ready" : "?ready";
     await write("1");
     expect(await ask(path + query)).toEqual({ value: "1", stale: false, config: "1" });
@@ -46,7 +46,7 @@ describe.skipIf(workerdBinary() === undefined)("in a Worker", () => {
     expect(await ask(path + query)).toEqual({ value: "2", stale: false, config: "2" });
   });
 
-  test("requests at once share a copy", async () => {
+  test("concurrent requests share a cache", async () => {
     await write("3");
     for (let round = 0; round < 3; round++) {
       const seen = await Promise.all(Array.from({ length: 10 }, () => ask("/crowd?ready")));

@@ -1,8 +1,8 @@
-/** Counts the requests of each act of the JavaScript client. The client and the store are the real ones, in memory (quorate/testing). */
+/** Counts the requests of each operation of the JavaScript client, with the real client and an in-memory store (quorate/testing). */
 import { acknowledgeConfig, breakLock, queueForElection, text, transferElection } from "../../client/client.ts";
 import { TestStore } from "../../testing/test-store.ts";
 
-/** Counts the requests of an act. */
+/** Counts the requests of an operation. */
 type Count = <T>(code: string, work: () => Promise<T>) => Promise<T>;
 
 interface Counted {
@@ -10,7 +10,7 @@ interface Counted {
   readonly requests: number;
 }
 
-/** Carries out each act once, and counts its requests. */
+/** Runs each operation once, and counts its requests. */
 export async function countRequests(): Promise<readonly Counted[]> {
   await using store = await TestStore.start();
   const { q, network } = store.client();
@@ -25,7 +25,7 @@ export async function countRequests(): Promise<readonly Counted[]> {
   await keys(count, q);
   await holds(count, q, (work) => store.run(work(other)));
   await queues(count, q);
-  await rosters(count, q);
+  await registries(count, q);
   await others(count, q);
   return counted;
 }
@@ -100,7 +100,7 @@ async function queues(count: Count, q: Client): Promise<void> {
   await count("queue.condition.set(gate)", () => queue.condition.set({ kind: "manual", open: true, mode: "latch" }));
 }
 
-async function rosters(count: Count, q: Client): Promise<void> {
+async function registries(count: Count, q: Client): Promise<void> {
   const api = await count("q.services.register(name, id, info)", () => q.services.register("api", "1", { address: "10.0.0.1" }));
   await count("instance.update(info)", () => api.update({ port: 80 }));
   await count("q.services.list(name)", () => q.services.list("api"));

@@ -1,4 +1,4 @@
-/** Generates docs/reference/requests.md by counting the requests of each act of the JavaScript client: `npm run docs:requests`. */
+/** Generates docs/reference/requests.md by counting the requests of each operation of the JavaScript client: `npm run docs:requests`. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
@@ -6,7 +6,7 @@ import { countRequests } from "./requests-of-acts.ts";
 
 export const REQUESTS_PAGE = join(PROJECT_ROOT, "docs", "reference", "requests.md");
 
-/** What the documents of Upstash say about the same acts. */
+/** What Upstash's documentation says about the same operations. */
 const UPSTASH: Readonly<Record<string, string>> = {
   "q.kv.put(key, value)": "1",
   "q.kv.put(key, value, { ttl })": "1",

@@ -1,4 +1,4 @@
-/** Counts the requests that each act of a client takes. */
+/** Counts the requests that each client operation takes. */
 import { readFileSync } from "node:fs";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { segmentOf } from "../../core/recipes/names.ts";
@@ -32,13 +32,13 @@ test("a lock is acquired, refused and released with one request each", async () 
   expect(store.leases()).toEqual([]);
 });
 
-test("every act takes one request", async () => {
+test("every operation takes one request", async () => {
   const counted = await countRequests();
   expect(counted.length).toBeGreaterThan(35);
   expect(counted.filter(({ requests }) => requests !== 1).map(({ code, requests }) => [code, requests])).toEqual([]);
 });
 
-test("who follows a group or a pool reads it once, and watches it from there", async () => {
+test("following a group or a pool takes one read, and a watch from that revision", async () => {
   const { q, network } = store.client();
   const sent = (from: number): string[] => network.requests.slice(from).map(({ method, path }) => `${method} ${path.split(/\/\d|\?/)[0]}`);
   const member = await store.run(q.group("g").join("me"));
@@ -82,7 +82,7 @@ test.each([".", "..", "%2E", "a/..", ".left", "ä %"])("a lock, a queue and a li
   expect(Object.keys(store.keys("/quorate/limits/"))[0]).toContain(`/${segmentOf(name)}/`);
 });
 
-test("twenty clients at once take one request each, and nobody is refused below a limit", async () => {
+test("twenty concurrent clients take one request each, and none is refused below a limit", async () => {
   const clients = Array.from({ length: 20 }, () => store.client());
   const requests = (): number => clients.reduce((sum, { network }) => sum + network.requests.length, 0);
   await store.run(clients[0]!.q.queue("q").putAll(clients.map((_, n) => `${n}`)));

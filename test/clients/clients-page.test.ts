@@ -11,7 +11,7 @@ test("docs/clients.md is up to date with the tests (to update it: node test/clie
 
 test("the page lists every client that is tested, and what was tested", () => {
   const named = CLIENTS.flatMap(({ files }) => files);
-  // The test of the page, tests of tools, and those that run what is written in other languages.
+  // The test of the page, tests of tools, and tests that run programs in other languages.
   const own = [
     "clients-page.test.ts",
     "go.test.ts",

@@ -72,7 +72,7 @@ describe.skipIf(!CAN_COMPARE)("etcdctl", () => {
         "etcdctl get /app/a",
         ...as("u:pw", "put /app/a 1", "get /app/a", "get /z", "get --prefix /app/", "get --prefix /", "put /b 1", "del /app/a", "get /b"),
         ...as("u:pw", "user list", "user get u", "user get root", "role get r1", "role get root", "role add x", "auth disable"),
-        // Without a compaction, for which etcd 3.4 asks for no rights.
+        // Without a compaction, for which etcd 3.4 requires no permission.
         ...as("u:pw", "member list -w json", "endpoint health", "defrag", "alarm list", "watch /z"),
         ...as("u:pw", "lease grant 10 | sed 's/lease [0-9a-f]*/lease/'", "lease list | head -1"),
         "printf '\\n\\nput /app/x 1\\nget /z\\n\\n\\n' | etcdctl --user u:pw txn",

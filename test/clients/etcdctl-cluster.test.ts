@@ -6,7 +6,7 @@ import { Transcript } from "./transcript.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 
 /** The two servers are tested concurrently, and the tests for each of them in sequence. */
-const IN_TURN = { concurrent: false };
+const SEQUENTIAL = { concurrent: false };
 
 describe.skipIf(!CAN_COMPARE).each(SIDES)("etcdctl on three members of %s", { concurrent: true }, (side) => {
   let cluster: Cluster;
@@ -19,7 +19,7 @@ describe.skipIf(!CAN_COMPARE).each(SIDES)("etcdctl on three members of %s", { co
   });
   afterAll(() => cluster.stop());
 
-  test("endpoint status, health and hashkv for all members", IN_TURN, async () => {
+  test("endpoint status, health and hashkv for all members", SEQUENTIAL, async () => {
     await shell.quietly("etcdctl put a 1");
     // Each member publishes its addresses shortly after its start.
     const list = async (): Promise<string> => (await shell.quietly("etcdctl member list")).stdout;
@@ -38,7 +38,7 @@ describe.skipIf(!CAN_COMPARE).each(SIDES)("etcdctl on three members of %s", { co
     await untilTrue(agreed, { what: () => `all members have the same hash: ${hashes.join("; ")}` });
   });
 
-  test("move-leader hands over to the named member", IN_TURN, async () => {
+  test("move-leader hands over to the named member", SEQUENTIAL, async () => {
     const leader = await cluster.untilLeader();
     const target = cluster.members.find(({ name }) => name !== leader)!;
     const id = BigInt((await cluster.statuses()).get(target.name)!.id).toString(16);
@@ -53,7 +53,7 @@ describe.skipIf(!CAN_COMPARE).each(SIDES)("etcdctl on three members of %s", { co
     expect(await cluster.untilLeader()).toBe(target.name);
   });
 
-  test("member add --learner, promote and remove", IN_TURN, async ({ expect }) => {
+  test("member add --learner, promote and remove", SEQUENTIAL, async ({ expect }) => {
     const place = await cluster.place("m4");
     // etcd refuses membership changes in the first seconds.
     let added = "";
@@ -75,7 +75,7 @@ describe.skipIf(!CAN_COMPARE).each(SIDES)("etcdctl on three members of %s", { co
     expect((await shell.quietly("etcdctl member list")).stdout.trim().split("\n")).toHaveLength(3);
   });
 
-  test("a client with all endpoints continues when a member is killed, and its watch misses nothing", IN_TURN, async () => {
+  test("a client with all endpoints continues when a member is killed, and its watch misses nothing", SEQUENTIAL, async () => {
     const watching = shell.start("etcdctl watch --prefix w/ --rev=1");
     await shell.quietly("etcdctl put w/1 x");
     await watching.until(/w\/1\n/);
@@ -92,7 +92,7 @@ describe.skipIf(!CAN_COMPARE).each(SIDES)("etcdctl on three members of %s", { co
 });
 
 describe.skipIf(!CAN_COMPARE).each(SIDES)("etcdctl make-mirror from %s", { concurrent: true }, (side) => {
-  test("make-mirror copies existing keys and later changes, between etcd and Quorate too", IN_TURN, async ({ expect }) => {
+  test("make-mirror copies existing keys and later changes, between etcd and Quorate too", SEQUENTIAL, async ({ expect }) => {
     const [source, target] = await Promise.all([startSide(side), startSide(side === "etcd" ? "quorate" : "etcd")]);
     try {
       const shell = new Transcript({ url: source.url });

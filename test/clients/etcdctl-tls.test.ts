@@ -11,7 +11,7 @@ import { Transcript } from "./transcript.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 
 /** The two servers are tested concurrently, and the tests for each of them in sequence. */
-const IN_TURN = { concurrent: false };
+const SEQUENTIAL = { concurrent: false };
 
 describe.skipIf(!CAN_COMPARE || !hasOpenssl()).each(SIDES)("etcdctl over mTLS on %s", { concurrent: true }, (side) => {
   let server: ServerProcess;
@@ -35,7 +35,7 @@ describe.skipIf(!CAN_COMPARE || !hasOpenssl()).each(SIDES)("etcdctl over mTLS on
   });
   afterAll(() => server.stop());
 
-  test("put, get, watch, lease, endpoint, snapshot, lock", IN_TURN, async () => {
+  test("put, get, watch, lease, endpoint, snapshot, lock", SEQUENTIAL, async () => {
     const prints = async (command: string, pattern: RegExp): Promise<void> =>
       expect(await shell.quietly(command)).toMatchObject({ code: 0, stdout: expect.stringMatching(pattern) as string });
     await prints("etcdctl put a 1", /^OK\n$/);
@@ -52,7 +52,7 @@ describe.skipIf(!CAN_COMPARE || !hasOpenssl()).each(SIDES)("etcdctl over mTLS on
     await watching.kill();
   });
 
-  test("a client without a certificate, or with one from an unknown authority, is refused", IN_TURN, async () => {
+  test("a client without a certificate, or with one from an unknown authority, is refused", SEQUENTIAL, async () => {
     const stranger = new Authority(tempDir("clients"), "stranger").issue("client");
     for (const env of [{}, { ETCDCTL_CERT: stranger.cert, ETCDCTL_KEY: stranger.key }]) {
       const refused = new Transcript({ url, env: { ETCDCTL_CACERT: authority.cert, ...env } });
@@ -60,7 +60,7 @@ describe.skipIf(!CAN_COMPARE || !hasOpenssl()).each(SIDES)("etcdctl over mTLS on
     }
   });
 
-  test("the common name of the certificate is the user name", IN_TURN, async () => {
+  test("the common name of the certificate is the user name", SEQUENTIAL, async () => {
     await shell.quietly("etcdctl user add root:pw; etcdctl user grant-role root root; etcdctl auth enable");
     expect((await shell.quietly("etcdctl get a")).stdout).toBe("a\n1\n");
     const other = authority.issue("other", { commonName: "nobody" });

@@ -1,4 +1,4 @@
-/** Dashboards and alert rules that were written for etcd find their metrics here, with the labels that they choose by. */
+/** Dashboards and alert rules written for etcd find their metrics here, with the labels that they select on. */
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { PATH } from "../helpers/etcdctl.ts";
@@ -50,7 +50,7 @@ async function featuresOf({ url }: ServerProcess): Promise<string[]> {
   return [...page.matchAll(/^etcd_server_feature_enabled\{(.*)\} /gm)].map(([, labels]) => labels!).toSorted();
 }
 
-test("all metrics of etcd 3.7 that are about more than its inside", async (context) => {
+test("all metrics of etcd 3.7, except for those of its internals", async (context) => {
   if (missing !== undefined) return context.skip(missing);
   const [etcd, quorate] = await Promise.all(servers.map(metricsOf));
   expect(etcd!.length).toBeGreaterThan(50);

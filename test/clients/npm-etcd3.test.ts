@@ -7,7 +7,7 @@ import { tempDir } from "../helpers/temp-dir.ts";
 import { SIDES, startSide } from "./sides.ts";
 
 /** The two servers are tested concurrently, and the tests for each of them in sequence. */
-const IN_TURN = { concurrent: false };
+const SEQUENTIAL = { concurrent: false };
 
 describe.each(SIDES)("etcd3 (npm) on %s", { concurrent: true }, (side) => {
   let server: ServerProcess;
@@ -22,7 +22,7 @@ describe.each(SIDES)("etcd3 (npm) on %s", { concurrent: true }, (side) => {
     await server.stop();
   });
 
-  test("put, get, ranges, sort, limit, count, delete", IN_TURN, async () => {
+  test("put, get, ranges, sort, limit, count, delete", SEQUENTIAL, async () => {
     const space = client.namespace("range/");
     for (const [key, value] of Object.entries({ c: 1, a: 3, b: 2, d: 4 })) await space.put(key).value(value);
     expect(await space.get("a").number()).toBe(3);
@@ -51,7 +51,7 @@ describe.each(SIDES)("etcd3 (npm) on %s", { concurrent: true }, (side) => {
     expect(await client.getAll().prefix("range/").count()).toBe(0);
   });
 
-  test("transactions: compare, then, else", IN_TURN, async () => {
+  test("transactions: compare, then, else", SEQUENTIAL, async () => {
     const swap = (from: string, to: string) =>
       client.if("txn", "Value", "==", from).then(client.put("txn").value(to)).else(client.get("txn")).commit();
     expect((await client.if("txn", "Create", "==", 0).then(client.put("txn").value("1")).commit()).succeeded).toBe(true);
@@ -61,7 +61,7 @@ describe.each(SIDES)("etcd3 (npm) on %s", { concurrent: true }, (side) => {
     expect(failed.responses[0]!.response_range!.kvs[0]!.value.toString()).toBe("2");
   });
 
-  test("leases: kept alive while in use, deleted with their keys when revoked, and reported when lost", IN_TURN, async () => {
+  test("leases: kept alive while in use, deleted with their keys when revoked, and reported when lost", SEQUENTIAL, async () => {
     const lease = client.lease(1, { autoKeepAlive: true });
     await lease.put("leased").value("x");
     const renewed = new Promise<void>((resolve) => void lease.once("keepaliveSucceeded", () => resolve()));
@@ -77,7 +77,7 @@ describe.each(SIDES)("etcd3 (npm) on %s", { concurrent: true }, (side) => {
     expect(String(await noticed)).toMatch(/Lease \d+ is expired or revoked/);
   });
 
-  test("watch: keys and prefixes, and from a revision", IN_TURN, async ({ expect }) => {
+  test("watch: keys and prefixes, and from a revision", SEQUENTIAL, async ({ expect }) => {
     const events: string[] = [];
     const watcher = await client.watch().prefix("seen/").create();
     watcher.on("put", ({ key, value }) => events.push(`put ${String(key)}=${String(value)}`));
@@ -94,7 +94,7 @@ describe.each(SIDES)("etcd3 (npm) on %s", { concurrent: true }, (side) => {
     await Promise.all([watcher.cancel(), past.cancel()]);
   });
 
-  test("locks exclude each other", IN_TURN, async () => {
+  test("locks exclude each other", SEQUENTIAL, async () => {
     const first = client.lock("mutex");
     await first.acquire();
     await expect(client.lock("mutex").acquire()).rejects.toThrow("mutex");
@@ -102,7 +102,7 @@ describe.each(SIDES)("etcd3 (npm) on %s", { concurrent: true }, (side) => {
     expect(await client.lock("mutex").do(() => "inside")).toBe("inside");
   });
 
-  test("elections: one candidate leads, then the next", IN_TURN, async ({ expect }) => {
+  test("elections: one candidate leads, then the next", SEQUENTIAL, async ({ expect }) => {
     const one = client.election("chief", 5).campaign("one");
     await new Promise((resolve, reject) => one.once("elected", () => resolve(null)).once("error", reject));
     const observer = await client.election("chief", 5).observe();
@@ -122,7 +122,7 @@ describe.each(SIDES)("etcd3 (npm) on %s", { concurrent: true }, (side) => {
     await Promise.all([two.resign(), observer.cancel()]);
   });
 
-  test("STM: no concurrent addition is lost", IN_TURN, async () => {
+  test("STM: no concurrent addition is lost", SEQUENTIAL, async () => {
     await client.put("sum").value(0);
     const add = (n: number): Promise<unknown> =>
       client.stm({ retries: 100 }).transact(async (tx) => {
@@ -135,7 +135,7 @@ describe.each(SIDES)("etcd3 (npm) on %s", { concurrent: true }, (side) => {
 });
 
 describe.each(SIDES)("etcd3 (npm) on %s that is killed and started again", { concurrent: true }, (side) => {
-  test("after a restart the watcher resumes without gaps, leases still exist, and requests continue", IN_TURN, async ({ expect }) => {
+  test("after a restart the watcher resumes without gaps, leases still exist, and requests continue", SEQUENTIAL, async ({ expect }) => {
     const place = { port: await freePort(), dataDir: tempDir("etcd3") };
     let server = await startSide(side, place);
     const client = new Etcd3({ hosts: server.url, faultHandling: {} });
@@ -166,7 +166,7 @@ describe.each(SIDES)("etcd3 (npm) on %s that is killed and started again", { con
 });
 
 describe.each(SIDES)("etcd3 (npm) with users on %s", { concurrent: true }, (side) => {
-  test("auth: users, roles, permissions, and renewing an expired token", IN_TURN, async () => {
+  test("auth: users, roles, permissions, and renewing an expired token", SEQUENTIAL, async () => {
     const server = await startSide(side);
     const open = new Etcd3({ hosts: server.url });
     const root = new Etcd3({ hosts: server.url, auth: { username: "root", password: "rootpw" } });

@@ -15,7 +15,7 @@ test.each([
   [["--port", "65535"], 2, /^expected one port[^]*Usage: /],
   [["2379,2380"], 2, /^expected one port[^]*Usage: /],
   [["--ports", "1"], 2, /Unknown option '--ports'[^]*Usage: /],
-] as const)("npm run dev -- %j says what to write", (args, code, wanted) => {
+] as const)("npm run dev -- %j shows the correct usage", (args, code, wanted) => {
   const { status, stdout, stderr } = spawnSync(process.execPath, [SCRIPT, ...args], { cwd: tempDir("dev"), encoding: "utf8" });
   expect({ status, output: stdout + stderr }).toEqual({ status: code, output: expect.stringMatching(wanted) });
 });

@@ -1,8 +1,8 @@
 /**
  * Command line for longer runs with random faults: `npm run faults -- [--seed N] [--minutes N]`.
  *
- * It runs in rounds, so that the checks of a long run stay quick: by turns a cluster of three and a single member, which start with the data
- * and the program of the first release. It prints each seed and result, and stops at the first round with a violation.
+ * It runs in rounds, so that the checks of a long run stay quick. Rounds alternate between a cluster of three and a single member, which
+ * start with the data and the program of the first release. It prints each seed and result, and stops at the first round with a violation.
  */
 import { join } from "node:path";
 import { scriptArguments } from "../../scripts/script-arguments.ts";

@@ -62,7 +62,7 @@ afterAll(() => {
 });
 const NEEDS_ROOT = disk === undefined ? " (skipped: mounting a tmpfs needs root)" : "";
 
-test.skipIf(disk === undefined)(`a full disk ends no member, and loses nothing acknowledged${NEEDS_ROOT}`, async () => {
+test.skipIf(disk === undefined)(`a full disk crashes no member, and loses no acknowledged write${NEEDS_ROOT}`, async () => {
   const dataDir = join(disk!, "data");
   const server = await startQuorate({ dataDir });
   const values = new Map<string, string>();

@@ -37,7 +37,7 @@ export class PeerProxy {
     return `http://127.0.0.1:${(server.address() as { port: number }).port}`;
   }
 
-  /** Stops everything that `from` sends to `to`. The connections stay open, but nobody answers. */
+  /** Blocks everything that `from` sends to `to`. The connections stay open, but get no responses. */
   cut(from: string, to: string): void {
     this.#cut.add(`${from}>${to}`);
     for (const tunnel of this.#tunnels) {

@@ -52,7 +52,7 @@ describe("locks on a cluster", () => {
     await Promise.all([first.kill("SIGKILL"), second.kill("SIGKILL")]);
   });
 
-  test.concurrent("a waiting client that is killed loses its place", async () => {
+  test.concurrent("a waiter that is killed loses its position", async () => {
     const first = holder("waiter", ENDS);
     await first.until(/held/);
     const second = holder("waiter", ENDS);
@@ -79,7 +79,7 @@ describe("locks on a cluster", () => {
     expect(fences).toEqual(fences.toSorted((a, b) => (a < b ? -1 : 1)));
   });
 
-  test("when the leader is killed, holders keep their locks and waiting clients their places", async () => {
+  test("when the leader is killed, holders keep their locks and waiters their positions", async () => {
     const first = holder("leader", "10s");
     const fence = await fenceOf(first);
     const second = holder("leader", STAYS);

@@ -1,6 +1,6 @@
 /**
- * A member with little memory. However much is written, it refuses writes in time instead of being ended by the system, answers reads,
- * deletes what it is told to, and starts again with all data.
+ * A member with little memory. Under any write load it refuses writes before it would be OOM-killed, still serves reads and deletes, and
+ * restarts with all data.
  */
 import { Agent } from "node:http";
 import { afterAll, expect, test } from "vitest";

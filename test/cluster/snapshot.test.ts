@@ -60,8 +60,8 @@ async function watchFrom(url: string, revision: string): Promise<{ canceled?: bo
     signal: AbortSignal.timeout(PATIENCE_MS),
   });
   let text = "";
-  for await (const piece of reply.body!.pipeThrough(new TextDecoderStream())) {
-    text += piece;
+  for await (const chunk of reply.body!.pipeThrough(new TextDecoderStream())) {
+    text += chunk;
     const canceled = text
       .split("\n")
       .slice(0, -1)

@@ -64,8 +64,8 @@ export class GrpcBridge {
     response.once("close", () => stream.cancel());
     let rest = "";
     request.setEncoding("utf8");
-    for await (const piece of request as AsyncIterable<string>) {
-      const lines = (rest + piece).split("\n");
+    for await (const chunk of request as AsyncIterable<string>) {
+      const lines = (rest + chunk).split("\n");
       rest = lines.pop()!;
       for (const one of lines.filter((text) => text.trim() !== "")) stream.send(jsonOf(one));
     }
@@ -91,7 +91,7 @@ export class GrpcBridge {
 async function textOf(request: IncomingMessage): Promise<string> {
   let text = "";
   request.setEncoding("utf8");
-  for await (const piece of request as AsyncIterable<string>) text += piece;
+  for await (const chunk of request as AsyncIterable<string>) text += chunk;
   return text;
 }
 

@@ -10,7 +10,7 @@ export type Suite = "v2" | "v3";
 /** The whole of one suite takes about a minute, since cases about expiry wait for real seconds. A busy machine takes many times as long. */
 export const SUITE_MS = 900_000;
 
-/** Cases about JSON that is no message, headers of the gateway, and messages that come in one piece: the bridge cannot ask these over gRPC. */
+/** Cases that the bridge cannot send over gRPC: JSON that is not a message, gateway headers, and messages that share one chunk. */
 export const OF_JSON: readonly string[] = [
   "v3-gateway-bad-base64",
   "v3-gateway-int64-bad",

@@ -25,10 +25,10 @@ const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.mi
 /** Whether to update the screenshots of docs/console.md. */
 const SCREENSHOTS = process.env["QUORATE_SCREENSHOTS"] === "yes";
 
-type Look = "light" | "dark";
+type Appearance = "light" | "dark";
 
 /** Every page with some content, and the appearance of its screenshot in docs/console.md, if there is one. */
-const PLACES: readonly { readonly place: string; readonly picture?: Look }[] = [
+const PLACES: readonly { readonly place: string; readonly picture?: Appearance }[] = [
   { place: "overview", picture: "dark" },
   { place: "incident", picture: "dark" },
   { place: "timeline", picture: "light" },
@@ -107,7 +107,7 @@ describe.skipIf(chromiumProgram === undefined)(title, () => {
    * Number of status requests that the page has sent to a member when it first shows a new leader, whichever that is: on a busy machine, there
    * may be another one by then.
    */
-  const looksUntilLeaderAfter = (former: string, { url }: ClusterMember): Promise<number> =>
+  const pollsUntilLeaderAfter = (former: string, { url }: ClusterMember): Promise<number> =>
     lab.page.evaluate(
       ([row, asked]) =>
         new Promise<number>((resolve) => {
@@ -146,7 +146,7 @@ describe.skipIf(chromiumProgram === undefined)(title, () => {
     lab.killed.add(leader.name);
     const next = await cluster.untilLeader(cluster.members.map(({ name }) => name).filter((name) => name !== leader.name));
     // The page should notice within two seconds, which are four requests. Counting them works on a busy machine, too.
-    expect(await looksUntilLeaderAfter(leader.name, cluster.member(next))).toBeLessThanOrEqual(4);
+    expect(await pollsUntilLeaderAfter(leader.name, cluster.member(next))).toBeLessThanOrEqual(4);
     await page.locator(`tr[data-role=down][data-member="${leader.name}"]`).waitFor();
     await page.locator(".state.live").waitFor();
   });
@@ -254,7 +254,7 @@ describe.skipIf(chromiumProgram === undefined)(title, () => {
   );
 
   /** Takes a screenshot when the page has settled. Charts need some values first. */
-  const photograph = async (place: string, look: Look): Promise<void> => {
+  const photograph = async (place: string, look: Appearance): Promise<void> => {
     const { page } = lab;
     const points = (): Promise<number> =>
       page.evaluate(() => document.querySelector("polyline")?.getAttribute("points")?.split(" ").length ?? 0);

@@ -93,7 +93,7 @@ export function daySuite(lab: () => ConsoleLab): void {
       expect(await page.getByRole("alert").count()).toBe(0);
     });
 
-    test("an edit is merged with that of somebody else, line by line", async () => {
+    test("an edit is merged with a concurrent one, line by line", async () => {
       const { page } = lab();
       const dialog = page.getByRole("dialog");
       await lab().put("merge/key", "one\ntwo\nthree\nfour\nfive\n");
@@ -137,7 +137,7 @@ export function daySuite(lab: () => ConsoleLab): void {
       expect((await q().config("merge").get("limits"))?.value).toEqual({ a: 11, b: 2, c: 3, d: 41 });
     });
 
-    test("on a phone, rows are cards whose cells say what they are", async () => {
+    test("on a phone, rows are cards with labelled cells", async () => {
       const { page } = lab();
       await page.setViewportSize({ width: 390, height: 844 });
       await lab().open("members");

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { healthOf } from "../../console/parts/cluster/health.ts";
 
-test("counts the instances of each service by status, and looks at each only once", () => {
+test("counts the instances of each service by status, and visits each only once", () => {
   let looks = 0;
   const one = (service: string, status: "passing" | "warning" | "critical") => ({
     get service() {

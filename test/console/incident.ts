@@ -21,7 +21,7 @@ export function incidentSuite(lab: () => ConsoleLab): void {
       expect(await other.textContent()).toMatch(/now\d+[\d.]+ MiB.*agrees\d+\.\d+\.\d+$/);
     });
 
-    test("failing checks are named with what they say, whatever that is, and the file has the same without values", async () => {
+    test("failing checks are listed with their arbitrary output, and the file has the same report without values", async () => {
       const { page } = lab();
       const value = { address: "10.0.0.1", status: "passing", meta: { secret: "hunter2" } };
       for (const [at, name] of NAMES.entries()) {

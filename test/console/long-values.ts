@@ -13,7 +13,7 @@ const FIRST_VIEW_BYTES_MAX = 100_000;
 const LINE = '{"name": "a line of text", "n": 1}\n';
 const megabyteOf = (part: string): string => part.repeat(Math.ceil(1_000_000 / Buffer.byteLength(part)));
 
-/** @param violations returns those of accessibility rules on the current page */
+/** @param violations returns the accessibility violations of the current page */
 export function longValuesSuite(lab: () => ConsoleLab, violations: (...rules: string[]) => Promise<unknown[]>): void {
   const editor = () => lab().page.getByRole("textbox", { name: "Value" });
   const open = async (key: string, value: string | Uint8Array): Promise<void> => {

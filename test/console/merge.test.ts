@@ -5,7 +5,7 @@ import { isConflict, merge, mergedText } from "../../console/parts/editor/merge.
 const merged = (base: string, mine: string, theirs: string, ...choices: ("mine" | "theirs" | "both")[]): string =>
   mergedText(merge(base, mine, theirs)!, choices);
 
-test("edits of different lines are both kept, without a question", () => {
+test("edits of different lines are merged without a conflict", () => {
   const base = "a\nb\nc\nd\ne";
   expect(merge(base, "A\nb\nc\nd\ne", "a\nb\nc\nd\nE\nf")!.some(isConflict)).toBe(false);
   expect(merged(base, "A\nb\nc\nd\ne", "a\nb\nc\nd\nE\nf")).toBe("A\nb\nc\nd\nE\nf");
@@ -13,7 +13,7 @@ test("edits of different lines are both kept, without a question", () => {
   expect(merged(base, "a\nx\nc\nd\ne", "a\nx\nc\nd\ne")).toBe("a\nx\nc\nd\ne");
 });
 
-test("where both have changed the same line, the choice decides", () => {
+test("a conflict on one line is resolved by the user's choice", () => {
   const texts = ["a\nb\nc", "a\nmine\nc", "a\ntheirs\nc"] as const;
   expect(merge(...texts)!.filter(isConflict)).toEqual([{ mine: ["mine"], theirs: ["theirs"] }]);
   expect(merged(...texts, "mine")).toBe(texts[1]);
@@ -21,7 +21,7 @@ test("where both have changed the same line, the choice decides", () => {
   expect(merged(...texts, "both")).toBe("a\ntheirs\nmine\nc");
 });
 
-test("the text of one is the result if the other has changed nothing, or if all choices are for it", () => {
+test("the result equals one side if the other is unchanged, or if all conflicts are resolved in its favour", () => {
   const text = fc.array(fc.constantFrom("a", "b", "c", ""), { maxLength: 8 }).map((lines) => lines.join("\n"));
   fc.assert(
     fc.property(text, text, text, (base, mine, theirs) => {

@@ -106,7 +106,7 @@ describe.skipIf(chromiumProgram === undefined)("the tabs of a browser", () => {
     await page.close();
   });
 
-  test("go on with another member when theirs is suspended", async () => {
+  test("fail over to another member when theirs is suspended", async () => {
     const cluster = await Cluster.start({ size: 3 });
     const [served, other] = cluster.members as [ClusterMember, ClusterMember];
     const page = await context.newPage();

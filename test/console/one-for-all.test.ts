@@ -16,7 +16,7 @@ const { signal } = new AbortController();
 const says = (text: string) => () => Promise.resolve(text);
 const mustNotAsk = () => Promise.reject(new Error("asked, although another tab does"));
 
-test("the tab opened first asks, the others get its answers, and ask themselves once it is silent", async () => {
+test("the first tab polls and shares its responses, and the others poll once it stops", async () => {
   const [first, second] = [open(1), open(2)];
   // Each tab asks until it hears an older one.
   const both = async () => [await first.get("all", says("a"), signal), await second.get("all", says("second"), signal)];
@@ -29,7 +29,7 @@ test("the tab opened first asks, the others get its answers, and ask themselves 
   expect(await second.get("all", says("second again"), signal)).toBe("second again");
 });
 
-test("tabs of different users do not hear each other", async () => {
+test("tabs of different users share no responses", async () => {
   const [first, second] = [open(1), open(2)];
   await second.get("token 2", says("mine"), signal);
   await first.get("token 1", says("theirs"), signal);

@@ -14,7 +14,7 @@ export function pastSuite(lab: () => ConsoleLab): void {
   };
 
   describe("the time machine", () => {
-    test("a folder comes back in one transaction, which first says what it changes", async () => {
+    test("a folder is restored in one transaction, after a preview", async () => {
       const { page } = lab();
       const dialog = page.getByRole("dialog");
       await lab().put("shop/color", "red");
@@ -32,7 +32,7 @@ export function pastSuite(lab: () => ConsoleLab): void {
       await lab().button("Bring this folder back …").click();
       await dialog.getByText("3 keys become as they were").waitFor();
       await dialog.locator(".diff ins").getByText("red").waitFor();
-      await lab().put("shop/color", "green"); // somebody else is at work
+      await lab().put("shop/color", "green"); // a concurrent change
       await lab().button("Bring back", dialog).click();
       await dialog.getByRole("alert").getByText("one of the keys has changed").waitFor();
       expect(await lab().valueOf("shop/color")).toBe("green");
@@ -44,7 +44,7 @@ export function pastSuite(lab: () => ConsoleLab): void {
       expect((await fetch(`${lab().url}/v1/kv/shop%2Fnew`)).status).toBe(404);
     });
 
-    test("times are typed as people say them, and what is not kept is said", async () => {
+    test("times can be entered in natural language, and unavailable history is reported", async () => {
       const { page } = lab();
       await lab().open("past");
       await page.getByLabel("State at").fill("half past ten");
@@ -73,7 +73,7 @@ export function pastSuite(lab: () => ConsoleLab): void {
       await page.getByRole("alert").getByText("there is no revision 999999999").waitFor();
     });
 
-    test("a deleted key is found by a part of its name, whatever that is, and comes back", async () => {
+    test("a deleted key is found by any substring of its name, and restored", async () => {
       const { page } = lab();
       for (const name of NAMES) {
         await lab().put(`lost/${name}`, `value of ${name}`);
@@ -92,7 +92,7 @@ export function pastSuite(lab: () => ConsoleLab): void {
       }
     });
 
-    test("configuration, services and locks are shown as they were, and a namespace comes back", async () => {
+    test("past configuration, services and locks are shown, and a namespace is restored", async () => {
       const { page } = lab();
       const publish = (body: string) => fetch(`${lab().url}/v1/config/then/limit`, { method: "PUT", body });
       await publish("1");

@@ -221,7 +221,7 @@ export function truthSuite(lab: () => ConsoleLab): void {
       expect(await lab().valueOf("edit/breaks")).toBe("one\r\ntwo\n3\r\n3b\r\nfour\r\n");
     });
 
-    test("more tabs than a browser opens connections are all live, and one of them asks for all", async () => {
+    test("tabs beyond the browser's connection limit are all live, and one polls for all", async () => {
       const { page } = lab();
       await lab().put("tabs/now", "0");
       await page.goto("about:blank"); // it was opened first, so it would ask for the others
@@ -268,7 +268,7 @@ export function truthSuite(lab: () => ConsoleLab): void {
       const reads: string[] = [];
       page.on("request", (request) => void (request.url().endsWith("/kv/range") && reads.push(request.url())));
       await lab().put("tabs/hidden", "1");
-      // Both tabs are told over the same connection.
+      // Both tabs are notified over the same connection.
       await other.waitForFunction(() => document.querySelector("textarea")?.value === "1", undefined, { polling: 100 });
       // The page reads a change after a second at most. A timer that is started later also ends later, however busy the machine is.
       await page.evaluate(() => new Promise((resolve) => setTimeout(resolve, 1_100)));

@@ -64,7 +64,7 @@ describe.skipIf(chromiumProgram === undefined)("the console without a quorum", (
     expect(lab.problems).toEqual([]);
   });
 
-  test("whoever signs in without a leader reads the page for incidents, and the others once there is one", async () => {
+  test("a user who signs in without a leader can read the incident page, and the other pages after an election", async () => {
     const { page } = lab;
     for (const [path, body] of Object.entries({
       "auth/user/add": { name: "root", password: "first" },

@@ -212,7 +212,7 @@ export function logStorageContract(name: string, setup: () => LogStorageUnderTes
     test("a snapshot of several megabytes is found whole", async () => {
       const { device, storage } = await fresh();
       await storage.append({ entries: entriesOf(1, 2) }, true);
-      // Of different lengths, so that they begin anywhere in the pieces that a storage reads at once.
+      // Of different lengths, so that they start at arbitrary offsets in the chunks that a storage reads.
       const texts = Array.from({ length: 40 }, (_, n) => String.fromCharCode(65 + n).repeat(1 + ((n * 104_729) % 262_144)));
       const meta = await takeSnapshot(storage, metaOf(2), texts);
       const { storage: again, recovered } = await crashAndOpen(device);

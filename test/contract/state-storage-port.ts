@@ -81,7 +81,7 @@ function snapshotOf(state: StateMachine, write?: StateWriter): Uint8Array {
   return whole;
 }
 
-async function* inPieces(data: Uint8Array): AsyncIterable<Uint8Array> {
+async function* inChunks(data: Uint8Array): AsyncIterable<Uint8Array> {
   for (let at = 0; at < data.length; at += 1000) yield data.subarray(at, at + 1000);
 }
 
@@ -129,7 +129,7 @@ export function stateStorageContract(name: string, setup: () => StorageUnderTest
           run(model, commands);
           // The restored snapshot must replace this data.
           if (transaction !== undefined && model.revision > 70) run(state, before, transaction);
-          await state.restore(inPieces(snapshotOf(model)), transaction);
+          await state.restore(inChunks(snapshotOf(model)), transaction);
           expect(look(state)).toEqual(look(model));
           expect(run(state, after, transaction, 3)).toEqual(run(model, after));
           expect(look(state)).toEqual(look(model));

@@ -364,7 +364,7 @@ function requests(setup: () => VersionStore): void {
     expect(sorted("version")).toEqual(["c d a … / 4", "a b c … / 4"]);
   });
 
-  test("range() finds both ends of a waiting line, from which some have gone", () => {
+  test("range() finds both ends of a wait queue with deleted entries", () => {
     const store = setup();
     for (const text of ["x=1", "e=1", "d=1 b=1", "c=1", "a=1 f=1", "b=2", "g=1", "!e !g", "z=1"]) write(store, text);
     const end = (sortTarget: RangeRequest["sortTarget"], sortOrder: RangeRequest["sortOrder"], more: Partial<RangeRequest> = {}) =>

@@ -1,6 +1,6 @@
 /**
- * What etcd 3.7 refuses to callers without all rights is refused here too, with the same words: about leases whose keys they may not use, and
- * about the state of the cluster.
+ * Calls that etcd 3.7 refuses for missing permissions are refused here with the same message: calls on leases with inaccessible keys, and
+ * on the state of the cluster.
  */
 import { Metadata } from "@grpc/grpc-js";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";

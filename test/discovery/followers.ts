@@ -17,7 +17,7 @@ export interface Follower {
   readonly stop: () => Promise<unknown>;
 }
 
-/** Enough to reach each of two instances, which have requests in turns. */
+/** Enough to reach both instances with round-robin balancing. */
 const REQUESTS = 4;
 
 /** The version that a program prints, or undefined if it is not installed. */

@@ -7,8 +7,8 @@ import { type Follower, followers } from "./followers.ts";
 import { StandIn } from "./stand-in.ts";
 
 const ROUNDS = 3;
-const LOOK_MS = 20;
-/** Nobody waits longer for a program that does not follow. */
+const POLL_MS = 20;
+/** Timeout for a program that never picks up the change. */
 const PATIENCE_MS = 60_000;
 const HEADERS = { "quorate-secret": "measured" };
 
@@ -21,7 +21,7 @@ const isUsedAfter = (change: Change): boolean => change === "register" || change
 async function secondsUntil({ uses }: Follower, isUsed: boolean, since: number): Promise<number> {
   while ((await uses()) !== isUsed) {
     if (performance.now() - since > PATIENCE_MS) return Number.POSITIVE_INFINITY;
-    await sleep(LOOK_MS);
+    await sleep(POLL_MS);
   }
   return (performance.now() - since) / 1_000;
 }

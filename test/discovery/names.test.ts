@@ -43,7 +43,7 @@ describe.skipIf(missing !== "")(`names of services${missing}`, () => {
     expect(reply.ok, await reply.text()).toBe(true);
   };
 
-  test("A, AAAA, SRV and TXT records follow who registers, drains and leaves", async () => {
+  test("A, AAAA, SRV and TXT records follow instances that register, drain and leave", async () => {
     await send("PUT", "/v1/services/web/i1", { address: "127.0.0.7", port: 8080, weight: 3, version: '1 "a"; b\n${HOME}' });
     await send("PUT", "/v1/services/web/i2", { address: "::7", port: 8081 });
     expect(await short("web.svc.example", "A")).toEqual(["127.0.0.7"]);
@@ -58,7 +58,7 @@ describe.skipIf(missing !== "")(`names of services${missing}`, () => {
     expect(await dig("web.svc.example", "SRV")).toContain("NXDOMAIN");
   });
 
-  test.skipIf(!hasProgram("haproxy"))("HAProxy sends requests to whom the SRV records name", async () => {
+  test.skipIf(!hasProgram("haproxy"))("HAProxy sends requests to the targets of the SRV records", async () => {
     const answering = async (name: string) => {
       const server = createServer((_, reply) => reply.end(name));
       await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));

@@ -48,7 +48,7 @@ function read(program: string | Error, answer: string): Record<string, string[]>
 const [envoy, traefik] = programs as [string | Error, string | Error];
 const skipped = (program: string | Error): string => (program instanceof Error ? ` (skipped: ${program.message})` : "");
 
-describe("whatever names and values are, it reads them as they are", () => {
+describe("reads arbitrary names and values unchanged", () => {
   test.skipIf(envoy instanceof Error)(`Envoy${skipped(envoy)}`, async () => {
     const body = JSON.stringify({ node: { id: "e" }, resource_names: HOSTILE });
     const answer = await (await fetch(`${store.url}/v3/discovery:endpoints`, { method: "POST", body })).text();

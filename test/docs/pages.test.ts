@@ -20,7 +20,7 @@ import { PAGES, type Page, codeBlocks } from "./pages.ts";
 
 const at = ({ path }: Page, line: number): string => `${path}:${line}`;
 
-/** Languages of blocks, each with what holds it; what is none of them would be held by nobody. */
+/** The allowed languages of code blocks, each with its validator. A block in another language would go unchecked. */
 const LANGUAGES: Readonly<Record<string, (code: string) => void>> = {
   sh: () => {}, // sessions.test.ts runs them
   ts: () => {}, // compiled below, together
@@ -51,7 +51,7 @@ function canParse(json: string): boolean {
   }
 }
 
-test("every block has a language that is looked after, and is of it", () => {
+test("every code block has a known language, and is valid in it", () => {
   const wrong = PAGES.flatMap((page) =>
     codeBlocks(page).flatMap(({ language, code, line }) => {
       try {
@@ -69,7 +69,7 @@ test("every block has a language that is looked after, and is of it", () => {
 });
 
 /** A reader may have zsh, which takes comments for words, and ends at a pattern that no file matches. */
-test("what is typed means the same in zsh", () => {
+test("shell commands mean the same in zsh", () => {
   const wrong = PAGES.flatMap((page) =>
     codeBlocks(page).flatMap(({ language, code, line }) => {
       if (language !== "sh") return [];
@@ -82,14 +82,14 @@ test("what is typed means the same in zsh", () => {
   expect(wrong).toEqual([]);
 });
 
-/** Code by lines of four spaces would be looked after by nobody. */
-test("no block is without a fence", () => {
+/** Indented code blocks would go unchecked. */
+test("every code block is fenced", () => {
   const wrong = PAGES.flatMap((page) => [...page.text.matchAll(/\n\n {4}(?! *[-*\d])(\S.*)/g)].map(([, line]) => `${page.path}: ${line}`));
   expect(wrong).toEqual([]);
 });
 
 /** Those of docs/ are looked after by the build of the site. */
-test("README.md links to files that are there", () => {
+test("README.md links to existing files", () => {
   const { text } = PAGES.find(({ path }) => path === "README.md")!;
   const links = [...text.matchAll(/\]\((?!https?:|#)([^)#]+)/g)].map(([, link]) => link!);
   expect(links.length).toBeGreaterThan(20);
@@ -97,7 +97,7 @@ test("README.md links to files that are there", () => {
 });
 
 /** The build of the site finds pages that are not there, and does not look at headings. */
-test("links to headings lead to one", () => {
+test("links to headings resolve", () => {
   /** As GitHub and the site both make it; for headings in which they differ it is neither's, so that no link is taken for good. */
   const anchorsOf = ({ text }: Page): string[] =>
     [...text.replace(/^```[^]*?^```$/gm, "").matchAll(/^#+ (.+)$/gm)].map(([, heading]) =>
@@ -214,7 +214,7 @@ describe("commands in the text", () => {
     readonly mentioned: boolean;
   }
 
-  /** The words of each command of a line, as a shell takes them apart; neither files that it reads or writes, nor a comment. */
+  /** Splits each command of a line into words as a shell does, without redirections and comments. */
   function commandsIn(line: string): string[][] {
     const commands: string[][] = [[]];
     for (const [token] of line.matchAll(/(?:'[^']*'|"(?:\\.|[^"\\])*"|\\.|[^\s'"|<>&;])+|[|<>&;]+/g)) {
@@ -253,7 +253,7 @@ describe("commands in the text", () => {
     for (const part of command.commands) disarm(part);
   }
 
-  test("quorate: there is the command, and it takes the flags", async () => {
+  test("quorate: the command exists, and accepts the flags", async () => {
     expect(of("quorate").length).toBeGreaterThan(100);
     const wrong: string[] = [];
     for (const { place, words, mentioned } of of("quorate")) {
@@ -271,7 +271,7 @@ describe("commands in the text", () => {
 
   const { scripts } = JSON.parse(readFileSync(join(PROJECT_ROOT, "package.json"), "utf8")) as { scripts: Record<string, string> };
 
-  test("npm run: there is the script, and it knows the flags", () => {
+  test("npm run: the script exists, and accepts the flags", () => {
     expect(of("npm", "run").length).toBeGreaterThan(25);
     const wrong = of("npm", "run").filter(({ words }) => {
       const script = scripts[words[2]!];
@@ -284,7 +284,7 @@ describe("commands in the text", () => {
     expect(wrong.map(({ place, words }) => `${place}: ${words.join(" ")}`)).toEqual([]);
   });
 
-  test("npm run bench: there are the workloads", async () => {
+  test("npm run bench: the workloads exist", async () => {
     const [, ...args] = scripts["bench"]!.split(" ");
     const { stderr } = await runCommand(process.execPath, [...args.map((arg) => join(PROJECT_ROOT, arg)), "none"]);
     const known = stderr
@@ -296,7 +296,7 @@ describe("commands in the text", () => {
     expect(wrong.map(({ place, words }) => `${place}: ${words.join(" ")}`)).toEqual([]);
   });
 
-  test("node, deno task, bun run: there is the program", () => {
+  test("node, deno task, bun run: the program exists", () => {
     const { tasks } = JSON.parse(readFileSync(join(PROJECT_ROOT, "deno.json"), "utf8")) as { tasks: Record<string, string> };
     const wrong = [
       ...of("node").filter(({ words }) => words[1]!.endsWith(".ts") && !existsSync(join(PROJECT_ROOT, words[1]!))),
@@ -306,7 +306,7 @@ describe("commands in the text", () => {
     expect(wrong.map(({ place, words }) => `${place}: ${words.join(" ")}`)).toEqual([]);
   });
 
-  test("npx vitest run: there are the tests", () => {
+  test("npx vitest run: the tests exist", () => {
     const paths = of("npx", "vitest", "run").flatMap(({ place, words }) =>
       words
         .slice(3)

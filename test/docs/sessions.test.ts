@@ -28,7 +28,7 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   "quorate mirror": "test/cli/mirror.test.ts, between stores of all kinds",
 };
 
-/** Those that no test can run, and why. Pages may have them or not. */
+/** Commands that no test can run, with the reason. They need not appear on a page. */
 const NOWHERE: Readonly<Record<string, string>> = {
   "npx wrangler": "needs an account; what it deploys is what test/worker runs",
   grpcurl: "is no package of Debian; test/clients asks for reflection as it does",
@@ -49,7 +49,7 @@ const played = pages
   .map((page) => ({ ...page, blocks: page.blocks.filter((block) => elsewhere(block) === undefined) }))
   .filter(({ blocks }) => blocks.length > 0);
 
-test("what is run elsewhere stands on a page", () => {
+test("commands that are tested elsewhere appear on a page", () => {
   const used = new Set(pages.flatMap(({ blocks }) => blocks.map(elsewhere)));
   expect(Object.keys(ELSEWHERE).filter((beginning) => !used.has(beginning))).toEqual([]);
 });
@@ -113,7 +113,7 @@ function clone(): string {
 }
 
 interface Addresses {
-  /** Free ports, by those that the commands name on this machine. */
+  /** Maps the local ports in the commands to free ones. */
   readonly ports: Readonly<Record<string, string>>;
   /** A text of the page as it is typed here: with free ports, and files in the test's directory. */
   readonly here: (text: string) => string;
@@ -134,7 +134,7 @@ async function ownAddresses(blocks: readonly Block[], home: string): Promise<Add
   };
 }
 
-test("npm start, which a page's session starts in a shorter way, takes flags and ends in order", async () => {
+test("npm start, which page sessions replace with a shortcut, accepts flags and shuts down cleanly", async () => {
   const url = `http://127.0.0.1:${await freePort()}`;
   const flags = ["--data-dir", tempDir("npm-start"), "--listen-client-urls", url];
   const server = spawn("npm", ["start", "--", ...flags], { cwd: PROJECT_ROOT, stdio: ["ignore", "pipe", "inherit"], detached: true });

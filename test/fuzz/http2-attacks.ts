@@ -145,7 +145,7 @@ const mutatedCalls: Attack = {
  * Sends the same kind of frame many times. The server must accept them or close the connection.
  * @param ends whether it must close the connection
  */
-function flood(name: string, ends: boolean, count: number, piece: (n: number) => Buffer): Attack {
+function flood(name: string, ends: boolean, count: number, chunk: (n: number) => Buffer): Attack {
   return {
     name,
     weight: 1,
@@ -153,9 +153,9 @@ function flood(name: string, ends: boolean, count: number, piece: (n: number) =>
       const connection = await RawConnection.http2(port);
       let sent = 0;
       while (sent < count && !connection.isOver) {
-        const pieces: Buffer[] = [];
-        for (let bytes = 0; sent < count && bytes < 256 * 1024; sent++) bytes += pieces[pieces.push(piece(sent)) - 1]!.length;
-        connection.send(...pieces);
+        const chunks: Buffer[] = [];
+        for (let bytes = 0; sent < count && bytes < 256 * 1024; sent++) bytes += chunks[chunks.push(chunk(sent)) - 1]!.length;
+        connection.send(...chunks);
         await connection.flushed();
       }
       const state = await connection.probe();

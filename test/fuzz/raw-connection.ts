@@ -93,11 +93,11 @@ export class RawConnection {
   async sendData(stream: number, data: Uint8Array, end: boolean): Promise<void> {
     await this.until(() => this.#initialWindow !== null);
     this.#windows.set(stream, (this.#windows.get(stream) ?? 0) + (this.#initialWindow ?? DEFAULT_WINDOW));
-    const room = (): number => Math.min(this.#windows.get(0)!, this.#windows.get(stream)!);
+    const sendWindow = (): number => Math.min(this.#windows.get(0)!, this.#windows.get(stream)!);
     for (let at = 0; at < data.length;) {
-      await this.until(() => room() > 0 || this.isDone(stream));
-      if (room() <= 0 || this.isDone(stream)) return;
-      const part = data.subarray(at, at + Math.min(room(), DATA_BYTES_MAX));
+      await this.until(() => sendWindow() > 0 || this.isDone(stream));
+      if (sendWindow() <= 0 || this.isDone(stream)) return;
+      const part = data.subarray(at, at + Math.min(sendWindow(), DATA_BYTES_MAX));
       at += part.length;
       for (const id of [0, stream]) this.#windows.set(id, this.#windows.get(id)! - part.length);
       this.send(frame(FRAME.data, end && at === data.length ? FLAG.endStream : 0, stream, part));

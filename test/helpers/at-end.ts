@@ -11,25 +11,25 @@ const SIGNALS = [
 ] as const;
 
 /** Module state, because the process is global. */
-const acts = new Set<() => void>();
+const cleanups = new Set<() => void>();
 let hooked = false;
 
 /**
  * Registers a cleanup function.
- * @param act must be synchronous; called once
+ * @param cleanup must be synchronous; called once
  * @returns a function that cancels the registration
  */
-export function atEnd(act: () => void): () => void {
+export function atEnd(cleanup: () => void): () => void {
   if (!hooked) {
     hooked = true;
     process.once("exit", runAll);
     for (const [signal, number] of SIGNALS) process.once(signal, () => process.exit(128 + number));
   }
-  acts.add(act);
-  return () => void acts.delete(act);
+  cleanups.add(cleanup);
+  return () => void cleanups.delete(cleanup);
 }
 
 function runAll(): void {
   // Newest first, so that servers are stopped before the directories that they write to are removed.
-  for (const act of [...acts].reverse()) act();
+  for (const cleanup of [...cleanups].reverse()) cleanup();
 }

@@ -21,7 +21,7 @@ const VOTE = "22";
 export interface WrittenLog {
   readonly files: MemoryFiles;
   readonly entries: number;
-  /** Segments do not record whether the next one has begun, so a used one cannot be told from an unused one that took its place. */
+  /** Segments do not record whether the next one was started, so a used segment replaced by an unused one cannot be detected. */
   readonly isOfFirstRelease?: boolean;
 }
 

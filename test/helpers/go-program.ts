@@ -75,7 +75,7 @@ interface RunOptions {
   readonly env?: Readonly<Record<string, string>>;
 }
 
-/** Runs tests that `buildGo` has built, without those that are part of another. */
+/** Runs tests that `buildGo` has built. Subtests are not listed. */
 export async function runGoTests(program: string, args: readonly string[], options: RunOptions): Promise<GoResults> {
   const { code, stdout, stderr } = await run(program, ["-test.v", ...args], options);
   const output = stdout + stderr;

@@ -1,5 +1,5 @@
 /**
- * A low-level gRPC client on Node's HTTP/2. A test can send arbitrary bytes piece by piece, and sees messages, headers and trailers as they
+ * A low-level gRPC client on Node's HTTP/2. A test can send arbitrary bytes in chunks, and sees messages, headers and trailers as they
  * arrive.
  */
 import {

@@ -1,4 +1,4 @@
-/** A member of the Raft core alone, for tests that tell it one message after another. */
+/** A single member of the Raft core, for tests that deliver messages to it one at a time. */
 import { DEFAULT_LIMITS } from "../../core/raft/limits.ts";
 import { RaftNode } from "../../core/raft/node.ts";
 import { Xoshiro128 } from "../../core/raft/prng.ts";

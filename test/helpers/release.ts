@@ -12,8 +12,8 @@ import { tempDir } from "./temp-dir.ts";
 export const FIRST_RELEASE = "c2d043e";
 
 /**
- * Later releases whose log, snapshots, tables or frames differ from those before, and what they added. Whoever changes one of these formats
- * adds the commit.
+ * Later releases that changed the log, snapshots, tables or frames, and what they added. Add the commit when you change one of these
+ * formats.
  */
 export const LATER_FORMATS: Readonly<Record<string, string>> = {
   f560bd0: "namespaces in the log",

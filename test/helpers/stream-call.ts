@@ -1,5 +1,5 @@
 /**
- * A direct call of a route's handler, without a network. A test can send the body piece by piece, read the reply line by line, read slowly,
+ * A direct call of a route's handler, without a network. A test can send the body in chunks, read the response line by line, read slowly,
  * or disconnect.
  */
 import type { Bytes } from "../../core/bytes/bytes.ts";
@@ -18,11 +18,11 @@ export class StreamCall {
   #drain: (() => void) | null = null;
   #closed: (() => void) | null = null;
   #hungUp: (() => void) | null = null;
-  #pieces: Uint8Array[] = [];
+  #chunks: Uint8Array[] = [];
   #bodyEnded = false;
   #wakeBody: (() => void) | null = null;
 
-  /** @param body sent immediately: the complete body of a unary request, or the first piece of a stream */
+  /** @param body sent immediately: the complete body of a unary request, or the first chunk of a stream */
   constructor(handle: Handler, body = "") {
     const request: ApiRequest = {
       method: "POST",
@@ -41,7 +41,7 @@ export class StreamCall {
   }
 
   send(text: string): void {
-    this.#pieces.push(encoder.encode(text));
+    this.#chunks.push(encoder.encode(text));
     this.#wakeBody?.();
   }
 
@@ -52,7 +52,7 @@ export class StreamCall {
 
   async *#body(): AsyncIterable<Uint8Array> {
     for (;;) {
-      while (this.#pieces.length > 0) yield this.#pieces.shift()!;
+      while (this.#chunks.length > 0) yield this.#chunks.shift()!;
       if (this.#bodyEnded) return;
       await new Promise<void>((resolve) => (this.#wakeBody = resolve));
     }
@@ -100,14 +100,14 @@ export class StreamCall {
 
   /**
    * Waits until `count` lines have arrived.
-   * @throws Error if they do not arrive within 200 turns of the event loop
+   * @throws Error if they do not arrive within 200 event-loop iterations
    */
   async until(count: number): Promise<Record<string, unknown>[]> {
-    for (let turn = 0; turn < 200 && this.lines.length < count; turn++) await settle();
+    for (let iteration = 0; iteration < 200 && this.lines.length < count; iteration++) await settle();
     if (this.lines.length < count) throw new Error(`received ${this.lines.length} lines instead of ${count}: ${this.chunks.join("")}`);
     return this.lines;
   }
 }
 
-/** Waits for one turn of the event loop, so that everything that is ready runs. */
+/** Waits for one event-loop iteration, so that everything that is ready runs. */
 export const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));

@@ -1,10 +1,10 @@
-/** Finds out how often something happens in one turn of the event loop. */
+/** Counts events per event-loop iteration. */
 export class TurnCounter {
-  /** The highest number of all turns. */
+  /** The highest count of any iteration. */
   most = 0;
   #now = 0;
 
-  /** @returns the number in this turn so far */
+  /** @returns the count in this iteration so far */
   count(): number {
     if (this.#now++ === 0) setImmediate(() => (this.#now = 0));
     this.most = Math.max(this.most, this.#now);

@@ -45,7 +45,7 @@ export interface SearchResult<Op> {
 }
 
 /** Number of steps between two checks of the time limit. */
-const STEPS_BETWEEN_LOOKS = 1024;
+const STEPS_BETWEEN_CHECKS = 1024;
 
 export function search<State, Op extends Timed>(
   operations: readonly Op[],
@@ -118,7 +118,7 @@ class Search<State, Op extends Timed> {
     const end = now() + limit;
     let entry = this.#head.next;
     for (let steps = 1; this.#returnsLeft > 0; steps++) {
-      if (steps % STEPS_BETWEEN_LOOKS === 0 && now() > end) return this.#result("unknown");
+      if (steps % STEPS_BETWEEN_CHECKS === 0 && now() > end) return this.#result("unknown");
       if (entry === null) throw new Error("the list ended before the last return");
       if (entry.match !== null) {
         entry = this.#tryNext(entry) ? this.#head.next : entry.next;

@@ -136,7 +136,7 @@ describe("the package", () => {
     expect(output()).toContain('"shut down"');
   });
 
-  test("a start with data takes the compiled code that one without has kept, and the reverse", async () => {
+  test("a start with data reuses the compile cache of a start without data, and vice versa", async () => {
     const kept = tempDir("compiled");
     const start = async (data: string): Promise<string> => {
       const url = `http://127.0.0.1:${await freePort()}`;

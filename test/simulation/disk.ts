@@ -31,7 +31,7 @@ export class Disk {
     return Object.assign(new Disk(this.hard, this.entries, this.joinIndex), { snapshot, boot, intact });
   }
 
-  /** Replaces the content by an older copy. The storage notices that, and says so at the next start. */
+  /** Replaces the content by an older copy. The storage detects that, and reports it at the next start. */
   replaceBy({ hard, entries, snapshot }: Disk): void {
     this.hard = { ...hard, amnesiac: true };
     this.entries = entries.slice();

@@ -458,17 +458,17 @@ export function exploreAll(scale: number, report: (line: string) => void): Viola
   return null;
 }
 
-/** States that an exploration visits in a turn. */
-const STATES_A_TURN = 1000;
+/** States that an exploration visits in one time slice. */
+const STATES_PER_SLICE = 1000;
 
-/** All explorations by turns. One that has come to its end begins again, with ten times as many states. */
+/** Runs all explorations round-robin. One that finishes restarts with ten times as many states. */
 export class Exploration {
-  readonly #running = EXPLORATIONS.map(({ name: _, ...options }) => new Explorer(options).steps(STATES_A_TURN));
-  #turn = 0;
+  readonly #running = EXPLORATIONS.map(({ name: _, ...options }) => new Explorer(options).steps(STATES_PER_SLICE));
+  #slice = 0;
 
   /** Visits more states. @throws Violation */
   goOn(): void {
-    const steps = this.#running[this.#turn++ % this.#running.length];
+    const steps = this.#running[this.#slice++ % this.#running.length];
     steps?.next();
   }
 }

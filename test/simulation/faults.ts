@@ -128,7 +128,7 @@ export class Faults {
   #move(): void {
     const simulation = this.#simulation;
     const hosts = [...simulation.hosts.values()];
-    // Without a quorum check, a leader that only lacks moved members stays in office, and the election in which all agree never comes.
+    // Without a quorum check, a leader that only lacks moved members never steps down, so the unanimous election never happens.
     if (!simulation.swarm.checkQuorum || hosts.some((host) => host.isAmnesiac)) return;
     simulation.checker.mayForget = true;
     for (const host of this.#hints.hit(0.5) ? hosts : [this.#hints.pick(hosts)]) {
@@ -212,7 +212,7 @@ export class Faults {
     if (this.#simulation.swarm.crashEvery > 0 && this.#chance.hit(0.5)) this.#later(this.#chance.exponential(1), () => this.#crash());
   }
 
-  /** Tells one member or all of them, usually wrongly, that their leader's process has ended. */
+  /** Notifies one member or all of them, usually wrongly, that their leader's process has exited. */
   #hint(): void {
     const all = this.#hints.hit(0.5);
     const one = this.#simulation.anyAlive(this.#hints);

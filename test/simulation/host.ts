@@ -75,7 +75,7 @@ export class Host {
   deniers = new Set<NodeId>();
   /** The disk as it was before an older copy replaced it, until the member has regained what it forgot. */
   #forgotten: Disk | null = null;
-  /** Ticks of this member's clock that the node has not been told about yet. */
+  /** Ticks of this member's clock that have not been delivered to the node yet. */
   owedTicks = 0;
   inbox: Message[] = [];
 

@@ -37,10 +37,10 @@ function attempt(seed: number, steps: number, without: readonly (keyof Swarm)[],
 
 /**
  * Minimizes a run.
- * @param tell receives a line for each step of progress
+ * @param report receives a line for each step of progress
  * @returns null if the run does not fail
  */
-export function minimise(seed: number, steps: number, tell: (line: string) => void = () => {}): Failure | null {
+export function minimise(seed: number, steps: number, report: (line: string) => void = () => {}): Failure | null {
   const first = attempt(seed, steps, [], new Set());
   if (first === null) return null;
   let best = first;
@@ -52,17 +52,17 @@ export function minimise(seed: number, steps: number, tell: (line: string) => vo
   const on = drawSwarm(seed);
   for (const name of OPTIONAL) {
     if (on[name] === 0 || on[name] === false) continue;
-    if (better(attempt(seed, steps, [...best.without, name], best.skip))) tell(`without ${name}: fails at step ${best.failedAt}`);
+    if (better(attempt(seed, steps, [...best.without, name], best.skip))) report(`without ${name}: fails at step ${best.failedAt}`);
   }
   // Steps after the failure do not matter, unless the liveness phase is what fails.
-  if (better(attempt(seed, best.failedAt, best.without, best.skip))) tell(`${best.failedAt} steps`);
+  if (better(attempt(seed, best.failedAt, best.without, best.skip))) report(`${best.failedAt} steps`);
   let tries = 0;
   for (let size = Math.ceil(best.faults / 2); size >= 1 && tries < TRIES_MAX; size = size === 1 ? 0 : Math.ceil(size / 2)) {
     const left = [...Array(best.faults + best.skip.size).keys()].filter((n) => !best.skip.has(n));
     for (let at = 0; at < left.length && tries < TRIES_MAX; at += size) {
       tries++;
       if (better(attempt(seed, best.steps, best.without, new Set([...best.skip, ...left.slice(at, at + size)])))) {
-        tell(`${best.faults} faults: fails at step ${best.failedAt}`);
+        report(`${best.faults} faults: fails at step ${best.failedAt}`);
       }
     }
   }

@@ -6,7 +6,7 @@
  * clock. For a failure it prints the seed, the check, the step, a table of the members, and the command that repeats the run.
  *
  * `npm run sim -- --level s2 …` simulates whole members; see s2/cli.ts. `--level log` simulates only the log; see parts.ts. `--level all`
- * plays all levels by turns; see turns.ts.
+ * interleaves all levels; see interleave.ts.
  *
  * `npm run sim -- --level sdk [--workload NAME] [--without FAULT] [--release COMMIT] …` runs the published client and middleware on three
  * members; see sdk/cli.ts. It is not part of `all`.
@@ -40,7 +40,8 @@ const { values } = scriptArguments(import.meta.filename, {
     "no-table": { type: "boolean", default: false },
     seconds: { type: "string", default: "Infinity" },
     /**
-     * s1: the Raft core; s2: whole members, with `--minutes`, `--until` (virtual ms) and `--keep-going`; one of parts.ts; or several by turns.
+     * s1: the Raft core; s2: whole members, with `--minutes`, `--until` (virtual ms) and `--keep-going`; one of parts.ts; or several,
+     * interleaved.
      */
     level: { type: "string", default: "s1" },
     minutes: { type: "string" },
@@ -196,14 +197,19 @@ async function sdk(): Promise<number> {
 }
 
 /** Default limit of processor time for several levels. */
-const TURNS_SECONDS = 60;
+const INTERLEAVED_SECONDS = 60;
 
-async function byTurns(): Promise<number> {
+async function interleaved(): Promise<number> {
   const { mainTurns } = await import("./turns.ts"); // only when needed, as above
-  return mainTurns({ level: values.level, seed: first, seconds: Number.isFinite(seconds) ? seconds : TURNS_SECONDS, json: values.json });
+  return mainTurns({
+    level: values.level,
+    seed: first,
+    seconds: Number.isFinite(seconds) ? seconds : INTERLEAVED_SECONDS,
+    json: values.json,
+  });
 }
 
 if (values.level === "s1") process.exitCode = main();
 else if (values.level === "sdk") process.exitCode = await sdk();
-else if (/^all$|,|^exploration$/.test(values.level)) process.exitCode = await byTurns();
+else if (/^all$|,|^exploration$/.test(values.level)) process.exitCode = await interleaved();
 else process.exitCode = values.level === "s2" ? await whole() : await part();

@@ -1,6 +1,6 @@
 /**
- * Plays several levels of the simulation by turns: `npm run sim -- --level all --seconds 60`, or `--level log,s2`. Whoever does not know where
- * a bug may be finds it soonest like this, because no level has to wait until another one has given up.
+ * Interleaves several simulation levels: `npm run sim -- --level all --seconds 60`, or `--level log,s2`. This is the fastest way to find a
+ * bug of unknown location, because no level waits for another to finish.
  */
 import * as errors from "../../core/errors.ts";
 import * as invariant from "../../core/invariant.ts";
@@ -63,7 +63,7 @@ const LEVELS: Readonly<Record<string, Level>> = {
   },
 };
 
-interface Turn {
+interface LevelRun {
   readonly name: string;
   readonly play: (seed: number) => void | Promise<void>;
   /** Processor time so far, and what the next run will probably need. */
@@ -83,7 +83,7 @@ export interface TurnsFlags {
 }
 
 /** @throws Error if there is no such level */
-function begin(name: string): Turn {
+function begin(name: string): LevelRun {
   const level = LEVELS[name];
   if (level === undefined) throw new Error(`unknown --level ${name}; available: all, ${Object.keys(LEVELS).join(", ")}`);
   return { name, play: level.begin(), seconds: 0, next: level.seconds, runs: 0 };
@@ -92,26 +92,26 @@ function begin(name: string): Turn {
 /** @returns the exit code, which is 0 if nothing failed */
 export async function mainTurns({ level, seed: first, seconds, json }: TurnsFlags): Promise<number> {
   const names = level === "all" ? Object.keys(LEVELS) : level.split(",").filter((name) => name !== "");
-  const turns = names.map(begin);
+  const levelRuns = names.map(begin);
   const began = processorSeconds();
   for (let now = began; now - began < seconds;) {
     // All get the same time, and short runs come before long ones.
-    const turn = turns.reduce((least, one) => (one.seconds + one.next < least.seconds + least.next ? one : least));
-    const seed = first + turn.runs++;
+    const levelRun = levelRuns.reduce((least, one) => (one.seconds + one.next < least.seconds + least.next ? one : least));
+    const seed = first + levelRun.runs++;
     try {
-      await turn.play(seed);
+      await levelRun.play(seed);
     } catch (error) {
-      const found = { level: turn.name, seed, tried: turn.runs, check: checkOf(error), seconds: processorSeconds() - began };
+      const found = { level: levelRun.name, seed, tried: levelRun.runs, check: checkOf(error), seconds: processorSeconds() - began };
       if (json) console.log(JSON.stringify(found));
-      else console.error(`level ${turn.name}, seed ${seed}: FAILED`, error instanceof Violation ? error.message : error);
+      else console.error(`level ${levelRun.name}, seed ${seed}: FAILED`, error instanceof Violation ? error.message : error);
       return 1;
     }
     const before = now;
     now = processorSeconds();
-    turn.seconds += now - before;
-    turn.next = turn.seconds / turn.runs;
+    levelRun.seconds += now - before;
+    levelRun.next = levelRun.seconds / levelRun.runs;
   }
-  if (json) console.log(JSON.stringify({ tried: turns.reduce((sum, { runs }) => sum + runs, 0), check: null }));
-  else console.log(`no failure: ${turns.map(({ name, runs }) => `${runs} runs of ${name}`).join(", ")}`);
+  if (json) console.log(JSON.stringify({ tried: levelRuns.reduce((sum, { runs }) => sum + runs, 0), check: null }));
+  else console.log(`no failure: ${levelRuns.map(({ name, runs }) => `${runs} runs of ${name}`).join(", ")}`);
   return 0;
 }

@@ -10,7 +10,7 @@ import { FIRST_RELEASE, NEEDS_HISTORY, hasRelease, unpackRelease } from "../help
 const URL = "http://localhost";
 
 describe.skipIf(!hasRelease(FIRST_RELEASE))(`a database of the first release in a browser (${NEEDS_HISTORY})`, () => {
-  test("opens whole in every release, also after it was written by the other one", async () => {
+  test("opens intact in each release, even after the other one has written to it", async () => {
     const path = join(unpackRelease(FIRST_RELEASE), "runtime-browser", "browser-member.ts");
     const old = (await import(/* @vite-ignore */ pathToFileURL(path).href)) as { readonly BrowserMember: typeof BrowserMember };
     const failures: Error[] = [];

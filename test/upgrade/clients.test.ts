@@ -1,6 +1,6 @@
 /**
- * Clients of the first release and of this build work with the same store at the same time. The first release runs all recipes in the client,
- * this build asks the store for whole acts, and both use the same keys.
+ * Clients of the first release and of this build use the same store concurrently. The first release runs all recipes in the client, this
+ * build uses server-side operations, and both use the same keys.
  */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -77,7 +77,7 @@ describe.skipIf(!hasRelease(FIRST_RELEASE))(`clients of the first release and of
     }
   });
 
-  test("a store of the first release does for this build what later ones do in one request", async () => {
+  test("this build's single-request operations also work with a store of the first release", async () => {
     const path = join(release, "testing", "test-store.ts");
     const first = (await import(/* @vite-ignore */ pathToFileURL(path).href)) as { readonly TestStore: typeof TestStore };
     await using theirs = await first.TestStore.start();

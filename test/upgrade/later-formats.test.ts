@@ -9,7 +9,7 @@ import { type ServerProcess, startServer } from "../helpers/start-server.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 
-/** The rules of the release hold from the start, and members take snapshots all the time. */
+/** The release's state-machine version applies from the start, and members take frequent snapshots. */
 const FLAGS = ["--upgrade-hold", "0s", "--snapshot-count", "50", "--namespaces", "*"];
 
 async function ask(server: ServerProcess, method: string, path: string, body?: string): Promise<string> {

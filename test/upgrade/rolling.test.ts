@@ -120,7 +120,7 @@ describe.skipIf(!hasRelease(FIRST_RELEASE))(`a cluster of the first release (${N
         for (const name of NAMES) {
           load.start();
           await cluster.member(name).process.kill("SIGTERM");
-          await load.more(); // the others go on
+          await load.more(); // the other members continue
           builds.set(name, build);
           await cluster.restart(name);
           await load.more();

@@ -1,11 +1,11 @@
 /**
- * An entry of the log means the same in every build. This applies the same logs with the state machine of the first release and with
- * today's, and compares the outcome and the state after each entry.
+ * A log entry means the same in every build. This applies the same logs with the state machine of the first release and with today's, and
+ * compares the outcome and the state after each entry.
  *
- * Newer rules have no earlier release to compare with, so what their logs mean is recorded here.
+ * Newer state-machine versions have no earlier release to compare with, so their outcomes are recorded here.
  *
  * If it fails after a change of `core/store`, the change would make members of two builds disagree, and lose acknowledged writes during an
- * upgrade. It needs new rules instead: see `core/store/state-machine-version.ts`.
+ * upgrade. It needs a new version instead: see `core/store/state-machine-version.ts`.
  */
 import { createHash } from "node:crypto";
 import { join } from "node:path";
@@ -106,7 +106,7 @@ describe.skipIf(!hasRelease(FIRST_RELEASE))(`a log of the first release (${NEEDS
     expect([...met]).toEqual(expect.arrayContaining([...KINDS, ...REFUSALS]));
   });
 
-  test("is not continued with newer rules by a release that does not know them", async () => {
+  test("is not applied further by a release that does not support its state-machine version", async () => {
     const old = await storeOf(FIRST_RELEASE);
     const ours = new StateMachine({ quotaBytes: 1e9 });
     const command = { kind: "rules", rules: 2, time: 0 } as const;
@@ -117,7 +117,7 @@ describe.skipIf(!hasRelease(FIRST_RELEASE))(`a log of the first release (${NEEDS
   });
 });
 
-/** SHA-256 of the outcomes and hashes of a few logs, by rules. Add one for new rules, and never change one that has been released. */
+/** SHA-256 of the outcomes and hashes of a few logs, by state-machine version. Add one for a new version; never change a released one. */
 const RECORDED: Readonly<Record<number, string>> = {
   2: "522949e4fff3a918d64d84f342786216cf9b6b57556cc0172f3a1720a3622430",
   3: "603ce30f19bb2ec397ed42ca1a8fe3af847a30d1c298d59e754dc171b19e09fd",
@@ -126,7 +126,7 @@ const RECORDED: Readonly<Record<number, string>> = {
   6: "612ab8c0e804a0bcad3ca35325c76945777efa5bac79c29d2317b0f27595b4dc",
 };
 
-test("a log means the same as when its rules were released", () => {
+test("a log means the same as when its state-machine version was released", () => {
   const found = Object.keys(RECORDED).map((rules) => {
     const digest = createHash("sha256");
     for (let seed = 1; seed <= 5; seed++) {

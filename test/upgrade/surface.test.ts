@@ -46,7 +46,7 @@ describe.skipIf(!hasRelease(FIRST_RELEASE))(`the first release (${NEEDS_HISTORY}
     }
   });
 
-  test("has no types that programs of its time could not use any more", async () => {
+  test("has types that stay compatible with programs written against it", async () => {
     const directory = tempDir("types");
     await Promise.all([declare(first, join(directory, "then")), declare(PROJECT_ROOT, join(directory, "now"))]);
     const { exports } = JSON.parse(readFileSync(join(first, "package.json"), "utf8")) as { exports: Record<string, unknown> };
@@ -103,8 +103,8 @@ function namesIn(path: string): Map<string, Named> {
   return names;
 }
 
-/** What programs only hand over, and nobody but the package reads, so that its fields may take more than before: the faults of a test network. */
-const HANDED_OVER = new Set(["TestNetwork"]);
+/** Input-only types, whose fields may be widened because only the package reads them: the faults of a test network. */
+const INPUT_ONLY = new Set(["TestNetwork"]);
 
 /**
  * Lets the first release use the public classes of this one, and keeps its own under other names. A program gets its objects from the package
@@ -121,7 +121,7 @@ function shareClasses(then: ReadonlyMap<string, Named>, now: ReadonlyMap<string,
     const parameters = found[3];
     const own = text.replace(declared, (_, before: string) => `${before}First${name}${parameters ?? ""}`);
     writeFileSync(path, `import { ${name} } from "${importOf(place)}";\nexport { ${name} };\n${own}`);
-    if (HANDED_OVER.has(name)) return [];
+    if (INPUT_ONLY.has(name)) return [];
     const any =
       parameters === undefined ? "" : `<${Array.from(parameters.matchAll(/(?:<|, )\w+(?= extends| =|,|>)/g), () => "any").join(", ")}>`;
     const [here, there] = [`import("${importOf(place)}").${name}${any}`, `import("${importOf(path)}").First${name}${any}`];
@@ -139,7 +139,7 @@ function writePrograms(directory: string, entries: readonly string[]): void {
   writeFileSync(join(directory, "classes.ts"), [...classes.values()].join("\n"));
   for (const [entry, names] of named) {
     const types = [...names].flatMap(([name, { isType }]) => (isType ? [name] : []));
-    const values = [...names].flatMap(([name, { isType }]) => (isType || HANDED_OVER.has(name) || classes.has(name) ? [] : [name]));
+    const values = [...names].flatMap(([name, { isType }]) => (isType || INPUT_ONLY.has(name) || classes.has(name) ? [] : [name]));
     const lines = [
       `import * as now from "./now/${entry}.js";`,
       `import type * as then from "./then/${entry}.js";`,

@@ -30,8 +30,8 @@ async function* streamOf(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Arr
   yield* chunks;
 }
 
-/** The rules by which the namespace executes commands. */
-async function rulesOf(server: ServerProcess): Promise<number> {
+/** The namespace's state-machine version. */
+async function stateVersionOf(server: ServerProcess): Promise<number> {
   const reply = await fetch(`${server.url}/admin/namespaces/default/snapshot`, { headers: { authorization: `Bearer ${ADMIN_TOKEN}` } });
   const file = new Uint8Array(await reply.arrayBuffer());
   const { header } = await readSnapshot(unsealing(streamOf([file]), createHash("sha256")));
@@ -52,7 +52,7 @@ async function write(server: ServerProcess, name: string): Promise<void> {
 const isPossible = workerd !== undefined && hasRelease(FIRST_RELEASE);
 
 describe.skipIf(!isPossible)(`a Durable Object of the first release (${NEEDS_HISTORY}, and where workerd is not there)`, () => {
-  test("is upgraded, and goes back until the upgrade is complete", async () => {
+  test("is upgraded, and can be rolled back until the upgrade is complete", async () => {
     const first = { entry: join(unpackRelease(FIRST_RELEASE), "runtime-worker", "worker.ts") };
     let server = await startQuorateWorker(first);
     servers.push(server);
@@ -70,7 +70,7 @@ describe.skipIf(!isPossible)(`a Durable Object of the first release (${NEEDS_HIS
     }
 
     await v3(server, "lease/grant", { TTL: "2" }); // its end wakes the object, which then completes the upgrade
-    await untilTrue(async () => (await rulesOf(server)) === GENERAL_RULES, { what: () => "the upgrade is complete" });
+    await untilTrue(async () => (await stateVersionOf(server)) === GENERAL_RULES, { what: () => "the upgrade is complete" });
     const after = await stateOf(server);
     await replace({ ...first, waitReady: false });
     const refused = async (): Promise<boolean> => {
@@ -83,7 +83,7 @@ describe.skipIf(!isPossible)(`a Durable Object of the first release (${NEEDS_HIS
     for (const name of names) expect(await (await fetch(`${server.url}/v1/kv/${name}`)).text()).toBe(name);
   });
 
-  test.each(Object.entries(LATER_FORMATS))("of %s (%s) opens whole", async (commit) => {
+  test.each(Object.entries(LATER_FORMATS))("of %s (%s) opens intact", async (commit) => {
     const vars = { UPGRADE_HOLD: "0", ADMIN_TOKEN };
     const former = await startQuorateWorker({ entry: join(unpackRelease(commit), "runtime-worker", "worker.ts"), vars });
     servers.push(former);
@@ -91,7 +91,7 @@ describe.skipIf(!isPossible)(`a Durable Object of the first release (${NEEDS_HIS
     const { ID } = await v3<{ ID: string }>(former, "lease/grant", { TTL: "2" }); // its end wakes the object, which then completes the upgrade
     const isOver = async (): Promise<boolean> => {
       const { leases } = await v3<{ leases: readonly { ID: string }[] }>(former, "lease/leases", {});
-      return leases.every((lease) => lease.ID !== ID) && (await rulesOf(former)) > FIRST_RULES;
+      return leases.every((lease) => lease.ID !== ID) && (await stateVersionOf(former)) > FIRST_RULES;
     };
     await untilTrue(isOver, { what: () => "the upgrade is complete" });
     await write(former, "two");

@@ -25,7 +25,7 @@ async function stream(path: string, after?: number): Promise<() => Promise<unkno
   };
 }
 
-test.each(["a", "a.b-c_d", ".schema2", "a b", "a/b", "é"])("the value %s is read as it is and as it was", async (key) => {
+test.each(["a", "a.b-c_d", ".schema2", "a b", "a/b", "é"])("the value %s is read at the current and at a past revision", async (key) => {
   const path = `one/${encodeURIComponent(key)}`;
   const first = await publish(path, 1);
   const second = await publish(path, 2);

@@ -4,7 +4,7 @@ import { startQuorate } from "../helpers/start-quorate.ts";
 
 const CLIENTS = 200;
 
-test("additions of one moment share writes, and each client gets its own total", async () => {
+test("concurrent additions are batched, and each client gets its own total", async () => {
   const server = await startQuorate();
   const add = async (): Promise<{ value: number; revision: number }> => {
     const reply = await fetch(`${server.url}/v1/counters/hits`, { method: "POST", body: "{}" });

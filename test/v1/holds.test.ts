@@ -26,7 +26,7 @@ const line = async (path: string) => {
   return (state.holder === null ? 0 : 1) + state.line.length;
 };
 
-const untilLine = (path: string, count: number) =>
+const untilQueued = (path: string, count: number) =>
   untilTrue(async () => (await line(path)) === count, { what: () => `${count} at ${path}` });
 
 const untilWaiting = (path: string, count: number) =>
@@ -35,7 +35,7 @@ const untilWaiting = (path: string, count: number) =>
   });
 
 describe("locks", () => {
-  test("one holds, the next one is told by whom and how long at most, and has it after the release", async () => {
+  test("a second client learns the holder and the maximum wait, and acquires the lock after its release", async () => {
     const first = await json(201, "POST", "/v1/locks/deploy?owner=me&ttl=20s");
     expect(first).toMatchObject({ ttl: 20, key: expect.stringMatching(/^\/quorate\/locks\/deploy\/[0-9a-f]+$/) });
     const refused = await ask("POST", "/v1/locks/deploy");
@@ -44,7 +44,7 @@ describe("locks", () => {
     expect(refused.json!["retryAfterMs"]).toBeLessThanOrEqual(21_000);
     expect(Number(refused.headers.get("retry-after"))).toBeGreaterThan(1);
     const waiting = ask("POST", "/v1/locks/deploy?wait=20s");
-    await untilLine("/v1/locks/deploy", 2);
+    await untilQueued("/v1/locks/deploy", 2);
     await json(204, "DELETE", `/v1/locks/deploy/${String(first["lease"])}`);
     const second = await waiting;
     expect(second.status).toBe(201);
@@ -53,7 +53,7 @@ describe("locks", () => {
     expect(await line("/v1/locks/deploy")).toBe(0);
   });
 
-  test("asked again with the same id it is the same hold; renewed it is held, released it is gone", async () => {
+  test("a repeat with the same ID returns the same hold, which can be renewed and released", async () => {
     const [one, two] = [await json(201, "POST", "/v1/locks/again?id=4711"), await json(201, "POST", "/v1/locks/again?id=4711&wait=1s")];
     expect(two).toEqual(one);
     expect(await json(200, "PUT", "/v1/locks/again/4711")).toEqual(one);
@@ -92,7 +92,7 @@ describe("locks", () => {
     ["PUT", "/v1/tasks/guarded", "spec", "/quorate/tasks/guarded/"],
     ["POST", "/v1/kv/guarded/", "value", "guarded/"],
     ["POST", "/v1/batch", '{"txns":[{"success":[{"op":"put","key":"batched","value":"1"}]}]}', "batched"],
-  ])("%s %s is done only while the lock is held, if so wanted", async (method, path, body, prefix) => {
+  ])("%s %s with a guard is executed only while the lock is held", async (method, path, body, prefix) => {
     const state = async () => (await json(200, "GET", `/v1/kv/${encodeURIComponent(prefix)}?prefix`))["kvs"] as unknown[];
     const hold = await json(201, "POST", "/v1/locks/any-write");
     const sent = { body, headers: { "quorate-guard": String(hold["guard"]) } };
@@ -110,7 +110,7 @@ describe("locks", () => {
     ["elections", "/v1/elections/placed", ""],
     ["rwlocks", "/v1/rwlocks/placed", "/write"],
     ["semaphores", "/v1/semaphores/placed", "?permits=1&limit=1&"],
-  ])("a ticket of %s says how many are before it", async (_, path, end) => {
+  ])("a ticket of %s reports its queue position", async (_, path, end) => {
     const query = end.includes("?") ? "" : "?";
     const first = await json(201, "POST", `${path}${end}`);
     const tickets = [await json(202, "POST", `${path}${end}${query}queue=1`), await json(202, "POST", `${path}${end}${query}queue=1`)];
@@ -121,7 +121,7 @@ describe("locks", () => {
     expect(await json(200, "PUT", `${path}/${String(tickets[1]!["lease"])}`)).not.toHaveProperty("position");
   });
 
-  test("what cannot be guarded refuses a guard, and a guard has its form", async () => {
+  test("unsupported and malformed guards are refused", async () => {
     const twice = { body: "v", headers: { "quorate-guard": "a@1, b@1" } };
     expect(await json(400, "PUT", "/v1/kv/k", twice)).toMatchObject({ detail: "quorate-guard: must be given only once" });
     const headers = { "quorate-guard": "a@1" };
@@ -131,7 +131,7 @@ describe("locks", () => {
     });
   });
 
-  test("a ticket keeps the place for a chain of short requests", async () => {
+  test("a ticket keeps its queue position across short requests", async () => {
     const first = await json(201, "POST", "/v1/locks/chain");
     const ticket = await json(202, "POST", "/v1/locks/chain?queue=1&id=815");
     expect(ticket).toMatchObject({ lease: "815", position: 1 });
@@ -150,14 +150,14 @@ describe("locks", () => {
     const granted = await stream.next();
     expect(granted).toMatchObject({ event: "granted", data: { ttl: 5, key: expect.stringMatching(/^\/quorate\/locks\/shell\//) } });
     const next = await EventReader.open(`${server.url}/v1/locks/shell?hold=connection&ttl=5s`, { method: "POST" });
-    await untilLine("/v1/locks/shell", 2);
+    await untilQueued("/v1/locks/shell", 2);
     const until = performance.now() + 6_000;
     await untilTrue(() => performance.now() > until, { what: () => "longer than the lease lives without being renewed" });
     expect(await json(200, "GET", "/v1/locks/shell")).toMatchObject({ holder: { lease: granted!.data["lease"] } });
     stream.hangUp();
     expect((await next.next())?.event).toBe("granted");
     next.hangUp();
-    await untilLine("/v1/locks/shell", 0);
+    await untilQueued("/v1/locks/shell", 0);
   });
 
   test.each([
@@ -165,7 +165,7 @@ describe("locks", () => {
     ["elections", "/v1/elections/streamed", ""],
     ["rwlocks", "/v1/rwlocks/streamed", "/write"],
     ["semaphores", "/v1/semaphores/streamed", "?permits=1&limit=1&"],
-  ])("%s: waited for by a stream, which ends as it is granted, and held by its TTL", async (_, path, end) => {
+  ])("%s: a waiting stream ends on the grant, and the hold lasts for its TTL", async (_, path, end) => {
     const query = end.includes("?") ? "" : "?";
     const accept = { accept: "text/event-stream" };
     const first = await json(201, "POST", `${path}${end}`);
@@ -185,7 +185,7 @@ describe("locks", () => {
     await json(204, "DELETE", `${path}/5150`);
   });
 
-  test("held by a connection, and taken away: the stream ends with the problem", async () => {
+  test("held by a connection and force-released: the stream ends with the problem", async () => {
     const stream = await EventReader.open(`${server.url}/v1/locks/taken?hold=connection&ttl=5s`, { method: "POST" });
     const granted = await stream.next();
     await json(204, "DELETE", `/v1/leases/${String(granted!.data["lease"])}`);
@@ -193,7 +193,7 @@ describe("locks", () => {
     expect(await stream.next()).toBeUndefined();
   });
 
-  test("who hangs up while it waits leaves the line; with an id of its own the place is kept", async () => {
+  test("a waiter that disconnects leaves the wait queue, unless it has supplied an ID", async () => {
     const first = await json(201, "POST", "/v1/locks/hangup");
     for (const [query, left] of [
       ["wait=50s", 1],
@@ -202,10 +202,10 @@ describe("locks", () => {
       const gone = new AbortController();
       const waiting = fetch(`${server.url}/v1/locks/hangup?${query}`, { method: "POST", signal: gone.signal });
       waiting.catch(() => {});
-      await untilLine("/v1/locks/hangup", 2);
+      await untilQueued("/v1/locks/hangup", 2);
       gone.abort();
       await expect(waiting).rejects.toThrow();
-      await untilLine("/v1/locks/hangup", left);
+      await untilQueued("/v1/locks/hangup", left);
     }
     const waiting = json(201, "POST", "/v1/locks/hangup?wait=20s&id=9001&ttl=60s");
     await json(204, "DELETE", `/v1/locks/hangup/${String(first["lease"])}`);
@@ -213,7 +213,7 @@ describe("locks", () => {
   });
 });
 
-test("elections: who leads is told at once, by long poll and as a stream", async () => {
+test("elections: the leader is reported immediately, by long poll and as a stream", async () => {
   const stream = await EventReader.open(`${server.url}/v1/elections/db`, { headers: { accept: "text/event-stream" } });
   expect((await stream.next())?.event).toBe("none");
   const state = await ask("GET", "/v1/elections/db");
@@ -246,7 +246,7 @@ test("read-write locks: readers together, a writer alone, a writer becomes a rea
   expect(((await json(200, "GET", "/v1/rwlocks/x"))["holders"] as unknown[]).length).toBe(2);
 });
 
-test("semaphores: permits up to the limit, and a higher limit wakes who waits", async () => {
+test("semaphores: permits up to the limit, and a higher limit wakes waiters", async () => {
   await json(201, "POST", "/v1/semaphores/x?permits=2&limit=3");
   await json(423, "POST", "/v1/semaphores/x?permits=2");
   expect(await json(409, "POST", "/v1/semaphores/x?limit=4")).toMatchObject({ code: "conflict", limit: 3 });
@@ -266,7 +266,7 @@ test("rendezvous: waited for by a stream", async () => {
   expect(await Promise.all(streams.map((stream) => stream.next()))).toEqual([undefined, undefined]);
 });
 
-test("barriers: who waits passes; rendezvous: nobody goes before all are there", async () => {
+test("barriers release their waiters; a rendezvous blocks until all parties arrive", async () => {
   const stream = await EventReader.open(`${server.url}/v1/barriers/x`, { headers: { accept: "text/event-stream" } });
   expect(await stream.next()).toMatchObject({ event: "open", data: { closed: null } });
   await json(201, "PUT", "/v1/barriers/x");
@@ -299,9 +299,9 @@ describe.skipIf(!CAN_COMPARE)("etcdctl on the same name", () => {
     await theirs.until(/^\/quorate\/locks\/both\/[0-9a-f]+\n/);
     expect(await json(423, "POST", "/v1/locks/both")).toMatchObject({ code: "held" });
     const waiting = json(201, "POST", "/v1/locks/both?wait=30s&ttl=60s");
-    await untilLine("/v1/locks/both", 2);
+    await untilQueued("/v1/locks/both", 2);
     const next = etcdctl("lock", "/quorate/locks/both");
-    await untilLine("/v1/locks/both", 3);
+    await untilQueued("/v1/locks/both", 3);
     await theirs.kill("SIGINT");
     const mine = await waiting;
     expect(next.stdout).toBe("");
@@ -333,7 +333,7 @@ describe.skipIf(!CAN_COMPARE)("etcdctl on the same name", () => {
   });
 });
 
-test("a lock is taken away only by those who may change its keys", async () => {
+test("a forced release requires write permission for the lock's keys", async () => {
   const guarded = await startQuorate();
   const there = asking(() => guarded);
   const key = (text: string) => Buffer.from(text).toString("base64");
@@ -362,7 +362,7 @@ test("a lock is taken away only by those who may change its keys", async () => {
     const force = async (path: string, headers: Record<string, string>) =>
       (await there("DELETE", `${path}?force&id=7`, { headers })).status;
     expect([await force("/v1/locks/y", scoped), await force("/v1/locks/x", scoped)]).toEqual([403, 200]);
-    // Nobody holds x any more, but for the user of the token it is a repetition.
+    // x is no longer held, but for the token's user this is a repeated request.
     expect([await force("/v1/locks/x", basic("bob")), await force("/v1/locks/x", basic("root"))]).toEqual([204, 200]);
     const mine = await there("POST", "/v1/locks/x", { headers: scoped });
     expect(mine.status).toBe(201);

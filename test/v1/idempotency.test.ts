@@ -13,7 +13,7 @@ afterAll(() => server.stop());
 const ask = (method: string, path: string, body?: string, headers: Record<string, string> = {}): Promise<Response> =>
   fetch(server.url + path, { method, headers, ...(body === undefined ? {} : { body }) });
 
-test("a write with an Idempotency-Key again is answered as it was the first time", async () => {
+test("a write repeated with its Idempotency-Key gets the original response", async () => {
   const headers = { "idempotency-key": "order-17" };
   const first = await ask("POST", "/v1/kv/orders/", "a", headers);
   await ask("PUT", "/v1/kv/between", "");
@@ -23,7 +23,7 @@ test("a write with an Idempotency-Key again is answered as it was the first time
   expect(count).toBe(1);
 });
 
-test("also one that is made of several acts: the lease of a key is the same", async () => {
+test("a repeated multi-step write returns the same lease for its key", async () => {
   const headers = { "idempotency-key": "mine" };
   const put = async (): Promise<string> =>
     ((await (await ask("PUT", "/v1/kv/dying?ttl=60s", "x", headers)).json()) as { lease: string }).lease;
@@ -32,12 +32,12 @@ test("also one that is made of several acts: the lease of a key is the same", as
   expect((await ask("GET", "/v1/kv/dying")).headers.get("quorate-lease")).toBe(leases[0]);
 });
 
-test("that lease is not shared, also if the digest of the key begins like those that are", async () => {
+test("the lease of an idempotent write is not shared, even if the key's digest starts like a shared lease ID", async () => {
   const reply = await ask("PUT", "/v1/kv/unshared?ttl=60s", "x", { "idempotency-key": "key-32028" });
   expect(isSharedLease(((await reply.json()) as { lease: string }).lease)).toBe(false);
 });
 
-test("and one that says how much it has deleted", async () => {
+test("a repeated delete returns the original count", async () => {
   await ask("POST", "/v1/queues/dying", "a");
   const [message] = (await (await ask("POST", "/v1/queues/dying/take")).json()) as { receipt: string }[];
   await ask("POST", "/v1/queues/dying/nack", JSON.stringify({ receipt: message!.receipt, dead: true }));
@@ -46,7 +46,7 @@ test("and one that says how much it has deleted", async () => {
   expect([await purge("purge"), await purge("purge"), await purge("another")]).toEqual([{ count: 1 }, { count: 1 }, { count: 0 }]);
 });
 
-test("and one that delivers dead messages again, all or a single one", async () => {
+test("a repeated redrive of one or all dead messages gets the original response", async () => {
   const take = async (): Promise<{ receipt: string; id: string }[]> => {
     const reply = await ask("POST", "/v1/queues/again/take?max=9");
     return reply.status === 204 ? [] : ((await reply.json()) as { receipt: string; id: string }[]);
@@ -71,7 +71,7 @@ test("and one that delivers dead messages again, all or a single one", async () 
   expect((await take()).map((one) => one.id)).toEqual([id]);
 });
 
-test("the key belongs to the request: any other one is refused, and does nothing", async () => {
+test("reusing a key for a different request is refused, and changes nothing", async () => {
   const headers = { "idempotency-key": "same" };
   expect((await ask("PUT", "/v1/kv/one?ttl=60s", "1", headers)).status).toBe(201);
   const others: [string, string, string?][] = [

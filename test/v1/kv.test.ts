@@ -47,7 +47,7 @@ function announced(length: number): Promise<{ status: number | undefined; code: 
 const etag = (answer: { headers: Headers }): string => answer.headers.get("etag")!;
 
 describe("/v1/kv", () => {
-  test("any bytes are a key and a value", async () => {
+  test("keys and values can contain any bytes", async () => {
     const value = Uint8Array.from({ length: 256 }, (_, at) => at);
     expect(await ask("PUT", "/v1/kv/any/%00%FF%2F?", { body: value })).toMatchObject({
       status: 201,
@@ -57,12 +57,15 @@ describe("/v1/kv", () => {
     expect(new Uint8Array(await reply.arrayBuffer())).toEqual(value);
   });
 
-  test("the content type is kept with each value, until somebody puts one without", async () => {
+  test("the content type is stored with each value, and cleared by a put without one", async () => {
     const type = "application/json; charset=utf-8";
     const first = await ask("PUT", "/v1/kv/typed", { body: "{}", headers: { "content-type": type } });
-    const told = await ask("GET", "/v1/kv/typed");
-    expect(told.headers.get("content-type")).toBe(type);
-    expect([told.headers.get("x-content-type-options"), told.headers.get("content-security-policy")]).toEqual(["nosniff", "sandbox"]);
+    const received = await ask("GET", "/v1/kv/typed");
+    expect(received.headers.get("content-type")).toBe(type);
+    expect([received.headers.get("x-content-type-options"), received.headers.get("content-security-policy")]).toEqual([
+      "nosniff",
+      "sandbox",
+    ]);
     expect((await ask("HEAD", "/v1/kv/typed")).headers.get("content-type")).toBe(type);
     expect((await ask("GET", "/v1/kv/typ?prefix")).json).toMatchObject({ kvs: [{ key: "typed", contentType: type }] });
     const range = await ask("POST", "/v3/kv/range", { body: { key: "dHlwZWQ=" } });
@@ -100,7 +103,7 @@ describe("/v1/kv", () => {
     expect(await ask("PUT", "/v1/kv/cas", { body: "4", headers: { "if-match": "*" } })).toMatchObject({ status: 412 });
   });
 
-  test("a copy is asked for anew with its ETag, among others and those of others", async () => {
+  test("a cached copy is revalidated by its ETag, even in a list with other and foreign ETags", async () => {
     const put = await ask("PUT", "/v1/kv/cache", { body: "1" });
     const same = await ask("GET", "/v1/kv/cache", { headers: { "if-none-match": `"other", W/${etag(put)}` } });
     expect({ status: same.status, etag: etag(same), cache: same.headers.get("cache-control") }).toEqual({
@@ -118,7 +121,7 @@ describe("/v1/kv", () => {
     });
   });
 
-  test("a wait ends with a change, or with its time", async () => {
+  test("a wait ends on a change or a timeout", async () => {
     const put = await ask("PUT", "/v1/kv/wait", { body: "1" });
     expect(await ask("GET", "/v1/kv/wait?wait=20ms", { headers: { "if-none-match": etag(put) } })).toMatchObject({ status: 304 });
     const [changed] = await Promise.all([
@@ -131,7 +134,7 @@ describe("/v1/kv", () => {
     expect(await ask("GET", "/v1/kv/wait-none?wait=10ms")).toMatchObject({ status: 404, json: { code: "key_absent" } });
   });
 
-  test("pages show the keys as they were when the first one was asked for", async () => {
+  test("all pages use the revision of the first page", async () => {
     for (const name of ["a", "b", "c"]) await ask("PUT", `/v1/kv/page/${name}`, { body: name });
     const first = await ask("GET", "/v1/kv/page/?prefix&limit=2");
     expect(first.json).toMatchObject({ kvs: [{ key: "page/a" }, { key: "page/b" }], count: 3, cursor: expect.any(String) as string });
@@ -143,7 +146,7 @@ describe("/v1/kv", () => {
     expect(await ask("DELETE", "/v1/kv/page/?prefix")).toMatchObject({ json: { deleted: 3 } });
   });
 
-  test("the past is read by its revision, until it is compacted", async () => {
+  test("a past revision can be read until it is compacted", async () => {
     const put = await ask("PUT", "/v1/kv/past", { body: "old" });
     const revision = put.json!["revision"] as number;
     await ask("PUT", "/v1/kv/past", { body: "new" });
@@ -165,7 +168,7 @@ describe("/v1/kv", () => {
     expect((await ask("POST", "/v3/lease/leases", { body: {} })).json!["leases"]).toEqual(leases.json!["leases"]);
   });
 
-  test("a guard and a receipt go with the write, or neither", async () => {
+  test("a guard and a receipt are applied atomically with the write", async () => {
     const hold = await ask("PUT", "/v1/kv/hold", { body: "me" });
     const guard = `hold@${hold.json!["revision"] as number}`;
     expect(await ask("PUT", "/v1/kv/guarded", { body: "1", headers: { "quorate-guard": guard } })).toMatchObject({ status: 201 });
@@ -187,7 +190,7 @@ describe("/v1/kv", () => {
 const LEASE = "must be a lease ID";
 const DURATION = "must be a duration";
 
-describe("what cannot be taken is refused by the name of its field", () => {
+describe("invalid input is refused with the name of the field", () => {
   test.each([
     ["GET", "/v1/kv/%zz", "key", "percent sign"],
     ["GET", "/v1/kv/", "key", "must not be empty"],
@@ -277,7 +280,7 @@ describe("what cannot be taken is refused by the name of its field", () => {
   });
 });
 
-describe("what every request of v1 is answered", () => {
+describe("behaviour common to all v1 requests", () => {
   test("unknown paths and methods are problems too", async () => {
     expect(await ask("GET", "/v1/nothing")).toMatchObject({ status: 404, json: { code: "nothing_there" } });
     const answer = await ask("PATCH", "/v1/kv/a");
@@ -285,7 +288,7 @@ describe("what every request of v1 is answered", () => {
     expect(answer.headers.get("allow")).toBe("GET, PUT, POST, DELETE, HEAD");
   });
 
-  test("a body over --max-request-bytes is refused before it is looked at", async () => {
+  test("a body over --max-request-bytes is refused before it is parsed", async () => {
     const large = { status: 413, json: { code: "request_too_large", status: 413 } };
     expect(await ask("PUT", "/v1/kv/large", { body: "x".repeat(1001) })).toMatchObject(large);
     expect(await announced(4_000_000)).toEqual({ status: 413, code: "request_too_large" });
@@ -298,7 +301,7 @@ describe("what every request of v1 is answered", () => {
     for (const value of ["é".repeat(500), { base64: btoa("x".repeat(1000)) }]) expect((await put(value)).status).toBe(413);
   });
 
-  test("a revision that is not reached yet is said to be so", async () => {
+  test("a future revision is reported as such", async () => {
     const behind = await ask("GET", "/v1/kv/a", { headers: { "quorate-min-revision": "99999" } });
     expect(behind).toMatchObject({ status: 503, json: { code: "behind", minRevision: 99999, retryAfterMs: 1000 } });
     expect(behind.headers.get("retry-after")).toBe("1");
@@ -307,7 +310,7 @@ describe("what every request of v1 is answered", () => {
     expect(await ask("GET", "/v1/kv/fresh?serializable", { headers })).toMatchObject({ status: 200 });
   });
 
-  test("browsers of a listed origin may send and read what v1 has, and caches are told that it depends on the origin", async () => {
+  test("CORS allows a listed origin to use v1, and responses vary by origin", async () => {
     const asked = { origin: "https://app.example", "access-control-request-method": "PUT" };
     const preflight = await ask("OPTIONS", "/v1/kv/a", { headers: asked });
     expect(preflight.status).toBe(200);
@@ -315,7 +318,7 @@ describe("what every request of v1 is answered", () => {
     expect(preflight.headers.get("access-control-allow-headers")).toContain("if-match");
     const put = await ask("PUT", "/v1/kv/cors", { body: "1", headers: { origin: "https://app.example" } });
     expect(put.headers.get("access-control-expose-headers")).toContain("etag");
-    expect(put.headers.get("access-control-allow-headers")).toBeNull(); // asked for, and told, beforehand
+    expect(put.headers.get("access-control-allow-headers")).toBeNull(); // only in the preflight response
     expect(put.headers.get("vary")).toBe("origin");
     const other = await ask("GET", "/v1/kv/cors", { headers: { origin: "https://evil.example" } });
     expect([other.headers.get("access-control-allow-origin"), other.headers.get("vary")]).toEqual([null, "origin"]);
@@ -323,7 +326,7 @@ describe("what every request of v1 is answered", () => {
     expect((await ask("POST", "/v3/kv/range", { body: { key: "AA==" } })).headers.get("vary")).toBeNull();
   });
 
-  test("what was done with nothing to say has no length", async () => {
+  test("an empty success response has no Content-Length", async () => {
     const answer = await ask("DELETE", "/v1/leases/404");
     expect([answer.status, answer.headers.get("content-length")]).toEqual([204, null]);
   });
@@ -348,7 +351,7 @@ test("content types are read back from the log, and from a snapshot", async () =
   }
 });
 
-test("whoever opens the address in a browser gets to the console, and programs the answer of etcd", async () => {
+test("the root URL leads browsers to the console, and gives programs etcd's response", async () => {
   const opened = await fetch(server.url, { headers: { accept: "text/html" }, redirect: "manual" });
   expect([opened.status, opened.headers.get("location")]).toEqual([302, "/console"]);
   expect((await fetch(server.url)).status).toBe(404);

@@ -37,7 +37,7 @@ async function consume(taken: { value: string; openedAt: number; index: number }
     if (items.length === 0) return;
     for (const { key, value, modifiedIndex } of items) {
       const { status, json: gone } = await keys<{ node: Node }>("DELETE", `${key}?prevIndex=${modifiedIndex}`);
-      if (status !== 200) continue; // somebody else has it
+      if (status !== 200) continue; // another consumer has it
       taken.push({ value, openedAt, index: gone.node.modifiedIndex });
       break;
     }

@@ -21,7 +21,7 @@ const take = async (queue: string, query = ""): Promise<Taken[]> => {
   return reply.status === 204 ? [] : ((await reply.json()) as Taken[]);
 };
 
-test("those who wait get what is put, one message each, in the order in which they came", async () => {
+test("waiting consumers get one message each, in order of arrival", async () => {
   const waiting: Promise<Taken[]>[] = [];
   for (let n = 0; n < 5; n++) {
     waiting.push(take("waits", "?wait=30s"));
@@ -33,7 +33,7 @@ test("those who wait get what is put, one message each, in the order in which th
   expect(await take("waits", "?wait=30ms")).toEqual([]);
 });
 
-test("one who hung up gets nothing: the message is for the next one", async () => {
+test("a disconnected consumer gets nothing, and the next one gets the message", async () => {
   const gone = new AbortController();
   const first = fetch(`${server.url}/v1/queues/hang/take?wait=30s`, { method: "POST", signal: gone.signal }).catch(() => null);
   await new Promise((resolve) => setTimeout(resolve, 50));
@@ -50,7 +50,7 @@ test("a delayed message ends a wait when it is due", async () => {
   expect((await take("due", "?wait=30s"))[0]?.body).toBe("later");
 });
 
-test("a message is acknowledged by the write that it leads to, or neither happens", async () => {
+test("a message is acknowledged atomically with the resulting write", async () => {
   await ask("POST", "/v1/queues/pay?group=ann%2Fb", "order 7");
   await ask("POST", "/v1/queues/pay?group=ann%2Fb", "order 8");
   const [message] = await take("pay");
@@ -62,7 +62,7 @@ test("a message is acknowledged by the write that it leads to, or neither happen
   expect((await take("pay"))[0]?.body).toBe("order 8"); // the group is free again
 });
 
-test("a transaction acknowledges with what it does, and not with what it does otherwise", async () => {
+test("a transaction acknowledges in its success branch, but not in its failure branch", async () => {
   await ask("POST", "/v1/queues/both", "order 9");
   const [message] = await take("both");
   const txn = (than: boolean, receipt: string) =>

@@ -17,22 +17,26 @@ afterAll(() => server.stop());
 const headers = { "quorate-secret": "s" };
 const enter = (path: string, body: object) => ask("PUT", path, { body, headers });
 
-type Told = readonly [name: string, data: Readonly<Record<string, unknown>>, id: string];
+type StreamEvent = readonly [name: string, data: Readonly<Record<string, unknown>>, id: string];
 
-/** The first events of a stream: name, data, id. `act` is done once it has begun. */
-async function events(path: string, count: number, act: () => Promise<unknown>, more = {}): Promise<Told[]> {
+/** The first events of a stream: name, data, id. `action` runs once the stream is open. */
+async function events(path: string, count: number, action: () => Promise<unknown>, more = {}): Promise<StreamEvent[]> {
   const end = new AbortController();
   const reply = await fetch(server.url + path, { headers: { accept: "text/event-stream", ...more }, signal: end.signal });
   expect(reply.headers.get("content-type")).toBe("text/event-stream");
   let text = "";
-  const found = (): Told[] =>
-    [...text.matchAll(/event: (\w+)\nid: (\d+)\ndata: (.*)\n\n/g)].map(([, name, id, data]) => [name!, JSON.parse(data!) as Told[1], id!]);
+  const found = (): StreamEvent[] =>
+    [...text.matchAll(/event: (\w+)\nid: (\d+)\ndata: (.*)\n\n/g)].map(([, name, id, data]) => [
+      name!,
+      JSON.parse(data!) as StreamEvent[1],
+      id!,
+    ]);
   let acted = false;
   for await (const chunk of reply.body!.pipeThrough(new TextDecoderStream())) {
     text += chunk;
     if (!acted && (found().length > 0 || "last-event-id" in more)) {
       acted = true;
-      await act();
+      await action();
     }
     if (found().length >= count) break;
   }
@@ -40,7 +44,7 @@ async function events(path: string, count: number, act: () => Promise<unknown>, 
   return found();
 }
 
-test("a list is waited for by its ETag, and may be cached for a moment", async () => {
+test("a list can be long-polled by its ETag, and cached briefly", async () => {
   await enter("/v1/services/api/a", { address: "10.0.0.1" });
   const { headers: first } = await ask("GET", "/v1/services/api");
   expect(first.get("cache-control")).toBe("max-age=2, stale-while-revalidate=30, stale-if-error=600");
@@ -51,7 +55,7 @@ test("a list is waited for by its ETag, and may be cached for a moment", async (
   expect(second.get("etag")).not.toBe(first.get("etag"));
 });
 
-test("a wait goes on after a change that its filter hides", async () => {
+test("a wait continues after a change that its filter hides", async () => {
   const watches = async (): Promise<string> => /^quorate_limit_used\{of="watches"\}.*/m.exec((await ask("GET", "/metrics")).text)![0];
   const { headers: first } = await ask("GET", "/v1/services/zoned?zone=eu");
   const before = await watches();
@@ -76,36 +80,36 @@ test.each([
   expect(await waiting).toMatchObject({ status: 200, json: { instances: [] } });
 });
 
-test("a stream of services tells who comes, changes and leaves, and goes on where it was", async () => {
+test("a service stream reports added, changed and removed instances, and can be resumed", async () => {
   await enter("/v1/services/web/a", { address: "10.0.0.1" });
-  const told = await events("/v1/services/web", 4, async () => {
+  const received = await events("/v1/services/web", 4, async () => {
     await enter("/v1/services/web/b", { address: "10.0.0.2" });
     await ask("PATCH", "/v1/services/web/b", { body: { weight: 2 }, headers });
     await ask("DELETE", "/v1/services/web/b", { headers });
   });
-  expect(told.map(([name, { id, cause }]) => [name, id, cause].filter((one) => one !== undefined))).toEqual([
+  expect(received.map(([name, { id, cause }]) => [name, id, cause].filter((one) => one !== undefined))).toEqual([
     ["snapshot"],
     ["up", "b"],
     ["changed", "b"],
     ["down", "b", "delete"],
   ]);
-  const rest = await events("/v1/services/web", 2, async () => {}, { "last-event-id": told[1]![2] });
-  expect(rest).toEqual(told.slice(2));
+  const rest = await events("/v1/services/web", 2, async () => {}, { "last-event-id": received[1]![2] });
+  expect(rest).toEqual(received.slice(2));
 });
 
-test("a stream of a group tells who left", async () => {
-  const told = await events("/v1/groups/g", 3, async () => {
+test("a group stream reports members that leave", async () => {
+  const received = await events("/v1/groups/g", 3, async () => {
     await enter("/v1/groups/g/a", { x: 1 });
     await ask("DELETE", "/v1/groups/g/a", { headers });
   });
-  expect(told.map(([name, { data }]) => [name, data])).toEqual([
+  expect(received.map(([name, { data }]) => [name, data])).toEqual([
     ["view", undefined],
     ["join", { x: 1 }],
     ["leave", { x: 1 }],
   ]);
 });
 
-test("configuration can have keys that every JavaScript object knows", async () => {
+test("configuration keys can be named like properties of Object.prototype", async () => {
   const values = '{"__proto__":1,"constructor":2,"toString":3}';
   expect((await ask("PATCH", "/v1/config/names", { body: `{"set":${values}}` })).status).toBe(200);
   expect(await (await fetch(`${server.url}/v1/config/names`)).text()).toContain(`"values":${values}`);
@@ -125,12 +129,12 @@ test("a value that is nested too deeply for the list is there as bytes", async (
   expect((await ask("GET", "/v1/config/deep")).json).toMatchObject({ values: { b: 1 }, bytes: { a: btoa(deep) } });
 });
 
-test("a stream of configuration has what is published together in one event", async () => {
-  const told = await events("/v1/config/app", 3, async () => {
+test("a configuration stream delivers values published together in one event", async () => {
+  const received = await events("/v1/config/app", 3, async () => {
     await ask("PATCH", "/v1/config/app", { body: { set: { a: 1, b: [2] } } });
     await ask("DELETE", "/v1/config/app/a");
   });
-  expect(told.map(([name, { values, deleted }]) => [name, values, deleted])).toEqual([
+  expect(received.map(([name, { values, deleted }]) => [name, values, deleted])).toEqual([
     ["snapshot", {}, undefined],
     ["change", { a: 1, b: [2] }, []],
     ["change", {}, ["a"]],
@@ -143,7 +147,7 @@ test.each([
   ["has an invalid pattern", { pattern: "(" }, "a"],
   ["has a pattern that takes years", { pattern: "^(a+)+$" }, `${"a".repeat(60)}!`],
   ["compares each element with each other", { uniqueItems: true }, Array.from({ length: 20_000 }, (_, n) => ({ n }))],
-])("a schema that %s refuses the value with a reason, and the server goes on", async (_what, a, value) => {
+])("a schema that %s refuses the value with a reason, and the server keeps running", async (_what, a, value) => {
   expect((await ask("PUT", "/v1/config/faulty/.schema", { body: { properties: { a } } })).status).toBe(200);
   const refused = await ask("PUT", "/v1/config/faulty/a", { body: JSON.stringify(value) });
   expect([refused.status, refused.json!["code"]]).toEqual([422, "schema_failed"]);
@@ -161,7 +165,7 @@ test("a rollout is waited for", async () => {
   expect((await waiting).json).toMatchObject({ done: true });
 });
 
-test("a limit says in headers what is left, and when to come again", async () => {
+test("a rate limit reports the remaining quota and the retry time in headers", async () => {
   const path = "/v1/limits/api/me?limit=2&per=1h";
   const first = await ask("POST", path);
   const names = ["ratelimit-limit", "ratelimit-remaining", "ratelimit-reset", "retry-after"];
@@ -174,28 +178,28 @@ test("a limit says in headers what is left, and when to come again", async () =>
   expect(refused.headers.get("retry-after")).toBe(String(Math.ceil(retry / 1_000)));
 });
 
-test("a service that is checked is critical while its check fails, and whoever follows the list is told", async () => {
+test("a service is critical while its health check fails, and watchers are notified", async () => {
   let status = 200;
   const checked = createServer((_request, reply) => void reply.writeHead(status).end());
   await new Promise<void>((resolve) => checked.listen(0, "127.0.0.1", resolve));
   const { port } = checked.address() as AddressInfo;
   const check = { url: `http://127.0.0.1:${port}/health`, interval: "1s", failAfter: 1 };
   await enter("/v1/services/checked/a?ttl=1h", { address: "127.0.0.1", port, check });
-  const told = await events("/v1/services/checked", 3, async () => {
+  const received = await events("/v1/services/checked", 3, async () => {
     status = 500;
     const list = async () => (await ask("GET", "/v1/services/checked?status=critical")).text;
     await expect.poll(list).toContain('"output":"HTTP 500"');
     status = 200;
   });
   checked.close();
-  expect(told.map(([name, { status: now }]) => `${name} ${now as string}`)).toEqual([
+  expect(received.map(([name, { status: now }]) => `${name} ${now as string}`)).toEqual([
     "snapshot undefined",
     "changed critical",
     "changed passing",
   ]);
 });
 
-test("a check where the server asks nobody is refused, and nothing is registered", async () => {
+test("a health check is refused if the server does not allow it, and nothing is registered", async () => {
   let requests = 0;
   const other = createServer((_request, reply) => void (requests++, reply.end()));
   await new Promise<void>((resolve) => other.listen(0, "127.0.0.1", resolve));
@@ -212,7 +216,7 @@ test("a check where the server asks nobody is refused, and nothing is registered
   other.close();
 });
 
-test("lists with thousands of entries, which are made in slices, are whole and keep their headers", async () => {
+test("lists with thousands of entries, generated in time slices, are complete and keep their headers", async () => {
   const ids = Array.from({ length: 6_000 }, (_, n) => `e${String(n).padStart(4, "0")}`);
   for (const prefix of ["services/long", "groups/long", "lb/long", "config/long"]) {
     for (let from = 0; from < ids.length; from += 100) {

@@ -1,4 +1,4 @@
-/** Repeated requests whose deliveries meet different conditions: a full store, a lost member, other rights, an unfinished upgrade. */
+/** Repeated requests whose deliveries meet different conditions: a full store, a lost member, other permissions, an unfinished upgrade. */
 import { expect, test, vi } from "vitest";
 import { ascii } from "../../core/bytes/bytes.ts";
 import { errTimeout, errTooManyRequests } from "../../core/errors.ts";
@@ -120,7 +120,7 @@ test("a claim whose answer was lost does not block the retry", () =>
     expect([await statusOf(add(1)), await jsonOf(add(2))]).toMatchObject([503, { value: 1 }]);
   }));
 
-test("a late copy of a wait that its client has given up does not queue again", () =>
+test("a late copy of a cancelled wait does not queue again", () =>
   V1Cluster.run(async (cluster) => {
     await cluster.request("POST", "/v1/locks/l?id=1&ttl=10m")(0);
     const wait = cluster.request("POST", "/v1/locks/l?id=7&wait=5s&queue", undefined, ID);
@@ -172,7 +172,7 @@ test.each([
   [REQUEST_RULES, "ann", 200],
   [REQUEST_RULES - 1, "root", 200],
   [REQUEST_RULES - 1, "ann", 503],
-])("with rules %i, an addition of %s needs no further right and happens once", (rules, user, status) =>
+])("with state-machine version %i, an addition of %s needs no further permission and happens once", (rules, user, status) =>
   V1Cluster.run(async (cluster) => {
     await addUsers(cluster);
     const add = cluster.request("POST", "/v1/counters/c", undefined, { ...ID, ...as(user) });

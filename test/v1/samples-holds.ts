@@ -10,7 +10,7 @@ async function held(server: SampleServer, path: string, query = ""): Promise<str
   return String(lease);
 }
 
-/** Somebody else holds it, and one waits with a ticket. */
+/** Another client holds it, and one waits with a ticket. */
 async function ticket(server: SampleServer, path: string, query = "?queue&"): Promise<string> {
   await held(server, path, query.replace("queue&", ""));
   return held(server, path, query);

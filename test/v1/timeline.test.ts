@@ -1,4 +1,4 @@
-/** What the timeline tells: each test makes something happen, and reads it there. */
+/** The timeline: each test causes an event, and reads it back. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { acknowledgeConfig, connectAll } from "../../client/all.ts";
 import { addUsers, call, tokenOf } from "../auth/users.ts";
@@ -36,10 +36,10 @@ const pageOf = async (query = ""): Promise<Page> => {
   return json as unknown as Page;
 };
 /** What happened to a name, the oldest first. */
-const told = async (name: string): Promise<string[]> =>
+const reported = async (name: string): Promise<string[]> =>
   (await pageOf(`name=${encodeURIComponent(name)}`)).entries.map(({ kind, text }) => `${kind} ${text}`).toReversed();
 
-test("a time that ends before it begins is refused", async () => {
+test("a time range that ends before it starts is refused", async () => {
   await q.config("early").set("a", 1); // so that there are two revisions
   for (const query of ["since=1h&until=2h", `since=${(await pageOf()).revision}&until=1`]) {
     const { status, json } = await ask("GET", `/v1/timeline?${query}`);
@@ -47,7 +47,7 @@ test("a time that ends before it begins is refused", async () => {
   }
 });
 
-test("a lock that changes hands, without those who only wait", async () => {
+test("changes of a lock's holder, but not its waiters", async () => {
   const name = "deploy / <b>";
   const first = await q.lock(name, { owner: "ann" });
   const second = q.lock(name, { owner: "bob" });
@@ -63,7 +63,7 @@ test("a lock that changes hands, without those who only wait", async () => {
   await third.catch(() => undefined);
   await first[Symbol.asyncDispose]();
   await (await second)[Symbol.asyncDispose]();
-  expect(await told(name)).toEqual(["lock is held by ann", "lock went from ann to bob", "lock is no longer held by bob"]);
+  expect(await reported(name)).toEqual(["lock is held by ann", "lock went from ann to bob", "lock is no longer held by bob"]);
 });
 
 test("configuration, and the end of its rollout", async () => {
@@ -75,7 +75,7 @@ test("configuration, and the end of its rollout", async () => {
   expect((await ask("PUT", "/v1/config/web/.schema", { body: { properties: { limits: { type: "number" } } } })).status).toBe(200); // which nobody uses
   for (const consumer of ["a", "b"]) await acknowledgeConfig(q, "web", consumer, revision);
   await ask("DELETE", "/v1/config/web/banner");
-  expect(await told("web")).toEqual([
+  expect(await reported("web")).toEqual([
     "config has a new value for banner and limits",
     "config has a new value for limits",
     "config has a new value for the schema",
@@ -84,13 +84,13 @@ test("configuration, and the end of its rollout", async () => {
   ]);
 });
 
-test("messages that pile up, and that cannot be processed", async () => {
+test("a queue backlog, and messages that cannot be processed", async () => {
   const mails = q.queue("mails");
   const messages = Array.from({ length: 50 }, () => "1");
   for (let n = 0; n < 20; n++) await mails.putAll(messages);
   const [message] = await mails.take();
   await message!.nack({ dead: true });
-  expect(await told("mails")).toEqual(["queue has 1,000 waiting messages", "queue has a message that could not be processed"]);
+  expect(await reported("mails")).toEqual(["queue has 1,000 waiting messages", "queue has a message that could not be processed"]);
 });
 
 test("instances that come, fail, recover and leave", async () => {
@@ -100,7 +100,7 @@ test("instances that come, fail, recover and leave", async () => {
   await one[Symbol.asyncDispose]();
   await q.services.register("api", "api-2", { address: "10.0.0.2" });
   await ask("DELETE", `/v1/kv/${encodeURIComponent("/quorate/services/api/api-2")}`); // as if its lease had expired
-  expect(await told("api")).toEqual([
+  expect(await reported("api")).toEqual([
     "service has the new instance api-1",
     "service reports api-1 as critical",
     "service reports api-1 as passing",
@@ -110,7 +110,7 @@ test("instances that come, fail, recover and leave", async () => {
   ]);
 });
 
-test("the leader, and pages that together have everything once", async () => {
+test("the leader, and pagination without gaps or duplicates", async () => {
   await untilTrue(async () => (await pageOf("kind=leader")).entries.length > 0, { what: () => "no leader was noted" });
   const whole = await pageOf("limit=1000");
   expect(whole.next).toBeNull();
@@ -129,7 +129,7 @@ test("the leader, and pages that together have everything once", async () => {
   expect(revision).toBeGreaterThan(1);
 });
 
-test("a compaction leaves what came after it, and a restart what the member has seen", async () => {
+test("later events survive a compaction, and the member's observations survive a restart", async () => {
   const { revision } = await pageOf();
   await ask("POST", "/v3/kv/compaction", { body: { revision: String(revision) } });
   await q.config("late").set("a", 1);
@@ -141,7 +141,7 @@ test("a compaction leaves what came after it, and a restart what the member has 
   expect(again.map(({ text }) => text)).toContain(after.find(({ kind }) => kind === "leader")!.text);
 });
 
-test("the command prints the latest first, and names that hurt stay in their lines", async () => {
+test("the command prints the latest first, and hostile names cannot break its lines", async () => {
   await q.config("new\nline <b>").set("a", 1);
   const run = (...args: string[]) => runCommand(process.execPath, [QUORATE_SCRIPT, "timeline", "--endpoints", server.url, ...args]);
   const { code, stdout, stderr } = await run("--kind", "config", "--since", "1h", "--limit", "1");
@@ -152,7 +152,7 @@ test("the command prints the latest first, and names that hurt stay in their lin
   expect((await run("--kind", "weather")).stderr).toContain("kind: ");
 });
 
-test("while authentication is on, everybody sees the cluster, and otherwise only what he may read", async () => {
+test("with authentication, every user sees cluster events, and other events only with read permission", async () => {
   await addUsers(server);
   const grant = { name: "r", perm: { permType: "READ", key: btoa("/quorate/config/late/"), range_end: btoa("/quorate/config/late0") } };
   const root = await tokenOf(server, "root");

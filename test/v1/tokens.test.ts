@@ -1,4 +1,4 @@
-/** Scoped tokens over HTTP: what whoever holds one can do, from a header or from a link. */
+/** Scoped tokens over HTTP: what a token allows, in a header or in a link. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { attenuate } from "../../core/tokens/scoped-token.ts";
@@ -17,7 +17,7 @@ const ask = (method: string, path: string, body?: string, headers: Record<string
 const give = async (body: object): Promise<string> =>
   ((await (await ask("POST", "/v1/tokens", JSON.stringify(body))).json()) as { token: string }).token;
 
-test("a token for one prefix opens that prefix, in each of the APIs", async () => {
+test("a token for one prefix grants access to it in each API", async () => {
   await ask("PUT", "/v1/kv/open/a", "1");
   await ask("PUT", "/v1/kv/closed/a", "1");
   const authorization = `Bearer ${await give({ allow: ["kv:open/*:read"], ttl: "1m" })}`;
@@ -35,7 +35,7 @@ test("a token for a lock takes that lock, and no other", async () => {
   expect((await ask("POST", "/v1/locks/other", undefined, { authorization })).status).toBe(403);
 });
 
-test("a link with a token opens what it is for, and nothing else", async () => {
+test("a link with a token grants access only to its target", async () => {
   await ask("PUT", "/v1/kv/shared/file", "content");
   const act = { method: "GET", path: "/v1/kv/shared/file?serializable" };
   const token = await give({ allow: ["kv:shared/*:read"], ttl: "1m", act });
@@ -48,18 +48,18 @@ test("a link to a watch opens no other watch on its WebSocket", async () => {
   const path = "/v1/watch?key=shared";
   const token = await give({ allow: ["kv:*:read"], ttl: "1m", act: { method: "GET", path } });
   const socket = new WebSocket(`${server.url.replace("http", "ws")}${path}&token=${token}`);
-  const told: unknown[] = [];
+  const received: unknown[] = [];
   const both = new Promise<void>((resolve) => {
-    socket.on("message", (data: Buffer) => void (told.push(JSON.parse(data.toString("utf8"))) === 2 && resolve()));
+    socket.on("message", (data: Buffer) => void (received.push(JSON.parse(data.toString("utf8"))) === 2 && resolve()));
   });
   await new Promise((resolve) => socket.on("open", resolve));
   socket.send(JSON.stringify({ id: "1", watch: { prefix: "", after: 0 } }));
   await both;
   socket.close();
-  expect(told).toMatchObject([{ event: "open" }, { id: "1", event: "error", data: { code: "permission_denied" } }]);
+  expect(received).toMatchObject([{ event: "open" }, { id: "1", event: "error", data: { code: "permission_denied" } }]);
 });
 
-test("a token is given by nobody who holds one, and for nothing that is not understood", async () => {
+test("no token is issued to the holder of a scoped token, or for an invalid request", async () => {
   const authorization = `Bearer ${await give({ allow: ["kv:*:read"], ttl: "1m" })}`;
   expect((await ask("POST", "/v1/tokens", JSON.stringify({ allow: ["kv:a:read"], ttl: "1m" }), { authorization })).status).toBe(400);
   for (const allow of [["cats:a:read"], ["kv:a:fly"], []]) {
@@ -79,7 +79,7 @@ test("one token is revoked by itself or by its ID, with those derived from it, a
   const [first, second, third] = [await given(), await given(), await given()];
   const derived = await attenuate(first.token, { exp: Math.floor(Date.now() / 1_000) + 30 });
   expect([await read(derived), await read(second.token)]).toEqual([200, 200]);
-  // Whoever has a token can revoke it, and so can an administrator who knows its ID.
+  // A token's holder can revoke it, and so can an administrator who knows its ID.
   const authorization = `Bearer ${derived}`;
   expect((await ask("POST", "/v1/tokens/revoke", JSON.stringify({ id: second.id }), { authorization })).status).toBe(403);
   expect((await ask("POST", "/v1/tokens/revoke", JSON.stringify({ token: derived }), { authorization })).status).toBe(204);
@@ -99,7 +99,7 @@ test("a watch ends at the first change after its token was revoked", async () =>
   expect(await stream.text()).not.toContain("secret");
 });
 
-test("a leadership is handed over, and the rule of a limit replaced, only by whoever may manage them", async () => {
+test("transferring leadership and replacing a limit's rule require the manage permission", async () => {
   const as = async (entry: string): Promise<Record<string, string>> => ({
     authorization: `Bearer ${await give({ allow: [entry], ttl: "1m" })}`,
   });
@@ -118,7 +118,7 @@ test("a leadership is handed over, and the rule of a limit replaced, only by who
 });
 
 /** Each verb does what it says with one request, and a reader may not. */
-const ACTS: readonly (readonly [
+const OPERATIONS: readonly (readonly [
   entry: string,
   method: string,
   path: string,
@@ -148,7 +148,7 @@ const ACTS: readonly (readonly [
   ["fences:x:advance", "POST", "/v1/fences/x", '{"fence":3}'],
 ];
 
-test.each(ACTS.map((act) => [act[0], act] as const))(
+test.each(OPERATIONS.map((act) => [act[0], act] as const))(
   "%s is what its request needs",
   async (entry, [, method, path, body, headers = {}]) => {
     const as = async (allow: string): Promise<number> => {

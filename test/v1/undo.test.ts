@@ -37,7 +37,7 @@ async function mistake(): Promise<void> {
   await put("app/same", "1");
 }
 
-test("the difference has each key that is not as it was, with both values", async () => {
+test("the diff lists each changed key with both values", async () => {
   await mistake();
   const { json } = await ask("GET", `/v1/diff?prefix=app/&since=${since}`);
   expect(json).toMatchObject({
@@ -57,7 +57,7 @@ test("the difference has each key that is not as it was, with both values", asyn
   expect(now.json).toMatchObject({ changes: [] });
 });
 
-test("undo brings all keys back at one revision, and can itself be undone", async () => {
+test("undo restores all keys at one revision, and can itself be undone", async () => {
   await mistake();
   const before = await values();
   const plan = await undo({ prefix: "app/", since, dryRun: true });
@@ -76,14 +76,14 @@ test("undo brings all keys back at one revision, and can itself be undone", asyn
   expect(await values()).toEqual(before);
 });
 
-test("undo does only what was seen: a later change of one of the keys stops it", async () => {
+test("undo is refused if a key has changed since the preview", async () => {
   await mistake();
   await put("app/color", "green");
   expect(await undo({ prefix: "app/", since, revision: since + 5 })).toMatchObject({ status: 409 });
   expect(await values()).toContain("app/color green");
 });
 
-test("undo leaves alone what belongs to somebody: keys with a lease, and those of recipes", async () => {
+test("undo skips keys with a lease and keys of recipes", async () => {
   await ask("PUT", "/v1/kv/app/alive?ttl=60s", { body: "1" });
   expect((await ask("POST", "/v1/locks/job?ttl=60s")).status).toBe(201);
   await ask("POST", "/v1/queues/mails", { body: "one" });
@@ -108,7 +108,7 @@ test("undo does not bring back what a directory with a TTL contained", async () 
   ]);
 });
 
-test("long keys are all listed in their order, and the reply is sent in pieces", async () => {
+test("long keys are all listed in order, and the response is chunked", async () => {
   const keys = [3, 1, 2, 0].map((n) => `app/${String(n).padStart(300_000, "k")}`);
   await ask("POST", "/v1/txn", { body: { success: keys.map((key) => ({ op: "put", key, value: "" })) } });
   for (const [reply, list] of [
@@ -139,7 +139,7 @@ test("undo respects the guard of a lock", async () => {
   expect(await values()).toContain("app/color blue");
 });
 
-test("an undo that is repeated with its key gets the answer of the first time, and does nothing more", async () => {
+test("an undo repeated with its key gets the original response, and changes nothing", async () => {
   await mistake();
   const asked = { prefix: "app/", since: "1h", revision: since + 5 };
   const headers = { "idempotency-key": `undo ${since}` };
@@ -224,7 +224,7 @@ test("a deleted key is found by a part of its name, in upper or lower case", asy
   }
 });
 
-test("a time has a revision, and what is no longer kept is said", async () => {
+test("a time maps to a revision, and unavailable history is reported", async () => {
   const at = async (text: string | number) => (await ask("GET", `/v1/revision?at=${encodeURIComponent(text)}`)).json;
   await put("app/color", "blue");
   const now = await at("0s");

@@ -1,4 +1,4 @@
-/** Who may do what over v1, once somebody is asked: by token, with and without "Bearer", or by name and password. */
+/** Access control in v1 with authentication on: by token, with and without "Bearer", or by name and password. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { addUsers, tokenOf } from "../auth/users.ts";
@@ -21,7 +21,7 @@ beforeAll(async () => {
 afterAll(() => server.stop());
 const ask = asking(() => server);
 
-test("the history says who has changed a key, and only administrators more than the name", async () => {
+test("the history names the author of a change, and shows further details only to administrators", async () => {
   const asRoot = { authorization: await tokenOf(server, "root") };
   const of = async (headers: Record<string, string>) => (await ask("GET", "/v1/history?key=a&limit=2", { headers })).json;
   const isSigned = async (): Promise<boolean> => {
@@ -55,7 +55,7 @@ const WAYS: readonly [string, () => string][] = [
 describe.each(WAYS)("u, by %s", (_, authorization) => {
   const as = () => ({ headers: { authorization: authorization() } });
 
-  test("reads, writes and watches what he may", async () => {
+  test("reads, writes and watches the permitted keys", async () => {
     expect((await ask("PUT", "/v1/kv/a", { body: "1", ...as() })).status).toBeLessThan(202);
     expect(await ask("GET", "/v1/kv/a", as())).toMatchObject({ status: 200, text: "1" });
     expect(await ask("GET", "/v1/watch?key=a&after=1", as())).toMatchObject({ status: 200 });
@@ -78,17 +78,17 @@ describe.each(WAYS)("u, by %s", (_, authorization) => {
     expect(batch.json).toMatchObject({ results: [{ problem: { code: "permission_denied" } }, { succeeded: true }] });
   });
 
-  test("watches over a WebSocket what he may, and nothing else", async () => {
+  test("watches only the permitted keys over a WebSocket", async () => {
     const socket = new WebSocket(`${server.url.replace("http", "ws")}/v1/watch`, as());
-    const told: unknown[] = [];
+    const received: unknown[] = [];
     const both = new Promise<void>((resolve) => {
-      socket.on("message", (data: Buffer) => void (told.push(JSON.parse(data.toString("utf8"))) === 2 && resolve()));
+      socket.on("message", (data: Buffer) => void (received.push(JSON.parse(data.toString("utf8"))) === 2 && resolve()));
     });
     await new Promise((resolve) => socket.on("open", resolve));
     socket.send(JSON.stringify({ id: "1", watch: { key: "b" } }));
     socket.send(JSON.stringify({ id: "2", watch: { key: "a" } }));
     await both;
-    expect(told).toMatchObject([
+    expect(received).toMatchObject([
       { id: "1", event: "error", data: { code: "permission_denied" } },
       { id: "2", event: "open" },
     ]);
@@ -97,20 +97,20 @@ describe.each(WAYS)("u, by %s", (_, authorization) => {
 });
 
 test("a WebSocket from before authentication was enabled opens no further watches", async () => {
-  const told = new Promise((resolve) => early.on("message", (data: Buffer) => resolve(JSON.parse(data.toString("utf8")))));
+  const received = new Promise((resolve) => early.on("message", (data: Buffer) => resolve(JSON.parse(data.toString("utf8")))));
   early.send(JSON.stringify({ id: "1", watch: { prefix: "", after: 0 } }));
-  expect(await told).toMatchObject({ id: "1", event: "error", data: { code: "user_empty" } });
+  expect(await received).toMatchObject({ id: "1", event: "error", data: { code: "user_empty" } });
   early.close();
 });
 
-test("nobody, and somebody with a wrong password, are asked who they are", async () => {
+test("missing credentials and a wrong password get an authentication challenge", async () => {
   for (const headers of [{}, { authorization: "Bearer wrong" }, { authorization: `Basic ${btoa("u:wrong")}` }]) {
     const answer = await ask("GET", "/v1/kv/a", { headers });
     expect({ status: answer.status, asked: answer.headers.get("www-authenticate") }).toEqual({ status: 401, asked: "Bearer" });
   }
 });
 
-test("an Idempotency-Key is its user's: another one who uses the same makes a write of his own", async () => {
+test("an Idempotency-Key is scoped to its user: another user's write with the same key is separate", async () => {
   const put = async (user: string, body: string) =>
     ask("PUT", "/v1/kv/a", { body, headers: { authorization: await tokenOf(server, user), "idempotency-key": "same" } });
   const first = await put("u", "of u");

@@ -106,7 +106,7 @@ function gist(text: string): string {
 /** What a GET request returns, without saying that it does. */
 const withoutReturns = (text: string): string => text.replace(/^Returns ./, (start) => start.at(-1)!.toUpperCase());
 
-/** What the operation needs, if it is not rights for its keys. */
+/** What the operation needs, unless that is permissions for its keys. */
 function needOf(name: string, tag: string): string {
   const door = V1_DOORS[name] ?? V1_DOORS[name.replace("{key}", "{key*}")];
   if (door === undefined) throw new Error(`access-table.ts does not say what ${name} needs`);
@@ -134,7 +134,7 @@ function line(name: string, operation: Operation, shared: ReadonlyMap<string, st
   ].join(" ");
 }
 
-/** The names of the fields of an object; those that can be left out end with a question mark. */
+/** The field names of an object; optional ones end with a question mark. */
 function fieldsOf({ $ref, anyOf, oneOf, properties = {}, required = [] }: Schema, known: Document["components"]["schemas"]): string[] {
   if ($ref !== undefined) return fieldsOf(known[$ref.slice($ref.lastIndexOf("/") + 1)]!, known);
   const choices = (anyOf ?? oneOf ?? []).flatMap((one) => fieldsOf(one, known));

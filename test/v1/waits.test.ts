@@ -1,11 +1,11 @@
-/** Whoever hangs up while he waits leaves nothing behind: no watch stays open at the server. */
+/** A client that disconnects while waiting leaks no watch on the server. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
 
 const WAITERS = 40;
-const LOOK_MS = 20;
+const POLL_MS = 20;
 
 let server: ServerProcess;
 beforeAll(async () => void (server = await startQuorate()));
@@ -17,7 +17,7 @@ async function watchers(): Promise<number> {
 }
 
 async function untilWatchers(count: number): Promise<void> {
-  while ((await watchers()) !== count) await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+  while ((await watchers()) !== count) await new Promise((resolve) => setTimeout(resolve, POLL_MS));
 }
 
 /** @returns hangs up */

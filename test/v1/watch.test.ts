@@ -1,4 +1,4 @@
-/** Watches over HTTP at a real server: server-sent events, long polls, and WebSockets. Each goes on where it was broken off. */
+/** Watches over HTTP on a real server: server-sent events, long polls, and WebSockets. Each resumes where it was interrupted. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { startQuorate } from "../helpers/start-quorate.ts";
@@ -15,7 +15,7 @@ interface Change {
   readonly revision: number;
   readonly compactRevision?: number;
 }
-interface Told {
+interface Received {
   readonly event: string;
   readonly id?: string;
   readonly data: Change;
@@ -28,7 +28,7 @@ async function put(key: string, value: string): Promise<number> {
 const keysOf = (data: Change): string[] => data.events.map(({ key }) => key);
 
 /** A stream of server-sent events, and its end. */
-async function events(path: string, headers: Readonly<Record<string, string>> = {}): Promise<{ next(): Promise<Told>; close(): void }> {
+async function events(path: string, headers: Readonly<Record<string, string>> = {}): Promise<{ next(): Promise<Received>; close(): void }> {
   const stop = new AbortController();
   const reply = await fetch(server.url + path, { headers: { accept: "text/event-stream", ...headers }, signal: stop.signal });
   expect([reply.status, reply.headers.get("content-type")]).toEqual([200, "text/event-stream"]);
@@ -48,7 +48,7 @@ async function events(path: string, headers: Readonly<Record<string, string>> = 
 }
 
 describe("server-sent events", () => {
-  test("tell of changes, and go on after Last-Event-ID without a gap or a repeat", async () => {
+  test("report changes, and resume after Last-Event-ID without gaps or duplicates", async () => {
     const stream = await events("/v1/watch?prefix=sse/&prev");
     const open = await stream.next();
     expect(open).toMatchObject({ event: "open", id: String(open.data.revision) });
@@ -68,7 +68,7 @@ describe("server-sent events", () => {
     again.close();
   });
 
-  test("say that history is gone, and go on", async () => {
+  test("report compacted history, and continue", async () => {
     const old = await put("sse-reset/a", "1");
     const newest = await put("sse-reset/a", "2");
     await ask("POST", "/v3/kv/compaction", { body: { revision: newest } });
@@ -83,7 +83,7 @@ describe("server-sent events", () => {
 });
 
 describe("long polls", () => {
-  test("give what was missed, or wait for what is to come, by keys of any bytes", async () => {
+  test("return missed events or wait for new ones, with binary keys too", async () => {
     const before = await put("poll/%FF/a", "1");
     expect((await ask("GET", `/v1/watch?prefix=poll/%FF&after=${before - 1}`)).json).toMatchObject({
       events: [{ type: "put" }],
@@ -98,7 +98,7 @@ describe("long polls", () => {
 
 interface Socket {
   send(message: unknown): void;
-  next(): Promise<Told & { id: string }>;
+  next(): Promise<Received & { id: string }>;
   readonly closed: Promise<number>;
   readonly socket: WebSocket;
 }
@@ -106,10 +106,10 @@ interface Socket {
 /** @throws Error with the status when it is refused */
 function connect(path: string, headers: Readonly<Record<string, string>> = {}): Promise<Socket> {
   const socket = new WebSocket(server.url.replace("http", "ws") + path, { headers });
-  const messages: (Told & { id: string })[] = [];
+  const messages: (Received & { id: string })[] = [];
   let wake = (): void => {};
   socket.on("message", (data: Buffer) => {
-    messages.push(JSON.parse(data.toString("utf8")) as Told & { id: string });
+    messages.push(JSON.parse(data.toString("utf8")) as Received & { id: string });
     wake();
   });
   const closed = new Promise<number>((resolve) => socket.on("close", resolve));
@@ -121,7 +121,7 @@ function connect(path: string, headers: Readonly<Record<string, string>> = {}): 
         closed,
         send: (message) => socket.send(typeof message === "string" ? message : JSON.stringify(message)),
         next: async () => {
-          while (messages.length === 0) await new Promise<void>((told) => (wake = told));
+          while (messages.length === 0) await new Promise<void>((received) => (wake = received));
           return messages.shift()!;
         },
       }),
@@ -139,7 +139,7 @@ describe("a WebSocket", () => {
     expect((await ask("GET", "/health")).status).toBe(200);
   });
 
-  test("watches the range of its URL, and goes on after a revision", async () => {
+  test("watches the range of its URL, and resumes after a revision", async () => {
     const first = await put("ws/a", "1");
     const second = await put("ws/b", "2");
     const one = await connect(`/v1/watch?prefix=ws/&after=${first}`);
@@ -169,7 +169,7 @@ describe("a WebSocket", () => {
     one.socket.close();
   });
 
-  test("is told that history is gone", async () => {
+  test("is notified of compacted history", async () => {
     const old = await put("ws-reset", "1");
     const newest = await put("ws-reset", "2");
     await ask("POST", "/v3/kv/compaction", { body: { revision: newest } });
@@ -195,7 +195,7 @@ describe("a WebSocket", () => {
     [{ id: "a", cancel: false }, "cancel"],
     [{ id: "a", cancel: true }, "id"],
     [{ id: "taken", watch: { key: "a" } }, "id"],
-  ])("refuses %j and goes on", async (message, field) => {
+  ])("refuses %j and stays open", async (message, field) => {
     const one = await connect("/v1/watch");
     one.send({ id: "taken", watch: { key: "taken" } });
     expect(await one.next()).toMatchObject({ event: "open" });
@@ -216,17 +216,17 @@ describe("a WebSocket", () => {
     for (const origin of ["https://app.example", server.url]) (await connect("/v1/watch?key=a", { origin })).socket.close();
   });
 
-  test("has a limit of watches, and of a message", async () => {
+  test("limits the number of watches and the message size", async () => {
     const one = await connect("/v1/watch");
     for (let at = 0; at <= 100; at++) one.send({ id: String(at), watch: { key: "limit" } });
-    const told = [];
-    for (let at = 0; at <= 100; at++) told.push(await one.next());
-    expect(told.filter(({ event }) => event === "error")).toMatchObject([{ id: "100", data: { field: "watch" } }]);
+    const received = [];
+    for (let at = 0; at <= 100; at++) received.push(await one.next());
+    expect(received.filter(({ event }) => event === "error")).toMatchObject([{ id: "100", data: { field: "watch" } }]);
     one.send("x".repeat(65 * 1024));
     expect(await one.closed).toBe(1009);
   });
 
-  test("that does not read gets everything in the end, and holds up nobody", async () => {
+  test("that stalls eventually gets all events, and blocks no other client", async () => {
     const slow = await connect("/v1/watch?prefix=slow/");
     const from = (await slow.next()).data.revision;
     slow.socket.pause();
@@ -264,7 +264,7 @@ test("the deletion of many keys at once is a single event", async () => {
   socket.socket.close();
 });
 
-test("a request that would like to be HTTP/2 is answered as it is", async () => {
+test("a request for an upgrade to HTTP/2 is served without upgrading", async () => {
   const { request } = await import("node:http");
   const status = await new Promise((resolve, reject) => {
     const headers = { connection: "Upgrade, HTTP2-Settings", upgrade: "h2c", "http2-settings": "" };
@@ -275,7 +275,7 @@ test("a request that would like to be HTTP/2 is answered as it is", async () => 
   expect(status).toBe(204);
 });
 
-test("a server that ends says so to its sockets", async () => {
+test("the server notifies its sockets when it shuts down", async () => {
   const own = await startQuorate();
   const socket = new WebSocket(`${own.url.replace("http", "ws")}/v1/watch`);
   await new Promise((resolve) => socket.on("open", resolve));

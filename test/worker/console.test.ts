@@ -40,7 +40,7 @@ describe.skipIf(!isPossible)("the console of a hosted store (skipped where worke
   const put = (key: string, body: string) =>
     fetch(new URL(`v1/kv/${key}`, store), { method: "PUT", body, headers: { authorization: "Bearer secret" } });
 
-  test("the owner signs in, and sees and changes what is there", async () => {
+  test("the owner signs in, and views and edits the data", async () => {
     await put("app/config", "1");
     await page.goto(store.href);
     expect(page.url()).toBe(new URL("console", store).href);
@@ -84,7 +84,7 @@ describe.skipIf(!isPossible)("the console of a hosted store (skipped where worke
     });
   });
 
-  test("its files have no place in the Worker, and their absence is explained", async () => {
+  test("its files are not bundled in the Worker, and their absence is explained", async () => {
     const bare = await startMiniflare({ entry: join(import.meta.dirname, "shop.ts"), fromSource: true });
     const reply = await bare.dispatchFetch("http://shop.example/store/console");
     expect([reply.status, await reply.text()]).toEqual([503, expect.stringContaining("static assets with the name CONSOLE")]);

@@ -42,7 +42,7 @@ describe.skipIf(workerd === undefined)("a store inside a Worker (skipped where w
     expect((await ask(shop, "/store/admin/namespaces", "GET", BEARER)).text).toContain('"orders"');
   });
 
-  test("says where what it has made is, also below the path of the app", async () => {
+  test("returns the location of a created resource, including the app's mount path", async () => {
     const made = async (path: string, headers: Record<string, string> = BEARER) => {
       const reply = await shop.dispatchFetch(`http://shop.example/store${path}`, {
         method: "POST",
@@ -87,13 +87,13 @@ describe.skipIf(workerd === undefined)("a store inside a Worker (skipped where w
     await untilTrue(async () => seen.length === 6, { what: () => `all three see the change: ${seen.join()}` });
   });
 
-  test("nobody pretends to be the owner by the address that bindings use", async () => {
+  test("the address that bindings use cannot be spoofed to impersonate the owner", async () => {
     expect(await ask(shop, "https://store.quorate.invalid/store/v1/kv/a")).toMatchObject({ status: 421 });
     expect(await ask(shop, "/store/v1/kv/a", "GET", { host: "store.quorate.invalid" })).toMatchObject({ status: 401 });
     // Within the path, a host is none.
     for (const host of ["store.quorate.invalid", "me@store.quorate.invalid", "me:x@store.quorate.invalid:443"])
       expect(await ask(shop, `https://shop.example/store//${host}/v1/kv/a`)).toMatchObject({ status: 401 });
-    // Nor does it help where somebody's own program lets others choose the whole address.
+    // Nor does it work if the user's program lets callers choose the whole URL.
     expect(await ask(shop, "/anywhere?url=https://me@store.quorate.invalid/v1/kv/a")).toMatchObject({ status: 421 });
   });
 
@@ -139,7 +139,7 @@ describe.skipIf(workerd === undefined)("a store inside a Worker (skipped where w
 });
 
 test.skipIf(workerd === undefined)(
-  "a lease ends although the platform has given up its alarm (skipped where workerd is not there for this machine)",
+  "a lease expires although the platform has dropped its alarm (skipped where workerd is not available)",
   async () => {
     const worker = await startMiniflare({ entry: join(import.meta.dirname, "forgetful-worker.ts"), vars: { OPEN: "true" } });
     expect(await ask(worker, "/v1/kv/a?ttl=2", "PUT", {}, {})).toMatchObject({ status: 201 });
@@ -147,7 +147,7 @@ test.skipIf(workerd === undefined)(
     const isGone = async () => (await ask(worker, "/v1/kv/a").catch(() => ({ status: 0 }))).status === 404;
     await untilTrue(isGone, { what: () => "the key is still there" });
 
-    // A schedule goes on, too, although something else is due much later.
+    // A schedule continues too, although another deadline is much later.
     expect(await ask(worker, "/v1/kv/later?ttl=1h", "PUT", {}, {})).toMatchObject({ status: 201 });
     const json = { "content-type": "application/json" };
     const schedule = { every: "1s", queue: "ticks", body: "now" };
@@ -165,7 +165,7 @@ test.skipIf(workerd === undefined)(
 );
 
 test.skipIf(workerd === undefined)(
-  "a client of a binding is told which namespaces there are (skipped where workerd is not there for this machine)",
+  "a client of a binding learns which namespaces exist (skipped where workerd is not available)",
   async () => {
     const worker = await startMiniflare({ entry: WORKER, vars: { NAMESPACE_NAMES: "orders" } });
     const binding = (await worker.getDurableObjectNamespace("NAMESPACES")) as unknown as ObjectBinding;
@@ -177,7 +177,7 @@ test.skipIf(workerd === undefined)(
 );
 
 describe.skipIf(workerd === undefined)("a hosted store without users (skipped where workerd is not there for this machine)", () => {
-  test("answers everybody if its owner says so", async () => {
+  test("serves anonymous clients if its owner allows it", async () => {
     const worker = await startMiniflare({ entry: WORKER, vars: { OPEN: "true" } });
     // But not a page whose name leads to this machine, even if it asks first.
     const page = { origin: "http://page.example" };
@@ -187,7 +187,7 @@ describe.skipIf(workerd === undefined)("a hosted store without users (skipped wh
   });
 
   const isThere = hasRelease(FIRST_RELEASE);
-  test.skipIf(!isThere)(`goes on answering everybody if it is older${isThere ? "" : ` (${NEEDS_HISTORY})`}`, async () => {
+  test.skipIf(!isThere)(`still serves anonymous clients if it is older${isThere ? "" : ` (${NEEDS_HISTORY})`}`, async () => {
     const directory = tempDir("objects");
     const old = await startMiniflare({ entry: join(unpackRelease(FIRST_RELEASE), "runtime-worker", "worker.ts"), directory });
     expect(await ask(old, "/v1/kv/a", "PUT", {}, { old: true })).toMatchObject({ status: 201 });

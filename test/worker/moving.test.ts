@@ -134,7 +134,7 @@ describe.skipIf(workerd === undefined)("moving (skipped where workerd is not the
     expect(await put(object, "a", "3")).toMatchObject({ header: { revision: "1000003" } });
   });
 
-  test("users who were in an etcd before sign in with their passwords", async () => {
+  test("users imported from etcd sign in with their passwords", async () => {
     const state = new StateMachine({ quotaBytes: 1e9 });
     const changes: AuthChange[] = [
       { op: "userAdd", name: "root", hash: "$2a$04$dgxAQm77k1/wNey0DG2CxePF07M1ROqemmuJpae4ad6s7iW6i7nHu" },
@@ -150,7 +150,7 @@ describe.skipIf(workerd === undefined)("moving (skipped where workerd is not the
     expect(await v3(object, "auth/authenticate", { name: "root", password: "geheim" })).toHaveProperty("error");
   });
 
-  test("a download that is broken off does not hold up what frees space", async () => {
+  test("an aborted download does not block freeing space", async () => {
     const object = await running(serveMiniflare({ ADMIN_TOKEN: "secret" }));
     for (let n = 0; n < 20; n++) await put(object, `k${n % 19}`, "v".repeat(1_000_000));
     const gone = new AbortController();

@@ -162,8 +162,8 @@ describe.skipIf(workerd === undefined).concurrent("the Worker in miniflare (skip
     const headers = { accept: "text/event-stream", "last-event-id": "2" };
     const reply = await fetch(`${server.url}/ns/events/v1/watch?key=e`, { headers, signal: gone.signal });
     let text = "";
-    for await (const piece of reply.body!.pipeThrough(new TextDecoderStream())) {
-      text += piece;
+    for await (const chunk of reply.body!.pipeThrough(new TextDecoderStream())) {
+      text += chunk;
       if (text.includes("id: 3")) await put("events", "e", "3");
       if (text.includes("id: 4")) break;
     }

@@ -1,4 +1,4 @@
-/** A Worker of somebody who uses the store inside it: a lock, a queue and a registry, beside the store's own APIs. */
+/** A user's Worker with an embedded store: a lock, a queue and a registry, beside the store's own APIs. */
 import { Hono } from "hono";
 import { type Client, Queue, connect, listServices, registerService, text, withLock } from "quorate/client";
 import { type StoreBindings, fetchStore, store } from "quorate/worker";

@@ -109,7 +109,7 @@ class LogRun {
       if (!this.#life.alive || this.#log === null) await this.#start();
       else this.#act();
       if (this.#chance.hit(this.#mix.wait)) await this.#settle();
-      else for (let turns = this.#chance.int(0, 12); turns > 0; turns--) await Promise.resolve();
+      else for (let microtasks = this.#chance.int(0, 12); microtasks > 0; microtasks--) await Promise.resolve();
       if (this.#failure !== null) throw this.#failure;
     }
     await this.#settle();

@@ -1,11 +1,11 @@
-/** Many clients that wait for the same lock. A release must wake only the next one in line, and the others must not send any requests. */
+/** Many clients that wait for the same lock. A release must wake only the next waiter, and the others must not send any requests. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { Hold } from "../../../core/recipes/session/hold.ts";
 import { acquireLock } from "../../../core/recipes/locks/lock.ts";
 import { acquireRead, acquireWrite } from "../../../core/recipes/locks/rwlock.ts";
 import { type LabClient, RecipeLab } from "../../helpers/recipe-lab.ts";
 
-const CROWD = 1_000;
+const CLIENTS = 1_000;
 /** Longer than the test takes, so that no lease renewals are among the counted calls. */
 const TTL = "1h";
 
@@ -30,9 +30,9 @@ function counting(clients: readonly LabClient[]): () => Record<string, number> {
   return count;
 }
 
-describe(`${CROWD} clients`, () => {
+describe(`${CLIENTS} clients`, () => {
   test("waiting for a lock: each release wakes one client, which sends one read, and all get the lock in order", async () => {
-    const clients = Array.from({ length: CROWD }, () => lab.client());
+    const clients = Array.from({ length: CLIENTS }, () => lab.client());
     const order: number[] = [];
     const holds: Hold[] = [];
     for (const [at, client] of clients.entries()) {
@@ -44,10 +44,10 @@ describe(`${CROWD} clients`, () => {
     }
     expect(order).toEqual([0]);
     const calls = counting(clients);
-    for (let turn = 0; turn < CROWD - 1; turn++) {
-      await lab.run(holds[turn]!.release());
+    for (let handover = 0; handover < CLIENTS - 1; handover++) {
+      await lab.run(holds[handover]!.release());
       await lab.time.settle();
-      expect(order.length).toBe(turn + 2);
+      expect(order.length).toBe(handover + 2);
       // The old holder deletes its key and revokes its lease. The new one reads once before it is granted the lock.
       expect(calls()).toEqual({ txn: 2, revoke: 1 });
     }

@@ -160,7 +160,7 @@ export class Clients {
     this.#checkNextLeader(id, lease);
   }
 
-  /** Checks that the next leader would keep a lease for as long as its client was told, whenever it takes over. */
+  /** Checks that the next leader would honour the TTL reported to the client, whenever it takes over. */
   #checkNextLeader(id: string, { ttlMs, renewedAt, endedAt, given, checkpoint }: HeldLease): void {
     if (checkpoint === null || endedAt !== null || given) return;
     const fastest = 1 + this.#simulation.swarm.drift;

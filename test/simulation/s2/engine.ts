@@ -2,7 +2,7 @@
  * Virtual time for asynchronous code. Events are ordered by time, and then by the order in which they were scheduled. Between two events,
  * every promise that can settle does so.
  *
- * The engine waits for this with one turn of the host's event loop, which ends only when no microtasks are left. Nothing else in a run
+ * The engine waits for this with one iteration of the host's event loop, which ends only when no microtasks are left. Nothing else in a run
  * depends on the host's event loop.
  */
 import { EventQueue } from "../event-queue.ts";

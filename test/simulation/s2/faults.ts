@@ -164,7 +164,7 @@ export class Faults {
     return this.#haveAgreed(victim, (meta) => meta.diskId === diskId);
   }
 
-  /** Whether all other members have a newer start in their logs than the next one from the old copy. Before that, nobody could tell. */
+  /** Whether all other members have logged a newer start than the old copy's next one. Before that, the copy is undetectable. */
   #isCopyOutdated(victim: Member): boolean {
     const { copiedBoot } = victim;
     return copiedBoot !== null && this.#haveAgreed(victim, (meta) => (meta.boot ?? 0) > copiedBoot);

@@ -39,7 +39,7 @@ export class Life {
   die(): void {
     this.alive = false;
     this.#backlog = [];
-    for (const tell of this.onDeath) tell();
+    for (const notify of this.onDeath) notify();
     this.onDeath.clear();
   }
 

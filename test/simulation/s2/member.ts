@@ -66,7 +66,7 @@ export class Member {
   #newest = { configIndex: 0, since: 0 };
   /** Number of processes so far. */
   lives = 0;
-  /** The newest rules that its build knows. */
+  /** The newest state-machine version that its build supports. */
   rules: number;
   #promises = new Promises();
   #record = new LogRecord();
@@ -90,7 +90,7 @@ export class Member {
     this.rate = 1 + drift * (2 * this.#chance.real() - 1);
     this.wallOffset = drift === 0 ? 0 : this.#chance.int(-60_000, 60_000);
     this.#builds = new Chance(simulation.seed, `builds of ${name}`);
-    // New members get the newest build, as the others may follow its rules already.
+    // New members get the newest build, because the cluster may already use its state-machine version.
     this.rules = this.founder && simulation.swarm.oldBuilds ? this.#builds.int(FIRST_RULES, RULES) : RULES;
   }
 
@@ -162,7 +162,7 @@ export class Member {
   #wire(life: Life): Running {
     const simulation = this.#simulation;
     const { swarm, engine } = simulation;
-    // The first builds did not know that there are rules, and say nothing.
+    // The first builds predate state-machine versions, and announce none.
     const announced = this.rules === FIRST_RULES ? {} : { rules: this.rules };
     const latency = (): number => {
       const { diskMean, diskStall } = simulation.swarm;
@@ -283,13 +283,13 @@ export class Member {
     }
     for (;;) {
       const answered = simulation.members.filter((member) => member.up && member !== this && !member.gone);
-      const greeting = answered.length === 0 ? undefined : this.#chance.pick(answered).running!.transport.greet();
-      const members = (greeting?.members ?? []) as { id: NodeId; meta: { peerUrls: string[] } }[];
-      if (greeting !== undefined && members.some(({ id }) => id === this.id)) {
+      const joinResponse = answered.length === 0 ? undefined : this.#chance.pick(answered).running!.transport.greet();
+      const members = (joinResponse?.members ?? []) as { id: NodeId; meta: { peerUrls: string[] } }[];
+      if (joinResponse !== undefined && members.some(({ id }) => id === this.id)) {
         return {
           identity: known ?? { clusterId, memberId: this.id!, diskId },
           founding: [],
-          joinIndex: greeting.configIndex,
+          joinIndex: joinResponse.configIndex,
           bootstrapPeers: members.filter(({ id }) => id !== this.id).map(({ id, meta }) => ({ id, urls: meta.peerUrls })),
         };
       }
@@ -332,7 +332,7 @@ export class Member {
     // While writes are in progress, the member may not have acted on its newest configuration yet.
     const known = this.running!.transport.peers;
     const missing = unpersisted > 0 ? [] : membersOf(status.config).filter((id) => id !== this.id && !known.includes(id));
-    // One that was proposed just now is acted on in a later turn.
+    // One that was proposed just now is handled in a later event-loop iteration.
     const { now } = this.#simulation.engine;
     if (status.configIndex !== this.#newest.configIndex) this.#newest = { configIndex: status.configIndex, since: now };
     const isNew = now < this.#newest.since + TICK_MS / 2;

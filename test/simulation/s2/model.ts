@@ -41,7 +41,7 @@ const NO_LEASE = "0";
 const SESSION_MS = 3_600_000;
 /** Clients whose names begin like this send a single command. */
 const SINGLE = "once ";
-/** Since these rules, revisions say who has made them. */
+/** From this state-machine version on, revisions record their author. */
 const AUTHOR_RULES = 4;
 
 /** What the store knows about the origin of a revision. */
@@ -80,7 +80,7 @@ export class Model {
     return this.#compacted;
   }
 
-  /** Leases, alarms and rules, as text. */
+  /** Leases, alarms and the state-machine version, as text. */
   get facts(): string {
     return factsOf({ leases: this.#leases.values(), fullOf: [...this.#fullOf], rules: this.#rules });
   }

@@ -35,8 +35,8 @@ const REDIAL_MS = 500;
  */
 const ANSWERS_STRANGERS = true;
 
-/** Snapshots are small here, so they arrive in small pieces, between which the stream can break. */
-const PIECE_BYTES = 2000;
+/** Snapshots are small here, so they arrive in small chunks, between which the stream can break. */
+const CHUNK_BYTES = 2000;
 
 /** What the network needs from the simulation. */
 export interface NetworkRun {
@@ -325,16 +325,16 @@ export class SimulatedTransport implements Transport {
     return call;
   }
 
-  #answer(asker: SimulatedTransport, number: number, request: unknown): void {
+  #answer(requester: SimulatedTransport, number: number, request: unknown): void {
     if (this.#host === null) return;
     const reply = (settle: (call: Call) => void): void => {
       if (!this.life.alive) return;
-      this.#network.carry(this.id, asker, () => {
-        const call = asker.#end(number);
+      this.#network.carry(this.id, requester, () => {
+        const call = requester.#end(number);
         if (call !== undefined) settle(call);
       });
     };
-    this.#host.call(asker.id, request).then(
+    this.#host.call(requester.id, request).then(
       (answer) => {
         const bytes = encode(answer, { ignoreUndefined: true });
         reply((call) => call.resolve(decode(bytes)));
@@ -384,12 +384,12 @@ export class SimulatedTransport implements Transport {
         if (next.done === true) return this.#network.snapshotEnded(id, position);
         position += next.value.length;
         run.count("snapshot chunk");
-        for (let at = 0; at < next.value.length; at += PIECE_BYTES) {
+        for (let at = 0; at < next.value.length; at += CHUNK_BYTES) {
           if (at > 0) {
             await this.life.sleep(this.#network.delay(from, this.id));
             if (this.#network.isCut(from, this.id) || chance.hit(run.swarm.streamBreak)) throw errBroken(from);
           }
-          yield next.value.slice(at, at + PIECE_BYTES);
+          yield next.value.slice(at, at + CHUNK_BYTES);
         }
       }
     } finally {

@@ -177,7 +177,7 @@ export interface RecordedLogOptions extends FileLogStorageOptions {
   readonly onFault: (error: Error) => void;
 }
 
-/** The real log, which records what it is told to write. */
+/** The real log, with a record of the requested writes. */
 export class RecordedLog extends FileLogStorage {
   readonly #options: RecordedLogOptions;
   #appends = 0;

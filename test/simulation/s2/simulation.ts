@@ -120,7 +120,7 @@ export class Simulation {
     return member;
   }
 
-  /** Newer rules take effect. A member whose build does not know them could not read the log any more. */
+  /** A newer state-machine version takes effect. A member whose build does not support it could no longer read the log. */
   raised(rules: number, config: Config): void {
     this.count("newer rules in force");
     const present = membersOf(config);

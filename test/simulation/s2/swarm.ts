@@ -30,7 +30,7 @@ export interface Swarm {
    * with as many ticks, elections and requests as in any other. Long leases are checkpointed and members compare their states.
    */
   readonly timeScale: number;
-  /** Whether proposals are collected until a later turn of the event loop, as on Node. */
+  /** Whether proposals are batched until a later event-loop iteration, as on Node. */
   readonly defers: boolean;
   /** Network: the mean delay in milliseconds. The following values are probabilities per message. */
   readonly delayMean: number;
@@ -79,9 +79,9 @@ export interface Swarm {
   readonly diskLossEvery: number;
   /** Mean time between disks that become full for a while. 0 disables them. */
   readonly diskFullEvery: number;
-  /** See `ReplicaOptions.upgradeHoldMs`. 0: newer rules take effect during the run. */
+  /** See `ReplicaOptions.upgradeHoldMs`. 0: a newer state-machine version takes effect during the run. */
   readonly upgradeHoldMs: number;
-  /** Whether members begin with builds that know only earlier rules, and get newer ones when they restart. */
+  /** Whether members start with builds of earlier state-machine versions, and are upgraded when they restart. */
   readonly oldBuilds: boolean;
 }
 

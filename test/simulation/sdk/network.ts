@@ -157,7 +157,7 @@ export class Network {
   }
 }
 
-/** Reads a response that the proxy does not forward. Nobody learns of its errors. */
+/** Reads a response that the proxy does not forward, and ignores its errors. */
 async function discard(response: Promise<Response>): Promise<void> {
   await response.then((one) => one.arrayBuffer()).catch(() => {});
 }

@@ -1,4 +1,4 @@
-/** Reconstructs the life of each message of a queue from the committed history. */
+/** Reconstructs the lifecycle of each message of a queue from the committed history. */
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { itemIn } from "../../../core/recipes/queues/queue-keys.ts";
 import type { Lab, Write } from "./lab.ts";

@@ -4,7 +4,7 @@ import type { Check } from "./checks.ts";
 import type { Fault } from "./nemesis.ts";
 
 export class Report {
-  /** A run goes on after a violation, so that one bug does not hide another. */
+  /** A run continues after a violation, so that one bug does not hide another. */
   readonly violations: { readonly check: Check; readonly message: string }[] = [];
   readonly coverage = new Map<Check | Fault, number>();
   readonly lines: string[] = [];

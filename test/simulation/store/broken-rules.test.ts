@@ -37,11 +37,11 @@ async function playAll(build: StoreBuild): Promise<void> {
   for (let seed = 1; seed <= SEEDS; seed++) await useWholeStore(build, seed);
 }
 
-test("without a bug, no rule is broken", async () => {
+test("without a bug, no invariant is violated", async () => {
   await playAll(await load(join(PROJECT_ROOT, "core")));
 });
 
-describe("a bug is reported by the rule that it breaks", () => {
+describe("a bug is reported by the invariant that it violates", () => {
   test.each(BROKEN_RULES)("$says … ($file)", async (broken) => {
     await withBug(broken, async (build) => {
       await expect(playAll(build)).rejects.toThrow(broken.says);

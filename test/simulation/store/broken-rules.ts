@@ -1,6 +1,6 @@
 /**
- * For each invariant of the store, a bug that breaks it. An invariant that no bug can break checks nothing, and one that reports another
- * fault than it names misleads whoever has to find it.
+ * For each invariant of the store, a bug that violates it. An invariant that no bug can violate checks nothing, and one that reports the
+ * wrong fault misleads debugging.
  */
 
 /** A bug, and what has to be reported. */

@@ -28,7 +28,7 @@ export interface Situation {
   readonly term: number;
   /** Whether disks can be full. */
   readonly alarms: boolean;
-  /** Whether the rules can be raised. */
+  /** Whether the state-machine version can be raised. */
   readonly rules: boolean;
 }
 

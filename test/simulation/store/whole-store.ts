@@ -75,7 +75,7 @@ export function useWholeStore(build: StoreBuild, seed: number): Promise<void> {
 class WholeStore {
   readonly #build: StoreBuild;
   readonly #chance: Chance;
-  /** For what a log of the first rules does not have. */
+  /** For commands that the first state-machine version lacks. */
   readonly #others: Chance;
   readonly #log: RandomLog;
   readonly #state: StateMachine;
@@ -146,7 +146,7 @@ class WholeStore {
     for (const change of grants) this.#attempt(() => this.#apply({ kind: "auth", change }));
   }
 
-  /** Many keys come, in order and then between others, and go in pieces. */
+  /** Inserts many keys, in order and then between others, and deletes them in batches. */
   #fill(): void {
     const nameOf = (at: number): Bytes => `many/${String(at).padStart(8, "0")}` as Bytes;
     const options = { value: "v" as Bytes, lease: "0", prevKv: false, ignoreValue: false, ignoreLease: false };
@@ -233,7 +233,7 @@ class WholeStore {
     if (node !== undefined) state.v2.list(node, true);
   }
 
-  /** A long read goes on while the store is written. */
+  /** Continues a long read between writes. */
   #readOn(): void {
     if (this.#reading === null) {
       const request = rangeOf("\0", "\0", { limit: this.#chance.pick([0, 5]) });

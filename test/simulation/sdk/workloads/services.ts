@@ -9,8 +9,8 @@ const ADDRESS = { address: "instance.test" };
 /** The members' tick, and the precision with which changes of leadership are known. */
 const SAMPLE_MS = 100;
 
-/** The life of an instance, whose ID is the name of its process. */
-interface Life {
+/** The lifecycle of an instance, whose ID is the name of its process. */
+interface Lifecycle {
   readonly client: ClientProcess;
   readonly startedAt: number;
   /** The reason that its `down` event should have. */
@@ -29,7 +29,7 @@ interface Leadership {
 export async function services(lab: Lab): Promise<void> {
   const { q } = new ClientProcess(lab, "caller");
   await q.services.register("api", "permanent", ADDRESS, { ttl: "1h" });
-  const lives: Life[] = [];
+  const lives: Lifecycle[] = [];
   lab.repeat([500, 3_500], async (n) => lab.spawn(() => live(lab, new ClientProcess(lab, `instance${n}-`), lives)));
   // The default retries would outlast most outages, so that the call would never fail.
   const lister = new ClientProcess(lab, "lister", { retry: { attempts: 1, attemptMs: 1_000 } });
@@ -49,9 +49,9 @@ export async function services(lab: Lab): Promise<void> {
   await redeclareUnhealthy(lab);
   await callPool(lab);
   await lab.run(3 * TTL_MS);
-  for (const life of lives) {
-    const { client, end, startedAt, endedAt } = life;
-    if (end === "expire") checkExpiry(lab, life, samples);
+  for (const lifecycle of lives) {
+    const { client, end, startedAt, endedAt } = lifecycle;
+    if (end === "expire") checkExpiry(lab, lifecycle, samples);
     const reason = reasons.get(client.name);
     // A watcher that reads the list again gets no events, and an instance that took too long may have expired first.
     if (reason === undefined || (reason === "expire" && endedAt - startedAt >= TTL_MS)) continue;
@@ -64,7 +64,7 @@ export async function services(lab: Lab): Promise<void> {
   }
 }
 
-async function live(lab: Lab, client: ClientProcess, lives: Life[]): Promise<void> {
+async function live(lab: Lab, client: ClientProcess, lives: Lifecycle[]): Promise<void> {
   const { q, chance, name } = client;
   const startedAt = lab.now;
   const registered = await lab.attempt(q.services.register("api", name, ADDRESS, { ttl: TTL_MS }), "sessionLost");
@@ -89,7 +89,7 @@ function sampleLeadership(lab: Lab): readonly Leadership[] {
 }
 
 /** A dead instance disappears neither late nor, counting only time with a leader, early. */
-function checkExpiry(lab: Lab, { client, startedAt }: Life, samples: readonly Leadership[]): void {
+function checkExpiry(lab: Lab, { client, startedAt }: Lifecycle, samples: readonly Leadership[]): void {
   const last = lab.writes(`/quorate/services/api/${client.name}`).at(-1)!;
   const goneAt = last.type === "delete" ? last.at : lab.now;
   const renewals = client.network.sent.filter(({ init }) => init.method !== "GET");
