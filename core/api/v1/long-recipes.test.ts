@@ -1,4 +1,4 @@
-/** Recipes with very many entries, or very large ones, are read and answered in steps. */
+/** Recipes with very many or very large entries are read and encoded incrementally. */
 import { beforeEach, expect, test } from "vitest";
 import { LocalMember } from "../../../test/helpers/local-member.ts";
 import { localServices } from "../../../test/helpers/local-services.ts";
@@ -17,26 +17,26 @@ const LARGE = "v".repeat(PAGE_BYTES_MAX / 16 + 1);
 
 let member: LocalMember;
 let handle: Handler;
-/** The number of reads of the store at each pause. */
-let pauses: number[];
+/** The number of store reads at each yield. */
+let yields: number[];
 beforeEach(() => {
   member = new LocalMember();
   let nowMs = 0;
-  const pause = (): Promise<void> => new Promise((resolve) => (pauses.push(member.store.ranges), setImmediate(resolve)));
-  // Time passes only for those who take turns, by a tenth of a millisecond with each look at the clock.
+  const pause = (): Promise<void> => new Promise((resolve) => (yields.push(member.store.ranges), setImmediate(resolve)));
+  // Only the scheduler's clock advances, by 0.1 ms on each read.
   const monotonicMs = (): number => (nowMs += 0.1);
   handle = v1Routes(localServices(member, { pause, monotonicMs, replyMemory: new ReplyMemory(), maxRequestBytes: 2 * LARGE.length }))[0]!
     .handle;
 });
 
-async function ask<T>(method: string, target: string, sent = ""): Promise<{ readonly json: T; readonly pieces: number }> {
+async function send<T>(method: string, target: string, sent = ""): Promise<{ readonly json: T; readonly pieces: number }> {
   const [path, query = ""] = target.split("?");
-  pauses = [];
+  yields = [];
   const { body, status } = await handle({ method, path, query, body: sent, header: () => undefined } as unknown as ApiRequest);
-  const pieces: string[] = [];
-  for await (const piece of typeof body === "string" ? [body] : (body as AsyncIterable<string>)) pieces.push(piece);
-  expect(status, pieces[0]).toBeLessThan(300);
-  return { json: JSON.parse(pieces.join("") || "null") as T, pieces: pieces.length };
+  const chunks: string[] = [];
+  for await (const chunk of typeof body === "string" ? [body] : (body as AsyncIterable<string>)) chunks.push(chunk);
+  expect(status, chunks[0]).toBeLessThan(300);
+  return { json: JSON.parse(chunks.join("") || "null") as T, pieces: chunks.length };
 }
 
 const fill = (prefix: string, value: string) => {
@@ -45,53 +45,53 @@ const fill = (prefix: string, value: string) => {
 };
 
 async function sendLarge(path: string): Promise<void> {
-  for (let n = 0; n < 20; n++) await ask("POST", path, LARGE);
+  for (let n = 0; n < 20; n++) await send("POST", path, LARGE);
 }
 
 test.each([
   ["tasks/t/w", "", "/v1/tasks/t", "workers"],
   ["config-acks/c", "1", "/v1/config/c/rollout?revision=1", "consumers"],
   ["locks/l", "", "/v1/locks/l", "line"],
-])("the entries of %s come in pieces, with pauses", async (prefix, value, target, field) => {
+])("the entries of %s arrive in chunks, with yields in between", async (prefix, value, target, field) => {
   await fill(prefix, value);
-  const { json, pieces } = await ask<Record<string, object>>("GET", target);
+  const { json, pieces: chunks } = await send<Record<string, object>>("GET", target);
   expect(Object.keys(json[field]!)).toHaveLength(field === "line" ? MANY - 1 : MANY);
-  expect(pieces).toBeGreaterThan(1);
-  expect(pauses.length).toBeGreaterThan(pieces + 10);
+  expect(chunks).toBeGreaterThan(1);
+  expect(yields.length).toBeGreaterThan(chunks + 10);
 });
 
-test("schedules are read and converted piece by piece", async () => {
+test("schedules are read and converted incrementally", async () => {
   await fill("schedules", '{"everyMs":60000,"queue":"q","body":"","catchUp":"one","problem":null}');
-  const { json, pieces } = await ask<object[]>("GET", "/v1/schedules");
+  const { json, pieces: chunks } = await send<object[]>("GET", "/v1/schedules");
   expect(json).toHaveLength(MANY);
-  expect(pieces).toBeGreaterThan(1);
+  expect(chunks).toBeGreaterThan(1);
   // Converting one reads its previous version.
-  const converted = [...pauses, member.store.ranges].map((reads, at) => reads - (pauses[at - 1] ?? 0));
+  const converted = [...yields, member.store.ranges].map((reads, at) => reads - (yields[at - 1] ?? 0));
   expect(member.store.ranges).toBeGreaterThan(MANY);
   expect(Math.max(...converted)).toBeLessThan(MANY / 2);
 });
 
 test("a task's instruction is read without its workers", async () => {
   await fill("tasks/t/p", "no report");
-  expect((await ask("GET", "/v1/tasks/t/spec")).json).toBeNull();
+  expect((await send("GET", "/v1/tasks/t/spec")).json).toBeNull();
 });
 
-test("the report of an incident looks at the cursors of a topic with pauses", async () => {
+test("the incident report yields while it scans a topic's cursors", async () => {
   await fill("topics/t/c", "0");
-  await ask("POST", "/v1/topics/t", "event");
+  await send("POST", "/v1/topics/t", "event");
   member.advance(120_000);
-  const { json } = await ask<object>("GET", "/v1/incident");
+  const { json } = await send<object>("GET", "/v1/incident");
   expect(JSON.stringify(json)).toContain(`"still":{"count":${MANY},`);
-  expect(Math.max(...pauses.map((reads, at) => reads - (pauses[at - 1] ?? 0)))).toBeLessThan(MANY / 3);
+  expect(Math.max(...yields.map((reads, at) => reads - (yields[at - 1] ?? 0)))).toBeLessThan(MANY / 3);
 });
 
 test("a page of large events ends early, and the next one has the rest", async () => {
   await sendLarge("/v1/topics/t");
   type Page = { readonly events: readonly object[]; readonly more: boolean; readonly after: number };
-  const { json: first, pieces } = await ask<Page>("GET", "/v1/topics/t?after=0");
-  const { json: second } = await ask<Page>("GET", `/v1/topics/t?after=${first.after}`);
+  const { json: first, pieces: chunks } = await send<Page>("GET", "/v1/topics/t?after=0");
+  const { json: second } = await send<Page>("GET", `/v1/topics/t?after=${first.after}`);
   expect([first.events.length, first.more, second.events.length, second.more]).toEqual([15, true, 5, false]);
-  expect(pieces).toBeGreaterThan(10);
+  expect(chunks).toBeGreaterThan(10);
 });
 
 test.each([
@@ -101,22 +101,22 @@ test.each([
   [128, 128, true],
 ])("a page for %d of 300 events has %d of them, in order", async (limit, length, more) => {
   const revisions: number[] = [];
-  for (let n = 0; n < 300; n++) revisions.push((await ask<{ revision: number }>("POST", "/v1/topics/t", `${n}`)).json.revision);
+  for (let n = 0; n < 300; n++) revisions.push((await send<{ revision: number }>("POST", "/v1/topics/t", `${n}`)).json.revision);
   const events = revisions.slice(0, length).map((revision, n) => ({ revision, value: `${n}` }));
-  expect((await ask("GET", `/v1/topics/t?after=0&limit=${limit}`)).json).toEqual({ events, more, after: revisions[length - 1] });
+  expect((await send("GET", `/v1/topics/t?after=0&limit=${limit}`)).json).toEqual({ events, more, after: revisions[length - 1] });
 });
 
 test("a list that ends early has no gap before a message that has become due", async () => {
   await sendLarge("/v1/queues/q");
-  await ask("POST", "/v1/queues/q?delay=1s", "late");
+  await send("POST", "/v1/queues/q?delay=1s", "late");
   member.advance(2_000);
-  const { json } = await ask<readonly { readonly body: string }[]>("GET", "/v1/queues/q/messages?limit=100");
+  const { json } = await send<readonly { readonly body: string }[]>("GET", "/v1/queues/q/messages?limit=100");
   expect(json.map(({ body }) => body.length)).toEqual(Array<number>(15).fill(LARGE.length));
 });
 
 test("large messages are all taken, with small writes, and lists of them end early", async () => {
   await sendLarge("/v1/queues/q");
-  const count = async (method: string, rest: string) => (await ask<readonly object[]>(method, `/v1/queues/q/${rest}`)).json.length;
+  const count = async (method: string, rest: string) => (await send<readonly object[]>(method, `/v1/queues/q/${rest}`)).json.length;
   const propose = member.propose.bind(member);
   const written = { now: 0, most: 0 };
   member.propose = async (body) => {

@@ -26,7 +26,7 @@ export function v1Routes(deps: V1Deps): Route[] {
     { method: "*", path: "/v1", kind: "unary", handle, pathOf },
     { method: "*", path: "/v1/*", kind: "unary", handle, pathOf },
     { method: "POST", path: "/v3/discovery:endpoints", kind: "unary", handle, pathOf }, // where Envoy looks for it
-    // The path of etcd's first API. Clients that still use it get the same answer as from every later etcd.
+    // The path of etcd's first API. Clients that still use it get the same response as from every later etcd.
     { method: "*", path: "/v1/keys/*", kind: "unary", handle: notFoundPage },
   ];
 }
@@ -61,8 +61,8 @@ export function v1Sockets(deps: V1Deps): V1Sockets {
     isAt: (path) => path === watchOperation.path,
     open: (request) =>
       orRefusal(request, async () => {
-        const asked = checkedQuery(entry, request) as WatchAsked;
-        const first = [asked.key, asked.prefix, asked.from].every((one) => one === undefined) ? undefined : asked;
+        const params = checkedQuery(entry, request) as WatchAsked;
+        const first = [params.key, params.prefix, params.from].every((one) => one === undefined) ? undefined : params;
         const watching = await watchingOf(request);
         if (first !== undefined) checkWatch(watching, first);
         return (socket) => new WatchSocket(socket, watching, services, watching.isLink).run(first);
@@ -70,7 +70,7 @@ export function v1Sockets(deps: V1Deps): V1Sockets {
     resume: (request, watches) =>
       orRefusal(request, async () => {
         const watching = await watchingOf(request);
-        for (const { asked } of watches) checkWatch(watching, asked);
+        for (const { asked: params } of watches) checkWatch(watching, params);
         return (socket) => new WatchSocket(socket, watching, services, watching.isLink).resume(watches);
       }),
   };

@@ -1,4 +1,4 @@
-/** What an operation of v1 gets. */
+/** The validated request that a v1 handler receives. */
 import { errWaitCanceled } from "../../../errors.ts";
 import type { ApiRequest } from "../../http/exchange.ts";
 import type { Call } from "./operation.ts";
@@ -15,7 +15,7 @@ export class CheckedCall implements Call {
   readonly once: Call["once"];
   readonly context: Call["context"];
   readonly services: Call["services"];
-  /** Made when it is needed, because most requests do not wait. */
+  /** Created lazily, because most requests do not wait. */
   #signal: AbortSignal | undefined;
 
   constructor(given: Omit<Call, "signal">) {

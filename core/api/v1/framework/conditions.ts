@@ -11,7 +11,7 @@ import { createdAt, modifiedAt, oneKey, rangeOp } from "../../../recipes/request
 import type { Compare, Operation, OperationResult } from "../../../store/command.ts";
 import { decodeBytes } from "./percent.ts";
 
-/** Writes of keys are remembered in the session table (docs/decisions.md), those of recipes in records of their own. */
+/** Key writes are deduplicated by the session table (docs/decisions.md), recipe writes by their own records. */
 export const idempotencyKey = z
   .string()
   .optional()
@@ -54,7 +54,7 @@ export interface Conditions {
   readonly beside: readonly Operation[];
   /** Reads to run if the comparisons fail, to find out which condition was not met. */
   readonly looks: readonly Operation[];
-  /** The error for the condition that was not met. @param results of `looks` */
+  /** The error for the condition that was not met. @param results of `failureReads` */
   why(results: readonly OperationResult[]): QuorateError;
 }
 
@@ -165,10 +165,10 @@ export function etagIn(etag: string): number {
 }
 
 /** Runs an operation with `If-Match`. A `conflict` of the recipe then means that the precondition failed, and is reported as 412. */
-export async function ifMatching<T>(match: string | undefined, act: (revision: number | undefined) => Promise<T>): Promise<T> {
-  if (match === undefined) return act(undefined);
+export async function ifMatching<T>(match: string | undefined, run: (revision: number | undefined) => Promise<T>): Promise<T> {
+  if (match === undefined) return run(undefined);
   try {
-    return await act(etagIn(match));
+    return await run(etagIn(match));
   } catch (error) {
     if (!isQuorateError(error) || error.reason !== "conflict") throw error;
     throw new QuorateError("failedPrecondition", "preconditionFailed", error.message, error.details);

@@ -1,4 +1,4 @@
-/** Serves the OpenAPI document. It takes a tenth of a second to make, so that is done in slices, when somebody first asks for it. */
+/** Serves the OpenAPI document. Generating it takes 100 ms, so that is done in time slices, on the first request. */
 import * as z from "zod";
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
@@ -8,9 +8,9 @@ import { operation } from "./operation.ts";
 import { OPERATIONS } from "../operations.ts";
 import { bytes } from "./reply.ts";
 
-/** The encoded documents by version, and the work on them. Every request advances it, whichever store of the process it is for. */
+/** Encoded documents and their generators, by version. Requests to any store of the process advance the same generator. */
 const documents = new Map<string, Bytes>();
-const making = new Map<string, Steps<void>>();
+const generators = new Map<string, Steps<void>>();
 
 /** `GET /v1/openapi.json`. */
 export const description = operation({
@@ -20,15 +20,15 @@ export const description = operation({
   summary: "Returns this API as an OpenAPI 3.1 document.",
   replies: { 200: { description: "The document.", schema: z.looseObject({ openapi: z.string() }) } },
   handle: async ({ services: { version, host } }) => {
-    if (!making.has(version)) making.set(version, make(version));
-    if (!documents.has(version)) await inSlices(host, OPERATIONS.length, making.get(version)!);
+    if (!generators.has(version)) generators.set(version, generate(version));
+    if (!documents.has(version)) await inSlices(host, OPERATIONS.length, generators.get(version)!);
     return bytes(200, documents.get(version)!, "application/json", undefined, { "cache-control": "max-age=300" });
   },
 });
 
 const described = (version: string): Steps<Record<string, unknown>> => openApiOf([...OPERATIONS, description], version);
 
-function* make(version: string): Steps<void> {
+function* generate(version: string): Steps<void> {
   const document = yield* described(version);
   documents.set(version, utf8Encode(`${JSON.stringify(document)}\n`));
 }

@@ -95,7 +95,7 @@ export class Dispatcher {
   async handle(request: ApiRequest): Promise<ApiReply> {
     let reply: ApiReply;
     try {
-      reply = await this.#answer(request);
+      reply = await this.#respond(request);
     } catch (error) {
       const known = isQuorateError(error) ? error : undefined;
       if (known === undefined) this.#services.onInternalError(error, request.source);
@@ -132,7 +132,7 @@ export class Dispatcher {
     return allow === "" ? problemReply(errNothingThere(path)) : problemReply(errMethodNotAllowed(method, allow), { allow });
   }
 
-  async #answer(request: ApiRequest): Promise<ApiReply> {
+  async #respond(request: ApiRequest): Promise<ApiReply> {
     const entry = this.#find(request);
     if (entry === undefined) return this.#unmatched(request);
     const { operation } = entry;
@@ -175,10 +175,11 @@ export class Dispatcher {
     const caller = await callerOf(request, this.#services);
     const { auth, recordsRequests = false } = this.#services.member.store;
     if (policy !== "command" && auth.enabled && nameOf(caller) === "") throw errUserEmpty(); // a claim is a write
-    // Until an upgrade is complete, request IDs need notes too.
-    const usesNote = (): boolean => !isRequestId(key) || (!recordsRequests && auth.permits(nameOf(caller), "write", keysUnder(NOTES)));
+    // Until an upgrade is complete, request IDs need deduplication records too.
+    const usesDedupRecord = (): boolean =>
+      !isRequestId(key) || (!recordsRequests && auth.permits(nameOf(caller), "write", keysUnder(NOTES)));
     const usesBoth = policy === "note" && isRequestId(key) && recordsReply !== undefined;
-    if (policy === "command" || usesBoth || (policy === "note" && usesNote())) {
+    if (policy === "command" || usesBoth || (policy === "note" && usesDedupRecord())) {
       // The session of a request ID holds the reply, so the commands need another one.
       const call = this.#callOf(entry, head, body, await commandSession(request, caller, usesBoth ? `commands of ${key}` : key));
       if (!usesBoth && recordsReply !== "always") return operation.handle(call);
@@ -225,11 +226,11 @@ export class Dispatcher {
    * The store for an operation, guarded if the request has a `Quorate-Guard` that the operation does not handle itself.
    * @throws QuorateError badField
    */
-  #storeFor({ method, path, tag, headers: own }: Operation, request: ApiRequest, member: Member): MemberStore {
+  #storeFor({ method, path, tag, headers: declared }: Operation, request: ApiRequest, member: Member): MemberStore {
     const guard = method === "GET" ? undefined : request.header(GUARD);
     const isReader = method === "GET" || path === "/v3/discovery:endpoints"; // Envoy reads with POST
     const options = tag === "txn" ? this.#services : this.#recipeOptions;
-    if (guard === undefined || (own !== undefined && GUARD in own.shape)) return new MemberStore(member, options, isReader);
+    if (guard === undefined || (declared !== undefined && GUARD in declared.shape)) return new MemberStore(member, options, isReader);
     if (UNGUARDED.has(tag)) throw errBadField(GUARD, `${GUARD}: is not supported for leases and tokens`);
     return new GuardedStore(member, options, guard);
   }
@@ -286,9 +287,9 @@ export async function callerOf(request: ApiRequest, { authenticator }: V1Service
 }
 
 /**
- * Whether the sender of a request may manage a recipe, for operations whose keys do not show what is done with them. Only scoped tokens
- * without the verb `manage` may not.
- * @param prefix of the keys of the name
+ * Whether the caller may manage a recipe, for operations that key permissions cannot distinguish. Only scoped tokens without the verb
+ * `manage` may not.
+ * @param prefix the key prefix of the named resource
  */
 export async function manages({ request, services }: { request: ApiRequest; services: V1Services }, prefix: Bytes): Promise<boolean> {
   const { scope } = await callerOf(request, services);
@@ -403,7 +404,7 @@ function checkedBody(schema: z.ZodType, json: unknown, bytes: number): unknown {
 }
 
 /** Checks the fields against the schema. @throws QuorateError badField for the first invalid field */
-function check(schema: z.ZodObject | undefined, fields: Readonly<Record<string, unknown>>, place: "path" | "query" | "header"): object {
+function check(schema: z.ZodObject | undefined, fields: Readonly<Record<string, unknown>>, location: "path" | "query" | "header"): object {
   if (schema === undefined) {
     const [name] = Object.keys(fields);
     if (name !== undefined) throw errBadField(name, `${name}: is not a parameter of this request, which has none`);
@@ -417,6 +418,6 @@ function check(schema: z.ZodObject | undefined, fields: Readonly<Record<string, 
     throw errBadField(name!, `${name}: is not a parameter of this request; the parameters are ${Object.keys(schema.shape).join(", ")}`);
   }
   const name = String(issue?.path[0]);
-  if (place === "query" && Array.isArray(fields[name])) throw errBadField(name, `${name}: must be given once`);
-  throw badField(result.error, place);
+  if (location === "query" && Array.isArray(fields[name])) throw errBadField(name, `${name}: must be given once`);
+  throw badField(result.error, location);
 }

@@ -64,10 +64,10 @@ function unionMessage(issue: Extract<Issue, { code: "invalid_union" }>): string 
   return types.map((message, at) => (at === 0 ? message : message.replace(/^must be /, ""))).join(" or ");
 }
 
-/** The error for the first field that a schema refuses. @param place names the whole @param before the way to what the schema was given */
-export function badField({ issues }: z.ZodError, place: string, before: readonly PropertyKey[] = []): QuorateError {
+/** The error for the first invalid field. @param location names the whole input @param parentPath path to the validated value */
+export function badField({ issues }: z.ZodError, location: string, parentPath: readonly PropertyKey[] = []): QuorateError {
   const [issue] = issues;
-  const path = [...before, ...(issue?.path ?? [])].map(String).join(".");
-  const field = path === "" ? place : path;
+  const path = [...parentPath, ...(issue?.path ?? [])].map(String).join(".");
+  const field = path === "" ? location : path;
   return errBadField(field, `${field}: ${issue?.message ?? "is invalid"}`);
 }

@@ -27,7 +27,7 @@ export class GuardedStore extends MemberStore {
     const { compares, looks, why } = this.#conditions;
     const { succeeded, responses, revision } = await super.txn(txnOf(compares, [{ op: "txn", ...request }], looks), options);
     if (succeeded) return { ...(responses[0] as TxnResult), revision };
-    // An earlier delivery may have written while the guard was held. The recipe then finds its note.
+    // An earlier delivery may have written while the guard was held. The recipe then finds its deduplication record.
     const lookup = txnOf(request.compare.filter(checksNote), [], request.failure);
     const found = lookup.compare.length > 0 && isReadOnly(lookup) ? await super.txn(lookup, options) : undefined;
     if (found?.succeeded === false) return found;

@@ -36,7 +36,7 @@ test.each([
   expect(() => parseJson(bytesOf(text, encoding), "body")).toThrow("body: must be in UTF-8, but has another encoding");
 });
 
-test("a value that is JSON loses the mark of the program that saved it, and any other stays as it is", () => {
+test("a byte order mark is stripped from JSON values, and other values are unchanged", () => {
   const json = '{"a":"é"}';
   const marked = `\ufeff${json}`;
   const bigEndian = Buffer.from(marked, "utf16le").swap16().toString("latin1") as Bytes;

@@ -6,42 +6,42 @@ import { NESTING_MAX, isNestedDeeper } from "../../../json-text.ts";
 import type { Steps } from "../../../flow/steps.ts";
 import { STEP_CHARS, faultOf, parseInRuns, shapeOf } from "../../../json/dense-json.ts";
 
-const errTooDeep = (place: string): QuorateError => errBadField(place, `${place}: must not be nested deeper than ${NESTING_MAX}`);
-const errInvalid = (place: string, why: string): QuorateError => errBadField(place, `${place}: must be valid JSON: ${why}`);
+const errTooDeep = (field: string): QuorateError => errBadField(field, `${field}: must not be nested deeper than ${NESTING_MAX}`);
+const errInvalid = (field: string, why: string): QuorateError => errBadField(field, `${field}: must be valid JSON: ${why}`);
 
-/** @param place names the text in errors @returns undefined for an empty text @throws QuorateError badField */
-export function parseJson(text: Bytes, place: string): unknown {
+/** @param field names the input in errors @returns undefined for empty input @throws QuorateError badField */
+export function parseJson(text: Bytes, field: string): unknown {
   if (text === EMPTY) return undefined;
-  const decoded = textOf(text, place);
-  if (isNestedDeeper(decoded, NESTING_MAX)) throw errTooDeep(place);
-  return parsed(decoded, place);
+  const decoded = textOf(text, field);
+  if (isNestedDeeper(decoded, NESTING_MAX)) throw errTooDeep(field);
+  return parsed(decoded, field);
 }
 
-/** The same in steps, for a long text. */
-export function* parseJsonInSteps(text: Bytes, place: string): Steps<unknown> {
-  const decoded = textOf(text, place);
+/** Like `parseJson`, but incremental, for large input. */
+export function* parseJsonInSteps(text: Bytes, field: string): Steps<unknown> {
+  const decoded = textOf(text, field);
   const shape = yield* shapeOf(decoded, NESTING_MAX);
-  if (shape.depth > NESTING_MAX) throw errTooDeep(place);
-  if (!shape.isDense) return parsed(decoded, place);
-  const fault = yield* faultOf(decoded);
-  if (fault !== undefined) throw errInvalid(place, fault);
+  if (shape.depth > NESTING_MAX) throw errTooDeep(field);
+  if (!shape.isDense) return parsed(decoded, field);
+  const syntaxError = yield* faultOf(decoded);
+  if (syntaxError !== undefined) throw errInvalid(field, syntaxError);
   return yield* parseInRuns(decoded, shape.long);
 }
 
-/** Whether a text has so many entries that it takes long to parse, and much memory. */
+/** Whether a text has so many entries that parsing it is slow and takes much memory. */
 export function* isDense(text: Bytes): Steps<boolean> {
   return text.length > STEP_CHARS && (yield* shapeOf(text, NESTING_MAX)).isDense;
 }
 
-function parsed(text: string, place: string): unknown {
+function parsed(text: string, field: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw errInvalid(place, (error as Error).message);
+    throw errInvalid(field, (error as Error).message);
   }
 }
 
-/** Whether a text is JSON that can be a part of a reply. */
+/** Whether a text is JSON that can be embedded in a reply. */
 export function* isJson(text: string): Steps<boolean> {
   const shape = text.length > STEP_CHARS ? yield* shapeOf(text, NESTING_MAX) : undefined;
   if (shape === undefined ? isNestedDeeper(text, NESTING_MAX) : shape.depth > NESTING_MAX) return false;
@@ -55,14 +55,14 @@ export function* isJson(text: string): Steps<boolean> {
 }
 
 /**
- * Decodes UTF-8, and ignores a byte order mark. Other encodings are refused whatever the content type says, since their letters would
- * become U+FFFD without a word. Source: RFC 8259 section 8.1
+ * Decodes UTF-8, ignoring a byte order mark. Other encodings are refused whatever the content type, because their characters would silently
+ * become U+FFFD. Source: RFC 8259 section 8.1
  * @throws QuorateError badField
  */
-export function textOf(bytes: Bytes, place: string): string {
+export function textOf(bytes: Bytes, field: string): string {
   const text = utf8Decode(bytes);
   if (/^([^]?\0|\xff\xfe|\xfe\xff)/.test(bytes) || (text.includes("\ufffd") && !bytes.includes("\xef\xbf\xbd")))
-    throw errBadField(place, `${place}: must be in UTF-8, but has another encoding`);
+    throw errBadField(field, `${field}: must be in UTF-8, but has another encoding`);
   return text.replace(/^\ufeff/, "");
 }
 
@@ -73,8 +73,8 @@ const MARKS = [
 ] as const;
 
 /**
- * For values that are any bytes, but usually JSON: programs that save text may add a byte order mark, which JSON must not have.
- * @returns JSON in UTF-8 without a mark; anything else as it is
+ * Strips a byte order mark, which editors may add but JSON forbids, from a value that can be any bytes.
+ * @returns JSON as UTF-8 without a mark; any other value unchanged
  */
 export function* withoutMark(value: Bytes): Steps<Bytes> {
   const encoding = MARKS.find(([mark]) => value.startsWith(mark))?.[1];

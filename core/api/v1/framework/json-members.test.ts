@@ -11,13 +11,13 @@ test("values lose their white space and needless escapes, and nothing else", () 
   ]);
 });
 
-test("the signs of JSON mean nothing within a text", () => {
+test("JSON punctuation inside a string is ignored", () => {
   const object = { '{",:': '}\\", :', "\\": ["]", { "": "\\" }], "": null, empty: {} };
   const expected = Object.entries(object).map(([name, value]) => [name, JSON.stringify(value)]);
   expect(membersIn(JSON.stringify(object, null, 2))).toEqual(expected);
 });
 
-test("of equal names the last one counts, and there may be none", () => {
+test("the last duplicate name wins, and an object may be empty", () => {
   expect([membersIn('{"a":1,"__proto__":2,"\\u0061":3}').join(), membersIn(" { } ")]).toEqual(["a,3,__proto__,2", []]);
 });
 

@@ -1,4 +1,4 @@
-/** Lists with megabytes of values, for which hundreds of clients may ask at the same time without filling the heap. */
+/** Lists with megabytes of values, which hundreds of clients can request concurrently without exhausting the heap. */
 import { withPermit } from "../../../recipes/permits.ts";
 import { txnOf } from "../../../recipes/requests.ts";
 import type { KeyList, Operation, RangeOpResult } from "../../../store/command.ts";
@@ -8,20 +8,20 @@ import { LazyList, lazyJson, longJson } from "./long-json.ts";
 import type { Call } from "./operation.ts";
 import type { Steps } from "../../../flow/steps.ts";
 
-/** Executes a range operation in the present state. Many or large keys stay where the store has them, until each is needed. */
+/** Executes a range operation at the current revision. A large result is read from the store lazily. */
 export function keptKeys(store: StoreView, range: Operation): { readonly kvs: KeyList; readonly more: boolean } {
   const found = store.readTxn(txnOf([], [range])).responses[0] as RangeOpResult;
   return { kvs: found.kept ?? found.kvs, more: found.more };
 }
 
-const READS_AT_ONCE = 2;
+const CONCURRENT_READS = 2;
 
-/** Lists of up to so many messages do not wait behind longer ones. */
+/** Lists of up to this many messages do not queue behind longer ones. */
 const FEW_MESSAGES = 10;
 
 /**
- * Replies with messages of a queue, which have to be read as a whole. Further lists of that queue are read only when the member has memory for
- * the replies before them.
+ * Replies with a queue's messages, which cannot be read lazily. Further reads of that queue wait until the earlier replies fit in the
+ * memory budget.
  */
 export function countedJson<T>(
   call: Call<{ readonly name: string }, { readonly limit: number }>,
@@ -37,6 +37,6 @@ export function countedJson<T>(
     };
     return list.isLong ? longJson(call, { prepare, value: () => list }) : lazyJson(call, list);
   };
-  const line = `${call.query.limit > FEW_MESSAGES ? "long" : "short"} list ${call.params.name}`;
-  return withPermit(call.services.host, line, reply, { permits: READS_AT_ONCE });
+  const key = `${call.query.limit > FEW_MESSAGES ? "long" : "short"} list ${call.params.name}`;
+  return withPermit(call.services.host, key, reply, { permits: CONCURRENT_READS });
 }

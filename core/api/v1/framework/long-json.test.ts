@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import { InParts, LazyList, Listing, jsonPieces } from "./long-json.ts";
 
-test("a long list is encoded in pieces, and to the same text as any other", () => {
+test("a long list is encoded in chunks, to the same text as a short one", () => {
   for (const length of [0, 3, 1_000, 1_001, 12_345]) {
     const items = Array.from({ length }, (_, at) => ({ at, text: 'é"\u2028' }));
     for (const rest of [{}, { revision: 7 }]) {
-      const pieces = [...jsonPieces({ events: new LazyList(items, ({ at, text }) => ({ at, text, more: [at] })), ...rest })];
-      expect(pieces.join("")).toBe(JSON.stringify({ events: items.map((item) => ({ ...item, more: [item.at] })), ...rest }));
-      expect(pieces.length).toBe(Math.ceil(pieces.join("").length / 2 ** 16));
+      const chunks = [...jsonPieces({ events: new LazyList(items, ({ at, text }) => ({ at, text, more: [at] })), ...rest })];
+      expect(chunks.join("")).toBe(JSON.stringify({ events: items.map((item) => ({ ...item, more: [item.at] })), ...rest }));
+      expect(chunks.length).toBe(Math.ceil(chunks.join("").length / 2 ** 16));
     }
   }
   expect([...jsonPieces(null), ...jsonPieces({}), ...jsonPieces("text")]).toEqual(["null", "{}", '"text"']);
@@ -18,18 +18,18 @@ test("long lists may be anywhere in a value, also empty ones", () => {
   expect([...jsonPieces(value)]).toEqual(['{"a":[1,{"b":["1","2"],"c":null}],"d":[]}']);
 });
 
-test("short entries that are long together are encoded in pieces", () => {
+test("short entries with a large total size are encoded in chunks", () => {
   for (const length of [0, 1, 100]) {
     const entries = Array.from({ length }, (_, at) => ({ at, keys: new LazyList(new Set([at]), String), text: "t".repeat(10_000) }));
     for (const some of [entries, entries.map(({ text }) => ({ text }))]) {
-      const pieces = [...jsonPieces({ results: new InParts(some) })];
-      expect([pieces.join(""), JSON.stringify({ results: new InParts(some) })]).toEqual(Array(2).fill(JSON.stringify({ results: some })));
-      expect(Math.max(...pieces.map((piece) => piece.length))).toBeLessThan(80_000);
+      const chunks = [...jsonPieces({ results: new InParts(some) })];
+      expect([chunks.join(""), JSON.stringify({ results: new InParts(some) })]).toEqual(Array(2).fill(JSON.stringify({ results: some })));
+      expect(Math.max(...chunks.map((chunk) => chunk.length))).toBeLessThan(80_000);
     }
   }
 });
 
-test("a listing is encoded in pieces, to the same text as its value, and nobody looks into its entries", () => {
+test("a listing is encoded in chunks, to the same text as its value, without inspecting its entries", () => {
   const items = Array.from({ length: 30_000 }, (_, at) => (at % 7 === 0 ? undefined : { at, when: new Date(at), left: undefined }));
   const named = Object.fromEntries([...items.map((item, at) => [`key "${at}"`, item]), ["__proto__", 1]]) as object;
   for (const [listing, value] of [
@@ -37,9 +37,9 @@ test("a listing is encoded in pieces, to the same text as its value, and nobody 
     [new Listing({ a: { b: items, c: [], d: null }, left: undefined, revision: 7 }, 3), { a: { b: items, c: [], d: null }, revision: 7 }],
     [new Listing({ values: new Map(Object.entries(named)) }, 2), { values: named }],
   ] as const) {
-    const pieces = [...jsonPieces(listing)];
-    expect(pieces.join("")).toBe(JSON.stringify(value));
-    expect([listing.isShort, Math.max(...pieces.map(({ length }) => length)) < 140_000]).toEqual([false, true]);
+    const chunks = [...jsonPieces(listing)];
+    expect(chunks.join("")).toBe(JSON.stringify(value));
+    expect([listing.isShort, Math.max(...chunks.map(({ length }) => length)) < 140_000]).toEqual([false, true]);
   }
   const one = new Listing([items], 1);
   expect([one.isShort, [...one.slices()].length]).toEqual([true, 2]);

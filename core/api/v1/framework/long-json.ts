@@ -1,4 +1,4 @@
-/** JSON with lists that take long to convert and to encode: it is done in slices, with pauses in between. */
+/** Converts and encodes JSON with long lists in time slices, yielding in between. */
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
 import { isNoted, stringify } from "../../../json/dense-values.ts";
@@ -10,15 +10,15 @@ import type { V1Services } from "./services.ts";
 import { scheduleRead } from "../../scheduled-reads.ts";
 import type { Steps } from "../../../flow/steps.ts";
 
-/** Up to this length and size, a list is encoded at once. */
+/** Up to this length and size, a list is encoded in one step. */
 const LONG = 1_000;
 const LONG_BYTES = 512 * 1024;
 /** See `Listing.isShort`. */
 const FEW_ENTRIES = 64;
-/** Length of the text of a slice. */
+/** Characters per slice. */
 export const SLICE_CHARS = 64 * 1024;
 
-/** About what a number takes, or a string besides its characters. */
+/** Approximate length of a number, or overhead of a string. */
 const VALUE_CHARS = 8;
 
 /** A list whose elements are converted only when they are encoded. `JSON.stringify` accepts it like any other list. */
@@ -38,7 +38,7 @@ export class LazyList<T> {
     return this.#exceeds(LONG, LONG_BYTES);
   }
 
-  /** Whether it takes as long as any reply. */
+  /** Whether encoding it costs no more than an ordinary reply. */
   get isShort(): boolean {
     return !this.#exceeds(FEW_ENTRIES, SLICE_CHARS);
   }
@@ -48,7 +48,7 @@ export class LazyList<T> {
     return !Array.isArray(items) || items.length > entries || (items as T[]).reduce((sum, item) => sum + this.#bytesOf(item), 0) > bytes;
   }
 
-  /** Lets go of the elements, for a list that is encoded but still referred to. */
+  /** Releases the elements of a list that has been encoded but is still referenced. */
   drop(): void {
     this.#items = [];
   }
@@ -71,7 +71,7 @@ export class LazyList<T> {
   }
 }
 
-/** A list whose entries are each short or have long lists, but may be long together. `JSON.stringify` accepts it like any other list. */
+/** A list that may be large in total, whose entries are short or contain long lists. `JSON.stringify` treats it as an array. */
 export class InParts {
   readonly entries: readonly object[];
 
@@ -97,25 +97,25 @@ export class JsonText {
 const entryText = (entry: unknown): string => (entry instanceof JsonText ? entry.text : stringify(entry ?? null));
 
 /**
- * A value that may have very many entries, each of which is encoded at once. Above them, it has arrays, plain objects, and maps, which become
- * objects. Only `jsonPieces` and `listJson` can encode it.
+ * A tree of arrays, plain objects and maps (encoded as objects) with very many leaf entries, each encoded in one step. Only `jsonChunks`
+ * and `listJson` can encode it.
  */
 export class Listing {
   #value: unknown;
   readonly #depth: number;
 
-  /** @param depth how many levels down the entries are. What is below may come from users, and have any size and shape */
+  /** @param depth the level of the entries. Anything deeper may be user data of any size and shape */
   constructor(value: unknown, depth: number) {
     this.#value = value;
     this.#depth = depth;
   }
 
-  /** Lets go of the value, when it is encoded but still referred to. */
+  /** Releases a value that has been encoded but is still referenced. */
   drop(): void {
     this.#value = null;
   }
 
-  /** Whether it has no more entries than take as long as any reply. */
+  /** Whether it has so few entries that it costs no more than an ordinary reply. */
   get isShort(): boolean {
     let left = FEW_ENTRIES;
     const fits = (value: unknown, depth: number): boolean => {
@@ -126,7 +126,7 @@ export class Listing {
     return fits(this.#value, this.#depth);
   }
 
-  /** Whether its text is about a slice at most. Finding out takes no longer than making that. */
+  /** Whether its JSON fits in about one slice. The check costs no more than encoding one. */
   get isSmall(): boolean {
     let left = SLICE_CHARS;
     const fits = (value: unknown): boolean => {
@@ -171,7 +171,7 @@ const hasLong = (value: unknown): value is object =>
 const hasOnlyShortLists = (value: unknown): boolean =>
   [value, ...(Object.values(value ?? {}) as unknown[])].every((one) => !(one instanceof LazyList) || one.isShort);
 
-/** Whether the text of a value may have several pieces, or has a list that is not short. */
+/** Whether a value may encode to several chunks, or has a list that is not short. */
 export const isLarge = (value: unknown): boolean =>
   value instanceof Listing ? !value.isSmall : hasLong(value) || (typeof value === "object" && !hasOnlyShortLists(value));
 
@@ -190,12 +190,12 @@ function* partsOf(value: unknown): Generator<string, void, void> {
   yield isArray ? (lead === "[" ? "[]" : "]") : "}";
 }
 
-/** Encodes a value. If there is a long `LazyList` or a `Listing` in it, the text may have several pieces. */
+/** Encodes a value. A long `LazyList` or a `Listing` in it may produce several chunks. */
 export function* jsonPieces(value: unknown): Generator<string, void, void> {
   yield yield* jsonSteps(value);
 }
 
-/** The same, but the last piece is returned. */
+/** Like `jsonChunks`, but the last chunk is the return value. */
 export function* jsonSteps(value: unknown): Generator<string, string, void> {
   let text = "";
   for (const part of partsOf(value)) {
@@ -208,13 +208,13 @@ export function* jsonSteps(value: unknown): Generator<string, string, void> {
   return text;
 }
 
-/** A value that is made in steps. */
+/** A value that is computed incrementally. */
 export interface LongValue extends Partial<Pick<HeldContent, "prepare">> {
   /** Called after `prepare`. */
   value(): unknown;
 }
 
-/** Like `json` with status 200, but the reply is made in slices, as fast as the client reads. @throws QuorateError those of `SlicedReply` */
+/** Like `json` with status 200, but encoded in slices, with backpressure. @throws QuorateError as `SlicedReply` */
 export async function longJson(
   { request, services }: { readonly request: ApiRequest; readonly services: V1Services },
   content: LongValue,
@@ -229,12 +229,12 @@ export async function longJson(
   await reply.prepare(() => !hasLeft(request), request.source);
   const head = json(200, null, revision, headers);
   const encoded = function* (): Generator<Bytes, void, void> {
-    for (const piece of jsonPieces(content.value())) yield utf8Encode(piece);
+    for (const chunk of jsonPieces(content.value())) yield utf8Encode(chunk);
     yield utf8Encode("\n");
   };
   if (request.method !== "HEAD") return { ...head, body: reply.pieces(encoded()) };
   let body = "";
-  for await (const piece of reply.pieces(encoded())) body += piece; // for its length
+  for await (const chunk of reply.pieces(encoded())) body += chunk; // for its length
   return { ...head, body: body as Bytes };
 }
 

@@ -1,4 +1,4 @@
-/** Refuses a body with very long lists before its schema is checked, which takes microseconds for each entry, and longer for a wrong one. */
+/** Rejects bodies with very long lists before schema validation, which takes microseconds per entry, and longer per invalid entry. */
 import * as z from "zod";
 import { namesOf } from "../../../json/dense-values.ts";
 import { errBadField } from "../../../errors.ts";
@@ -8,10 +8,10 @@ export const ENTRIES_MAX = 10_000;
 
 /** @param bytes size of the body's text @throws QuorateError badField */
 export function limitLists(schema: z.ZodType, json: unknown, bytes: number): void {
-  if (bytes > 2 * ENTRIES_MAX) limit(schema, json, []); // an entry takes two at least
+  if (bytes > 2 * ENTRIES_MAX) limit(schema, json, []); // an entry takes at least two bytes
 }
 
-/** Looks at one list or object, and not at those within it. @throws QuorateError badField */
+/** Checks one list or object, without recursion. @throws QuorateError badField */
 export function limitEntries(json: object, path: readonly (string | number)[]): void {
   const entries = Array.isArray(json) ? json.length : namesOf(json).length;
   if (entries <= ENTRIES_MAX) return;

@@ -14,7 +14,7 @@ const GET = { op: "get", key: "a" };
 const many = <T>(count: number, one: T): T[] => Array.from({ length: count }, () => one);
 const nested = (levels: number): object => ({ success: levels === 0 ? [GET] : [{ op: "txn", ...nested(levels - 1) }] });
 
-/** A member whose clock moves by a tenth of a millisecond with each look at it. */
+/** A member whose clock advances by 0.1 ms on each read. */
 function server() {
   const member = new LocalMember();
   const seen = { nowMs: 0, pauses: 0 };
@@ -42,7 +42,7 @@ test.each<unknown>([
   { failure: [{ op: "txn", compare: 1 }] },
   nested(99),
   nested(100),
-])("a transaction is the same, or has the same fault, when it is checked in steps: %#", (json) => {
+])("incremental validation gives the same transaction or the same error: %#", (json) => {
   const atOnce = txnIn.safeParse(json, FIELD_MESSAGES);
   if (atOnce.success) expect(unsliced(txnInSteps(json))).toEqual(atOnce.data);
   else expect(() => unsliced(txnInSteps(json))).toThrow(badField(atOnce.error, "body"));
@@ -56,7 +56,7 @@ test.each(["/v1/txn", "/v1/batch"])("%s stores a long value whole, whatever its 
   expect(member.store.range(rangeOf("a")).kvs[0]?.value).toBe(JSON.stringify(json));
 });
 
-test("others have their turn while many operations are checked, and the first fault ends that", async () => {
+test("validating many operations yields to other requests, and stops at the first error", async () => {
   const { seen, post } = server();
   expect(await post("/v1/txn", { success: [...many(2_000, GET), {}] })).toMatchObject({ field: "success.2000.op" });
   expect(seen.pauses).toBeGreaterThan(10);
@@ -73,7 +73,7 @@ test("in a long batch, only the transaction with too many operations fails, and 
   expect(await post("/v1/batch", { txns: many(128, { success: [GET] }), more: 1 })).toMatchObject({ code: "bad_field" });
 });
 
-test("the previous values that the puts of a batch return are sent in pieces", async () => {
+test("the previous values that the puts of a batch return are sent in chunks", async () => {
   const { handle } = v1Routes(localServices(new LocalMember()))[0]!;
   const put = (key: number): object => ({ success: [{ op: "put", key: String(key), value: "v".repeat(500_000), prev: true }] });
   const post = (txns: object[]) =>
@@ -87,11 +87,11 @@ test("the previous values that the puts of a batch return are sent in pieces", a
   await post([put(1)]);
   const { body } = await post(many(10, { success: [{ op: "put", key: "1", prev: true }] }));
   const sizes: number[] = [];
-  for await (const piece of typeof body === "string" ? [body] : (body as AsyncIterable<string>)) sizes.push(piece.length);
+  for await (const chunk of typeof body === "string" ? [body] : (body as AsyncIterable<string>)) sizes.push(chunk.length);
   expect([sizes.reduce((sum, size) => sum + size) > 5_000_000, Math.max(...sizes) < 600_000]).toEqual([true, true]);
 });
 
-test("a read of many keys does not see a later write of its batch, although it waits for its turn", async () => {
+test("a read of many keys does not see a later write of its batch, although it queues in the scheduler", async () => {
   const pause = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
   let nowMs = 0;
   const scheduler = schedulerOn(pause, () => (nowMs += 10));
@@ -102,7 +102,7 @@ test("a read of many keys does not see a later write of its batch, although it w
   expect([reply.status, (reply.body as string).includes("later")]).toEqual([200, false]);
 });
 
-test("operations get no more room than values, and base64 counts with its bytes", () => {
+test("operations have the same size limit as values, and base64 counts as its decoded size", () => {
   const check = (body: object) => (): void => unsliced(checkTxnsSize(body, JSON.stringify(body).length, 1_000_000));
   expect(check({ success: many(50_000, GET) })).toThrow("too large");
   const put = (characters: number): object => ({ success: [{ op: "put", key: "a", value: { base64: "A".repeat(characters) } }] });

@@ -1,6 +1,6 @@
 /**
- * Checks long bodies with transactions against their schemas, an operation at a time. Each takes several microseconds, a body has room for
- * hundreds of thousands, and a schema that is given all of them goes on after the first fault.
+ * Validates large transaction bodies one operation at a time. Each takes several microseconds, a body can hold hundreds of thousands, and a
+ * schema that is given all of them continues after the first error.
  */
 import type * as z from "zod";
 import { utf8Encode } from "../../../bytes/utf8.ts";
@@ -27,13 +27,13 @@ function checked<T>(schema: z.ZodType<T>, json: unknown, path: Path): T {
   throw badField(result.error, "body", path);
 }
 
-/** The same as `txnIn` makes of a transaction. @throws QuorateError badField */
+/** Incremental equivalent of parsing with `txnIn`. @throws QuorateError badField */
 export function* txnInSteps(json: unknown, path: Path = []): Steps<TxnRequest> {
   const txn = yield* listsInSteps(txnIn, json, path);
   return checked(TXN_NESTING, txn, path);
 }
 
-/** The same for a batch. @param schema that of its body */
+/** The same for a batch. @param schema the schema of its body */
 export function* batchInSteps(schema: z.ZodType<{ txns: TxnRequest[] }>, json: unknown): Steps<{ txns: TxnRequest[] }> {
   if (!isObject(json) || !Array.isArray(json["txns"])) return checked(schema, json, []);
   // One too many is enough to be refused.
@@ -43,7 +43,7 @@ export function* batchInSteps(schema: z.ZodType<{ txns: TxnRequest[] }>, json: u
   return { txns };
 }
 
-/** @param schema for all but the entries of the lists */
+/** @param schema validates everything except the list entries */
 function* listsInSteps<T extends object>(schema: z.ZodType<T>, json: unknown, path: Path): Steps<T> {
   if (!isObject(json)) return checked(schema, json, path);
   const long = LISTS.filter((name) => Array.isArray(json[name]));
@@ -51,10 +51,10 @@ function* listsInSteps<T extends object>(schema: z.ZodType<T>, json: unknown, pa
   for (const name of long) {
     const entries: (Compare | Operation)[] = [];
     for (const [at, one] of (json[name] as unknown[]).entries()) {
-      const place = [...path, name, at];
-      if (name === "compare") entries.push(checked(compareIn, one, place));
-      else if (isObject(one) && one["op"] === "txn") entries.push(yield* listsInSteps(operationIn, one, place));
-      else entries.push(checked(operationIn, one, place));
+      const entryPath = [...path, name, at];
+      if (name === "compare") entries.push(checked(compareIn, one, entryPath));
+      else if (isObject(one) && one["op"] === "txn") entries.push(yield* listsInSteps(operationIn, one, entryPath));
+      else entries.push(checked(operationIn, one, entryPath));
       yield;
     }
     Object.assign(txn, { [name]: entries });
@@ -63,7 +63,7 @@ function* listsInSteps<T extends object>(schema: z.ZodType<T>, json: unknown, pa
 }
 
 /**
- * Keys and values count with their bytes, however base64 and escapes lengthen them.
+ * Keys and values count with their decoded size, without the overhead of base64 and escapes.
  * @param bytes size of the text @throws QuorateError requestTooLarge
  */
 export function* checkTxnsSize(json: unknown, bytes: number, maxRequestBytes: number): Steps<void> {
@@ -76,7 +76,7 @@ export function* checkTxnsSize(json: unknown, bytes: number, maxRequestBytes: nu
       for (const one of part) yield* add(one, "");
     } else if (isObject(part)) {
       for (const field of namesOf(part)) {
-        size += field.length + 6; // with quotes, so that the operations of a body can be no more than its limit has room for as text
+        size += field.length + 6; // with punctuation, so that no more operations are allowed than would fit in the limit as text
         yield* add(part[field], field);
       }
     } else size++;

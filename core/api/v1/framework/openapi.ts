@@ -43,7 +43,7 @@ export function hasSerializable({ method, query }: Operation): boolean {
 }
 
 const COMMON = z.object({
-  [SERIALIZABLE]: flagParam.describe("This member answers at once, from data that can be slightly out of date. It needs no quorum."),
+  [SERIALIZABLE]: flagParam.describe("This member responds from local data, which can be slightly stale. It needs no quorum."),
 });
 
 const RECORDED = z.object({

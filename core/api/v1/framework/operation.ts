@@ -107,7 +107,7 @@ export interface Call<P = unknown, Q = unknown, H = unknown, B = unknown> {
   readonly headers: H;
   readonly body: B;
   readonly request: ApiRequest;
-  /** The member, restricted to the rights of the caller. */
+  /** The member, restricted to the caller's permissions. */
   readonly member: Member;
   /** The same member, as a store for recipes. */
   readonly store: MemberStore;

@@ -12,7 +12,7 @@ export function queryOfRest(query: string): string {
     .join("&");
 }
 
-/** A class, because V8 makes a hidden class for each object literal with a getter, which keeps the whole request until a full collection. */
+/** A class, because V8 creates a hidden class for each object literal with a getter, which retains the request until a full GC. */
 export class RequestCredentials implements Credentials {
   readonly #request: ApiRequest;
   readonly #authorization: string | undefined;

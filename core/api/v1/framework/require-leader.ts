@@ -1,4 +1,4 @@
-/** Ends long polls on a member without a leader. It learns of no changes, so its "nothing has happened" could be false. */
+/** Ends long polls on a member without a leader. It receives no changes, so an empty result could be wrong. */
 import { errNoLeader } from "../../../errors.ts";
 import { whenAborted } from "../../../recipes/when-aborted.ts";
 import type { ApiReply } from "../../http/exchange.ts";

@@ -12,7 +12,7 @@ import { scheduleEvent, scheduleChunks, BUDGET_CHARS } from "./scheduled-events.
 import { instantScheduler } from "../../../../testing/instant-scheduler.ts";
 import { schedulerOn } from "../../../../test/helpers/manual-loop.ts";
 
-/** A scheduler, and the number of things that were done in each of its iterations. */
+/** A scheduler, and the number of tasks run in each of its iterations. */
 function counted(): { readonly scheduler: Scheduler; readonly iterations: readonly number[]; count(): void } {
   const iterations = [0];
   const scheduler = schedulerOn(() => new Promise((resolve) => setImmediate(() => resolve(void iterations.push(0)))));
@@ -62,9 +62,9 @@ test("streams encode a large event one after another, and each gets all of it", 
 
 test("while a large event holds a chunk, only small events start", async () => {
   const services = { scheduler: instantScheduler(), replyMemory: new ReplyMemory(UNKNOWN_BYTES) };
-  const begun: string[] = [];
+  const started: string[] = [];
   const text = function* (name: string): Generator<string, string, void> {
-    begun.push(name);
+    started.push(name);
     yield "x".repeat(UNKNOWN_BYTES);
     return "";
   };
@@ -76,13 +76,13 @@ test("while a large event holds a chunk, only small events start", async () => {
     scheduleChunks(services, text("short"), false)(),
   ];
   await settle();
-  expect(begun).toEqual(["first", "short"]);
+  expect(started).toEqual(["first", "short"]);
   pause.resolve();
   await Promise.all(all.map(async (chunk) => chunk));
-  expect(begun).toEqual(["first", "short", "long"]);
+  expect(started).toEqual(["first", "short", "long"]);
 });
 
-test("a stream lets go of a list that it has sent, which its source keeps until the next event", async () => {
+test("a stream releases a list after sending it, although its source retains the event", async () => {
   const services = {
     member: {},
     scheduler: instantScheduler(),

@@ -16,12 +16,12 @@ import type { MemberStoreOptions } from "../../member-store.ts";
 import type { Scheduler } from "../../../flow/scheduler.ts";
 import { scheduleSteps } from "../../scheduled-reads.ts";
 
-/** Background work that was refused for lack of rights. */
+/** A background job that was denied permission. */
 export interface DutyRefusal {
   readonly duty: "schedule" | "check";
   /** Name of the schedule. */
   readonly subject?: string | undefined;
-  /** User in whose name it would have run. */
+  /** The user it would have run as. */
   readonly user?: string | undefined;
   readonly error: Error;
 }
@@ -30,31 +30,31 @@ export interface V1Deps extends MemberStoreOptions {
   readonly member: Member;
   readonly scheduler: Scheduler;
   readonly authenticator: Authenticator;
-  /** Maximum size of a request body; for transactions, of what it says. */
+  /** Maximum size of a request body; for transactions, of its decoded content. */
   readonly maxRequestBytes: number;
   /** Milliseconds since 1970. */
   readonly wallMs: () => number;
   readonly monotonicMs: () => number;
-  /** Calls `act` once after `ms`, without keeping the process alive. @returns a function that cancels the timer */
-  readonly after: (ms: number, act: () => void) => () => void;
+  /** Calls `callback` once after `ms`, without keeping the process alive. @returns a function that cancels the timer */
+  readonly after: (ms: number, callback: () => void) => () => void;
   /** Cryptographically secure random bytes. */
   readonly randomBytes: (count: number) => Uint8Array;
   /** Called if a handler throws an unexpected error. */
   readonly onInternalError: OnInternalError;
-  /** Called if background work lacks the rights that it needs. */
+  /** Called if a background job is denied permission. */
   readonly onDutyRefused?: ((refusal: DutyRefusal) => void) | undefined;
   readonly version: string;
   /** Computes the next time of a schedule. */
   readonly nextTick: NextTick;
   /** Runs health checks of services. Without it, services cannot have health checks. */
   readonly prober?: Prober | undefined;
-  /** The connections to other members. Not in a store with a single one. */
+  /** The connections to other members. Absent in a single-member store. */
   readonly links?: (() => readonly TransportStats[]) | undefined;
-  /** What this member has seen of leaders, members and alarms. */
+  /** The cluster event log: leader, membership and alarm changes seen by this member. */
   readonly chronicle?: (() => readonly Note[]) | undefined;
-  /** Asks a member about itself. Undefined if it does not answer, or cannot. Not in a store with a single one. */
+  /** Requests a member's status. Resolves to undefined if it does not or cannot respond. Absent in a single-member store. */
   readonly factsOf?: ((memberId: string) => Promise<SeenFacts | undefined>) | undefined;
-  /** Default: replies keep as much as they need. */
+  /** Default: no limit on the memory of replies. */
   readonly replyMemory?: ReplyMemory | undefined;
   /** Limits the time that checking values against a schema may take. Default: no limit. */
   readonly schemas?: SchemaHost | undefined;

@@ -14,8 +14,8 @@ test("sends a comment every 15 s on an idle stream, together with other streams,
   const services = {
     member: {},
     scheduler: instantScheduler(),
-    after: (ms: number, act: () => void) => {
-      due = { ms, act };
+    after: (ms: number, callback: () => void) => {
+      due = { ms, act: callback };
       return () => (due = null);
     },
     monotonicMs: () => now,
@@ -23,13 +23,13 @@ test("sends a comment every 15 s on an idle stream, together with other streams,
   } as unknown as V1Services;
   const written: Bytes[] = [];
   let hangUp = (): void => {};
-  let begun = (): void => {};
-  const beginning = new Promise<void>((resolve) => (begun = resolve));
+  let started = (): void => {};
+  const beginning = new Promise<void>((resolve) => (started = resolve));
   const ended = new Promise<void>((resolve) => {
     const sink: ReplySink = {
       write: (chunk) => {
         written.push(chunk);
-        if (written.length === 1) begun();
+        if (written.length === 1) started();
         return true;
       },
       onDrain: () => {},
@@ -56,29 +56,34 @@ test("sends a comment every 15 s on an idle stream, together with other streams,
   expect(written).toEqual(['event: open\nid: 7\ndata: {"a":1}\n\n', ": ping\n\n", ": ping\n\n", ": ping\n\n"]);
 });
 
-test("the comments of thousands of streams are written in turns, and none for a stream that ends meanwhile", async () => {
+test("pings for thousands of streams are written in time slices, and none for a stream that ends meanwhile", async () => {
   const timers = new Set<() => void>();
   const services = {
     member: {},
     scheduler: schedulerOn(turnOfLoop),
-    after: (_ms: number, act: () => void) => (timers.add(act), () => timers.delete(act)),
+    after: (_ms: number, callback: () => void) => (timers.add(callback), () => timers.delete(callback)),
     monotonicMs: () => 0,
   } as unknown as V1Services;
-  const turns = new TurnCounter();
+  const iterations = new TurnCounter();
   const hangUps: (() => void)[] = [];
   for (let n = 0; n < 2_000; n++) {
     const { body } = eventStream(services, async function* (signal) {
       await new Promise((stop) => signal.addEventListener("abort", stop));
       yield* [];
     });
-    const sink: ReplySink = { write: () => turns.count() > 0, onDrain: () => {}, onClose: (closed) => hangUps.push(closed), end: () => {} };
+    const sink: ReplySink = {
+      write: () => iterations.count() > 0,
+      onDrain: () => {},
+      onClose: (closed) => hangUps.push(closed),
+      end: () => {},
+    };
     if (typeof body === "function") body(sink);
   }
   const due = [...timers];
   timers.clear();
-  for (const act of due) act();
+  for (const callback of due) callback();
   for (const hangUp of hangUps.slice(1_000, 1_500)) hangUp();
   await services.scheduler.yield("watch", "pings");
   expect(timers.size).toBe(1_500);
-  expect(turns.most).toBeLessThan(1_000);
+  expect(iterations.most).toBeLessThan(1_000);
 });

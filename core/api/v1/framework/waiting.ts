@@ -1,6 +1,6 @@
 /**
- * Waiting over HTTP: long polls, which are answered when something has happened or the time is over, and streams of server-sent events,
- * which `Last-Event-ID` resumes (HTML, section 9.2).
+ * Waiting over HTTP: long polls, which return on a change or a timeout, and server-sent event streams, which `Last-Event-ID` resumes (HTML,
+ * section 9.2).
  */
 import { utf8Encode } from "../../../bytes/utf8.ts";
 import { errInternal, errNoLeader, errWaitCanceled, isQuorateError, isReason } from "../../../errors.ts";
@@ -13,14 +13,14 @@ import { scheduleChunks } from "./scheduled-events.ts";
 
 /** Interval of comments on an idle stream, so that proxies do not close it. */
 const PING_MS = 15_000;
-/** Those of all streams are written at the same moments, so that a member with a thousand of them does not wake up for each. */
-const PINGS_TOGETHER_MS = 1_000;
+/** Pings are aligned to this interval, so that a member with a thousand streams does not wake up for each. */
+const PING_ALIGNMENT_MS = 1_000;
 const PING = utf8Encode(": ping\n\n");
 
 /**
- * Runs `work` with a time limit. Its signal fires when the time is over, or when the client disconnects.
- * @param isBusy while this holds, the time is not over
- * @returns undefined if the time is over
+ * Runs `work` with a timeout. Its signal fires on timeout, or when the client disconnects.
+ * @param isBusy postpones the timeout while it returns true
+ * @returns undefined on timeout
  * @throws what `work` throws
  */
 export async function within<T>(
@@ -30,17 +30,17 @@ export async function within<T>(
   work: (signal: AbortSignal) => Promise<T>,
   isBusy = (): boolean => false,
 ): Promise<T | undefined> {
-  const over = new AbortController();
-  const timedOut = Symbol("the time is over");
-  const hungUp = (): void => over.abort(signal.reason);
+  const controller = new AbortController();
+  const timedOut = Symbol("timeout");
+  const hungUp = (): void => controller.abort(signal.reason);
   signal.addEventListener("abort", hungUp);
   if (isReason(signal.reason, "noLeader")) hungUp(); // the request has been answered already
-  const look = (): void => (isBusy() ? void (end = after(1, look)) : over.abort(timedOut));
-  let end = after(ms, look);
+  const expire = (): void => (isBusy() ? void (end = after(1, expire)) : controller.abort(timedOut));
+  let end = after(ms, expire);
   try {
-    return await work(over.signal);
+    return await work(controller.signal);
   } catch (error) {
-    if (over.signal.reason === timedOut) return undefined;
+    if (controller.signal.reason === timedOut) return undefined;
     throw error;
   } finally {
     end();
@@ -65,7 +65,7 @@ export interface ServerEvent {
   readonly id?: number;
   /** Sent as JSON. A `Listing` is emptied afterwards. */
   readonly data: unknown;
-  /** For data that does not show it; see `isLarge`. */
+  /** Overrides `isLarge(data)`, for data whose size it cannot see. */
   readonly isLarge?: boolean;
 }
 
@@ -77,7 +77,7 @@ export function lastEventId(request: ApiRequest): number | undefined {
 
 /** The interval of comments for a client that accepts `waitMs` of silence: whole seconds, from 1 to 15. */
 export function heartbeatFor(waitMs: number): number {
-  return Math.min(Math.max(waitMs - (waitMs % PINGS_TOGETHER_MS), PINGS_TOGETHER_MS), PING_MS);
+  return Math.min(Math.max(waitMs - (waitMs % PING_ALIGNMENT_MS), PING_ALIGNMENT_MS), PING_MS);
 }
 
 export interface StreamOptions {
@@ -105,7 +105,7 @@ async function send(services: V1Services, sink: ReplySink, source: EventProducer
   let isOver = false;
   let endPing = (): void => {};
   const ping = (): void => {
-    const inMs = pingMs - Math.floor(services.monotonicMs() % PINGS_TOGETHER_MS);
+    const inMs = pingMs - Math.floor(services.monotonicMs() % PING_ALIGNMENT_MS);
     endPing = services.after(inMs, () => void services.scheduler.run("watch", "pings", pingNow));
   };
   const pingNow = (): void => {
@@ -114,16 +114,16 @@ async function send(services: V1Services, sink: ReplySink, source: EventProducer
     ping();
   };
   const write = async (event: ServerEvent): Promise<void> => {
-    const nextPiece = scheduleChunks(services, formatEvent(event), event.isLarge ?? isLarge(event.data));
+    const nextChunk = scheduleChunks(services, formatEvent(event), event.isLarge ?? isLarge(event.data));
     for (let isLast = false; !isLast && !writer.isClosed;) {
-      const next = await nextPiece();
+      const next = await nextChunk();
       if (isOver) return;
       isLast = next.done === true;
       isBusy = true;
       await writer.write(utf8Encode(next.value));
     }
     isBusy = false;
-    if (event.data instanceof Listing) event.data.drop(); // it would be kept until the next event
+    if (event.data instanceof Listing) event.data.drop(); // otherwise retained until the next event
   };
   const end = (): void => {
     if (isOver) return;
@@ -155,19 +155,19 @@ async function send(services: V1Services, sink: ReplySink, source: EventProducer
   }
 }
 
-/** Nearly always a single piece. The last one is returned. */
+/** Nearly always a single chunk. The last chunk is the return value. */
 function* formatEvent({ event, id, data }: ServerEvent): Generator<string, string, void> {
   let head = `${event === undefined ? "" : `event: ${event}\n`}${id === undefined ? "" : `id: ${id}\n`}data: `;
-  for (const pieces = jsonSteps(data); ; head = "") {
-    const { done, value } = pieces.next();
+  for (const chunks = jsonSteps(data); ; head = "") {
+    const { done, value } = chunks.next();
     if (done === true) return `${head}${value}\n\n`;
     yield head + value;
   }
 }
 
-/** Takes a request out of a line. @returns false if it was not there any more */
-export function leave<T>(line: T[], one: T): boolean {
-  const at = line.indexOf(one);
-  if (at >= 0) line.splice(at, 1);
+/** Removes a request from a queue. @returns false if it was no longer queued */
+export function leave<T>(queue: T[], one: T): boolean {
+  const at = queue.indexOf(one);
+  if (at >= 0) queue.splice(at, 1);
   return at >= 0;
 }

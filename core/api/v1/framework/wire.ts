@@ -253,7 +253,7 @@ export const operationIn: z.ZodType<StoreOperation, OperationIn> = z
   .discriminatedUnion("op", [getIn, putIn, appendIn, deleteIn, nestedIn])
   .meta({ id: "Operation" });
 
-/** Maximum nesting of transactions, as through the v3 API. The log has room for a few more levels, which conditions of headers add. */
+/** Maximum nesting of transactions, as in the v3 API. The log format allows a few more levels, for conditions from headers. */
 const TXN_NESTING_MAX = 100;
 
 const isNestedWithin = ({ success, failure }: TxnRequest, levels: number): boolean =>
@@ -293,10 +293,10 @@ function keysToJson(kvs: KeyList, keysOnly = false): z.infer<typeof keyValueOut>
 }
 
 /** Many keys are only converted when the result is encoded: see `LazyList`. */
-export function resultToJson(result: OperationResult, asked: StoreOperation): ResultOut {
+export function resultToJson(result: OperationResult, request: StoreOperation): ResultOut {
   switch (result.op) {
     case "range": {
-      const keysOnly = asked.op === "range" && asked.keysOnly;
+      const keysOnly = request.op === "range" && request.keysOnly;
       return { op: "get", kvs: keysToJson(result.kept ?? result.kvs, keysOnly), count: result.count, more: result.more };
     }
     case "put":
@@ -307,14 +307,14 @@ export function resultToJson(result: OperationResult, asked: StoreOperation): Re
       return {
         op: "delete",
         deleted: result.deleted,
-        ...(asked.op === "delete" && asked.prevKv ? { prev: keysToJson(result.kept ?? result.prev) } : {}),
+        ...(request.op === "delete" && request.prevKv ? { prev: keysToJson(result.kept ?? result.prev) } : {}),
       };
     case "txn":
-      return { op: "txn", ...txnToJson(result, asked as TxnRequest) };
+      return { op: "txn", ...txnToJson(result, request as TxnRequest) };
   }
 }
 
-export function txnToJson(result: TxnResult, asked: TxnRequest): { succeeded: boolean; results: ResultOut[] } {
-  const operations = result.succeeded ? asked.success : asked.failure;
+export function txnToJson(result: TxnResult, request: TxnRequest): { succeeded: boolean; results: ResultOut[] } {
+  const operations = result.succeeded ? request.success : request.failure;
   return { succeeded: result.succeeded, results: result.responses.map((response, at) => resultToJson(response, operations[at]!)) };
 }

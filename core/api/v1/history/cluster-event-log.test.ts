@@ -35,22 +35,22 @@ class Scene {
   }
 }
 
-const told = ({ notes }: Chronicle, from = 0): string[] => notes.slice(from).map(({ time, name, text }) => `${time} ${name} ${text}`);
+const logged = ({ notes }: Chronicle, from = 0): string[] => notes.slice(from).map(({ time, name, text }) => `${time} ${name} ${text}`);
 
-test("a change of leader is noted with its time, also if nobody led in between", () => {
+test("a leader change is logged with its time, as is a period without a leader", () => {
   const scene = new Scene();
   const chronicle = scene.chronicle();
   chronicle.look();
   chronicle.look();
-  expect(told(chronicle)).toEqual(["100 a started with version 1.2.3", "1000 a leads in term 2"]);
+  expect(logged(chronicle)).toEqual(["100 a started with version 1.2.3", "1000 a leads in term 2"]);
   Object.assign(scene, { leaderId: "0", leaderSince: 2_000 });
   chronicle.look();
   Object.assign(scene, { leaderId: "2", term: 4, leaderSince: 3_000.5 });
   chronicle.look();
-  expect(told(chronicle, 2)).toEqual(["2000 a no longer leads, and no other member does yet", "3000 b leads in term 4"]);
+  expect(logged(chronicle, 2)).toEqual(["2000 a no longer leads, and no other member does yet", "3000 b leads in term 4"]);
 });
 
-test("members that come, vote, go, or cannot be reached are noted", () => {
+test("members that are added, promoted, removed or unreachable are logged", () => {
   const scene = new Scene();
   scene.links[1] = { ...scene.links[1]!, connected: false };
   const chronicle = scene.chronicle();
@@ -64,7 +64,7 @@ test("members that come, vote, go, or cannot be reached are noted", () => {
   scene.links[0] = { peer: "2", connected: true, problem: null, changedAt: 5_000 };
   scene.members = [peer("1", "a"), peer("2", "b"), peer("4", "d")];
   chronicle.look();
-  expect(told(chronicle, 2)).toEqual([
+  expect(logged(chronicle, 2)).toEqual([
     "9000 http://4:2380 was added, and learns what the others know",
     "4000 b cannot be reached from a: connection refused",
     "9000 d votes from now on",
@@ -73,7 +73,7 @@ test("members that come, vote, go, or cannot be reached are noted", () => {
   ]);
 });
 
-test("alarms are noted when they are raised and when they end", () => {
+test("alarms are logged when they are raised and disarmed", () => {
   const scene = new Scene();
   const chronicle = scene.chronicle();
   chronicle.look();
@@ -81,16 +81,16 @@ test("alarms are noted when they are raised and when they end", () => {
   chronicle.look();
   scene.alarms = [];
   chronicle.look();
-  expect(told(chronicle, 2)).toEqual(["9000 b is full: the alarm NOSPACE was raised", "9000 b no longer has the alarm NOSPACE"]);
+  expect(logged(chronicle, 2)).toEqual(["9000 b is full: the alarm NOSPACE was raised", "9000 b no longer has the alarm NOSPACE"]);
 });
 
-test("a member that starts again remembers, repeats nothing, and forgets the oldest notes", () => {
+test("a restarted member restores its log without duplicates, and drops the oldest events", () => {
   const scene = new Scene();
-  const kept: Note[] = [];
-  scene.chronicle([], (note) => void kept.push(note)).look();
-  const again = scene.chronicle(kept);
+  const persisted: Note[] = [];
+  scene.chronicle([], (note) => void persisted.push(note)).look();
+  const again = scene.chronicle(persisted);
   again.look();
-  expect(told(again, 1)).toEqual(["1000 a leads in term 2", "100 a started with version 1.2.3"]);
+  expect(logged(again, 1)).toEqual(["1000 a leads in term 2", "100 a started with version 1.2.3"]);
   for (let n = 0; n < NOTES_MAX; n++) {
     scene.term++;
     again.look();

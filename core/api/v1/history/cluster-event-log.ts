@@ -1,28 +1,28 @@
 /**
- * What happened to the cluster itself: its leaders, members and alarms. The history of the keys does not tell that. So each member notes what it
- * sees, and forgets the oldest notes. Nothing is written to the store for it.
+ * The cluster event log: changes of leaders, members and alarms, which the key history does not contain. Each member keeps a bounded local
+ * log of what it observes. Nothing is written to the store.
  */
 import { hexId } from "../../../bytes/hex-id.ts";
 import type { Member, PeerInfo } from "../../../replica/member.ts";
 import type { TransportStats } from "../../../replica/transport-port.ts";
 import type { Alarm } from "../../../store/command.ts";
 
-/** Number of notes that are kept. */
+/** Number of events retained. */
 export const NOTES_MAX = 500;
-/** How often a member should look. The notes have the exact times of most changes, however seldom it does. */
+/** Suggested polling interval. Most events get their exact time regardless of it. */
 export const CHRONICLE_LOOK_MS = 1_000;
 
-/** How good or bad it is. */
+/** Severity of an event. */
 export type Tone = "good" | "warn" | "bad";
 
-/** Something that happened to the cluster. */
+/** An entry of the cluster event log. */
 export interface Note {
   /** In milliseconds since 1970. */
   readonly time: number;
   readonly kind: "leader" | "member" | "alarm";
   /** Name of the member. */
   readonly name: string;
-  /** What it did, to be read after its name. */
+  /** Completes a sentence that starts with `name`. */
   readonly text: string;
   readonly tone?: Tone;
   /** Set for an alarm of a namespace. Only that namespace shows the event. */
@@ -36,14 +36,14 @@ export interface ChronicleOptions {
   readonly links: () => readonly Pick<TransportStats, "peer" | "connected" | "problem" | "changedAt">[];
   readonly wallMs: () => number;
   readonly version: string;
-  /** Notes of earlier processes of this member, the oldest first. */
+  /** Events from earlier runs of this member, oldest first. */
   readonly earlier?: readonly Note[];
-  /** Keeps a note for the next process. */
+  /** Persists an event for the next run. */
   readonly keep?: (note: Note) => void;
 }
 
-/** What was seen at the last look. */
-interface Seen {
+/** The cluster state at the last poll. */
+interface ClusterState {
   readonly leaderId: string;
   readonly term: number;
   readonly members: readonly PeerInfo[];
@@ -57,9 +57,9 @@ const ALARMS: Readonly<Record<Alarm["alarm"], string>> = {
   corrupt: "has other data than the leader: the alarm CORRUPT was raised",
 };
 
-/** When the first of the alarms that are active was raised; undefined if nobody here knows. @param names of the members that have one */
-export function alarmedSince(notes: readonly Note[], names: readonly string[]): number | undefined {
-  const raised = names.map((name) => notes.findLast((note) => note.kind === "alarm" && note.name === name));
+/** When the oldest active alarm was raised; undefined if unknown. @param names the members with an active alarm */
+export function alarmedSince(events: readonly Note[], names: readonly string[]): number | undefined {
+  const raised = names.map((name) => events.findLast((note) => note.kind === "alarm" && note.name === name));
   return raised
     .flatMap((note) => (note?.tone === "bad" ? note.time : []))
     .toSorted((a, b) => a - b)
@@ -68,31 +68,31 @@ export function alarmedSince(notes: readonly Note[], names: readonly string[]): 
 
 export class Chronicle {
   readonly #options: ChronicleOptions;
-  readonly #notes: Note[];
-  #seen: Seen | undefined;
-  /** Whether each other member was connected. One that has never been is missing. */
+  readonly #events: Note[];
+  #seen: ClusterState | undefined;
+  /** Whether each peer was connected at the last poll. Peers that never connected are absent. */
   readonly #connected = new Map<string, boolean>();
 
   constructor(options: ChronicleOptions) {
     this.#options = options;
-    this.#notes = (options.earlier ?? []).slice(-NOTES_MAX);
+    this.#events = (options.earlier ?? []).slice(-NOTES_MAX);
   }
 
-  /** The oldest first, at most `NOTES_MAX`. */
+  /** Oldest first, at most `CLUSTER_EVENTS_MAX`. */
   get notes(): readonly Note[] {
-    return this.#notes;
+    return this.#events;
   }
 
-  /** Notes what has changed since the last call. */
+  /** Logs the changes since the last call. */
   look(): void {
     const { member } = this.#options;
     const { leaderId, term, leaderSince, startedAt } = member.status();
     const namespaces = this.#options.namespaces?.() ?? [];
     const namespaceAlarms = namespaces.flatMap(({ name, store }) => store.alarms().map((alarm) => ({ ...alarm, namespace: name })));
-    const now: Seen = { leaderId, term, members: member.members(), alarms: [...member.store.alarms(), ...namespaceAlarms] };
+    const now: ClusterState = { leaderId, term, members: member.members(), alarms: [...member.store.alarms(), ...namespaceAlarms] };
     const before = this.#seen;
     this.#seen = now;
-    if (before === undefined) this.#note({ time: startedAt, kind: "member", name: this.#nameOf(member.memberId), text: this.#started });
+    if (before === undefined) this.#append({ time: startedAt, kind: "member", name: this.#nameOf(member.memberId), text: this.#started });
     if (before?.leaderId !== leaderId || before.term !== term) this.#leader(before, now, leaderSince);
     if (before !== undefined) {
       this.#members(before.members, now.members);
@@ -105,23 +105,23 @@ export class Chronicle {
     return `started with version ${this.#options.version}`;
   }
 
-  #leader(before: Seen | undefined, { leaderId, term }: Seen, since: number): void {
+  #leader(before: ClusterState | undefined, { leaderId, term }: ClusterState, since: number): void {
     if (leaderId === "0") {
-      // Until the first leader is known, none was lost.
+      // Having no leader yet is not a loss of leadership.
       if (before === undefined || before.leaderId === "0") return;
       const name = this.#nameOf(before.leaderId);
-      return this.#note({ time: since, kind: "leader", name, text: "no longer leads, and no other member does yet", tone: "bad" });
+      return this.#append({ time: since, kind: "leader", name, text: "no longer leads, and no other member does yet", tone: "bad" });
     }
     const note: Note = { time: since, kind: "leader", name: this.#nameOf(leaderId), text: `leads in term ${term}`, tone: "good" };
-    // A member that starts again finds the same leader.
-    const last = this.#notes.findLast(({ kind }) => kind === "leader");
-    if (before !== undefined || last?.name !== note.name || last.text !== note.text) this.#note(note);
+    // Do not log the same leader again after a restart.
+    const last = this.#events.findLast(({ kind }) => kind === "leader");
+    if (before !== undefined || last?.name !== note.name || last.text !== note.text) this.#append(note);
   }
 
   #members(before: readonly PeerInfo[], now: readonly PeerInfo[]): void {
     const time = this.#options.wallMs();
     const note = ({ id, name, peerUrls }: PeerInfo, text: string): void =>
-      this.#note({ time, kind: "member", name: name || peerUrls[0] || hexId(id), text });
+      this.#append({ time, kind: "member", name: name || peerUrls[0] || hexId(id), text });
     for (const one of now) {
       const known = before.find(({ id }) => id === one.id);
       if (known === undefined) note(one, one.learner ? "was added, and learns what the others know" : "was added");
@@ -135,7 +135,7 @@ export class Chronicle {
     const isIn = (all: readonly KeyspaceAlarm[], { alarm, memberId, namespace }: KeyspaceAlarm): boolean =>
       all.some((one) => one.alarm === alarm && one.memberId === memberId && one.namespace === namespace);
     const note = ({ memberId, namespace }: KeyspaceAlarm, text: string, tone: Tone): void =>
-      this.#note({ time, kind: "alarm", name: this.#nameOf(memberId), text, tone, ...(namespace === undefined ? {} : { namespace }) });
+      this.#append({ time, kind: "alarm", name: this.#nameOf(memberId), text, tone, ...(namespace === undefined ? {} : { namespace }) });
     for (const one of now) if (!isIn(before, one)) note(one, ALARMS[one.alarm], "bad");
     for (const one of before) if (!isIn(now, one)) note(one, `no longer has the alarm ${one.alarm.toUpperCase()}`, "good");
   }
@@ -149,8 +149,8 @@ export class Chronicle {
       if (before === undefined) continue;
       const about = { time: changedAt ?? this.#options.wallMs(), kind: "member", name: this.#nameOf(peer) } as const;
       const here = this.#nameOf(this.#options.member.memberId);
-      if (connected) this.#note({ ...about, text: `can be reached again from ${here}`, tone: "good" });
-      else this.#note({ ...about, text: `cannot be reached from ${here}${problem === null ? "" : `: ${problem}`}`, tone: "bad" });
+      if (connected) this.#append({ ...about, text: `can be reached again from ${here}`, tone: "good" });
+      else this.#append({ ...about, text: `cannot be reached from ${here}${problem === null ? "" : `: ${problem}`}`, tone: "bad" });
     }
   }
 
@@ -159,10 +159,10 @@ export class Chronicle {
     return name === "" ? hexId(id) : name;
   }
 
-  #note(note: Note): void {
+  #append(note: Note): void {
     const whole = { ...note, time: Math.floor(note.time) };
-    this.#notes.push(whole);
-    if (this.#notes.length > NOTES_MAX) this.#notes.shift();
+    this.#events.push(whole);
+    if (this.#events.length > NOTES_MAX) this.#events.shift();
     this.#options.keep?.(whole);
   }
 }

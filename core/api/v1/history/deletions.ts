@@ -1,4 +1,4 @@
-/** Which keys were deleted, so that their last values can be found again. */
+/** Lists deleted keys, so that their last values can be recovered. */
 import * as z from "zod";
 import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
 import { utf8Decode } from "../../../bytes/utf8.ts";
@@ -41,16 +41,16 @@ const deletions = operation({
     },
   },
   handle: async (call) => {
-    const { contains = "", plain, gone, ...asked } = call.query;
-    const keys = { ...asked, from: undefined, to: undefined };
+    const { contains = "", plain, gone, ...selection } = call.query;
+    const keys = { ...selection, from: undefined, to: undefined };
     if (!isOne(keys) || keys.key === EMPTY) throw errBadField("key", "key: exactly one of key and prefix is required");
     const wanted = contains.toLowerCase();
-    const isThere = (key: Bytes): boolean => call.member.store.range(readOf(oneKey(key), { countOnly: true })).count > 0;
+    const exists = (key: Bytes): boolean => call.member.store.range(readOf(oneKey(key), { countOnly: true })).count > 0;
     const { changes, compactRevision, revision } = await pastChanges(call, rangeIn(keys), {
       max: DELETIONS_MAX,
       noPut: true,
       isWanted: ({ kv: { key } }) =>
-        (!plain || isPlain(key)) && (wanted === "" || utf8Decode(key).toLowerCase().includes(wanted)) && !(gone && isThere(key)),
+        (!plain || isPlain(key)) && (wanted === "" || utf8Decode(key).toLowerCase().includes(wanted)) && !(gone && exists(key)),
     });
     const { store } = call.member;
     const found = changesToJson(store, changes, { hasType: false });

@@ -1,4 +1,4 @@
-/** What differs between an earlier state of some keys and a later one, which is the current one unless the caller names another. */
+/** Compares a range of keys at two revisions. The later one defaults to the current revision. */
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { errBadField, errCompacted } from "../../../errors.ts";
 import { oneKey, readOf } from "../../../recipes/requests.ts";
@@ -11,12 +11,12 @@ import { type PastState, stateAt } from "./since.ts";
 
 /** Maximum number of keys that are compared. */
 export const KEYS_MAX = 10_000;
-/** Number of changed keys that are noted without a pause. One revision can have all keys. */
-const NOTED_KEYS = 10_000;
-/** Keys, and bytes of them and their values, that are read without a pause. */
+/** Changed keys collected per time slice. One revision can change all keys. */
+const SLICE_KEYS = 10_000;
+/** Keys, and bytes of keys and values, read per time slice. */
 const STEP = { keys: 64, bytes: 1024 * 1024 };
 
-/** A key that is not as it was. */
+/** A key that differs between the two revisions. */
 export interface Difference {
   readonly key: Bytes;
   /** undefined: it did not exist. */
@@ -35,44 +35,44 @@ export interface Period {
   readonly nowMs: number;
   /** Compare only these keys. Default: all. */
   readonly isWanted?: ((key: Bytes) => boolean) | undefined;
-  /** If more keys have changed than are compared, those that are not wanted here are left out. Default: all are needed. */
+  /** If more than `KEYS_MAX` keys have changed, only these are compared. Default: all. */
   readonly isNeeded?: ((key: Bytes) => boolean) | undefined;
 }
 
 export interface Differences<T> {
   readonly since: PastState;
-  /** What `show` has returned, in the order of the keys. */
+  /** The results of `convert`, in key order. */
   readonly keys: readonly T[];
   /** Revision of the later state. */
   readonly revision: number;
 }
 
 /**
- * Compares two states. Keys that were changed and have their former value again are the same.
- * @param show returns what is kept of a difference. The values of all keys can be larger than the memory
+ * Compares two states. A key that was changed back to its former value counts as unchanged.
+ * @param convert returns the part of a difference to retain, because all values together may not fit in memory
  * @throws QuorateError badField, compacted, permissionDenied
  */
 export async function differences<T>(
   call: Reader,
   range: KeyRange,
   { since, until, nowMs, isWanted = () => true, isNeeded = () => true }: Period,
-  show: (one: Difference) => T,
+  convert: (one: Difference) => T,
 ): Promise<Differences<T>> {
   await mayRead(call, range);
   const { store } = call.member;
   const state = stateAt(store, since, nowMs);
   const revision = until === undefined ? store.revision : stateAt(store, until, nowMs, "until").revision;
   if (revision < state.revision) throw errBadField("until", "until: must not be before since");
-  const letOthersWork = async (): Promise<void> => {
+  const yieldOrAbort = async (): Promise<void> => {
     await call.services.pause();
     call.signal.throwIfAborted();
   };
-  const slices = new KeySlices(NOTED_KEYS);
+  const slices = new KeySlices(SLICE_KEYS);
   const changed = new KeyMap<number>();
   let isCompared = isWanted;
-  const isWhole = await eachStep(call, { ...range, noPut: false, after: state.revision, revision }, async (events) => {
+  const isComplete = await eachStep(call, { ...range, noPut: false, after: state.revision, revision }, async (events) => {
     for (const { kv } of events) {
-      if (slices.endsWith(kv.key.length)) await letOthersWork();
+      if (slices.endsWith(kv.key.length)) await yieldOrAbort();
       if (!isCompared(kv.key) || changed.set(kv.key, kv.modRevision).size <= KEYS_MAX) continue;
       isCompared = (key) => isWanted(key) && isNeeded(key);
       for (const key of changed.keys()) if (!isCompared(key)) changed.delete(key);
@@ -80,7 +80,7 @@ export async function differences<T>(
         throw errBadField("prefix", `prefix: more than ${KEYS_MAX} keys have changed since then; choose a longer prefix or a later time`);
     }
   });
-  if (!isWhole) throw errCompacted({ wanted: state.revision, compactRevision: store.compactedRevision });
+  if (!isComplete) throw errCompacted({ wanted: state.revision, compactRevision: store.compactedRevision });
   const keys: T[] = [];
   const at = (key: Bytes, when: number): KeyValue | undefined => store.range(readOf(oneKey(key), { revision: when })).kvs[0];
   let read = { keys: 0, bytes: 0 };
@@ -88,14 +88,14 @@ export async function differences<T>(
   const bytesEach = entries.reduce((bytes, [key]) => bytes + key.length, 0) / Math.max(1, entries.length);
   const sorting = sortInSlices(entries, ([a], [b]) => (a < b ? -1 : 1), bytesEach);
   let sorted = sorting.next();
-  for (; sorted.done !== true; sorted = sorting.next()) await letOthersWork();
+  for (; sorted.done !== true; sorted = sorting.next()) await yieldOrAbort();
   for (const [key, last] of sorted.value) {
     const [before, after] = [at(key, state.revision), at(key, revision)];
-    if (!isSame(before, after)) keys.push(show({ key, before, after, revision: last }));
+    if (!isSame(before, after)) keys.push(convert({ key, before, after, revision: last }));
     read = { keys: read.keys + 1, bytes: read.bytes + key.length + lengthOf(before) + lengthOf(after) };
     if (read.keys < STEP.keys && read.bytes < STEP.bytes) continue;
     read = { keys: 0, bytes: 0 };
-    await letOthersWork();
+    await yieldOrAbort();
   }
   return { since: state, keys, revision };
 }

@@ -1,4 +1,4 @@
-/** Who has changed which keys, and when. */
+/** The change history of keys, with authors and times. */
 import * as z from "zod";
 import { EMPTY } from "../../../bytes/bytes.ts";
 import { errBadField } from "../../../errors.ts";
@@ -16,7 +16,7 @@ const CHANGES = 100;
 
 export const authorOut = z.object({
   user: z.string().optional().describe("Missing if authentication was off."),
-  token: z.string().optional().describe("ID of the scoped token, or what a platform calls the job that signed in."),
+  token: z.string().optional().describe("ID of the scoped token, or the subject of the platform identity."),
   address: z.string().optional(),
   requestId: z.string().optional().describe("`X-Request-Id` of the request."),
 });
@@ -24,7 +24,7 @@ export const changeOut = z.object({
   type: z.enum(["put", "delete"]),
   key: bytesOut,
   revision: z.int(),
-  time: z.int().describe("In milliseconds since 1970; 0 for a change that was made in an etcd, which keeps no times."),
+  time: z.int().describe("In milliseconds since 1970; 0 for a change imported from etcd, which stores no times."),
   by: authorOut
     .optional()
     .describe(
@@ -59,8 +59,8 @@ const history = operation({
     },
   },
   handle: async (call) => {
-    const { limit, ...asked } = call.query;
-    const keys = { ...asked, from: undefined, to: undefined };
+    const { limit, ...selection } = call.query;
+    const keys = { ...selection, from: undefined, to: undefined };
     if (!isOne(keys) || keys.key === EMPTY) throw errBadField("key", "key: exactly one of key and prefix is required");
     const { changes, compactRevision, revision } = await pastChanges(call, rangeIn(keys), { max: limit });
     const { store } = call.member;
@@ -69,7 +69,7 @@ const history = operation({
   },
 });
 
-/** What each change was, when, and who has made it. Changes that were compacted in the meantime are left out. */
+/** Converts changes, adding time and author. Omits changes that have been compacted meanwhile. */
 export function changesToJson(store: StoreView, changes: readonly WatchEvent[], { hasType = true } = {}): LazyList<Change> {
   const known = changes
     .filter(({ kv }) => kv.modRevision > store.compactedRevision)

@@ -66,28 +66,28 @@ test.each<readonly [string, Partial<IncidentFacts>, string, RegExp]>([
   expect(found.next.length > 0).toBe(state !== "ok");
 });
 
-test("a lost majority is told since the member was lost that was one too many, whatever was lost later", () => {
+test("quorum loss is dated by the failure that caused it, not by later ones", () => {
   const links = [link("2", "refused", 40), link("3", "refused", 20), link("4", "refused", 30), link("5", "refused", 10)];
   const members = ["1", "2", "3", "4", "5"].map((id) => member(id));
   expect(incidentReport(facts({ status: { ...STATUS, leaderId: "0" }, members, links })).since).toBe(30);
 });
 
-test("a member that is connected and says nothing when it is asked does not count as reachable", () => {
-  const heard = (heardAt: number) => [link("2"), { ...link("3"), heardAt }];
-  const asked = { askedMs: 9_050, nowMs: 10_050, facts: new Map() };
-  expect(incidentReport(facts({ ...asked, links: heard(9_000) }))).toMatchObject({
+test("a member that is connected but unresponsive does not count as reachable", () => {
+  const linksAt = (heardAt: number) => [link("2"), { ...link("3"), heardAt }];
+  const polled = { askedMs: 9_050, nowMs: 10_050, facts: new Map() };
+  expect(incidentReport(facts({ ...polled, links: linksAt(9_000) }))).toMatchObject({
     state: "warning",
     since: 9_000,
     members: [{}, { reachable: true }, { reachable: false, problem: "does not answer", since: 9_000 }],
   });
-  // One of an earlier release refuses the question at once, while another one is waited for.
-  expect(incidentReport(facts({ ...asked, links: heard(9_060) })).state).toBe("ok");
-  // If nobody had to be waited for, silence says nothing: members that have nothing to say send something every few seconds.
-  expect(incidentReport(facts({ ...asked, askedMs: 10_040, links: heard(8_000) })).state).toBe("ok");
+  // A member of an earlier release rejects the request immediately, while another member is still awaited.
+  expect(incidentReport(facts({ ...polled, links: linksAt(9_060) })).state).toBe("ok");
+  // Without a timeout, silence proves nothing: idle members only send a message every few seconds.
+  expect(incidentReport(facts({ ...polled, askedMs: 10_040, links: linksAt(8_000) })).state).toBe("ok");
 });
 
-test("a full disk is told from a full store, since when, and by which member", () => {
-  const said = {
+test("a full disk is distinguished from a full store, with the time and the member", () => {
+  const reported = {
     version: "1",
     tookMs: 1,
     clockMs: 1,
@@ -100,7 +100,7 @@ test("a full disk is told from a full store, since when, and by which member", (
     problems: [],
   };
   const alarms = [{ memberId: "2", alarm: "nospace" }] as const;
-  const report = (freeBytes: number, more = {}) => incidentReport(facts({ facts: new Map([["2", { ...said, freeBytes }]]), ...more }));
+  const report = (freeBytes: number, more = {}) => incidentReport(facts({ facts: new Map([["2", { ...reported, freeBytes }]]), ...more }));
   expect(report(0, { alarms, alarmedSince: 77 })).toMatchObject({
     state: "bad",
     summary: "The disk of b is full, so the store accepts no more data.",
@@ -111,7 +111,7 @@ test("a full disk is told from a full store, since when, and by which member", (
   expect(report(100 * 2 ** 20).summary).toBe("The disk of b is nearly full: 100 MiB are left.");
 });
 
-test("what runs and hangs is restarted, because to start it has no effect", () => {
+test("a hung member should be restarted, because starting it has no effect", () => {
   const [hangs, refuses] = ["does not answer: no handshake within 5000 ms", "refused"];
   const next = (...problems: string[]) =>
     incidentReport(facts({ links: problems.map((problem, at) => link(String(at + 2), problem)) })).next[0];
@@ -122,7 +122,7 @@ test("what runs and hangs is restarted, because to start it has no effect", () =
   expect(next(refuses!, refuses!)).not.toContain("restart");
 });
 
-test("the facts of members that are away say why, and since when", () => {
+test("unreachable members are reported with the reason and the time", () => {
   const links = [link("2", "connect ECONNREFUSED", 20), link("3", "timed out", 30)];
   const found = incidentReport(facts({ status: { ...STATUS, leaderId: "0" }, links }));
   expect(found).toMatchObject({

@@ -1,6 +1,6 @@
 /**
- * What is wrong with a cluster, as one of its members sees it: in a sentence, with what still works and what to do next. It needs no leader, so
- * that it can be read when little else can.
+ * Diagnoses a cluster from one member's point of view: a summary, what still works, and the next steps. It needs no leader, so it is
+ * available during an outage.
  */
 import * as z from "zod";
 import { hexId } from "../../../bytes/hex-id.ts";
@@ -10,7 +10,7 @@ import { NO_ANSWER, type TransportStats } from "../../../replica/transport-port.
 import type { Alarm } from "../../../store/command.ts";
 
 export interface IncidentFacts {
-  /** Of the member that is asked. */
+  /** The reporting member. */
   readonly memberId: string;
   readonly status: MemberStatus;
   readonly members: readonly PeerInfo[];
@@ -19,15 +19,15 @@ export interface IncidentFacts {
   readonly alarms: readonly Alarm[];
   /** When the first of them was raised, in milliseconds since 1970. */
   readonly alarmedSince?: number | undefined;
-  /** What members say about themselves, by ID. */
+  /** The status that each member reported, by ID. */
   readonly facts?: ReadonlyMap<string, SeenFacts>;
-  /** When the members were asked for `facts`, and when the last one had answered or was given up, by the clock that `links` are told by. */
+  /** When `facts` were requested, and when the last request completed or timed out, on the same clock as `links`. */
   readonly askedMs?: number;
   readonly nowMs?: number;
 }
 
 export interface IncidentReport {
-  /** `warning`: everything works, but not if something else happens. */
+  /** `warning`: everything works, but another failure may cause an outage. */
   readonly state: "ok" | "warning" | "bad";
   readonly summary: string;
   /** In milliseconds since 1970; undefined if it is unknown or nothing is wrong. */
@@ -40,20 +40,20 @@ export interface IncidentReport {
 
 const figure = (description: string) => z.number().optional().describe(description);
 
-/** A member, as the one that is asked sees it. */
+/** A member, as seen by the reporting member. */
 export const memberOut = z.object({
   id: z.string(),
   name: z.string(),
   role: z.enum(["leader", "follower", "learner"]),
   reachable: z.boolean().describe("Whether this member is connected to it."),
-  problem: z.string().optional().describe("Why it is not, or what it says is wrong with it."),
+  problem: z.string().optional().describe("Why it is unreachable, or the problem that it reports."),
   since: z.int().optional().describe("When it was connected or lost, in milliseconds since 1970."),
-  version: z.string().optional().describe("This and what follows is missing if it does not answer."),
+  version: z.string().optional().describe("This and the following fields are missing if it does not respond."),
   lag: figure("Number of log entries that it has yet to apply."),
   diskBytes: figure("Size of its data on disk."),
   freeBytes: figure("Free space on that disk."),
   slowestWriteMs: figure("The longest time that a write to the log took in the last minute."),
-  aheadMs: figure("How far its clock is ahead of that of this member."),
+  aheadMs: figure("How far its clock is ahead of this member's."),
   startedAt: figure("In milliseconds since 1970."),
 });
 export type SeenMember = Readonly<z.infer<typeof memberOut>>;
@@ -61,65 +61,68 @@ export type SeenMember = Readonly<z.infer<typeof memberOut>>;
 const ALL_WORKS = "Everything works.";
 const LOCAL_READS =
   "Each member answers reads of its own data: `quorate get KEY --consistency s`. Writes, other reads, locks and leases wait.";
-const LOOK = "Run `quorate doctor --config-file FILE` on its machine, and look at the end of its log.";
+const RUN_DOCTOR = "Run `quorate doctor --config-file FILE` on its machine, and look at the end of its log.";
 /** As for `quorate doctor`. */
 const CLOCKS_MS_MAX = 1_000;
-/** With less, the log may soon find no space. */
+/** Below this, the log may soon run out of space. */
 const FREE_BYTES_MIN = 512 * 1024 * 1024;
-/** With less, an alarm comes from the disk, because the log reserves 32 MiB ahead, and not from the limit for the data. */
+/** Below this, an alarm is attributed to the disk and not to the quota, because the log preallocates 32 MiB. */
 const FULL_BYTES = 64 * 1024 * 1024;
 
 /**
- * A member that has sent nothing since it was asked about itself may be suspended. One of an earlier release refuses the question, which is an
- * answer too.
+ * A member that sends nothing for this long after a status request may be suspended. Earlier releases reject the request, which also counts
+ * as a response.
  */
 const SILENT_MS = 900;
 
-type Told = Omit<IncidentReport, "members">;
+type Diagnosis = Omit<IncidentReport, "members">;
 
 export function incidentReport(facts: IncidentFacts): IncidentReport {
   const members = seenMembers(facts);
-  return { ...(withoutMajority(facts, members) ?? brokenStore(facts, members) ?? atRisk(facts, members) ?? WELL), members };
+  return { ...(withoutQuorum(facts, members) ?? brokenStore(facts, members) ?? atRisk(facts, members) ?? HEALTHY), members };
 }
 
-const WELL: Told = { state: "ok", summary: "Nothing is wrong with the cluster.", works: ALL_WORKS, next: [] };
+const HEALTHY: Diagnosis = { state: "ok", summary: "Nothing is wrong with the cluster.", works: ALL_WORKS, next: [] };
 
-const voterAway = (members: readonly SeenMember[]): readonly SeenMember[] =>
+const unreachableVoters = (members: readonly SeenMember[]): readonly SeenMember[] =>
   members.filter(({ role, reachable }) => role !== "learner" && !reachable);
 
 /** How many more voters the cluster can lose; negative: it has lost its majority. */
-function spareOf(members: readonly SeenMember[]): number {
+function faultTolerance(members: readonly SeenMember[]): number {
   const voters = members.filter(({ role }) => role !== "learner");
-  return Math.ceil(voters.length / 2) - 1 - voterAway(members).length;
+  return Math.ceil(voters.length / 2) - 1 - unreachableVoters(members).length;
 }
 
-function withoutMajority({ memberId }: IncidentFacts, members: readonly SeenMember[]): Told | undefined {
-  if (spareOf(members) >= 0) return undefined;
-  const away = voterAway(members);
+function withoutQuorum({ memberId }: IncidentFacts, members: readonly SeenMember[]): Diagnosis | undefined {
+  if (faultTolerance(members) >= 0) return undefined;
+  const unreachable = unreachableVoters(members);
   const here = nameOf(members, memberId);
-  // The others may be a majority without this member, which cannot know.
-  const isCertain = away.length <= members.filter(({ role }) => role !== "learner").length / 2;
+  // The other members may have a quorum without this one, which cannot detect that.
+  const isCertain = unreachable.length <= members.filter(({ role }) => role !== "learner").length / 2;
   const effect = isCertain ? "so there is no majority, and nothing can be written" : `so nothing can be written through ${here}`;
   return {
     state: "bad",
-    summary: `${namesOf(away)} cannot be reached from ${here}, ${effect}.`,
-    since: lostOneTooMany(members),
+    summary: `${namesOf(unreachable)} cannot be reached from ${here}, ${effect}.`,
+    since: quorumLostAt(members),
     works: isCertain ? LOCAL_READS : `If a majority of the members reach each other, everything works through them. If not: ${LOCAL_READS}`,
     next: [
-      `${startAgain(away)} As long as their disks are intact, nothing is lost.`,
+      `${restartAdvice(unreachable)} As long as their disks are intact, nothing is lost.`,
       "Only if a majority of the disks is lost for good: continue with the rest, as docs/operations.md says under “Nothing can be written”.",
     ],
   };
 }
 
-function brokenStore({ status, alarms, alarmedSince: since, memberId }: IncidentFacts, members: readonly SeenMember[]): Told | undefined {
-  const own = withoutAlarms(status.problems);
-  if (own.length > 0) {
+function brokenStore(
+  { status, alarms, alarmedSince: since, memberId }: IncidentFacts,
+  members: readonly SeenMember[],
+): Diagnosis | undefined {
+  const problems = withoutAlarms(status.problems);
+  if (problems.length > 0) {
     return {
       state: "bad",
-      summary: `${nameOf(members, memberId)} has a problem: ${own.join("; ")}.`,
+      summary: `${nameOf(members, memberId)} has a problem: ${problems.join("; ")}.`,
       works: "The other members work if a majority of them does.",
-      next: [LOOK],
+      next: [RUN_DOCTOR],
     };
   }
   if (status.leaderId === "0") {
@@ -175,31 +178,31 @@ function brokenStore({ status, alarms, alarmedSince: since, memberId }: Incident
   };
 }
 
-/** What does no harm yet. */
-function atRisk({ memberId }: IncidentFacts, members: readonly SeenMember[]): Told | undefined {
-  const warning = (summary: string, next: string, since?: number): Told => ({
+/** Problems that do not affect service yet. */
+function atRisk({ memberId }: IncidentFacts, members: readonly SeenMember[]): Diagnosis | undefined {
+  const warning = (summary: string, next: string, since?: number): Diagnosis => ({
     state: "warning",
     summary,
     since,
     works: ALL_WORKS,
     next: [next],
   });
-  const away = voterAway(members);
-  if (away.length > 0) {
-    const spare = spareOf(members);
-    const rest = spare === 0 ? "The cluster cannot lose another member." : `The cluster can lose ${spare} more.`;
+  const unreachable = unreachableVoters(members);
+  if (unreachable.length > 0) {
+    const spare = faultTolerance(members);
+    const impact = spare === 0 ? "The cluster cannot lose another member." : `The cluster can lose ${spare} more.`;
     return warning(
-      `${namesOf(away)} cannot be reached from ${nameOf(members, memberId)}. ${rest}`,
-      startAgain(away),
-      lossesOf(away).at(-1),
+      `${namesOf(unreachable)} cannot be reached from ${nameOf(members, memberId)}. ${impact}`,
+      restartAdvice(unreachable),
+      lossesOf(unreachable).at(-1),
     );
   }
   const learners = members.filter(({ reachable }) => !reachable);
   if (learners.length > 0) {
-    const rest = `${learners.length === 1 ? "It has" : "They have"} no vote, so the cluster can lose as many others as before.`;
+    const impact = `${learners.length === 1 ? "It has" : "They have"} no vote, so the cluster can lose as many others as before.`;
     return warning(
-      `${namesOf(learners)} cannot be reached from ${nameOf(members, memberId)}. ${rest}`,
-      startAgain(learners),
+      `${namesOf(learners)} cannot be reached from ${nameOf(members, memberId)}. ${impact}`,
+      restartAdvice(learners),
       lossesOf(learners).at(-1),
     );
   }
@@ -208,8 +211,8 @@ function atRisk({ memberId }: IncidentFacts, members: readonly SeenMember[]): To
     const left = Math.floor(full.freeBytes! / 1024 ** 2);
     return warning(`The disk of ${full.name} is nearly full: ${left} MiB are left.`, "Free some space there, or give it a larger disk.");
   }
-  const ill = members.find(({ reachable, problem }) => reachable && problem !== undefined);
-  if (ill !== undefined) return warning(`${ill.name} has a problem: ${ill.problem}.`, LOOK);
+  const unhealthy = members.find(({ reachable, problem }) => reachable && problem !== undefined);
+  if (unhealthy !== undefined) return warning(`${unhealthy.name} has a problem: ${unhealthy.problem}.`, RUN_DOCTOR);
   const wrong = members.find(({ aheadMs = 0 }) => Math.abs(aheadMs) > CLOCKS_MS_MAX);
   if (wrong === undefined) return undefined;
   const seconds = (Math.abs(wrong.aheadMs!) / 1_000).toFixed(1);
@@ -220,7 +223,7 @@ function atRisk({ memberId }: IncidentFacts, members: readonly SeenMember[]): To
   );
 }
 
-/** Alarms are told on their own. */
+/** Alarms are reported separately. */
 const withoutAlarms = (problems: readonly string[]): readonly string[] => problems.filter((problem) => !problem.startsWith("alarm "));
 
 function seenMembers({ memberId, status, members, links, facts, askedMs = 0, nowMs = 0 }: IncidentFacts): readonly SeenMember[] {
@@ -228,11 +231,11 @@ function seenMembers({ memberId, status, members, links, facts, askedMs = 0, now
   const seen = members.map(({ id, name, learner }): SeenMember => {
     const link = links.find(({ peer }) => peer === id);
     const isHere = id === memberId || link === undefined; // without connections, a store has one member
-    const said = facts?.get(id);
+    const reported = facts?.get(id);
     const { heardAt = nowMs } = link ?? {};
-    const isSilent = !isHere && link.connected && said === undefined && heardAt < askedMs && nowMs - askedMs >= SILENT_MS;
+    const isSilent = !isHere && link.connected && reported === undefined && heardAt < askedMs && nowMs - askedMs >= SILENT_MS;
     const since = isHere ? undefined : isSilent ? heardAt : link.changedAt;
-    const problem = isSilent ? NO_ANSWER : ((isHere ? null : link.problem) ?? problemsOf(said).join("; "));
+    const problem = isSilent ? NO_ANSWER : ((isHere ? null : link.problem) ?? problemsOf(reported).join("; "));
     return {
       id,
       name: name === "" ? hexId(id) : name,
@@ -240,7 +243,7 @@ function seenMembers({ memberId, status, members, links, facts, askedMs = 0, now
       reachable: isHere || (link.connected && !isSilent),
       ...(problem === "" ? {} : { problem }),
       ...(since === undefined ? {} : { since: Math.floor(since) }),
-      ...(said === undefined ? {} : saidOf(said, newest)),
+      ...(reported === undefined ? {} : reportedFields(reported, newest)),
     };
   });
   return seen.toSorted((a, b) => (a.name < b.name ? -1 : 1));
@@ -250,7 +253,7 @@ function problemsOf({ problems = [], freeBytes = null }: Partial<SeenFacts> = {}
   return [...withoutAlarms(problems), ...(freeBytes !== null && freeBytes < FREE_BYTES_MIN ? ["its disk is nearly full"] : [])];
 }
 
-function saidOf({ version, appliedIndex, diskBytes, freeBytes, slowestWriteMs, aheadMs, startedAt }: SeenFacts, newest: number) {
+function reportedFields({ version, appliedIndex, diskBytes, freeBytes, slowestWriteMs, aheadMs, startedAt }: SeenFacts, newest: number) {
   const free = freeBytes === null ? {} : { freeBytes };
   return { version, lag: Math.max(0, newest - appliedIndex), diskBytes, ...free, slowestWriteMs, aheadMs, startedAt };
 }
@@ -261,19 +264,21 @@ function namesOf(members: readonly SeenMember[]): string {
   return new Intl.ListFormat("en").format(members.map(({ name }) => name));
 }
 
-function startAgain(away: readonly SeenMember[]): string {
-  const hanging = away.filter(({ problem }) => problem?.startsWith(NO_ANSWER));
-  const gone = away.filter((one) => !hanging.includes(one));
+function restartAdvice(unreachable: readonly SeenMember[]): string {
+  const hanging = unreachable.filter(({ problem }) => problem?.startsWith(NO_ANSWER));
+  const gone = unreachable.filter((one) => !hanging.includes(one));
   const where = gone.length === 1 ? "on its machine" : "on each machine";
   const start = `Start ${namesOf(gone)}, for example with \`systemctl start quorate\` ${where}, or repair the network between the members.`;
-  // To start what runs has no effect.
+  // Starting a running process has no effect.
   const [runs, machine] = hanging.length === 1 ? ["runs, but does", "its machine"] : ["run, but do", "each machine"];
   const restart = `${namesOf(hanging)} ${runs} not answer: look at ${machine}, and restart with \`systemctl restart quorate\`.`;
   return [...(gone.length > 0 ? [start] : []), ...(hanging.length > 0 ? [restart] : [])].join(" ");
 }
 
-/** When each of them was lost, in this order. */
-const lossesOf = (away: readonly SeenMember[]): readonly number[] => away.flatMap(({ since }) => since ?? []).toSorted((a, b) => a - b);
+/** When each member became unreachable, ascending. */
+const lossesOf = (unreachable: readonly SeenMember[]): readonly number[] =>
+  unreachable.flatMap(({ since }) => since ?? []).toSorted((a, b) => a - b);
 
-/** When the majority was lost. Members that were lost after that changed nothing. */
-const lostOneTooMany = (members: readonly SeenMember[]): number | undefined => lossesOf(voterAway(members)).at(spareOf(members));
+/** When the quorum was lost. Later failures do not matter. */
+const quorumLostAt = (members: readonly SeenMember[]): number | undefined =>
+  lossesOf(unreachableVoters(members)).at(faultTolerance(members));

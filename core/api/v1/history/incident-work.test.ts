@@ -1,4 +1,4 @@
-/** What the report of an incident tells of the programs that use the store. */
+/** The part of the incident report that covers the store's clients. */
 import { beforeEach, expect, test, vi } from "vitest";
 import { LocalMember } from "../../../../test/helpers/local-member.ts";
 import { localServices } from "../../../../test/helpers/local-services.ts";
@@ -28,20 +28,20 @@ beforeEach(() => {
 });
 
 const put = (key: string, value: unknown) => context.store.txn(txnOf([], [putOp(ascii(key), utf8Encode(JSON.stringify(value)))]));
-const look = (user = ""): Promise<Work> => workOf(services, { user });
+const scan = (user = ""): Promise<Work> => workOf(services, { user });
 
-test("nothing stands still in an empty store", async () => {
+test("nothing is stalled in an empty store", async () => {
   const none = { count: 0, first: [] };
-  expect(await look()).toEqual({ failing: none, held: none, still: none });
+  expect(await scan()).toEqual({ failing: none, held: none, still: none });
 });
 
-test("instances whose check fails are told with what it says, the critical ones first", async () => {
+test("instances with a failing check are reported with its output, critical ones first", async () => {
   const since = member.nowMs;
   await put("/quorate/services/api/a", { address: "10.0.0.1", status: "warning" });
   await put("/quorate/services/api/b", { address: "10.0.0.2", status: "passing", checked: { status: "critical", output: "timeout" } });
   await put("/quorate/services/api/c", { address: "10.0.0.3", status: "passing" });
   await put("/quorate/services/api/d", "no instance");
-  expect((await look()).failing).toEqual({
+  expect((await scan()).failing).toEqual({
     count: 2,
     first: [
       { service: "api", id: "b", status: "critical", output: "timeout", since },
@@ -50,27 +50,27 @@ test("instances whose check fails are told with what it says, the critical ones 
   });
 });
 
-test("locks that are held for a minute are told, first those that others wait for, and deadlocks", async () => {
+test("locks held for a minute are reported, contended ones first, with deadlocks", async () => {
   const since = member.nowMs;
   const join = (name: string, lease: string, owner: string) =>
     context.store.txn(txnOf([], [putOp(ascii(`/quorate/locks/${name}/${lease}`), utf8Encode(JSON.stringify({ owner })), lease)]));
   for (const lease of ["1", "2", "3"]) await context.store.grant(lease, 3_600);
   await join("alone", "1", "ann");
   await join("a", "2", "bob");
-  expect((await look()).held.count).toBe(0);
+  expect((await scan()).held.count).toBe(0);
   member.advance(60_000);
   await join("b", "3", "eve");
   await join("a", "3", "eve");
   const held = { kind: "locks", since, deadlock: false };
-  expect((await look()).held.first).toEqual([
+  expect((await scan()).held.first).toEqual([
     { ...held, name: "a", owner: "bob", waiting: 1 },
     { ...held, name: "alone", owner: "ann", waiting: 0 },
   ]);
   await join("b", "2", "bob");
-  expect((await look()).held.first[0]).toMatchObject({ name: "a", deadlock: true });
+  expect((await scan()).held.first[0]).toMatchObject({ name: "a", deadlock: true });
 });
 
-test("a lock is held since its holder got it, not since it was asked for", async () => {
+test("a lock's hold time counts from the acquisition, not from the request", async () => {
   const join = (name: string, lease: string) =>
     context.store.txn(txnOf([], [putOp(ascii(`/quorate/locks/${name}/${lease}`), ascii("{}"), lease)]));
   for (const lease of ["1", "2", "3"]) {
@@ -83,14 +83,14 @@ test("a lock is held since its holder got it, not since it was asked for", async
   await context.store.revoke("2");
   const since = member.nowMs;
   await context.store.txn(txnOf([], [putOp(ascii("other"), ascii("1"))]));
-  expect((await look()).held.count).toBe(0);
+  expect((await scan()).held.count).toBe(0);
   member.advance(60_000);
-  expect((await look()).held.first).toMatchObject([{ name: "passed", owner: "3", since }]);
+  expect((await scan()).held.first).toMatchObject([{ name: "passed", owner: "3", since }]);
   member.advance(60_000);
-  expect((await look()).held.first).toMatchObject([{ owner: "3", since }]);
+  expect((await scan()).held.first).toMatchObject([{ owner: "3", since }]);
 });
 
-test("readers of a lock are told since they got it, and thousands of them cost little", async () => {
+test("readers of a lock are reported with their acquisition time, and thousands of them are cheap", async () => {
   await context.store.grant("1", 3_600);
   const at = (number: number, kind: string): Bytes => ascii(`/quorate/rw/big/q/${String(number).padStart(4, "0")}${kind}`);
   await context.store.txn(txnOf([], [putOp(at(0, "w"), ascii("{}"), "1")]));
@@ -108,14 +108,14 @@ test("readers of a lock are told since they got it, and thousands of them cost l
     keys += result.kvs.length;
     return result;
   });
-  const { held } = await look();
+  const { held } = await scan();
   expect(held.count).toBe(300);
   expect(held.first[0]).toMatchObject({ name: "big", since: since - 60_000 });
-  expect(keys).toBeLessThan(6_000); // to look at each of them for each would take 45,000
+  expect(keys).toBeLessThan(6_000); // a quadratic scan would read 45,000
 });
 
-test("consumers stand still if they have had something to do for a minute", async () => {
-  const begun = member.nowMs;
+test("consumers are stalled if they have had pending work for a minute", async () => {
+  const started = member.nowMs;
   await enqueue(context, "mails", [ascii("1")]);
   await enqueue(context, "paused", [ascii("1")]);
   await setGate(context, "paused", { kind: "manual", open: false, mode: "latch" });
@@ -127,20 +127,20 @@ test("consumers stand still if they have had something to do for a minute", asyn
   await acknowledgeConfig(context, "web", "web-1", revision, { ttl: "1d" });
   await acknowledgeConfig(context, "web", "web-2", revision - 1, { ttl: "1d" });
   await put("/quorate/queues/%zz/settings", "written by hand");
-  expect((await look()).still.count).toBe(0);
+  expect((await scan()).still.count).toBe(0);
   member.advance(60_000);
-  const { count, first: still } = (await look()).still;
+  const { count, first: still } = (await scan()).still;
   expect(count).toBe(3);
   expect(still).toEqual(
     expect.arrayContaining([
-      { kind: "queues", name: "mails", behind: 1, since: begun },
-      { kind: "topics", name: "news", consumer: "reader", behind: 1, since: begun },
-      { kind: "config", name: "web", consumer: "web-2", since: begun },
+      { kind: "queues", name: "mails", behind: 1, since: started },
+      { kind: "topics", name: "news", consumer: "reader", behind: 1, since: started },
+      { kind: "config", name: "web", consumer: "web-2", since: started },
     ]),
   );
 });
 
-test("only names that the caller may read are told", async () => {
+test("only names that the caller may read are reported", async () => {
   for (const name of ["api", "secret"]) await put(`/quorate/services/${name}/a`, { address: "10.0.0.1", status: "critical" });
   for (const name of ["open", "secret"]) await enqueue(context, name, [ascii("1")]);
   const prefixes = ["/quorate/services/api/", "/quorate/queues/open/"];
@@ -159,8 +159,8 @@ test("only names that the caller may read are told", async () => {
   ];
   for (const change of changes) await member.propose({ kind: "auth", change });
   member.advance(HOUR_MS);
-  const { failing, still } = await look("u");
+  const { failing, still } = await scan("u");
   expect(failing.first.map(({ service }) => service)).toEqual(["api"]);
   expect(still.first.map(({ name }) => name)).toEqual(["open"]);
-  expect((await look("root")).failing.count).toBe(2);
+  expect((await scan("root")).failing.count).toBe(2);
 });

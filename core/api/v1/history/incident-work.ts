@@ -1,6 +1,6 @@
 /**
- * What stands still in the programs that use the store: instances whose health check fails, locks that are held for long, and consumers that
- * do not go on. All is read from this member's own data, so that it needs no leader. Names that the caller may not read are left out.
+ * Finds problems among the store's clients: instances with failing health checks, long-held locks, and stalled consumers. All reads are
+ * local, so no leader is needed. Names that the caller may not read are omitted.
  */
 import { type Bytes, prefixEnd } from "../../../bytes/bytes.ts";
 import { isQuorateError } from "../../../errors.ts";
@@ -26,21 +26,21 @@ import { writtenAt } from "./revisions.ts";
 import { parsedKeys } from "../../../recipes/registry/parsed-store.ts";
 import type { V1Services } from "../framework/services.ts";
 
-/** A program may pause for so long without being noticed. */
-const STILL_MS = 60_000;
-/** Entries of each list. If there are more, they have a common cause. */
+/** A client is reported after this long without progress. */
+const STALLED_MS = 60_000;
+/** Maximum entries per list. More than this suggests a common cause. */
 export const LISTED_MAX = 50;
-/** Queues, topics and namespaces that are looked at, each, and names that are read to find those that the caller may read. */
+/** Maximum queues, topics and namespaces inspected, each, and maximum names scanned to find readable ones. */
 const NAMES_MAX = 200;
-const LOOKS_MAX = 1_000;
-/** What fails has one of these words in its value. To parse the JSON of all instances would take most of the time. */
+const SCAN_MAX = 1_000;
+/** Prefilter for failing instances. Parsing the JSON of every instance would dominate the run time. */
 const MAY_FAIL = /critical|warning/;
-/** Instances that are read without a pause. */
+/** Instances parsed per time slice. */
 const STEP = 500;
-/** Leaders and semaphores are left out: to hold them for long is what they are for. */
+/** Elections and semaphores are excluded, because they are meant to be held for long. */
 const HELD_KINDS: readonly Kind[] = ["locks", "rw", "barriers"];
 
-/** The worst of them first. */
+/** Most severe first. */
 export interface Listed<T> {
   readonly count: number;
   readonly first: readonly T[];
@@ -50,7 +50,7 @@ export interface FailingInstance {
   readonly service: string;
   readonly id: string;
   readonly status: "warning" | "critical";
-  /** What the check has found; empty if the instance has reported its status itself. */
+  /** Output of the check; empty if the instance reported its own status. */
   readonly output: string;
   /** When the instance has last changed, in milliseconds since 1970. */
   readonly since?: number;
@@ -64,14 +64,14 @@ export interface LongHold {
   /** When it got the lock, in milliseconds since 1970. */
   readonly since: number;
   readonly waiting: number;
-  /** Whether its holder waits for somebody who waits for it. */
+  /** Whether the holder is part of a wait cycle. */
   readonly deadlock: boolean;
 }
 
 export interface StillConsumer {
   readonly kind: "queues" | "topics" | "config";
   readonly name: string;
-  /** Missing for a queue, whose messages nobody takes. */
+  /** Missing for a queue, where no consumer takes the messages. */
   readonly consumer?: string;
   /** Number of messages or events that wait for it. */
   readonly behind?: number;
@@ -84,25 +84,25 @@ export interface Work {
   readonly still: Listed<StillConsumer>;
 }
 
-/** Each keeps all instances for a while, and in an incident everybody asks. */
-const LOOKS_AT_ONCE = 2;
+/** Each scan holds all instances in memory, and an incident brings many requests. */
+const CONCURRENT_SCANS = 2;
 
 export function workOf(services: V1Services, caller: Caller, signal?: AbortSignal): Promise<Work> {
   const find = async (): Promise<Work> => {
     signal?.throwIfAborted();
-    const look = new Look(services, caller);
-    const [failing, held, still] = [await look.failing(), await look.held(), await look.still()];
+    const scan = new Scan(services, caller);
+    const [failing, held, still] = [await scan.failing(), await scan.held(), await scan.still()];
     return { failing: listed(failing), held: listed(held), still: listed(still) };
   };
-  return withPermit(services.host, "incident", find, { permits: LOOKS_AT_ONCE });
+  return withPermit(services.host, "incident", find, { permits: CONCURRENT_SCANS });
 }
 
 const listed = <T>(all: readonly T[]): Listed<T> => ({ count: all.length, first: all.slice(0, LISTED_MAX) });
 
-/** In the order of time; what is unknown is the oldest. */
+/** Oldest first; unknown times sort first. */
 const bySince = (a: { readonly since?: number }, b: { readonly since?: number }): number => (a.since ?? 0) - (b.since ?? 0);
 
-class Look {
+class Scan {
   readonly #services: V1Services;
   readonly #caller: Caller;
   readonly #context: RecipeContext;
@@ -132,14 +132,14 @@ class Look {
   }
 
   async held(): Promise<readonly LongHold[]> {
-    const lines: Line[] = [];
-    for (const kind of HELD_KINDS) lines.push(...linesOf(kind, (await this.#readable(kindPrefix(kind))).map(placeKey)));
-    const got = await this.#gotLocks(lines);
-    const stuck = new Set(waitsIn(lines).rings.flatMap((ring) => ring.map(({ whom }) => whom.session)));
-    const found = lines.flatMap(({ kind, name, places }) => {
+    const queues: Line[] = [];
+    for (const kind of HELD_KINDS) queues.push(...linesOf(kind, (await this.#readable(kindPrefix(kind))).map(placeKey)));
+    const acquired = await this.#acquisitions(queues);
+    const stuck = new Set(waitsIn(queues).rings.flatMap((ring) => ring.map(({ whom }) => whom.session)));
+    const found = queues.flatMap(({ kind, name, places }) => {
       const waiting = places.filter(({ holds }) => !holds).length;
       return places.flatMap(({ owner, session, stored }): LongHold[] => {
-        const since = got.get(stored.key)?.since;
+        const since = acquired.get(stored.key)?.since;
         if (since === undefined || this.#isFresh({ since })) return [];
         return [{ kind, name, owner: owner || session || "unknown", since, waiting, deadlock: waiting > 0 && stuck.has(session) }];
       });
@@ -148,52 +148,52 @@ class Look {
     return found.toSorted((a, b) => rank(a) - rank(b) || bySince(a, b));
   }
 
-  /** When each holder got its lock, unless it has asked for it just now. */
-  async #gotLocks(lines: readonly Line[]): Promise<ReadonlyMap<Bytes, Got>> {
+  /** When each holder acquired its lock, except for recent requests. */
+  async #acquisitions(queues: readonly Line[]): Promise<ReadonlyMap<Bytes, Acquisition>> {
     const { store } = this.#services.member;
-    const before = gotBefore.get(store);
-    const found = new Map<Bytes, Got>();
-    for (const { kind, places } of lines) {
+    const before = acquisitionCache.get(store);
+    const found = new Map<Bytes, Acquisition>();
+    for (const { kind, places } of queues) {
       const history = new LineHistory(store, kind, places[0]!.stored.key);
       let last = 0;
-      for (const { holds, number: asked, since: said, stored } of places) {
-        if (!holds || this.#isFresh({ since: writtenAt(store, asked) ?? said ?? 0 })) continue;
-        let got = before?.get(stored.key);
-        if (got?.asked !== asked) {
+      for (const { holds, number: requested, since: reported, stored } of places) {
+        if (!holds || this.#isFresh({ since: writtenAt(store, requested) ?? reported ?? 0 })) continue;
+        let acquired = before?.get(stored.key);
+        if (acquired?.asked !== requested) {
           const revision = history.gotAt(stored, last);
-          got = { asked, revision, since: writtenAt(store, revision) ?? said };
+          acquired = { asked: requested, revision, since: writtenAt(store, revision) ?? reported };
           await this.#services.pause();
         }
-        found.set(stored.key, got);
-        last = got.revision;
+        found.set(stored.key, acquired);
+        last = acquired.revision;
       }
     }
-    gotBefore.set(store, found);
+    acquisitionCache.set(store, found);
     return found;
   }
 
   async still(): Promise<readonly StillConsumer[]> {
     const found: (readonly StillConsumer[])[] = [];
-    for (const name of await this.#names("queues")) found.push(await this.#stillQueue(name).catch(unlessForeign));
-    for (const name of await this.#names("topics")) found.push(await this.#stillReaders(name).catch(unlessForeign));
+    for (const name of await this.#names("queues")) found.push(await this.#stalledQueue(name).catch(unlessForeign));
+    for (const name of await this.#names("topics")) found.push(await this.#stalledReaders(name).catch(unlessForeign));
     for (const name of await this.#names("config-acks")) found.push(await this.#outdated(name).catch(unlessForeign));
     return found.flat().sort(bySince);
   }
 
-  /** A queue with messages that nobody takes, although it delivers them. */
-  async #stillQueue(name: string): Promise<readonly StillConsumer[]> {
+  /** A queue with deliverable messages that no consumer takes. */
+  async #stalledQueue(name: string): Promise<readonly StillConsumer[]> {
     const { visible, inFlight, oldestAtMs } = await queueState(this.#context, name, LOCAL);
-    if (visible === 0 || inFlight > 0 || (oldestAtMs !== null && this.#nowMs - oldestAtMs < STILL_MS)) return [];
+    if (visible === 0 || inFlight > 0 || (oldestAtMs !== null && this.#nowMs - oldestAtMs < STALLED_MS)) return [];
     const [condition] = (await this.#range(oneKey(queueKey(name, "condition")))).kvs;
     if (condition !== undefined && !gateIn(condition.value).open) return [];
     return [{ kind: "queues", name, behind: visible, ...(oldestAtMs === null ? {} : { since: oldestAtMs }) }];
   }
 
-  async #stillReaders(name: string): Promise<readonly StillConsumer[]> {
+  async #stalledReaders(name: string): Promise<readonly StillConsumer[]> {
     const all = await topicProgress(this.#context, name, LOCAL);
     const still = converted(all, ({ consumer, behind, next, modRevision }) => {
       if (next === undefined) return undefined;
-      // It stands still since it moved last, or since there was something to do.
+      // Stalled since its last progress or since the next event arrived, whichever is later.
       const since = this.#since(Math.max(next, modRevision));
       return this.#isFresh(since) ? undefined : { kind: "topics" as const, name, consumer, behind, ...since };
     });
@@ -218,7 +218,7 @@ class Look {
   }
 
   #isFresh({ since = 0 }: { readonly since?: number }): boolean {
-    return this.#nowMs - since < STILL_MS;
+    return this.#nowMs - since < STALLED_MS;
   }
 
   #mayRead(range: KeyRange): boolean {
@@ -243,14 +243,14 @@ class Look {
     const names: string[] = [];
     const prefix = kindPrefix(kind);
     let rest = keysUnder(prefix);
-    for (let looks = 0; looks < LOOKS_MAX && names.length < NAMES_MAX; looks++) {
+    for (let scanned = 0; scanned < SCAN_MAX && names.length < NAMES_MAX; scanned++) {
       const [first] = (await this.#range(rest, { limit: 1, keysOnly: true })).kvs;
       if (first === undefined) break;
       const segment = first.key.slice(prefix.length).split("/", 1)[0]! as Bytes;
-      const own = (prefix + segment + "/") as Bytes;
+      const namePrefix = (prefix + segment + "/") as Bytes;
       const name = nameOfSegment(segment);
-      if (isSegmentOf(segment, name) && this.#mayRead(keysUnder(own))) names.push(name);
-      rest = { ...rest, key: prefixEnd(own) };
+      if (isSegmentOf(segment, name) && this.#mayRead(keysUnder(namePrefix))) names.push(name);
+      rest = { ...rest, key: prefixEnd(namePrefix) };
       await this.#services.pause();
     }
     return names;
@@ -266,23 +266,23 @@ function isSegmentOf(segment: Bytes, name: string): boolean {
   }
 }
 
-/** What other programs have written under one name must not hide all others. */
+/** Malformed data that another program wrote under one name must not hide the other names. */
 function unlessForeign(error: unknown): readonly [] {
   if (isQuorateError(error)) return [];
   throw error;
 }
 
-interface Got {
-  /** The revision at which the client asked for the lock. */
+interface Acquisition {
+  /** The revision at which the client requested the lock. */
   readonly asked: number;
-  /** The one at which it got it. */
+  /** The revision at which it acquired the lock. */
   readonly revision: number;
-  /** When that was, in milliseconds since 1970; undefined if nobody knows. */
+  /** The time of that revision, in milliseconds since 1970; undefined if unknown. */
   readonly since: number | undefined;
 }
 
-/** Of the locks that were held at the last look, because it takes some reads to find out. By store and key. */
-const gotBefore = new WeakMap<StoreView, ReadonlyMap<Bytes, Got>>();
+/** Caches the acquisitions found by the last scan, by store and key, because each takes several reads. */
+const acquisitionCache = new WeakMap<StoreView, ReadonlyMap<Bytes, Acquisition>>();
 
-/** Answers come from this member alone. */
+/** Reads are served by this member alone. */
 const LOCAL = { serializable: true } as const;

@@ -1,4 +1,4 @@
-/** What is wrong, told by any member that still runs. */
+/** The incident report, which any running member can serve. */
 import * as z from "zod";
 import { KINDS, type Kind } from "../../../recipes/locks/holders.ts";
 import { checkUser } from "../../auth/before-proposing.ts";
@@ -14,13 +14,13 @@ import { json } from "../framework/reply.ts";
 const sinceOut = z.int().optional();
 const listOf = <Item extends z.ZodType>(item: Item) =>
   z.object({ count: z.int(), first: z.array(item).describe(`The worst ones, at most ${LISTED_MAX}.`) });
-const ownerOut = z.string().describe("Name that it has given, or else the ID of its lease in hexadecimal.");
+const ownerOut = z.string().describe("The owner name, or else the ID of its lease in hexadecimal.");
 
 const failingOut = z.object({
   service: z.string(),
   id: z.string(),
   status: z.enum(["warning", "critical"]),
-  output: z.string().describe("What the check has found. Empty if the instance has reported its status itself."),
+  output: z.string().describe("Output of the check. Empty if the instance reported its own status."),
   since: sinceOut.describe("When the instance has last changed."),
 });
 
@@ -36,7 +36,7 @@ const heldOut = z.object({
 const stillOut = z.object({
   kind: z.enum(["queues", "topics", "config"]),
   name: z.string(),
-  consumer: z.string().optional().describe("Missing for a queue: nobody takes its messages."),
+  consumer: z.string().optional().describe("Missing for a queue, where no consumer takes the messages."),
   behind: z.int().optional().describe("Number of messages or events that wait."),
   since: sinceOut,
 });
@@ -45,15 +45,15 @@ const incident = operation({
   method: "GET",
   path: "/v1/incident",
   tag: "about",
-  summary: "Says what is wrong with the cluster, what still works, and what to do next.",
+  summary: "Reports what is wrong with the cluster, what still works, and what to do next.",
   description:
-    "Any member answers from what it sees itself, also without a leader. It contains no values, and of the names in the store only those that you may read.",
+    "Any member responds from its local state, even without a leader. The report contains no values, and only names that you may read.",
   query: z.object({ brief: flagParam.describe("Leave out `failing`, `held` and `still`.") }),
   replies: {
     200: {
       description: "The state of the cluster, as this member sees it.",
       schema: z.object({
-        state: z.enum(["ok", "warning", "bad"]).describe("`warning`: everything works, but not if something else happens."),
+        state: z.enum(["ok", "warning", "bad"]).describe("`warning`: everything works, but another failure may cause an outage."),
         summary: z.string(),
         since: sinceOut.describe("In milliseconds since 1970."),
         works: z.string(),
@@ -61,10 +61,10 @@ const incident = operation({
         members: z.array(memberOut),
         alarms: z.array(z.object({ member: z.string().describe("Its ID."), alarm: z.enum(["nospace", "corrupt"]) })),
         failing: listOf(failingOut).optional().describe("Instances of services whose health check fails."),
-        held: listOf(heldOut).optional().describe("Locks that have been held for a minute or longer, first those that others wait for."),
-        still: listOf(stillOut).optional().describe("Consumers that have had something to do for a minute, and do not go on."),
+        held: listOf(heldOut).optional().describe("Locks that have been held for a minute or longer, contended ones first."),
+        still: listOf(stillOut).optional().describe("Stalled consumers: pending work, but no progress for a minute."),
         seenBy: z.string().describe("ID of this member."),
-        time: z.int().describe("When this was so, in milliseconds since 1970."),
+        time: z.int().describe("Time of the report, in milliseconds since 1970."),
         version: z.string(),
       }),
     },
@@ -74,8 +74,8 @@ const incident = operation({
     checkUser(services.member.store.auth, nameOf(caller)); // like the list of members
     const members = member.members();
     const askedMs = services.wallMs();
-    const asked = members.map(async ({ id }) => [id, await services.factsOf?.(id)] as const);
-    const said = (await Promise.all(asked)).flatMap(([id, facts]) => (facts === undefined ? [] : [[id, facts] as const]));
+    const requests = members.map(async ({ id }) => [id, await services.factsOf?.(id)] as const);
+    const responses = (await Promise.all(requests)).flatMap(([id, facts]) => (facts === undefined ? [] : [[id, facts] as const]));
     const alarms = member.store.effectiveAlarms();
     const alarmed = members.filter(({ id }) => alarms.some(({ memberId }) => memberId === id)).map(({ name }) => name);
     const report = incidentReport({
@@ -85,7 +85,7 @@ const incident = operation({
       links: services.links?.() ?? [],
       alarms,
       alarmedSince: alarmedSince(services.chronicle?.() ?? [], alarmed),
-      facts: new Map(said),
+      facts: new Map(responses),
       askedMs,
       nowMs: services.wallMs(),
     });

@@ -7,10 +7,10 @@ import { ReplyMemory } from "../../reply-memory.ts";
 import type { Call } from "../framework/operation.ts";
 import { pastChanges } from "./past-changes.ts";
 
-/** A store with some changes, in which more happens in each pause of a reader. */
+/** A store with some changes, which changes further whenever a reader yields. */
 function storeWith(
   changes: number,
-  inPause: (store: { readonly put: () => void; readonly compact: () => void }) => void,
+  onYield: (store: { readonly put: () => void; readonly compact: () => void }) => void,
   key = ascii("a"),
 ) {
   const machine = new StateMachine({ quotaBytes: 100_000_000 });
@@ -26,7 +26,7 @@ function storeWith(
   const call = {
     member: { store: machine },
     store: { range: () => Promise.resolve() },
-    services: { pause: () => Promise.resolve(inPause({ put, compact })) },
+    services: { pause: () => Promise.resolve(onYield({ put, compact })) },
     signal: new AbortController().signal,
   } as unknown as Call;
   const range = { key, end: successor(key) };
@@ -36,18 +36,18 @@ function storeWith(
 const revisions = ({ changes }: Awaited<ReturnType<typeof pastChanges>>) => changes.map(({ kv }) => kv.modRevision);
 
 test("the changes end with the revision of the reply, although others are made meanwhile", async () => {
-  let pauses = 0;
+  let yields = 0;
   const { call, range } = storeWith(200, ({ put }) => {
-    if (++pauses > 1_000) throw new Error("the reader follows the writers for ever");
+    if (++yields > 1_000) throw new Error("the reader follows the writers for ever");
     for (let count = 0; count < 100; count++) put();
   });
   const found = await pastChanges(call, range, { max: 3 });
   expect([found.revision, revisions(found)]).toEqual([201, [201, 200, 199]]);
 });
 
-test("the changes of one large revision are looked at in slices", async () => {
-  let [sincePause, most] = [0, 0];
-  const { call, apply } = storeWith(0, () => void (sincePause = 0));
+test("the changes of one large revision are scanned in slices", async () => {
+  let [sinceYield, most] = [0, 0];
+  const { call, apply } = storeWith(0, () => void (sinceYield = 0));
   const keys = Array.from({ length: 2_500 }, (_, n) => ascii(`k${1_000 + n}`));
   apply({
     kind: "txn",
@@ -56,12 +56,12 @@ test("the changes of one large revision are looked at in slices", async () => {
       keys.map((key) => putOp(key, key)),
     ),
   });
-  const isWanted = (): boolean => (most = Math.max(most, ++sincePause)) > 0;
+  const isWanted = (): boolean => (most = Math.max(most, ++sinceYield)) > 0;
   const { changes } = await pastChanges(call, { key: ascii("k"), end: ascii("l") }, { max: 2_000, isWanted });
   expect([changes.map(({ kv }) => kv.key), most]).toEqual([keys.slice(500).toReversed(), 1_000]);
 });
 
-test("neither values nor more than 8 MiB of keys are kept", async () => {
+test("retains no values and at most 8 MiB of keys", async () => {
   const { call, range } = storeWith(12, () => {}, ascii("k".repeat(1024 * 1024)));
   const found = await pastChanges(call, range, { max: 100 });
   expect([revisions(found), found.changes.map(({ kv }) => kv.value.length)]).toEqual([[13, 12, 11, 10, 9, 8, 7, 6], Array(8).fill(0)]);
@@ -80,10 +80,10 @@ test("a compaction while the changes are read hides none that came after it", as
   expect([found.compactRevision, revisions(found)]).toEqual([201, [203, 202]]);
 });
 
-test("readers of a long history begin in their turn, and only as many as there is memory for", async () => {
-  let [pauses, most] = [0, 0];
+test("readers of a long history start through the scheduler, and only within the memory budget", async () => {
+  let [yields, most] = [0, 0];
   const { call, range, machine } = storeWith(200, () => {
-    if (pauses++ === 0) expect(machine.watchStats().historyReads).toBe(0);
+    if (yields++ === 0) expect(machine.watchStats().historyReads).toBe(0);
     most = Math.max(most, machine.watchStats().watchers);
   });
   const replyMemory = new ReplyMemory(1024 * 1024);

@@ -9,9 +9,9 @@ import { PAGE_BYTES_MAX, flagParam } from "../framework/fields.ts";
 import type { Call } from "../framework/operation.ts";
 
 const STEP_BYTES_MAX = 64 * 1024;
-/** Number of events that a reader looks at without a pause. */
+/** Events scanned per time slice. */
 const SLICE_EVENTS = 1_000;
-/** A reader of more revisions waits for its turn before the first step too, and for about the memory that it will keep. */
+/** A reader of more revisions reserves its approximate memory use and yields before the first step. */
 const FEW_REVISIONS = 16;
 const READER_BYTES = 512 * 1024;
 
@@ -25,7 +25,7 @@ export interface PastChanges {
   readonly revision: number;
 }
 
-interface PastWanted {
+interface PastChangesOptions {
   readonly max: number;
   readonly noPut?: boolean;
   readonly after?: number;
@@ -35,15 +35,15 @@ interface PastWanted {
 export type Reader = Pick<Call, "member" | "store" | "services" | "signal">;
 
 /**
- * Reads the latest changes of a range, at most `max`, or as many as have `PAGE_BYTES_MAX` of keys. They are as recent as any
- * other read, and end with `revision`, however many are written meanwhile.
- * @param wanted.after only changes after this revision @param wanted.isWanted only these changes
+ * Reads the latest changes of a range, up to `max` changes or `PAGE_BYTES_MAX` of keys. The result is as fresh as any other read, and ends
+ * at `revision` despite concurrent writes.
+ * @param options.after only changes after this revision @param options.isWanted only these changes
  * @throws QuorateError permissionDenied
  */
 export async function pastChanges(
   call: Reader,
   range: KeyRange,
-  { max, noPut = false, after = 0, isWanted = () => true }: PastWanted,
+  { max, noPut = false, after = 0, isWanted = () => true }: PastChangesOptions,
 ): Promise<PastChanges> {
   await mayRead(call, range);
   const { store } = call.member;
@@ -52,10 +52,10 @@ export async function pastChanges(
     const compactRevision = Math.max(0, store.compactedRevision); // negative before the first compaction
     let changes: WatchEvent[] = [];
     const wanted = { ...range, noPut, after: Math.max(after, compactRevision), revision };
-    const isWhole = await eachStep(call, wanted, (events) => {
+    const isComplete = await eachStep(call, wanted, (events) => {
       changes = firstOf([...events.filter(isWanted).slice(-max).toReversed().map(withoutValue), ...changes], max);
     });
-    if (isWhole) return { changes, compactRevision, revision };
+    if (isComplete) return { changes, compactRevision, revision };
     await call.services.pause();
   }
 }
@@ -69,27 +69,27 @@ function firstOf(changes: readonly WatchEvent[], max: number): WatchEvent[] {
   return changes.slice(0, last < 0 ? max : last + 1);
 }
 
-/** Waits until this member knows everything that was committed. @throws QuorateError permissionDenied for keys that the caller may not read */
+/** Waits for the read barrier. @throws QuorateError permissionDenied for keys that the caller may not read */
 export async function mayRead({ store, signal }: Reader, range: KeyRange): Promise<void> {
   await store.range(readOf(range, { limit: 1, countOnly: true }), { signal });
 }
 
-interface Wanted extends KeyRange {
+interface HistoryRange extends KeyRange {
   readonly noPut: boolean;
   readonly after: number;
   readonly revision: number;
 }
 
 /**
- * Reads all changes after one revision up to another, the oldest first, and lets others work in between.
- * @param take is waited for
- * @returns false if a compaction has overtaken the reader, which has to begin again
- * @throws QuorateError timeout if the reader was ended for lack of memory
+ * Scans all changes after one revision up to another, oldest first, yielding between batches.
+ * @param onBatch is awaited
+ * @returns false if a compaction overtook the scan, which must then restart
+ * @throws QuorateError timeout if the scan was aborted for lack of memory
  */
 export async function eachStep(
   { member, services, signal }: Reader,
-  { after, revision, ...range }: Wanted,
-  take: (events: readonly WatchEvent[]) => unknown,
+  { after, revision, ...range }: HistoryRange,
+  onBatch: (events: readonly WatchEvent[]) => unknown,
 ): Promise<boolean> {
   if (after >= revision) return true;
   await member.store.untilEventsQueued?.(); // otherwise the last changes might seem not to exist
@@ -108,7 +108,7 @@ export async function eachStep(
       for (const [at, events] of slicesOf(step.events, revision)) {
         if (at > 0) await services.pause();
         signal.throwIfAborted();
-        await take(events);
+        await onBatch(events);
       }
       if (step.revision >= revision) break;
       await services.pause();
@@ -121,7 +121,7 @@ export async function eachStep(
   return true;
 }
 
-/** The events up to a revision, each slice with the position of its first. A step has whole revisions, and one may have deleted all keys. */
+/** Slices the events up to a revision, with each slice's offset. A batch has whole revisions, and one may have deleted all keys. */
 function* slicesOf(events: readonly WatchEvent[], revision: number): Generator<[number, readonly WatchEvent[]], void, void> {
   const slices = new KeySlices(SLICE_EVENTS);
   let [from, end] = [0, 0];

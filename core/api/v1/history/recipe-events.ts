@@ -1,7 +1,7 @@
 /**
- * What happened to locks, configuration, queues and so on, as the history of their keys tells it. One change of a key says little: that a lock
- * went from one client to another shows only beside the state before. So each kind has a reader, which gets the changes of a part of the history
- * in their order, and reads the state at its beginning where it has to.
+ * Derives events of locks, configuration, queues and other recipes from the key history. A single change is not enough: a lock handover
+ * only shows against the previous state. So each kind has a reader, which consumes a segment of the history in order, and reads the state
+ * at its start where necessary.
  */
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { hexId } from "../../../bytes/hex-id.ts";
@@ -25,17 +25,17 @@ export type HappeningKind = (typeof HAPPENING_KINDS)[number];
 
 export interface Happening {
   readonly kind: HappeningKind;
-  /** Of the lock, the queue and so on. */
+  /** Name of the lock, queue or other resource. */
   readonly name: string;
-  /** What happened to it, to be read after its name. */
+  /** Completes a sentence that starts with `name`. */
   readonly text: string;
   readonly tone?: Tone;
   readonly revision: number;
-  /** Whoever may read these keys may know of it. */
+  /** Callers that may read these keys may see the event. */
   readonly range: KeyRange;
 }
 
-/** What a reader needs. */
+/** A reader's access to the store. */
 export interface HistoryView {
   readonly store: Pick<StoreView, "range">;
   readonly host: Host;
@@ -43,23 +43,23 @@ export interface HistoryView {
   count(range: KeyRange, revision: number): Promise<number>;
 }
 
-export type Tell = (happening: Happening) => void;
+export type Tell = (event: Happening) => void;
 
 /** Reads the changes of one kind. */
 export interface HappeningReader {
-  /** Takes a change. Its key begins with the prefix that the reader belongs to. @param segment the name, as it is in the key */
+  /** Consumes a change under the reader's prefix. @param segment the resource name, as encoded in the key */
   take(event: WatchEvent, segment: Bytes): void | Promise<void>;
   /** Called after the last change. */
   finish?(): Promise<void>;
 }
 
 /** The readers by the segment of a key after `/quorate/`. */
-export function readersFor(view: HistoryView, tell: Tell): Readonly<Record<string, HappeningReader>> {
-  const rollouts = new RolloutReader(view, tell);
-  const config = new ConfigReader(tell);
+export function readersFor(view: HistoryView, emit: Tell): Readonly<Record<string, HappeningReader>> {
+  const rollouts = new RolloutReader(view, emit);
+  const config = new ConfigReader(emit);
   return {
-    locks: new TurnReader(view, tell, "lock"),
-    elections: new TurnReader(view, tell, "election"),
+    locks: new HolderReader(view, emit, "lock"),
+    elections: new HolderReader(view, emit, "election"),
     config: {
       take: (event, segment) => {
         config.take(event, segment);
@@ -68,9 +68,9 @@ export function readersFor(view: HistoryView, tell: Tell): Readonly<Record<strin
       finish: () => config.finish(),
     },
     "config-acks": rollouts,
-    queues: new QueueReader(view, tell),
-    schedules: new ScheduleReader(tell),
-    services: new ServiceReader(view, tell),
+    queues: new QueueReader(view, emit),
+    schedules: new ScheduleReader(emit),
+    services: new ServiceReader(view, emit),
   };
 }
 
@@ -79,20 +79,20 @@ const isSchema = ({ key }: KeyValue): boolean => key.endsWith("/.schema");
 
 const NAME_MAX = 100;
 
-/** Text that a client has chosen, which may be long. */
-const short = (text: string): string => (text.length > NAME_MAX ? `${text.slice(0, NAME_MAX)}…` : text);
+/** Truncates client-supplied text. */
+const truncate = (text: string): string => (text.length > NAME_MAX ? `${text.slice(0, NAME_MAX)}…` : text);
 
-/** Locks and elections: who is first in line has it. */
-class TurnReader implements HappeningReader {
+/** Locks and elections: the head of the wait queue is the holder. */
+class HolderReader implements HappeningReader {
   readonly #view: HistoryView;
-  readonly #tell: Tell;
+  readonly #emit: Tell;
   readonly #kind: "lock" | "election";
-  /** The first in each line, by its prefix. */
+  /** The head of each wait queue, by prefix. */
   readonly #first = new Map<Bytes, KeyValue | undefined>();
 
-  constructor(view: HistoryView, tell: Tell, kind: "lock" | "election") {
+  constructor(view: HistoryView, emit: Tell, kind: "lock" | "election") {
     this.#view = view;
-    this.#tell = tell;
+    this.#emit = emit;
     this.#kind = kind;
   }
 
@@ -100,11 +100,11 @@ class TurnReader implements HappeningReader {
     const prefix = (kindPrefix(`${this.#kind}s`) + segment + "/") as Bytes;
     if (!this.#first.has(prefix)) this.#first.set(prefix, this.#firstAt(prefix, kv.modRevision - 1));
     const holder = this.#first.get(prefix);
-    if (type === "put" ? holder !== undefined && holder.key !== kv.key : holder?.key !== kv.key) return; // somebody waits, or gives up
+    if (type === "put" ? holder !== undefined && holder.key !== kv.key : holder?.key !== kv.key) return; // a waiter joined or left
     const next = type === "put" ? kv : this.#firstAt(prefix, kv.modRevision);
     this.#first.set(prefix, next);
-    if (type === "put" && holder !== undefined) return; // it only changes what it says about itself
-    this.#tell({
+    if (type === "put" && holder !== undefined) return; // the holder only updated its value
+    this.#emit({
       kind: this.#kind,
       name: nameOfSegment(segment),
       text: this.#textOf(holder, next),
@@ -124,27 +124,27 @@ class TurnReader implements HappeningReader {
   }
 }
 
-/** The name that a client has given itself, or else its session. Candidates of an election say anything, such as an address. */
+/** The client's owner name, or else its session. An election candidate's value is arbitrary text, such as an address. */
 function holderIn(kv: KeyValue): string {
-  const said = saidIn(kv).owner ?? (objectIn(kv.value) === undefined ? utf8Decode(kv.value).trim() : "");
-  if (said !== "") return short(said);
+  const owner = saidIn(kv).owner ?? (objectIn(kv.value) === undefined ? utf8Decode(kv.value).trim() : "");
+  if (owner !== "") return truncate(owner);
   return kv.lease === NO_LEASE ? "somebody" : `session ${hexId(kv.lease)}`;
 }
 
-/** Configuration: the values that were published together are one happening. */
+/** Configuration: values published together form one event. */
 class ConfigReader {
-  readonly #tell: Tell;
+  readonly #emit: Tell;
   #open: { readonly segment: Bytes; readonly revision: number; readonly set: string[]; readonly deleted: string[] } | undefined;
 
-  constructor(tell: Tell) {
-    this.#tell = tell;
+  constructor(emit: Tell) {
+    this.#emit = emit;
   }
 
   take({ type, kv }: WatchEvent, segment: Bytes): void {
     if (this.#open?.revision !== kv.modRevision || this.#open.segment !== segment) this.#close();
     this.#open ??= { segment, revision: kv.modRevision, set: [], deleted: [] };
     const key = kv.key.slice(kindPrefix("config").length + segment.length + 1) as Bytes;
-    this.#open[type === "put" ? "set" : "deleted"].push(key === ".schema" ? "the schema" : short(nameOfSegment(key)));
+    this.#open[type === "put" ? "set" : "deleted"].push(key === ".schema" ? "the schema" : truncate(nameOfSegment(key)));
   }
 
   async finish(): Promise<void> {
@@ -160,7 +160,7 @@ class ConfigReader {
       ...(deleted.length === 0 ? [] : [`lost ${listOf(deleted)}`]),
     ].join(", and ");
     const range = keysUnder((kindPrefix("config") + segment + "/") as Bytes);
-    this.#tell({ kind: "config", name: nameOfSegment(segment), text, revision, range });
+    this.#emit({ kind: "config", name: nameOfSegment(segment), text, revision, range });
   }
 }
 
@@ -179,15 +179,15 @@ interface Consumers {
   behind: number;
 }
 
-/** Rollouts: when the last consumer uses what was published. */
+/** Rollouts: reports when the last consumer reaches the published revision. */
 class RolloutReader implements HappeningReader {
   readonly #view: HistoryView;
-  readonly #tell: Tell;
+  readonly #emit: Tell;
   readonly #rollouts = new Map<Bytes, Consumers>();
 
-  constructor(view: HistoryView, tell: Tell) {
+  constructor(view: HistoryView, emit: Tell) {
     this.#view = view;
-    this.#tell = tell;
+    this.#emit = emit;
   }
 
   /** Takes a change of the configuration itself. */
@@ -208,7 +208,7 @@ class RolloutReader implements HappeningReader {
     const wasBehind = rollout.behind;
     rollout.behind += Number(now !== undefined && now < target) - Number(before !== undefined && before < target);
     if (wasBehind === 0 || rollout.behind > 0 || revisions.size === 0) return;
-    this.#tell({
+    this.#emit({
       kind: "rollout",
       name: nameOfSegment(segment),
       text: revisions.size === 1 ? `has its consumer at revision ${target}` : `has all ${revisions.size} consumers at revision ${target}`,
@@ -232,73 +232,73 @@ class RolloutReader implements HappeningReader {
   }
 }
 
-/** Numbers of messages that are worth a word when they are reached. */
+/** Message counts that trigger an event. */
 const WAITING = [1_000, 10_000, 100_000, 1_000_000, 10_000_000];
 const DEAD = [1, 10, 100, 1_000, 10_000, 100_000, 1_000_000];
 
-/** Changes of a number of messages, with their revisions. */
+/** Changes of a message count, with their revisions. */
 type Steps = (readonly [revision: number, by: 1 | -1])[];
 
 /** Queues: when messages pile up, and when they cannot be processed. */
 class QueueReader implements HappeningReader {
   readonly #view: HistoryView;
-  readonly #tell: Tell;
+  readonly #emit: Tell;
   readonly #queues = new Map<Bytes, { readonly waiting: Steps; readonly dead: Steps }>();
 
-  constructor(view: HistoryView, tell: Tell) {
+  constructor(view: HistoryView, emit: Tell) {
     this.#view = view;
-    this.#tell = tell;
+    this.#emit = emit;
   }
 
   take({ type, kv }: WatchEvent, segment: Bytes): void {
-    const place = kv.key.charAt(kindPrefix("queues").length + segment.length + 1);
-    if (!"idx".includes(place) || (type === "put" && kv.version > 1) || !isItem(kv)) return;
+    const section = kv.key.charAt(kindPrefix("queues").length + segment.length + 1);
+    if (!"idx".includes(section) || (type === "put" && kv.version > 1) || !isItem(kv)) return;
     let queue = this.#queues.get(segment);
     if (queue === undefined) this.#queues.set(segment, (queue = { waiting: [], dead: [] }));
-    (place === "x" ? queue.dead : queue.waiting).push([kv.modRevision, type === "put" ? 1 : -1]);
+    (section === "x" ? queue.dead : queue.waiting).push([kv.modRevision, type === "put" ? 1 : -1]);
   }
 
   async finish(): Promise<void> {
     for (const [segment, { waiting, dead }] of this.#queues) {
       const prefix = (kindPrefix("queues") + segment + "/") as Bytes;
-      const tell = (text: string, revision: number): void =>
-        this.#tell({ kind: "queue", name: nameOfSegment(segment), text, tone: "warn", revision, range: keysUnder(prefix) });
+      const emit = (text: string, revision: number): void =>
+        this.#emit({ kind: "queue", name: nameOfSegment(segment), text, tone: "warn", revision, range: keysUnder(prefix) });
       await this.#follow(prefix, ["i/", "d/"], waiting, WAITING, (count, revision) =>
-        tell(`has ${count.toLocaleString("en")} waiting messages`, revision),
+        emit(`has ${count.toLocaleString("en")} waiting messages`, revision),
       );
       await this.#follow(prefix, ["x/"], dead, DEAD, (count, revision) =>
-        tell(count === 1 ? "has a message that could not be processed" : `has ${count.toLocaleString("en")} dead messages`, revision),
+        emit(count === 1 ? "has a message that could not be processed" : `has ${count.toLocaleString("en")} dead messages`, revision),
       );
     }
   }
 
-  /** Reports each mark that a number reaches. It has to fall below half of it before it is reported again. */
+  /** Reports each threshold that a count reaches. The count must fall below half of it before it is reported again. */
   async #follow(
     prefix: Bytes,
-    places: readonly string[],
+    sections: readonly string[],
     steps: Steps,
-    marks: readonly number[],
-    onReached: (mark: number, revision: number) => void,
+    thresholds: readonly number[],
+    onReached: (threshold: number, revision: number) => void,
   ) {
     if (steps.length === 0) return;
     const before = steps[0]![0] - 1;
     let count = 0;
-    for (const place of places) count += await this.#view.count(keysUnder((prefix + place) as Bytes), before);
-    let reached = marks.filter((mark) => mark <= count).length;
+    for (const section of sections) count += await this.#view.count(keysUnder((prefix + section) as Bytes), before);
+    let reached = thresholds.filter((threshold) => threshold <= count).length;
     for (const [revision, by] of steps) {
       count += by;
-      if (reached < marks.length && count >= marks[reached]!) onReached(marks[reached++]!, revision);
-      else if (reached > 0 && count < marks[reached - 1]! / 2) reached--;
+      if (reached < thresholds.length && count >= thresholds[reached]!) onReached(thresholds[reached++]!, revision);
+      else if (reached > 0 && count < thresholds[reached - 1]! / 2) reached--;
     }
   }
 }
 
 /** Schedules that stop, because they cannot run. */
 class ScheduleReader implements HappeningReader {
-  readonly #tell: Tell;
+  readonly #emit: Tell;
 
-  constructor(tell: Tell) {
-    this.#tell = tell;
+  constructor(emit: Tell) {
+    this.#emit = emit;
   }
 
   take({ type, kv }: WatchEvent, segment: Bytes): void {
@@ -307,40 +307,40 @@ class ScheduleReader implements HappeningReader {
       type === "delete"
         ? "was deleted"
         : typeof problem === "string"
-          ? `stopped: ${short(problem)}`
+          ? `stopped: ${truncate(problem)}`
           : kv.version === 1
             ? "was created"
             : undefined;
     if (text === undefined) return; // it has run, or was changed
     const tone = typeof problem === "string" ? ({ tone: "bad" } as const) : {};
-    this.#tell({ kind: "schedule", name: nameOfSegment(segment), text, ...tone, revision: kv.modRevision, range: oneKey(kv.key) });
+    this.#emit({ kind: "schedule", name: nameOfSegment(segment), text, ...tone, revision: kv.modRevision, range: oneKey(kv.key) });
   }
 }
 
-/** Services: instances that come, go, or change their status. */
+/** Services: instances that register, deregister, or change status. */
 class ServiceReader implements HappeningReader {
   readonly #view: HistoryView;
-  readonly #tell: Tell;
-  /** The last instance that has left by itself, and the revision at which it did. */
+  readonly #emit: Tell;
+  /** The last instance that deregistered itself, and the revision at which it did. */
   #left: Pick<KeyValue, "value" | "modRevision"> | undefined;
 
-  constructor(view: HistoryView, tell: Tell) {
+  constructor(view: HistoryView, emit: Tell) {
     this.#view = view;
-    this.#tell = tell;
+    this.#emit = emit;
   }
 
   async take({ type, kv }: WatchEvent, segment: Bytes): Promise<void> {
     const prefix = (kindPrefix("services") + segment + "/") as Bytes;
-    const told = type === "delete" ? this.#gone(kv, prefix) : await this.#changed(kv, prefix);
-    if (told !== undefined) {
-      this.#tell({ kind: "service", name: nameOfSegment(segment), ...told, revision: kv.modRevision, range: keysUnder(prefix) });
+    const description = type === "delete" ? this.#gone(kv, prefix) : await this.#changed(kv, prefix);
+    if (description !== undefined) {
+      this.#emit({ kind: "service", name: nameOfSegment(segment), ...description, revision: kv.modRevision, range: keysUnder(prefix) });
     }
   }
 
   #gone({ key, modRevision }: KeyValue, prefix: Bytes): Pick<Happening, "text" | "tone"> | undefined {
     const id = key.slice(prefix.length) as Bytes;
     if (id === LEFT || id.includes("/")) return undefined;
-    const name = short(nameOfSegment(id));
+    const name = truncate(nameOfSegment(id));
     const hasLeft = this.#left?.modRevision === modRevision && this.#left.value === id;
     return hasLeft ? { text: `no longer has ${name}, which has left` } : { text: `lost ${name}, which did not sign off`, tone: "bad" };
   }
@@ -349,12 +349,12 @@ class ServiceReader implements HappeningReader {
     if (kv.key === prefix + LEFT) this.#left = kv;
     const now = await stateIn(this.#view.host, prefix, kv);
     if (now === undefined) return undefined;
-    const [there] = kv.version === 1 ? [] : this.#view.store.range(readOf(oneKey(kv.key), { revision: kv.modRevision - 1 })).kvs;
-    const before = there && (await stateIn(this.#view.host, prefix, there));
+    const [previous] = kv.version === 1 ? [] : this.#view.store.range(readOf(oneKey(kv.key), { revision: kv.modRevision - 1 })).kvs;
+    const before = previous && (await stateIn(this.#view.host, prefix, previous));
     if (before?.status === now.status) return undefined;
-    const name = short(now.id);
+    const name = truncate(now.id);
     if (before === undefined && now.status === "passing") return { text: `has the new instance ${name}` };
-    const why = now.checked?.output ? `: ${short(now.checked.output)}` : "";
+    const why = now.checked?.output ? `: ${truncate(now.checked.output)}` : "";
     const tone = now.status === "critical" ? "bad" : now.status === "passing" ? "good" : "warn";
     return { text: `reports ${name} as ${now.status}${now.status === "passing" ? "" : why}`, tone };
   }

@@ -1,4 +1,4 @@
-/** Which state the store had at a time. */
+/** Maps a time to the store's revision at that time. */
 import * as z from "zod";
 import { isQuorateError } from "../../../errors.ts";
 import type { StoreView } from "../../../store/store-view.ts";
@@ -24,7 +24,7 @@ const revision = operation({
         revision: z.int(),
         time: timeOut.describe("When it was written, in milliseconds since 1970. Missing if that is no longer known."),
         until: timeOut.describe("When the next revision was written. Missing for the latest."),
-        oldest: z.boolean().describe("States before it are no longer known, so it may be later than the time that you gave."),
+        oldest: z.boolean().describe("Earlier states are compacted, so this one may be later than requested."),
         oldestRevision: z.int().describe("The oldest state that can be read."),
         latestRevision: z.int(),
       }),
@@ -55,10 +55,10 @@ const revision = operation({
   },
 });
 
-/** @returns undefined if the store no longer knows it */
+/** When a revision was written. @returns undefined if that is no longer known */
 export function writtenAt(store: Pick<StoreView, "origin">, of: number): number | undefined {
   try {
-    return store.origin(of).time || undefined; // 0: written in an etcd
+    return store.origin(of).time || undefined; // 0: imported from etcd
   } catch (error) {
     if (isQuorateError(error) && error.reason === "compacted") return undefined;
     throw error;

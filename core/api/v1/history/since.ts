@@ -1,4 +1,4 @@
-/** Earlier states of the store, as people name them: by a revision, a time, or how long ago. */
+/** Resolves a revision, a timestamp or a duration to a past state of the store. */
 import { errBadField, errCompacted } from "../../../errors.ts";
 import { isRealDay } from "../../../recipes/days.ts";
 import { milliseconds, parseDuration } from "../../../recipes/durations.ts";
@@ -7,7 +7,7 @@ import type { StoreView } from "../../../store/store-view.ts";
 /** A state of the store. */
 export interface PastState {
   readonly revision: number;
-  /** Whether states before it are no longer known, so that it may be later than the one that was asked for. */
+  /** Whether earlier states are compacted, so that this one may be later than requested. */
   readonly isOldest: boolean;
 }
 
@@ -36,7 +36,7 @@ export function stateAt(
     return { revision, isOldest: false };
   }
   const time = timeOf(given, nowMs, field);
-  // The first revision after that time. Times never fall from one revision to the next.
+  // Binary search for the first revision after that time. Revision times never decrease.
   let [from, to] = [compacted + 1, store.revision + 1];
   while (from < to) {
     const middle = Math.floor((from + to) / 2);

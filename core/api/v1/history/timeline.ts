@@ -1,4 +1,4 @@
-/** What happened, the latest first: to the cluster, and to locks, configuration, queues and other recipes. */
+/** A timeline of cluster events and recipe events (locks, configuration, queues and others), newest first. */
 import * as z from "zod";
 import { type Bytes, ascii } from "../../../bytes/bytes.ts";
 import { errBadField, errCompacted } from "../../../errors.ts";
@@ -24,18 +24,18 @@ import { STATE, stateAt, timeOf } from "./since.ts";
 const KINDS = ["leader", "member", "alarm", ...HAPPENING_KINDS] as const;
 const ENTRIES_MAX = 1_000;
 const ENTRIES = 100;
-/** Revisions that are read for one part of a page, and for the whole one. */
+/** Revisions scanned per segment, and per page. */
 const PART_REVISIONS = 10_000;
 const PAGE_REVISIONS = 200_000;
 
 const entryOut = z.object({
   time: z.int().describe("In milliseconds since 1970."),
   kind: z.enum(KINDS),
-  name: z.string().describe("Of the member, the lock, the queue and so on."),
-  text: z.string().describe("What happened, to be read after the name."),
-  tone: z.enum(["good", "warn", "bad"]).optional().describe("How good or bad it is; missing if it is neither."),
-  revision: z.int().optional().describe("State of the store right after it. Missing if that is no longer kept."),
-  by: authorOut.optional().describe("Who has done it, as in `GET /v1/history`."),
+  name: z.string().describe("Name of the member, lock, queue or other resource."),
+  text: z.string().describe("Completes a sentence that starts with `name`."),
+  tone: z.enum(["good", "warn", "bad"]).optional().describe("Severity; missing for a neutral event."),
+  revision: z.int().optional().describe("Revision right after the event. Missing if it has been compacted."),
+  by: authorOut.optional().describe("The author, as in `GET /v1/history`."),
 });
 type Entry = z.infer<typeof entryOut>;
 
@@ -43,12 +43,12 @@ const timeline = operation({
   method: "GET",
   path: "/v1/timeline",
   tag: "about",
-  summary: "Returns what happened, the latest first: to the cluster, locks, configuration, queues and services.",
+  summary: "Returns events of the cluster, locks, configuration, queues and services, newest first.",
   description:
-    "Leaders, members and alarms are as the member that you ask has seen them. The rest comes from the history of the keys, and only about those that you may read.",
+    "Leader, member and alarm events are as seen by the responding member. Other events come from the history of the keys that you may read.",
   query: z.object({
     kind: z.enum(KINDS).optional().describe("Only this kind."),
-    name: z.string().optional().describe("Only what has this name."),
+    name: z.string().optional().describe("Only events with this name."),
     since: z.string().optional().describe(`Only after this state. ${STATE}`),
     until: z.string().optional().describe(`Only up to this state. ${STATE}`),
     before: z.coerce.number().pipe(z.int().min(0)).optional().describe("`next` of the previous page."),
@@ -60,11 +60,11 @@ const timeline = operation({
   }),
   replies: {
     200: {
-      description: "What happened.",
+      description: "The events.",
       schema: z.object({
         entries: z.array(entryOut).describe("The latest first. A page can be empty although there are older entries."),
         next: z.int().nullable().describe("Pass this as `before` to get older entries; null if there are none."),
-        oldest: z.int().nullable().describe("What happened to keys before this time is no longer known; null if all is known."),
+        oldest: z.int().nullable().describe("Key history before this time is compacted; null if it is complete."),
         revision: z.int(),
       }),
     },
@@ -82,9 +82,9 @@ const timeline = operation({
   },
 });
 
-type Asked = { readonly [name in "since" | "until"]?: string | undefined } & { readonly before?: number | undefined };
+type SpanQuery = { readonly [name in "since" | "until"]?: string | undefined } & { readonly before?: number | undefined };
 
-/** A part of the past: what is after `after` and not after `end`. */
+/** The interval (`after`, `end`]. */
 interface Span {
   /** In milliseconds since 1970. */
   readonly after: number;
@@ -94,12 +94,12 @@ interface Span {
 }
 
 /** @throws QuorateError badField, compacted */
-function rangeOf(store: StoreView, { since, until, before = Infinity }: Asked, nowMs: number): Span {
+function rangeOf(store: StoreView, { since, until, before = Infinity }: SpanQuery, nowMs: number): Span {
   const compacted = Math.max(1, store.compactedRevision);
   const timeIn = (text: string, field: string): number => {
     if (!/^\s*\d+\s*$/.test(text)) return timeOf(text.trim(), nowMs, field);
     const { revision } = stateAt(store, text, nowMs, field);
-    return revision > compacted ? store.origin(revision).time : -1; // nobody knows when that was
+    return revision > compacted ? store.origin(revision).time : -1; // the time is unknown
   };
   const end = Math.min(until === undefined ? Infinity : timeIn(until, "until"), before - 1);
   const last = until === undefined ? store.revision : stateAt(store, until, nowMs, "until").revision;
@@ -110,13 +110,13 @@ function rangeOf(store: StoreView, { since, until, before = Infinity }: Asked, n
   return {
     after,
     end,
-    // What an etcd has written has no time.
+    // Revisions imported from etcd have no time.
     afterRevision: Math.max(first, lastUntil(store, 0)),
     endRevision: Math.min(last, lastUntil(store, end)),
   };
 }
 
-/** The last revision that was written at this time or before. Times never fall from one revision to the next. */
+/** The last revision written at or before this time. Revision times never decrease. */
 function lastUntil(store: StoreView, time: number): number {
   let [from, to] = [Math.max(1, store.compactedRevision) + 1, store.revision + 1];
   while (from < to) {
@@ -140,11 +140,11 @@ async function pageOf(call: TimelineCall, span: Span): Promise<{ readonly entrie
   const { kind, name, limit } = query;
   const isWanted = (one: Note | Happening): boolean => (kind ?? one.kind) === one.kind && (name ?? one.name) === one.name;
   const isOfCluster = kind !== undefined && !HAPPENING_KINDS.some((one) => one === kind);
-  const { found, readTo } = await happenings(call, isOfCluster ? { ...span, endRevision: span.afterRevision } : span, isWanted);
-  const notes = (services.chronicle?.() ?? []).filter(
-    (note) => note.time > Math.max(span.after, readTo - 1) && note.time <= span.end && isWanted(note),
+  const { found, readTo } = await recipeEvents(call, isOfCluster ? { ...span, endRevision: span.afterRevision } : span, isWanted);
+  const clusterEvents = (services.chronicle?.() ?? []).filter(
+    (event) => event.time > Math.max(span.after, readTo - 1) && event.time <= span.end && isWanted(event),
   );
-  const all = [...found, ...notes.map((note) => withState(services.member.store, note))].toSorted(
+  const all = [...found, ...clusterEvents.map((event) => withState(services.member.store, event))].toSorted(
     (a, b) => b.time - a.time || (b.revision ?? 0) - (a.revision ?? 0),
   );
   const last = all[limit - 1]?.time ?? readTo;
@@ -153,21 +153,21 @@ async function pageOf(call: TimelineCall, span: Span): Promise<{ readonly entrie
   return { entries, next: hasMore ? Math.max(last, 0) : null };
 }
 
-/** A note of a member, with the state of the store at that time. */
+/** A cluster event, with the store's revision at its time. */
 function withState(store: StoreView, { time, kind, name, text, tone }: Note): Entry {
   const revision = lastUntil(store, time);
-  const isKept = revision > Math.max(1, store.compactedRevision);
-  return { time, kind, name, text, ...(tone === undefined ? {} : { tone }), ...(isKept ? { revision } : {}) };
+  const isRetained = revision > Math.max(1, store.compactedRevision);
+  return { time, kind, name, text, ...(tone === undefined ? {} : { tone }), ...(isRetained ? { revision } : {}) };
 }
 
 interface Found {
   readonly found: readonly Entry[];
-  /** Everything since this time was read; 0: everything there is. */
+  /** The history was scanned back to this time; 0 if completely. */
   readonly readTo: number;
 }
 
-/** Reads the history part by part, the latest first, until there is enough for a page. */
-async function happenings(call: TimelineCall, span: Span, isWanted: (one: Happening) => boolean): Promise<Found> {
+/** Scans the history in segments, newest first, until a page is full. */
+async function recipeEvents(call: TimelineCall, span: Span, isWanted: (one: Happening) => boolean): Promise<Found> {
   const { store } = call.services.member;
   let found: Entry[] = [];
   const caller = await callerOf(call.request, call.services);
@@ -179,13 +179,13 @@ async function happenings(call: TimelineCall, span: Span, isWanted: (one: Happen
     const after =
       end - first <= PART_REVISIONS ? first : Math.max(first, lastUntil(store, store.origin(end - PART_REVISIONS + 1).time - 1));
     try {
-      const part = await happeningsIn(call, after, end);
+      const part = await recipeEventsIn(call, after, end);
       found = found.concat(await inSlices(call.context.host, part.length, converted(part, shown)));
-      checkCurrent(store.auth, caller); // otherwise nothing would seem to have happened
+      checkCurrent(store.auth, caller); // otherwise a stale token would get an empty timeline
       end = after;
     } catch (error) {
       if (!isCompacted(error)) throw error;
-      first = Math.max(first, store.compactedRevision); // meanwhile
+      first = Math.max(first, store.compactedRevision); // compacted during the scan
     }
   }
   return { found, readTo: end > first ? store.origin(end + 1).time : 0 };
@@ -201,17 +201,17 @@ function entryOf({ member }: TimelineCall, { kind, name, text, tone, revision }:
 const RECIPES = ascii("/quorate/");
 
 /** @throws QuorateError compacted */
-async function happeningsIn(call: TimelineCall, after: number, revision: number): Promise<readonly Happening[]> {
+async function recipeEventsIn(call: TimelineCall, after: number, revision: number): Promise<readonly Happening[]> {
   const { services, signal } = call;
   const found: Happening[] = [];
-  // With all rights, because a lock that the caller may read can lie beside one that he may not. What he gets is checked afterwards.
-  const whole = new MemberStore(services.member, services);
+  // Scan with full permissions, because readable and unreadable locks share the range. The results are filtered afterwards.
+  const unrestricted = new MemberStore(services.member, services);
   const count = async (range: KeyRange, at: number): Promise<number> =>
-    (await whole.range(readOf(range, { countOnly: true, revision: at }), { signal, serializable: true, bytesMax: 0 })).count;
+    (await unrestricted.range(readOf(range, { countOnly: true, revision: at }), { signal, serializable: true, bytesMax: 0 })).count;
   const readers = readersFor({ store: services.member.store, host: services.host, count }, (one) => void found.push(one));
   const { name } = call.query;
-  const isWhole = await eachStep(
-    { member: services.member, store: whole, services, signal },
+  const isComplete = await eachStep(
+    { member: services.member, store: unrestricted, services, signal },
     { ...keysUnder(RECIPES), noPut: false, after, revision },
     async (events) => {
       for (const event of events) {
@@ -220,7 +220,7 @@ async function happeningsIn(call: TimelineCall, after: number, revision: number)
       }
     },
   );
-  if (!isWhole) throw errCompacted({ wanted: after, compactRevision: services.member.store.compactedRevision });
+  if (!isComplete) throw errCompacted({ wanted: after, compactRevision: services.member.store.compactedRevision });
   for (const reader of Object.values(readers)) await reader.finish?.();
   return found;
 }

@@ -1,8 +1,8 @@
 /**
- * What has changed since an earlier state, and the way back to it.
+ * Diffs keys against an earlier state, and restores that state.
  *
- * Keys with a lease are never brought back or deleted: they belong to somebody who keeps them alive, such as the holder of a lock, and a copy
- * of one would belong to nobody. The keys of recipes are only touched if the request names them, because each recipe has its own rules.
+ * Leased keys are never restored or deleted: they belong to a client that keeps them alive, such as a lock holder, and a restored copy
+ * would have no owner. Recipe keys are only touched if the request names them, because each recipe has its own invariants.
  */
 import * as z from "zod";
 import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
@@ -29,7 +29,7 @@ const VALUES_BYTES_MAX = 4 * 1024 * 1024;
 
 const sinceOut = z.object({
   revision: z.int(),
-  oldest: z.boolean().describe("States before it are no longer known, so it may be later than the time that you gave."),
+  oldest: z.boolean().describe("Earlier states are compacted, so this one may be later than requested."),
 });
 const changeOut = z.enum(["created", "changed", "deleted"]);
 
@@ -47,7 +47,7 @@ const diff = operation({
   method: "GET",
   path: "/v1/diff",
   tag: "kv",
-  summary: "Returns the keys that are not as they were, with both values.",
+  summary: "Returns the keys that differ between two states, with both values.",
   query: z.object({
     key: optionalBytesParam("One key."),
     prefix: optionalBytesParam("All keys with this prefix. An empty prefix means all keys."),
@@ -103,7 +103,7 @@ const diff = operation({
   },
 });
 
-/** Nothing limits the length of all keys together. */
+/** Encoded lazily, because the total length of the keys is unbounded. */
 const listOf = <T extends { readonly key: Bytes }>(items: readonly T[]): LazyList<T> =>
   new LazyList(
     items,
@@ -114,39 +114,39 @@ const listOf = <T extends { readonly key: Bytes }>(items: readonly T[]): LazyLis
 const sinceOf = ({ revision, isOldest }: PastState): z.infer<typeof sinceOut> => ({ revision, oldest: isOldest });
 
 /**
- * Returns the state to go back to, and the revision at which the request began, both as at the first time.
- * @param find returns the state for a first time
+ * Returns the state to restore and the request's start revision, both as recorded by its first delivery.
+ * @param find computes the state on the first delivery
  */
-async function beginningAt({ store }: Pick<UndoCall, "store">, session: CommandSession, key: Bytes, find: () => PastState) {
-  let kept = 0;
-  let gone = errCompacted();
+async function startOf({ store }: Pick<UndoCall, "store">, session: CommandSession, key: Bytes, find: () => PastState) {
+  let encoded = 0;
+  let compacted = errCompacted();
   try {
     const { revision, isOldest } = find();
-    kept = 2 * revision + Number(isOldest);
+    encoded = 2 * revision + Number(isOldest);
   } catch (error) {
     if (!isQuorateError(error) || !isCompacted(error)) throw error;
-    gone = error; // perhaps only since the first time
+    compacted = error; // it may have been compacted only after the first delivery
   }
-  const { revision, number } = await beginningOf(store, session, key, kept);
-  if (number === 0) throw gone;
+  const { revision, number } = await beginningOf(store, session, key, encoded);
+  if (number === 0) throw compacted;
   return { revision, since: { revision: Math.floor(number / 2), isOldest: number % 2 === 1 } };
 }
 
-/** @param begun of a request that may be a repetition @throws QuorateError `resultNotKept` if it is, and the history is gone since */
+/** @param start set if the request may be a retry @throws QuorateError `resultNotKept` if it is, and the history has been compacted */
 async function plan(
   call: UndoCall,
   range: KeyRange,
   { revision: since }: PastState,
-  begun: { readonly revision: number; readonly session: CommandSession } | undefined,
+  start: { readonly revision: number; readonly session: CommandSession } | undefined,
 ): Promise<Differences<Planned>> {
-  const until = begun && String(begun.revision);
+  const until = start && String(start.revision);
   try {
-    // Thousands of messages that came and went must not stand in the way of the keys that are brought back.
+    // Thousands of transient queue messages must not count against the limit for the keys to restore.
     const isNeeded = isOfRecipes(range) ? undefined : isPlain;
     const period = { since: String(since), until, nowMs: call.context.host.clockMs(), isNeeded };
     return await differences(call, range, period, planner(call, range));
   } catch (error) {
-    const done = begun && isCompacted(error) ? await revisionOfStep(call.store, begun.session, range.key) : undefined;
+    const done = start && isCompacted(error) ? await revisionOfStep(call.store, start.session, range.key) : undefined;
     throw done === undefined ? error : errResultNotKept(done);
   }
 }
@@ -164,13 +164,13 @@ const undo = operation({
   path: "/v1/undo",
   tag: "kv",
   repeat: "command",
-  summary: "Brings keys back as they were, at one revision. Writes former values, and deletes keys that did not exist.",
+  summary: "Restores keys to an earlier state, atomically. Writes former values, and deletes keys that did not exist.",
   headers: conditionHeaders.pick({ "quorate-guard": true, "idempotency-key": true }),
   body: z.strictObject({
     key: bytesField.optional().describe("One key."),
     prefix: bytesField.optional().describe("All keys with this prefix. An empty prefix means all keys."),
     since: z.union([z.string(), z.int().transform(String)]).describe(`The earlier state. ${STATE}`),
-    dryRun: z.boolean().default(false).describe("Only say what would be done."),
+    dryRun: z.boolean().default(false).describe("Only report what would be done."),
     revision: z
       .int()
       .optional()
@@ -197,22 +197,22 @@ const undo = operation({
     await mayRead(call, range);
     let find = (): PastState => stateAt(call.member.store, body.since, context.host.clockMs());
     for (let step = 0; ; step += 2) {
-      const begun = once && (await beginningAt(call, stepOf(once, step), range.key, find));
-      const since = begun?.since ?? find();
-      find = () => since; // the same state, however often this is tried
+      const start = once && (await startOf(call, stepOf(once, step), range.key, find));
+      const since = start?.since ?? find();
+      find = () => since; // every attempt restores the same state
       const session = once && stepOf(once, step + 1);
-      const found = await plan(call, range, since, begun && { revision: begun.revision, session: session! });
+      const found = await plan(call, range, since, start && { revision: start.revision, session: session! });
       const due = found.keys.filter(({ action }) => isChange(action));
       if (body.revision !== undefined && due.some(({ changedAt }) => changedAt > body.revision!)) throw errChangedSince(body.revision);
-      const revision = body.dryRun || due.length === 0 ? found.revision : await bringBack(call, due, session);
-      if (revision === undefined) continue; // somebody else was quicker
+      const revision = body.dryRun || due.length === 0 ? found.revision : await restore(call, due, session);
+      if (revision === undefined) continue; // lost a race with another write
       const keys = listOf(found.keys.map(({ key, action }) => ({ key, action })));
       return lazyJson(call, { since: sinceOf(since), keys, revision }, revision);
     }
   },
 });
 
-/** What is done with a key that is not as it was. */
+/** The planned action for a changed key. */
 interface Planned {
   readonly key: Bytes;
   readonly action: Action;
@@ -229,7 +229,7 @@ const isOfRecipes = ({ key }: KeyRange): boolean => key.startsWith(RECIPES);
 
 const isChange = (action: Action): boolean => action === "write" || action === "delete";
 
-/** @returns plans one key. Refuses one that no longer fits into the same transaction */
+/** @returns a function that plans one key, and throws when the transaction would be too large */
 function planner({ body, services }: Pick<UndoCall, "body" | "services">, range: KeyRange): (one: Difference) => Planned {
   const { maxRequestBytes } = services;
   let bytes = 0;
@@ -247,7 +247,7 @@ function planner({ body, services }: Pick<UndoCall, "body" | "services">, range:
   };
 }
 
-/** A directory of the v2 API had a TTL, and took all keys below it along. They follow in the order of the keys. */
+/** A v2 directory whose TTL expired, which deleted all keys below it. Those follow it in key order. */
 const isExpiredDirectory = ({ key, before, after }: Difference): boolean =>
   after === undefined && before?.value === EMPTY && before.lease !== NO_LEASE && key.startsWith("/") && key.endsWith("/");
 
@@ -263,7 +263,7 @@ function actionFor({ key, before, after }: Difference, range: KeyRange): Action 
 type UndoCall = Call<unknown, unknown, Pick<ConditionHeaders, "quorate-guard">, { readonly dryRun: boolean }>;
 
 /** @returns the revision; undefined if one of the keys has changed meanwhile */
-async function bringBack(
+async function restore(
   { member, services, headers, context, signal }: UndoCall,
   due: readonly Planned[],
   session: CommandSession | undefined,

@@ -14,7 +14,7 @@ import { queryOfRest } from "../framework/request-credentials.ts";
 export const IDEMPOTENCY_KEY = "idempotency-key";
 const KEY_CHARS_MAX = 256;
 const REQUEST_ID = new RegExp(`^${REQUEST_ID_PREFIX}[0-9a-f]{24,32}$`);
-/** Headers that change what a request does, or that prove a right to it. */
+/** Headers that change what a request does, or that authorise it. */
 const SIGNIFICANT_HEADERS = ["if-match", "if-none-match", "quorate-guard", "quorate-secret"];
 
 /** The key of a request, if it has one. @throws QuorateError badField */
@@ -42,8 +42,8 @@ export async function commandSession(request: ApiRequest, caller: Caller, key: s
 }
 
 /**
- * The session under which a reply is recorded. No rights are checked when it is replayed, so only the same request of the same user with the
- * same scope finds it. A different request with the key is independent, because earlier releases ignored the key for these operations.
+ * The session under which a reply is recorded. Replays skip permission checks, so only the same request of the same user with the same
+ * scope finds it. A different request with the key is independent, because earlier releases ignored the key for these operations.
  */
 export async function replySession(request: ApiRequest, caller: Caller, key: string): Promise<CommandSession> {
   if (isRequestId(key)) return requestSession(request, caller, key);

@@ -1,6 +1,6 @@
 /**
- * A member that tells a repeated write from a new one when the store is full. The leader refuses such a write before the state machine can
- * recognise it, and passing that refusal on would report a write that has happened as failed.
+ * Distinguishes a retried write from a new one when the store is full. The leader refuses such a write before the state machine can
+ * deduplicate it, and returning that error would report a completed write as failed.
  */
 import { type QuorateError, errLeaseExists, isReason } from "../../../errors.ts";
 import { isStoreFull, refusalCommand } from "../../../replica/capacity.ts";
@@ -14,9 +14,9 @@ export class RepeatAwareMember extends ForwardingMember {
   readonly #runsRecipes: boolean;
 
   /**
-   * @param unrestricted the same member without the limits of the caller's rights
-   * @param runsRecipes recipes recognise a repeat by a comparison that fails, so they get that result. As in etcd, the transactions of
-   * clients are refused whatever their comparisons say
+   * @param unrestricted the same member without the caller's permission checks
+   * @param runsRecipes recipes detect a retry by a failing comparison, so they get that result. As in etcd, client transactions are refused
+   * regardless of their comparisons
    */
   constructor(member: Member, unrestricted: Member, runsRecipes: boolean) {
     super(member);
@@ -32,7 +32,7 @@ export class RepeatAwareMember extends ForwardingMember {
 
   async #afterError(error: unknown, body: CommandBody, session: CommandSession | undefined): Promise<Applied> {
     const member = this.#unrestricted;
-    // An overloaded member only looks at what it knows already. The client retries with the same key.
+    // An overloaded member only checks its local records. The client retries with the same key.
     if (session !== undefined && isReason(error, "tooManyRequests")) return recordedOr(error, member, session);
     if (!isStoreFull(error)) throw error;
     if (session !== undefined) return settleRefusal(error, member, session);

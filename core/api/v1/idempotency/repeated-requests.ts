@@ -90,7 +90,7 @@ export class RepeatedRequests {
     return run(waitMs);
   }
 
-  /** @returns undefined if the request is new, but a disk is too full for a claim. What frees space has to work all the same */
+  /** @returns undefined if the request is new but a full disk prevents a claim. Requests that free space must still run */
   async #claim(session: CommandSession, claim: Bytes): Promise<RequestResult | undefined> {
     const { member } = this.#services;
     try {
@@ -140,7 +140,7 @@ export class RepeatedRequests {
       const whole = await withBodies(call, reply);
       return { ...whole, headers: { ...whole.headers, "idempotent-replayed": "true" } };
     }
-    // The recorded reply would promise a full TTL, and acquiring anew would create a holder that nobody releases.
+    // The recorded reply would promise a full TTL, and acquiring again would create a hold that is never released.
     const { store } = this.#services.member;
     const { lease, key } = JSON.parse(utf8Decode(reply.body)) as { readonly lease: string; readonly key?: string };
     const lasts = key === undefined ? store.lease(lease) !== undefined : store.range(readOf(oneKey(utf8Encode(key)))).count > 0;
@@ -162,7 +162,7 @@ export class RepeatedRequests {
         const isRetried = isTransient(error) || error.code === "unauthenticated" || isReason(error, "authOldRevision");
         if (!isRetried && isRequestSession(session.client)) final = problemReply(error);
       } else if (policy === "acquire" && isReason(error, "waitCanceled")) {
-        // The client has left, but is still in the queue. A retry may continue there; after the release, a late copy must not enter it anew.
+        // The client disconnected but is still queued. A retry may resume that entry; after the release, a late duplicate must not requeue.
         const { id: lease } = call.query as { readonly id: string };
         if (this.#services.member.store.lease(lease) !== undefined) final = json(202, { lease });
       }

@@ -1,6 +1,6 @@
 /**
- * Runs the health checks of services, on the leader only. Results are written in the name of root: a result only changes the instance that
- * was checked, so nobody gains rights by registering one.
+ * Runs service health checks, on the leader only. Results are written as root. A result only changes the checked instance, so registering
+ * one cannot escalate privileges.
  */
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { isQuorateError } from "../../../errors.ts";

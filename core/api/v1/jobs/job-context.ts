@@ -1,4 +1,4 @@
-/** The store for background work, which writes in the name of a user: while authentication is on, nobody else may write. */
+/** The store for background jobs. They write as a user, because anonymous writes are refused while authentication is on. */
 import type { RecipeContext } from "../../../recipes/client-port.ts";
 import { AuthorisedMember } from "../../auth/authorised-member.ts";
 import { MemberStore } from "../../member-store.ts";

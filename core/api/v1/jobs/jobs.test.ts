@@ -1,4 +1,4 @@
-/** Background work while authentication is on. */
+/** Background jobs while authentication is on. */
 import { beforeEach, describe, expect, test } from "vitest";
 import { LocalMember } from "../../../../test/helpers/local-member.ts";
 import { localServices } from "../../../../test/helpers/local-services.ts";
@@ -64,9 +64,9 @@ const putOf = (key: Bytes, value: Bytes): CommandBody => ({
   ignoreLease: false,
 });
 
-async function run(duty: ScheduleDuty, seconds: number): Promise<void> {
+async function run(job: ScheduleDuty, seconds: number): Promise<void> {
   for (let n = 0; n <= seconds * 2; n++) {
-    await duty.tick();
+    await job.tick();
     member.advance(500);
   }
 }
@@ -81,10 +81,10 @@ describe("a schedule", () => {
   ] as const)(
     "with catchUp %s and an interval of %i ms, whose first alarm is %i ms late, sends %i",
     async (catchUp, everyMs, lateMs, count) => {
-      const duty = new ScheduleDuty(services, { toleranceMs: LATE_TIMER_TOLERANCE_MS });
+      const job = new ScheduleDuty(services, { toleranceMs: LATE_TIMER_TOLERANCE_MS });
       await putSchedule(contextAs(services, "root"), "s", { ...EVERY, everyMs, catchUp });
       member.advance(everyMs + lateMs);
-      for (let n = 0; n < 3; n++) await duty.tick();
+      for (let n = 0; n < 3; n++) await job.tick();
       expect(messages()).toBe(count);
     },
   );
@@ -100,25 +100,25 @@ describe("a schedule", () => {
     expect(await declare("u")).toEqual(first);
   });
 
-  test("runs with the rights of its author, until these are lost", async () => {
+  test("runs with its author's permissions, until these are revoked", async () => {
     await enable("/quorate/schedules/", "/quorate/queues/q/");
-    const duty = new ScheduleDuty(services);
+    const job = new ScheduleDuty(services);
     await putSchedule(contextAs(services, "u"), "s", EVERY);
-    await run(duty, 3);
+    await run(job, 3);
     const before = messages();
     expect(before).toBeGreaterThan(1);
     expect(stored()).toMatchObject({ by: "u", problem: null });
 
     await putSchedule(contextAs(services, "root"), "other", { ...EVERY, queue: "other" });
     await change({ op: "roleRevoke", name: "r", key: allOf("/quorate/queues/q/").key, end: allOf("/quorate/queues/q/").end });
-    await run(duty, 3);
+    await run(job, 3);
     expect(messages()).toBe(before);
     expect(messages("other")).toBeGreaterThan(1);
     expect(refusals).toMatchObject([{ duty: "schedule", subject: "s", user: "u" }]);
     expect(stored()).toMatchObject({ by: "u", problem: expect.stringContaining("u no longer has the rights") });
 
     await putSchedule(contextAs(services, "root"), "s", EVERY);
-    await run(duty, 3);
+    await run(job, 3);
     expect(messages()).toBeGreaterThan(before);
   });
 
@@ -186,27 +186,27 @@ test("the result of a health check is written", async () => {
   const check = { url: "tcp://127.0.0.1:1", interval: "1s", failAfter: 2 };
   const value = utf8Encode(JSON.stringify({ address: "a", check }));
   await new AuthorisedMember(member, { user: "root" }).propose(putOf(key, value));
-  const duty = new CheckDuty(services);
+  const job = new CheckDuty(services);
   for (let n = 0; n < 5; n++) {
-    duty.tick();
+    job.tick();
     member.advance(1_000);
     await new Promise((resolve) => setImmediate(resolve));
   }
   expect(utf8Decode(member.store.range(readOf(oneKey(key))).kvs[0]!.value)).toContain('"critical"');
 });
 
-test("a health check is found among more instances than are looked at without a pause", async () => {
+test("a health check is found among more instances than one time slice scans", async () => {
   const keyOf = (name: string | number) => `/quorate/services/web/${name}` as Bytes;
   const others = Array.from({ length: LOOKS_AT_ONCE + 1 }, (_, n) => putOp(keyOf(n), ascii('{"address":"a"}')));
   const checked = putOp(keyOf("last"), ascii('{"address":"a","check":{"url":"tcp://127.0.0.1:1","interval":"1s"}}'));
   await member.propose({ kind: "txn", ...txnOf([], [...others, checked]) });
-  let pauses = 0;
-  const duty = new CheckDuty({ ...services, pause: () => Promise.resolve(void pauses++) });
+  let yields = 0;
+  const job = new CheckDuty({ ...services, pause: () => Promise.resolve(void yields++) });
   for (let n = 0; n < 8; n++) {
-    duty.tick();
+    job.tick();
     member.advance(1_000);
     await new Promise((resolve) => setImmediate(resolve));
   }
   expect(utf8Decode(member.store.range(readOf(oneKey(keyOf("last")))).kvs[0]!.value)).toContain('"critical"');
-  expect(pauses).toBeGreaterThan(10);
+  expect(yields).toBeGreaterThan(10);
 });

@@ -1,6 +1,6 @@
 /**
  * Fires schedules, on the leader only: when a schedule is written, and when the next one is due. Running late, or on two members at once,
- * does no harm. While authentication is on, a schedule runs with the rights of its author.
+ * is harmless. While authentication is on, a schedule runs with its author's permissions.
  */
 import { errPermissionDenied, isQuorateError } from "../../../errors.ts";
 import type { RecipeContext } from "../../../recipes/client-port.ts";
@@ -12,9 +12,9 @@ import { contextAs } from "./job-context.ts";
 import type { V1Services } from "../framework/services.ts";
 
 export { SCHEDULES };
-/** Time before a failed run is repeated. */
-const AGAIN_MS = 1_000;
-/** Time between two calls of `tick`, for this and other duties. */
+/** Delay before a failed run is retried. */
+const RETRY_MS = 1_000;
+/** Interval between calls of `tick`, for all background jobs. */
 export const DUTY_LOOK_MS = 200;
 /** Tolerance where timers can be a minute late in normal operation: alarms of Durable Objects, and hidden pages. */
 export const LATE_TIMER_TOLERANCE_MS = 90_000;
@@ -55,7 +55,7 @@ export class ScheduleDuty {
     return this.#services.member.store.range(readOf(SCHEDULES, { limit: 1, keysOnly: true })).kvs.length > 0;
   }
 
-  /** Makes the next tick look at all schedules. */
+  /** Makes the next tick rescan all schedules. */
   lookAgain(): void {
     this.#nextAtMs = 0;
   }
@@ -88,7 +88,7 @@ export class ScheduleDuty {
         (error: unknown) => {
           // Without a leader or a quorum, nothing can be written. The member reports that itself.
           if (!isQuorateError(error)) this.#services.onInternalError(error);
-          this.#nextAtMs = host.clockMs() + AGAIN_MS;
+          this.#nextAtMs = host.clockMs() + RETRY_MS;
           this.#busyMs = 0;
         },
       )

@@ -15,7 +15,7 @@ test.each<[string, (context: RecipeContext, n: number) => Promise<unknown>]>([
   ["additions to a queue with a maximum", (context) => enqueue(context, "bounded", [ascii("message")])],
   ["takes of different users", (context, n) => takes.take(`user ${n}`, context, "full", {})],
   ["parties of a rendezvous", (context) => enterRendezvous(context, "r", 2)],
-])("40 %s at once need few attempts", async (_, act) => {
+])("40 %s at once need few attempts", async (_, action) => {
   const lab = await RecipeLab.start();
   onTestFinished(() => lab.close());
   const client = lab.client();
@@ -30,7 +30,7 @@ test.each<[string, (context: RecipeContext, n: number) => Promise<unknown>]>([
   );
   client.latencyMs = () => 1;
   const txn = vi.spyOn(context.store, "txn");
-  await lab.run(Promise.all(Array.from({ length: 40 }, (__, n) => act(context, n))));
+  await lab.run(Promise.all(Array.from({ length: 40 }, (__, n) => action(context, n))));
   const attempts = txn.mock.calls.filter(([request]) => !isReadOnly(request)).length;
   expect(attempts).toBeGreaterThanOrEqual(40);
   expect(attempts).toBeLessThanOrEqual(80);

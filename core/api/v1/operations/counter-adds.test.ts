@@ -39,12 +39,12 @@ test.each([
 test("additions on two members get distinct totals", async () => {
   const members = [lab.client(), lab.client()];
   for (const client of members) client.latencyMs = () => 2;
-  const lines = members.map(() => new CounterAdds());
-  const totals = await all(Array.from({ length: 60 }, (_, n) => lines[n % 2]!.add(members[n % 2]!.context, "c", 2n)));
+  const batchers = members.map(() => new CounterAdds());
+  const totals = await all(Array.from({ length: 60 }, (_, n) => batchers[n % 2]!.add(members[n % 2]!.context, "c", 2n)));
   expect(totals.toSorted((a, b) => Number(a) - Number(b))).toEqual(Array.from({ length: 60 }, (_, n) => BigInt(2 * (n + 1))));
 });
 
-test("a member that is further from the log gets its turn while another keeps adding", async () => {
+test("a member with higher latency to the log is not starved while another keeps adding", async () => {
   const [near, far] = [lab.client(), lab.client()];
   [near.latencyMs, far.latencyMs] = [() => 2, () => 3];
   const adds = new CounterAdds(() => true);
@@ -58,14 +58,14 @@ test("bounds apply to a single addition, and do not cause others to be refused",
   const { context } = lab.client();
   const adds = new CounterAdds();
   const min = { min: 0n };
-  const asked = [
+  const requested = [
     adds.add(context, "c", 1n),
     adds.add(context, "c", -1n, min),
     adds.add(context, "c", -1n, min),
     adds.add(context, "c", 5n),
     adds.add(context, "c", -1n, min),
   ];
-  expect(await all(asked)).toEqual([1n, 0n, "conflict", 5n, 4n]);
+  expect(await all(requested)).toEqual([1n, 0n, "conflict", 5n, 4n]);
 });
 
 test("additions whose sum is out of range are tried one by one", async () => {
@@ -95,16 +95,16 @@ test.each([
   const { context } = lab.client();
   const [adds, leaving] = [new CounterAdds(), new AbortController()];
   const client = { signal: leaving.signal, request: { isGone: () => isGone } };
-  const asked = [1n, 10n, 100n].map((n) => adds.add(context, "c", n, {}, n < 100n ? client : undefined));
+  const requested = [1n, 10n, 100n].map((n) => adds.add(context, "c", n, {}, n < 100n ? client : undefined));
   leaving.abort({ reason: "gone" });
-  expect(await all(asked)).toEqual(totals);
+  expect(await all(requested)).toEqual(totals);
 });
 
 test("when no leader was found for one addition, the others do not each wait for one", async () => {
   const { context } = lab.client();
-  const asked = [vi.spyOn(context.store, "range"), vi.spyOn(context.store, "txn")].map((spy) => spy.mockRejectedValue(errNoLeader()));
+  const requested = [vi.spyOn(context.store, "range"), vi.spyOn(context.store, "txn")].map((spy) => spy.mockRejectedValue(errNoLeader()));
   const adds = new CounterAdds();
-  const attempts = (): number => asked.reduce((sum, spy) => sum + spy.mock.calls.length, 0);
+  const attempts = (): number => requested.reduce((sum, spy) => sum + spy.mock.calls.length, 0);
   await all([adds.add(context, "c", 1n, { max: 9n })]);
   const ofOne = attempts();
   expect(await all([1n, 2n, 3n].map((n) => adds.add(context, "c", n, { max: 9n })))).toEqual(["noLeader", "noLeader", "noLeader"]);

@@ -58,7 +58,7 @@ const read = operation({
   tag: "counters",
   summary: "Returns the total, which is 0 without a counter.",
   params,
-  query: z.object({ serializable: flagParam.describe("This member answers at once, from data that can be slightly out of date.") }),
+  query: z.object({ serializable: flagParam.describe("This member responds from local data, which can be slightly stale.") }),
   replies: { 200: { description: "The total.", schema: countOut, headers: { ETag: "Revision of the last change." } } },
   handle: async ({ params: { name }, query: { serializable }, context, signal }) => {
     const { value, modRevision, revision } = await readCounter(context, name, { serializable, signal });

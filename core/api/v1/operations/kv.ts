@@ -58,7 +58,7 @@ const readQuery = z.object({
   cursor: z.string().optional().describe("`cursor` of the previous page."),
   keysOnly: flagParam.describe("Leave out the values."),
   revision: revisionParam.optional().describe("The state at this revision."),
-  serializable: flagParam.describe("This member answers at once, from data that can be slightly out of date."),
+  serializable: flagParam.describe("This member responds from local data, which can be slightly stale."),
   wait: waitParam,
 });
 
@@ -104,13 +104,13 @@ async function readOne(call: ReadCall): Promise<ApiReply> {
   checkKey(key);
   const known = headers["if-none-match"] === undefined ? undefined : matcherOf(headers["if-none-match"]);
   const options = { serializable: query.serializable, asker: call.request };
-  const look = async (): Promise<{ kv: KeyValue | undefined; revision: number }> => {
+  const readKey = async (): Promise<{ kv: KeyValue | undefined; revision: number }> => {
     const { kvs, revision } = await store.range(readOf(oneKey(key), { revision: query.revision ?? 0 }), options);
     return { kv: kvs[0], revision };
   };
   const isSame = (kv: KeyValue | undefined): boolean =>
     known === undefined ? kv === undefined : kv !== undefined && known(kv.modRevision);
-  let seen = await look();
+  let seen = await readKey();
   if (query.wait !== undefined && query.revision === undefined && isSame(seen.kv)) {
     const { revision } = seen;
     const changed = await within(services, query.wait, call.signal, async (until) => {
@@ -118,7 +118,7 @@ async function readOne(call: ReadCall): Promise<ApiReply> {
       until.throwIfAborted();
       return undefined;
     });
-    if (changed === true) seen = await look();
+    if (changed === true) seen = await readKey();
   }
   const { kv, revision } = seen;
   if (kv === undefined) throw errKeyAbsent({ key: utf8Decode(key) });
@@ -221,10 +221,10 @@ const put = operation({
     const { key } = params;
     checkKey(key);
     const conditions = conditionsOf(headers, key, context.host.clockMs);
-    const own = await leaseFor(query, call);
-    const lease = own?.id ?? query.lease ?? NO_LEASE;
+    const ttlLease = await leaseFor(query, call);
+    const lease = ttlLease?.id ?? query.lease ?? NO_LEASE;
     const written = (revision: number, created: boolean): ApiReply => {
-      const extra = lease === NO_LEASE ? {} : { lease, ...(own === null ? {} : { ttl: own.ttl }) };
+      const extra = lease === NO_LEASE ? {} : { lease, ...(ttlLease === null ? {} : { ttl: ttlLease.ttl }) };
       return json(created ? 201 : 200, { key: bytesToJson(key), revision, created, ...extra }, revision, { etag: etagOf(revision) });
     };
     try {
@@ -234,14 +234,14 @@ const put = operation({
       const [first] = result.responses;
       return written(result.revision, first?.op === "put" && first.prev === null);
     } catch (error) {
-      if (isReason(error, "resultNotKept") && (own !== null || conditions.compares.length === 0)) {
+      if (isReason(error, "resultNotKept") && (ttlLease !== null || conditions.compares.length === 0)) {
         // The result contains the previous value, which may be large. The key itself shows that the write has happened.
         const [kv] = services.member.store.range(readOf(oneKey(key))).kvs;
         const isWritten = kv !== undefined && kv.modRevision === error.details["revision"] && kv.lease === lease && kv.value === body;
         if (isWritten) return written(kv.modRevision, kv.version === 1);
       }
       // Revokes the unused lease; if that fails, it expires.
-      if (own !== null && (await isLeaseUnused(error, call))) await store.revoke(own.id).catch(() => undefined);
+      if (ttlLease !== null && (await isLeaseUnused(error, call))) await store.revoke(ttlLease.id).catch(() => undefined);
       throw error;
     }
   },
@@ -283,7 +283,7 @@ async function leaseFor(
   // A repeated request must use the same lease.
   const id = once === undefined ? randomLease(context) : leaseOfSession(once);
   try {
-    // Granting it again would extend the life of the key.
+    // Granting it again would extend the key's TTL.
     if (once === undefined || stateOf(once, services) === "new") await context.store.grant(id, seconds);
   } catch (error) {
     if (once === undefined || !isStoreFull(error)) throw error;

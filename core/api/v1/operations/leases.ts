@@ -17,7 +17,7 @@ import { empty, json } from "../framework/reply.ts";
 import { bytesOut, bytesToJson } from "../framework/wire.ts";
 import type { Steps } from "../../../flow/steps.ts";
 
-/** A shorter time between the clocks of two members says nothing about the order of events. */
+/** Clock skew between members can be this large, so a smaller difference does not order two events. */
 const CLOCK_SKEW_MS_MAX = 1_000;
 
 const leaseOut = z.object({ lease: z.string(), ttl: z.int().describe("In seconds.") });
@@ -57,7 +57,7 @@ const renew = operation({
   },
 });
 
-const look = operation({
+const get = operation({
   method: "GET",
   path: "/v1/leases/{lease}",
   tag: "leases",
@@ -94,12 +94,12 @@ const revoke = operation({
   method: "DELETE",
   path: "/v1/leases/{lease}",
   tag: "leases",
-  summary: "Ends a lease and deletes its keys. If it does not exist, nothing happens.",
+  summary: "Revokes a lease and deletes its keys. If it does not exist, nothing happens.",
   description:
     "With the guard of a hold that has ended together with its lease, the error says in `endedMs` how long ago that was: 0 if such a request ended it within the last second. If it was after you sent the request, a proxy has repeated it.",
   params,
   headers: guardHeader,
-  replies: { 204: { description: "The lease has ended." } },
+  replies: { 204: { description: "The lease is revoked." } },
   handle: async (call) => {
     const { params, headers, store, context, signal } = call;
     const { compares } = conditionsOf(headers, EMPTY, context.host.clockMs);
@@ -126,14 +126,14 @@ async function wasHeldAtFirst({ store }: Pick<Call, "store">, lease: LeaseId, { 
   try {
     return (await beginningOf(store, session, key, Number(isHeld))).number === 1;
   } catch (error) {
-    if (isReason(error, "permissionDenied") || isReason(error, "resultNotKept")) return false; // a guard needs only the right to read
+    if (isReason(error, "permissionDenied") || isReason(error, "resultNotKept")) return false; // a guard only requires read permission
     throw error;
   }
 }
 
 /**
- * When a lease has ended together with the key of a hold. From this the holder learns that it has ended the hold itself, with a request that a
- * proxy has repeated.
+ * How long ago a lease ended together with a hold's key. This lets the holder detect that its own request, retried by a proxy, released the
+ * hold.
  * @param guard the condition that the key exists
  */
 async function endOf(
@@ -149,4 +149,4 @@ async function endOf(
   return { endedMs: Math.max(0, member.time().commandMs - member.store.origin(last.kv.modRevision).time) };
 }
 
-export const leaseOperations = [grant, renew, look, revoke] as const;
+export const leaseOperations = [grant, renew, get, revoke] as const;

@@ -76,7 +76,7 @@ const take = operation({
     } = call;
     const { n, reserve, limit, per, burst } = query;
     const rule = limit === undefined || per === undefined ? undefined : { limit, per, burst };
-    // Whoever may only take must not replace the rule.
+    // A caller that may only take must not override the rule.
     if (rule !== undefined && !(await manages(call, prefixOf("limits", name)))) {
       const stored = await limitRule(context, name, { signal });
       if (stored !== null && !isSameRate(rateOf(rule), stored.rate)) throw errPermissionDenied();

@@ -19,7 +19,7 @@ const create = operation({
   path: "/v1/tokens",
   tag: "tokens",
   repeat: "none", // a recorded reply would store the token
-  summary: "Creates a scoped token, with some of the rights of its user.",
+  summary: "Creates a scoped token, with a subset of its user's permissions.",
   description:
     "Entries of `allow` have the form `kind:name:verbs`, such as `locks:deploy-*:acquire` or `kv:/app/*:read,write`. The holder of a token can derive a narrower one from it without a request.",
   body: z.strictObject({

@@ -23,7 +23,7 @@ import { txnIn, txnOut, txnToJson } from "../framework/wire.ts";
 import { scheduleRead } from "../../scheduled-reads.ts";
 import { flowOf } from "../../requester.ts";
 
-/** Size of a batch from which its transactions begin in groups, between which other requests have their turn. */
+/** Above this size, a batch starts its transactions in groups, and yields between them. */
 const GROUP_BYTES = 64 * 1024;
 /** The same for its number of operations. */
 const GROUP_OPERATIONS = 512;
@@ -38,9 +38,7 @@ const txn = operation({
   description:
     'A comparison has the form `{key, target, is, than}`, such as `{"key": "a", "target": "modRevision", "than": 17}`. By default, `target` is `exists`, `is` is `equal`, and `than` is true. Operations are `get`, `put`, `append`, `delete` and `txn`, and each sees the effect of those before it.',
   query: z.object({
-    serializable: flagParam.describe(
-      "For transactions that only read. This member answers at once, from data that can be slightly out of date.",
-    ),
+    serializable: flagParam.describe("For transactions that only read. This member responds from local data, which can be slightly stale."),
   }),
   headers: conditionHeaders.omit({ "if-match": true, "if-none-match": true }),
   body: txnIn,
@@ -88,14 +86,14 @@ const batch = operation({
       const result = run(call, one, { session: session(at), lists }).catch(asProblem);
       result.catch(() => {}); // awaited below
       results.push(result);
-      // One that may have to wait for its turn would be overtaken.
+      // A transaction that may be queued would be overtaken by the next one.
       if (at < body.txns.length - 1 && mayWait(call.member, one)) await result;
     }
     return replyWith(call, { results: new InParts(await Promise.all(results)) }, lists);
   },
 });
 
-/** Whether a transaction may have to wait for its turn. Only the leader knows how many keys the ranges of a write have. */
+/** Whether a transaction may be queued. Only the leader knows how many keys the ranges of a write have. */
 function mayWait(member: Member, one: TxnRequest): boolean {
   const { store } = member;
   const isLongRead = operationsIn(one) > FEW_KEYS && isReadOnly(one);
@@ -119,8 +117,8 @@ async function guarded(call: Call<unknown, unknown, unknown, TxnRequest>, condit
   if (!succeeded) throw conditions.why(responses);
   const result = responses[0] as TxnResult;
   lists.push(...listsOf(result), replacedBy(result));
-  const own = (result.succeeded ? body.success : body.failure).length;
-  return { ...txnToJson({ ...result, responses: result.responses.slice(0, own) }, body), revision };
+  const requested = (result.succeeded ? body.success : body.failure).length;
+  return { ...txnToJson({ ...result, responses: result.responses.slice(0, requested) }, body), revision };
 }
 
 interface RunOptions {

@@ -9,7 +9,7 @@ import { instantScheduler } from "../../../../testing/instant-scheduler.ts";
 
 const scheduler = instantScheduler();
 
-test.each(["ping", "nonsense"])("a client that sends %s again and again without reading the answers is disconnected", async (text) => {
+test.each(["ping", "nonsense"])("a client that keeps sending %s without reading the responses is disconnected", async (text) => {
   const sent: string[] = [];
   let say = (_: string): void => {};
   const closed = new Promise<number>((resolve) => {
@@ -56,7 +56,7 @@ test("changes that the host's sockets cannot carry end the watch with an error",
   expect(sent[1]!.data.detail).toMatch(/up to revision 7 have \d+ bytes, .* at most 700 here; read them as server-sent events/);
 });
 
-test("watches that read the history take no events for a client that does not read, and then take turns", async () => {
+test("watches that replay history fetch no events for a stalled client, and then alternate", async () => {
   let taken = 0;
   const events = [{ type: "delete", kv: { key: utf8Encode("k".repeat(20_000)), value: EMPTY, modRevision: 2 }, prev: null }];
   const store = {

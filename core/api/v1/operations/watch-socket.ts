@@ -42,7 +42,7 @@ export interface ResumableSocket extends TextSocket {
   keep?(watches: readonly KeptWatch[]): void;
 }
 
-/** A running watch. Everything up to `asked.after` has been sent. */
+/** A running watch. Everything up to `asked.after` has been sent. Hosts persist this, so its field names must not change. */
 export interface KeptWatch {
   readonly id: string;
   readonly asked: WatchAsked;
@@ -55,26 +55,26 @@ interface OpenWatch {
   readonly canceled: AbortController;
 }
 
-/** What has become of an event. `behind`: it was sent, and there are probably many more. */
+/** The outcome of sending an event. `behind`: it was sent, and many more are probably pending. */
 type Sent = "sent" | "behind" | "end";
 
-/** A message of this length is probably not the last one that is due. */
+/** A message of this length suggests that more are pending. */
 const LARGE_CHARS = 16 * 1024;
 /** Maximum number of watches of a socket. Each can have one batch of changes in progress. */
 export const SOCKET_WATCHES_MAX = 100;
-/** A socket with more watches ends them in its turn, since hundreds of sockets may close together. */
-const ENDED_AT_ONCE = 4;
+/** A socket with more watches cancels them through the scheduler, because hundreds of sockets may close together. */
+const SYNC_CANCEL_MAX = 4;
 const ID_CHARS_MAX = 128;
-/** In UTF-8, of a character in a JavaScript string. */
+/** Maximum UTF-8 bytes per UTF-16 code unit. */
 const BYTES_PER_CHAR_MAX = 3;
 /** Close code of RFC 6455 section 7.4.1 for a policy violation. */
 const POLICY = 1008;
 /** Close code "Try Again Later" of IANA's registry. */
 const TRY_AGAIN = 1013;
 /** Maximum number of unsent errors and pongs, for clients that do not read them. */
-const ANSWERS_WAITING_MAX = 100;
-/** The same for those that wait for the end of a long message, which is not the client's fault. */
-const ANSWERS_BEHIND_MAX = 10_000;
+const RESPONSES_WAITING_MAX = 100;
+/** The same limit for responses queued behind a long message, which is not the client's fault. */
+const RESPONSES_BEHIND_MAX = 10_000;
 
 const watchIn = z.strictObject({
   key: bytesField.optional(),
@@ -98,7 +98,7 @@ export class WatchSocket {
   #isClosed = false;
   /** Whether a part of a message was sent, but not the last one. */
   #isInParts = false;
-  readonly #answersLeft = { waiting: ANSWERS_WAITING_MAX, behind: ANSWERS_BEHIND_MAX };
+  readonly #responsesLeft = { waiting: RESPONSES_WAITING_MAX, behind: RESPONSES_BEHIND_MAX };
   #last: Promise<unknown> = Promise.resolve();
 
   /** @param isLink whether a presigned link opened the socket, so that only the watch in its query is allowed */
@@ -119,7 +119,7 @@ export class WatchSocket {
   resume(watches: readonly KeptWatch[]): void {
     this.#listen();
     if (this.#isClosed) return;
-    for (const { id: name, asked } of watches) this.#start(name, asked, true);
+    for (const { id: name, asked: params } of watches) this.#start(name, params, true);
   }
 
   #listen(): void {
@@ -147,19 +147,19 @@ export class WatchSocket {
       const why = errWaitCanceled(); // without a reason, each would get one with its own stack
       for (const { canceled } of watches) canceled.abort(why);
     };
-    if (watches.length <= ENDED_AT_ONCE) end();
+    if (watches.length <= SYNC_CANCEL_MAX) end();
     else void this.#services.pause().then(end);
   }
 
   #message(text: string): void {
     if (this.#isClosed) return;
-    if (text === "ping") return this.#answer("pong");
+    if (text === "ping") return this.#respond("pong");
     let name = "";
     try {
       const sent = readMessage(text);
       name = typeof sent["id"] === "string" ? sent["id"] : "";
       const result = messageIn.safeParse(sent, FIELD_MESSAGES);
-      if (!result.success) throw whichIsWrong(sent);
+      if (!result.success) throw validationError(sent);
       const message = result.data;
       if ("watch" in message && this.#isLink) throw errPermissionDenied();
       if ("watch" in message) this.#open(message.id, message.watch);
@@ -170,37 +170,37 @@ export class WatchSocket {
   }
 
   /** Opens a watch. @throws QuorateError badField, permissionDenied, … */
-  #open(name: string, asked: WatchAsked): void {
+  #open(name: string, params: WatchAsked): void {
     if (this.#watches.has(name)) throw errBadField("id", `id: must be unique; the watch ${JSON.stringify(name)} already exists`);
     if (this.#watches.size >= SOCKET_WATCHES_MAX)
       throw errBadField("watch", `watch: a socket can have at most ${SOCKET_WATCHES_MAX} watches`);
-    checkWatch(this.#watching, asked);
-    this.#start(name, { ...asked, after: asked.after ?? this.#watching.member.store.revision }, false);
+    checkWatch(this.#watching, params);
+    this.#start(name, { ...params, after: params.after ?? this.#watching.member.store.revision }, false);
   }
 
   /**
    * @param resumed whether it was open before, so that the client needs no `open` event.
    * @throws QuorateError badField if it cannot be stored
    */
-  #start(name: string, asked: WatchAsked, resumed: boolean): void {
+  #start(name: string, params: WatchAsked, resumed: boolean): void {
     const canceled = new AbortController();
-    this.#watches.set(name, { asked, canceled });
+    this.#watches.set(name, { asked: params, canceled });
     try {
-      this.#keep();
+      this.#persist();
     } catch (error) {
       this.#watches.delete(name);
       throw error;
     }
-    void this.#tell(name, asked, resumed, canceled.signal);
+    void this.#pump(name, params, resumed, canceled.signal);
   }
 
-  #keep(): void {
-    this.#socket.keep?.([...this.#watches].map(([name, { asked }]) => ({ id: name, asked })));
+  #persist(): void {
+    this.#socket.keep?.([...this.#watches].map(([name, { asked: params }]) => ({ id: name, asked: params })));
   }
 
   #forget(name: string): void {
     this.#watches.delete(name);
-    this.#keep();
+    this.#persist();
   }
 
   #cancel(name: string): void {
@@ -210,8 +210,8 @@ export class WatchSocket {
   }
 
   /** Sends the events of a watch. Never rejects. */
-  async #tell(name: string, asked: WatchAsked, resumed: boolean, signal: AbortSignal): Promise<void> {
-    const changes = changesOf(this.#watching, asked, signal);
+  async #pump(name: string, params: WatchAsked, resumed: boolean, signal: AbortSignal): Promise<void> {
+    const changes = changesOf(this.#watching, params, signal);
     const send = async (step: IteratorResult<ServerEvent>): Promise<Sent> => {
       if (step.done === true || signal.aborted) return "end";
       const { event, id: revision, data } = step.value;
@@ -222,24 +222,24 @@ export class WatchSocket {
       const chars = await this.#send({ id: name, event }, data, revision!);
       const open = this.#watches.get(name);
       if (open === undefined) return "end"; // the socket is closed
-      open.asked = { ...asked, after: revision };
-      this.#keep();
+      open.asked = { ...params, after: revision };
+      this.#persist();
       return beginsInPast || chars >= LARGE_CHARS ? "behind" : "sent";
     };
     try {
       for (let isBehind = false; ;) {
-        // One that reads the history takes its events only in its turn, so that they are not kept for a client that does not read.
+        // A lagging watch fetches events only when it may send, so that they are not buffered for a stalled client.
         let next: Promise<IteratorResult<ServerEvent>> | undefined;
         let sent: Sent | undefined = isBehind
-          ? await this.#inTurn(async () => {
+          ? await this.#enqueue(async () => {
               await this.#services.pause();
-              const step = await Promise.race([(next = changes.next()), this.#moment()]);
+              const step = await Promise.race([(next = changes.next()), this.#yieldTwice()]);
               return step && send(step);
             })
           : undefined;
         if (sent === undefined) {
           const step = await (next ?? changes.next());
-          sent = await this.#inTurn(() => send(step));
+          sent = await this.#enqueue(() => send(step));
         }
         if (sent === "end") break;
         isBehind = sent === "behind";
@@ -254,15 +254,15 @@ export class WatchSocket {
     }
   }
 
-  /** Messages are made one at a time, each when the socket has taken the one before. */
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+  /** Serialises messages: each is encoded after the socket has accepted the previous one. */
+  #enqueue<T>(work: () => Promise<T>): Promise<T> {
     const done = this.#last.then(work);
     this.#last = done.catch(() => {}); // its caller gets the error
     return done;
   }
 
-  /** Long enough for a watch to take events that are there. */
-  async #moment(): Promise<undefined> {
+  /** Yields long enough for a watch to fetch events that are already available. */
+  async #yieldTwice(): Promise<undefined> {
     await this.#services.pause();
     await this.#services.pause();
   }
@@ -280,8 +280,8 @@ export class WatchSocket {
     const socket = this.#socket;
     let text = `${JSON.stringify(message).slice(0, -1)},"data":`;
     let sent = 0;
-    const nextPiece = scheduleChunks(this.#services, jsonSteps(data), isLarge(data));
-    for (let next = await nextPiece(); ; next = await nextPiece(() => this.#services.pause())) {
+    const nextChunk = scheduleChunks(this.#services, jsonSteps(data), isLarge(data));
+    for (let next = await nextChunk(); ; next = await nextChunk(() => this.#services.pause())) {
       if (this.#isClosed) return sent;
       text += next.value;
       if (next.done === true) break;
@@ -302,15 +302,15 @@ export class WatchSocket {
   #refuse(name: string, error: unknown): void {
     const known = isQuorateError(error) ? error : undefined;
     if (known === undefined) this.#services.onInternalError(error);
-    this.#answer(JSON.stringify({ id: name, event: "error", data: problemOf(known ?? errInternal()) }));
+    this.#respond(JSON.stringify({ id: name, event: "error", data: problemOf(known ?? errInternal()) }));
   }
 
-  /** Sends an answer to a message of the client, who is disconnected if too many of them are unread. */
-  #answer(text: string): void {
+  /** Responds to a client message, or disconnects the client if too many responses are unread. */
+  #respond(text: string): void {
     const kind = this.#isInParts ? "behind" : "waiting";
-    if (this.#answersLeft[kind] === 0) return this.#socket.close(POLICY, "too many answers have not been read");
-    this.#answersLeft[kind]--;
-    void this.#socket.send(text).finally(() => this.#answersLeft[kind]++);
+    if (this.#responsesLeft[kind] === 0) return this.#socket.close(POLICY, "too many answers have not been read");
+    this.#responsesLeft[kind]--;
+    void this.#socket.send(text).finally(() => this.#responsesLeft[kind]++);
   }
 }
 
@@ -330,7 +330,7 @@ function readMessage(text: string): Record<string, unknown> {
  * The error for an invalid message. Chooses the alternative that the client meant, because a union alone does not say which field is
  * invalid.
  */
-function whichIsWrong(sent: Record<string, unknown>): Error {
+function validationError(sent: Record<string, unknown>): Error {
   const schema = "cancel" in sent ? messageIn.options[1] : messageIn.options[0];
   const result = schema.safeParse(sent, FIELD_MESSAGES);
   return result.success ? errBadField("message", "message: must contain either watch or cancel") : badField(result.error, "message");

@@ -97,32 +97,32 @@ function rangeOf({ key, prefix, from, to }: Keys): KeyRange {
   return rangeIn({ key, prefix, from, to });
 }
 
-function requestOf(asked: WatchAsked, startRevision: number, signal: AbortSignal): WatchRequest {
-  const { noPut, noDelete, prev } = asked;
-  return { ...rangeOf(asked), startRevision, noPut, noDelete, prevKv: prev, signal };
+function requestOf(params: WatchAsked, startRevision: number, signal: AbortSignal): WatchRequest {
+  const { noPut, noDelete, prev } = params;
+  return { ...rangeOf(params), startRevision, noPut, noDelete, prevKv: prev, signal };
 }
 
 /** Checks a watch before anything is sent, so that a refusal comes first. @throws QuorateError badField, permissionDenied, … */
-export function checkWatch({ member }: Pick<Watching, "member">, asked: WatchAsked): void {
-  member.store.range(readOf(rangeOf(asked), { limit: 1, countOnly: true }));
+export function checkWatch({ member }: Pick<Watching, "member">, params: WatchAsked): void {
+  member.store.range(readOf(rangeOf(params), { limit: 1, countOnly: true }));
 }
 
 /**
- * Yields `open`, `change` and `reset` events until the signal fires. Each has to be encoded before the next one is asked for.
+ * Yields `open`, `change` and `reset` events until the signal fires. Each must be encoded before the next is requested.
  * @param heartbeatMs confirms the heartbeat that the client has requested
  */
 export async function* changesOf(
   { member, store }: Watching,
-  asked: WatchAsked,
+  params: WatchAsked,
   signal: AbortSignal,
   heartbeatMs?: number,
 ): AsyncGenerator<ServerEvent> {
-  let after = asked.after ?? member.store.revision;
+  let after = params.after ?? member.store.revision;
   yield { event: "open", id: after, data: { revision: after, ...(heartbeatMs !== undefined && { heartbeatMs }) } };
   while (!signal.aborted) {
     let batches: AsyncIterator<WatchBatch> | undefined;
     try {
-      batches = store.watch(requestOf(asked, after + 1, signal))[Symbol.asyncIterator]();
+      batches = store.watch(requestOf(params, after + 1, signal))[Symbol.asyncIterator]();
       for (let data = await nextChanges(batches); data !== undefined; data = await nextChanges(batches)) {
         after = data.revision;
         yield { event: "change", id: after, data };
@@ -139,42 +139,42 @@ export async function* changesOf(
   }
 }
 
-/** Not `for await`, which would keep the last batch of each of thousands of streams until its next one. */
+/** Not `for await`, which would retain each stream's last batch until its next one, for thousands of streams. */
 async function nextChanges(batches: AsyncIterator<WatchBatch>): Promise<ReturnType<typeof changesToJson> | undefined> {
   const next = await batches.next();
   return next.done === true ? undefined : changesToJson(next.value);
 }
 
 async function stream(call: WatchCall): Promise<ApiReply> {
-  const asked = { ...call.query, after: lastEventId(call.request) ?? call.query.after };
-  await inItsTurn(call, asked.after);
-  checkWatch(call, asked);
+  const params = { ...call.query, after: lastEventId(call.request) ?? call.query.after };
+  await yieldIfBehind(call, params.after);
+  checkWatch(call, params);
   // Earlier releases ignore `wait` in a stream, but would refuse a new parameter.
   const pingMs = call.query.wait ? heartbeatFor(call.query.wait) : undefined;
-  return eventStream(call.services, (signal) => changesOf(call, asked, signal, pingMs), { pingMs });
+  return eventStream(call.services, (signal) => changesOf(call, params, signal, pingMs), { pingMs });
 }
 
-/** A watch that begins so few revisions ago reads them at once. */
+/** A watch that starts at most this many revisions back reads them immediately. */
 const RECENT_REVISIONS = 16;
 
 /** Whether a watch after this revision may have much history to read. */
 export const isLongAgo = ({ member }: Pick<Watching, "member">, after: number | undefined): boolean =>
   after !== undefined && after < member.store.revision - RECENT_REVISIONS;
 
-/** Hundreds of clients that come back at the same time would all read their first part of the history in one turn of the event loop. */
-async function inItsTurn(call: WatchCall, after: number | undefined): Promise<void> {
+/** Yields first. Otherwise hundreds of reconnecting clients would all start reading history in one event-loop iteration. */
+async function yieldIfBehind(call: WatchCall, after: number | undefined): Promise<void> {
   if (isLongAgo(call, after)) await call.services.pause();
 }
 
 async function poll(call: WatchCall): Promise<ApiReply> {
   const after = lastEventId(call.request) ?? call.query.after ?? call.member.store.revision;
-  await inItsTurn(call, after);
-  // A client that does not wait must get what was written before it asked.
+  await yieldIfBehind(call, after);
+  // A poll without `wait` must still see everything written before the request.
   const queued = call.member.store.untilEventsQueued?.();
   if (queued !== undefined) await queued;
   let batches: ReturnType<MemberStore["batches"]> | undefined;
   const first = (signal: AbortSignal) => firstOf((batches = call.store.batches(requestOf(call.query, after + 1, signal))), signal);
-  // Changes that take longer to read than the client waits are still there.
+  // Existing changes must be returned even if reading them takes longer than `wait`.
   const batch = await within(call.services, call.query.wait ?? 0, call.signal, first, () => batches?.isBusy === true);
   if (batch === undefined) return empty(204, after);
   const changes = changesToJson(batch);

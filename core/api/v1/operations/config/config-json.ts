@@ -1,4 +1,4 @@
-/** The values of a configuration as requests, replies and events have them. config.ts has their schemas. */
+/** JSON encoding of configuration values in requests, replies and events. The schemas are in config.ts. */
 import type { Bytes } from "../../../../bytes/bytes.ts";
 import { utf8Decode } from "../../../../bytes/utf8.ts";
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
@@ -8,7 +8,7 @@ import { isJson } from "../../framework/json-body.ts";
 import { membersOf } from "../../framework/json-members.ts";
 import { JsonText, Listing } from "../../framework/long-json.ts";
 
-/** So much of a value takes as long as an entry of a list. */
+/** Bytes of a value that cost as much as one list entry. */
 export const ENTRY_BYTES = 1_024;
 
 /** The texts of the values that the body of a PATCH sets. */

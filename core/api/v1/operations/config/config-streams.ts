@@ -1,6 +1,6 @@
 /**
- * The event streams of a configuration. A whole fleet may listen, so a stream keeps only a revision between its events, where the recipe
- * for clients keeps all values.
+ * Configuration event streams. A whole fleet may subscribe, so a stream retains only a revision between events, unlike the client recipe,
+ * which retains all values.
  */
 import type { Bytes } from "../../../../bytes/bytes.ts";
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
@@ -64,7 +64,7 @@ export async function* newestConfigEvents(stream: ConfigStream): AsyncGenerator<
   while (!signal.aborted) {
     yield* newest();
     try {
-      // One watch for all changes, since a new one could be refused at their limit.
+      // Reuse one watch for all changes, because a new one could hit the watch limit.
       for await (const { events } of context.store.watch({ ...keysUnder(prefix), startRevision: sent!.revision + 1, signal })) {
         if (events.some(({ kv }) => kv.modRevision > sent!.revision)) yield* newest();
       }
@@ -74,11 +74,12 @@ export async function* newestConfigEvents(stream: ConfigStream): AsyncGenerator<
   }
 }
 
-/** A stream outlasts elections. */
-const patiently = (signal: AbortSignal): { signal: AbortSignal; until: number } => ({ signal, until: Infinity });
+/** Retries without a deadline, so that a stream survives elections. */
+const withoutDeadline = (signal: AbortSignal): { signal: AbortSignal; until: number } => ({ signal, until: Infinity });
 
-/** Its result goes to `then`, because a generator would keep it in a variable. */
-const read = ({ context, namespace, signal }: ConfigStream): Promise<ConfigSnapshot> => readConfig(context, namespace, patiently(signal));
+/** Consume the result with `then`, because a generator would retain it in a local variable. */
+const read = ({ context, namespace, signal }: ConfigStream): Promise<ConfigSnapshot> =>
+  readConfig(context, namespace, withoutDeadline(signal));
 
 async function eventOf({ context }: ConfigStream, event: string, snapshot: ConfigSnapshot): Promise<ServerEvent & { id: number }> {
   return { event, id: snapshot.revision, data: await snapshotToJson(context, snapshot) };
@@ -86,7 +87,7 @@ async function eventOf({ context }: ConfigStream, event: string, snapshot: Confi
 
 async function isInHistory({ context, namespace, signal }: ConfigStream, revision: number): Promise<boolean> {
   try {
-    await readKeys(context, readOf(oneKey(configPrefix(namespace)), { revision }), patiently(signal));
+    await readKeys(context, readOf(oneKey(configPrefix(namespace)), { revision }), withoutDeadline(signal));
     return revision > 0;
   } catch (error) {
     if (!isHistoryGone(error)) throw error;

@@ -135,7 +135,7 @@ const patch = operation({
     if (both !== undefined) throw errBadField("delete", `delete: must not contain ${both}, which is also set`);
     const alone = Object.keys(body.if).find((key) => !deleted.has(key) && !Object.hasOwn(written, key));
     if (alone !== undefined) throw errBadField("if", `if: must contain only keys that are set or deleted; ${alone} is neither`);
-    const expected = new Map(Object.entries(body.if)); // a key can have a name that every object knows, such as toString
+    const expected = new Map(Object.entries(body.if)); // a key can be named like an inherited property, such as toString
     const set = await inSlices(context.host, request.body.length / ENTRY_BYTES, valuesToSet(textOf(request.body, "body")));
     const changes: ConfigChange[] = [
       ...[...set].map(([key, value]) => ({ key, value: utf8Encode(value), ifRevision: expected.get(key) })),
@@ -309,7 +309,7 @@ const rollout = operation({
   path: "/v1/config/{namespace}/rollout",
   tag: "config",
   summary: "Shows which consumer uses which revision.",
-  description: "With `wait`, waits until all consumers use this revision or a newer one. `done` is false if the time ends first.",
+  description: "With `wait`, waits until all consumers use this revision or a newer one. `done` is false if the wait times out.",
   params,
   query: z.object({
     revision: revisionParam.optional().describe("Revision that consumers should use. Default: that of the last change."),

@@ -1,14 +1,14 @@
 /**
- * Checks the values of a configuration against their JSON Schema. A schema can be faulty, refer to itself without end, or take a very long time.
- * Nearly all checks are done in a moment. One that is not is broken off, and done again where nobody waits for it.
+ * Validates configuration values against their JSON Schema. A schema can be invalid, infinitely recursive, or very slow. Most checks finish
+ * quickly; a slow one is aborted and rerun in another thread.
  */
 import { type Schema, Validator } from "@cfworker/json-schema";
 import { errSchemaFailed } from "../../../../errors.ts";
 import type { SchemaCheck } from "../../../../recipes/config/config.ts";
 
-/** Time for the checks of a request before others are served, and for its slow ones together. */
-const AT_ONCE_MS = 20;
-const ASIDE_MS = 500;
+/** Time budgets for a request's checks: on the event loop before yielding, and in total in the other thread. */
+const INLINE_MS = 20;
+const OFF_THREAD_MS = 500;
 const DRAFT = "2020-12";
 
 /** The arguments of the validator. */
@@ -18,18 +18,18 @@ export interface Validation {
   readonly instance: object;
 }
 
-/** What is wrong with a value: the last error of the validator; null if nothing is. */
+/** The validator's last error; null if the value is valid. */
 export type Verdict = string | null;
 
-/** What a host provides that can stop a computation. */
+/** Provided by hosts that can interrupt a computation. */
 export interface SchemaHost {
-  /** Begins a time budget. The function returned runs a task without side effects. It throws `TooSlow` if they take longer together. */
+  /** Starts a time budget. The returned function runs tasks without side effects, and throws `TooSlow` once the budget is spent. */
   readonly timeBudget: (ms: number) => <T>(task: () => T) => T;
   /** Validates in another thread. @throws TooSlow, and what the validator throws */
   readonly validateAside: (validation: Validation, msMax: number) => Promise<{ readonly verdict: Verdict; readonly tookMs: number }>;
 }
 
-/** A computation was stopped. */
+/** A computation exceeded its time budget. */
 export class TooSlow extends Error {
   constructor() {
     super("it takes too long");
@@ -37,8 +37,8 @@ export class TooSlow extends Error {
 }
 
 /**
- * Runs work that checks values. It begins again after each slow check, so it must not write before all are done.
- * @param host default: checks take as long as they need @throws QuorateError schemaFailed, and what the work throws
+ * Runs work that validates values. The work restarts after each slow check, so it must not write until all checks are done.
+ * @param host default: no time limit @throws QuorateError schemaFailed, and what the work throws
  */
 export async function withSchemaCheck<T>(host: SchemaHost | undefined, work: (check: SchemaCheck) => T | Promise<T>): Promise<T> {
   /** By the text of the schema, and by key. */
@@ -51,9 +51,9 @@ export async function withSchemaCheck<T>(host: SchemaHost | undefined, work: (ch
     verdicts.set(text, last.known);
     return last.known;
   };
-  for (let leftMs = ASIDE_MS; ;) {
-    const run = host?.timeBudget(AT_ONCE_MS) ?? ((task) => task());
-    let again: (() => Promise<void>) | undefined;
+  for (let leftMs = OFF_THREAD_MS; ;) {
+    const run = host?.timeBudget(INLINE_MS) ?? ((task) => task());
+    let retry: (() => Promise<void>) | undefined;
     const check: SchemaCheck = (schema, key, value) => {
       const known = knownFor(schema);
       // Keys are checked one at a time, so `required`, which is about the whole object, does not apply.
@@ -68,7 +68,7 @@ export async function withSchemaCheck<T>(host: SchemaHost | undefined, work: (ch
         return known.get(key)!;
       } catch (error) {
         if (!(error instanceof TooSlow)) throw errUnusable(error);
-        again = async () => {
+        retry = async () => {
           const { verdict, tookMs } = await host!.validateAside(validation, leftMs);
           known.set(key, verdict);
           leftMs -= tookMs;
@@ -79,9 +79,9 @@ export async function withSchemaCheck<T>(host: SchemaHost | undefined, work: (ch
     try {
       return await work(check);
     } catch (error) {
-      if (again === undefined) throw error;
+      if (retry === undefined) throw error;
     }
-    await again().catch((error: unknown) => Promise.reject(errUnusable(error)));
+    await retry().catch((error: unknown) => Promise.reject(errUnusable(error)));
   }
 }
 

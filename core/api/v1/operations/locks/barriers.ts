@@ -52,7 +52,7 @@ const open = operation({
   method: "DELETE",
   path: "/v1/barriers/{name}",
   tag: "barriers",
-  summary: "Opens a barrier for all who wait. If it is open already, nothing happens.",
+  summary: "Opens a barrier for all waiters. If it is open already, nothing happens.",
   params: namedParams,
   replies: { 204: { description: "The barrier is open." } },
   handle: async ({ context, params }) => {
@@ -108,11 +108,11 @@ const enter = operation({
     "Repeat the request with `id`, the lease of the reply, to continue waiting and renew the lease. Returns 409 if `parties` differs from the number that the first party gave.",
   params: namedParams,
   query: z.object({
-    parties: z.coerce.number().pipe(z.int().min(1).max(100)).describe("Their number."),
+    parties: z.coerce.number().pipe(z.int().min(1).max(100)).describe("Number of parties."),
     ttl: ttlParam,
     id: leaseParam.optional().describe("ID for the lease: a random number. Use a new one for each round."),
     wait: waitParam,
-    leave: flagParam.describe("If the wait ends first, leave (423). Default: your place is kept."),
+    leave: flagParam.describe("If the wait times out, leave (423). Default: you stay in the round."),
   }),
   replies: {
     200: {
@@ -122,7 +122,7 @@ const enter = operation({
       events: { ready: metOut },
       headers: HELD_HEADERS,
     },
-    202: { description: "Some parties have not arrived yet. Your place is kept as long as you renew the lease.", schema: waitingOut },
+    202: { description: "Some parties have not arrived yet. You stay in the round as long as you renew the lease.", schema: waitingOut },
   },
   handle: async ({ context, params: { name }, query, signal, request, services }) => {
     const arrivedMs = context.host.monotonicMs();
@@ -170,7 +170,7 @@ const leave = operation({
   }),
   query: z.object({
     wait: waitParam,
-    keep: flagParam.describe("Keep the lease, which other holds may share. Default: it ends when all have left."),
+    keep: flagParam.describe("Keep the lease, which other holds may share. Default: it is revoked when all have left."),
   }),
   replies: {
     202: {

@@ -50,14 +50,14 @@ const stateOut = z.object({
 });
 const noneOut = z.object({ revision: z.int() });
 
-const stand = operation({
+const acquire = operation({
   method: "POST",
   path: "/v1/elections/{name}",
   tag: "elections",
   repeat: "acquire",
-  summary: "Applies for leadership. The body is what others see of the candidate, such as its address.",
+  summary: "Campaigns for leadership. The body is the candidate's public value, such as its address.",
   description:
-    "There is one leader at a time, in the order in which candidates applied; `fence` is the term. `etcdctl elect /quorate/elections/{name}` and an election of the Go client take part in the same election. Returns 423 if another candidate still leads when the wait ends.",
+    "There is one leader at a time, in the order of the campaigns; `fence` is the term. `etcdctl elect /quorate/elections/{name}` and an election of the Go client take part in the same election. Returns 423 if another candidate still leads when the wait ends.",
   params: namedParams,
   query: acquireQuery.omit({ owner: true }),
   body: BYTES,
@@ -79,13 +79,13 @@ const stand = operation({
   },
 });
 
-const look = operation({
+const get = operation({
   method: "GET",
   path: "/v1/elections/{name}",
   tag: "elections",
   summary: "Returns the leader and the waiting candidates.",
   description:
-    "With `wait` and the ETag of an earlier reply in `If-None-Match`, waits until the leader or its value changes, or nobody leads. With `Accept: text/event-stream`, streams these changes.",
+    "With `wait` and the ETag of an earlier reply in `If-None-Match`, waits until the leader or its value changes, or there is no leader. With `Accept: text/event-stream`, streams these changes.",
   params: namedParams,
   query: z.object({ wait: waitParam }),
   headers: z.object({ "if-none-match": z.string().optional().describe("ETag of an earlier reply.") }),
@@ -106,7 +106,7 @@ async function poll(call: Call<z.output<typeof namedParams>, { wait?: number | u
   const { context, params, query, headers, services } = call;
   const known = headers["if-none-match"];
   if (known === undefined) return stateReply(call, await electionState(context, params.name, { signal: call.signal }));
-  // The line is read only for a reply, since thousands may wait here.
+  // Read the wait queue only for a reply, because thousands of polls may wait here.
   const unlessKnown = async (seen: Observation): Promise<ElectionState | undefined> => {
     if (etagIn(seen) === known) return undefined;
     const state = await electionState(context, params.name, { signal: call.signal });
@@ -149,7 +149,7 @@ const transfer = operation({
   method: "POST",
   path: "/v1/elections/{name}/transfer",
   tag: "elections",
-  summary: "Transfers leadership to a waiting candidate. Candidates ahead of it lose their place, and have to apply again.",
+  summary: "Transfers leadership to a waiting candidate. Candidates ahead of it are dequeued, and must campaign again.",
   params: namedParams,
   query: z.object({ to: leaseParam.describe("Lease of the candidate.") }),
   replies: { 204: { description: "The candidate leads." } },
@@ -166,21 +166,21 @@ const renew = operation({
   path: "/v1/elections/{name}/{lease}",
   tag: "elections",
   repeat: "none",
-  summary: "Renews leadership or a place in line. For a leader, a body replaces its value. Returns 410 if it is lost.",
+  summary: "Renews leadership or a wait queue entry. For a leader, a body replaces its value. Returns 410 if it is lost.",
   params: leasedParams,
-  query: z.object({ proclaim: flagParam.describe("Also take an empty body.") }),
+  query: z.object({ proclaim: flagParam.describe("Replace the value even if the body is empty.") }),
   body: BYTES,
   replies: pollReplies,
   handle: async ({ context, params: { name, lease }, query, body, signal }) => {
     const arrivedMs = context.host.monotonicMs();
     const held = await resumeCampaign(context, name, lease, { wait: 0, signal });
-    const says = query.proclaim || body !== ascii("");
+    const hasValue = query.proclaim || body !== ascii("");
     if (!("proclaim" in held)) {
-      if (says) throw errHeld(`the election ${JSON.stringify(name)}`);
+      if (hasValue) throw errHeld(`the election ${JSON.stringify(name)}`);
       return heldReply(200, held, arrivedMs);
     }
     try {
-      if (says) await held.proclaim(body);
+      if (hasValue) await held.proclaim(body);
     } finally {
       held.session.detach();
     }
@@ -188,11 +188,11 @@ const renew = operation({
   },
 });
 
-const pollPlace = pollOperation("elections", resumeCampaign);
+const pollEntry = pollOperation("elections", resumeCampaign);
 
 const resign = releaseOperation(
   "elections",
-  "Resigns, or gives up a place in line. If it has ended already, nothing happens.",
+  "Resigns, or leaves the wait queue. If it has ended already, nothing happens.",
   releaseCandidature,
 );
 
@@ -200,4 +200,4 @@ function candidateToJson({ lease, key, term, value }: Candidate): z.infer<typeof
   return { lease, key, term: Number(term), value: bytesToJson(value) };
 }
 
-export const electionOperations = [stand, look, transfer, renew, pollPlace, resign] as const;
+export const electionOperations = [acquire, get, transfer, renew, pollEntry, resign] as const;

@@ -18,7 +18,7 @@ import { beginningOf, revisionOfStep } from "../../idempotency/start-revision.ts
 import type { Call } from "../../framework/operation.ts";
 import { type ServerEvent, eventStream } from "../../framework/waiting.ts";
 
-/** A holder that hears nothing for a third of the TTL, or for this long, must stop. */
+/** A holder that receives nothing for a third of the TTL, or for this long, must stop. */
 const SILENCE_MS_MAX = 5_000;
 /** Well above the holder's timeout, so that one that is only partitioned has stopped before its hold is released. */
 const DEAD_PEER_MS = 2 * SILENCE_MS_MAX;

@@ -45,7 +45,7 @@ async function hungUpWhenGranted(id: string | undefined, accept?: string): Promi
 test.each([
   ["a reply", undefined],
   ["a stream", "text/event-stream"],
-])("releases a hold if the client has disconnected, unless the client can ask for it again by its ID: %s", async (_, accept) => {
+])("releases a hold if the client has disconnected, unless the client can resume it by its ID: %s", async (_, accept) => {
   expect(await hungUpWhenGranted(undefined, accept)).toBe(0);
   expect(await hungUpWhenGranted("4711", accept)).toBe(1);
 });

@@ -27,7 +27,7 @@ export const acquireQuery = z.object({
     .optional()
     .describe("ID for the lease: a random number, new after each release. A repeated request with the same ID has no second effect."),
   owner: z.string().max(256).optional().describe("Name of the holder, shown to others."),
-  queue: flagParam.describe("If the wait ends first, keep the place in line and return a ticket."),
+  queue: flagParam.describe("If the wait times out, stay in the wait queue and return a ticket."),
   hold: z
     .literal("connection")
     .optional()
@@ -46,7 +46,7 @@ export const holdOut = z.object({
 });
 
 export const ticketOut = z.object({
-  lease: z.string().describe("ID that you need to renew the place, to continue waiting and to give it up."),
+  lease: z.string().describe("ID that you need to renew the entry, to continue waiting and to leave the wait queue."),
   key: z.string(),
   position: z.int().describe("Number of clients ahead, including holders."),
   permits: z.int().optional().describe("For a semaphore: number of permits."),
@@ -74,7 +74,7 @@ export const acquireReplies = {
   },
   201: { description: "You hold it.", schema: holdOut, headers: HELD_HEADERS },
   202: {
-    description: "With `queue`, if the wait has ended: you do not hold it yet. Your place is kept as long as you renew it.",
+    description: "With `queue`, if the wait timed out: you do not hold it yet. You stay queued as long as you renew the lease.",
     schema: ticketOut,
   },
 } satisfies Record<number, ReplyDoc>;
@@ -82,7 +82,7 @@ export const acquireReplies = {
 /** Replies of an operation that renews or continues to wait. */
 export const pollReplies = {
   200: { description: "You hold it, and it is renewed.", schema: holdOut, headers: HELD_HEADERS },
-  202: { description: "You do not hold it yet. Your place is renewed.", schema: ticketOut },
+  202: { description: "You do not hold it yet. Your wait queue entry is renewed.", schema: ticketOut },
 } satisfies Record<number, ReplyDoc>;
 
 interface Options extends CallOptions {
@@ -96,7 +96,7 @@ export interface Acquisition {
   /** @throws QuorateError held */
   readonly acquire: (options: Options) => Promise<Hold>;
   readonly queue: (options: Options) => Promise<Hold | Ticket>;
-  /** The current holder, whose remaining time the reply contains. @param context reads only the first place of a line */
+  /** The current holder, whose remaining time the reply contains. @param context reads only the head of a wait queue */
   readonly holder: (context: RecipeContext) => Promise<{ readonly lease: LeaseId; readonly owner: string | null } | undefined>;
 }
 
@@ -115,8 +115,7 @@ export async function acquireReply(call: Call<unknown, AcquireQuery>, { acquire,
   const options = { ttl, id, owner, wait: wait ?? 0, signal: call.signal };
   try {
     const held = query.queue ? await queue(options) : await acquire(options);
-    // If the client disconnected while it was granted, it does not know about the hold. Without an ID of its own it can never ask for it
-    // again.
+    // A client that disconnected during the grant does not know about the hold, and cannot resume it unless it chose the ID.
     if (call.signal.aborted && id === undefined && held instanceof Hold) await held.release();
     return heldReply(201, held, arrivedMs);
   } catch (error) {
@@ -155,7 +154,7 @@ async function heldBy(context: RecipeContext, holder: Acquisition["holder"]): Pr
   }
 }
 
-/** If thousands are refused, each would otherwise read the places of all others. */
+/** Limits reads to the first key. Otherwise each of thousands of refused clients would read the whole wait queue. */
 function withFirstKeys({ store, host }: RecipeContext): RecipeContext {
   const first: Partial<Store> = {
     range: (request, options) => store.range({ ...request, limit: 1 }, options),
@@ -178,10 +177,10 @@ function grantedBy(hold: Hold): ServerEvent {
   return { event: "granted", id: Number(hold.fence), data: holdToJson(hold) };
 }
 
-/** Continues with the place in line, or the hold, of a lease. */
+/** Resumes a lease's hold or wait queue entry. */
 type Resume = (context: RecipeContext, name: string, lease: LeaseId, options: WaitOptions) => Promise<Hold | Ticket>;
 
-/** Creates the operation that renews a hold or a place in line. */
+/** Creates the operation that renews a hold or a wait queue entry. */
 export function renewOperation<Kind extends string>(kind: Kind, summary: string, resume: Resume) {
   return operation({
     method: "PUT",
@@ -205,7 +204,7 @@ export function pollOperation<Kind extends string, Rest extends string = "">(kin
     path: `/v1/${kind}/{name}/{lease}${rest}`,
     tag: kind,
     repeat: "none",
-    summary: "Continues to wait in line, and renews the place. Returns 410 if the place is lost.",
+    summary: "Continues to wait, and renews the wait queue entry. Returns 410 if it is lost.",
     params: leasedParams,
     query: pollQuery,
     replies: pollReplies,
@@ -216,7 +215,7 @@ export function pollOperation<Kind extends string, Rest extends string = "">(kin
   });
 }
 
-/** Creates the operation that releases a hold or gives up a place in line. */
+/** Creates the operation that releases a hold or leaves the wait queue. */
 export function releaseOperation<Kind extends string>(
   kind: Kind,
   summary: string,
@@ -228,7 +227,7 @@ export function releaseOperation<Kind extends string>(
     tag: kind,
     summary,
     params: leasedParams,
-    query: z.object({ keep: flagParam.describe("Keep the lease, which other holds may share. Default: it ends.") }),
+    query: z.object({ keep: flagParam.describe("Keep the lease, which other holds may share. Default: it is revoked.") }),
     replies: { 204: { description: "You no longer hold it or wait for it." } },
     handle: async ({ context, params: { name, lease }, query }) => {
       await release(context, name, lease, { keepsLease: query.keep });

@@ -61,7 +61,7 @@ const acquire = operation({
   },
 });
 
-const look = operation({
+const get = operation({
   method: "GET",
   path: "/v1/locks/{name}",
   tag: "locks",
@@ -84,14 +84,14 @@ const force = operation({
   method: "DELETE",
   path: "/v1/locks/{name}",
   tag: "locks",
-  summary: "Takes a lock away from its holder. The next client in line gets it.",
+  summary: "Forcibly releases a lock. The next waiting client gets it.",
   description:
     "From now on, guarded writes of the former holder fail. With `Quorate-Guard: <key>@<fence>` of the holder that you mean, no other one loses the lock, even if a proxy repeats the request.",
   params: namedParams,
   query: z.object({
     force: flagParam
       .refine((given) => given, "must be set; to release a lock that you hold, use DELETE /v1/locks/{name}/{lease}")
-      .describe("Required. Nobody should do this by mistake."),
+      .describe("Required, to prevent accidents."),
     id: leaseParam.optional().describe("A random number. A repeated request with the same ID has no second effect."),
   }),
   replies: {
@@ -99,20 +99,20 @@ const force = operation({
     204: { description: "The lock was free." },
   },
   handle: async ({ services, request, context, store, params: { name }, query: { id } }) => {
-    // A repetition means the holder of the first time.
-    const begun = id && (await beginningOf(store, await sessionOf(request, services, `force ${id}`), prefixOf("locks", name)));
-    const broken = await breakLock(context, name, begun ? begun.revision : undefined);
+    // A retry targets the holder that the first delivery found.
+    const start = id && (await beginningOf(store, await sessionOf(request, services, `force ${id}`), prefixOf("locks", name)));
+    const broken = await breakLock(context, name, start ? start.revision : undefined);
     return broken === null ? empty(204) : json(200, entryToJson(broken));
   },
 });
 
-const renew = renewOperation("locks", "Renews a lock or a place in line. Returns 410 if it is lost.", resumeLock);
+const renew = renewOperation("locks", "Renews a lock or a wait queue entry. Returns 410 if it is lost.", resumeLock);
 
 const poll = pollOperation("locks", resumeLock);
 
 const release = releaseOperation(
   "locks",
-  "Releases a lock, or gives up a place in line. If it has ended already, nothing happens.",
+  "Releases a lock, or leaves the wait queue. If it has ended already, nothing happens.",
   releaseLock,
 );
 
@@ -120,4 +120,4 @@ function entryToJson({ lease, key, fence, owner, since }: LockEntry): z.infer<ty
   return { lease, key, fence: Number(fence), owner, since };
 }
 
-export const lockOperations = [acquire, look, force, renew, poll, release] as const;
+export const lockOperations = [acquire, get, force, renew, poll, release] as const;

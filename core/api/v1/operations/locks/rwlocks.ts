@@ -37,7 +37,7 @@ const acquire = operation({
   repeat: "acquire",
   summary: "Acquires a lock for reading, with others, or for writing, alone.",
   description:
-    "The lock is granted in the order of the requests, so readers behind a waiting writer wait too. Returns 423 if the wait ends first.",
+    "The lock is granted in the order of the requests, so readers behind a waiting writer wait too. Returns 423 if the wait times out.",
   params: z.object({ name: nameParam, mode: modeField }),
   query: acquireQuery,
   replies: acquireReplies,
@@ -52,7 +52,7 @@ const acquire = operation({
   },
 });
 
-const look = operation({
+const get = operation({
   method: "GET",
   path: "/v1/rwlocks/{name}",
   tag: "rwlocks",
@@ -71,7 +71,7 @@ const look = operation({
   },
 });
 
-const renew = renewOperation("rwlocks", "Renews a lock or a place in line. Returns 410 if it is lost.", resumeRw);
+const renew = renewOperation("rwlocks", "Renews a lock or a wait queue entry. Returns 410 if it is lost.", resumeRw);
 
 const poll = pollOperation("rwlocks", resumeRw, "/wait");
 
@@ -91,7 +91,7 @@ const downgrade = operation({
 
 const release = releaseOperation(
   "rwlocks",
-  "Releases a lock, or gives up a place in line. If it has ended already, nothing happens.",
+  "Releases a lock, or leaves the wait queue. If it has ended already, nothing happens.",
   releaseRw,
 );
 
@@ -99,4 +99,4 @@ function entryToJson({ lease, key, fence, owner, mode }: RwEntry): z.infer<typeo
   return { lease, key, fence: Number(fence), owner, mode };
 }
 
-export const rwlockOperations = [acquire, look, renew, poll, downgrade, release] as const;
+export const rwlockOperations = [acquire, get, renew, poll, downgrade, release] as const;

@@ -37,7 +37,7 @@ const acquire = operation({
   repeat: "acquire",
   summary: "Acquires permits of a semaphore.",
   description:
-    "At most `limit` permits are held at a time, and they are granted in the order of the requests. The first request that contains a limit sets it; a different one returns 409. Returns 423 if the wait ends first.",
+    "At most `limit` permits are held at a time, and they are granted in the order of the requests. The first request that contains a limit sets it; a different one returns 409. Returns 423 if the wait times out.",
   params: namedParams,
   query: acquireQuery.extend({
     permits: countParam.describe("Default: 1."),
@@ -61,7 +61,7 @@ const acquire = operation({
   },
 });
 
-const look = operation({
+const get = operation({
   method: "GET",
   path: "/v1/semaphores/{name}",
   tag: "semaphores",
@@ -103,13 +103,13 @@ const setLimit = operation({
   },
 });
 
-const renew = renewOperation("semaphores", "Renews permits or a place in line. Returns 410 if they are lost.", resumePermits);
+const renew = renewOperation("semaphores", "Renews permits or a wait queue entry. Returns 410 if they are lost.", resumePermits);
 
 const poll = pollOperation("semaphores", resumePermits);
 
 const release = releaseOperation(
   "semaphores",
-  "Returns permits, or gives up a place in line. If they have been returned already, nothing happens.",
+  "Releases permits, or leaves the wait queue. If they have been released already, nothing happens.",
   releasePermits,
 );
 
@@ -117,4 +117,4 @@ function entryToJson({ lease, key, fence, owner, permits }: SemaphoreEntry): z.i
   return { lease, key, fence: Number(fence), owner, permits };
 }
 
-export const semaphoreOperations = [acquire, look, setLimit, renew, poll, release] as const;
+export const semaphoreOperations = [acquire, get, setLimit, renew, poll, release] as const;

@@ -70,20 +70,23 @@ describe("a group", () => {
 });
 
 describe("a repeated request", () => {
-  test.each(["ack", "nack", "extend"])("to %s gets the same answer at once, after compaction and after the deadline", async (action) => {
-    await put(["a"], "order");
-    const { receipt } = await take();
-    const [first, second] = await store.run(Promise.all([0, 1].map(() => send("POST", `queues/q/${action}`, { receipt }))));
-    expect(first!.status).toBeLessThan(300);
-    expect(second).toEqual(first);
-    await compact();
-    const { revision } = store;
-    for (const ms of [500, 15_000]) {
-      await store.advance(ms);
-      expect(await post(action, receipt)).toEqual(first);
-    }
-    expect(store.revision).toBe(revision);
-  });
+  test.each(["ack", "nack", "extend"])(
+    "to %s gets the same response immediately, after compaction and after the deadline",
+    async (action) => {
+      await put(["a"], "order");
+      const { receipt } = await take();
+      const [first, second] = await store.run(Promise.all([0, 1].map(() => send("POST", `queues/q/${action}`, { receipt }))));
+      expect(first!.status).toBeLessThan(300);
+      expect(second).toEqual(first);
+      await compact();
+      const { revision } = store;
+      for (const ms of [500, 15_000]) {
+        await store.advance(ms);
+        expect(await post(action, receipt)).toEqual(first);
+      }
+      expect(store.revision).toBe(revision);
+    },
+  );
 
   test("to ack succeeds after Quorate-Ack and compaction", async () => {
     await put(["a"]);

@@ -5,7 +5,7 @@ import { enqueue } from "../../../../recipes/queues/queue.ts";
 import { QueueWaiters } from "./queue-waiters.ts";
 import type { V1Services } from "../../framework/services.ts";
 
-test("a request that has ended leaves the line, so that the message goes to the one behind it", async () => {
+test("a finished request leaves the wait queue, so that the message goes to the next one", async () => {
   const lab = await RecipeLab.start();
   onTestFinished(() => lab.close());
   const { context } = lab.client();

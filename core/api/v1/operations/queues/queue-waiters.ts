@@ -9,7 +9,7 @@ import { inTakeLine } from "./queue-takes.ts";
 import { leave, within } from "../../framework/waiting.ts";
 import type { V1Services } from "../../framework/services.ts";
 
-/** Messages, and since when they have been taken at the earliest, on the monotonic clock. */
+/** Messages, with the earliest time at which they can have been taken, on the monotonic clock. */
 export interface TakenSince extends TakenMessages {
   readonly sinceMs: number;
 }
@@ -26,7 +26,7 @@ interface Waiter {
 }
 
 export interface QueueWait {
-  /** Requests with the same value share a watch. They must have the same rights on the same queue, and the same options. */
+  /** Requests with the same key share a watch. They must have the same queue, permissions and options. */
   readonly line: string;
   readonly context: RecipeContext;
   readonly name: string;
@@ -35,41 +35,45 @@ export interface QueueWait {
 }
 
 export class QueueWaiters {
-  readonly #lines = new Map<string, Waiter[]>();
+  readonly #waiters = new Map<string, Waiter[]>();
 
   /**
    * Takes messages, and waits if there are none.
-   * @returns undefined if the time is over
+   * @returns undefined on timeout
    * @throws QuorateError as `takeMessages`; the signal's reason
    */
-  take(services: V1Services, { line, context, name, options, waitMs }: QueueWait, signal: AbortSignal): Promise<TakenSince | undefined> {
-    let own: Waiter | undefined;
+  take(
+    services: V1Services,
+    { line: key, context, name, options, waitMs }: QueueWait,
+    signal: AbortSignal,
+  ): Promise<TakenSince | undefined> {
+    let current: Waiter | undefined;
     const wait = (over: AbortSignal): Promise<TakenSince> =>
       new Promise((resolve, reject) => {
-        const waiter = (own = { context, options, resolve, reject, over, isServed: false });
+        const waiter = (current = { context, options, resolve, reject, over, isServed: false });
         over.addEventListener("abort", () => {
-          leave(this.#lines.get(line) ?? [], waiter);
+          leave(this.#waiters.get(key) ?? [], waiter);
           reject(over.reason as Error);
         });
-        this.#join(line, name, waiter);
+        this.#join(key, name, waiter);
       });
-    // Messages that are removed as they are taken cannot be returned, so the time does not end while that is going on.
-    return within(services, waitMs, signal, wait, () => options.pop === true && own?.isServed === true);
+    // Popped messages cannot be returned to the queue, so the timeout is postponed while a pop is in flight.
+    return within(services, waitMs, signal, wait, () => options.pop === true && current?.isServed === true);
   }
 
-  #join(line: string, name: string, waiter: Waiter): void {
-    const waiting = this.#lines.get(line);
+  #join(key: string, name: string, waiter: Waiter): void {
+    const waiting = this.#waiters.get(key);
     if (waiting !== undefined) return void waiting.push(waiter);
-    this.#lines.set(line, [waiter]);
-    void this.#serve(line, name);
+    this.#waiters.set(key, [waiter]);
+    void this.#serve(key, name);
   }
 
   /** Runs as long as requests wait. Never rejects: errors go to the waiting requests. */
-  async #serve(line: string, name: string): Promise<void> {
-    const waiting = this.#lines.get(line)!;
+  async #serve(key: string, name: string): Promise<void> {
+    const waiting = this.#waiters.get(key)!;
     for (;;) {
       const [first] = waiting;
-      if (first === undefined) return void this.#lines.delete(line);
+      if (first === undefined) return void this.#waiters.delete(key);
       try {
         const taken = await inTakeLine(first.context, name, async () => {
           first.over.throwIfAborted();

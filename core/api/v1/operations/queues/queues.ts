@@ -27,9 +27,9 @@ const params = z.object({ name: nameParam });
 const PATH = "/v1/queues/{name}";
 
 const putQuery = z.object({
-  delay: durationField.optional().describe("Time until the message is handed out."),
+  delay: durationField.optional().describe("Time until the message is delivered."),
   priority: z.coerce.number().pipe(z.int().min(0).max(9)).optional().describe("0 is first, 9 is last. Default: 5."),
-  group: z.string().min(1).optional().describe("Messages of one group are handed out one at a time, in order."),
+  group: z.string().min(1).optional().describe("Messages of one group are delivered one at a time, in order."),
   item: z.string().min(1).optional().describe("Name of the message, for a condition of the kind `has`."),
 });
 
@@ -72,16 +72,16 @@ const putMany = operation({
   },
 });
 
-/** Requests of one member that take messages at the same time. */
-interface Crowd {
+/** A member's concurrent take requests. */
+interface Consumers {
   readonly takes: QueueTakes;
   readonly waiters: QueueWaiters;
 }
 
 type Taken = TakenMessages & { readonly sinceMs?: number };
 
-const crowds = new WeakMap<V1Services, Crowd>();
-/** Numbers of the stores and members that requests act through. */
+const consumersByStore = new WeakMap<V1Services, Consumers>();
+/** IDs for the stores and members that requests use. */
 const numbers = new WeakMap<object, number>();
 let last = 0;
 
@@ -91,10 +91,10 @@ function numberOf(one: object): number {
   return number;
 }
 
-function crowdOf(services: V1Services): Crowd {
-  let crowd = crowds.get(services);
-  if (crowd === undefined) crowds.set(services, (crowd = { takes: new QueueTakes(), waiters: new QueueWaiters() }));
-  return crowd;
+function consumersOf(services: V1Services): Consumers {
+  let consumers = consumersByStore.get(services);
+  if (consumers === undefined) consumersByStore.set(services, (consumers = { takes: new QueueTakes(), waiters: new QueueWaiters() }));
+  return consumers;
 }
 
 const TAKE_HEADERS = {
@@ -108,13 +108,13 @@ const takeSome = operation({
   method: "POST",
   path: `${PATH}/take`,
   tag: "queues",
-  summary: "Takes messages. A message that is not acknowledged in time is handed out again.",
+  summary: "Takes messages. A message that is not acknowledged in time is delivered again.",
   description:
-    "The body can name messages to acknowledge first. If the time for one of them was over, the reply is 409 with its receipt in `receipts`: the others are acknowledged, and no messages are taken.",
+    "The body can name messages to acknowledge first. If one of them has timed out, the reply is 409 with its receipt in `receipts`: the others are acknowledged, and no messages are taken.",
   params,
   query: z.object({
     max: z.coerce.number().pipe(z.int().min(1).max(100)).default(1).describe("Messages to take at most. Default: 1."),
-    visibility: durationField.optional().describe("Time for a message, at most 12h. Default: 30s."),
+    visibility: durationField.optional().describe("Visibility timeout, at most 12h. Default: 30s."),
     wait: waitParam,
     consumer: z.string().max(256).optional().describe("Name of the consumer, shown to others."),
     ack: z
@@ -131,15 +131,15 @@ const takeSome = operation({
     if (body !== undefined) await acknowledgeAll(context, name, body.acknowledge, { signal });
     const arrivedMs = context.host.monotonicMs();
     const options = { max: query.max, visibilityMs: query.visibility, consumer: query.consumer, pop: query.ack === "auto" };
-    // Without authentication, all requests act through the same member, and share takes and watches. Otherwise each has its own rights.
+    // Without authentication, all requests use the same member, and share takes and watches. Otherwise each has its own permissions.
     const isGuarded = store instanceof GuardedStore;
-    const anyone = withoutAuthor(member);
-    const rights = String(numberOf(isGuarded ? store : anyone));
-    const together = isGuarded ? context : { ...context, store: store.through(anyone) };
-    let taken: Taken = await crowdOf(services).takes.take(rights, together, name, { ...options, client: { signal, request } });
+    const anonymous = withoutAuthor(member);
+    const permissions = String(numberOf(isGuarded ? store : anonymous));
+    const shared = isGuarded ? context : { ...context, store: store.through(anonymous) };
+    let taken: Taken = await consumersOf(services).takes.take(permissions, shared, name, { ...options, client: { signal, request } });
     if (taken.messages.length === 0 && query.wait !== undefined) {
-      const wait = { line: JSON.stringify([rights, name, options]), context: together, name, options, waitMs: query.wait };
-      taken = (await crowdOf(services).waiters.take(services, wait, signal)) ?? taken;
+      const wait = { line: JSON.stringify([permissions, name, options]), context: shared, name, options, waitMs: query.wait };
+      taken = (await consumersOf(services).waiters.take(services, wait, signal)) ?? taken;
     }
     const { nextAtMs, revision, sinceMs = arrivedMs } = taken;
     const headers = {
@@ -165,11 +165,11 @@ const ack = operation({
   },
 });
 
-const more = operation({
+const extend = operation({
   method: "POST",
   path: `${PATH}/extend`,
   tag: "queues",
-  summary: "Extends the time for a message.",
+  summary: "Extends a message's visibility timeout.",
   description: "A repeat with the same receipt and `visibility` returns the same new receipt, and adds no time.",
   params,
   body: z.strictObject({ receipt, visibility: durationField.default(30_000).describe("Time from now on. Default: 30s.") }),
@@ -182,12 +182,12 @@ const nack = operation({
   method: "POST",
   path: `${PATH}/nack`,
   tag: "queues",
-  summary: "Returns a message that could not be processed. It is handed out again later, or becomes dead.",
+  summary: "Returns a message that could not be processed. It is delivered again later, or becomes dead.",
   params,
   body: z.strictObject({
     receipt,
-    delay: durationField.optional().describe("Time until it is handed out again. Default: 1s, doubled with each delivery, at most 5m."),
-    dead: z.boolean().default(false).describe("Make the message dead at once instead of handing it out again."),
+    delay: durationField.optional().describe("Time until it is delivered again. Default: 1s, doubled with each delivery, at most 5m."),
+    dead: z.boolean().default(false).describe("Make the message dead at once instead of delivering it again."),
     reason: z.string().optional().describe("Why it could not be processed. Returned with dead messages."),
   }),
   replies: { 204: { description: "The message is returned." } },
@@ -279,7 +279,7 @@ const pageOptions = ({ query: { limit }, signal }: Call<unknown, z.output<typeof
   bytesMax: PAGE_BYTES_MAX,
 });
 
-const look = operation({
+const peek = operation({
   method: "GET",
   path: `${PATH}/messages`,
   tag: "queues",
@@ -313,11 +313,11 @@ const flight = operation({
   query: limitQuery,
   replies: {
     200: {
-      description: "Messages in flight. Those whose time ends first come first.",
+      description: "Messages in flight, earliest timeout first.",
       schema: z.array(
         peekedOut.omit({ reason: true }).extend({
-          consumer: z.string().optional().describe("Name that the consumer has given itself."),
-          until: z.int().describe("When it is handed out again if it is not acknowledged, in milliseconds since 1970."),
+          consumer: z.string().optional().describe("Name of the consumer."),
+          until: z.int().describe("When it is delivered again if it is not acknowledged, in milliseconds since 1970."),
         }),
       ),
     },
@@ -330,13 +330,13 @@ const flight = operation({
 
 const countOut = z.object({ count: z.int() });
 
-/** @returns the number of messages, also to a repetition, which finds those that were dead when the first request began */
+/** @returns the number of messages. A retry counts those that were dead at the first delivery */
 function redrive({ params: { name, id }, store, context, once, signal }: Call<{ name: string; id?: string }>): Promise<number> {
   const asOf = once && (async () => (await beginningOf(store, once, queueKey(name, "x/"))).revision);
   return redriveDead(context, name, { id, asOf, signal });
 }
 
-const again = operation({
+const redriveAll = operation({
   method: "POST",
   path: `${PATH}/dead/redrive`,
   tag: "queues",
@@ -349,7 +349,7 @@ const again = operation({
   handle: async (call) => json(200, { count: await redrive(call) }),
 });
 
-const oneAgain = operation({
+const redriveOne = operation({
   method: "POST",
   path: `${PATH}/dead/{id}/redrive`,
   tag: "queues",
@@ -420,7 +420,7 @@ const setCondition = operation({
   method: "PUT",
   path: `${PATH}/condition`,
   tag: "queues",
-  summary: "Sets the condition of a queue. No messages are handed out until it is met.",
+  summary: "Sets the condition of a queue. No messages are delivered until it is met.",
   description: "If the queue has this condition already, nothing changes. Remove it first to start over.",
   params,
   body: gateIn,
@@ -446,15 +446,15 @@ export const queueOperations = [
   putMany,
   takeSome,
   ack,
-  more,
+  extend,
   nack,
   state,
   configure,
-  look,
+  peek,
   flight,
   dead,
-  again,
-  oneAgain,
+  redriveAll,
+  redriveOne,
   purge,
   readCondition,
   setCondition,

@@ -60,7 +60,7 @@ const scheduleOut = z.object({
       "When it last ran or skipped one of its times, in milliseconds since 1970; null if it has not since it was changed, or if the history of the store does not go back that far.",
     ),
   problem: z.string().nullable().describe("Why it does not run; null if it does."),
-  by: z.string().optional().describe("User with whose rights it runs, if authentication is on."),
+  by: z.string().optional().describe("User whose permissions it runs with, if authentication is on."),
 });
 
 function toJson(store: StoreView, state: ScheduleState): z.infer<typeof scheduleOut> {
@@ -133,7 +133,7 @@ const list = operation({
     await readKeys(context, readOf(SCHEDULES, { countOnly: true }), { signal }); // waits until the member is up to date
     const read = () => keptKeys(member.store, rangeOp(SCHEDULES)).kvs;
     const all = await scheduleRead(services, { read });
-    // The caller may read these keys, and a long reply must not break off because its token expires.
+    // The caller may read these keys, and a long reply must not be aborted because its token expires.
     const list = new LazyList(
       all,
       (kv) => toJson(services.member.store, stateIn(kv)),

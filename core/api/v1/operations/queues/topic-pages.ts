@@ -1,6 +1,6 @@
 /**
- * Pages of a topic whose events stay where the store has them, until each is sent. Hundreds of consumers may catch up at the same time, and
- * none of them may keep megabytes in the heap while it waits for its turn or for its client.
+ * Topic pages whose events are read from the store lazily, as they are sent. Hundreds of consumers may catch up concurrently, and none may
+ * hold megabytes of heap while it waits for the scheduler or its client.
  */
 import { rangeOp, txnOf } from "../../../../recipes/requests.ts";
 import {
@@ -21,7 +21,7 @@ import type { Call } from "../../framework/operation.ts";
 import { type Reader, eachStep } from "../../history/past-changes.ts";
 import { scheduleRead } from "../../../scheduled-reads.ts";
 
-/** Which events a page has. */
+/** Selects the events of a page. */
 export interface PageOptions {
   readonly after: number;
   readonly limit?: number;
@@ -33,18 +33,18 @@ export interface PageOptions {
 export interface KeptPage extends AsOf {
   /** An array if they are few. */
   readonly events: Iterable<TopicEvent>;
-  /** The number of the last one; undefined if there is none. */
+  /** Revision of the last event; undefined if there is none. */
   readonly last: number | undefined;
   readonly more: boolean;
 }
 
 /** Like `readKeptEvents`. */
 export async function readPage(call: Pick<Call, "context" | "member" | "services">, name: string, options: PageOptions): Promise<KeptPage> {
-  // A store in a database has nothing to keep, and its host does not count the memory of replies.
-  const keeps = call.services.replyMemory !== undefined;
-  const first = await readKeptEvents(call.context, name, keeps ? { ...options, limit: 1 } : options);
-  if (!keeps || !first.more) return { ...first, last: first.events.at(-1)?.revision };
-  const read = (): KeptPage => keepPage(call.member.store, name, options);
+  // A database-backed store has no lazy ranges, and its host has no memory budget for replies.
+  const isLazy = call.services.replyMemory !== undefined;
+  const first = await readKeptEvents(call.context, name, isLazy ? { ...options, limit: 1 } : options);
+  if (!isLazy || !first.more) return { ...first, last: first.events.at(-1)?.revision };
+  const read = (): KeptPage => lazyPage(call.member.store, name, options);
   return scheduleRead(call.services, { read });
 }
 
@@ -60,16 +60,16 @@ export async function hasGap(call: Reader, name: string, after: number, { last, 
   return deleted > 0 || !isKnown;
 }
 
-function keepPage(store: StoreView, name: string, { after, limit = EVENTS_DEFAULT, bytesMax = Infinity }: PageOptions): KeptPage {
+function lazyPage(store: StoreView, name: string, { after, limit = EVENTS_DEFAULT, bytesMax = Infinity }: PageOptions): KeptPage {
   const { kvs, more } = keptKeys(store, rangeOp(eventsAfter(name, after), { limit }));
-  const room = new ReadBudget(bytesMax);
+  const budget = new ReadBudget(bytesMax);
   let [length, last]: [number, number | undefined] = [0, undefined];
   for (const kv of kvs.sized?.() ?? kvs) {
-    if (!room.take(kv.key.length + kv.value.length)) break;
+    if (!budget.take(kv.key.length + kv.value.length)) break;
     [length, last] = [length + 1, eventIn(kv, name).revision];
   }
   const events = { [Symbol.iterator]: () => eventsIn(kvs, length, name) };
-  return { events: Array.isArray(kvs) ? [...events] : events, last, more: more || room.isSpent, revision: store.revision };
+  return { events: Array.isArray(kvs) ? [...events] : events, last, more: more || budget.isSpent, revision: store.revision };
 }
 
 function* eventsIn(kvs: KeyList, length: number, name: string): Generator<TopicEvent, void, void> {

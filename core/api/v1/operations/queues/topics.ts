@@ -49,7 +49,7 @@ const streamQuery = z.object({
     .number()
     .pipe(z.int().min(0))
     .optional()
-    .describe("Events after this one; 0 means all that are kept. Default: only new ones. `Last-Event-ID` has the same effect."),
+    .describe("Events after this one; 0 means all retained events. Default: only new ones. `Last-Event-ID` has the same effect."),
   limit: z.coerce
     .number()
     .pipe(z.int().min(1).max(1_000))
@@ -130,7 +130,7 @@ async function stream(call: StreamCall): Promise<ApiReply> {
   return eventStream(services, async function* (until): AsyncGenerator<ServerEvent> {
     const read = (_: unknown, __: unknown, options: PageOptions) => readPage(call, name, options);
     for await (const step of subscribe(context, name, { after, signal: until, read })) {
-      // Converted only in the turn of this stream.
+      // Converted lazily, when the scheduler runs this stream.
       if (step.kind === "event")
         yield { event: "event", id: step.revision, data: { toJSON: () => eventToJson(step) }, isLarge: step.value.length > SLICE_CHARS };
       else yield { event: "reset", id: step.revision, data: { revision: step.revision } };
@@ -140,11 +140,11 @@ async function stream(call: StreamCall): Promise<ApiReply> {
 
 const retentionOut = z.object({ maxAge: z.int().describe("In milliseconds."), maxCount: z.int().nullable() });
 
-const readKept = operation({
+const getRetention = operation({
   method: "GET",
   path: "/v1/topics/{name}/retention",
   tag: "topics",
-  summary: "Returns how long and how many events are kept.",
+  summary: "Returns how long and how many events are retained.",
   params,
   replies: { 200: { description: "The current state.", schema: retentionOut } },
   handle: async ({ params: { name }, context, signal }) => {
@@ -153,11 +153,11 @@ const readKept = operation({
   },
 });
 
-const setKept = operation({
+const putRetention = operation({
   method: "PUT",
   path: "/v1/topics/{name}/retention",
   tag: "topics",
-  summary: "Sets how long and how many events are kept. Applies to events that are published from now on.",
+  summary: "Sets how long and how many events are retained. Applies to events published from now on.",
   params,
   body: z.strictObject({
     maxAge: durationField
@@ -175,7 +175,7 @@ const setKept = operation({
 const cursorParams = params.extend({ consumer: z.string().min(1).describe("Name of the consumer.") });
 const cursorOut = z.object({ after: z.int() });
 
-const readAt = operation({
+const getCursor = operation({
   method: "GET",
   path: "/v1/topics/{name}/cursors/{consumer}",
   tag: "topics",
@@ -190,7 +190,7 @@ const readAt = operation({
   },
 });
 
-const moveTo = operation({
+const putCursor = operation({
   method: "PUT",
   path: "/v1/topics/{name}/cursors/{consumer}",
   tag: "topics",
@@ -207,7 +207,7 @@ const moveTo = operation({
   },
 });
 
-const forgetAt = operation({
+const removeCursor = operation({
   method: "DELETE",
   path: "/v1/topics/{name}/cursors/{consumer}",
   tag: "topics",
@@ -270,7 +270,7 @@ const readTask = operation({
   },
   handle: async ({ params: { name }, query: { wait, after }, request, context, services, signal }) => {
     if (wait !== undefined) {
-      const before = await taskState(context, name, { signal }).then(({ revision }) => revision); // the workers are not kept meanwhile
+      const before = await taskState(context, name, { signal }).then(({ revision }) => revision); // do not retain the workers while waiting
       const since = after ?? before;
       const changed = await within(services, wait, signal, async (until) => {
         await taskChange(context, name, since, { signal: until });
@@ -355,5 +355,5 @@ const forget = operation({
   },
 });
 
-export const topicOperations = [publishEvent, readStream, readKept, setKept, readAt, moveTo, forgetAt] as const;
+export const topicOperations = [publishEvent, readStream, getRetention, putRetention, getCursor, putCursor, removeCursor] as const;
 export const taskOperations = [direct, readTask, readSpec, removeTask, report, forget] as const;

@@ -31,7 +31,7 @@ const join = operation({
   method: "PUT",
   path: "/v1/groups/{name}/{id}",
   tag: "groups",
-  summary: "Joins a group, or renews a membership. The body is what others see.",
+  summary: "Joins a group, or renews a membership. The body is the member's public data.",
   params: entryParams,
   query: z.object({
     ttl: ttlParam,

@@ -1,6 +1,6 @@
 /**
- * Registrations: the acts of programs that keep themselves on the roster of a service, a group or a pool, with a lease of their own. See
- * core/recipes/registry/registration.ts. For requests by hand, each kind has operations of its own, which also check what an entry says.
+ * Server-side operations for client libraries that register in a service, group or pool with their own lease: see
+ * core/recipes/registry/registration.ts. For manual requests, each kind has its own operations, which also validate the entry.
  */
 import * as z from "zod";
 import { ROSTER_KINDS, register, unregister } from "../../../../recipes/registry/registration.ts";
@@ -9,10 +9,10 @@ import { operation } from "../../framework/operation.ts";
 import { empty, etagOf, json } from "../../framework/reply.ts";
 
 const params = z.object({ lease: leaseParam });
-const seat = {
-  kind: z.enum(ROSTER_KINDS).describe("Kind of the roster."),
+const entryId = {
+  kind: z.enum(ROSTER_KINDS).describe("Kind of registry."),
   name: nameParam.describe("Name of the service, group or pool."),
-  id: nameParam.describe("ID of the entry on it."),
+  id: nameParam.describe("ID of the entry."),
 };
 
 const enter = operation({
@@ -21,10 +21,10 @@ const enter = operation({
   tag: "registrations",
   summary: "Registers an instance, member or node, on a lease that the client chooses and renews.",
   description:
-    "Creates the lease or renews it, and creates or updates the entry, which becomes what `value` says. Repeating the request has no further effect. Clients in programs use this. By hand, `PUT /v1/services/{name}/{id}` and its like are easier. Returns 409 if the ID belongs to another client.",
+    "Creates or renews the lease, and sets the entry to `value`. Repeating the request has no further effect. Meant for client libraries: for manual use, `PUT /v1/services/{name}/{id}` and its equivalents are easier. Returns 409 if the ID belongs to another client.",
   params,
   body: z.strictObject({
-    ...seat,
+    ...entryId,
     secret: z.string().describe("Secret of the owner. Only its hash is stored."),
     value: objectField.describe("The entry, as it is stored."),
     ttl: ttlParam.describe("Time to live without a renewal."),
@@ -35,7 +35,7 @@ const enter = operation({
   }),
   replies: {
     200: {
-      description: "The entry is on the roster.",
+      description: "The entry is registered.",
       schema: z.object({
         incarnation: z.int().describe("Revision at which it was added."),
         revision: z.int().describe("Revision of its last change."),
@@ -54,9 +54,9 @@ const leave = operation({
   method: "DELETE",
   path: "/v1/registrations/{lease}",
   tag: "registrations",
-  summary: "Removes the entry, and ends its lease. If it has ended already, nothing happens.",
+  summary: "Removes the entry, and revokes its lease. If it has ended already, nothing happens.",
   params,
-  query: z.object(seat),
+  query: z.object(entryId),
   replies: { 204: { description: "The entry is removed." } },
   handle: async ({ params: { lease }, query, context, signal }) => {
     await unregister(context, query, lease, { signal });

@@ -5,7 +5,7 @@ import { deleteOp, oneKey, putOp, txnOf } from "../../../../recipes/requests.ts"
 import type { Operation } from "../../../../store/command.ts";
 import { untilChange } from "./registries.ts";
 
-test("changes among keys that a list leaves out do not end the wait for it", async () => {
+test("changes to keys that a list filters out do not end its long poll", async () => {
   const lab = await RecipeLab.start();
   onTestFinished(() => lab.close());
   const { context } = lab.client();

@@ -34,7 +34,7 @@ export const entryParams = z.object({ name: nameParam, id: nameParam });
 
 const secret = z.string().min(1).max(256);
 const OF_SECRET =
-  "Secret of the entry, without which nobody can change it (409). If you send none, the reply has one, and the next registration without one replaces the entry.";
+  "Secret of the entry, required to change it (409 otherwise). If you send none, the reply has one, and the next registration without one replaces the entry.";
 /** For requests that create an entry. */
 export const newSecretHeader = z.object({ "quorate-secret": secret.optional().describe(OF_SECRET) });
 /** For requests that change an entry. */
@@ -57,7 +57,7 @@ export const listHeaders = z.object({
   "last-event-id": z.string().optional().describe("Resumes a stream of events."),
 });
 
-interface EntryTerms {
+interface EntryOptions {
   readonly ttl?: string | undefined;
   readonly longest?: LongestTtl;
   /** Secret for a request without one. Default: a random one. */
@@ -68,28 +68,28 @@ interface EntryTerms {
 export async function enterReply(
   { context, headers, signal }: Call<unknown, unknown, z.output<typeof newSecretHeader>>,
   at: Omit<RosterPlace, "secret">,
-  terms: EntryTerms,
+  options: EntryOptions,
   value: (before: Value | undefined) => Value,
 ): Promise<ApiReply> {
   const given = headers["quorate-secret"];
-  const known = given ?? terms.defaultSecret;
-  const place = { ...at, secret: known ?? randomSecret(context) };
+  const known = given ?? options.defaultSecret;
+  const target = { ...at, secret: known ?? randomSecret(context) };
   let before: Entry | undefined;
   try {
-    if (known !== undefined) before = await unlessGone(ownEntry(context, place, await ownerOf(known), { signal }));
+    if (known !== undefined) before = await unlessGone(ownEntry(context, target, await ownerOf(known), { signal }));
   } catch (error) {
     if (given !== undefined || !isReason(error, "conflict")) throw error; // without a secret, `enroll` may replace the entry
   }
-  const session = await sessionFor(context, before, terms, signal);
+  const session = await sessionFor(context, before, options, signal);
   try {
-    const entry = await enroll(context, place, value(before?.value), session, { replaces: given === undefined });
+    const entry = await enroll(context, target, value(before?.value), session, { replaces: given === undefined });
     session.detach();
     const { incarnation, revision } = entry;
-    const body = { id: at.id, ttl: session.ttlSeconds, incarnation, revision, ...(given === undefined ? { secret: place.secret } : {}) };
+    const body = { id: at.id, ttl: session.ttlSeconds, incarnation, revision, ...(given === undefined ? { secret: target.secret } : {}) };
     return json(before === undefined ? 201 : 200, body, entry.asOf, { etag: etagOf(revision) });
   } catch (error) {
     if (session.id === before?.lease) session.detach();
-    else session.end().catch(() => {}); // otherwise it ends with its TTL
+    else session.end().catch(() => {}); // otherwise it expires
     throw error;
   }
 }
@@ -98,7 +98,7 @@ export async function enterReply(
 async function sessionFor(
   context: RecipeContext,
   before: Entry | undefined,
-  { ttl, longest }: EntryTerms,
+  { ttl, longest }: EntryOptions,
   signal: AbortSignal,
 ): Promise<Session> {
   const session = before && (await unlessGone(Session.resume(context, before.lease, signal)));
@@ -117,9 +117,9 @@ export async function unlessGone<T>(work: Promise<T>): Promise<T | undefined> {
   }
 }
 
-type Own = Call<unknown, unknown, z.output<typeof secretHeader>>;
+type OwnerCall = Call<unknown, unknown, z.output<typeof secretHeader>>;
 
-/** Owners by secret. Each heartbeat brings the same one again, and hashing it would cost as much as the rest of the work. */
+/** Caches owners by secret. Every heartbeat sends the same secret, and hashing it would double the cost of the request. */
 const owners = new TextCache<string>(new CacheBudget(2 * 1024 * 1024));
 
 async function knownOwner(secret: string): Promise<string> {
@@ -131,16 +131,16 @@ async function knownOwner(secret: string): Promise<string> {
 }
 
 /** Renews the lease of an entry without writing it. Returns 410 if the entry no longer exists. */
-async function heartbeatReply({ context, headers, signal }: Own, place: Pick<RosterPlace, "prefix" | "id">): Promise<ApiReply> {
-  const { lease } = await ownEntry(context, place, await knownOwner(headers["quorate-secret"]), { signal });
+async function heartbeatReply({ context, headers, signal }: OwnerCall, target: Pick<RosterPlace, "prefix" | "id">): Promise<ApiReply> {
+  const { lease } = await ownEntry(context, target, await knownOwner(headers["quorate-secret"]), { signal });
   return json(200, { ttl: await renewOnce(context, lease, signal) });
 }
 
 /** Removes an entry, if it still exists. */
-export async function leaveReply({ context, headers, signal }: Own, place: Pick<RosterPlace, "prefix" | "id">): Promise<ApiReply> {
-  const entry = await unlessGone(ownEntry(context, place, await ownerOf(headers["quorate-secret"]), { signal }));
+export async function leaveReply({ context, headers, signal }: OwnerCall, target: Pick<RosterPlace, "prefix" | "id">): Promise<ApiReply> {
+  const entry = await unlessGone(ownEntry(context, target, await ownerOf(headers["quorate-secret"]), { signal }));
   if (entry !== undefined) {
-    await withdraw(context, place, entry.lease);
+    await withdraw(context, target, entry.lease);
     await context.store.revoke(entry.lease);
   }
   return empty(204);
@@ -149,7 +149,7 @@ export async function leaveReply({ context, headers, signal }: Own, place: Pick<
 /** The keys of a list. */
 export interface ListKeys {
   readonly prefix: Bytes;
-  /** For a list with a filter: false if it leaves this version of a key out. Changes among such versions cost no read. */
+  /** For a filtered list: false if it excludes this version of a key. Changes between excluded versions trigger no read. */
   readonly mayShow?: ((kv: KeyValue) => boolean) | undefined;
 }
 
@@ -160,8 +160,8 @@ interface Tagged {
 }
 
 /**
- * Replies with the list if it differs from the client's copy. Otherwise waits for a change, and replies with 304 if there is none in time.
- * @param keys those that the list is made of
+ * Replies with the list if it differs from the client's copy. Otherwise waits for a change, and replies with 304 on timeout.
+ * @param keys the keys that the list is built from
  */
 export async function listReply<T extends Tagged>(
   call: Call<unknown, unknown, z.output<typeof listHeaders>>,
@@ -175,18 +175,18 @@ export async function listReply<T extends Tagged>(
   const reply = async (list: T): Promise<ApiReply> =>
     listJson(call, await body(list), list.revision, { etag: list.etag, "cache-control": cacheControl });
   const known = headers["if-none-match"];
-  // Thousands may wait here, so only the tag is kept, and the list is read again when one of its keys has changed.
-  const look = (): Promise<ApiReply | Tagged> =>
+  // Thousands of polls may wait here, so retain only the ETag, and reread the list when one of its keys changes.
+  const poll = (): Promise<ApiReply | Tagged> =>
     read().then<ApiReply | Tagged>((list) =>
       known === list.etag || known === `W/${list.etag}` ? { etag: list.etag, revision: list.revision } : reply(list),
     );
-  const first = await look();
+  const first = await poll();
   if ("status" in first) return first;
   const changed = await within(services, waitMs, signal, async (until) => {
     let seen: ApiReply | Tagged = first;
     while (!("status" in seen)) {
       await untilChange(context, keys, seen.revision, until);
-      seen = await look();
+      seen = await poll();
     }
     return seen;
   });
@@ -210,7 +210,7 @@ export async function untilChange(
   signal.throwIfAborted();
 }
 
-/** More events take longer to look at than others should wait. */
+/** Filtering more events than this would block the event loop for too long. */
 const FEW_EVENTS = 100;
 
 function mayConcern(events: readonly WatchEvent[], mayShow: (kv: KeyValue) => boolean): boolean {

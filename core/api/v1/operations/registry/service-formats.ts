@@ -1,4 +1,4 @@
-/** Operations and formats for programs that find instances of services by themselves: see core/discovery. */
+/** Operations and formats for service discovery by third-party programs: see core/discovery. */
 import * as z from "zod";
 import { utf8Encode } from "../../../../bytes/utf8.ts";
 import { ENDPOINTS_TYPE, loadAssignments } from "../../../../discovery/envoy.ts";
@@ -23,7 +23,7 @@ type Format = (typeof FORMATS)[number];
 export const formatParam = z
   .enum(FORMATS)
   .optional()
-  .describe("What this program expects: Prometheus (targets) or Traefik (services). Default: as in this API.");
+  .describe("Output format: Prometheus (targets) or Traefik (services). Default: as in this API.");
 
 const targetsOut = z.array(z.object({ targets: z.array(z.string()), labels: z.record(z.string(), z.string()) }));
 const serverOut = z.object({ url: z.string(), weight: z.int() });
@@ -66,10 +66,10 @@ const members = operation({
   },
 });
 
-/** More short lists are a long one together. */
+/** Above this, even short lists add up to a long read. */
 const FEW_NAMES = 4;
 
-/** Reads only the services that are asked for, so that rights for these are enough. */
+/** Reads only the requested services, so that permission for these is enough. */
 async function listNamed(
   { context, store, signal }: Pick<Call, "context" | "store" | "signal">,
   names: readonly string[],

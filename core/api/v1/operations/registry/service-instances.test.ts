@@ -1,14 +1,14 @@
-/** Registrations by hand, of instances that are known by their URL. */
+/** Manual registration of instances by URL. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { listServices } from "../../../../recipes/registry/services.ts";
 import { TestStore } from "../../../../../testing/test-store.ts";
 
 let fault: string | null = null;
-let asked: string[] = [];
+let probed: string[] = [];
 let store: TestStore;
 beforeEach(async () => {
-  [fault, asked] = [null, []];
-  store = await TestStore.start({ probe: (url) => (asked.push(url), fault) });
+  [fault, probed] = [null, []];
+  store = await TestStore.start({ probe: (url) => (probed.push(url), fault) });
 });
 afterEach(() => store[Symbol.asyncDispose]());
 
@@ -26,8 +26,8 @@ const CHECK = { url: "/health", interval: "5s", renews: true };
 
 test("address, port and scheme follow from the URL, and so does that of the check", async () => {
   expect(await put({ url: URL, check: CHECK })).toMatchObject({ status: 201, text: expect.stringContaining('"ttl":259200') });
-  const place = { url: "https://shop.example:8443/api", address: "shop.example", port: 8443, scheme: "https" };
-  expect(await listed()).toMatchObject([{ ...place, check: { url: "https://shop.example:8443/health" } }]);
+  const endpoint = { url: "https://shop.example:8443/api", address: "shop.example", port: 8443, scheme: "https" };
+  expect(await listed()).toMatchObject([{ ...endpoint, check: { url: "https://shop.example:8443/health" } }]);
   await put({ url: "http://[::1]" });
   expect(await listed()).toMatchObject([{ url: "http://[::1]/", address: "::1", port: 80, scheme: "http" }]);
   expect(await send("PATCH", "/v1/services/shop/v1", { status: "draining", check: CHECK })).toMatchObject({ status: 200 });
@@ -38,7 +38,7 @@ test("checks that pass renew it, and it is gone when none has passed for its TTL
   await put({ url: URL, check: CHECK }, "30s");
   await store.advance(300_000);
   expect(await listed()).toMatchObject([{ id: "v1", status: "passing" }]);
-  expect(asked.length).toBeGreaterThan(50);
+  expect(probed.length).toBeGreaterThan(50);
   fault = "HTTP 500";
   await store.advance(20_000);
   expect(await listed()).toMatchObject([{ status: "critical" }]);
@@ -63,7 +63,7 @@ test("nothing else on its lease is kept alive", async () => {
   }
   await store.run(q.kv.put("lock", "of somebody else", { lease: "8" }));
   await store.advance(60_000);
-  expect([Object.keys(store.keys()), asked.length > 0]).toEqual([["/quorate/services/shop/7"], true]);
+  expect([Object.keys(store.keys()), probed.length > 0]).toEqual([["/quorate/services/shop/7"], true]);
 });
 
 test("an instance that is gone is not checked any more", async () => {
@@ -71,9 +71,9 @@ test("an instance that is gone is not checked any more", async () => {
   await store.advance(20_000);
   expect(await send("DELETE", "/v1/services/shop/v1")).toMatchObject({ status: 204 });
   await store.advance(6_000);
-  const before = asked.length;
+  const before = probed.length;
   await store.advance(60_000);
-  expect([before > 0, asked.length]).toEqual([true, before]);
+  expect([before > 0, probed.length]).toEqual([true, before]);
 });
 
 test("the list of all services follows each change, for every filter and format", async () => {
@@ -122,7 +122,7 @@ describe("is refused", () => {
   });
 });
 
-test("a store that checks no services says so, and how to get one that does", async () => {
+test("a store without health checks explains how to enable them", async () => {
   await using plain = await TestStore.start();
   const { fetch } = plain.client().network;
   const body = JSON.stringify({ address: "10.0.0.7", check: { url: "tcp://10.0.0.7:80" } });

@@ -113,7 +113,7 @@ const register = operation({
   tag: "services",
   summary: "Registers an instance, or renews it.",
   description:
-    "It is listed until it is removed, or until its TTL ends without a heartbeat. An instance that was registered without a secret is renewed by the same request, and replaced by one with another body and no secret; its heartbeats then return 409. In all other cases, a request that does not have the secret of a live instance returns 409.",
+    "It is listed until it is removed, or until its TTL expires without a heartbeat. An instance that was registered without a secret is renewed by the same request, and replaced by one with another body and no secret; its heartbeats then return 409. In all other cases, a request that does not have the secret of a live instance returns 409.",
   params: entryParams,
   query: z.object({ ttl: ttlParam.describe('Time without a renewal after which it is removed, "2s" to "7d". Default: 30s.') }),
   headers: newSecretHeader,
@@ -128,9 +128,9 @@ const register = operation({
     const value = checkService(placed(call.body));
     refuseCheck(value, call.services.prober);
     refuseRareChecks(value["check"] as ServiceCheck | undefined, ttl);
-    const place = { prefix: servicePrefix(name), id, merge: keepVerdict };
-    const defaultSecret = call.headers["quorate-secret"] === undefined ? await derivedSecret(place, call.request.body) : undefined;
-    return enterReply(call, place, { ttl, longest: "7d", defaultSecret }, () => value);
+    const target = { prefix: servicePrefix(name), id, merge: keepVerdict };
+    const defaultSecret = call.headers["quorate-secret"] === undefined ? await derivedSecret(target, call.request.body) : undefined;
+    return enterReply(call, target, { ttl, longest: "7d", defaultSecret }, () => value);
   },
 });
 
@@ -150,7 +150,7 @@ const change = operation({
   body: changeIn,
   replies: { 200: { description: "The instance is changed.", schema: z.object({ revision: z.int() }) } },
   handle: async ({ params: { name, id }, headers, body, context, services, signal }) => {
-    const place = { prefix: servicePrefix(name), id, secret: headers["quorate-secret"] };
+    const target = { prefix: servicePrefix(name), id, secret: headers["quorate-secret"] };
     const merged = (value: Value, { lease }: Entry) => {
       const next = checkService(placed({ ...value, ...body }));
       if (body.check !== undefined) {
@@ -159,7 +159,7 @@ const change = operation({
       }
       return keepVerdict(next, value);
     };
-    const { revision } = await revise(context, place, merged, { signal });
+    const { revision } = await revise(context, target, merged, { signal });
     return json(200, { revision }, revision, { etag: etagOf(revision) });
   },
 });
@@ -180,14 +180,14 @@ const leave = operation({
   replies: { 204: { description: "The instance is removed." } },
   handle: async (call) => {
     const { context, headers, params, query, services, signal } = call;
-    const place = { prefix: servicePrefix(params.name), id: params.id };
+    const target = { prefix: servicePrefix(params.name), id: params.id };
     if (query.drain !== undefined) {
       const draining = (value: Value) => ({ ...value, status: "draining" });
-      const entry = await unlessGone(revise(context, { ...place, secret: headers["quorate-secret"] }, draining, { signal }));
+      const entry = await unlessGone(revise(context, { ...target, secret: headers["quorate-secret"] }, draining, { signal }));
       if (entry === undefined) return empty(204);
       await services.host.sleep(query.drain, signal);
     }
-    return leaveReply(call, place);
+    return leaveReply(call, target);
   },
 });
 
@@ -330,7 +330,7 @@ function refuseCheck({ check }: Value, prober: Prober | undefined): void {
     throw errBadField("check.url", `check.url: must be an address that --service-check-hosts allows; ${url.host} is not`);
 }
 
-/** @throws QuorateError badField if the registration would end between two checks that should renew it */
+/** @throws QuorateError badField if the registration would expire between two checks that should renew it */
 function refuseRareChecks(check: ServiceCheck | undefined, ttl: string): void {
   if (check?.renews === true && milliseconds(ttl, "ttl") < CHECKS_IN_TTL * termsOf(check).intervalMs)
     throw errBadField("ttl", `ttl: must be at least ${CHECKS_IN_TTL} times check.interval, because only checks renew the registration`);

@@ -2,12 +2,12 @@
 import { errBadField } from "../../../../errors.ts";
 import type { ServiceInfo } from "../../../../recipes/registry/services.ts";
 
-interface PlacedService extends ServiceInfo {
+interface ResolvedService extends ServiceInfo {
   readonly url?: string | undefined;
 }
 
 /** What a client sends: an address, or a URL instead. */
-export interface SentService extends Omit<PlacedService, "address"> {
+export interface SentService extends Omit<ResolvedService, "address"> {
   readonly address?: string | undefined;
 }
 
@@ -15,7 +15,7 @@ export interface SentService extends Omit<PlacedService, "address"> {
  * Adds the address, port and scheme that follow from the URL, if there is one. The URL of the check may be relative to it.
  * @throws QuorateError `badField` if there is neither an address nor a valid URL, or both and they differ
  */
-export function placed(sent: SentService): PlacedService {
+export function placed(sent: SentService): ResolvedService {
   if (sent.url === undefined) {
     if (sent.address === undefined) throw errBadField("address", "address: is required, or url");
     return { ...sent, address: sent.address };
@@ -26,12 +26,12 @@ export function placed(sent: SentService): PlacedService {
   const scheme = url.protocol.slice(0, -1);
   const port = url.port === "" ? { http: 80, https: 443 }[scheme] : Number(url.port);
   const address = url.hostname.replace(/^\[|\]$/g, "");
-  const place = { address, port, scheme };
-  for (const [field, value] of Object.entries(place)) {
-    const given = sent[field as keyof typeof place];
+  const endpoint = { address, port, scheme };
+  for (const [field, value] of Object.entries(endpoint)) {
+    const given = sent[field as keyof typeof endpoint];
     if (given !== undefined && given !== value) throw errBadField(field, `${field}: must be left out, or be that of url`);
   }
   const { check } = sent;
   const whole = check !== undefined && URL.canParse(check.url, url) ? { check: { ...check, url: new URL(check.url, url).href } } : {};
-  return { ...sent, ...place, ...whole, url: url.href };
+  return { ...sent, ...endpoint, ...whole, url: url.href };
 }
