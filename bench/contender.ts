@@ -6,7 +6,7 @@ import { etcdVersion, startEtcd } from "../test/helpers/start-etcd.ts";
 import { PROJECT_ROOT, startQuorate } from "../test/helpers/start-quorate.ts";
 import type { ServerProcess } from "../test/helpers/start-server.ts";
 
-/** Where a server keeps its data, and where it answers. */
+/** A server's data directory and port. */
 export type ServerPlace = Pick<ServerProcess, "port" | "dataDir">;
 
 export interface Contender {
@@ -19,7 +19,7 @@ export interface Contender {
   startCluster(): Promise<Cluster>;
 }
 
-/** What is measured is what people install, which needs less memory and starts faster than the sources. */
+/** Measures the packaged build, which needs less memory and starts faster than the sources. */
 const quorate: Contender = {
   name: "quorate",
   api: "quorate",

@@ -10,7 +10,7 @@ import { type NamedRow, type Row, figure } from "./row.ts";
 const PAGE = join(import.meta.dirname, "..", "docs", "performance.md");
 /** A command, and the table or list behind it. */
 const MEASURED = /^(`npm run bench -- (?<names>[^`]+)`\n\n)(?:[|-].*\n)+/gm;
-/** What is measured to compare releases, which the page is not about, or says the same as its neighbours. */
+/** Rows left off the page: comparisons between releases, and redundant measures. */
 const ELSEWHERE = /first release$|^lines of|^gRPC.* 512 |over v3 JSON|^snapshots of/;
 /** With as many requests at a time as there are connections, it follows from their rate. */
 const MEDIAN = "p50 ms";

@@ -2,21 +2,21 @@
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 
-/** The system forgets a process that has ended, so it is asked as long as it runs. */
-const ASK_EVERY_MS = 10;
+/** The statistics of a process disappear when it exits, so they are polled while it runs. */
+const POLL_MS = 10;
 
 export interface ProgramCost {
-  /** The most memory that it had. */
+  /** Peak memory. */
   readonly megabytes: number;
 }
 
-/** Runs a program. @throws Error with the end of its complaint if it fails */
+/** Runs a program. @throws Error with the end of its error output if it fails */
 export function costOf(command: string, args: readonly string[]): Promise<ProgramCost> {
   return new Promise((resolve, reject) => {
     const child = spawn(command, args, { stdio: ["ignore", "ignore", "pipe"] });
     let complaint = "";
     let last: ProgramCost = { megabytes: 0 };
-    const timer = setInterval(() => (last = costSoFar(child.pid!) ?? last), ASK_EVERY_MS);
+    const timer = setInterval(() => (last = costSoFar(child.pid!) ?? last), POLL_MS);
     child.stderr.setEncoding("utf8").on("data", (text: string) => (complaint = (complaint + text).slice(-1_000)));
     child.once("error", reject);
     child.once("close", (code) => {

@@ -1,4 +1,4 @@
-/** A client writes a large document for which hundreds of others wait, in each of the ways that there are. */
+/** A client writes a large document that hundreds of others wait for, through each watch mechanism. */
 import { once } from "node:events";
 import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -1,4 +1,4 @@
-/** A single write concerns very many: the keys of a lease, or watches. */
+/** Single writes with a large fan-out: to the keys of a lease, or to watches. */
 import http from "node:http";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
 import { base64, keyOf, putRequest, valueOf } from "../load/requests.ts";
@@ -7,7 +7,7 @@ import { ALL, type Burst, KEYS, WATCHES, type Work, ask, fill, newWatch, putAll,
 
 const WATCHERS = 100_000;
 const LEASES = 1_000;
-/** No factor of `KEYS`, so that its multiples visit all keys, in an order that is not theirs. */
+/** Coprime to `KEYS`, so that its multiples visit all keys out of order. */
 const STRIDE = 7_919;
 
 /** Work whose write gives an event to each of many watches. */
@@ -113,7 +113,7 @@ export const CROWD_WORKS: readonly Work[] = [
 function openV2Watch({ port }: ServerProcess): Promise<() => void> {
   return new Promise((resolve, reject) => {
     const request = http.get({ host: "127.0.0.1", port, path: "/v2/keys/other?wait=true" }, (reply) => {
-      reply.on("error", () => {}); // the request is broken off
+      reply.on("error", () => {}); // the request is aborted
       resolve(() => request.destroy());
     });
     request.on("error", reject);

@@ -1,4 +1,4 @@
-/** A client of gRPC compresses its messages. A few bytes of its own then stand for much work, and large replies have to be compressed too. */
+/** A gRPC client uses compression: small requests then cause much work, and large responses must be compressed too. */
 import { randomBytes } from "node:crypto";
 import { gzipSync } from "node:zlib";
 import { grpcMessage } from "../../core/api/v3/codec/grpc-message.ts";

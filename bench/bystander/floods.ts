@@ -21,7 +21,7 @@ const encodePut = protobufEncoder(m.PUT_REQUEST);
 const nameOf = (count: number, bytes: number): string =>
   `${count.toLocaleString("en-US")} puts of ${(bytes / 1_000).toLocaleString("en-US")} kB at once`;
 
-/** Each on a connection of its own, which is there before. */
+/** Each put uses its own connection, opened beforehand. */
 function putsInJson(count: number, bytes: number, localAddress?: string): Work {
   const agent = new http.Agent({ keepAlive: true, maxFreeSockets: count, localAddress });
   let body: Buffer;

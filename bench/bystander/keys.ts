@@ -126,7 +126,7 @@ function readEvents(options: http.RequestOptions, body?: string): Promise<void> 
     const request = http.request({ host: "127.0.0.1", ...options }, (reply) => {
       if (reply.statusCode !== 200) reject(new Error(`${options.path}: ${reply.statusCode}`));
       let bytes = 0;
-      reply.on("error", () => {}); // the request is broken off
+      reply.on("error", () => {}); // the request is aborted
       reply.on("data", (chunk: Buffer) => {
         if ((bytes += chunk.length) < KEYS * 256) return;
         request.destroy();

@@ -1,4 +1,4 @@
-/** A client reads keys whose names or values have a megabyte each, in all the ways that there are. */
+/** A client reads keys with megabyte-sized names or values, through each API. */
 import http from "node:http";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
 import { base64, putRequest } from "../load/requests.ts";
@@ -34,7 +34,7 @@ function inPast(name: string, onlyOurs: true | undefined, read: (server: ServerP
   };
 }
 
-/** Reads an endless reply until so many bytes have come. Resolves with the promise of that when the headers are there. */
+/** Reads a given number of bytes from an endless response. Resolves when the headers arrive, with a promise for the bytes. */
 function open({ port }: ServerProcess, path: string, bytes: number, body?: string): Promise<{ readonly read: Promise<void> }> {
   return new Promise((opened, reject) => {
     const request = http.request({ host: "127.0.0.1", port, path, method: body === undefined ? "GET" : "POST" }, (reply) => {

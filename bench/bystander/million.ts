@@ -1,4 +1,4 @@
-/** A client makes every member look at a million keys, or takes a million leases. */
+/** A client makes every member scan a million keys, or grants a million leases. */
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
 import { base64 } from "../load/requests.ts";
 import { runLoad } from "../load/run-load.ts";

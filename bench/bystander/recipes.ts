@@ -80,7 +80,7 @@ async function subscribe({ port }: ServerProcess, path: string): Promise<http.In
   await untilText(
     reply.on("error", () => {}),
     "}\n\n",
-  ); // it is broken off in the end
+  ); // aborted at the end
   return reply;
 }
 

@@ -1,4 +1,4 @@
-/** What one client does while another writes, and the means to do it. */
+/** The interface and helpers for the load that one client generates while another writes. */
 import http from "node:http";
 import { connect } from "node:http2";
 import { GRPC_PREFIX_BYTES, grpcMessage } from "../../core/api/v3/codec/grpc-message.ts";
@@ -13,7 +13,7 @@ export interface Work {
   readonly name: string;
   /** Set for work that etcd does not have. */
   readonly onlyOurs?: true;
-  /** Not measured. @returns what ends it after the measurement, if anything has to */
+  /** Not measured. @returns an optional cleanup function, called after the measurement */
   readonly prepare?: (server: ServerProcess) => Promise<(() => void) | void>;
   readonly do: (server: ServerProcess) => Promise<void>;
 }

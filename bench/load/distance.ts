@@ -1,4 +1,4 @@
-/** Puts a distance between a client and a server: a proxy on this machine that delays everything, in both directions. */
+/** Simulates network latency with a local proxy that delays both directions. */
 import { type AddressInfo, type Socket, connect, createServer } from "node:net";
 
 export interface Distance {

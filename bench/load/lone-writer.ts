@@ -43,7 +43,7 @@ async function write(port: number, parent: MessagePort): Promise<void> {
     new Promise((resolve, reject) => {
       const began = performance.now();
       const request = http.request({ host: "127.0.0.1", port, path: "/v3/kv/put", method: "POST", agent }, (reply) => {
-        // A server that has let a put wait until it gave up has shown how long others wait.
+        // A put that timed out on the server is a valid latency sample.
         if (reply.statusCode !== 200 && performance.now() - began < GIVEN_UP_MS) reject(new Error(`a put got status ${reply.statusCode}`));
         reply.on("error", reject).on("end", resolve).resume();
       });

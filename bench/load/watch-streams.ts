@@ -72,7 +72,7 @@ export async function watchStreams(order: WatchOrder, onReady: () => void): Prom
   return { events: order.streams * order.events, seconds: (performance.now() - first) / 1_000 };
 }
 
-interface Received {
+interface Callbacks {
   created(): void;
   event(): void;
 }
@@ -80,11 +80,11 @@ interface Received {
 /** Opens streams. Each resolves when it has received its events. */
 class Watcher {
   readonly #order: WatchOrder;
-  readonly #told: Received;
+  readonly #callbacks: Callbacks;
 
-  constructor(order: WatchOrder, told: Received) {
+  constructor(order: WatchOrder, callbacks: Callbacks) {
     this.#order = order;
-    this.#told = told;
+    this.#callbacks = callbacks;
   }
 
   overJson(): () => Promise<void> {
@@ -102,7 +102,7 @@ class Watcher {
         const onBody = (part: Buffer): void => {
           if (!opening.includes(CREATED_MARK)) {
             opening += part.toString("latin1");
-            if (opening.includes(CREATED_MARK)) this.#told.created();
+            if (opening.includes(CREATED_MARK)) this.#callbacks.created();
           }
           count(part);
         };
@@ -125,7 +125,7 @@ class Watcher {
       new Promise((resolve, reject) => {
         const stream = sessions[next++ % sessions.length]!.request(headers);
         const count = this.#counter(Buffer.from(prefix), resolve, reject);
-        stream.once("data", () => this.#told.created()); // the first message confirms the watch
+        stream.once("data", () => this.#callbacks.created()); // the first message confirms the watch
         stream.on("data", count);
         stream.on("error", reject);
         stream.on("end", () => reject(new Error("the server ended a stream")));
@@ -138,7 +138,7 @@ class Watcher {
     const { events } = this.#order;
     return (part) => {
       counter.push(part);
-      if (counter.count > 0) this.#told.event();
+      if (counter.count > 0) this.#callbacks.event();
       if (counter.count > events) failed(new Error(`${counter.count} events, more than ${events}`));
       if (counter.count === events) done();
     };

@@ -1,4 +1,4 @@
-/** How long a small write waits, at most, while another client does the worst that it may: see bench/bystander. */
+/** The maximum latency of a small write while another client generates worst-case load: see bench/bystander. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ServerProcess } from "../../test/helpers/start-server.ts";
 import { AUDIENCE_WORKS } from "../bystander/audiences.ts";

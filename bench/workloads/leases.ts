@@ -29,8 +29,8 @@ const GRANTS_AT_ONCE = 64;
 /** Interval between batches of renewals. */
 const PORTION_MS = 50;
 const PORTION = (RENEWED * PORTION_MS) / RENEW_EVERY_MS;
-/** The time in which the leases end is measured too long by up to twice this. */
-const LOOK_MS = 100;
+/** The measured expiry duration can be too long by up to twice this. */
+const POLL_MS = 100;
 /** Time for the answers to the last renewals. */
 const ANSWER_MS = 500;
 /** etcd expires a thousand leases per second, so waiting for all would take long without adding information. */
@@ -80,10 +80,10 @@ async function measure(server: ServerProcess, hasLoopDelay: boolean): Promise<Fi
     let [first, last, seen, stall] = [0, 0, before, 0];
     const begun = performance.now();
     while (seen - before < ending && performance.now() - begun < WATCHED_MS + SHORT_TTL * 1_000) {
-      await sleep(LOOK_MS);
+      await sleep(POLL_MS);
       page = await readMetrics(server.url);
       if (hasLoopDelay) stall = Math.max(stall, metric(page, 'quorate_event_loop_delay_seconds{quantile="1"}') * 1_000);
-      if (ended() > seen) [first, last, seen] = [first === 0 ? performance.now() - LOOK_MS : first, performance.now(), ended()];
+      if (ended() > seen) [first, last, seen] = [first === 0 ? performance.now() - POLL_MS : first, performance.now(), ended()];
     }
     const { rate, p99 } = await renewing.stop();
     return { ended: ((seen - before) * 1_000) / (last - first), renewals: rate, p99, stall: hasLoopDelay ? stall : undefined };

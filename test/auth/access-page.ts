@@ -10,7 +10,7 @@ const TEXTS: Readonly<Record<Right, string>> = {
   anyone: "anyone",
   user: "any user or scoped token",
   unscoped: "any user",
-  keys: "rights for the keys",
+  keys: "permissions for the keys",
   root: "`root`",
 };
 
@@ -23,7 +23,7 @@ What each call needs while authentication is on; while it is off, everybody may 
 - **anyone**: no credentials.
 - **any user**: a name and password, a token, a certificate, or a [platform's identity](../identities.md).
 - **any user or scoped token**: a [scoped token](../tokens.md) will do, whatever it allows.
-- **rights for the keys**: a role or a scoped token for all keys that the call reads and writes. Recipes store theirs under \`/quorate/KIND/NAME\`.
+- **permissions for the keys**: a role or a scoped token for all keys that the call reads and writes. Recipes store theirs under \`/quorate/KIND/NAME\`.
 - **\`root\`**: the role \`root\`, and no scoped token.
 
 Renewing or revoking a lease needs the right to write all its keys. Listing leases needs the right to read the keys of all of them; JSON in the form of etcd 3.4 leaves out those that the user may not read.

@@ -121,7 +121,7 @@ class Walk {
   readonly #refused: Record<string, readonly CallerName[]> = {};
   readonly #expected: Record<string, readonly CallerName[]> = {};
 
-  /** Tries a door as everybody. Those who should be refused come first, since they change nothing. */
+  /** Calls an operation as each caller. Callers that should be refused come first, since they change nothing. */
   async try(name: string, { right }: Door, ask: (caller: CallerName) => Promise<boolean>): Promise<void> {
     const refused: CallerName[] = [];
     for (const caller of [...NARROW, "root"] as const) if (await ask(caller)) refused.push(caller);
@@ -198,7 +198,7 @@ test("v1", async () => {
       continue;
     }
     seen.add(name);
-    // Before anybody does it, so that there still is something to do.
+    // Before any call succeeds, so that the operation still has an effect.
     for (const other of otherVerbs(door)) {
       const authorization = await scoped(other);
       if (!(await isRefused(sample.method, path, { body, headers: { ...headers, authorization } }))) tooMuch.push(`${other}: ${name}`);

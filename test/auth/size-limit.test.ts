@@ -1,4 +1,4 @@
-/** Users and roles have a limit that follows the memory, and that never keeps a member from starting or from getting rid of them. */
+/** The size limit of users and roles depends on the memory, and never prevents a member from starting or from deleting them. */
 import { afterEach, expect, test } from "vitest";
 import { base64 } from "../cluster/http.ts";
 import { runtime } from "../helpers/runtimes.ts";

@@ -1,4 +1,4 @@
-/** `quorate completion`: what it prints is loaded by the shells themselves, which are asked what they would offer. */
+/** `quorate completion`: real shells load its output, and are queried for their completions. */
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
@@ -18,7 +18,7 @@ beforeAll(() => {
   expect(run(command, ["context", "add", "staging", "--endpoints", "127.0.0.1:1"]).status).toBe(0);
 });
 
-/** What is typed, the last word being at work, and what is offered for it. */
+/** The input, whose last word is being completed, and the expected completions. */
 const CASES: readonly (readonly [typed: string, offered: string])[] = [
   ["quorate mem", "member"],
   ["quorate member up", "update"],
@@ -30,7 +30,7 @@ const CASES: readonly (readonly [typed: string, offered: string])[] = [
   ["quorate --user mem", ""],
 ];
 
-/** In bash's way, which zsh has too; that picks from what is offered by itself. */
+/** Uses bash's completion interface, which zsh also supports; zsh filters the candidates itself. */
 const inBash = CASES.map(([typed]) => {
   const words = typed.split(" ");
   const said = words.map((word) => `'${word}'`).join(" ");

@@ -1,4 +1,4 @@
-/** `quorate doctor` at members and settings with something wrong, and with nothing. */
+/** `quorate doctor` with healthy and faulty members and settings. */
 import { mkdtempSync, readdirSync, writeFileSync } from "node:fs";
 import { type Server, createServer } from "node:net";
 import { join } from "node:path";
@@ -100,7 +100,7 @@ test("explains a lost quorum in one sentence, and what still works", async () =>
     );
     expect(await found()).toMatch(/^bad {5}member \S+: has no leader/m);
     expect(await found()).not.toContain("no response");
-    // What happened is read when little else works.
+    // The timeline must be readable during an outage.
     const run = (...args: string[]) =>
       runCommand(process.execPath, [QUORATE_SCRIPT, ...args, "--endpoints", one!.url, "--user", "root:pw"]);
     const reported = expect.stringContaining("there is no leader");

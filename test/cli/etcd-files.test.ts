@@ -78,7 +78,7 @@ async function fill(client: Client): Promise<void> {
   ];
   for (let count = 0; count < WRITES; count++) {
     if (count === WRITES / 2) {
-      // Of transactions before a compaction, etcd keeps the places of the changes, which matter to its hash only.
+      // etcd retains the sub-revisions of transactions before a compaction, which affect only its hash.
       const { header } = await client.call("kv/put", put());
       await client.call("kv/compaction", { revision: Number(header!.revision) - 3, physical: true });
     }

@@ -1,6 +1,6 @@
 /**
- * `quorate` in place of `etcdctl`: the same scripts with etcdctl on a real etcd and with this command on this server, and what both print
- * and how they end is compared. Ids and terms, which differ by nature, are put aside; nothing else is.
+ * `quorate` as a replacement for `etcdctl`: runs the same scripts with etcdctl on a real etcd and with this command on this server, and
+ * compares output and exit codes. Only IDs and terms, which always differ, are masked.
  */
 import { spawn } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** `quorate lock` and `elect` with real processes: who holds, what happens to the command when the hold is lost. */
+/** `quorate lock` and `elect` with real processes: ownership, and what happens to the command when the hold is lost. */
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
@@ -73,7 +73,7 @@ test.each(["SIGTERM", "SIGQUIT", "SIGKILL"] as const)(
   "quorate queue take: %s also terminates the program, and requeues the message",
   async (signal) => {
     await fetch(`${server.url}/v1/queues/work`, { method: "POST", body: "job" });
-    // The program has its message only after Quorate has seen to its end.
+    // The program gets its message only after Quorate has set up its termination.
     const worker = quorate("queue", "take", "work", "--visibility", "5s", "--", "sh", "-c", "cat >&2; echo $$; exec sleep 300");
     await untilTrue(() => worker.stdout().includes("\n"), { what: () => "the program has started" });
     const program = Number(worker.stdout());

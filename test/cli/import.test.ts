@@ -1,4 +1,4 @@
-/** `quorate import` of what a real etcd has saved: what comes out of the two afterwards is the same, byte by byte. */
+/** `quorate import` of data saved by a real etcd: exports of both stores must then be byte-identical. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";

@@ -22,7 +22,7 @@ import type { ClientStore } from "../../client/wire.ts";
 interface Running {
   readonly urls: readonly string[];
   stop(): Promise<unknown>;
-  /** Does something bad to it, once. */
+  /** Injects one fault. */
   hurt?(): Promise<void>;
 }
 
@@ -67,10 +67,10 @@ const mirrorArgs = (from: Running, to: Running, ...more: string[]) => [
   ...more,
 ];
 
-/** Between two writes: a mirror on a busy machine would never be where as many are as the source can take. */
+/** Delay between writes: on a busy machine, a mirror would never catch up with the source's maximum write rate. */
 const PAUSE_MS = 5;
 
-/** Writes on and on, until nothing is written any more; what was acknowledged, and what may have been. */
+/** Writes continuously, and records which writes were acknowledged and which have an unknown outcome. */
 class Writer {
   /** Value of each key; null: deleted. */
   readonly acknowledged = new Map<string, string | null>();
@@ -89,7 +89,7 @@ class Writer {
   async run(): Promise<void> {
     for (let n = 1; ; n++) {
       const isDelete = n % 7 === 0;
-      // Most are written once: a change that is lost is not made good by the next one.
+      // Most keys are written once, so that a later write does not hide a lost change.
       const key = `app/${this.#name}/${isDelete ? n - 4 : n}`;
       const at = oneKey(utf8Encode(key));
       await this.turn;
@@ -139,7 +139,7 @@ describe.concurrent(`a mirror that is killed, seed ${SEED}`, () => {
       expect(mirror.stderr).toBe("");
       if (kills === 1) await source.hurt?.();
     }
-    // Changes alone, without a cut-over, which compares everything, make the destination what the source is.
+    // Replicated changes alone must make the destination equal to the source, without the full comparison of a cut-over.
     let resume = (): void => {};
     const paused = new Promise<void>((resolve) => (resume = resolve));
     for (const writer of writers) writer.turn = paused;

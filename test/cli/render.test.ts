@@ -166,7 +166,7 @@ describe("quorate render", () => {
   });
 });
 
-/** What the programs would take for something else if it were not written with care. */
+/** Values that the programs would misinterpret without escaping. */
 const HOSTILE = [
   "two words",
   "it's",

@@ -90,7 +90,7 @@ describe("quorate lock at a terminal", () => {
   });
 });
 
-describe("what is typed", () => {
+describe("interactive input", () => {
   test("txn -i rejects an invalid line immediately, and exits after the response", async () => {
     const good = terminal("$Q txn -i");
     await good.answer("compares:", "\n");

@@ -9,7 +9,7 @@ import { untilTrue } from "../helpers/until-ready.ts";
 
 let well: ServerProcess;
 let leaderless: ServerProcess;
-/** Takes connections, and says nothing: as a process that is stopped. */
+/** Accepts connections and never responds, like a suspended process. */
 const sockets = new Set<Socket>();
 const silent = createServer((socket) => void sockets.add(socket.on("error", () => {})));
 let silentUrl: string;
@@ -50,7 +50,7 @@ function quorate(endpoints: readonly string[], ...args: string[]) {
 
 test("unresponsive and leaderless members are skipped, for writes too", async () => {
   const all = [silentUrl, leaderless.url, well.url];
-  // One that was asked would hold up the command for so long that the test ends before it.
+  // A request to one of them would block the command until the test times out.
   expect(await quorate(all, "put", "a", "1", "--command-timeout", "10m")).toMatchObject({ code: 0, stdout: "OK\n" });
   expect(await quorate(all, "lock", "deploy", "--command-timeout", "10m", "--", "echo", "held")).toMatchObject({
     code: 0,
@@ -70,7 +70,7 @@ test("the timeout covers all attempts together", async () => {
   sockets.clear();
   const { code, stderr } = await quorate([silentUrl], "get", "a", "--command-timeout", "500ms");
   expect({ code, stderr }).toEqual({ code: 1, stderr: expect.stringContaining(`${silentUrl} does not respond`) });
-  expect(sockets.size).toBe(2); // the question, and how it is
+  expect(sockets.size).toBe(2); // the request and the health check
 });
 
 test("doctor reports its findings for a leaderless member", async () => {

@@ -11,7 +11,7 @@ import { untilTrue } from "../helpers/until-ready.ts";
 
 const isMissing = spawnSync("prometheus", ["--version"]).status !== 0;
 
-/** Whatever means something in YAML, in a shell or in Prometheus' own format stays text. */
+/** Characters that are special in YAML, shells or Prometheus' format must stay literal. */
 const ZONE = `eu 1 "a"; 'b' {c="d"}, \${HOME}\n${"x".repeat(1_000)}`;
 
 interface Target {

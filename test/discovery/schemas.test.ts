@@ -1,6 +1,6 @@
 /**
- * What Envoy and Traefik get, read with the code that these programs read it with: no package registry has the programs themselves. Each
- * test registers names and values that would mean something if they were not kept as data.
+ * Parses the responses for Envoy and Traefik with those programs' own parsers, because no package registry has the programs themselves.
+ * Each test registers names and values that would be misinterpreted without escaping.
  */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** An instance of a service: it answers with its name, and at `/health` with whether it is well. */
+/** A fake service instance: it responds with its name, and with its health at `/health`. */
 import { type Server, createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 

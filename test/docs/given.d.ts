@@ -1,4 +1,4 @@
-/** What the programs of docs/ take from the one around them. */
+/** Ambient declarations for the code samples in docs/. */
 import type { Client } from "../../client/client.ts";
 import type { TestStore } from "../../testing/test-store.ts";
 

@@ -1,6 +1,6 @@
 /**
- * What README.md and docs/ show besides sessions: programs compile, data can be read, settings are ones that the server takes, and commands in
- * the text name what there is.
+ * Checks README.md and docs/, except for shell sessions: programs compile, data parses, the server accepts the settings, and inline
+ * commands exist.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
@@ -68,7 +68,7 @@ test("every code block has a known language, and is valid in it", () => {
   expect(wrong).toEqual([]);
 });
 
-/** A reader may have zsh, which takes comments for words, and ends at a pattern that no file matches. */
+/** A reader may use zsh, which treats comments as arguments, and fails on a glob that matches no file. */
 test("shell commands mean the same in zsh", () => {
   const wrong = PAGES.flatMap((page) =>
     codeBlocks(page).flatMap(({ language, code, line }) => {
@@ -88,7 +88,7 @@ test("every code block is fenced", () => {
   expect(wrong).toEqual([]);
 });
 
-/** Those of docs/ are looked after by the build of the site. */
+/** The site build checks the links in docs/. */
 test("README.md links to existing files", () => {
   const { text } = PAGES.find(({ path }) => path === "README.md")!;
   const links = [...text.matchAll(/\]\((?!https?:|#)([^)#]+)/g)].map(([, link]) => link!);
@@ -96,9 +96,9 @@ test("README.md links to existing files", () => {
   expect(links.filter((link) => !existsSync(join(PROJECT_ROOT, link)))).toEqual([]);
 });
 
-/** The build of the site finds pages that are not there, and does not look at headings. */
+/** The site build detects missing pages, but not missing headings. */
 test("links to headings resolve", () => {
-  /** As GitHub and the site both make it; for headings in which they differ it is neither's, so that no link is taken for good. */
+  /** The anchors on which GitHub and the site agree. Where they differ, the result matches neither, so links to that heading fail. */
   const anchorsOf = ({ text }: Page): string[] =>
     [...text.replace(/^```[^]*?^```$/gm, "").matchAll(/^#+ (.+)$/gm)].map(([, heading]) =>
       heading!
@@ -131,8 +131,8 @@ test("docs/reference/v1.md has each kind of scoped tokens with its verbs, but wh
 
 describe("programs", () => {
   /**
-   * The programs of a page as one, line by line where they stand in it: each block is in the scope of those before it, and may use their names or give them
-   * anew.
+   * Combines a page's code blocks into one program, preserving line numbers. Each block is nested in the scope of the earlier ones, and may
+   * use or shadow their names.
    */
   function programOf(page: Page): string {
     const lines = page.text.split("\n").map(() => "");
@@ -246,7 +246,7 @@ describe("commands in the text", () => {
   });
   const of = (...beginning: readonly string[]): Named[] => named.filter(({ words }) => beginning.every((word, n) => words[n] === word));
 
-  /** Forgets what commands do, and what they say. */
+  /** Disables the actions and the output of commands. */
   function disarm(command: Command): void {
     command.exitOverride().configureOutput({ writeOut: () => {}, writeErr: () => {} });
     if (command.commands.length === 0) command.action(() => {});

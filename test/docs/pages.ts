@@ -1,4 +1,4 @@
-/** The pages that a reader has: README.md and docs/, with what stands in their blocks. */
+/** Loads README.md and the pages in docs/, with their code blocks. */
 import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";

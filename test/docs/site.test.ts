@@ -1,4 +1,4 @@
-/** The site that is built from docs/: it builds, no link leads nowhere, every page can be found. */
+/** The site built from docs/: it builds, has no dead links, and every page is reachable. */
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";

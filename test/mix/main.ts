@@ -14,8 +14,8 @@ import { CLIENTS, type MixClient, type Target } from "./clients.ts";
 
 const LOGIN = "root:mixed clients";
 /**
- * Members log only what is worth a look. All programs share a machine with them, and some end when the leader changes, so a pause of the
- * machine must not depose it.
+ * Members log only warnings and errors. All programs share a machine with them, and some exit when the leader changes, so a machine stall
+ * must not trigger an election.
  */
 const QUIET = ["--log-level", "warn", "--heartbeat-interval", "500", "--election-timeout", "5000"];
 

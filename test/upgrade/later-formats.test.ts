@@ -1,4 +1,4 @@
-/** A data directory and a backup of each later release with formats of its own open whole in this build. */
+/** This build opens a data directory and a backup of each later release that changed a format. */
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { FIRST_RELEASE, LATER_FORMATS, NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";

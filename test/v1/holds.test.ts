@@ -1,4 +1,4 @@
-/** Locks and their like over plain HTTP, at a real server, by themselves and beside etcdctl on the same name. */
+/** Locks and related recipes over plain HTTP on a real server, alone and together with etcdctl on the same name. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Program } from "../clients/program.ts";
 import { CAN_COMPARE } from "../clients/sides.ts";

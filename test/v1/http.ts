@@ -1,4 +1,4 @@
-/** Requests to the v1 API of a real server, and what tests look at in the replies. */
+/** Requests to the v1 API of a real server, and the response fields that tests inspect. */
 import type { ServerProcess } from "../helpers/start-server.ts";
 
 export interface Answer {

@@ -1,4 +1,4 @@
-/** Requests that are sent twice, and happen once. */
+/** Requests that are sent twice and take effect once. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { isSharedLease } from "../../core/store/lease/shared-lease-ids.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
@@ -98,7 +98,7 @@ test.each([
   ["topics", ["/v1/topics/news", "a"], ["/v1/topics/news", "b"]],
   ["counters", ["/v1/counters/hits", '{"add":1}'], ["/v1/counters/hits", '{"add":2}']],
   ["limits", ["/v1/limits/api/me?n=1"], ["/v1/limits/api/me?n=2"]],
-] as const)("and so it is with %s", async (_, [path, body], [otherPath, otherBody]) => {
+] as const)("repeats and key reuse are detected with %s", async (_, [path, body], [otherPath, otherBody]) => {
   await ask("PUT", "/v1/limits/api/.rule", '{"limit":9,"per":"1m"}');
   const headers = { "idempotency-key": "one" };
   const first = await ask("POST", path, body, headers);
@@ -109,7 +109,7 @@ test.each([
   expect([reply.status, ((await reply.json()) as { code: string }).code]).toEqual([422, "key_reused"]);
 });
 
-test("so is each transaction of a batch", async () => {
+test("repeats and key reuse are detected for each transaction of a batch", async () => {
   const append = (value: string) => ({ success: [{ op: "append", prefix: "batch/", value }] });
   const send = async (...values: string[]) => {
     const reply = await ask("POST", "/v1/batch", JSON.stringify({ txns: values.map(append) }), { "idempotency-key": "b" });
@@ -122,7 +122,7 @@ test("so is each transaction of a batch", async () => {
   expect(await (await ask("GET", "/v1/kv/batch/?prefix")).json()).toMatchObject({ count: 2 });
 });
 
-test("a transaction, too; and a key of no length is refused", async () => {
+test("a repeated transaction gets the original response, and an overlong key is refused", async () => {
   const body = JSON.stringify({ success: [{ op: "append", prefix: "t/", value: "1" }] });
   const replies = [
     await ask("POST", "/v1/txn", body, { "idempotency-key": "t" }),

@@ -1,4 +1,4 @@
-/** Keys and values over plain HTTP, at a real server: what HTTP promises of them, and that no field is taken that cannot be. */
+/** Keys and values over plain HTTP on a real server: HTTP semantics and input validation. */
 import { request } from "node:http";
 import { json } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** Every operation that the OpenAPI document names is called at a real server, and every reply is held against what the document says. */
+/** Calls every operation of the OpenAPI document on a real server, and validates each response against the document. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import * as z from "zod";
 import { OPERATIONS } from "../../core/api/v1/operations.ts";

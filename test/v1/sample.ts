@@ -1,6 +1,6 @@
-/** A call of an operation of v1, by which a test proves that what the OpenAPI document says of it is true. */
+/** A sample call of a v1 operation, used to verify its OpenAPI description. */
 
-/** What sample calls may need of the server: what a call before gave. */
+/** Server access for samples that depend on the results of earlier calls. */
 export interface SampleServer {
   /** JSON of a reply; throws when the status is not 2xx. */
   call(method: string, path: string, body?: unknown, headers?: Readonly<Record<string, string>>): Promise<Record<string, unknown>>;

@@ -4,7 +4,7 @@ import type { Sample, SampleServer } from "./sample.ts";
 let count = 0;
 const fresh = (kind: string): string => `/v1/${kind}/sample-${++count}`;
 
-/** A held thing of its own: its path, with the lease. */
+/** Acquires a new resource, and returns its path with the lease. */
 async function held(server: SampleServer, path: string, query = ""): Promise<string> {
   const { lease } = await server.call("POST", `${path}${query}`);
   return String(lease);

@@ -1,4 +1,4 @@
-/** A way back from mistakes: what has changed since an earlier state, and how it becomes as it was. */
+/** Diff and undo: listing the changes since an earlier state, and reverting them. */
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";

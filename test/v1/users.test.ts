@@ -9,7 +9,7 @@ import { asking } from "./http.ts";
 
 let server: ServerProcess;
 let token: string;
-/** Opened while everybody may do everything. */
+/** Opened before authentication is enabled. */
 let early: WebSocket;
 beforeAll(async () => {
   server = await startQuorate();

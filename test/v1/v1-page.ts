@@ -42,7 +42,7 @@ const HEAD = `# The v1 API
 
 Every operation of Quorate's own HTTP API, which [Choosing an API](../apis.md) introduces. [Recipes](../recipes/README.md) explain locks, queues and the others; \`GET /v1/openapi.json\` has replies and types, also for [generated clients](../typed-clients.md).
 
-Brackets have the verb that a [scoped token](../tokens.md) needs, as in \`locks:NAME:acquire\`, or [who else may do it](access.md). Without brackets, it takes rights for the keys.
+Brackets have the verb that a [scoped token](../tokens.md) needs, as in \`locks:NAME:acquire\`, or [who else may do it](access.md). Without brackets, it takes permissions for the keys.
 
 ## Conventions
 

@@ -20,12 +20,12 @@ async function untilWatchers(count: number): Promise<void> {
   while ((await watchers()) !== count) await new Promise((resolve) => setTimeout(resolve, POLL_MS));
 }
 
-/** @returns hangs up */
+/** @returns a function that disconnects */
 function wait(path: string, headers: Readonly<Record<string, string>> = {}): () => void {
   const stop = new AbortController();
   fetch(server.url + path, { headers, signal: stop.signal }).then(
     (reply) => void reply.text().catch(() => {}),
-    () => {}, // hung up, as it should be
+    () => {}, // the expected disconnect
   );
   return () => stop.abort();
 }

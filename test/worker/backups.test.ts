@@ -1,4 +1,4 @@
-/** Backups of a hosted store in a bucket, by schedule and by request, and back. */
+/** Scheduled and on-demand backups of a hosted store to a bucket, and restoring them. */
 import type { Miniflare } from "miniflare";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { startMiniflare } from "../helpers/start-miniflare.ts";

@@ -1,4 +1,4 @@
-/** The store inside the Worker of its user, and who gets an answer from it. */
+/** The store embedded in a user's Worker, and its access control. */
 import { join } from "node:path";
 import type { Miniflare } from "miniflare";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -90,7 +90,7 @@ describe.skipIf(workerd === undefined)("a store inside a Worker (skipped where w
   test("the address that bindings use cannot be spoofed to impersonate the owner", async () => {
     expect(await ask(shop, "https://store.quorate.invalid/store/v1/kv/a")).toMatchObject({ status: 421 });
     expect(await ask(shop, "/store/v1/kv/a", "GET", { host: "store.quorate.invalid" })).toMatchObject({ status: 401 });
-    // Within the path, a host is none.
+    // A host name within the path does not count as the host.
     for (const host of ["store.quorate.invalid", "me@store.quorate.invalid", "me:x@store.quorate.invalid:443"])
       expect(await ask(shop, `https://shop.example/store//${host}/v1/kv/a`)).toMatchObject({ status: 401 });
     // Nor does it work if the user's program lets callers choose the whole URL.

@@ -1,4 +1,4 @@
-/** The Worker on a platform that has given up an alarm: `/forget` deletes it and restarts the object. */
+/** The Worker on a platform that has dropped an alarm: `/forget` deletes it and restarts the object. */
 import { QuorateNamespace as Namespace } from "../../runtime-worker/namespace-object.ts";
 
 export { QuorateDirectory } from "../../runtime-worker/directory-object.ts";

@@ -213,7 +213,7 @@ export class Witness {
     demand(to <= this.model.revision, CHECK, () => `${by} received revision ${to}, which does not exist yet`);
     const due: ModelEvent[] = [];
     for (let revision = from; revision <= to; revision++) due.push(...this.model.events(revision).filter((event) => passes(event, wanted)));
-    const is = text(events, toldLine);
+    const is = text(events, receivedLine);
     demand(
       is === text(due, eventLine),
       CHECK,
@@ -234,7 +234,7 @@ export class Witness {
   }
 }
 
-function toldLine({ type, kv }: WatchEvent): string {
+function receivedLine({ type, kv }: WatchEvent): string {
   return type === "put" ? `put ${line(kv)}` : `delete ${kv.key} ${kv.modRevision}`;
 }
 
